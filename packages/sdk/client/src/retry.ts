@@ -16,6 +16,8 @@ export interface RetryPolicy extends BackoffPolicy {
   readonly setting?: string
   /** Aborts the retries with `ClosedError`. */
   readonly signal: AbortSignal
+  /** Called with the error of each attempt that will be retried. */
+  readonly onRetry?: (error: Error) => unknown
 }
 
 /** The backoff after `tries` failed retries, with up to 20 % jitter so that clients do not retry at the same time. */
@@ -44,6 +46,7 @@ export async function withRetries<T>(
       if (!isRetriable(error)) throw error
       const wait = backoff(retryPolicy, tries)
       if (world.now() + wait > deadline) throw timeoutError(what, retryPolicy, error as Error)
+      retryPolicy.onRetry?.(error as Error)
       await sleep(world, wait, retryPolicy.signal)
     }
   }

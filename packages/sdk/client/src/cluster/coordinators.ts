@@ -79,12 +79,20 @@ export class Coordinators {
   private readonly operation: Purpose['operation']
   private readonly known = new Map<string, Coordinator>()
   private readonly idle = new IdleNames(IDLE_MS, (groupId) => this.known.delete(groupId))
+  /** The last error of each query that is being retried. */
+  private readonly retried = new Map<object, Error>()
 
   constructor(cluster: Cluster, pool: ConnectionPool, { kind, operation }: Purpose = GROUP_MEMBER) {
     this.cluster = cluster
     this.pool = pool
     this.kind = kind
     this.operation = operation
+  }
+
+  /** Why a request is waiting for a coordinator, or null if none is. */
+  get outage(): string | null {
+    const [error] = this.retried.values()
+    return error === undefined ? null : `the coordinator is unavailable: ${error.message}`
   }
 
   /** Caches a coordinator that is known from another response. */
@@ -103,7 +111,8 @@ export class Coordinators {
     query: Query<T>,
     { retryPolicy = this.cluster.retryPolicy(), responses = new Map<string, T>() }: QueryOptions<T> = {},
   ): Promise<ReadonlyMap<string, T>> {
-    await withRetries(what, retryPolicy, async (tries) => {
+    const onRetry = (error: Error): unknown => isBusy(error) || this.retried.set(responses, error)
+    await withRetries(what, { ...retryPolicy, onRetry }, async (tries) => {
       // Refresh the broker list, so that coordinator lookups can fall back on other brokers. A client that uses no
       // topics might otherwise never learn about those brokers.
       if (tries > 0 || this.cluster.brokerIds.length === 0) void this.cluster.update([]).catch(() => undefined)
@@ -133,7 +142,7 @@ export class Coordinators {
       const failed = failures.filter((failure) => failure !== null)
       const worst = failed.find((failure) => !isRetriable(failure)) ?? failed[0]
       if (worst !== undefined) throw needing(this.operation, worst)
-    })
+    }).finally(() => this.retried.delete(responses))
     return responses
   }
 

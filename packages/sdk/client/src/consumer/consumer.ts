@@ -3,6 +3,7 @@ import { closeOnAbort, closingSignal } from '../closing.ts'
 import { type Cluster, requireCluster } from '../cluster/cluster.ts'
 import { ConnectionPool } from '../cluster/connection-pool.ts'
 import { START_POSITION, type StartPosition } from '../cluster/list-offsets.ts'
+import { type Health, HealthMonitor, type HealthSample } from '../health/monitor.ts'
 import { check } from '../options.ts'
 import { RecordDecoder } from '../records/decoder.ts'
 import type { ConsumedRecord } from '../records/record.ts'
@@ -11,6 +12,7 @@ import { rethrowNeeding } from '../security/authorization-error.ts'
 import type { OwnedPartition } from './cursor.ts'
 import { type ConsumerOptions, type ConsumerSettings, consumerSettings } from './options.ts'
 import { FetchLoop } from './fetch-loop.ts'
+import { samplePartitions } from './partition-health.ts'
 import { RecordLoop } from './record-loop.ts'
 import { startPositions } from './start-positions.ts'
 
@@ -35,6 +37,7 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
   private readonly signal: AbortSignal
   private readonly fetchLoop: FetchLoop
   private readonly loop: RecordLoop<K, V>
+  private readonly monitor: HealthMonitor
   private starting: Promise<void> | null = null
   private hasStarted = false
   private isIterated = false
@@ -58,9 +61,12 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
     this.signal = signal
     this.fetchLoop = fetchLoop
     this.loop = new RecordLoop({ fetchLoop, decoder, counts: { recordsHandled: 0 }, isAtEnd, close })
+    const name = `consumer of ${[...new Set(options.assign.map(({ topic }) => topic))].join(', ')}`
+    this.monitor = new HealthMonitor(cluster, { name, stallTimeoutMs: options.stallTimeoutMs, sample: () => this.sample() })
     const forgetSignal = closeOnAbort(options.signal, () => this.close())
     const stopped = (): void => {
       if (this.loop.current !== null) fetchLoop.markHandled(this.loop.current)
+      this.monitor.close()
       pool.close()
       fetchLoop.close()
       forgetSignal()
@@ -117,9 +123,20 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
     return this.fetchLoop.seek(topicPartition, to)
   }
 
+  /** Returns the readiness and liveness of this consumer, without waiting for a broker. */
+  health(): Health {
+    return this.monitor.health()
+  }
+
   /** Stops the iteration and closes the consumer's connections. `position` can still be read. */
   close(): void {
     this.closing.abort()
+  }
+
+  private sample(): HealthSample {
+    const { failure, fetchLoop, cluster } = this
+    const notReady = this.hasStarted ? null : this.isIterated ? 'looking up the start offsets' : 'not started'
+    return { failure, notReady, ...samplePartitions(fetchLoop.owned, cluster.world.now()) }
   }
 
   private iterateOnce(): void {

@@ -62,6 +62,8 @@ export class Cursor {
   notBefore = 0
   failures = 0
   failingSince: number | null = null
+  /** Why the last attempt to fetch or decode records failed, or null if it succeeded. */
+  lastError: Error | null = null
   /** The start time of the current run of unknown-topic errors. */
   private unknownSince: number | null = null
   /**
@@ -121,6 +123,7 @@ export class Cursor {
   recordFailure(error: Error, nowMs: number): { readonly failingMs: number; readonly unknownTopicMs: number | null } {
     const code = error instanceof KafkaError ? error.code : ErrorCode.NONE
     this.failingSince ??= nowMs
+    this.lastError = error
     this.isUnreadable = code === ErrorCode.KAFKA_STORAGE_ERROR
     if (!UNKNOWN_TOPIC_ERRORS.has(code)) this.unknownSince = null
     else if (this.unknownSince === null || this.failures === 0) this.unknownSince = nowMs
@@ -177,6 +180,8 @@ export class OwnedPartition implements TopicPartition {
   firstUncommitted: Position | null = null
   /** The offset after the last record that a loop has returned. Records that `onUndecodable` skips do not count. */
   delivered = 0
+  /** The offset at which the last failed batch is retried; -1 for none. */
+  failedOffset = -1
   private reachedEarlier = 0
   private readonly budget: MemoryBudget
   private readonly lossController = new AbortController()

@@ -270,7 +270,10 @@ export class Fetcher {
     cursor.logEndAt = this.deps.cluster.world.now()
     cursor.failures = 0
     const isStillUnreadable = cursor.isUnreadable && !hasRecords && cursor.queue.fetched.offset < cursor.logEnd
-    if (!isStillUnreadable) cursor.failingSince = null
+    if (!isStillUnreadable) {
+ cursor.failingSince = null
+ cursor.lastError = null
+}
     if (hasRecords) this.bufferRecords(cursor, data, isFirst)
   }
 

@@ -64,6 +64,8 @@ export interface ConsumerOptions<K = Uint8Array, V = Uint8Array> extends Decodin
    * timeout.
    */
   readonly giveUpAfterMs?: number
+  /** `health()` reports that the consumer is not live if a record stays unfinished this long. Default 5 minutes. */
+  readonly stallTimeoutMs?: number | undefined
   /** Closes the consumer when it is aborted. */
   readonly signal?: AbortSignal
 }
@@ -88,6 +90,7 @@ export const FETCHING = {
   maxBatchRecords: optional(integerAtLeast(1)),
   prefetchBytes: optional(numberAtLeast(1)),
   committedOnly: optional(flag),
+  stallTimeoutMs: optional(numberAtLeast(1)),
   onOutOfRange: optional(oneOf('earliest', 'latest', 'fail')),
 }
 

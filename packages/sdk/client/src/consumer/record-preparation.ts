@@ -92,6 +92,7 @@ export class RecordPreparation {
       )
     this.hasWarned = true
     this.notify(owner, offset, reason)
+    cursor.lastError = reason
     cursor.queue.trim()
     cursor.notBefore = world.now() + backoff({ world, ...READ_AGAIN }, wait.tries++)
     return true

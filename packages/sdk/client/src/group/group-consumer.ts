@@ -7,7 +7,9 @@ import { Coordinators } from '../cluster/coordinators.ts'
 import { START_POSITION, type StartPosition } from '../cluster/list-offsets.ts'
 import type { OwnedPartition } from '../consumer/cursor.ts'
 import { FetchLoop } from '../consumer/fetch-loop.ts'
+import { samplePartitions } from '../consumer/partition-health.ts'
 import { RecordLoop } from '../consumer/record-loop.ts'
+import { type Health, HealthMonitor, type HealthSample } from '../health/monitor.ts'
 import { check, HANDLER, validOrDefaults } from '../options.ts'
 import type { Producer } from '../producer/producer.ts'
 import type { GroupProgress } from '../producer/transactions/transaction.ts'
@@ -77,6 +79,9 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   private readonly transactionProgress: TransactionProgress
   private readonly callbacks: Callbacks
   private readonly whenClosed: () => void
+  private readonly monitor: HealthMonitor
+  /** Whether the first assignment has its positions. Later rebalances do not affect readiness. */
+  private hasPositions = false
   private mode: Mode | null = null
 
   constructor(cluster: Cluster, options: GroupConsumerOptions<K, V>, whenClosed: () => void = () => undefined) {
@@ -95,7 +100,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
       closed: () => this.closed(),
     })
     const { fail, joinPool } = this
-    const { group } = settings
+    const { group, stallTimeoutMs } = options
     const { world, telemetry } = cluster.options
     this.callbacks = new Callbacks({ telemetry, group, member: () => this.member, fail }, options)
     // Fetching ends when the close begins. Heartbeats and commits continue until the member has left.
@@ -136,6 +141,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     this.commits = new ConsumerCommits({ world, fetchLoop, committer, stopped, left, fail })
     this.renewal = new OffsetRenewal({ cluster, group, fetchLoop, offsets, committer, member })
     this.partitions = partitions
+    this.monitor = new HealthMonitor(cluster, { name: `group ${group}`, stallTimeoutMs, sample: () => this.sample() })
     this.shutdown.follow(options.signal)
     telemetry.lags.add(this.knownLag)
   }
@@ -246,7 +252,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     this.begin('run')
     this.shutdown.follow(options.signal)
     const { cluster, fetchLoop, decoder, fail, rethrow: close } = this
-    await runBatches({ cluster, fetchLoop, decoder, fail, close }, options, handler)
+    await runBatches({ cluster, group: this.settings.group, fetchLoop, decoder, fail, close }, options, handler)
   }
 
   /**
@@ -273,11 +279,12 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   ): Promise<void> {
     check('consumer.runInTransactions', HANDLER, { handler })
     this.begin('transactions')
-    const { progress, loop, stopped: signal } = this
-    const { world, tracing } = this.cluster.options
+    const { cluster, progress, loop, stopped: signal } = this
+    const { group } = this.settings
+    const { tracing } = cluster.options
     const traced: typeof handler =
-      tracing === null ? handler : (...args) => tracing.process(this.settings.group, args[0], () => handler(...args))
-    await handleInTransactions({ world, loop, progress, signal, closed: this.leaving.signal }, producer, traced)
+      tracing === null ? handler : (...args) => tracing.process(group, args[0], () => handler(...args))
+    await handleInTransactions({ cluster, group, loop, progress, signal, closed: this.leaving.signal }, producer, traced)
   }
 
   /** This member's handled offsets, for passing to a transaction's `commitOffsets`. */
@@ -325,6 +332,11 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     check('consumer.seek', START_POSITION, to)
     const stale = this.partitions.lost.staleSeek(topicPartition, to, this.callbacks)
     return stale ?? this.fetchLoop.seek(topicPartition, to)
+  }
+
+  /** Returns the readiness and liveness of this consumer, without waiting for a broker. */
+  health(): Health {
+    return this.monitor.health()
   }
 
   /** Stops delivering records of a partition until `resume`; it stays assigned to this member. */
@@ -419,7 +431,18 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     this.callbacks.onRecreated({ topic, partition })
   }
 
+  private sample(): HealthSample {
+    const { member, fetchLoop, partitions, cluster } = this
+    const { failure } = this.shutdown
+    if (this.stopped.aborted) return { failure, notReady: 'closing' }
+    if (this.mode === null) return { notReady: 'not started' }
+    const { outage, pending } = samplePartitions([...fetchLoop.owned, ...partitions.lost.running], cluster.world.now())
+    this.hasPositions = member.isJoined && (this.hasPositions || fetchLoop.owned.every(hasPosition))
+    return { notReady: this.hasPositions ? null : 'joining the group', outage: member.outage ?? outage, pending }
+  }
+
   private closed(): void {
+    this.monitor.close()
     this.leaving.abort()
     this.fetchLoop.close()
     for (const pool of [this.fetchPool, this.coordinatorPool, this.joinPool]) pool.close()

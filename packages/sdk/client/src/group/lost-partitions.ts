@@ -28,6 +28,11 @@ export class LostPartitions {
     return this.lost.some(({ running }) => running > 0)
   }
 
+  /** The lost partitions whose handler calls have not ended. */
+  get running(): readonly OwnedPartition[] {
+    return this.lost.filter(({ running }) => running > 0)
+  }
+
   add(partitions: readonly OwnedPartition[]): void {
     this.lost = [...this.lost, ...partitions].filter(({ running }) => running > 0)
   }

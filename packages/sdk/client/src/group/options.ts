@@ -17,7 +17,7 @@ export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
     DecodingOptions<K, V>,
     Pick<
       ConsumerOptions,
-      'maxWaitMs' | 'minBytes' | 'rack' | 'maxPartitionBytes' | 'maxBatchRecords' | 'prefetchBytes' | 'committedOnly'
+      'maxWaitMs' | 'minBytes' | 'rack' | 'maxPartitionBytes' | 'maxBatchRecords' | 'prefetchBytes' | 'committedOnly' | 'stallTimeoutMs'
     > {
   /** The group's name. Its members share the partitions of the topics. */
   readonly group: string
@@ -114,6 +114,7 @@ export type GroupSettings = Required<
     GroupConsumerOptions,
     | 'rack'
     | 'maxBatchRecords'
+    | 'stallTimeoutMs'
     | 'instanceId'
     | 'onRebalance'
     | 'onRevoke'

@@ -22,6 +22,8 @@ export interface ShutdownSteps {
 export class Shutdown {
   /** Aborted when no more records are dispatched. The member stays in its group until its records are committed. */
   readonly stopped: AbortSignal
+  /** The error that has stopped the consumer. */
+  failure: { readonly error: unknown } | null = null
   private readonly steps: ShutdownSteps
   private readonly stopping = new AbortController()
   private readonly timedOut = new AbortController()
@@ -29,7 +31,6 @@ export class Shutdown {
   private readonly drainLimit: CloseDeadline
   private readonly forgetSignals: (() => void)[] = []
   private closing: Promise<void> | null = null
-  private failure: { readonly error: unknown } | null = null
 
   constructor({ world, signal }: Cluster, steps: ShutdownSteps) {
     this.steps = steps

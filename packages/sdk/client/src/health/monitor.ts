@@ -60,6 +60,7 @@ export class HealthMonitor {
     this.stallTimeoutMs = source.stallTimeoutMs ?? STALL_TIMEOUT_MS
     this.sampledMs = cluster.world.now()
     this.timer = cluster.world.every(Math.min(SAMPLE_MS, Math.ceil(this.stallTimeoutMs / 4)), () => this.check()).unref()
+    if (cluster.signal.aborted) this.close()
   }
 
   health(): Health {
@@ -92,7 +93,7 @@ export class HealthMonitor {
     const oldest = this.progress.observe(pending, outages.affected.size > 0 ? 0 : elapsedMs)
     if (oldest !== null && oldest.pendingMs >= this.stallTimeoutMs && outages.affected.size === 0)
       return this.stalled(`no progress at ${oldest.name} for ${Math.round(oldest.pendingMs)} ms (stallTimeoutMs)`)
-    const problem = outage ?? notReady
+    const problem = notReady === null || outage === null ? (notReady ?? outage) : `${notReady}; ${outage}`
     return { ready: problem === null, live: true, reason: problem ?? (oldest === null ? 'idle' : 'working') }
   }
 

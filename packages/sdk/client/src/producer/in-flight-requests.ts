@@ -31,6 +31,11 @@ export class InFlightRequests {
     return this.byBroker.get(broker) ?? []
   }
 
+  /** The oldest request to each broker. */
+  get oldest(): readonly PendingProduce[] {
+    return [...this.byBroker.values()].flatMap((requests) => requests.slice(0, 1))
+  }
+
   begin(broker: number, partitions: readonly TopicPartition[]): PendingProduce {
     const request = { broker, partitions, startedAt: this.world.now() }
     getOrInsert(this.byBroker, broker, () => []).push(request)

@@ -3,6 +3,7 @@ import type { Writable } from 'node:stream'
 import { CLOSE_OPTIONS, CloseDeadline, type CloseOptions, closingSignal } from '../closing.ts'
 import { type Cluster, requireCluster } from '../cluster/cluster.ts'
 import { AbortError, ClosedError, sendError } from '../errors.ts'
+import { type Health, HealthMonitor, type HealthSample } from '../health/monitor.ts'
 import { check, HANDLER, validOrDefaults } from '../options.ts'
 import { RecordEncoder } from '../records/encoder.ts'
 import { checkLimits, RECORDS, RecordValidator } from '../records/record-checks.ts'
@@ -71,6 +72,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   private readonly closing = new AbortController()
   private readonly whenClosed: () => void
   private readonly closeLimit: CloseDeadline
+  private readonly monitor: HealthMonitor
   private closed: Promise<void> | null = null
   /** A copy of `signal.aborted`, which is too slow to read for every record. */
   private ended = false
@@ -124,6 +126,8 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
       signal,
     })
     this.transactions = transactional === null ? null : this.createTransactions(transactional)
+    const name = transactionalId === undefined ? 'producer' : `producer ${transactionalId}`
+    this.monitor = new HealthMonitor(cluster, { name, sample: () => this.sample(transactional) })
   }
 
   /** @internal */
@@ -234,6 +238,11 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     }
   }
 
+  /** Returns the readiness and liveness of this producer, without waiting for a broker. */
+  health(): Health {
+    return this.monitor.health()
+  }
+
   /**
    * Returns the information about a partition's log from the broker's last acknowledgement, or null if no record has
    * been acknowledged for that partition.
@@ -286,6 +295,11 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     await this.close()
   }
 
+  private sample(transactional: TransactionalId | null): HealthSample {
+    const { failure = null, outage = null } = transactional?.sample() ?? {}
+    return { failure, notReady: this.closed === null ? null : 'closing', outage: outage ?? this.sender.outage }
+  }
+
   private createTransactions(id: TransactionalId): Transactions<K, V> {
     const { sender, intake } = this
     return new Transactions({
@@ -334,6 +348,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     await this.transactions?.close()
     await this.flush()
     this.closeLimit.end()
+    this.monitor.close()
     this.closing.abort()
     this.sender.close()
     this.intake.close()

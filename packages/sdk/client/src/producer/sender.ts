@@ -1,5 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import { type Cluster, UNKNOWN_TOPIC_TIMEOUT_MS } from '../cluster/cluster.ts'
+import { PROMPT_MS } from '../cluster/connection.ts'
 import type { PartitionMetadata } from '../cluster/metadata-cache.ts'
 import { type Denials, MetadataRefresher } from '../cluster/metadata-refresher.ts'
 import { KafkaError, TimeoutError } from '../errors.ts'
@@ -111,6 +112,17 @@ export class ProducerSender {
     if (queue === undefined || !queue.hasOpenBatch || queue.full) return false
     if (leader >= 0 && this.inFlight.to(leader).length === 0) return true
     return this.cluster.world.now() - chosenAt <= Math.max(this.options.lingerMs, MIN_FILL_MS)
+  }
+
+  /** Why records are waiting for a broker, or null if none has failed or is overdue. A quota is not an outage. */
+  get outage(): string | null {
+    const now = this.cluster.world.now()
+    for (const { topic, partition, head } of [...this.active, ...this.blocked])
+      if (head?.lastError) return `topic ${topic} partition ${partition} cannot be written: ${head.lastError.message}`
+    const overdue = this.inFlight.oldest.find(
+      ({ broker, startedAt }) => now - Math.max(startedAt, this.requests.throttledUntil(broker)) > PROMPT_MS,
+    )
+    return overdue === undefined ? null : `broker ${overdue.broker} has not acknowledged records within ${PROMPT_MS} ms`
   }
 
   latencyMs(broker: number): number {

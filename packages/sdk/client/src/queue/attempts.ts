@@ -1,6 +1,7 @@
 import { isFinal } from '../errors.ts'
 import { DeadLetterWriter, type HandlerFailure } from '../group/handling/dead-letters.ts'
 import { DelayedRetries } from '../group/handling/delayed-retries.ts'
+import { logFailedCall } from '../group/handling/failure-log.ts'
 import { type RecordHandler, RETRY_DEFAULTS } from '../group/handling/options.ts'
 import { RecordBackups } from '../group/handling/record-backups.ts'
 import { observedHandler, type RawHandler, type RunDeps } from '../group/handling/run-handler.ts'
@@ -35,13 +36,14 @@ const MAX_WARNINGS = 100
  * the record to `deadLetter`.
  */
 export class Attempts<K, V> {
+  /** Why jobs are waiting for a format, such as a schema, or null if none is. */
+  outage: string | null = null
   private readonly deps: AttemptDeps<K, V>
   private readonly retry: typeof RETRY_DEFAULTS
   private readonly handler: RawHandler
   private readonly deadLetters: DeadLetterWriter | null
   private readonly retries: DelayedRetries | null
   private readonly backups = new RecordBackups()
-  private isFormatWaiting = false
   /** The authorization errors already warned about. The set is cleared when a job recovers from such an error. */
   private readonly warned = new Set<string>()
 
@@ -166,6 +168,8 @@ export class Attempts<K, V> {
     const { attempts, delayMs: backoffMs, maxDelayMs: backoffMaxMs } = this.retry
     // The shutdown may have caused the failure, so release the job to another worker.
     if (signal.aborted && this.mayRelease(job)) return 'release'
+    const { record, failures } = this.retried(job)
+    logFailedCall(this.deps, { at: record, attempt: failures + 1, error })
     if (this.retries !== null) return this.retryLater(this.retries, job, error)
     if (job.attempt >= attempts || isFinal(error)) return this.giveUp(job, { error, attempts: job.attempt })
     const delayMs = backoff({ world: cluster.world, backoffMs, backoffMaxMs }, job.attempt - 1)
@@ -250,7 +254,7 @@ export class Attempts<K, V> {
         loading = decoder.prepare([job.record], cluster.options.retryTimeoutMs)
       }
     }
-    this.isFormatWaiting = false
+    this.outage = null
     if (denials > 0) this.warned.clear()
     return job.loss === null
   }
@@ -258,8 +262,8 @@ export class Attempts<K, V> {
   private async waitForFormat(job: Job, { message }: Error): Promise<void> {
     const { cluster, signal } = this.deps
     const problem = `${job.name} waits, because its format cannot load what it needs: ${message}`
-    if (!this.isFormatWaiting) cluster.world.warn('MILLRACE_FORMAT_WAITS', problem)
-    this.isFormatWaiting = true
+    if (this.outage === null) cluster.world.warn('MILLRACE_FORMAT_WAITS', problem)
+    this.outage = problem
     await sleep(cluster.world, cluster.options.retryBackoffMaxMs, signal)
   }
 }

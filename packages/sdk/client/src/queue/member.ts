@@ -46,6 +46,7 @@ export class ShareMember {
   private lastSent: readonly string[] | null = null
   private assignment: ShareAssignment = []
   private unassignedHeartbeats = 0
+  private isRunning = false
   private hasSent = false
   /**
    * Whether the group has ever accepted this member. Until then, an error is probably a misconfiguration, and stops the
@@ -57,6 +58,16 @@ export class ShareMember {
   constructor(deps: MemberDeps) {
     this.deps = deps
     this.wakeUp = new WakeUp(deps.cluster.world)
+  }
+
+  /** Whether the worker is in its group, or has no topic for which to join. */
+  get isJoined(): boolean {
+    return this.epoch !== JOIN || (this.isRunning && this.topics.length === 0)
+  }
+
+  /** Why the worker is waiting for its coordinator, or null if it is not. */
+  get outage(): string | null {
+    return this.deps.coordinators.outage
   }
 
   /** Rejects if the coordinator cannot be reached, or does not support share groups. */
@@ -76,6 +87,7 @@ export class ShareMember {
   /** Sends heartbeats until the signal is aborted. Rejects with an error that retries cannot fix. */
   async run(): Promise<void> {
     const { identity, signal } = this.deps
+    this.isRunning = true
     while (!signal.aborted) {
       const intervalMs = await this.heartbeat().catch(async (error: unknown) => {
         if (

@@ -46,6 +46,8 @@ export interface QueueOptions<K = Uint8Array, V = Uint8Array> extends DecodingOp
    * stops if the callback throws or rejects.
    */
   readonly onAcknowledged?: (acknowledgement: Acknowledgement) => unknown
+  /** `health()` reports that the worker is not live if a record stays unfinished this long. Default 5 minutes. */
+  readonly stallTimeoutMs?: number | undefined
   /** Closes the queue when it is aborted. */
   readonly signal?: AbortSignal
 }
@@ -79,6 +81,7 @@ export const QUEUE_OPTIONS = objectOf<QueueOptions>(
     topics: TOPICS,
     from: optional(oneOf('earliest', 'latest')),
     prefetchBytes: optional(numberAtLeast(1)),
+    stallTimeoutMs: optional(numberAtLeast(1)),
     onAcknowledged: optional(callback),
     signal: optional(abortSignal),
     ...DECODING,

@@ -7,6 +7,7 @@ import { FETCHING_DEFAULTS } from '../consumer/options.ts'
 import type { RecordHandler } from '../group/handling/options.ts'
 import { SubscribedTopics } from '../group/membership/subscribed-topics.ts'
 import { Shutdown } from '../group/shutdown.ts'
+import { type Health, HealthMonitor, type HealthSample } from '../health/monitor.ts'
 import { check, HANDLER, validOrDefaults } from '../options.ts'
 import { RecordDecoder } from '../records/decoder.ts'
 import { Attempts } from './attempts.ts'
@@ -40,6 +41,8 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
   private readonly earliest: EarliestStart | null
   private readonly sessions: ShareSessions
   private readonly member: ShareMember
+  private readonly monitor: HealthMonitor
+  private attempts: Attempts<K, V> | null = null
   private worker: Worker | null = null
   /** Called after each round of requests while the queue closes. */
   private stepped: (() => void) | null = null
@@ -84,6 +87,8 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
       signal: closingSignal(this.leaving, cluster.signal),
       assign: (topics, assignment) => this.sessions.assign(topics, assignment),
     })
+    const { group, stallTimeoutMs } = options
+    this.monitor = new HealthMonitor(cluster, { name: `group ${group}`, stallTimeoutMs, sample: () => this.sample() })
     this.ending.follow(options.signal)
   }
 
@@ -110,6 +115,7 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
     if (signal.aborted) return ending.closeAndRethrow()
     const decoder = new RecordDecoder(this.options, cluster.retryPolicy(signal))
     const attempts = new Attempts({ cluster, group: this.options.group, decoder, config, signal }, options, handler)
+    this.attempts = attempts
     this.worker = this.newWorker(options, attempts)
     ending.follow(options.signal)
     this.join(attempts, options).catch((error: unknown) => {
@@ -121,6 +127,11 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
     } finally {
       await attempts.close()
     }
+  }
+
+  /** Returns the readiness and liveness of this worker, without waiting for a broker. */
+  health(): Health {
+    return this.monitor.health()
   }
 
   /**
@@ -224,7 +235,17 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
     await Promise.all([sessions.end(), left])
   }
 
+  private sample(): HealthSample {
+    const { ending, member, sessions, attempts, worker } = this
+    if (ending.stopped.aborted) return { failure: ending.failure, notReady: 'closing' }
+    if (worker === null) return { notReady: 'not started' }
+    const { pending } = worker
+    const outage = member.outage ?? sessions.outage ?? (pending.length > 0 ? attempts?.outage : null) ?? null
+    return { notReady: member.isJoined ? null : 'joining the group', outage, pending }
+  }
+
   private closed(): void {
+    this.monitor.close()
     this.leaving.abort()
     this.sessions.close()
     this.worker?.halt()

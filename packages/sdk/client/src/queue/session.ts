@@ -6,6 +6,7 @@ import { ConnectionPool } from '../cluster/connection-pool.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { COORDINATOR_ERRORS } from '../cluster/coordinators.ts'
 import { sendToLeader } from '../cluster/leader-watch.ts'
+import { RETRY_SLACK_MS } from '../consumer/partition-health.ts'
 import { reactionTo } from '../error-reactions.ts'
 import { ConnectionError, isUnsupported, type KafkaError, mayContinue } from '../errors.ts'
 import { backoff } from '../retry.ts'
@@ -84,6 +85,7 @@ export class ShareSession {
   private isBusy = false
   private isClosed = false
   private failures = 0
+  private lastError = ''
   /** The end of the fetch backoff. Acknowledgements are still sent during the backoff. */
   private notBeforeMs = 0
   private renewNotBeforeMs = 0
@@ -103,6 +105,13 @@ export class ShareSession {
   /** Whether the session awaits no response and has no acknowledgement to send. */
   get isSettled(): boolean {
     return !this.isBusy && !this.locks.summarize().hasOutcomes
+  }
+
+  /** Why the broker's partitions cannot be fetched, or null if they can. */
+  get outage(): string | null {
+    const isRetrying = this.isBusy || this.deps.cluster.world.now() < this.notBeforeMs + RETRY_SLACK_MS
+    const isFailing = this.failures > 0 && this.wanted.size > 0 && isRetrying
+    return isFailing ? `fetches from broker ${this.leader} fail: ${this.lastError}` : null
   }
 
   assign(partitions: readonly SharePartition[]): void {
@@ -372,6 +381,7 @@ export class ShareSession {
 
   private backOff({ message }: Error): void {
     const { cluster, identity } = this.deps
+    this.lastError = message
     this.notBeforeMs = cluster.world.now() + backoff(cluster.retryPolicy(), this.failures++)
     if (this.failures === WARN_AT_FAILURES)
       cluster.world.warn(

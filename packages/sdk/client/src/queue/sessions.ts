@@ -29,6 +29,7 @@ export class ShareSessions {
   private timer: ClientTimer | null = null
   private timerMs = Number.POSITIVE_INFINITY
   private refreshTimer: ClientTimer | null = null
+  private lacksLeader = false
   private isClosed = false
 
   constructor(deps: SessionsDeps) {
@@ -41,6 +42,12 @@ export class ShareSessions {
 
   get isIdle(): boolean {
     return [...this.sessions.values()].every(({ isIdle }) => isIdle)
+  }
+
+  /** Why some assigned partitions cannot be fetched, or null if all can. */
+  get outage(): string | null {
+    if (this.lacksLeader) return 'an assigned partition has no leader'
+    return [...this.sessions.values()].find(({ outage }) => outage !== null)?.outage ?? null
   }
 
   get isSettled(): boolean {
@@ -113,7 +120,8 @@ export class ShareSessions {
       partitions.map((partition): SharePartition => ({ topic: names.get(topicId) ?? '', topicId, partition })),
     )
     const byLeader = Map.groupBy(partitions, ({ topic, partition }) => cluster.leader(topic, partition))
-    if (byLeader.delete(-1)) this.refreshTimer ??= cluster.world.after(REFRESH_DELAY_MS, () => this.refreshMetadata())
+    this.lacksLeader = byLeader.delete(-1)
+    if (this.lacksLeader) this.refreshTimer ??= cluster.world.after(REFRESH_DELAY_MS, () => this.refreshMetadata())
     for (const leader of byLeader.keys()) if (!this.sessions.has(leader)) this.open(leader)
     for (const [leader, session] of this.sessions) session.assign(byLeader.get(leader) ?? [])
     this.changed()

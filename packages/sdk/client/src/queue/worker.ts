@@ -59,7 +59,8 @@ export class Worker {
   /** The jobs that wait for a handler slot. Suspects wait in `isolation` instead. */
   private readonly waiting: WaitingJobs
   private readonly delayed = new Map<Job, ClientTimer>()
-  private running = 0
+  private readonly running = new Set<Job>()
+  private finishedJobs = 0
   private bytes = 0
   /** `draining`: no more records are taken. `halted`: no more jobs are started. */
   private state: 'working' | 'draining' | 'halted' = 'working'
@@ -77,7 +78,18 @@ export class Worker {
   }
 
   get isIdle(): boolean {
-    return this.running === 0 && this.waiting.size === 0 && this.delayed.size === 0 && !this.isolation.isActive
+    return this.running.size === 0 && this.waiting.size === 0 && this.delayed.size === 0 && !this.isolation.isActive
+  }
+
+  /**
+   * The work in progress, for the `HealthMonitor`. A restart uses up a delivery of each job, so failing jobs count only
+   * while no other job finishes, and a job that waits to write its dead letter does not count.
+   */
+  get pending(): readonly string[] {
+    const isHandled = ({ failure }: Job): boolean => failure === null
+    const calls = [...this.running].filter(isHandled).map(({ name, attempt }) => `${name} attempt ${attempt}`)
+    const isBusy = calls.length > 0 || [...this.delayed.keys()].some(isHandled)
+    return isBusy ? [...calls, `any job (${this.finishedJobs} finished so far)`] : []
   }
 
   /** Returns how many jobs to fetch now, or null for none. */
@@ -87,7 +99,7 @@ export class Worker {
     const maxBytes = prefetchBytes - this.bytes
     if (this.state !== 'working' || maxBytes <= 0) return null
     const limits = this.isolation.limit({ maxRecords: 0x7fffffff, maxBytes }, nowMs)
-    const freeSlots = concurrency - this.running
+    const freeSlots = concurrency - this.running.size
     return limits && { ...limits, freeSlots, ofTopic: this.waiting.demand(freeSlots, roundTripMs, nowMs) }
   }
 
@@ -129,7 +141,7 @@ export class Worker {
     const { world, concurrency, expire } = this.deps
     expire(world.now())
     for (const job of this.isolation.end())
-      if (this.running < concurrency) void this.run(job, world.now())
+      if (this.running.size < concurrency) void this.run(job, world.now())
       else this.finish(job, 'release')
     this.halt()
   }
@@ -148,7 +160,7 @@ export class Worker {
     const { world, concurrency, expire } = this.deps
     this.dispatchSuspects()
     if (this.isolation.isActive) return
-    while (this.waiting.size > 0 && this.running < concurrency) {
+    while (this.waiting.size > 0 && this.running.size < concurrency) {
       const nowMs = world.now()
       if (!this.isInSlice(nowMs)) return
       const job = this.waiting.next() as Job
@@ -160,9 +172,9 @@ export class Worker {
 
   private dispatchSuspects(): void {
     const { world, concurrency, expire } = this.deps
-    while (this.isolation.isActive && this.running < concurrency) {
+    while (this.isolation.isActive && this.running.size < concurrency) {
       expire(world.now())
-      const job = this.isolation.next(this.running)
+      const job = this.isolation.next(this.running.size)
       if (job === null) return
       void this.run(job, world.now())
     }
@@ -181,13 +193,13 @@ export class Worker {
     const { world, attempt, changed, fail } = this.deps
     let verdict: Verdict = 'release'
     const charge = this.waiting.start(job)
-    this.running++
+    this.running.add(job)
     try {
       verdict = await attempt(job)
     } catch (error) {
       if (job.loss === null) fail(error)
     }
-    this.running--
+    this.running.delete(job)
     this.isolation.remove(job)
     const endMs = world.now()
     charge(endMs - startMs)
@@ -241,6 +253,7 @@ export class Worker {
 
   private finish(job: Job, outcome: Acknowledgement['type']): void {
     this.bytes -= job.bytes
+    if (outcome !== 'release') this.finishedJobs++
     job.outcome = outcome
     this.deps.finished(job)
   }

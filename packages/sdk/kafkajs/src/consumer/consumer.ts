@@ -64,6 +64,7 @@ export function createConsumer(context: KafkaContext, given: ConsumerConfig): Co
     on: session.emitter.on,
     events: EVENTS,
     logger: () => logger,
+    health: () => lifecycle.health(),
     native: () => session.client,
   }
 }

@@ -1,3 +1,4 @@
+import type { Health } from '@millrace/client'
 import { refuse } from './arguments.ts'
 import { EVENTS } from './events.ts'
 import { fields, shouldRestart } from './failures.ts'
@@ -15,6 +16,8 @@ export class Lifecycle {
    */
   private epoch = 0
   private restartTimer: NodeJS.Timeout | undefined
+  /** The last crash, until the consumer runs again or is stopped. */
+  private crashed: { readonly message: string | undefined; readonly restart: boolean } | null = null
 
   constructor(deps: RunnerDeps) {
     this.deps = deps
@@ -28,6 +31,13 @@ export class Lifecycle {
   get current(): Runner {
     // Programs match on the words "Consumer group was not initialized" and "run must be called first".
     return this.runner ?? refuse('Consumer group was not initialized, so run must be called first')
+  }
+
+  health(): Health {
+    const { runner, crashed } = this
+    if (runner !== null && crashed === null) return runner.consumer.health()
+    const state = crashed === null ? 'not running' : `crashed: ${crashed.message}`
+    return { ready: false, live: crashed?.restart ?? true, reason: `group ${this.deps.config.groupId}: ${state}` }
   }
 
   async run(config: ConsumerRunConfig): Promise<void> {
@@ -84,8 +94,12 @@ export class Lifecycle {
     const { name, message, stack, retryCount, retryTime = retry.initialRetryTime } = fields(error)
     const isCancelled = (): boolean => epoch !== this.epoch
     logger.error(`Crash: ${name}: ${message}`, { groupId, retryCount, stack })
-    if (!isCancelled()) await this.close()
+    if (!isCancelled()) {
+      this.crashed = { message, restart: true }
+      await this.close()
+    }
     const restart = (await shouldRestart(error, retry, logger)) && !isCancelled()
+    if (!isCancelled()) this.crashed = { message, restart }
     emitter.emit(EVENTS.CRASH, { error, groupId, restart })
     if (!restart || isCancelled()) return
     logger.error(`Restarting the consumer in ${retryTime}ms`, { groupId, retryCount, retryTime })
@@ -94,6 +108,7 @@ export class Lifecycle {
 
   private cancelRestart(): void {
     this.epoch++
+    this.crashed = null
     clearTimeout(this.restartTimer)
   }
 }

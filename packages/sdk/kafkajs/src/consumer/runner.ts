@@ -40,6 +40,7 @@ export interface RunnerDeps {
 
 /** Runs one native group consumer, from `run` or a restart until `stop` or a crash. */
 export class Runner {
+  readonly consumer: GroupConsumer
   readonly controls: PartitionControls
   /** Resolves after the first `GROUP_JOIN` event. It stays pending if the consumer never joins. */
   readonly joined: Promise<void>
@@ -47,7 +48,6 @@ export class Runner {
   readonly ended: Promise<Error | null>
   private readonly deps: RunnerDeps
   private readonly config: ConsumerRunConfig
-  private readonly consumer: GroupConsumer
   private readonly commits: Commits
   private readonly handlerDeps: HandlerDeps
   private readonly firstJoin = Promise.withResolvers<void>()

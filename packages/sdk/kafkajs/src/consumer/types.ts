@@ -1,4 +1,4 @@
-import type { Client } from '@millrace/client'
+import type { Client, Health } from '@millrace/client'
 import type { GroupDescription } from '../admin/types.ts'
 import type { InstrumentationEvent, RequestEvent, RequestQueueSizeEvent, RequestTimeoutEvent } from '../events.ts'
 import type { Logger } from '../logger.ts'
@@ -207,4 +207,6 @@ export type Consumer = {
    * The method is declared optional so that test doubles can omit it.
    */
   native?(): Client
+  /** Returns the readiness and liveness of this consumer. The method always exists, like `native`. */
+  health?(): Health
 }

@@ -1,5 +1,5 @@
 import { clearTimeout, setTimeout } from 'node:timers'
-import type { FailedAttempt, Producer as NativeProducer, ProducerOptions } from '@millrace/client'
+import type { FailedAttempt, Health, Producer as NativeProducer, ProducerOptions } from '@millrace/client'
 import { KafkaJSError, KafkaJSNonRetriableError } from '../errors.ts'
 import { commonEvents } from '../events.ts'
 import { numberOption } from '../retry.ts'
@@ -41,6 +41,7 @@ export function createProducer(context: KafkaContext, config: ProducerConfig = {
     events: commonEvents('producer'),
     on: session.emitter.on,
     logger: () => session.logger,
+    health: () => adapter.health(),
     native: () => session.client,
   }
 }
@@ -97,6 +98,14 @@ class ProducerAdapter {
   disconnect(): Promise<void> {
     this.disconnectCount++
     return (this.disconnecting ??= this.close().finally(() => (this.disconnecting = null)))
+  }
+
+  health(): Health {
+    if (this.disconnecting !== null || !this.session.isConnected)
+      return { ready: false, live: true, reason: 'producer: not connected' }
+    const { producer, transactional } = this.connected()
+    const health = transactional?.health()
+    return health?.ready === false ? health : producer.health()
   }
 
   sender(transaction?: OpenTransaction): Sender {

@@ -1,4 +1,4 @@
-import type { Client } from '@millrace/client'
+import type { Client, Health } from '@millrace/client'
 import type { CompressionTypes } from '../constants.ts'
 import type { CommonEvents, CommonListeners } from '../events.ts'
 import type { Logger } from '../logger.ts'
@@ -107,4 +107,6 @@ export interface Producer extends Sender, CommonListeners<'producer'> {
    * declared optional so that test doubles can omit it.
    */
   native?(): Client
+  /** Returns the readiness and liveness of this producer. The method always exists, like `native`. */
+  health?(): Health
 }

@@ -35,7 +35,7 @@ type Paths<T, Depth extends unknown[] = [1, 1, 1, 1]> = '' | (
     : T extends Buffer | RegExp | NodeJS.EventEmitter ? never
     : T extends Promise<infer Item> | (infer Item)[] ? Paths<Item, Depth>
     : T extends (...args: infer Args) => infer Result ? \`(\${Paths<Args[0], Rest>})\` | \`()\${Paths<Result, Rest>}\` | ([] extends Args ? ' needs no argument' : never)
-    : T extends object ? { [K in keyof T & string]: K extends 'native' | 'ssl' ? K : Field<T, K, Rest> }[keyof T & string]
+    : T extends object ? { [K in keyof T & string]: K extends 'native' | 'health' | 'ssl' ? K : Field<T, K, Rest> }[keyof T & string]
     : never
     : never)
 type Assignable<From extends To, To> = [From, To]

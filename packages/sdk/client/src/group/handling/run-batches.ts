@@ -8,6 +8,7 @@ import { backoff } from '../../retry.ts'
 import { isAccessError } from '../../security/authorization-error.ts'
 import type { ClientWorld } from '../../world.ts'
 import { BatchPace } from './batch-pace.ts'
+import { logFailedCall } from './failure-log.ts'
 import {
   type HandlerContext,
   RETRY_DEFAULTS,
@@ -29,7 +30,7 @@ export type BatchHandler<K = Uint8Array, V = Uint8Array> = (
  * `GroupConsumer.runBatches`.
  */
 export async function runBatches<K, V>(
-  { cluster, fetchLoop, decoder, fail, close }: Omit<RunDeps<K, V>, 'group' | 'signal'>,
+  { cluster, group, fetchLoop, decoder, fail, close }: Omit<RunDeps<K, V>, 'signal'>,
   { concurrency = 1, mark = 'auto', retry = { attempts: 1 }, onSkipped }: RunBatchesOptions,
   handler: BatchHandler<K, V>,
 ): Promise<void> {
@@ -60,6 +61,7 @@ export async function runBatches<K, V>(
     if (failure === null) pace?.onHandled(task)
     const handled = cursor.isLive ? cursor.queue.splitAtHandled(entry) : 0
     counts.recordsHandled += handled
+    owner.failedOffset = failure === null || handled === records.length ? -1 : cursor.queue.handled
     if (failure === null) {
       if (handled > 0 || !cursor.isLive) return
       // The handler returned without marking any record, perhaps because it needs a larger batch, so raise the batch
@@ -73,6 +75,8 @@ export async function runBatches<K, V>(
     const failures = failed === records[0] ? entry.failures + 1 : 1
     const delayMs = owner.isHeld ? retryDelay(failure.error, failures) : null
     if (delayMs === null || !Number.isFinite(delayMs)) throw failure.error
+    const at = { topic: owner.topic, partition: owner.partition, offset: cursor.queue.handled }
+    logFailedCall({ cluster, group }, { at, attempt: failures, error: failure.error })
     if (failed !== undefined) lastFailures.set(owner, { offset: failed.offset, failures })
     const hasSought = !cursor.isLive || owner.seeking !== null
     // The handler may have modified the records, so fetch them again for the next attempt.

@@ -1,7 +1,8 @@
 import type { Cluster } from '../../cluster/cluster.ts'
+import type { OwnedPartition } from '../../consumer/cursor.ts'
 import type { FetchLoop } from '../../consumer/fetch-loop.ts'
 import type { Task } from '../../consumer/scheduler.ts'
-import { isFinal } from '../../errors.ts'
+import { isFinal, TimeoutError } from '../../errors.ts'
 import { withDefaults } from '../../options.ts'
 import { isUnavailableOutput } from '../../producer/unavailable-output.ts'
 import type { RecordDecoder } from '../../records/decoder.ts'
@@ -13,6 +14,7 @@ import { isAccessError } from '../../security/authorization-error.ts'
 import { HANDLED } from '../../telemetry/telemetry.ts'
 import { DeadLetterWriter } from './dead-letters.ts'
 import type { DelayedRetries } from './delayed-retries.ts'
+import { logFailedCall } from './failure-log.ts'
 import { type HandlerContext, type RecordHandler, RETRY_DEFAULTS, type RunOptions } from './options.ts'
 import { RecordBackups } from './record-backups.ts'
 
@@ -70,7 +72,8 @@ export async function runHandler<K, V>(
     telemetry.counts.handlerErrors++
     // A missing permission is not the record's fault, and would fail every other record, too.
     if (!cursor.owner.isHeld || isAccessError(error)) throw error
-    if (retries !== null && !isFinal(error) && (await retries.scheduleOrRecreate(retried, error))) return null
+    const persist = <T>(write: () => Promise<T>): Promise<T> => outlastOutage(write, cursor.owner)
+    if (retries !== null && !isFinal(error) && (await persist(() => retries.scheduleOrRecreate(retried, error)))) return null
     if (retries === null && failures + 1 < attempts && !isFinal(error))
       return world.now() + backoff({ world, backoffMs, backoffMaxMs }, failures)
     // Report the position in the retry topic, because that is where the group is stuck.
@@ -80,7 +83,7 @@ export async function runHandler<K, V>(
     // The shutdown may have caused the failure, so leave the record for redelivery instead of dead-lettering it.
     if (signal.aborted) return 0
     if (isUnavailableOutput(error)) return world.now() + backoff({ world, ...AWAIT_OUTPUT }, entry.failures)
-    await deadLetters.write(record, { error, attempts: failures + 1 })
+    await persist(() => deadLetters.write(record, { error, attempts: failures + 1 }))
     return null
   }
   const handle = async (task: Task): Promise<void> => {
@@ -97,6 +100,7 @@ export async function runHandler<K, V>(
       } catch (error) {
         if (backup !== undefined) backups?.restore(backup)
         dueMs = await afterFailure(task, retried, { error, given })
+        logFailedCall(deps, { at: retried.record, attempt: retried.failures + 1, error })
       }
       if (dueMs === null) fetchLoop.markHandled(task)
       fetchLoop.end(task, dueMs)
@@ -120,6 +124,19 @@ export async function runHandler<K, V>(
   // commit.
   void fetchLoop.until(begin)
   await closeWhenStopped(deps, [deadLetters, retries])
+}
+
+/**
+ * Repeats the write of a dead letter or a delayed retry while it times out and the partition is being read. A broker
+ * outage would otherwise stop the consumer.
+ */
+async function outlastOutage<T>(write: () => Promise<T>, owner: OwnedPartition): Promise<T> {
+  for (;;)
+    try {
+      return await write()
+    } catch (error) {
+      if (!(error instanceof TimeoutError) || owner.state !== 'reading') throw error
+    }
 }
 
 /**

@@ -1,4 +1,5 @@
 import { isRetriable } from '@millrace/base'
+import type { Cluster } from '../../cluster/cluster.ts'
 import type { Cursor } from '../../consumer/cursor.ts'
 import type { RecordLoop } from '../../consumer/record-loop.ts'
 import type { Task } from '../../consumer/scheduler.ts'
@@ -12,6 +13,7 @@ import { backoff } from '../../retry.ts'
 import { isAccessError } from '../../security/authorization-error.ts'
 import { type ClientWorld, sleep } from '../../world.ts'
 import { CallSizes } from './call-sizes.ts'
+import { logFailedCall } from './failure-log.ts'
 import type { HandlerContext } from './options.ts'
 import { type Call, TransactionAttempts } from './transaction-attempts.ts'
 
@@ -23,7 +25,8 @@ export type TransactionHandler<K, V, OutK, OutV> = (
 ) => unknown
 
 export interface TransactionDeps<K, V> {
-  readonly world: ClientWorld
+  readonly cluster: Cluster
+  readonly group: string
   readonly loop: RecordLoop<K, V>
   readonly progress: GroupProgress
   /** Aborted when the consumer begins to close. */
@@ -45,10 +48,11 @@ const ISOLATION_MS = 10_000
  * commit are redelivered.
  */
 export async function handleInTransactions<K, V, OutK, OutV>(
-  { world, loop, progress, signal, closed }: TransactionDeps<K, V>,
+  { cluster, group, loop, progress, signal, closed }: TransactionDeps<K, V>,
   producer: Producer<OutK, OutV>,
   handler: TransactionHandler<K, V, OutK, OutV>,
 ): Promise<void> {
+  const { world } = cluster
   let failures = 0
   let failedAt = Number.NEGATIVE_INFINITY
   const sizes = new CallSizes(producer.transactionTimeoutMs)
@@ -77,6 +81,7 @@ export async function handleInTransactions<K, V, OutK, OutV>(
           await handler(records, transaction, { attempt: attempts.next(owner, call.first), signal: owner.signal })
         } catch (error) {
           hasHandlerFailed = true
+          cluster.options.telemetry.counts.handlerErrors++
           if (!transaction.signal.aborted) keepSeek(cursor)
           throw error
         }
@@ -105,9 +110,24 @@ export async function handleInTransactions<K, V, OutK, OutV>(
       progress.aborted()
       if (closed.aborted) continue
       if (stopsRun(error, calls)) throw error
+      reportRetry({ cluster, group }, calls, { attempt: failures + 1, error })
       await sleep(world, backoff({ ...RETRY, world }, failures++), signal)
     }
   }
+}
+
+/** Makes an aborted transaction visible in the log and in `health()`, unless its partitions have been lost. */
+function reportRetry(
+  deps: { readonly cluster: Cluster; readonly group: string },
+  calls: readonly Call[],
+  failure: { readonly attempt: number; readonly error: unknown },
+): void {
+  const call = calls.findLast(({ owner }) => owner.isHeld)
+  if (call === undefined) return
+  const { owner, first: offset } = call
+  const { handled } = owner.cursor.queue
+  owner.failedOffset = handled <= offset ? handled : -1
+  logFailedCall(deps, { at: { topic: owner.topic, partition: owner.partition, offset }, ...failure })
 }
 
 function offsetRange(records: readonly { readonly offset: number }[]): Pick<Call, 'first' | 'last'> {

@@ -40,6 +40,7 @@ export class Member {
   private membership: Membership | null = null
   private session: Session | null = null
   private topics: readonly string[] = []
+  private hasReconciled = false
   private hasRevokedAll = false
   private replacing: Promise<void> | null = null
 
@@ -50,7 +51,10 @@ export class Member {
       listener: deps.listener,
       signal: deps.signal,
       onRebalance: deps.onRebalance,
-      onStep: (step) => this.membership?.onReconcileStep(step),
+      onStep: (step) => {
+ this.hasReconciled = true
+ this.membership?.onReconcileStep(step)
+},
       fail: (error) => this.failed(error),
     })
   }
@@ -59,6 +63,18 @@ export class Member {
   get groupMetadata(): ConsumerGroupMetadata {
     const { instanceId } = this.settings
     return { memberId: '', epoch: -1, ...this.membership?.identity, instanceId }
+  }
+
+  /** Whether the member is in its group and has received an assignment, even an empty one. */
+  get isJoined(): boolean {
+    return this.hasReconciled && this.groupMetadata.epoch > 0
+  }
+
+  /** Why the member is waiting for its coordinator, or null if it is not. */
+  get outage(): string | null {
+    const { cluster, coordinators } = this.deps
+    const isSilent = this.owned.length > 0 && this.awaitConfirmation(cluster.world.wallMs()) !== null
+    return coordinators.outage ?? (isSilent ? 'the coordinator has not responded for a session timeout' : null)
   }
 
   get owned(): readonly TopicPartition[] {

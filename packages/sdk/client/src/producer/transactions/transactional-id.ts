@@ -18,6 +18,7 @@ import { Coordinators } from '../../cluster/coordinators.ts'
 import { OffsetWrites } from '../../cluster/offset-writes.ts'
 import { isRetriableCode } from '../../error-reactions.ts'
 import { KafkaError, type TimeoutError, TransactionTimeoutError } from '../../errors.ts'
+import type { HealthSample } from '../../health/monitor.ts'
 import type { ProducerEpoch } from '../../records/batch-writer.ts'
 import { byTopic, type TopicPartition } from '../../records/topic-partition.ts'
 import type { RetryPolicy } from '../../retry.ts'
@@ -252,6 +253,12 @@ export class TransactionalId implements ProducerIds {
     this.state.moveTo(response.errorCode === ErrorCode.NONE ? 'ready' : 'fenced')
     if (this.state.isFenced) throw this.fencedError()
     this.producer = { producerId: response.producerId, producerEpoch: response.producerEpoch }
+  }
+
+  /** Describes the transactional ID for the producer's `HealthMonitor`. */
+  sample(): HealthSample {
+    const failure = this.state.isFenced ? { error: this.fencedError() } : null
+    return { failure, outage: this.coordinators.outage ?? this.groups.outage }
   }
 
   private fencedError(): KafkaError {
