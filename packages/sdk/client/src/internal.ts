@@ -13,3 +13,5 @@ export { readRetried, readRetryCause, type WaitingRetries, withoutErrorMessage }
 export type { HealthMonitor, HealthSample, HealthSource } from './health/monitor.ts'
 export { RateLimitedLog } from './telemetry/rate-limited-log.ts'
 export { isStartMark } from './group/offsets/group-start.ts'
+export { PROCESS } from './process-world.ts'
+export { sleep } from './world.ts'

@@ -1,5 +1,5 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, createClient } from '@millrace/client'
+import { type ClientWorld, createClientIn, PROCESS, sleep } from '@millrace/client/internal'
 import { clientOptions, type KafkaConfig } from './config.ts'
 import { toKafkaJSError } from './error-mapping.ts'
 import { KafkaJSError, KafkaJSNonRetriableError, KafkaJSNumberOfRetriesExceeded } from './errors.ts'
@@ -17,6 +17,8 @@ export interface KafkaContext {
   readonly transactionOffsets: TransactionOffsets
   /** Whether an external tracer instruments the producer, consumer or admin client. */
   readonly hasTracer?: boolean
+  /** The clock, timers and sockets of a simulator. Default: those of this process. */
+  readonly world?: ClientWorld
 }
 
 export interface SessionOptions {
@@ -40,6 +42,7 @@ export class Session {
   readonly logger: Logger
   readonly emitter: Emitter
   readonly retry: Retry
+  readonly world: ClientWorld
   private readonly context: KafkaContext
   private readonly options: SessionOptions
   private current: Client | null = null
@@ -52,6 +55,7 @@ export class Session {
   constructor(context: KafkaContext, options: SessionOptions) {
     this.context = context
     this.options = options
+    this.world = context.world ?? PROCESS
     this.logger = context.logger.namespace(NAMESPACES[options.role])
     this.emitter = new Emitter(options.role, options.events ?? commonEvents(options.role), this.logger)
     this.retry = resolveRetry(context.config.retry, options.retry)
@@ -90,6 +94,11 @@ export class Session {
     this.emitter.emit(`${this.options.role}.disconnect`)
   }
 
+  /** Resolves in the next turn of the event loop. */
+  nextTurn(): Promise<void> {
+    return new Promise((resolve) => void this.world.afterReading(resolve))
+  }
+
   /** Calls `run` with the native client, and converts a failure to a KafkaJS error. */
   async call<T>(run: (client: Client) => Promise<T>): Promise<T> {
     try {
@@ -125,18 +134,18 @@ export class Session {
         this.logger.error(`Failed to connect: ${message}`, { retryCount, retryTime: backoffMs })
         if (!retriable || retryCount >= retry.retries) throw this.failure(error)
         // Use a derived signal, because Node warns when one signal has many listeners.
-        await sleep(backoffMs, undefined, { signal: AbortSignal.any([signal]) }).catch(() => undefined)
+        await sleep(this.world, backoffMs, AbortSignal.any([signal]))
       }
     }
   }
 
   private createClient(): Client {
-    const { config, hasTracer = false } = this.context
+    const { config, world, hasTracer = false } = this.context
     const { role, metadataMaxAge, rackId } = this.options
     const openTelemetry = hasTracer ? null : fallbackTracing(config.openTelemetry)
     try {
       const shared = clientOptions(config, this.logger)
-      return createClient({
+      const options = {
         ...shared,
         retryTimeoutMs: Math.max(MIN_RETRY_MS, retryBudgetMs(this.retry)),
         // Enforce a minimum, because the native client refreshes at this interval even while idle.
@@ -144,7 +153,8 @@ export class Session {
         rack: rackId || undefined,
         onRequest: requestListener(this.emitter, role, shared.clientId),
         ...(openTelemetry && { openTelemetry }),
-      })
+      }
+      return world === undefined ? createClient(options) : createClientIn(world, options)
     } catch (error) {
       throw toKafkaJSError(error)
     }

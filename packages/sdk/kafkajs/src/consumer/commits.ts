@@ -33,13 +33,14 @@ export class Commits {
   private readonly resolvedPartitions = new Map<string, Set<number>>()
   /** Each partition's latest commit in flight. */
   private readonly inFlight = new Map<string, { readonly offset: number; readonly committing: Promise<void> }>()
-  private lastMs = Date.now()
+  private lastMs: number
   private resolvedSinceLast = 0
   /** The most recent end-of-batch commit. It never rejects. */
   private background: Promise<void> = Promise.resolve()
 
   constructor(deps: CommitsDeps, { autoCommit = true, autoCommitInterval, autoCommitThreshold }: ConsumerRunConfig) {
     this.deps = deps
+    this.lastMs = deps.session.world.wallMs()
     this.isAutomatic = autoCommit
     this.intervalMs = autoCommitInterval ?? null
     this.threshold = autoCommitThreshold ?? Number.POSITIVE_INFINITY
@@ -48,7 +49,7 @@ export class Commits {
   /** Whether `autoCommitInterval` or `autoCommitThreshold` has been reached. */
   get isDue(): boolean {
     const { intervalMs } = this
-    return this.resolvedSinceLast >= this.threshold || (intervalMs !== null && Date.now() - this.lastMs >= intervalMs)
+    return this.resolvedSinceLast >= this.threshold || (intervalMs !== null && this.deps.session.world.wallMs() - this.lastMs >= intervalMs)
   }
 
   countResolved({ topic, partition }: TopicPartition, offsets: number): void {
@@ -80,7 +81,7 @@ export class Commits {
     trackOverlappingCommit(this.deps.groupId, committing)
     await previous
     // Yield, so that the request is written before the next handler occupies the event loop.
-    await new Promise(setImmediate)
+    await this.deps.session.nextTurn()
   }
 
   /**
@@ -127,7 +128,7 @@ export class Commits {
       await consumer.commit(offsets, options).catch((error: unknown) => Promise.reject(session.failure(error)))
       if (topics.length > 0) onCommit(topics)
     }
-    this.lastMs = Date.now()
+    this.lastMs = this.deps.session.world.wallMs()
   }
 }
 

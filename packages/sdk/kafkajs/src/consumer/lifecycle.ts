@@ -1,4 +1,5 @@
 import type { Health } from '@millrace/client'
+import type { ClientTimer } from '@millrace/client/internal'
 import { refuse } from './arguments.ts'
 import { EVENTS } from './events.ts'
 import { fields, shouldRestart } from './failures.ts'
@@ -15,7 +16,7 @@ export class Lifecycle {
    * counter changes.
    */
   private epoch = 0
-  private restartTimer: NodeJS.Timeout | undefined
+  private restartTimer: ClientTimer | undefined
   /** The last crash, until the consumer runs again or is stopped. */
   private crashed: { readonly message: string | undefined; readonly restart: boolean } | null = null
 
@@ -89,7 +90,7 @@ export class Lifecycle {
   }
 
   private async crash(error: Error, config: ConsumerRunConfig, epoch: number): Promise<void> {
-    const { logger, emitter, retry } = this.deps.session
+    const { logger, emitter, retry, world } = this.deps.session
     const { groupId } = this.deps.config
     const { name, message, stack, retryCount, retryTime = retry.initialRetryTime } = fields(error)
     const isCancelled = (): boolean => epoch !== this.epoch
@@ -103,12 +104,12 @@ export class Lifecycle {
     emitter.emit(EVENTS.CRASH, { error, groupId, restart })
     if (!restart || isCancelled()) return
     logger.error(`Restarting the consumer in ${retryTime}ms`, { groupId, retryCount, retryTime })
-    this.restartTimer = setTimeout(() => void this.run(config), retryTime)
+    this.restartTimer = world.after(retryTime, () => void this.run(config))
   }
 
   private cancelRestart(): void {
     this.epoch++
     this.crashed = null
-    clearTimeout(this.restartTimer)
+    this.restartTimer?.cancel()
   }
 }

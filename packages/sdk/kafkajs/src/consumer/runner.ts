@@ -130,7 +130,7 @@ export class Runner {
     const { session, config } = this.deps
     for (let seen = -1; seen !== this.heartbeatCalls;) {
       seen = this.heartbeatCalls
-      await waitAtMost(shutdown, sessionTimeout(config))
+      await waitAtMost(this.deps.session, shutdown, sessionTimeout(config))
       if (!this.calls.has(call)) return shutdown
     }
     session.logger.warn('A handler seems to await stop() or disconnect(), which wait for it. Remove that await.', {
@@ -309,13 +309,13 @@ export class Runner {
     // Emit `GROUP_JOIN` only once the start offsets are known. Request-reply applications produce a request right after
     // this event. Without `fromBeginning`, the consumer would miss a reply that was written before it looked up the log
     // end.
-    await waitAtMost(this.consumer.positionsKnown(), POSITIONS_WAIT_MS)
+    await waitAtMost(this.deps.session, this.consumer.positionsKnown(), POSITIONS_WAIT_MS)
     if (this.isStopping) return
     emitter.emit(EVENTS.GROUP_JOIN, payload)
     // Programs match on the words "Consumer has joined the group".
     logger.info('Consumer has joined the group', payload)
     this.firstJoin.resolve()
-    await new Promise(setImmediate)
+    await this.deps.session.nextTurn()
   }
 
   private reportUnsubscribed(assignment: readonly TopicPartition[]): void {
@@ -339,8 +339,8 @@ export class Runner {
   }
 }
 
-async function waitAtMost(promise: Promise<void>, ms: number): Promise<void> {
+async function waitAtMost({ world }: Session, promise: Promise<void>, ms: number): Promise<void> {
   const late = Promise.withResolvers<void>()
-  const timer = setTimeout(late.resolve, ms)
-  await Promise.race([promise, late.promise]).finally(() => clearTimeout(timer))
+  const timer = world.after(ms, late.resolve)
+  await Promise.race([promise, late.promise]).finally(() => timer.cancel())
 }

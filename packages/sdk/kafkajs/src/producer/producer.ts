@@ -1,4 +1,3 @@
-import { clearTimeout, setTimeout } from 'node:timers'
 import type { FailedAttempt, Health, Producer as NativeProducer, ProducerOptions } from '@millrace/client'
 import { KafkaJSError, KafkaJSNonRetriableError } from '../errors.ts'
 import { commonEvents } from '../events.ts'
@@ -79,6 +78,7 @@ class ProducerAdapter {
     this.options = producerOptions(context.config, config)
     this.transactionalId = config.transactionalId
     this.routing = {
+      world: session.world,
       partitioner: (config.createPartitioner ?? Partitioners.DefaultPartitioner)(),
       createsTopics: Boolean((config.allowAutoTopicCreation as unknown) ?? true),
       metadataMaxAgeMs: numberOption('metadataMaxAge', config.metadataMaxAge, 300_000),
@@ -196,11 +196,11 @@ class ProducerAdapter {
     const { current, session } = this
     if (current === null) return session.disconnect()
     const { client } = session
-    const deadline = setTimeout(() => void client.close({ timeoutMs: 0 }), DISCONNECT_TIMEOUT_MS)
+    const deadline = session.world.after(DISCONNECT_TIMEOUT_MS, () => void client.close({ timeoutMs: 0 }))
     await Promise.all([current.router.drained(), current.handle?.settled()])
     this.current = null
     await session.disconnect()
-    clearTimeout(deadline)
+    deadline.cancel()
   }
 }
 

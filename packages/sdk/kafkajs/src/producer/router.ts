@@ -1,4 +1,3 @@
-import { performance } from 'node:perf_hooks'
 import { getOrInsert } from '@millrace/base'
 import {
   type Client,
@@ -7,6 +6,7 @@ import {
   TimeoutError,
   type TopicMetadata,
 } from '@millrace/client'
+import type { ClientWorld } from '@millrace/client/internal'
 import { toKafkaJSError } from '../error-mapping.ts'
 import { type KafkaJSError, KafkaJSNonRetriableError } from '../errors.ts'
 import { toPartitionMetadata } from '../metadata.ts'
@@ -15,6 +15,7 @@ import { toRecord } from './messages.ts'
 import type { ICustomPartitioner, TopicMessages } from './types.ts'
 
 export interface RouterOptions {
+  readonly world: ClientWorld
   readonly partitioner: ReturnType<ICustomPartitioner>
   readonly createsTopics: boolean
   readonly metadataMaxAgeMs: number
@@ -70,7 +71,7 @@ export class Router {
 
   private freshMetadata(topic: string): TopicMetadata | null {
     const cached = this.waiting.has(topic) ? null : this.client.cachedMetadata(topic)
-    return cached !== null && performance.now() - cached.fetchedAt < this.options.metadataMaxAgeMs ? cached : null
+    return cached !== null && this.options.world.now() - cached.fetchedAt < this.options.metadataMaxAgeMs ? cached : null
   }
 
   private async routeLater<T>(batch: readonly TopicMessages[], write: Write<T>): Promise<T> {
@@ -93,12 +94,12 @@ export class Router {
    * time out too early. Sends also share lookups, so this send may join one that is about to time out.
    */
   private async waitForMetadata(topic: string): Promise<TopicMetadata> {
-    const startedAt = performance.now()
+    const startedAt = this.options.world.now()
     for (;;) {
       try {
         return await this.lookUp(topic)
       } catch (error) {
-        const attempt = { topic, wasSent: false, sendCount: 0, unreachableMs: performance.now() - startedAt }
+        const attempt = { topic, wasSent: false, sendCount: 0, unreachableMs: this.options.world.now() - startedAt }
         if (!(error instanceof TimeoutError && this.options.mayRetry({ ...attempt, error }))) throw error
       }
     }
@@ -119,7 +120,7 @@ export class Router {
   private toRecords(batch: readonly TopicMessages[], topics: readonly TopicMetadata[]): ProducerRecord[] {
     const { partitioner } = this.options
     const records: ProducerRecord[] = []
-    const nowMs = Date.now()
+    const nowMs = this.options.world.wallMs()
     batch.forEach(({ topic, messages }, at) => {
       const metadata = topics[at] as TopicMetadata
       let partitionMetadata = this.partitions.get(metadata)
