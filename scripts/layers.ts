@@ -37,6 +37,8 @@ const E2E_INTERNALS =
  * but the published streams package must not export test code.
  */
 const STREAMS_MODEL = '/sdk/streams/test/model/index.ts'
+/** The same for the KafkaJS replacement, whose published layout must be that of kafkajs. */
+const SIMULATED_KAFKAJS = '/sdk/kafkajs/test/simulated.ts'
 
 const CORE = ['base', 'settings', 'codec', 'records', 'protocol', 'rpc', 'security']
 const MACHINES = ['raft', 'metadata', 'replication', 'groups', 'transactions', 'share']
@@ -249,7 +251,7 @@ function checkImports(name: string, allowed: readonly string[], path: string): v
       problems.push(`${where}: import the package itself, not its file ${specifier}`)
     if (specifier.startsWith('node:') && PURE.includes(name))
       problems.push(`${where}: ${name} is pure and may not import ${specifier}`)
-    if (name === 'sim' && specifier.endsWith(STREAMS_MODEL)) continue
+    if (name === 'sim' && [STREAMS_MODEL, SIMULATED_KAFKAJS].some((path) => specifier.endsWith(path))) continue
     if (specifier.startsWith('.') && relative(sourceOf(name), join(dirname(path), specifier)).startsWith('..'))
       problems.push(`${where}: ${specifier} is outside of the package`)
   }

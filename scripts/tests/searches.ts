@@ -121,6 +121,8 @@ function simulations(seed: number): readonly Search[] {
     scenario('undeletes', ['sim', 'tiering', 'server'], 60),
     scenario('migration', ['sim', 'migration'], 30),
     scenario('streams', ['sim', 'streams'], 60),
+    scenario('kafkajs', ['sim', 'client', 'kafkajs'], 30),
+    scenario('services', ['sim', 'client'], 30),
     scenario('schedules', ['sim', 'scheduler', 'server'], 30),
     scenario('disks', ['sim', 'broker', 'storage'], 30),
     scenario('clocks', ['sim', 'broker', 'tiering'], 30),

@@ -28,6 +28,8 @@ const RUNS: readonly (Omit<ManyOptions, 'seconds'> & { readonly first: number })
   { scenario: 'clocks', first: 1, count: 12 },
   { scenario: 'operators', first: 1, count: 12 },
   { scenario: 'streams', first: 1, count: 21 },
+  { scenario: 'kafkajs', first: 1, count: 10 },
+  { scenario: 'services', first: 1, count: 10 },
   { scenario: 'schedules', first: 1, count: 10 },
 ]
 

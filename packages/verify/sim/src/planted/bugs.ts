@@ -17,6 +17,7 @@ import { REPLICATION_BUGS } from './replication-bugs.ts'
 import { RESILIENCE_BUGS } from './resilience-bugs.ts'
 import { RESTORE_BUGS } from './restore-bugs.ts'
 import { SCHEDULE_BUGS } from './schedule-bugs.ts'
+import { SERVICE_BUGS } from './service-bugs.ts'
 import { STORAGE_BUGS } from './storage-bugs.ts'
 import { STREAMS_BUGS } from './streams-bugs.ts'
 import { TIERED_BUGS } from './tiered-bugs.ts'
@@ -42,6 +43,7 @@ export const BUG_GROUPS: ReadonlyMap<string, readonly PlantedBug[]> = new Map([
   ['restores', RESTORE_BUGS],
   ['undeletes', UNDELETE_BUGS],
   ['schedules', SCHEDULE_BUGS],
+  ['services', SERVICE_BUGS],
   ['streams', STREAMS_BUGS],
   ['migration', MIGRATION_BUGS],
   ['moves', MOVE_BUGS],

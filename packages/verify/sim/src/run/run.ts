@@ -42,7 +42,7 @@ export async function runPlan(plan: Plan, options: RunOptions = {}): Promise<Run
 }
 
 async function simulationOf(plan: Plan): Promise<Simulation> {
-  const { restores, undeletes, schedules, streams, keepUp, sick, maintenance } = plan
+  const { restores, undeletes, schedules, streams, keepUp, sick, maintenance, services } = plan
   const drivenBy = (newRun: (deps: ScenarioDeps) => ScenarioRun): Simulation =>
     new Simulation(
       plan,
@@ -52,6 +52,10 @@ async function simulationOf(plan: Plan): Promise<Simulation> {
   if (maintenance !== undefined) {
     const { MaintenanceRun } = await import('./scenarios/maintenance-run.ts')
     return drivenBy((deps) => new MaintenanceRun(maintenance, deps))
+  }
+  if (services !== undefined) {
+    const [{ ServicesRun }] = await Promise.all([import('./scenarios/services-run.ts'), preloadModules()])
+    return drivenBy((deps) => new ServicesRun(services, deps))
   }
   if (sick !== undefined) return drivenBy((deps) => new SickRun(sick, deps))
   if ((plan.tiered ?? restores ?? undeletes ?? schedules ?? streams) !== undefined) await preloadModules()

@@ -46,6 +46,8 @@ const SHAPES_BY_SCENARIO: Partial<Record<ScenarioName | 'random', typeof SHAPES>
   restores: { one: 10, three: 84, five: 0, split: 6 },
   undeletes: { one: 10, three: 84, five: 0, split: 6 },
   clocks: { one: 20, three: 65, five: 5, split: 10 },
+  kafkajs: { one: 60, three: 40, five: 0, split: 0 },
+  services: { one: 60, three: 40, five: 0, split: 0 },
   schedules: { one: 15, three: 80, five: 5, split: 0 },
   streams: { one: 85, three: 15, five: 0, split: 0 },
   migration: { one: 5, three: 90, five: 0, split: 5 },

@@ -8,6 +8,7 @@ import type { ProgramPlan } from '../../workload/programs/plan.ts'
 import type { TieredPlan } from '../../workload/tiered/plan.ts'
 import type { QueuesPlan } from '../../workload/queues/plan.ts'
 import type { SchedulesPlan } from '../../workload/schedules/plan.ts'
+import type { ServicesPlan } from '../../workload/services/plan.ts'
 import type { StreamsPlan } from '../../workload/streams/plan.ts'
 import type { Action } from './action.ts'
 import type { MaintenancePlan, SickPlan } from './degraded.ts'
@@ -222,6 +223,8 @@ export interface Plan {
   readonly undeletes?: UndeletesPlan
   /** Programs that schedule records. */
   readonly schedules?: SchedulesPlan
+  /** A service whose instances use the KafkaJS replacement or the client. */
+  readonly services?: ServicesPlan
   /** A stream processing application. */
   readonly streams?: StreamsPlan
   /** Reduced internal limits. If absent, the production limits apply. */

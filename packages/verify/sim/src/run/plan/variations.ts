@@ -20,6 +20,7 @@ import { withRestores, withSlowBackups } from '../scenarios/restore-plans.ts'
 import { withRestorePoints, withUndeletes } from '../scenarios/restore-points-plan.ts'
 import type { ScenarioName } from '../scenarios/scenarios.ts'
 import { withSchedules } from '../scenarios/schedules-plan.ts'
+import { withServices } from '../scenarios/services-plan.ts'
 import { withStreams } from '../scenarios/streams-plan.ts'
 import { withTierHandovers, withTiers } from '../scenarios/tiered-plan.ts'
 import { withFinalization } from '../operations/finalization.ts'
@@ -64,6 +65,8 @@ const SCENARIO_VARIATIONS: Partial<Record<ScenarioName, Variation>> = {
   undeletes: withUndeletes,
   clocks: withWrongClocks,
   schedules: withSchedules,
+  kafkajs: (plan) => withServices(plan, ['eachMessage', 'eachBatch']),
+  services: (plan) => withServices(plan, ['run', 'transactions', 'queue']),
   streams: (plan) => withStreams(withoutFaultsAndClients(plan)),
   'lasting-fault': withLastingFault,
   'odd-names': (plan) => withForeignFiles(withDrawnNames(until(plan, 20 * S))),

@@ -331,6 +331,8 @@ const SCENARIOS = {
   consumers: none,
   'stalled-consumers': none,
   'keep-up': none,
+  kafkajs: none,
+  services: none,
   queues: none,
   'queue-races': none,
   tiered: none,

@@ -29,13 +29,15 @@ export async function shrink(plan: Plan, atUs: number, stillFails: StillFails): 
   await ddmin(Object.entries(best.limits ?? {}), (kept) => attempt({ ...best, limits: Object.fromEntries(kept) }))
   await reduceClients(() => best, attempt)
   await reducePrograms(() => best, attempt)
-  const { consumers, queues, tiered, schedules, maintenance } = best
+  const { consumers, queues, tiered, schedules, services, maintenance } = best
   if (consumers !== undefined)
     await ddmin(consumers.steps, (steps) => attempt({ ...best, consumers: { ...consumers, steps } }))
   if (queues !== undefined) await ddmin(queues.steps, (steps) => attempt({ ...best, queues: { ...queues, steps } }))
   if (tiered !== undefined) await ddmin(tiered.steps, (steps) => attempt({ ...best, tiered: { ...tiered, steps } }))
   if (schedules !== undefined)
     await ddmin(schedules.steps, (steps) => attempt({ ...best, schedules: { ...schedules, steps } }))
+  if (services !== undefined)
+    await ddmin(services.steps, (steps) => attempt({ ...best, services: { ...services, steps } }))
   if (maintenance !== undefined)
     await ddmin(maintenance.steps, (steps) => attempt({ ...best, maintenance: { ...maintenance, steps } }))
   const acts = await ddmin(best.acts, (kept) => attempt({ ...best, acts: kept }))

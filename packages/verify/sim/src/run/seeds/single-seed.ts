@@ -86,6 +86,7 @@ export function describePlan(plan: Plan): string {
     ...(plan.isMoving === true ? [`migration: ${drawMigrationPlan(plan.seed).trap}`] : []),
     ...(plan.undeletes === undefined ? [] : [`undeletes ${JSON.stringify(plan.undeletes)}`]),
     ...(plan.restores === undefined ? [] : [`restores ${JSON.stringify(plan.restores)}`]),
+    ...(plan.services === undefined ? [] : [`services ${JSON.stringify(plan.services)}`]),
     ...(plan.schedules === undefined ? [] : [`schedules ${JSON.stringify(plan.schedules)}`, describeClocks(plan)]),
     ...(plan.streams === undefined ? [] : [`streams ${JSON.stringify(plan.streams)}`]),
     ...(plan.sick === undefined ? [] : [`sick ${JSON.stringify(plan.sick)}`]),
