@@ -26,6 +26,7 @@ const APP = "app: import('@millrace/streams').App"
 const GIVEN: Readonly<Record<string, readonly string[]>> = {
   'develop/admin': [CLIENT],
   'develop/consumer': [CLIENT, 'url: string', 'charge: Handler', 'store: Handler', 'handle: Handler'],
+  'develop/health': ["consumer: import('@millrace/client').Consumer"],
   'develop/opentelemetry': [
     "consumer: import('@millrace/client').Consumer",
     "producer: import('@millrace/client').Producer",

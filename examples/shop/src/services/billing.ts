@@ -2,7 +2,7 @@
 // the order's offset in one transaction.
 import { json } from '@millrace/client'
 import { type Email, type Invoice, type Order, ORDER_V1, PAYMENT_TERM_MS, type PaymentReminder } from '../records.ts'
-import { client, registry } from './environment.ts'
+import { client, registry, watchHealth } from './environment.ts'
 
 // With a fixed instance ID, a restarted process takes over at once, instead of waiting for the old one's session to
 // expire.
@@ -13,6 +13,7 @@ const consumer = client.consumer({
   value: registry.avro({ schema: ORDER_V1 }),
 })
 const producer = client.producer({ transactionalId: 'billing-1', value: json<Invoice | Email | PaymentReminder>() })
+watchHealth(consumer, producer)
 process.once('SIGTERM', () => void client.close())
 
 function bill({ id: orderId, customerId, cents }: Order) {

@@ -5,7 +5,7 @@ import { trace } from '@opentelemetry/api'
 import { Pool } from 'pg'
 import { type Customer, type Order, ORDER_V1 } from '../records.ts'
 import { Ledger } from '../verdict/ledger.ts'
-import { client, registry, variable } from './environment.ts'
+import { client, registry, variable, watchHealth } from './environment.ts'
 
 const COUNTRIES = ['BR', 'DE', 'IN', 'JP', 'US'] as const
 
@@ -13,6 +13,7 @@ const database = new Pool({ connectionString: variable('DATABASE_URL') })
 const ledger = new Ledger(variable('LEDGER_DIRECTORY'))
 const tracer = trace.getTracer('shop')
 const producer = client.producer({ value: registry.avro<Order>({ schema: ORDER_V1 }) })
+watchHealth(producer)
 
 async function signUp(): Promise<Customer> {
   const id = randomUUID()

@@ -2,11 +2,12 @@
 import { json } from '@millrace/client'
 import type { Email } from '../records.ts'
 import { Ledger } from '../verdict/ledger.ts'
-import { client, variable } from './environment.ts'
+import { client, variable, watchHealth } from './environment.ts'
 
 const ledger = new Ledger(variable('LEDGER_DIRECTORY'))
 const queue = client.queue({ group: 'emails', topics: ['emails'], value: json<Email>() })
 const producer = client.producer()
+watchHealth(queue, producer)
 process.once('SIGTERM', () => void client.close())
 
 /** Pays an invoice, which cancels the reminder that billing has scheduled. Safe to call repeatedly. */
