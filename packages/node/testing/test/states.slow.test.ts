@@ -130,3 +130,12 @@ it('a group has caught up if only markers and aborted records follow, but not be
   await producer.transaction((tx) => tx.send(order))
   await expectBehind()
 })
+
+it('a stopped group has not caught up with a partition in which it has never committed', async () => {
+  const records = [0, 1].map((partition) => ({ partition, value: 'order' }))
+  await using cluster = await createTestCluster({ topics: { orders: { partitions: 2, records } } })
+  await cluster.client.admin.groups.alterOffsets('billing', [{ topic: 'orders', partition: 0, offset: 1 }])
+  await expect
+    .poll(() => cluster.caughtUp('billing', SHORT).catch((error: Error) => error.message))
+    .toMatch(/Behind: orders-1 at no offset of 1/)
+})

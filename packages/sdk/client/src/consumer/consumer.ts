@@ -62,7 +62,11 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
     this.fetchLoop = fetchLoop
     this.loop = new RecordLoop({ fetchLoop, decoder, counts: { recordsHandled: 0 }, isAtEnd, close })
     const name = `consumer of ${[...new Set(options.assign.map(({ topic }) => topic))].join(', ')}`
-    this.monitor = new HealthMonitor(cluster, { name, stallTimeoutMs: options.stallTimeoutMs, sample: () => this.sample() })
+    this.monitor = new HealthMonitor(cluster, {
+      name,
+      stallTimeoutMs: options.stallTimeoutMs,
+      sample: () => this.sample(),
+    })
     const forgetSignal = closeOnAbort(options.signal, () => this.close())
     const stopped = (): void => {
       if (this.loop.current !== null) fetchLoop.markHandled(this.loop.current)

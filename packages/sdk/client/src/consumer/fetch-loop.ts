@@ -262,7 +262,9 @@ export class FetchLoop {
     if (owner.firstUncommitted !== null && offset <= owner.firstUncommitted.offset) owner.firstUncommitted = null
     owner.replaceCursor({
       topicId:
-        range.unresolvedStart === 'committed' ? (this.deps.cluster.cachedTopic(owner.topic)?.topicId ?? topicId) : topicId,
+        range.unresolvedStart === 'committed'
+          ? (this.deps.cluster.cachedTopic(owner.topic)?.topicId ?? topicId)
+          : topicId,
       start: { offset, epoch: -1 },
       // The end offset may still have to be looked up.
       unresolvedStart: range.unresolvedStart !== null && range.untilEnd ? { offset } : null,

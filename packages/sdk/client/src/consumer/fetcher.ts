@@ -9,7 +9,13 @@ import { BatchReader, measureBatches } from '../records/batch-reader.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 import { backoff } from '../retry.ts'
 import { needing } from '../security/authorization-error.ts'
-import { type FetchPosition, fetchRecords, type FetchSettings, forTopic, throttledFetchBytes } from './fetch-requests.ts'
+import {
+  type FetchPosition,
+  fetchRecords,
+  type FetchSettings,
+  forTopic,
+  throttledFetchBytes,
+} from './fetch-requests.ts'
 import { WHOLE_LOG, type Cursor, type FetchRange, type OwnedPartition } from './cursor.ts'
 import { OffsetFetcher } from './offset-fetcher.ts'
 import { IN_SYNC_CHECK_MS, ReadReplicas } from './read-replicas.ts'
@@ -271,9 +277,9 @@ export class Fetcher {
     cursor.failures = 0
     const isStillUnreadable = cursor.isUnreadable && !hasRecords && cursor.queue.fetched.offset < cursor.logEnd
     if (!isStillUnreadable) {
- cursor.failingSince = null
- cursor.lastError = null
-}
+      cursor.failingSince = null
+      cursor.lastError = null
+    }
     if (hasRecords) this.bufferRecords(cursor, data, isFirst)
   }
 

@@ -284,7 +284,11 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     const { tracing } = cluster.options
     const traced: typeof handler =
       tracing === null ? handler : (...args) => tracing.process(group, args[0], () => handler(...args))
-    await handleInTransactions({ cluster, group, loop, progress, signal, closed: this.leaving.signal }, producer, traced)
+    await handleInTransactions(
+      { cluster, group, loop, progress, signal, closed: this.leaving.signal },
+      producer,
+      traced,
+    )
   }
 
   /** This member's handled offsets, for passing to a transaction's `commitOffsets`. */
@@ -388,7 +392,8 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     this.join(deadLetter, retries).catch((error: unknown) => {
       if (!this.stopped.aborted) this.fail(error)
     })
-    if (this.settings.from !== 'earliest' && this.settings.commitStart !== false) void this.partitions.commitStartOffsets()
+    if (this.settings.from !== 'earliest' && this.settings.commitStart !== false)
+      void this.partitions.commitStartOffsets()
     if (this.settings.commit === 'handled') void this.commits.autoCommit(this.settings.commitIntervalMs)
     void this.renewal.run(this.stopped)
     const { committedOnly, maxWaitMs } = this.settings

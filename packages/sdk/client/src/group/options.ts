@@ -17,7 +17,14 @@ export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
     DecodingOptions<K, V>,
     Pick<
       ConsumerOptions,
-      'maxWaitMs' | 'minBytes' | 'rack' | 'maxPartitionBytes' | 'maxBatchRecords' | 'prefetchBytes' | 'committedOnly' | 'stallTimeoutMs'
+      | 'maxWaitMs'
+      | 'minBytes'
+      | 'rack'
+      | 'maxPartitionBytes'
+      | 'maxBatchRecords'
+      | 'prefetchBytes'
+      | 'committedOnly'
+      | 'stallTimeoutMs'
     > {
   /** The group's name. Its members share the partitions of the topics. */
   readonly group: string

@@ -59,7 +59,9 @@ export class HealthMonitor {
     this.source = source
     this.stallTimeoutMs = source.stallTimeoutMs ?? STALL_TIMEOUT_MS
     this.sampledMs = cluster.world.now()
-    this.timer = cluster.world.every(Math.min(SAMPLE_MS, Math.ceil(this.stallTimeoutMs / 4)), () => this.check()).unref()
+    this.timer = cluster.world
+      .every(Math.min(SAMPLE_MS, Math.ceil(this.stallTimeoutMs / 4)), () => this.check())
+      .unref()
     if (cluster.signal.aborted) this.close()
   }
 

@@ -13,6 +13,7 @@ import { expect, test } from 'vitest'
 import { Causes } from '../../src/dead-letters/causes.ts'
 import { parseDeadLetter, headersToSend } from '../../src/dead-letters/headers.ts'
 import type { DeadLetter } from '../../src/dead-letters/types.ts'
+import { retryTopic } from '../../src/records/retried.ts'
 
 type Pairs = readonly (readonly [string, string | null])[]
 type Stored = { readonly key: string | null; readonly value: string | null; readonly headers: Pairs }
@@ -172,4 +173,15 @@ test("a dead letter of Spring's retry topics returns to the main topic, without 
     attempts: 2,
     headers: headersOf(OWN),
   })
+})
+
+test("a broker's dead letter of a delayed retry has the origin and the headers of the original record", () => {
+  const retry = Object.entries({ topic: 'orders', partition: '1', offset: '1', timestamp: '5', failures: '2' })
+  const broker = Object.entries({ topic: retryTopic('workers'), partition: '0', offset: '9', 'delivery.count': '1' })
+  const headers: Pairs = [
+    ...OWN,
+    ...retry.map(([name, value]) => [`millrace-retry-${name}`, value] as const),
+    ...broker.map(([name, value]) => [`__dlq.errors.${name}`, value] as const),
+  ]
+  expect(read({ headers })).toMatchObject({ ...FROM_ORDERS, state: 'waiting', attempts: 3, headers: headersOf(OWN) })
 })

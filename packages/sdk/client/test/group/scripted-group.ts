@@ -27,6 +27,8 @@ export class ScriptedGroup {
   readonly leaderEpochs = new Map<string, number>()
   /** The partitions of every topic that members get; null for all. */
   assigned: readonly number[] | null = null
+  /** The partitions that a member has last reported as its own. */
+  claimed: readonly number[] = []
   /** Heartbeats are refused with this error until the member joins again. */
   refusal: ErrorCode = ErrorCode.NONE
   /** If set, heartbeats get no response. */
@@ -120,6 +122,7 @@ export class ScriptedGroup {
   private heartbeat(request: ConsumerGroupHeartbeatRequest): ConsumerGroupHeartbeatResponse {
     const { memberId, memberEpoch, subscribedTopicNames, topicPartitions, rebalanceTimeoutMs } = request
     this.beats++
+    this.claimed = topicPartitions?.flatMap(({ partitions }) => partitions) ?? this.claimed
     for (const [resolve, beats] of this.awaited) if (beats === this.beats) resolve()
     if (memberEpoch === 0) this.refusal = ErrorCode.NONE
     const { refusal } = this

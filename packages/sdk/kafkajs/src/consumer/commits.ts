@@ -49,7 +49,10 @@ export class Commits {
   /** Whether `autoCommitInterval` or `autoCommitThreshold` has been reached. */
   get isDue(): boolean {
     const { intervalMs } = this
-    return this.resolvedSinceLast >= this.threshold || (intervalMs !== null && this.deps.session.world.wallMs() - this.lastMs >= intervalMs)
+    return (
+      this.resolvedSinceLast >= this.threshold ||
+      (intervalMs !== null && this.deps.session.world.wallMs() - this.lastMs >= intervalMs)
+    )
   }
 
   countResolved({ topic, partition }: TopicPartition, offsets: number): void {

@@ -83,7 +83,12 @@ export class Runner {
     const consumer = this.createConsumer(concurrency)
     const onCommit = (topics: unknown): void => session.emitter.emit(EVENTS.COMMIT_OFFSETS, { ...this.member, topics })
     const commits = new Commits({ session, groupId, consumer, onCommit, fail: this.fail }, config)
-    const controls = new PartitionControls({ consumer, commitsSeeks: commits.isAutomatic, isRebalancing: () => this.isRebalancing, fail: this.fail })
+    const controls = new PartitionControls({
+      consumer,
+      commitsSeeks: commits.isAutomatic,
+      isRebalancing: () => this.isRebalancing,
+      fail: this.fail,
+    })
     this.consumer = consumer
     this.commits = commits
     this.controls = controls

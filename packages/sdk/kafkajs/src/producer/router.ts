@@ -71,7 +71,9 @@ export class Router {
 
   private freshMetadata(topic: string): TopicMetadata | null {
     const cached = this.waiting.has(topic) ? null : this.client.cachedMetadata(topic)
-    return cached !== null && this.options.world.now() - cached.fetchedAt < this.options.metadataMaxAgeMs ? cached : null
+    return cached !== null && this.options.world.now() - cached.fetchedAt < this.options.metadataMaxAgeMs
+      ? cached
+      : null
   }
 
   private async routeLater<T>(batch: readonly TopicMessages[], write: Write<T>): Promise<T> {

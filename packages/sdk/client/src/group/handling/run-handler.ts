@@ -57,11 +57,8 @@ export async function runHandler<K, V>(
    * Handles a failed attempt. Resolves with the time of the next attempt, or with null if the record was written to the
    * retry topic or the dead letter topic. Rejects if the record can be neither retried nor dead-lettered.
    */
-  const afterFailure = async (
-    { cursor, entry }: Task,
-    retried: Retried,
-    { error, given }: Failure,
-  ): Promise<number | null> => {
+  const afterFailure = async (task: Task, retried: Retried, { error, given }: Failure): Promise<number | null> => {
+    const { cursor, entry } = task
     const { failures, record } = retried
     // Hold back a `DecodingError` until all earlier records are handled. With key order, some may still be in progress.
     // An operator reacts to this error by moving the group past the bad record, which would skip those earlier records
@@ -73,7 +70,8 @@ export async function runHandler<K, V>(
     // A missing permission is not the record's fault, and would fail every other record, too.
     if (!cursor.owner.isHeld || isAccessError(error)) throw error
     const persist = <T>(write: () => Promise<T>): Promise<T> => outlastOutage(write, cursor.owner)
-    if (retries !== null && !isFinal(error) && (await persist(() => retries.scheduleOrRecreate(retried, error)))) return null
+    if (retries !== null && !isFinal(error) && (await persist(() => retries.scheduleOrRecreate(retried, error))))
+      return null
     if (retries === null && failures + 1 < attempts && !isFinal(error))
       return world.now() + backoff({ world, backoffMs, backoffMaxMs }, failures)
     // Report the position in the retry topic, because that is where the group is stuck.

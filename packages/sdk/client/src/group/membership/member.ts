@@ -52,9 +52,9 @@ export class Member {
       signal: deps.signal,
       onRebalance: deps.onRebalance,
       onStep: (step) => {
- this.hasReconciled = true
- this.membership?.onReconcileStep(step)
-},
+        this.hasReconciled = true
+        this.membership?.onReconcileStep(step)
+      },
       fail: (error) => this.failed(error),
     })
   }

@@ -140,9 +140,10 @@ export class GroupStart {
    * survives in one partition of the topic.
    */
   mark(topicPartition: IdentifiedPartition): { readonly metadata?: string } {
-    const partitions = this.from(topicPartition.topic) === 'latest'
-      ? this.initialPartitionCount(topicPartition)
-      : Number.POSITIVE_INFINITY
+    const partitions =
+      this.from(topicPartition.topic) === 'latest'
+        ? this.initialPartitionCount(topicPartition)
+        : Number.POSITIVE_INFINITY
     if (partitions === Number.POSITIVE_INFINITY) return {}
     const since = Math.min(this.since.member, this.since.group)
     const time = since === Number.POSITIVE_INFINITY ? '' : ` since=${since} topics=${this.subscription}`

@@ -1,5 +1,10 @@
 import { ErrorCode } from '@millrace/base'
-import { ConsumerGroupHeartbeatApi, type ConsumerGroupHeartbeatRequest, MetadataApi } from '@millrace/protocol'
+import {
+  ConsumerGroupHeartbeatApi,
+  type ConsumerGroupHeartbeatRequest,
+  MetadataApi,
+  OffsetFetchApi,
+} from '@millrace/protocol'
 import { describe, expect, it, vi } from 'vitest'
 import { FakeCluster } from '../../fake-cluster.ts'
 import { within } from '../../promises.ts'
@@ -18,6 +23,21 @@ describe('a member of a group in which the coordinator assigns the partitions', 
     await expect.poll(() => consumer.assignment).toHaveLength(2)
     await consumer.close()
     await running
+  })
+
+  it('acknowledges the revocation of a partition that it has not started', async () => {
+    await using cluster = await FakeCluster.with('orders', 2)
+    cluster.script(OffsetFetchApi, () => 'close', Number.POSITIVE_INFINITY)
+    const group = ScriptedGroup.on(cluster)
+    group.assign([0])
+    const consumer = cluster.client().consumer({ group: 'billing', topics: ['orders'] })
+    void consumer.run(() => undefined)
+    await expect.poll(() => consumer.assignment).toHaveLength(1)
+    group.assign([0, 1])
+    await expect.poll(() => group.claimed).toEqual([0, 1])
+    expect(consumer.assignment).toHaveLength(1)
+    group.assign([0])
+    await expect.poll(() => group.claimed).toEqual([0])
   })
 
   it('says why a classic group cannot take it, and asks again after a while', async () => {
