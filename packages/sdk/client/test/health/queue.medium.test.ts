@@ -9,7 +9,7 @@ function start(handler: RecordHandler<Uint8Array, string>) {
   const queue = model.client().queue({ group: 'workers', topics: [TOPIC], value: text, stallTimeoutMs: 20_000 })
   void queue.run({ concurrency: 2, retry: { attempts: Number.POSITIVE_INFINITY, maxDelayMs: 1_000 } }, handler)
   const warnings = (wanted: string) =>
-    model.warnings.filter(({ code }) => code === wanted).map(({ message }) => message)
+    model.recurring.filter(({ code }) => code === wanted).map(({ message }) => message)
   return { model, queue, warnings }
 }
 

@@ -14,6 +14,8 @@ import { ModelCluster, TOPIC, topicIdOf } from '../cluster/model-cluster.ts'
 import { versions } from '../fake-answers.ts'
 import { ShareLog, type Slot } from './share-log.ts'
 
+const RECURRING: ReadonlySet<string> = new Set(['MILLRACE_HANDLER_FAILED', 'MILLRACE_OUTAGE'])
+
 const TOPIC_ID = topicIdOf(1)
 const FINE = { throttleTimeMs: 0, errorCode: 0, errorMessage: null }
 const CONFIG = { readOnly: false, isSensitive: false, synonyms: [], configType: 0, documentation: null }
@@ -47,6 +49,8 @@ export class ShareModel {
   readonly logs: readonly ShareLog[]
   readonly links = new Set<Link>()
   readonly warnings: { readonly code: string; readonly message: string }[] = []
+  /** The rate-limited warnings, which are kept apart because their number depends on how long a test runs. */
+  readonly recurring: typeof this.warnings = []
   readonly requests: { readonly api: string; readonly request: unknown }[] = []
   /** The error code to return in every response, by API name. */
   readonly errors = new Map<string, number>()
@@ -85,7 +89,7 @@ export class ShareModel {
       every: (ms, run) => this.every(ms, run),
       // Compress on this thread, because virtual time would not wait for the thread pool.
       compress: async (codec, bytes) => compress(codec, bytes),
-      warn: (code, message) => void this.warnings.push({ code, message }),
+      warn: (code, message) => void (RECURRING.has(code) ? this.recurring : this.warnings).push({ code, message }),
       connect: ({ port }, _tls, handler) => this.connect(port, handler),
     }
     this.every(100, () => this.changed())
