@@ -165,10 +165,19 @@ export class Simulation implements NodeWatcher {
   }
 
   private async phases(): Promise<void> {
-    const { queues, tiered, restores, undeletes, schedules, services, streams, sick, hasOperators, hasFloods } = this.plan
+    const { queues, tiered, restores, undeletes, schedules, services, streams, sick, hasOperators, hasFloods } =
+      this.plan
     if (
-      (queues ?? tiered ?? restores ?? undeletes ?? schedules ?? services ?? streams ?? sick ?? hasOperators ?? hasFloods) !==
-      undefined
+      (queues ??
+        tiered ??
+        restores ??
+        undeletes ??
+        schedules ??
+        services ??
+        streams ??
+        sick ??
+        hasOperators ??
+        hasFloods) !== undefined
     )
       this.scenarioRun = this.selectScenarioRun()
     this.cluster.startAll()

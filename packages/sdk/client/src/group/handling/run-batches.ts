@@ -15,6 +15,7 @@ import {
   type RetryDelay,
   type RetryOptions,
   type RunBatchesOptions,
+  type SkippedOffsets,
 } from './options.ts'
 import { type PartitionBatch, TaskBatch } from './partition-batch.ts'
 import type { RunDeps } from './run-handler.ts'
@@ -96,10 +97,6 @@ export async function runBatches<K, V>(
     for (let task; running < concurrency && (task = fetchLoop.take()) !== null; void handle(task)) running++
     return fetchLoop.isStopped
   }
-  const skipped = ({ topic, partition, queue, highWatermark }: Cursor, firstOffset: number): void => {
-    const offsets = { topic, partition, firstOffset, nextOffset: queue.handled, highWatermark }
-    Promise.resolve(offsets).then(onSkipped).catch(fail)
-  }
 
   fetchLoop.scheduler.mode = {
     records: maxBatchRecords ?? Number.POSITIVE_INFINITY,
@@ -107,10 +104,14 @@ export async function runBatches<K, V>(
     order: 'partition',
     isInterruptible: true,
     asBuffers: true,
-    skipped,
+    skipped: (cursor, from) => void Promise.resolve(skippedOffsets(cursor, from)).then(onSkipped).catch(fail),
   }
   await fetchLoop.until(begin)
   await close()
+}
+
+function skippedOffsets({ topic, partition, queue, highWatermark }: Cursor, firstOffset: number): SkippedOffsets {
+  return { topic, partition, firstOffset, nextOffset: queue.handled, highWatermark }
 }
 
 /** Holds back the records of a cursor while other partitions continue. A seek ends the delay. */
