@@ -39,7 +39,7 @@ export function numberOption(name: string, value: number | string | null | undef
 }
 
 /** The backoff after `retryCount` failed retries. */
-export function retryTime(retry: Retry, retryCount: number, random = Math.random()): number {
+export function retryTime(retry: Retry, retryCount: number, random = retry.factor === 0 ? 0 : Math.random()): number {
   const jitter = 1 + retry.factor * (2 * random - 1)
   const growth = Math.min(retry.multiplier ** retryCount, MAX_TIMER_MS)
   return Math.max(0, Math.min(Math.ceil(retry.initialRetryTime * growth * jitter), retry.maxRetryTime, MAX_TIMER_MS))

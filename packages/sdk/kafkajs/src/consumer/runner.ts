@@ -63,7 +63,7 @@ export class Runner {
    * batch, and that a `seek` or `pause` right after `await run()` takes effect in time.
    */
   private announced: Promise<void> = Promise.resolve()
-  private joinStartMs = Date.now()
+  private joinStartMs: number
   private heartbeatCalls = 0
   private isRebalancing = false
   private isStopping = false
@@ -79,6 +79,7 @@ export class Runner {
     )
     this.deps = deps
     this.config = config
+    this.joinStartMs = session.world.wallMs()
     this.member = { groupId, memberId: '', groupGenerationId: -1 }
     const consumer = this.createConsumer(concurrency)
     const onCommit = (topics: unknown): void => session.emitter.emit(EVENTS.COMMIT_OFFSETS, { ...this.member, topics })
@@ -237,11 +238,11 @@ export class Runner {
     if (batch.interruption !== null) return
     if (!this.config.eachMessage && !this.config.eachBatch) return this.consumer.pause(batch)
     const description = describeBatch(batch)
-    const startMs = Date.now()
+    const startMs = this.deps.session.world.wallMs()
     emitter.emit(EVENTS.START_BATCH_PROCESS, description)
     try {
       await this.call(batch)
-      emitter.emit(EVENTS.END_BATCH_PROCESS, { ...description, duration: Date.now() - startMs })
+      emitter.emit(EVENTS.END_BATCH_PROCESS, { ...description, duration: this.deps.session.world.wallMs() - startMs })
     } catch (error) {
       await this.autoCommitOrLog()
       if (batch.interruption !== 'rebalance' || !isRebalanceError(error)) throw error
@@ -283,7 +284,7 @@ export class Runner {
       this.announce(() => this.announceJoin(event))
     } else {
       this.isRebalancing = true
-      this.joinStartMs = Date.now()
+      this.joinStartMs = this.deps.session.world.wallMs()
       // Programs match on the words "The group is rebalancing".
       session.logger.warn('The group is rebalancing', { groupId, memberId })
       this.announce(async () => {
@@ -309,7 +310,7 @@ export class Runner {
       isLeader: memberId === leaderId,
       memberAssignment: toAssignment(this.assignment),
       groupProtocol: assignor,
-      duration: Date.now() - this.joinStartMs,
+      duration: this.deps.session.world.wallMs() - this.joinStartMs,
     }
     // Emit `GROUP_JOIN` only once the start offsets are known. Request-reply applications produce a request right after
     // this event. Without `fromBeginning`, the consumer would miss a reply that was written before it looked up the log
