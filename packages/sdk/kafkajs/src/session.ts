@@ -151,7 +151,7 @@ export class Session {
         // Enforce a minimum, because the native client refreshes at this interval even while idle.
         metadataMaxAgeMs: Math.max(100, numberOption('metadataMaxAge', metadataMaxAge, 300_000)),
         rack: rackId || undefined,
-        onRequest: requestListener(this.emitter, role, shared.clientId),
+        onRequest: requestListener(this, role, shared.clientId),
         ...(openTelemetry && { openTelemetry }),
       }
       return world === undefined ? createClient(options) : createClientIn(world, options)

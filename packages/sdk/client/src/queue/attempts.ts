@@ -36,14 +36,15 @@ const MAX_WARNINGS = 100
  * the record to `deadLetter`.
  */
 export class Attempts<K, V> {
-  /** Why jobs are waiting for a format, such as a schema, or null if none is. */
-  outage: string | null = null
+  /** The jobs that wait for a permission, a topic or a schema, each with the reason. A restart would not help them. */
+  readonly blocked = new WeakMap<Job, string>()
   private readonly deps: AttemptDeps<K, V>
   private readonly retry: typeof RETRY_DEFAULTS
   private readonly handler: RawHandler
   private readonly deadLetters: DeadLetterWriter | null
   private readonly retries: DelayedRetries | null
   private readonly backups = new RecordBackups()
+  private isFormatWaiting = false
   /** The authorization errors already warned about. The set is cleared when a job recovers from such an error. */
   private readonly warned = new Set<string>()
 
@@ -78,6 +79,7 @@ export class Attempts<K, V> {
     if (loading !== undefined && !(await this.awaitFormats(job, loading))) return 'release'
     const { counts } = cluster.options.telemetry
     for (let denials = 0; ; denials++) {
+      this.blocked.delete(job)
       const backup = this.backups.save(job.record)
       const retried = this.retried({ record: backup.copy, attempt: job.attempt })
       try {
@@ -159,6 +161,7 @@ export class Attempts<K, V> {
         `group ${group}: ${job.name} is kept and retried, without using up attempts: ${message}`,
       )
     }
+    this.blocked.set(job, `${job.name} waits: ${message}`)
     await sleep(world, backoff({ world, ...ACCESS_RETRY }, tries), AbortSignal.any([signal, job.signal]))
     return !signal.aborted && job.loss === null
   }
@@ -254,7 +257,7 @@ export class Attempts<K, V> {
         loading = decoder.prepare([job.record], cluster.options.retryTimeoutMs)
       }
     }
-    this.outage = null
+    this.isFormatWaiting = false
     if (denials > 0) this.warned.clear()
     return job.loss === null
   }
@@ -262,8 +265,9 @@ export class Attempts<K, V> {
   private async waitForFormat(job: Job, { message }: Error): Promise<void> {
     const { cluster, signal } = this.deps
     const problem = `${job.name} waits, because its format cannot load what it needs: ${message}`
-    if (this.outage === null) cluster.world.warn('MILLRACE_FORMAT_WAITS', problem)
-    this.outage = problem
+    if (!this.isFormatWaiting) cluster.world.warn('MILLRACE_FORMAT_WAITS', problem)
+    this.isFormatWaiting = true
+    this.blocked.set(job, problem)
     await sleep(cluster.world, cluster.options.retryBackoffMaxMs, signal)
   }
 }

@@ -239,8 +239,9 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
     const { ending, member, sessions, attempts, worker } = this
     if (ending.stopped.aborted) return { failure: ending.failure, notReady: 'closing' }
     if (worker === null) return { notReady: 'not started' }
-    const { pending } = worker
-    const outage = member.outage ?? sessions.outage ?? (pending.length > 0 ? attempts?.outage : null) ?? null
+    const { pending, running } = worker
+    const [blocked = null] = [...running].flatMap((job) => attempts?.blocked.get(job) ?? [])
+    const outage = member.outage ?? sessions.outage ?? blocked
     return { notReady: member.isJoined ? null : 'joining the group', outage, pending }
   }
 

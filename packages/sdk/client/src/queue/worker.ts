@@ -54,12 +54,12 @@ const SLICE_MS = 20
  * for a retry do not count toward `concurrency`.
  */
 export class Worker {
+  readonly running = new Set<Job>()
   private readonly deps: WorkerDeps
   private readonly isolation: Isolation
   /** The jobs that wait for a handler slot. Suspects wait in `isolation` instead. */
   private readonly waiting: WaitingJobs
   private readonly delayed = new Map<Job, ClientTimer>()
-  private readonly running = new Set<Job>()
   private finishedJobs = 0
   private bytes = 0
   /** `draining`: no more records are taken. `halted`: no more jobs are started. */

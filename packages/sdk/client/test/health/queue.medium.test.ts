@@ -1,6 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import { expect, test } from 'vitest'
-import { type RecordHandler, text } from '../../src/index.ts'
+import { KafkaError, type RecordHandler, text } from '../../src/index.ts'
 import { TOPIC } from '../cluster/model-cluster.ts'
 import { ShareModel } from '../queue/share-model.ts'
 
@@ -34,6 +34,13 @@ test('a failing job is logged twice a minute, and is a stall only while no other
   model.append(['good'])
   await model.pass(2_000)
   expect(queue.health().live).toBe(true)
+})
+
+test('a job that waits for a permission is no stall', async () => {
+  const { model, queue } = start(() => Promise.reject(new KafkaError(ErrorCode.TOPIC_AUTHORIZATION_FAILED, 'invoices')))
+  model.append(['job'])
+  await model.pass(60_000)
+  expect(queue.health()).toMatchObject({ ready: false, live: true, reason: expect.stringContaining('invoices') })
 })
 
 test('the time of an outage is logged, and is no stall', async () => {

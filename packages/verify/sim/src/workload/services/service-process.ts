@@ -4,8 +4,6 @@ import { MetadataApi } from '@millrace/protocol'
 import { type SimulatedKafka, simulatedKafka } from '../../../../../sdk/kafkajs/test/simulated.ts'
 import { ClientProcess, type ProcessDeps } from '../programs/client-process.ts'
 
-const WARN = 2
-
 /** A process that can use the KafkaJS replacement, and whose Metadata requests can be delayed. */
 export class ServiceProcess extends ClientProcess {
   readonly kafka: SimulatedKafka
@@ -21,8 +19,6 @@ export class ServiceProcess extends ClientProcess {
       clientId: deps.name,
       requestTimeout: 3_000,
       retry: { retries: 8, initialRetryTime: 100, maxRetryTime: 2_000 },
-      logLevel: WARN,
-      logCreator: () => (entry) => deps.trace(entry.log.message),
     })
   }
 
