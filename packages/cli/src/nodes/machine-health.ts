@@ -19,6 +19,7 @@ export class MachineHealth {
     // restarts any single node that exits.
     if (path === '/livez') return json(200, { alive: true })
     if (path === '/readyz') return this.readiness()
+    if (path === '/needed-nodes') return (await this.nodes[0]?.request(path, null)) ?? noNodeAnswers()
     return (await this.checkAccess(caller)) ?? this.responseTo(path)
   }
 
@@ -29,7 +30,7 @@ export class MachineHealth {
       // Skip a node that is still starting (503), because it has not loaded the users and ACLs yet.
       if (response !== null && response.status !== 503) return response.status === 200 ? null : response
     }
-    return problem(503, 'NO_NODE_ANSWERS', 'No node on this machine is ready. Check their logs.')
+    return noNodeAnswers()
   }
 
   private responseTo(path: string): Promise<HttpResponse> | HttpResponse {
@@ -71,6 +72,10 @@ export class MachineHealth {
     )
     return { status: 200, type: 'text/plain; version=0.0.4; charset=utf-8', body: [mergeMetrics(texts.flat())] }
   }
+}
+
+function noNodeAnswers(): HttpResponse {
+  return problem(503, 'NO_NODE_ANSWERS', 'No node on this machine is ready. Check their logs.')
 }
 
 function json(status: number, value: object): HttpResponse {

@@ -17,7 +17,7 @@ const LISTENER = 'HTTP'
 
 /** Whether a path is for probes, which have no credentials and must always get a response. */
 export function isProbe(path: string): boolean {
-  return path === '/livez' || path === '/readyz'
+  return path === '/livez' || path === '/readyz' || path === '/needed-nodes'
 }
 
 /** The sender of a request, as identified by its connection and headers. */

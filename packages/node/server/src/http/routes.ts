@@ -19,7 +19,7 @@ import { groupDetail, groupRebalances, groupSummary, isoTime } from './group-vie
 import type { NodeCopies } from '@millrace/migration'
 import { addProcessMetrics } from './process-metrics.ts'
 import { addRequestMetrics } from './request-metrics.ts'
-import { partitionStopBlockers, quorumStopBlockers } from './stop-blockers.ts'
+import { neededNodes, partitionStopBlockers, quorumStopBlockers } from './stop-blockers.ts'
 import { addTrafficMetrics } from './traffic-metrics.ts'
 import { controllerWarnings, type Health, type HealthReason, type Readiness } from './health.ts'
 
@@ -61,6 +61,7 @@ export async function route(roles: Roles, health: Health, path: string): Promise
     const readiness = checkReadiness(roles, health)
     return json(readiness.ready ? 200 : 503, readiness)
   }
+  if (path === '/needed-nodes') return json(200, neededNodes(broker?.context.image, roles.controller))
   if (path === '/metrics') return { status: 200, type: EXPOSITION_TYPE, body: await collectMetrics(roles) }
   if (path === '/') return json(200, { node: nodeId, endpoints: listEndpoints(broker) })
   if (broker === null) return unknownPath(path, broker)

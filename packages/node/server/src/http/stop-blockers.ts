@@ -34,3 +34,16 @@ export function quorumStopBlockers(nodeId: number, { leader, voters }: Controlle
   const message = `The controller quorum cannot lose another voter. These voters are down, behind or on a stalled disk: ${listText(missing)}.`
   return [{ reason: 'cannot-stop', message }]
 }
+
+/** Returns the nodes that cannot leave for good, running or not: the voters and the brokers with replicas. */
+export function neededNodes(
+  brokerImage: ClusterImage | undefined,
+  controller: Controller | null,
+): { readonly voters: readonly number[]; readonly brokers: readonly number[] } {
+  const image = brokerImage ?? (controller as Controller).image
+  const hasReplicas = (id: number): boolean => image.partitionsOf(id)[Symbol.iterator]().next().done !== true
+  return {
+    voters: controller?.controllers.map(({ id }) => id) ?? [],
+    brokers: [...image.brokers.keys()].filter(hasReplicas),
+  }
+}
