@@ -91,7 +91,9 @@ for (const page of pages) {
     )
 }
 
-for (const [file, text] of [...protoFiles(), ...benchmarkCharts()])
+// A Helm chart can read only files in its own directory.
+const chartAlerts = ['deploy/helm/files/alerts.yaml', readFileSync(join(ROOT, 'deploy/alerts.yaml'), 'utf8')] as const
+for (const [file, text] of [...protoFiles(), ...benchmarkCharts(), chartAlerts])
   if (process.argv.includes('--write')) writeFileSync(join(ROOT, file), text)
   else if (readFileSync(join(ROOT, file), 'utf8') !== text)
     problems.push(`${file} is out of date; run node scripts/docs.ts --write`)

@@ -1,13 +1,17 @@
-# Number of nodes. Each is a broker and a controller, so the number cannot change after installation.
+# Number of pods. Each is a broker. Drain the last brokers before you lower it.
 nodes: 3
+# How many of the pods are also controllers: 1, 3, 5 or auto. auto keeps the number of the installed release. At first,
+# it equals nodes if that is 1, 3 or 5, and is 3 otherwise. With Argo CD or `helm template`, set a number.
+controllers: auto
 
 # Processes per pod; each uses one core. A number, or auto for one per core of the CPU limit, but at most one per 512 MiB of the memory limit.
-# It can be increased, but not decreased.
+# Drain the last processes before you lower it.
 processes: 1
 
 image:
   repository: millrace
   tag: ""           # default: the chart's version
+  digest: ""        # such as sha256:…
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
@@ -22,9 +26,20 @@ schemaRegistryPort: 0
 # Without authentication, the console is read-only and open to anyone who can reach the port.
 consolePort: 8090
 
-# TLS, authentication and ACLs: a Secret with the node-N.properties files from `millrace security init`. See docs/operate/kubernetes.md.
+# TLS, authentication and ACLs. See docs/operate/kubernetes.md.
 security:
-  secret: ""        # such as millrace-secure
+  # A Secret with the node-N.properties files from `millrace security init`, such as millrace-secure.
+  secret: ""
+  # Or a Secret with tls.key, tls.crt and ca.crt, as from cert-manager. {pod} stands for each pod's name, as in "{pod}-tls".
+  tlsSecret: ""
+  # With tlsSecret: a Secret whose key `password` is the initial password of the super user `admin`.
+  adminSecret: ""
+
+# Sets broker.rack to a label of the pod's Kubernetes node, and spreads the pods evenly over its values.
+# The chart then creates a ClusterRole that can get nodes.
+rack:
+  enabled: false
+  label: topology.kubernetes.io/zone
 
 # Clients outside the Kubernetes cluster. Each pod gets its own Service. With security.secret, pass the same addresses to
 # `millrace security init --external`, so that they are in the certificates. See docs/operate/kubernetes.md.
@@ -52,7 +67,7 @@ apply:
   file: ""          # the text of a cluster file: --set-file apply.file=cluster.yaml
   files: {}         # the text of each file that it refers to, by its relative path
   args: []          # options of `millrace apply`, such as [--allow, routing]
-  secret: ""        # a Secret with admin.properties; required with security.secret
+  secret: ""        # a Secret with admin.properties; required with TLS, and also used by `helm test`
   environmentSecret: ""  # a Secret whose keys are the variables that the file refers to
   timeoutSeconds: 1800
 
@@ -67,8 +82,10 @@ resources:
   requests: { cpu: 500m, memory: 512Mi }
   limits: { memory: 2Gi }
 
-# An upgrade is refused unless all pods are ready. This disables the check, as `helm upgrade --no-hooks` does for one upgrade.
+# A Job refuses unsafe upgrades and rollbacks. This disables it, as `helm upgrade --no-hooks` does for one upgrade.
 skipUpgradeCheck: false
+# How long a restarted pod must be ready before the next one stops.
+minReadySeconds: 10
 # How long a node may take to transfer partition leadership and close its logs.
 terminationGracePeriodSeconds: 60
 # How long a node may take to check its logs after a crash.
@@ -81,3 +98,46 @@ podAnnotations:
   prometheus.io/port: "8080"
 nodeSelector: {}
 tolerations: []
+priorityClassName: ""
+# Each of podAntiAffinity, podAffinity and nodeAffinity replaces the default, which prefers one pod per machine.
+affinity: {}
+# These replace the spreading over zones. A missing labelSelector selects the nodes' pods.
+topologySpreadConstraints: []
+podLabels: {}
+# Labels for all objects.
+commonLabels: {}
+# Annotations for the pods of the Jobs and the test, such as one that disables a service mesh's sidecar.
+hookAnnotations: {}
+
+# These keys are added to the defaults, which meet the "restricted" Pod Security Standard with user and group 1000.
+podSecurityContext: {}
+containerSecurityContext: {}
+# Leaves out the user and group IDs, as OpenShift requires.
+platformAssignsUser: false
+
+# Additions to the nodes' pods.
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+extraInitContainers: []
+extraContainers: []
+
+# The names of the objects. They cannot change after the installation.
+nameOverride: ""
+fullnameOverride: ""
+
+# Objects for the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  labels: {}
+  endpoint: {}      # further fields of the endpoint; with TLS, basicAuth and tlsConfig
+prometheusRule:
+  enabled: false
+  labels: {}
+  runbookBaseUrl: ""  # the URL of your copy of the repository, ending in a slash
+
+# Lets only the release's own pods reach the inter-node ports. The lists have the `from` entries of a NetworkPolicy.
+networkPolicy:
+  enabled: false
+  clients: []       # who can reach the Kafka ports, the schema registry and the console; default: anyone
+  monitoring: []    # who can reach the metrics, which `millrace doctor` also reads; default: anyone

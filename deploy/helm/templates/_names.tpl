@@ -1,9 +1,10 @@
 {{- define "millrace.name" -}}
-{{- if contains "millrace" .Release.Name }}{{ .Release.Name }}{{ else }}{{ .Release.Name }}-millrace{{ end }}
+{{- $app := default "millrace" .Values.nameOverride }}
+{{- default (ternary .Release.Name (printf "%s-%s" .Release.Name $app) (contains $app .Release.Name)) .Values.fullnameOverride }}
 {{- end }}
 
 {{- define "millrace.selector" -}}
-app.kubernetes.io/name: millrace
+app.kubernetes.io/name: {{ default "millrace" .Values.nameOverride }}
 app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
@@ -11,7 +12,8 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{ include "millrace.selector" . }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
+helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
+{{- with .Values.commonLabels }}{{ toYaml . | nindent 0 }}{{ end }}
 {{- end }}
 
 {{- /* The domain under which each pod has a stable name. */}}
@@ -34,5 +36,12 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- define "millrace.externalAddresses" -}}
 {{- range $at, $host := .Values.external.hosts }}
 {{- if $at }},{{ end }}{{ $host }}:{{ include "millrace.externalPort" (list $.Values.external $at) }}
+{{- end }}
+{{- end }}
+
+{{/* The client addresses of all pods, separated by commas. */}}
+{{- define "millrace.podAddresses" -}}
+{{- range $at := until (int .Values.nodes) }}
+{{- if $at }},{{ end }}{{ include "millrace.name" $ }}-{{ $at }}.{{ include "millrace.domain" $ }}:9092
 {{- end }}
 {{- end }}

@@ -3,7 +3,7 @@
 {{- $name := include "millrace.name" . }}
 {{- $domain := include "millrace.domain" . }}
 {{- $apply := .Values.apply }}
-{{- if and .Values.security.secret (not $apply.secret) }}
+{{- if and (include "millrace.isSecured" .) (not $apply.secret) }}
 {{- fail "apply.secret must name a Secret with admin.properties, because the cluster requires authentication" }}
 {{- end }}
 apiVersion: v1
@@ -23,23 +23,25 @@ kind: Job
 metadata:
   name: {{ $name }}-apply
   labels: {{- include "millrace.labels" . | nindent 4 }}
+  {{- $owner := include "millrace.owner" . }}
+  {{- $owner | nindent 2 }}
   annotations:
     helm.sh/hook: post-install,post-upgrade
-    # The Job stays until the next upgrade, because its log has the plan.
-    helm.sh/hook-delete-policy: before-hook-creation
+    helm.sh/hook-output-log-policy: hook-succeeded,hook-failed
+    # The Job's log has the plan, so the Job stays if it has an owner with which it is uninstalled.
+    helm.sh/hook-delete-policy: before-hook-creation{{ if not $owner }},hook-succeeded{{ end }}
 spec:
   # A rolling upgrade can interrupt it. The next attempt makes the remaining changes.
   backoffLimit: 3
+  {{- if not $owner }}
+  ttlSecondsAfterFinished: 3600
+  {{- end }}
   activeDeadlineSeconds: {{ int (default 1800 $apply.timeoutSeconds) }}
   template:
     metadata:
-      # The Services and the disruption budget must not select this pod.
-      labels:
-        app.kubernetes.io/name: millrace-apply
-        app.kubernetes.io/instance: {{ .Release.Name }}
+      {{- include "millrace.hookPodMetadata" (list . "apply") | nindent 6 }}
     spec:
-      restartPolicy: Never
-      {{- include "millrace.podSettings" . | trim | nindent 6 }}
+      {{- include "millrace.hookPodSettings" . | nindent 6 }}
       containers:
         - name: apply
           {{- include "millrace.containerSettings" . | nindent 10 }}
@@ -56,10 +58,10 @@ spec:
           args: {{ toJson (default list $apply.args) }}
           env:
             - name: MILLRACE_BOOTSTRAP
-              value: "{{ range $at := until (int .Values.nodes) }}{{ if $at }},{{ end }}{{ $name }}-{{ $at }}.{{ $domain }}:9092{{ end }}"
+              value: {{ include "millrace.podAddresses" . | quote }}
             {{- with .Values.schemaRegistryPort }}
             - name: MILLRACE_REGISTRY
-              value: "{{ ternary "https" "http" (ne $.Values.security.secret "") }}://{{ $name }}-0.{{ $domain }}:{{ int . }}"
+              value: "{{ include "millrace.scheme" $ }}://{{ $name }}-0.{{ $domain }}:{{ int . }}"
             {{- end }}
             {{- if $apply.secret }}
             - { name: MILLRACE_COMMAND_CONFIG, value: /etc/millrace-admin/admin.properties }

@@ -10,7 +10,7 @@
 {{- if eq (toString .Values.processes) "auto" }}
 {{- fail "external needs a port for each process: set processes to a number" }}
 {{- end }}
-{{- if not (or .Values.security.secret $external.allowPlaintext) }}
+{{- if not (or (include "millrace.isSecured" .) $external.allowPlaintext) }}
 {{- fail "external would let anyone read and write without authentication: set security.secret, or external.allowPlaintext=true" }}
 {{- end }}
 {{- range $at, $host := $external.hosts }}

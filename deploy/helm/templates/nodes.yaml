@@ -1,5 +1,7 @@
 {{- $name := include "millrace.name" . }}
-{{- $scheme := ternary "HTTPS" "HTTP" (ne .Values.security.secret "") }}
+{{- $scheme := include "millrace.scheme" . | upper }}
+{{- $release := include "millrace.release" . | fromYaml }}
+{{- include "millrace.checkInstalled" . }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -11,60 +13,53 @@ spec:
   # The first start needs all nodes at once. Upgrades are still rolling; see upgrade-check.yaml.
   podManagementPolicy: Parallel
   updateStrategy: { type: RollingUpdate }
-  minReadySeconds: 10
+  minReadySeconds: {{ default 10 .Values.minReadySeconds }}
   selector:
     matchLabels: {{- include "millrace.selector" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "millrace.labels" . | nindent 8 }}
+      labels:
+        {{- include "millrace.labels" . | nindent 8 }}
+        {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
       annotations:
-        checksum/settings: {{ include (print $.Template.BasePath "/settings.yaml") . | sha256sum }}
+        # The checksum leaves out the number of pods, so that adding a broker restarts no other.
+        checksum/settings: {{ print (include "millrace.properties" .) (toJson (omit $release "nodes")) | sha256sum }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
       {{- include "millrace.podSettings" . | trim | nindent 6 }}
-      affinity:
-        podAntiAffinity:
-          preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: kubernetes.io/hostname
-                labelSelector:
-                  matchLabels: {{- include "millrace.selector" . | nindent 20 }}
+      {{- with .Values.serviceAccountName | default (and $release.rackLabel $name) }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
+      {{- include "millrace.placement" . | nindent 6 }}
+      initContainers:
+        {{- with .Values.extraInitContainers }}{{ toYaml . | nindent 8 }}{{ end }}
+        - {{- include "millrace.podProgram" (list . "prepare") | nindent 10 }}
+            - { name: data, mountPath: /var/lib/millrace }
+            {{- if $release.rackLabel }}
+            - { name: account, mountPath: /etc/millrace-account }
+            {{- end }}
+          # A pod reserves the larger of this and its containers' resources, so these cost nothing.
+          resources: {{- toYaml .Values.resources | nindent 12 }}
       containers:
         - name: millrace
           {{- include "millrace.containerSettings" . | nindent 10 }}
-          # The node ID is derived from the pod's ordinal. exec makes the node PID 1, so that it receives SIGTERM.
-          command: ["/bin/sh", "-c"]
+          command: [millrace]
           args:
-            - >-
-              {{- if .Values.external.type }}
-              set -- {{ include "millrace.externalAddresses" . | replace "," " " }} && shift ${HOSTNAME##*-} &&
-              {{- end }}
-              {{- if .Values.security.secret }}
-              exec millrace server --config /etc/millrace/node-$((${HOSTNAME##*-} + 1)).properties
-              {{- if .Values.external.type }}
-              --override "advertised.listeners=CLIENTS://$HOSTNAME.$DOMAIN:9092,NODES://$HOSTNAME.$DOMAIN:9093,EXTERNAL://$1"
-              {{- end }}
-              {{- range $key, $value := .Values.settings }}
-              --override {{ printf "%s=%s" $key (include "millrace.value" $value) | replace "'" "'\\''" | squote }}
-              {{- end }}
-              {{- else }}
-              exec millrace server --config /etc/millrace/server.properties
-              --override node.id=$((${HOSTNAME##*-} + 1))
-              --override "advertised.listeners=PLAINTEXT://$HOSTNAME.$DOMAIN:9092,CONTROLLER://$HOSTNAME.$DOMAIN:9093{{ if .Values.external.type }},EXTERNAL://$1{{ end }}"
-              {{- end }}
-              {{- with .Values.schemaRegistryPort }}
-              --override schema.registry.listener=:{{ int . }}
-              {{- end }}
-              {{- with .Values.consolePort }}
-              --override console.listener=:{{ int . }}
-              {{- end }}
-              {{- if ne (toString .Values.processes) "1" }}
-              --nodes {{ .Values.processes }}
-              {{- end }}
-          env:
-            - { name: DOMAIN, value: {{ include "millrace.domain" . | quote }} }
+            - server
+            - --config
+            - /etc/millrace/server.properties
+            {{- range $release.overrides }}
+            - --override
+            - {{ toJson . }}
+            {{- end }}
+            {{- if ne (toString .Values.processes) "1" }}
+            - --nodes
+            - {{ quote .Values.processes }}
+            {{- end }}
+          {{- with .Values.extraEnv }}
+          env: {{- toYaml . | nindent 12 }}
+          {{- end }}
           {{- with .Values.environmentSecret }}
           envFrom:
             - secretRef: { name: {{ quote . }} }
@@ -103,17 +98,29 @@ spec:
           resources: {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
             - { name: data, mountPath: /var/lib/millrace }
-            - { name: settings, mountPath: /etc/millrace }
+            - { name: config, mountPath: /etc/millrace, readOnly: true }
             - { name: tmp, mountPath: /tmp }
+            {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
+        {{- if include "millrace.hasKeyFiles" . }}
+        - {{- include "millrace.podProgram" (list . "keys") | nindent 10 }}
+          resources:
+            requests: { cpu: 50m, memory: 128Mi }
+            limits: { cpu: 50m, memory: 128Mi }
+        {{- end }}
+        {{- with .Values.extraContainers }}{{ toYaml . | nindent 8 }}{{ end }}
       volumes:
-        - name: settings
-          {{- if .Values.security.secret }}
-          secret: { secretName: {{ .Values.security.secret }}, defaultMode: 0440 }
-          {{- else }}
-          configMap: { name: {{ $name }} }
-          {{- end }}
-        - name: tmp
-          emptyDir: {}
+        - { name: chart, configMap: { name: {{ $name }} } }
+        - {{- include "millrace.secretsVolume" (dict "root" . "optional" false) | nindent 10 }}
+        - { name: config, emptyDir: { medium: Memory } }
+        - { name: tmp, emptyDir: {} }
+        {{- if $release.rackLabel }}
+        - name: account
+          projected:
+            sources:
+              - serviceAccountToken: { path: token }
+              - configMap: { name: kube-root-ca.crt }
+        {{- end }}
+        {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:
     - metadata:
         name: data

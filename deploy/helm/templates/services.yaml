@@ -12,6 +12,7 @@ spec:
   ports:
     - { name: kafka, port: 9092, targetPort: kafka }
     - { name: controller, port: 9093, targetPort: controller }
+    - { name: metrics, port: 8080, targetPort: http, appProtocol: {{ include "millrace.scheme" . }} }
 ---
 # The bootstrap address for clients.
 apiVersion: v1

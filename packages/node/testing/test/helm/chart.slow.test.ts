@@ -1,72 +1,30 @@
 // Renders the chart in deploy/ and runs what its pods would run. Skipped if Helm is not installed.
-import { execFile, execFileSync, spawnSync } from 'node:child_process'
+import { execFile, execFileSync } from 'node:child_process'
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
-import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { type NodeConfig, readNodeConfig } from '@millrace/server'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { parseAllDocuments } from 'yaml'
-import { createTestCluster } from '../src/index.ts'
+import { podState } from '../../../../../deploy/helm/files/probes.ts'
+import { readFiles } from '../../../../../deploy/helm/files/release.ts'
+import { createTestCluster } from '../../src/index.ts'
+import { argumentsOf, DOMAIN, find, HAS_HELM, helm, type Manifest, nodeOf, render } from './render.ts'
 
-const CHART = fileURLToPath(new URL('../../../../deploy/helm', import.meta.url))
-const CLI = fileURLToPath(new URL('../../../cli/src/main.js', import.meta.url))
+const CLI = fileURLToPath(new URL('../../../../cli/src/main.js', import.meta.url))
 
-interface Container {
-  readonly command: readonly string[]
-  readonly args: readonly string[]
-}
-
-interface Manifest {
-  readonly kind: string
-  readonly metadata: { readonly name: string }
-  readonly data: Readonly<Record<string, string>>
-  readonly spec: {
-    readonly replicas: number
-    readonly template: { readonly spec: { readonly containers: readonly [Container] } }
-  }
-}
-
-const helm = (command: string, values: readonly string[]): ReturnType<typeof spawnSync> =>
-  spawnSync('helm', [...command.split(' '), CHART, ...values.flatMap((value) => ['--set', value])], {
-    encoding: 'utf8',
-  })
-
-function render(...values: string[]): Manifest[] {
-  const { status, stdout, stderr } = helm('template millrace', values)
-  expect({ status, stderr }).toEqual({ status: 0, stderr: '' })
-  return parseAllDocuments(String(stdout)).map((document) => document.toJS() as Manifest)
-}
-
-const find = (manifests: readonly Manifest[], kind: string): Manifest =>
-  manifests.find((each) => each.kind === kind) as Manifest
-
-describe.skipIf(spawnSync('helm', ['version']).error !== undefined)('the Helm chart', () => {
+describe.skipIf(!HAS_HELM)('the Helm chart', () => {
   let directory: string
 
   beforeAll(() => {
     directory = mkdtempSync(join(tmpdir(), 'millrace-helm-'))
-    // A stub `millrace` for the pod's shell to run. It prints its arguments.
-    writeFileSync(join(directory, 'millrace'), '#!/bin/sh\nprintf "%s\\n" "$@"\n')
-    chmodSync(join(directory, 'millrace'), 0o755)
   })
 
   afterAll(() => rmSync(directory, { recursive: true }))
-
-  /** The arguments of `millrace` in pod `index`. */
-  function argumentsOf(manifests: readonly Manifest[], index: number): string[] {
-    const [{ command, args }] = find(manifests, 'StatefulSet').spec.template.spec.containers
-    const env = { PATH: `${directory}:${process.env['PATH']}`, HOSTNAME: `millrace-${index}`, DOMAIN: 'nodes' }
-    const [shell = '', ...options] = command
-    return execFileSync(shell, [...options, ...args], { env, encoding: 'utf8' })
-      .trimEnd()
-      .split('\n')
-  }
 
   it("passes Helm's own checks", () => {
     expect(helm('lint --strict', [])).toMatchObject({ status: 0 })
@@ -78,12 +36,20 @@ describe.skipIf(spawnSync('helm', ['version']).error !== undefined)('the Helm ch
     const text = find(manifests, 'ConfigMap').data['server.properties'] as string
     expect(text).toContain('log.retention.bytes=100000000000\n')
     for (let index = 0; index < nodes; index++) {
-      const overrides = argumentsOf(manifests, index).filter((_, at, all) => all[at - 1] === '--override')
-      const { config, problems, withoutEffect } = readNodeConfig([text, ...overrides].join('\n'), 'localhost')
-      expect({ problems, withoutEffect }).toEqual({ problems: [], withoutEffect: [] })
-      expect(config?.nodeId).toBe(index + 1)
-      expect(config?.voters.map(({ id }) => id)).toEqual(Array.from({ length: nodes }, (_, at) => at + 1))
+      const config = nodeOf(manifests, index)
+      expect(config.nodeId).toBe(index + 1)
+      expect(config.voters.map(({ id }) => id)).toEqual(Array.from({ length: nodes }, (_, at) => at + 1))
     }
+  })
+
+  it('adds brokers without a vote, and without changing the other pods', () => {
+    const manifests = render('nodes=5', 'controllers=3')
+    expect(nodeOf(manifests, 3)).toMatchObject({
+      nodeId: 4,
+      controller: false,
+      voters: [{ id: 1 }, { id: 2 }, { id: 3 }],
+    })
+    expect(find(manifests, 'StatefulSet').spec.template).toEqual(find(render(), 'StatefulSet').spec.template)
   })
 
   it('gives the pods a bucket and its credentials', () => {
@@ -102,7 +68,7 @@ describe.skipIf(spawnSync('helm', ['version']).error !== undefined)('the Helm ch
 
   it('adds a schema registry to the nodes and their service on request', () => {
     const manifests = render('schemaRegistryPort=8081')
-    expect(argumentsOf(manifests, 0)).toContain('schema.registry.listener=:8081')
+    expect(argumentsOf(manifests)).toContain('schema.registry.listener=:8081')
     const text = JSON.stringify(manifests.filter(({ kind }) => kind === 'Service'))
     expect(text).toContain('{"name":"schemas","port":8081,"targetPort":"schemas"}')
     expect(JSON.stringify(render())).not.toContain('schemas')
@@ -110,7 +76,7 @@ describe.skipIf(spawnSync('helm', ['version']).error !== undefined)('the Helm ch
 
   it('gives nodes a console, and a service that sends each browser to one of them', () => {
     const manifests = render()
-    expect(argumentsOf(manifests, 0)).toContain('console.listener=:8090')
+    expect(argumentsOf(manifests)).toContain('console.listener=:8090')
     const service = manifests.find(({ metadata }) => metadata.name === 'millrace-console')
     expect(service).toMatchObject({
       spec: { sessionAffinity: 'ClientIP', ports: [{ port: 8090, targetPort: 'console' }] },
@@ -120,63 +86,45 @@ describe.skipIf(spawnSync('helm', ['version']).error !== undefined)('the Helm ch
 
   it('passes settings whole to secured nodes, and the number of processes', () => {
     const manifests = render('security.secret=s', 'processes=auto', "settings.broker\\.rack=it's a rack")
-    expect(argumentsOf(manifests, 2).join(' ')).toBe(
-      "server --config /etc/millrace/node-3.properties --override broker.rack=it's a rack --override num.partitions=3 --override console.listener=:8090 --nodes auto",
+    expect(argumentsOf(manifests).join(' ')).toBe(
+      "server --config /etc/millrace/server.properties --override broker.rack=it's a rack --override num.partitions=3 --override console.listener=:8090 --nodes auto",
     )
   })
 
   describe('before an upgrade', () => {
-    /** Runs the pre-upgrade Job's command against these HTTP endpoints, with all DNS lookups failing. */
-    function check(endpoints: readonly string[]): Promise<{ readonly passed: boolean; readonly output: string }> {
-      const [{ command }] = find(render(), 'Job').spec.template.spec.containers
-      const resolver = join(directory, 'resolver.cjs')
-      writeFileSync(
-        resolver,
-        "require('dns').lookup = (_, __, done) => done(Object.assign(Error(), { code: 'ENOTFOUND' }))",
-      )
-      return new Promise((resolve) => {
-        execFile(process.execPath, ['--require', resolver, ...command.slice(1), ...endpoints], (error, output) =>
-          resolve({ passed: error === null, output }),
-        )
-      })
-    }
-
-    it('runs a Job that asks each pod, and that no Service selects', () => {
-      const args = [0, 1, 2].map((at) => `millrace-${at}.millrace-nodes.default.svc.cluster.local:8080`)
+    it('runs a Job that no Service selects', () => {
       const metadata = { labels: { 'app.kubernetes.io/name': 'millrace-check' } }
       expect(find(render(), 'Job')).toMatchObject({
         metadata: { annotations: { 'helm.sh/hook': 'pre-upgrade' } },
-        spec: { template: { metadata, spec: { securityContext: { runAsNonRoot: true }, containers: [{ args }] } } },
+        spec: { template: { metadata, spec: { securityContext: { runAsNonRoot: true } } } },
       })
-      for (const value of ['nodes=1', 'skipUpgradeCheck=true']) expect(find(render(value), 'Job')).toBeUndefined()
+      expect(find(render('skipUpgradeCheck=true'), 'Job')).toBeUndefined()
     })
 
-    it.each([false, true])('refuses while a pod is down (secured: %s)', async (secured) => {
+    it.each([false, true])('sees the needed nodes, and that a pod is down (secured: %s)', async (secured) => {
       await using cluster = await createTestCluster({ nodes: 3, http: true, secured })
       const pods = cluster.http.map((url) => new URL(url).host)
-      await expect.poll(() => check(pods)).toMatchObject({ passed: true })
-      expect(await check(['pending:8080', ...pods.slice(1)])).toMatchObject({ passed: false })
+      const ask = () => Promise.all(pods.map(podState))
+      await cluster.client.admin.createTopic({ name: 'orders', partitions: 1, replicationFactor: 3 })
+      const all: unknown = expect.arrayContaining([1, 2, 3])
+      const ready = { state: 'ready', isSecured: secured, needed: { voters: all, brokers: all } }
+      await expect.poll(ask, { timeout: 60_000 }).toMatchObject([ready, ready, ready])
       await cluster.stop(1)
-      expect(await check(pods)).toEqual({
-        passed: false,
-        output: expect.stringContaining(`${pods[0]} does not respond`),
-      })
+      expect((await ask())[0]).toEqual({ state: 'unreachable', message: expect.stringContaining('does not respond') })
       // The other pods are ready, but report that the cluster needs them.
-      await expect
-        .poll(() => check(pods.slice(1)))
-        .toEqual({ passed: false, output: expect.stringContaining('cannot lose another voter') })
+      const blocked = { state: 'blocked', message: expect.stringContaining('cannot lose another voter') }
+      await expect.poll(ask).toContainEqual(expect.objectContaining(blocked))
     })
 
-    it('refuses while a pod is not ready, and says why', async () => {
+    it('says why a pod is not ready', async () => {
       const body = JSON.stringify({ ready: false, reasons: [{ message: 'The disk is full.' }] })
       await using pod = createServer((_, response) => void response.writeHead(503).end(body)).listen(0, '127.0.0.1')
       await once(pod, 'listening')
-      const result = await check([`127.0.0.1:${(pod.address() as AddressInfo).port}`])
-      expect(result).toEqual({ passed: false, output: expect.stringContaining('is not ready: The disk is full.') })
-    })
-
-    it('lets a first installation pass', async () => {
-      expect(await check(['a:8080', 'b:8080', 'c:8080'])).toMatchObject({ passed: true })
+      const result = await podState(`127.0.0.1:${(pod.address() as AddressInfo).port}`)
+      expect(result).toMatchObject({
+        state: 'unready',
+        message: expect.stringContaining('is not ready: The disk is full.'),
+      })
     })
   })
 
@@ -188,21 +136,12 @@ describe.skipIf(spawnSync('helm', ['version']).error !== undefined)('the Helm ch
     const serviceOf = (manifests: readonly Manifest[], index: number): Manifest | undefined =>
       manifests.find(({ metadata }) => metadata.name === `millrace-${index}-external`)
 
-    /** Returns the node configuration of pod `index`, given the text of its properties file. */
-    function nodeOf(manifests: readonly Manifest[], index: number, text: string): NodeConfig {
-      const overrides = argumentsOf(manifests, index).filter((_, at, all) => all[at - 1] === '--override')
-      const { config, problems, withoutEffect } = readNodeConfig([text, ...overrides].join('\n'), 'localhost')
-      expect({ problems, withoutEffect }).toEqual({ problems: [], withoutEffect: [] })
-      return config as NodeConfig
-    }
-
     it('routes a node port to each process, which advertises it', () => {
       const manifests = render(...NODE_PORTS, OPEN, 'processes=2')
-      const text = find(manifests, 'ConfigMap').data['server.properties'] as string
       for (const [index, host] of ['k8s.example', 'k8s.example', '10.0.0.7'].entries()) {
         const port = 30_094 + index
-        expect(nodeOf(manifests, index, text).listeners).toMatchObject([
-          { advertised: { host: `millrace-${index}.nodes`, port: 9092 } },
+        expect(nodeOf(manifests, index).listeners).toMatchObject([
+          { advertised: { host: `millrace-${index}.${DOMAIN}`, port: 9092 } },
           { bind: { port: 9094 }, advertised: { host, port } },
         ])
         expect(serviceOf(manifests, index)?.spec).toMatchObject({
@@ -215,19 +154,20 @@ describe.skipIf(spawnSync('helm', ['version']).error !== undefined)('the Helm ch
           ],
         })
       }
-      expect(JSON.stringify(render())).not.toMatch(/external/i)
+      expect(serviceOf(render(), 0)).toBeUndefined()
+      expect(nodeOf(render(), 0).listeners).toHaveLength(1)
     })
 
     it('gives each secured pod a load balancer, whose name is in its certificate', () => {
-      const hosts = [0, 1, 2].map((index) => `millrace-${index}.nodes`).join()
+      const hosts = [0, 1, 2].map((index) => `millrace-${index}.${DOMAIN}`).join()
       const secure = join(directory, 'secure')
       const external = ['--external', 'a.example,b.example,c.example']
       execFileSync(process.execPath, [CLI, 'security', 'init', secure, '--hosts', hosts, ...external])
       const options = ['external.annotations.dns=to {host}', 'external.sourceRanges={10.0.0.0/8}']
       const manifests = render(...BALANCERS, 'security.secret=s', ...options)
-      const node = nodeOf(manifests, 1, readFileSync(join(secure, 'node-2.properties'), 'utf8'))
+      const node = nodeOf(manifests, 1, readFiles(secure))
       expect(node.listeners).toMatchObject([
-        { securityProtocol: 'SASL_SSL', advertised: { host: 'millrace-1.nodes', port: 9092 } },
+        { securityProtocol: 'SASL_SSL', advertised: { host: `millrace-1.${DOMAIN}`, port: 9092 } },
         { securityProtocol: 'SASL_SSL', bind: { port: 9094 }, advertised: { host: 'b.example', port: 9094 } },
       ])
       const certificate = new X509Certificate(node.properties.get('ssl.keystore.certificate.chain') ?? '')
