@@ -24,6 +24,7 @@ const PLANTED = `${PACKAGES}/test/**/*.planted.test.ts`
 const SMOKE = 'test-e2e/test/smoke.test.ts'
 const CONNECTORS = 'test-e2e/test/connectors/**/*.test.ts'
 const CONTAINERS = 'test-e2e/test/containers/**/*.test.ts'
+const KUBERNETES = 'test-e2e/test/kubernetes/**/*.test.ts'
 
 /** The timeouts are generous and only detect hangs, because CI machines are sometimes busy. */
 const EVERY_SUITE: Settings = {
@@ -70,7 +71,7 @@ export const SUITES: Readonly<Record<string, Settings>> = {
   processes: {
     ...SHARED_WORKERS,
     include: ['test-e2e/test/**/*.test.ts'],
-    exclude: ['**/node_modules/**', SMOKE, CONNECTORS, CONTAINERS],
+    exclude: ['**/node_modules/**', SMOKE, CONNECTORS, CONTAINERS, KUBERNETES],
   },
   connectors: {
     ...SHARED_WORKERS,
@@ -78,6 +79,7 @@ export const SUITES: Readonly<Record<string, Settings>> = {
     expect: { poll: { timeout: 240_000 } },
   },
   containers: { include: [CONTAINERS] },
+  kubernetes: { include: [KUBERNETES] },
 }
 
 export default defineConfig({

@@ -15,6 +15,7 @@ const PARTS: Readonly<Record<string, string>> = {
   wine: 'Wine, with apt, and Node for Windows; needs Linux on x64',
   'npm-registry': 'Verdaccio and Yarn, with npm',
   docker: 'a Docker engine with Compose, and the base image; needs a running engine, or Debian',
+  kubernetes: 'the programs of a local Kubernetes, unless MILLRACE_KUBECONFIG is set; needs Debian with cgroup v1',
   servers: 'PostgreSQL, MySQL, MariaDB, S3 and OpenSearch; needs Docker, or Debian with Go, a JDK and Maven',
 }
 

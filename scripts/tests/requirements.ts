@@ -5,6 +5,7 @@ import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { HAS_SERVERS } from '../../packages/verify/test-servers/src/index.ts'
 import { HAS_WINE } from '../../test-e2e/src/compat/windows/wine.ts'
+import { HAS_KUBERNETES } from '../../test-e2e/src/harness/kubernetes/cluster.ts'
 import { HAS_NPM_REGISTRY } from '../../test-e2e/src/harness/npm-registry.ts'
 
 interface Requirement {
@@ -61,10 +62,11 @@ const REQUIREMENTS: readonly Requirement[] = [
     isMet: () => HAS_NPM_REGISTRY,
     fix: 'npm run setup -- npm-registry',
   },
+  { name: 'Kubernetes', suites: ['kubernetes'], isMet: () => HAS_KUBERNETES, fix: 'npm run setup -- kubernetes' },
   { name: 'Wine', suites: ['processes'], isMet: () => HAS_WINE, fix: 'npm run setup -- wine' },
   {
     name: 'a Docker engine',
-    suites: ['containers'],
+    suites: ['containers', 'kubernetes'],
     isMet: () => succeeds('docker', 'info'),
     fix: 'npm run setup -- docker',
   },
