@@ -25,29 +25,42 @@ jobs:
       matrix:
         job: ${{ fromJSON(inputs.jobs) }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           # The upgrade tests run released commits.
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: 24
           package-manager-cache: false
-      # Maven, Helm, Chromium and a Docker engine come with the runner.
-      - uses: actions/setup-java@v5
+      # Maven, Helm, kind, kubectl, Chromium and a Docker engine come with the runner.
+      - uses: actions/setup-java@v6
         with:
           distribution: temurin
           java-version: 17
       # Tests install further versions of the databases with it.
-      - uses: mamba-org/setup-micromamba@v2
-      - uses: actions/cache@v4
+      - uses: mamba-org/setup-micromamba@v3
+      - uses: actions/cache@v6
         with:
           path: |
             ~/.cache/millrace-tests
             ~/.m2/repository
           key: millrace-tests-${{ matrix.job }}-${{ hashFiles('scripts/setup/*', 'packages/verify/test-servers/servers/*') }}
-      - run: '".ci/$LEVEL" "$JOB"'
+      - name: Start Kubernetes
+        if: matrix.job == 'kubernetes'
+        run: |
+          kind create cluster --kubeconfig "$RUNNER_TEMP/kubeconfig" --wait 5m
+          printf '%s\n' "MILLRACE_KUBECONFIG=$RUNNER_TEMP/kubeconfig" 'MILLRACE_KUBE_LOAD=kind load docker-image' >>"$GITHUB_ENV"
+      - name: Run the job
+        run: |
+          [ "$NEEDS_ROOT" = true ] || exec ".ci/$LEVEL" "$JOB"
+          sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" ".ci/$LEVEL" "$JOB"
+          # The runner's user saves the cache.
+          sudo mkdir -p ~/.cache ~/.m2
+          sudo chown -R "$USER" ~/.cache ~/.m2
         env:
+          # Tests with network namespaces, iptables or loop devices are skipped without root.
+          NEEDS_ROOT: ${{ contains(fromJSON('["slow", "processes", "chaos", "containers"]'), matrix.job) }}
           LEVEL: ${{ inputs.level }}
           JOB: ${{ matrix.job }}

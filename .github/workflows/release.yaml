@@ -21,15 +21,15 @@ jobs:
   # This job runs the code of dependencies, so it has no credentials.
   build:
     runs-on: ubuntu-24.04
-    timeout-minutes: 30
+    timeout-minutes: 90
     outputs:
       version: ${{ steps.names.outputs.version }}
       image: ${{ steps.names.outputs.image }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: 24
           package-manager-cache: false
@@ -44,10 +44,14 @@ jobs:
           printf '%s\n' "version=$version" "image=$REGISTRY/${GITHUB_REPOSITORY,,}" >>"$GITHUB_OUTPUT"
         env:
           REGISTRY: ${{ vars.IMAGE_REGISTRY }}
-      - run: npm run release -- release --image "$IMAGE"
+      - uses: docker/setup-qemu-action@v4
+        with:
+          platforms: arm64
+          cache-image: false
+      - run: npm run release -- release --image "$IMAGE" --architectures amd64,arm64
         env:
           IMAGE: ${{ steps.names.outputs.image }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: release
           path: release
@@ -68,20 +72,20 @@ jobs:
       VERSION: ${{ needs.build.outputs.version }}
       IMAGE: ${{ needs.build.outputs.image }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: 24
           package-manager-cache: false
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v8
         with:
           name: release
           path: release
       - run: sha256sum --check SHA256SUMS
         working-directory: release
-      - uses: actions/attest-build-provenance@v3
+      - uses: actions/attest-build-provenance@v4
         with:
           subject-checksums: release/SHA256SUMS
       - name: Push the images and the chart
@@ -90,31 +94,31 @@ jobs:
           docker login "${IMAGE%%/*}" --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
           helm registry login "${IMAGE%%/*}" --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
           for suffix in '' -connect; do
-            docker load --input "release/image-millrace$suffix-$VERSION.tar.gz"
-            docker push "$IMAGE$suffix:$VERSION"
-            pushed=$(docker inspect --format '{{index .RepoDigests 0}}' "$IMAGE$suffix:$VERSION")
-            echo "digest$suffix=${pushed#*@}" >>"$GITHUB_OUTPUT"
+            tag=$IMAGE$suffix:$VERSION
+            for architecture in amd64 arm64; do
+              docker load --input "release/image-millrace$suffix-$VERSION-$architecture.tar.gz"
+              docker push "$tag-$architecture"
+            done
+            docker buildx imagetools create --tag "$tag" "$tag-amd64" "$tag-arm64"
+            digest=$(docker buildx imagetools inspect "$tag" --format '{{json .Manifest}}' | jq -r .digest)
+            echo "digest$suffix=$digest" >>"$GITHUB_OUTPUT"
           done
           helm push "release/chart-millrace-$VERSION.tgz" "oci://${IMAGE%/*}/charts"
         env:
           TOKEN: ${{ github.token }}
-      - uses: actions/attest-build-provenance@v3
+      - uses: actions/attest-build-provenance@v4
         with:
           subject-name: ${{ env.IMAGE }}
           subject-digest: ${{ steps.push.outputs.digest }}
           push-to-registry: true
-      - uses: actions/attest-build-provenance@v3
+      - uses: actions/attest-build-provenance@v4
         with:
           subject-name: ${{ env.IMAGE }}-connect
           subject-digest: ${{ steps.push.outputs.digest-connect }}
           push-to-registry: true
+      # npm trusts this workflow's OIDC token, so there is no secret.
       - name: Publish the packages
-        run: |
-          registry=$(npm config get registry)
-          [ -z "$NPM_TOKEN" ] || npm config set "${registry#https:}:_authToken" "$NPM_TOKEN"
-          node scripts/release/publish.ts release --registry "$registry" --provenance
-        env:
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
+        run: node scripts/release/publish.ts release --registry "$(npm config get registry)" --provenance
       - name: Create the release on GitHub
         run: |
           options=(--draft --verify-tag --title "Millrace $VERSION" --generate-notes)

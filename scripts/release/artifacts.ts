@@ -13,6 +13,8 @@ export interface Release {
   readonly commit: string
   /** The name of the image, without a tag. */
   readonly image: string
+  /** The architectures of the images, such as arm64. An empty list stands for that of the container engine. */
+  readonly architectures: readonly string[]
   /** The directory for the files of the release. */
   readonly target: string
   /** A directory that is removed at the end. */
@@ -36,14 +38,24 @@ export async function writeTarballs({ target }: Release): Promise<void> {
 }
 
 /** Builds the container images and saves them as files. They also remain in the local container engine. */
-export async function writeImages({ version, commit, image, target, scratch }: Release): Promise<void> {
+export async function writeImages(release: Release): Promise<void> {
+  for (const architecture of release.architectures.length === 0 ? [null] : release.architectures)
+    await writeImagesFor(architecture, release)
+}
+
+async function writeImagesFor(architecture: string | null, release: Release): Promise<void> {
+  const { version, commit, image, target, scratch } = release
+  const variant = architecture === null ? version : `${version}-${architecture}`
+  const platform = architecture === null ? [] : [`--platform=linux/${architecture}`]
   const { GITHUB_SERVER_URL: server, GITHUB_REPOSITORY: repository } = process.env
   const facts = { version, revision: commit, ...(server && repository && { source: `${server}/${repository}` }) }
   const labels = Object.entries(facts).map(([name, value]) => `--label=org.opencontainers.image.${name}=${value}`)
   for (const [suffix, file] of Object.entries(IMAGES)) {
-    const tag = `${image}${suffix}:${version}`
-    await run('docker', 'build', '--file', file, '--tag', tag, '--build-arg', `SOURCE_COMMIT=${commit}`, ...labels, '.')
-    const saved = join(scratch, `image-millrace${suffix}-${version}.tar`)
+    const tag = `${image}${suffix}:${variant}`
+    const options = ['--file', file, '--tag', tag, '--build-arg', `SOURCE_COMMIT=${commit}`, ...platform, ...labels]
+    await run('docker', 'build', ...options, '.')
+    await run('docker', 'run', '--rm', ...platform, tag, '--version')
+    const saved = join(scratch, `image-millrace${suffix}-${variant}.tar`)
     await run('docker', 'save', '--output', saved, tag)
     await pipeline(createReadStream(saved), createGzip(), createWriteStream(join(target, `${basename(saved)}.gz`)))
   }

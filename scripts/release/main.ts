@@ -25,12 +25,14 @@ const PARTS: Readonly<Record<string, Part>> = {
 const USAGE = `npm run release -- DIRECTORY     makes the files of a release, with checksums, and publishes nothing
 
   --image NAME         the name of the image without a tag, also as the chart's default (default: millrace)
+  --architectures A,B  builds the images for amd64, arm64 or both, with the architecture at the end of the tag
   --without PART,...   leaves out any of: ${Object.keys(PARTS).join(', ')}
   --allow-dirty        accepts changes that are not committed, for a trial
   --json               prints the version, the commit and the files as JSON`
 
 const { values, positionals } = parseOptions(USAGE, {
   image: { type: 'string', default: 'millrace' },
+  architectures: { type: 'string' },
   without: { type: 'string' },
   'allow-dirty': { type: 'boolean', default: false },
   json: { type: 'boolean', default: false },
@@ -79,13 +81,16 @@ if (existsSync(target) && (!statSync(target).isDirectory() || readdirSync(target
   refuse(`${target} is not an empty directory. Remove it, or name another one.`)
 if (!/^([\w.:-]+\/)?[a-z0-9][a-z0-9._/-]*$/.test(values.image))
   refuse(`--image must be a lowercase name without a tag, not "${values.image}".`)
+const architectures = values.architectures?.split(',') ?? []
+if (architectures.some((name) => name !== 'amd64' && name !== 'arm64'))
+  refuse(`--architectures takes amd64, arm64 or both, not "${values.architectures}".`)
 const parts = await selectParts()
 const commit = await checkSources()
 const { version } = readManifest(ROOT)
 const scratch = mkdtempSync(join(tmpdir(), 'millrace-release-'))
 process.on('exit', () => rmSync(scratch, { recursive: true, force: true }))
 mkdirSync(target, { recursive: true })
-await writeParts(parts, { version, commit, image: values.image, target, scratch })
+await writeParts(parts, { version, commit, image: values.image, architectures, target, scratch })
 // The checksums come last, so that an incomplete release cannot be published.
 writeChecksums(target)
 const files = readdirSync(target).map((name) => join(target, name))

@@ -44,7 +44,9 @@ function npm(...args: readonly string[]): SpawnSyncReturns<string> {
   // Also set the registry for the `@millrace` scope, because a scoped registry in the user's npm config would override
   // --registry.
   const options = [`--registry=${values.registry}`, `--@millrace:registry=${values.registry}`, '--loglevel=error']
-  return spawnSync('npm', [...args, ...options], { encoding: 'utf8' })
+  // npm asks for the second factor only if its input and output are a terminal.
+  const canPrompt = args[0] === 'publish' && process.stdin.isTTY && process.stderr.isTTY
+  return spawnSync('npm', [...args, ...options], { encoding: 'utf8', stdio: canPrompt ? [0, 2, 'pipe'] : 'pipe' })
 }
 
 /** Publishes a tarball. Returns false if the registry already has an identical one. */
