@@ -7,6 +7,8 @@ import { type Files, ID_DISTANCE, print, type Release } from './release.ts'
 const AGREEING_ANSWERS = 8
 const DNS_INTERVAL_MS = 250
 const DNS_TIMEOUT_MS = 90_000
+/** Matches a segment or the topic ID of a replica that has not been deleted. */
+const REPLICA_FILE = /^[^/]+(?<!-delete|^remote-log-cache)\/(\d{20}\.log|partition\.metadata)$/
 
 export interface DnsDeps {
   resolve(): Promise<readonly string[]>
@@ -38,21 +40,22 @@ export function writeFiles(directory: string, files: Files): void {
   }
 }
 
-/** Deletes the directories of processes that the pod no longer runs. Throws if one of them still has a log. */
+/** Removes the directories of processes that the pod no longer runs. Throws if one of them still has a replica. */
 export function removeDrainedNodes(logDirectory: string, processes: Release['processes']): void {
   const parent = join(logDirectory, 'nodes')
   if (processes === 'auto' || !existsSync(parent)) return
   for (const id of readdirSync(parent).filter((name) => Number(name) >= processes * ID_DISTANCE)) {
     const directory = join(parent, id)
     const paths = readdirSync(directory, { recursive: true, encoding: 'utf8' })
-    const log = paths.find(
-      (path) => /(\.log|partition\.metadata)$/.test(path) && !/-delete\/|^remote-log-cache\//.test(path),
-    )
-    if (log !== undefined)
+    const replica = paths.find((path) => REPLICA_FILE.test(path))
+    if (replica !== undefined)
       throw new Error(
-        `processes=${processes} leaves out node ${id}, which still has ${join(directory, log)}. Raise processes again, delete this pod, and run "millrace cluster drain ${id}".`,
+        `processes=${processes} leaves out node ${id}, which still has ${join(directory, replica)}. Raise processes again, delete this pod, and run "millrace cluster drain ${id}".`,
       )
+    // Only an operator deletes logs that a node has moved aside.
+    const kept = paths.includes('stray') ? `${directory}-stray-${Date.now()}` : null
+    if (kept !== null) renameSync(join(directory, 'stray'), kept)
     rmSync(directory, { recursive: true })
-    print(`Deleted the directory of node ${id}, which was drained.`)
+    print(`Deleted the directory of the drained node ${id}.${kept === null ? '' : ` Its stray logs are in ${kept}.`}`)
   }
 }

@@ -117,13 +117,15 @@ describe('a pod', () => {
   it('deletes the directory of a drained process, but never a log', () => {
     const directory = mkdtempSync(join(tmpdir(), 'millrace-helm-'))
     onTestFinished(() => rmSync(directory, { recursive: true }))
-    for (const file of ['1001/a-delete-0/0.log', '2001/meta.properties', '2001/a-0.5f-delete/0.log']) {
+    const segment = `${'0'.repeat(20)}.log`
+    const logs = ['1001/a-delete-0', '2001/a-0.5f-delete', '2001/stray/a-0'].map((log) => `${log}/${segment}`)
+    for (const file of [...logs, '2001/.millrace-lock/000003.log']) {
       mkdirSync(dirname(join(directory, 'nodes', file)), { recursive: true })
       writeFileSync(join(directory, 'nodes', file), '')
     }
     removeDrainedNodes(directory, 2)
-    expect(readdirSync(join(directory, 'nodes'))).toEqual(['1001'])
+    expect(readdirSync(join(directory, 'nodes'))).toEqual(['1001', expect.stringContaining('2001-stray')])
     expect(() => removeDrainedNodes(directory, 1)).toThrow('cluster drain 1001')
-    expect(existsSync(join(directory, 'nodes/1001/a-delete-0/0.log'))).toBe(true)
+    expect(existsSync(join(directory, 'nodes/1001/a-delete-0', segment))).toBe(true)
   })
 })
