@@ -58,17 +58,46 @@ groups:
           summary: "{{ $value }} controllers are not responding"
           description: "Without a majority of voters, topics cannot be changed."
           runbook_url: docs/operate/runbooks.md#millracevotersmissing
-  - name: millrace-groups
+  - name: millrace-memory
     rules:
+      - alert: MillraceMemoryNearLimit
+        expr: millrace_memory_used_bytes / millrace_memory_limit_bytes > 0.9
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} is about to run out of memory"
+          description: "Its {{ $labels.scope }} uses {{ $value | humanizePercentage }} of its limit."
+          runbook_url: docs/operate/runbooks.md#millracememorynearlimit
+      - alert: MillraceClientFillsBudget
+        # The instances of an application are added up, so that the alert stays on one series.
+        expr: >-
+          topk by (job, kind) (1, sum by (job, kind, user, client_id) (millrace_broker_state_claims_per_second) > 0)
+          and on (job, kind) (
+          millrace_broker_state_full_in_seconds < 6 * 3600 or rate(millrace_broker_state_refusals_total[3m]) > 0)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Client {{ $labels.client_id }} of user {{ $labels.user }} is filling the memory budget for {{ $labels.kind }}"
+          description: "It asks for {{ $value | humanize }} new ones a second. The budget is full within six hours, or already limits it."
+          runbook_url: docs/operate/runbooks.md#millraceclientfillsbudget
       - alert: MillraceStateBudgetFillsUp
-        # When one of three brokers fails, the state of the others grows by half.
-        expr: millrace_broker_state_bytes / millrace_broker_state_budget_bytes > 0.6
+        expr: millrace_broker_state_bytes / millrace_broker_state_soft_limit_bytes > 0.8
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: "The memory budget for {{ $labels.kind }} on {{ $labels.instance }} is filling up"
-          description: "It is {{ $value | humanizePercentage }} full. At 100%, the broker refuses new ones."
+          description: "It is at {{ $value | humanizePercentage }} of its soft limit, above which the top creators are refused."
           runbook_url: docs/operate/runbooks.md#millracestatebudgetfillsup
+      - alert: MillraceCoordinatorNotLoaded
+        expr: millrace_broker_state_unloaded_partitions > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has no memory to load its {{ $labels.kind }}"
+          description: "{{ $value }} coordinator partitions are unavailable."
+          runbook_url: docs/operate/runbooks.md#millracecoordinatornotloaded
+  - name: millrace-groups
+    rules:
       - alert: MillraceGroupsUnmonitored
         expr: millrace_broker_unmonitored_groups > 0
         for: 5m
