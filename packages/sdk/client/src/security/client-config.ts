@@ -18,6 +18,16 @@ const IGNORED_SETTINGS =
 /** Broker settings, which are ignored so that clients and brokers can share a properties file. */
 const BROKER_SETTINGS =
   /^(ssl\.(client\.auth|principal\.mapping\.rules|allow\.(dn|san)\.changes)|sasl\.(enabled\.mechanisms|mechanism\.(inter\.broker|controller)\.protocol|server\..*)|security\.inter\.broker\.protocol)$/
+/** The Java client's equivalents of librdkafka's security settings. */
+const EQUIVALENTS: Readonly<Record<string, string>> = {
+  'ssl.certificate.location': 'ssl.keystore.location, with the key and the certificate in one file',
+  'ssl.key.location': 'ssl.keystore.location, with the key and the certificate in one file',
+  'ssl.ca.pem': 'ssl.truststore.certificates',
+  'ssl.certificate.pem': 'ssl.keystore.certificate.chain',
+  'ssl.key.pem': 'ssl.keystore.key',
+  'sasl.oauthbearer.client.id': 'sasl.oauthbearer.client.credentials.client.id',
+  'sasl.oauthbearer.client.secret': 'sasl.oauthbearer.client.credentials.client.secret',
+}
 const KNOWN = new Set([
   'security.protocol',
   'ssl.truststore.type',
@@ -33,8 +43,12 @@ const KNOWN = new Set([
   'ssl.enabled.protocols',
   'ssl.cipher.suites',
   'ssl.endpoint.identification.algorithm',
+  'ssl.ca.location',
   'sasl.mechanism',
+  'sasl.mechanisms',
   'sasl.jaas.config',
+  'sasl.username',
+  'sasl.password',
   'sasl.client.callback.handler.class',
   'sasl.oauthbearer.token.endpoint.url',
   'sasl.oauthbearer.scope',
@@ -145,6 +159,7 @@ function checkKeys(settings: AllSettings, protocol: string | null): void {
   if (protocol === null || protocol === 'PLAINTEXT') return
   const unknown = secured.find((key) => !KNOWN.has(key) && !IGNORED_SETTINGS.test(key))
   if (unknown === undefined) return
+  if (unknown in EQUIVALENTS) throw settings.invalid(unknown, 'is not supported', `Use ${EQUIVALENTS[unknown]}.`)
   const near = nearestName(unknown, KNOWN)
   throw settings.invalid(
     unknown,

@@ -10,18 +10,20 @@ import type { SaslOptions } from './sasl.ts'
 const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER'] as const
 const EXTENSION = 'extension_'
 
-/** Reads a client's `sasl.…` settings. */
+/** Reads a client's `sasl.…` settings. The Java client's names take precedence over librdkafka's. */
 export function saslFrom(settings: ClientSettings): SaslOptions {
   const module = readModule(settings)
   const cloud = cloudMechanism(settings, module)
   if (cloud !== null) return cloud
-  const name = settings.get('sasl.mechanism')
+  const name = settings.get('sasl.mechanism') ?? settings.get('sasl.mechanisms')
   const mechanism = MECHANISMS.find((known) => known === name?.toUpperCase())
   const choices = `Use one of ${MECHANISMS.join(', ')}, AWS_MSK_IAM.`
   if (mechanism === undefined)
     throw settings.invalid('sasl.mechanism', name === null ? 'is missing' : `cannot be ${name}`, choices)
   if (mechanism === 'OAUTHBEARER') return tokenFrom(settings, module)
-  const [username, password] = [module?.options.get('username'), module?.options.get('password')]
+  const [username, password] = ['username', 'password'].map((key) =>
+    module === null ? settings.get(`sasl.${key}`) : module.options.get(key),
+  )
   if (username && password) return { mechanism, username, password }
   const login = mechanism === 'PLAIN' ? 'plain.PlainLoginModule' : 'scram.ScramLoginModule'
   throw settings.invalid(

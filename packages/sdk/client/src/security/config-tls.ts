@@ -34,7 +34,7 @@ async function readTruststore(settings: ClientSettings): Promise<TlsOptions> {
   const ca = inline === null ? (await readStore(settings, 'truststore'))?.certificates : pemText(inline)
   if (ca === undefined) return {}
   if (hasCertificate(ca)) return { ca }
-  const name = inline === null ? 'ssl.truststore.location' : 'ssl.truststore.certificates'
+  const name = inline === null ? locationKey(settings, 'truststore') : 'ssl.truststore.certificates'
   throw settings.invalid(name, ...NO_CERTIFICATE)
 }
 
@@ -57,8 +57,14 @@ async function readKeystore(settings: ClientSettings): Promise<TlsOptions> {
   return { key: store.key, cert: store.certificates, ...withPassphrase }
 }
 
+/** Returns the setting that names the file. librdkafka calls the truststore `ssl.ca.location`. */
+function locationKey(settings: ClientSettings, kind: 'truststore' | 'keystore'): string {
+  const key = `ssl.${kind}.location`
+  return kind === 'truststore' && settings.get(key) === null ? 'ssl.ca.location' : key
+}
+
 async function readStore(settings: ClientSettings, kind: 'truststore' | 'keystore'): Promise<Store | null> {
-  const name = `ssl.${kind}.location`
+  const name = locationKey(settings, kind)
   const path = settings.get(name)
   if (path === null) return null
   let file: Buffer

@@ -14,6 +14,25 @@ const alice = ca.issue({ name: 'alice' })
 /** Joins a PEM text into a single line, as many tools do. */
 const oneLine = (pem: string): string => pem.trim().replaceAll('\n', ' ')
 
+it('a file for librdkafka is read, or the error names the equivalent setting', async () => {
+  const path = join(directory, 'librdkafka-ca.pem')
+  writeFileSync(path, ca.certificate)
+  const settings = {
+    'security.protocol': 'sasl_ssl',
+    'ssl.ca.location': path,
+    'sasl.mechanisms': 'PLAIN',
+    'sasl.username': 'alice',
+    'sasl.password': 'a "b"',
+  }
+  expect(await clientConfig(settings)).toEqual({
+    tls: { ca: ca.certificate },
+    sasl: { mechanism: 'PLAIN', username: 'alice', password: 'a "b"' },
+  })
+  await expect(clientConfig({ ...settings, 'ssl.key.location': 'key.pem' })).rejects.toMatchObject({
+    fix: expect.stringContaining('Use ssl.keystore.location'),
+  })
+})
+
 it('a properties file has all that a client needs', async () => {
   const path = join(directory, 'client.properties')
   writeFileSync(
