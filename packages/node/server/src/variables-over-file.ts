@@ -133,7 +133,11 @@ function voter(own: Settings, given: Settings, listeners: Property | null): Prop
   if (!/^\d+$/.test(id ?? '') || !isController(all) || port === null) return null
   // Leave the voter unchanged if both the node ID and the port differ from the file's. This may be a second node on the
   // same machine, which is meant to join the first node's cluster.
-  const isFurther = id !== before && port !== first.address.port && port !== first.address.port + PEER_PORT_OFFSET
+  const isChosen = [...listSetting(given, 'listeners'), ...listSetting(given, 'advertised.listeners')].some(
+    (item) => listenerPort(item) === port,
+  )
+  const isFurther =
+    id !== before && isChosen && port !== first.address.port && port !== first.address.port + PEER_PORT_OFFSET
   if (String(first.id) !== before || first.address.port !== controllerPort(own) || isFurther) return null
   return { ...entry, value: entry.value.trim().replace(/^\d+(@.*:)\d+$/, `${id}$1${port}`) }
 }
@@ -173,6 +177,6 @@ function listenerPort(item: string): number {
 function onFreePort(item: string, others: readonly string[]): string {
   const port = listenerPort(item)
   return others.some((other) => listenerPort(other) === port)
-    ? item.replace(/\d+$/, String(port + PEER_PORT_OFFSET))
+    ? onFreePort(item.replace(/\d+$/, String(port + PEER_PORT_OFFSET)), others)
     : item
 }

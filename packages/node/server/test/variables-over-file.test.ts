@@ -67,8 +67,8 @@ describe('the variables of a Kafka container with the file of the image', () => 
       },
       {
         listeners: ['PLAINTEXT 0.0.0.0:19093 kafka2:19093', 'PLAINTEXT_HOST 0.0.0.0:9093 localhost:9093'],
-        peer: '0.0.0.0:19093',
-        voters: ['2@localhost:19093'],
+        peer: '0.0.0.0:29093',
+        voters: ['2@localhost:29093'],
       },
     ],
     [
