@@ -12,6 +12,9 @@ import { isUtf8 } from 'node:buffer'
 import { existsSync, readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
+import { ownContainer } from './image/container.ts'
+import { isExampleFile } from './image/example-cluster.ts'
+import { translate } from './image/translation.ts'
 import { exposedSecrets } from './secrets.ts'
 import { parseOverrides } from './setting-units.ts'
 import { encodingWarning } from './text-encoding.ts'
@@ -26,6 +29,8 @@ export interface SettingsOptions {
 export interface NodeSettings extends ReadConfig {
   /** Environment variables that look like settings but are not, each with a hint. */
   readonly ignoredVariables: readonly string[]
+  /** Whether the node stands in for one of Kafka's images, so that Kafka's defaults replace the image's file. */
+  readonly replacesKafka: boolean
 }
 
 /** Reads the settings of a node. Precedence: flags, then environment variables, then the file. */
@@ -33,16 +38,26 @@ export function nodeSettings({ config, override }: SettingsOptions): NodeSetting
   const file = config === undefined ? { settings: [], warning: null } : inFile(config)
   const { settings, ignored } = environmentSettings(process.env)
   const flags = parseOverrides(override)
+  const image = isExampleFile(file.settings) ? translate(ownContainer(), flags) : null
+  const merged = image?.settings ?? withVariables(file.settings, settings)
   // Number the lines consecutively across all sources, because problems are sorted by line.
-  const all = [...withVariables(file.settings, settings), ...flags].map((setting, at) => ({ ...setting, line: at + 1 }))
+  const all = [...merged, ...flags].map((setting, at) => ({ ...setting, line: at + 1 }))
   const read = requireLogins(readSettings(all, hostname()))
   const advice = (key: string): string =>
     `Put such settings in the file, or set the variable ${settingToVariable(key)}.`
   const exposed = exposedSecrets('--override', flags, advice)
+  const problems = [...(image?.problems ?? []), ...read.problems]
   return {
     ...read,
-    warnings: [...read.warnings, ...[file.warning, exposed].filter((warning) => warning !== null)],
-    ignoredVariables: ignored,
+    config: problems.length === 0 ? read.config : null,
+    problems,
+    warnings: [
+      ...read.warnings,
+      ...(image?.warnings ?? []),
+      ...[file.warning, exposed].filter((warning) => warning !== null),
+    ],
+    ignoredVariables: ignored.filter((text) => !image?.applied.has(text.replace(/:.*/s, ''))),
+    replacesKafka: image !== null,
   }
 }
 

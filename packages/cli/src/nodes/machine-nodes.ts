@@ -55,6 +55,15 @@ export function machineNodes(config: NodeConfig, count: number): readonly Machin
   })
 }
 
+/**
+ * Whether `--nodes` has started this process. The overrides of {@link machineNodes} show that. A flag would not,
+ * because a supervisor of an earlier version starts the new one during an upgrade with SIGUSR2.
+ */
+export function isSupervised(overrides: readonly string[] = []): boolean {
+  const has = (key: string): boolean => overrides.some((setting) => setting.startsWith(`${key}=`))
+  return process.send !== undefined && has('broker.rack') && has('http.listener')
+}
+
 /** Throws if the nodes' ports overlap. Otherwise startup would fail with a misleading "port in use" error. */
 function rejectSharedPorts(config: NodeConfig, http: Address, count: number): void {
   const { listeners, peer, registry, console, properties } = config
@@ -122,7 +131,7 @@ export function nodeCount(
   const last = nodeId + (existing - 1) * ID_DISTANCE
   throw invalid(
     `--nodes: there are ${existing} nodes with data on this machine, not ${count}.`,
-    `Start all of them, run "millrace cluster drain ${last} --remove", and delete its directories in ${logDirs.map((path) => join(path, NODES_DIRECTORY)).join(' and ')}.`,
+    `Start all of them with --nodes ${existing}. To remove the last one, then run "millrace cluster drain ${last} --remove", and delete its directories in ${logDirs.map((path) => join(path, NODES_DIRECTORY)).join(' and ')}.`,
   )
 }
 

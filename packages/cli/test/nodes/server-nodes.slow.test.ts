@@ -87,6 +87,9 @@ it('runs two nodes, and loses nothing when one is killed and when all restart un
   )
   supervisor.kill('SIGTERM')
   expect((await end).code).toBe(0)
+  // Without --nodes, the partitions of the second node would be offline.
+  const alone = await runProcess(['server', '--config', file])
+  expect(alone).toMatchObject({ code: 1, stderr: expect.stringContaining('Start all of them with --nodes 2.') })
   rmSync(directory, { recursive: true })
 })
 

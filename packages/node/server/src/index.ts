@@ -4,6 +4,7 @@ export { environmentSettings, variableToSetting, settingToVariable } from './env
 export { type HttpCaller, usesHttps } from './http/access.ts'
 export { type HttpResponse, problem } from './http/routes.ts'
 export { type HttpEndpoint, protectedEndpoint } from './http/endpoint.ts'
+export { isAllInterfaces, type ParsedListener, parseListeners, parseVoters } from './listeners.ts'
 export { readNodeConfig, readSettings, type NodeConfig, type ReadConfig } from './node-config.ts'
 export { parseProperties, type ConfigProblem, type Property } from './properties.ts'
 export { withVariables } from './variables-over-file.ts'

@@ -1,7 +1,11 @@
-import { formatAddress, pluralize, MillraceError } from '@millrace/base'
-import { type NodeConfig, usesHttps } from '@millrace/server'
+import { type Address, formatAddress, pluralize, MillraceError } from '@millrace/base'
+import { isAllInterfaces, usesHttps } from '@millrace/server'
+import { once } from 'node:events'
+import { connect } from 'node:net'
+import { givenSettings } from '../../client-settings.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { httpGet } from '../../http-access.ts'
+import { IMAGE_DEFAULT } from '../../image/draft.ts'
 import { nodeSettings } from '../../node-settings.ts'
 import { print, printJson } from '../../output.ts'
 
@@ -29,7 +33,16 @@ export async function health(options: HealthOptions): Promise<void> {
   const listener = node?.settings.get('http.listener')?.value ?? ''
   const scheme = node !== null && node.config !== null && usesHttps(node.config) ? 'https' : 'http'
   if (listener !== '') return nodeHealth(`${scheme}://${listener.trim()}`, options.json === true)
-  const bootstrap = options.hasAddress ? undefined : plainAddress(node?.config)
+  const hasClientSettings =
+    options.bootstrap !== undefined || Object.keys(givenSettings(options.commandConfig)).length > 0
+  // Without listener variables, the container may run another command, such as `dev`, at an address that only the
+  // client settings have.
+  const isGuess = node?.settings.get('listeners')?.origin === IMAGE_DEFAULT
+  const own = options.hasAddress || (isGuess && hasClientSettings) ? null : node?.config
+  const plain = own?.listeners.find(({ securityProtocol }) => securityProtocol === 'PLAINTEXT')
+  if (own && plain === undefined && !hasClientSettings)
+    return portHealth(localAddress((own.listeners[0] ?? own.peer).bind), options.json === true)
+  const bootstrap = plain && formatAddress(localAddress(plain.bind))
   await withClient(bootstrap === undefined ? options : { bootstrap }, async ({ admin }) => {
     const { clusterId, controllerId, brokers } = await admin.describeCluster()
     if (options.json === true) printJson({ clusterId, controllerId, brokers: brokers.length })
@@ -40,15 +53,22 @@ export async function health(options: HealthOptions): Promise<void> {
   })
 }
 
-/**
- * Returns the local address of the node's plaintext listener, if any. The health check falls back to this address if
- * the node has no HTTP endpoint.
- */
-function plainAddress(node: NodeConfig | null | undefined): string | undefined {
-  const listener = node?.listeners.find(({ securityProtocol }) => securityProtocol === 'PLAINTEXT')
-  if (listener === undefined) return undefined
-  const { host, port } = listener.bind
-  return formatAddress({ host: ['', '0.0.0.0', '::'].includes(host) ? '127.0.0.1' : host, port })
+function localAddress({ host, port }: Address): Address {
+  return { host: isAllInterfaces(host) ? '127.0.0.1' : host, port }
+}
+
+/** Checks a node that answers no anonymous request: a controller, or a broker with only secured listeners. */
+async function portHealth(address: Address, json: boolean): Promise<void> {
+  const socket = connect(address)
+  try {
+    await once(socket, 'connect', { signal: AbortSignal.timeout(TIMEOUT_MS) })
+  } catch (error) {
+    throw notResponding(formatAddress(address), error)
+  } finally {
+    socket.destroy()
+  }
+  if (json) printJson({ listening: true })
+  else print('The node accepts connections. To check that it is ready, set http.listener.\n')
 }
 
 async function nodeHealth(endpoint: string, json: boolean): Promise<void> {
@@ -69,9 +89,13 @@ async function fetchReadiness(url: string): Promise<Readiness> {
     const { body } = await httpGet(url, { tls: { rejectUnauthorized: false }, authorization: null }, TIMEOUT_MS)
     return JSON.parse(body) as Readiness
   } catch (error) {
-    throw new MillraceError('UNREACHABLE', `The node does not respond at ${url}.`, {
-      cause: error,
-      fix: 'Check that it is running, and check its log.',
-    })
+    throw notResponding(url, error)
   }
+}
+
+function notResponding(address: string, cause: unknown): MillraceError {
+  return new MillraceError('UNREACHABLE', `The node does not respond at ${address}.`, {
+    cause,
+    fix: 'Check that it is running, and check its log.',
+  })
 }

@@ -1,4 +1,4 @@
-import { formatAddress, type Logger, type MemoryUsers, COMMIT, VERSION } from '@millrace/base'
+import { formatAddress, isLoopback, type Logger, type MemoryUsers, COMMIT, VERSION } from '@millrace/base'
 import { lockDirectory, processLogger, productionWorld, SystemClock } from '@millrace/runtime'
 import { type Node, type NodeConfig, NodeLog, startNode } from '@millrace/server'
 import { removeNodeFiles } from '../../dev/node-files.ts'
@@ -6,6 +6,7 @@ import { UsageError } from '../../failure.ts'
 import { fitInto, memoryLimit, restartWithHeapFor } from '../../memory.ts'
 import { missingMounts } from '../../missing-mounts.ts'
 import { invalidSettings, nodeSettings, type SettingsOptions } from '../../node-settings.ts'
+import { isSupervised, nodeCount } from '../../nodes/machine-nodes.ts'
 import type { NodeReply, NodeRequest } from '../../nodes/node-process.ts'
 import { raiseOpenFiles } from '../../open-files.ts'
 import { onShutdownSignal, SHUTDOWN } from '../../signals.ts'
@@ -32,6 +33,7 @@ export async function server(options: ServerOptions): Promise<void> {
       'Specify a properties file with --config, or set environment variables such as MILLRACE_NODE_ID.',
     )
   if (config === null) throw invalidSettings(read, options.config)
+  if (!isSupervised(options.override)) nodeCount('1', config)
   const output = processLogger({ pretty: options.pretty === true, level: 'debug' })
   const nodeLog = new NodeLog({ output, clock: new SystemClock(), config })
   const log = nodeLog.logger('root')
@@ -58,7 +60,7 @@ export async function server(options: ServerOptions): Promise<void> {
     lock: lockDirectory,
     log: nodeLog,
     missingMounts: missingMounts([config.metadataDir, ...config.logDirs]),
-    isNew: options.temporary !== undefined,
+    isNew: options.temporary !== undefined || (read.replacesKafka && isAlone(config)),
     ...(hasServices && {
       supervisor: (await import('../../services/launch.ts')).superviseServices(nodeLog.logger('services'), memory),
     }),
@@ -73,6 +75,22 @@ export async function server(options: ServerOptions): Promise<void> {
     },
     'node ready',
   )
+  // The log level must not hide this line.
+  if (read.replacesKafka) output.info({ lines: kafkaReadyLines(config) }, "ready for tools that wait for Kafka's log")
+}
+
+/** Whether the only voter has a loopback address, so that no controller outside the container can know it. */
+function isAlone({ voters }: NodeConfig): boolean {
+  return voters.length === 1 && voters.every(({ address }) => isLoopback(address.host))
+}
+
+/** Returns the texts that Testcontainers and scripts look for in the log of a starting broker. */
+function kafkaReadyLines({ nodeId }: NodeConfig): readonly string[] {
+  return [
+    'Transitioning from RECOVERY to RUNNING',
+    'Kafka Server started',
+    `[KafkaServer id=${nodeId}] started (kafka.server.KafkaServer)`,
+  ]
 }
 
 function memoryUsers({

@@ -1,0 +1,31 @@
+import { MillraceError } from '@millrace/base'
+import { readFileSync } from 'node:fs'
+import type { Container } from './draft.ts'
+import { OWN_VOLUME } from './example-cluster.ts'
+
+/** Returns the container of this process. */
+export function ownContainer(): Container {
+  return { variables: process.env, mounts: parseMounts(read('/proc/self/mountinfo') ?? ''), read }
+}
+
+/** Returns the mount points in Linux's mountinfo, except for the anonymous volume that the image itself declares. */
+export function parseMounts(mountInfo: string): readonly string[] {
+  return mountInfo.split('\n').flatMap((line) => {
+    const [, , , source = '', point] = line.split(' ')
+    const isImplicit = point === OWN_VOLUME && /\/[0-9a-f]{64}(\/_data)?$/.test(source)
+    return point === undefined || isImplicit ? [] : point
+  })
+}
+
+function read(path: string): string | null {
+  try {
+    return readFileSync(path, 'utf8')
+  } catch (cause) {
+    const { code, message } = cause as NodeJS.ErrnoException
+    if (code === 'ENOENT' || code === 'ENOTDIR') return null
+    throw new MillraceError('CONFIG_INVALID', `${path} cannot be read: ${message}`, {
+      cause,
+      fix: `Mount a file there that user ${process.getuid?.()} may read.`,
+    })
+  }
+}
