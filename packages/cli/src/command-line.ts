@@ -36,6 +36,8 @@ import { addConnect, addConnector } from './command-line/connectors.ts'
  * invalid arguments.
  */
 export async function runCommandLine(argv: readonly string[]): Promise<void> {
+  if (argv[2] === '--kafka-tool')
+    return (await import('./image/kafka-tools.ts')).runKafkaTool(argv.slice(3)).catch(failWith)
   const program = createProgram()
   // Keep parent commands from consuming a subcommand's options. Otherwise `schema show orders-value --version 2` would
   // print the program's version, and `chaos` would take the options that it shares with `chaos service`.

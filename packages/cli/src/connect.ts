@@ -1,5 +1,12 @@
 import { MillraceError } from '@millrace/base'
-import { BatchError, type Client, ConnectionError, createClient, TimeoutError } from '@millrace/client'
+import {
+  BatchError,
+  type Client,
+  type ClientOptions,
+  ConnectionError,
+  createClient,
+  TimeoutError,
+} from '@millrace/client'
 import { type ConnectionOptions, type ConnectionSettings, connectionSettings } from './client-settings.ts'
 import { UsageError } from './failure.ts'
 import { displayName, watchReader } from './output.ts'
@@ -22,11 +29,11 @@ const CLOSE_TIMEOUT_MS = 5_000
 export async function withClient<T>(
   options: ClusterOptions,
   use: (client: Client, connection: ConnectionSettings) => Promise<T>,
-  { outlivesReader = false, clientId = 'millrace-cli' } = {},
+  { outlivesReader = false, clientId = 'millrace-cli', retryTimeoutMs = RETRY_TIMEOUT_MS } = {},
 ): Promise<T> {
   watchReader({ outlivesReader })
   const connection = await connectionSettings(options)
-  const client = clientFor({ clientId, ...connection }, options)
+  const client = clientFor({ clientId, retryTimeoutMs, ...connection }, options)
   try {
     return await use(client, connection)
   } catch (thrown) {
@@ -47,9 +54,9 @@ function withoutCount(error: unknown): unknown {
   return error instanceof BatchError && error.outcomes.length === 1 ? error.cause : error
 }
 
-function clientFor(connection: ConnectionSettings, { bootstrap, commandConfig }: ConnectionOptions): Client {
+function clientFor(connection: ClientOptions, { bootstrap, commandConfig }: ConnectionOptions): Client {
   try {
-    return createClient({ retryTimeoutMs: RETRY_TIMEOUT_MS, ...connection })
+    return createClient(connection)
   } catch (error) {
     const { message, fix } = error as MillraceError
     // Only address errors are expected here. The other settings were validated when they were read.

@@ -66,6 +66,23 @@ export class FeatureAdmin {
     )
   }
 
+  /** The Kafka APIs that a broker supports, each with its API key and its range of versions. */
+  async apiVersions(
+    broker: number,
+    options: CallOptions = {},
+  ): Promise<readonly Readonly<Record<'key' | 'min' | 'max', number>>[]> {
+    check('admin.features.apiVersions', FEATURES.apiVersions, { broker, options })
+    const response = await this.calls.run(options, (call) =>
+      call.retry('API versions', () => call.sendToBroker(broker, ApiVersionsApi, SOFTWARE)),
+    )
+    checkResponse(response, 'API versions')
+    return response.apiKeys.map(({ apiKey, minVersion, maxVersion }) => ({
+      key: apiKey,
+      min: minVersion,
+      max: maxVersion,
+    }))
+  }
+
   /** Sets feature levels. Level 0 disables a feature. Either all changes are applied or none. */
   async update(levels: Readonly<Record<string, number>>, options: FeatureOptions = {}): Promise<void> {
     check('admin.features.update', FEATURES.update, { levels, options })
@@ -134,6 +151,7 @@ function notUpgradedError(node: string, software = 'Millrace 0.1 or another Kafk
 
 const FEATURES = {
   finalize: namedArguments({ options: optional(objectOf<ChangeOptions>(OPTIONS, changeFields)) }),
+  apiVersions: namedArguments({ broker: integerAtLeast(0), options: limits }),
   describe: namedArguments({ options: limits }),
   update: namedArguments({
     levels: recordOf(integerAtLeast(0), 'an object of features and levels'),
