@@ -1548,6 +1548,9 @@ importers:
       '@platformatic/kafka':
         specifier: 2.12.1
         version: 2.12.1(supports-color@8.1.1)
+      '@testcontainers/kafka':
+        specifier: ^12.2.0
+        version: 12.2.0(bare-buffer@3.7.1)(supports-color@8.1.1)
       '@types/pg':
         specifier: ^8.23.1
         version: 8.23.1
@@ -2840,6 +2843,9 @@ packages:
     resolution: {integrity: sha512-R8Rdn8Hy72KKcebgLiv8jQcQkXoLMOGGv5uI1/k0l+snqkOzQ1R0ChUBCxWMlBsFMekWjq0wRudIweFs7sKT5A==}
     engines: {node: '>=14.0.0'}
 
+  '@testcontainers/kafka@12.2.0':
+    resolution: {integrity: sha512-Q6z0n240NDLiYLsZOIaJiDx9U1vG+sDFHUHjD2SzZEf8YFnG9D5lkmqhjWX7ZeJlJVb+v0mHPW53qo8wriu0JQ==}
+
   '@tybys/wasm-util@0.10.5':
     resolution: {integrity: sha512-dOGOPxlaNV+G046mZzN+9C0dAcQZeSKcXiVaM0TYy/LM4ttTmgSBDxYfovcYI8Em3+eAbiAYpvWLOv8+ZVRJKA==}
 
@@ -3492,6 +3498,9 @@ packages:
   commander@15.1.0:
     resolution: {integrity: sha512-cgnQ88TRrWcC7pVq46RzJVRMktu3W2RcbnoidnfBsl1bmDCBwJS/udcIZpKoCrbAYYaCqsz1yZCVIgbIaU3ddQ==}
     engines: {node: '>=22.12.0'}
+
+  compare-versions@6.1.1:
+    resolution: {integrity: sha512-4hm4VPpIecmlg59CHXnRDnqGplJFrbLG4aFEl5vl6cK1u76ws3LLvX7ikFnTDl5vo39sjWD6AaDPYodJp/NNHg==}
 
   compress-commons@6.0.2:
     resolution: {integrity: sha512-6FqVXeETqWPoGcfzrXb37E50NP0LXT8kAMu5ooZayhWWdgEY4lBEEcbQNXtkuKQsGduxiIcI4gOTsxTmuq/bSg==}
@@ -6243,6 +6252,16 @@ snapshots:
       '@smithy/util-buffer-from': 2.2.0
       tslib: 2.9.1
 
+  '@testcontainers/kafka@12.2.0(bare-buffer@3.7.1)(supports-color@8.1.1)':
+    dependencies:
+      compare-versions: 6.1.1
+      testcontainers: 12.2.0(bare-buffer@3.7.1)(supports-color@8.1.1)
+    transitivePeerDependencies:
+      - bare-abort-controller
+      - bare-buffer
+      - react-native-b4a
+      - supports-color
+
   '@tybys/wasm-util@0.10.5':
     dependencies:
       tslib: 2.9.1
@@ -6812,6 +6831,8 @@ snapshots:
   color-name@1.1.4: {}
 
   commander@15.1.0: {}
+
+  compare-versions@6.1.1: {}
 
   compress-commons@6.0.2:
     dependencies:

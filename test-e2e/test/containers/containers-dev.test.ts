@@ -1,27 +1,16 @@
 // Runs `millrace dev` in the container image, as described in docs/start/recipes.md. Set MILLRACE_IMAGE to override the
 // image from deploy/compose.yaml.
-import { execFile, spawnSync } from 'node:child_process'
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
 import { GenericContainer, Network, Wait } from 'testcontainers'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { createClient } from '@millrace/client'
 import { freePorts } from '@millrace/testing'
 import { readBack } from '../../src/harness/cluster/clients/read-back.ts'
+import { BUILD_TIMEOUT_MS, buildImage, hasEngine, IMAGE, run, TIMEOUT_MS } from './image.ts'
 
 const RECIPES = join(import.meta.dirname, '../../recipes')
-const IMAGE = process.env['MILLRACE_IMAGE'] ?? 'millrace:local'
-/** A generous timeout that only detects hangs. */
-const TIMEOUT_MS = 240_000
-const BUILD_TIMEOUT_MS = 1_200_000
-
-const hasEngine = spawnSync('docker', ['info'], { stdio: 'ignore' }).status === 0
-
-async function run(program: string, args: readonly string[], variables: object = {}): Promise<string> {
-  return (await promisify(execFile)(program, args, { env: { ...process.env, ...variables } })).stdout
-}
 
 /**
  * Returns a shell command that writes a record. It retries, because `millrace produce` may time out on a busy machine.
@@ -31,17 +20,7 @@ function writing(bootstrap: string): string {
 }
 
 describe.skipIf(!hasEngine)('the command dev of the image', () => {
-  beforeAll(async () => {
-    if (process.env['MILLRACE_IMAGE'] === undefined)
-      await run('docker', [
-        'compose',
-        '-f',
-        join(import.meta.dirname, '../../../deploy/compose.yaml'),
-        'build',
-        '-q',
-        'n1',
-      ])
-  }, BUILD_TIMEOUT_MS)
+  beforeAll(buildImage, BUILD_TIMEOUT_MS)
 
   it('serves the host and another container on one port, without being told an address', async () => {
     const [port = 0] = await freePorts(1)
