@@ -29,6 +29,7 @@ RUN bash /opt/millrace/image/install
 # `dev` listens on all interfaces, so that it is reachable through published ports and from other containers.
 ENV NODE_ENV=production MILLRACE_DEV_HOST=0.0.0.0
 USER 1000:1000
+RUN /opt/millrace/image/warm-up
 VOLUME /var/lib/millrace
 EXPOSE 9092 9093 19092
 # Node.js runs as PID 1 and handles the signal with a controlled shutdown.
