@@ -100,7 +100,9 @@ export class FloodsRun implements ScenarioRun {
     if (rejected > 0) this.paths[`full budget: ${kind}`] = 1
     // Aborts are slowed down, but never refused.
     if (kind === 'abortedTransactions') return
-    const limitBytes = kind === 'producers' && this.phase === 'shrunk' ? 2 * budgetBytes : budgetBytes
+    // A new coordinator has a reserve of a quarter of the budget on top of the groups that it has loaded.
+    const overdraft = kind === 'groups' ? ROUNDS / 4 : 0
+    const limitBytes = budgetBytes * (kind === 'producers' && this.phase === 'shrunk' ? 2 : 1 + overdraft)
     const detail = (): string => `${hostOf(id)} holds ${usedBytes} bytes of ${kind}, with a budget of ${budgetBytes}`
     assertInvariant(usedBytes <= limitBytes, 'state-is-bounded', detail)
   }
