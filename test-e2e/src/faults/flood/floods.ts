@@ -77,7 +77,8 @@ export class Flood {
   /** Floods at `speed` times the usual rate, until `stop`. */
   async run(speed: number): Promise<void> {
     const count = Math.ceil((speed * RECIPES[this.kind].perSecond * TICK_MS) / 1000)
-    for (let pending = 0; !this.isStopped; await sleep(TICK_MS)) {
+    let pending = 0
+    for (; !this.isStopped; await sleep(TICK_MS)) {
       if (pending === MAX_PENDING_TICKS) continue
       pending++
       void this.tick(count)

@@ -74,10 +74,10 @@ export class Service {
     clearInterval(this.timer)
     await this.catchUp()
     await this.stop()
-    const invoices: unknown[] = []
     const signal = AbortSignal.timeout(CATCH_UP_MS)
     const consumer = this.auditor.consumer({ assign: INVOICES, until: 'end', value, signal })
-    await consumer.run((invoice) => void invoices.push(invoice.value)).catch(this.fail)
+    const invoices: unknown[] = []
+    for await (const invoice of consumer) invoices.push(invoice.value)
     const [orders, distinct] = [this.orders.length, new Set(invoices).size]
     return { orders, lost: orders - distinct, duplicated: invoices.length - distinct, errors: [...this.errors] }
   }
