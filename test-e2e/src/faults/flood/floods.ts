@@ -23,7 +23,7 @@ const PARTITIONS = Array.from({ length: FLOODED_TOPIC.partitions }, (_, partitio
 const TICK_MS = 100
 /** A flood slows down when the requests of this many ticks have no response yet. */
 const MAX_PENDING_TICKS = 20
-const SCHEDULED_PER_BATCH = 100
+const SCHEDULED_PER_BATCH = 500
 const NEW_PRODUCER = { transactionalId: null, transactionTimeoutMs: 60_000, producerId: -1, producerEpoch: -1 }
 
 type TopicMetadata = MetadataResponse['topics'][number]
@@ -47,11 +47,11 @@ interface Recipe {
 }
 
 const RECIPES = {
-  producers: { perSecond: 150, create: createProducer },
-  groups: { perSecond: 150, keyType: 0, create: createGroup },
+  producers: { perSecond: 80, create: createProducer },
+  groups: { perSecond: 250, keyType: 0, create: createGroup },
   'transactional-ids': { perSecond: 1_000, keyType: 1, create: createTransactionalId },
-  queues: { perSecond: 30, keyType: 0, create: createQueue },
-  schedules: { perSecond: 50, topic: `__scheduled.${FLOODED_TOPIC.name}`, create: scheduleRecords },
+  queues: { perSecond: 40, keyType: 0, create: createQueue },
+  schedules: { perSecond: 30, topic: `__scheduled.${FLOODED_TOPIC.name}`, create: scheduleRecords },
   topics: { perSecond: 20, create: async (flood, { name }) => (await flood.describe(name)).errorCode },
 } satisfies Record<string, Recipe>
 

@@ -18,7 +18,7 @@ a node crashes, or if the service gets an error, or loses or duplicates a record
   --nodes N         the number of nodes (default: 3)
   --memory MIB      the limit of each node (default: 512)
   --set NAME=VALUE  a setting of the nodes; can be repeated
-  --released        floods the last release without a limit, then opens its directories with this version`
+  --released        floods the last release without a limit, then opens and prunes its directories with this version`
 
 const MIB = 2 ** 20
 const options = program(USAGE, {

@@ -10,6 +10,7 @@ import { Flood, FLOODED_TOPIC, type FloodKind } from './floods.ts'
 import { Service, SERVICE_TOPICS, type Verdict } from './service.ts'
 
 const DOCTOR_INTERVAL_MS = 10_000
+const SETTLE_MS = 40_000
 const PROGRESS_INTERVAL_MS = 15_000
 
 export interface TrialOptions {
@@ -119,12 +120,14 @@ export class Trial {
     await Promise.all(cluster.nodes.map((node) => node.kill()))
     this.confine()
     await cluster.startAll()
+    // The nodes must survive loading, and periodic work such as lag monitoring.
+    await sleep(SETTLE_MS)
+    for (const { message } of await this.doctor()) options.say(`doctor: ${message}`)
+    await this.prune()
+    const prunedMs = performance.now()
     await service.restart('billing-1')
     await service.catchUp()
-    const openMs = performance.now()
-    // The nodes must also survive their periodic work, such as lag monitoring.
-    await sleep(30_000)
-    return this.report({ 'after opening': [openMs, Infinity] })
+    return this.report({ 'after pruning': [prunedMs, Infinity] })
   }
 
   async stop(): Promise<void> {
@@ -147,6 +150,15 @@ export class Trial {
     )
     await this.service.restart('billing-1')
     await this.service.catchUp()
+  }
+
+  /** Follows the runbook for coordinator partitions that do not fit. */
+  private async prune(): Promise<void> {
+    await using client = createClient({ bootstrap: this.cluster.bootstrap })
+    for (const kind of ['groups', 'transactionalIds'] as const) {
+      const { count } = await client.admin.prune(kind, { pattern: 'careless-*', idleMs: 0, force: true })
+      this.options.say(`Pruned ${count} ${kind}`)
+    }
   }
 
   /** Starts the floods, and returns a function that stops them. */

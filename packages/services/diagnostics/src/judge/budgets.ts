@@ -19,13 +19,13 @@ const NEAR_SOFT_LIMIT = 0.8
 /** Below that, it is reported if a client fills it within this time, and the growth is more than a short burst. */
 const FORECAST_MS = 6 * 3_600_000
 const MIN_FORECAST_SHARE = 0.01
+/** Further clients are named if they reach this share of the top creator's rate. */
+const RIVAL_SHARE = 0.1
 
 const PRUNE = 'prune PATTERN --idle-for 1h --dry-run'
 
 /** What each kind of state is called, and how an application stops accumulating it. */
-const KINDS: Readonly<
-  Record<StateKind | 'schedules' | 'abortedTransactions', { readonly noun: string; readonly advice: string }>
-> = {
+const KINDS: Readonly<Record<StateKind, { readonly noun: string; readonly advice: string }>> = {
   producers: { noun: 'producer', advice: 'Reuse one producer, instead of creating one for each request.' },
   abortedTransactions: {
     noun: 'aborted transaction',
@@ -38,7 +38,7 @@ const KINDS: Readonly<
   },
   queues: {
     noun: 'share partition',
-    advice: `Reuse one share group ID, and delete the abandoned groups: millrace group ${PRUNE}`,
+    advice: `Reuse one share group ID, and delete the abandoned groups: millrace group ${PRUNE} --force`,
   },
   schedules: {
     noun: 'scheduled record',
@@ -66,15 +66,17 @@ export function diagnoseBudgets(activities: readonly Pick<BrokerActivity, 'broke
 }
 
 function diagnoseKind(budgets: readonly Budget[]): readonly Finding[] {
-  const culprit = findCulprit(budgets)
+  const [culprit, ...others] = rankCreators(budgets)
   const [fullest] = budgets
     .filter((budget) => isNearLimit(budget) || (culprit !== undefined && isFillingFast(budget)))
     .toSorted((a, b) => usedShare(b) - usedShare(a))
   if (fullest === undefined) return []
   const { broker, kind, budgetBytes } = fullest
   const level = `Broker ${broker} has used ${percentText(usedShare(fullest))} of its ${sizeText(budgetBytes)} for ${stateKindText(kind)}`
+  const rivals = others.filter(({ perSecond }) => perSecond > RIVAL_SHARE * (culprit?.perSecond ?? 0)).map(creatorText)
+  const next = rivals.length === 0 ? '' : ` It is followed by ${formatNames(rivals)}.`
   const finding = brokerWarning('budget-fills', broker, {
-    message: `${level}${outlook(fullest)}.${culprit === undefined ? '' : ` ${culpritText(culprit, kind)}`}`,
+    message: `${level}${outlook(fullest)}.${culprit === undefined ? '' : ` ${culpritText(culprit, kind)}`}${next}`,
     brief: `running out of memory for ${stateKindText(kind)}`,
     fix: advice(kind, culprit),
   })
@@ -100,7 +102,7 @@ function outlook(budget: StateReport): string {
 }
 
 /** Adds up each client over all brokers and addresses, because the fullest broker may only have inherited its state. */
-function findCulprit(budgets: readonly StateReport[]): StateCreator | undefined {
+function rankCreators(budgets: readonly StateReport[]): readonly StateCreator[] {
   const clients = Map.groupBy(budgets.flatMap(heavyCreators), ({ principal, clientId }) => `${principal}\n${clientId}`)
   const totals = Array.from(clients.values(), (same) => ({
     ...(same[0] as StateCreator),
@@ -108,16 +110,22 @@ function findCulprit(budgets: readonly StateReport[]): StateCreator | undefined 
     created: sum(same.map(({ created }) => created)),
     perSecond: Math.round(sum(same.map(({ perSecond }) => perSecond))),
   }))
-  return totals.toSorted((a, b) => b.perSecond - a.perSecond || b.created - a.created)[0]
+  return totals.toSorted((a, b) => b.perSecond - a.perSecond || b.created - a.created)
 }
 
-function culpritText({ principal, clientId, address, created, perSecond }: StateCreator, kind: StateKind): string {
-  const { noun } = KINDS[kind]
+function creatorText({ principal, clientId, address }: StateCreator): string {
+  return `${clientText({ user: principal, clientId })} at ${address}`
+}
+
+function culpritText(culprit: StateCreator, kind: StateKind): string {
+  const { created, perSecond } = culprit
+  // Scheduled records are claimed by the batch.
+  const [one, many] = kind === 'schedules' ? ['batch', 'batches'] : [KINDS[kind].noun, stateKindText(kind)]
   const deed =
     perSecond === 0
-      ? `has created ${pluralize(created, noun)}`
-      : `asks for ${pluralize(perSecond, `new ${noun}`)} a second and has created ${countText(created)}`
-  return `The top creator is ${clientText({ user: principal, clientId })} at ${address}, which ${deed}.`
+      ? `has created ${pluralize(created, one, many)}`
+      : `asks for ${pluralize(perSecond, `new ${one}`, `new ${many}`)} a second and has created ${countText(created)}`
+  return `The top creator is ${creatorText(culprit)}, which ${deed}.`
 }
 
 function advice(kind: StateKind, culprit: StateCreator | undefined): string {

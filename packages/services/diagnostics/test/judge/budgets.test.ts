@@ -49,6 +49,17 @@ it('a slow leak is reported before the soft limit, also if another broker has in
   expect(finding?.message).toMatch(/^Broker 1 has used 33 %.* checkout .* has created 5,000 groups\.$/)
 })
 
+it('one flood does not hide another', () => {
+  const top = [
+    CHECKOUT,
+    { ...CHECKOUT, clientId: 'mailer', perSecond: 200 },
+    { ...CHECKOUT, clientId: 'shy', perSecond: 1 },
+  ]
+  expect(diagnose({ usedBytes: 42e6, top })[0]?.message).toMatch(
+    /followed by client mailer \(user shop\) at 10.0.0.7\.$/,
+  )
+})
+
 it('the advice never suggests deleting all groups', () => {
   expect(diagnose({ usedBytes: 42e6, top: [{ ...CHECKOUT, names: '*' }] })[0]?.fix).toContain('prune PATTERN ')
 })
