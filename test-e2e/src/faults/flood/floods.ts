@@ -23,6 +23,8 @@ const PARTITIONS = Array.from({ length: FLOODED_TOPIC.partitions }, (_, partitio
 const TICK_MS = 100
 /** A flood slows down when the requests of this many ticks have no response yet. */
 const MAX_PENDING_TICKS = 20
+/** A node serves a connection's coordinator requests one by one, so a flood needs many connections to it. */
+const MAX_CONNECTIONS = 100
 const SCHEDULED_PER_BATCH = 500
 const NEW_PRODUCER = { transactionalId: null, transactionTimeoutMs: 60_000, producerId: -1, producerEpoch: -1 }
 
@@ -65,7 +67,9 @@ export class Flood {
   /** The number of attempts that ended with each error code. */
   readonly outcomes = new Map<number, number>()
   private readonly cluster: ProcessCluster
-  private readonly wires = new Map<number, Promise<Wire>>()
+  private readonly wires = new Map<string, Promise<Wire>>()
+  private connections = 1
+  private requests = 0
   private isStopped = false
 
   constructor(cluster: ProcessCluster, kind: FloodKind) {
@@ -77,6 +81,7 @@ export class Flood {
   /** Floods at `speed` times the usual rate, until `stop`. */
   async run(speed: number): Promise<void> {
     const count = Math.ceil((speed * RECIPES[this.kind].perSecond * TICK_MS) / 1000)
+    this.connections = Math.min(2 * count, MAX_CONNECTIONS)
     let pending = 0
     for (; !this.isStopped; await sleep(TICK_MS)) {
       if (pending === MAX_PENDING_TICKS) continue
@@ -94,10 +99,11 @@ export class Flood {
 
   async ask<Q, R>(node: number, [api, version]: readonly [Api<Q, R>, number], request: Q): Promise<R> {
     if (this.isStopped) throw new Error('the flood has stopped')
-    const opening = getOrInsert(this.wires, node, () => Wire.open(this.cluster.node(node).port))
+    const key = `${node}/${this.requests++ % this.connections}`
+    const opening = getOrInsert(this.wires, key, () => Wire.open(this.cluster.node(node).port))
     const wire = await opening.catch(() => null)
     if (wire === null || wire.isClosed) {
-      if (this.wires.get(node) === opening) this.wires.delete(node)
+      if (this.wires.get(key) === opening) this.wires.delete(key)
       throw new Error(`node ${node} is down`)
     }
     wire.clientId = this.clientId
