@@ -1,11 +1,13 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createClient, json, type Outbox, type OutboxDatabase } from '@millrace/client'
-import { createTestCluster, formatServiceReport, type TestCluster } from '@millrace/testing'
+import { createTestCluster, formatServiceReport, freePorts, type TestCluster } from '@millrace/testing'
 import * as fc from 'fast-check'
 import { Pool, type PoolClient } from 'pg'
 import { afterAll, beforeAll, beforeEach, describe, expect, inject, it } from 'vitest'
 import { type DatabaseServer, startDatabase } from '../../../examples/shop/src/run/database.ts'
-import { checkWallet } from '../../src/faults/outbox/check.ts'
+import { checkWallet, WALLETS } from '../../src/faults/outbox/check.ts'
 import { HAS_DATABASE } from '../shop/run.ts'
 
 const POLL = { timeout: 60_000 }
@@ -156,6 +158,31 @@ describe.skipIf(!HAS_DATABASE)('the outbox', () => {
     await expect(outbox.run()).rejects.toThrow('not compacted')
     expect(outbox.health().live).toBe(false)
     await expect(cluster.client.outbox({ name, database: pool }).run()).rejects.toThrow('belongs to the outbox events')
+  })
+
+  it('has an example that stays live and accepts deposits in an outage, and exits cleanly', async () => {
+    await using cluster = await createTestCluster({ topics: { deposits: {} } })
+    const [port] = await freePorts(1)
+    const env = {
+      KAFKA_BROKERS: cluster.bootstrap.join(),
+      DATABASE_URL: server.url,
+      HOST: '127.0.0.1',
+      PORT: `${port}`,
+    }
+    using wallet = spawn(process.execPath, [WALLETS.example], { env: { ...process.env, ...env }, stdio: 'ignore' })
+    const status = async (path: string, init?: RequestInit): Promise<number> =>
+      (await fetch(`http://127.0.0.1:${port}/${path}`, init)).status
+    await expect.poll(() => status('ready'), POLL).toBe(200)
+    cluster.cut('clients', 1, 'broken')
+    await expect.poll(() => status('ready'), POLL).toBe(503)
+    expect(await status('live')).toBe(200)
+    expect(await status('deposits', { method: 'POST', body: '{"id":"1","account":"ann","cents":5}' })).toBe(204)
+    await cluster.heal()
+    await expect
+      .poll(async () => (await pool.query('TABLE balances')).rows, POLL)
+      .toEqual([{ account: 'ann', cents: '5' }])
+    wallet.kill('SIGTERM')
+    expect(await once(wallet, 'exit')).toEqual([0, null])
   })
 
   it('lets the example pass the scenarios that a naive outbox fails', async () => {

@@ -57,7 +57,7 @@ it.each([
       tx.commitOffsets({ group: 'billing', offsets: [{ topic: 'orders', partition: 0, offset: 1 }] })
     })
     await client.admin.groups.offsets('billing')
-    await Array.fromAsync(client.consumer({ assign: [{ topic: 'orders', to: 1 }] }))
+    for await (const { offset } of client.consumer({ assign: [{ topic: 'orders', to: 1 }] })) expect(offset).toBe(0)
     await client.admin.deleteTopic('orders')
   }
   await expect(useAll()).rejects.toMatchObject({ codeName: 'POLICY_VIOLATION' })

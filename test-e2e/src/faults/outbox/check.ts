@@ -7,7 +7,6 @@ export const WALLETS = {
   naive: join(import.meta.dirname, 'naive-wallet.ts'),
 }
 
-/** The command of `--drive`, as in the manual. */
 const DRIVE = String.raw`curl -fsS --noproxy '*' "127.0.0.1:$(printenv PORT_$MILLRACE_INSTANCE)/deposits" \
   -d "{\"id\":\"$MILLRACE_STEP\",\"account\":\"a$((MILLRACE_STEP % 4))\",\"cents\":$MILLRACE_STEP}"`
 
