@@ -12,6 +12,7 @@ import type { GroupProtocol } from '../../conformance/core/operations.ts'
 
 /** How long a budget stays full after its first refusal. */
 const FULL_MS = 3_000
+const POLLING = { timeout: 60_000, interval: 200 }
 const records = [{ partition: 0, key: null, value: 'eA==', headers: [] }]
 const SCHEDULED = {
   partition: 0,
@@ -120,6 +121,13 @@ async function refusals(kind: StateKind): Promise<number> {
   return budgets.find((budget) => budget.kind === kind)?.rejected ?? 0
 }
 
+/** Creates a topic's schedule, and waits until the broker has loaded it. */
+async function createSchedule(topic: string): Promise<void> {
+  await cluster.client.producer().send({ topic, value: 'x', deliverAfter: '1h' })
+  const series = new RegExp(`^millrace_scheduler_waiting_records\\{topic="${topic}"\\} 1$`, 'm')
+  await expect.poll(async () => (await fetch(`${cluster.http[0]}/metrics`)).text(), POLLING).toMatch(series)
+}
+
 /** Runs an attempt against a full budget and then makes room. Returns the number of records in its topic. */
 async function meetFullBudget(
   { kind, error, reads }: Case,
@@ -130,11 +138,11 @@ async function meetFullBudget(
   if (kind !== 'topics') await admin.createTopic({ name, partitions: 1 })
   if (reads) await admin.configs.alter([{ type: 'group', name, changes: { 'share.auto.offset.reset': 'earliest' } }])
   if (reads) await cluster.send(name, [{ value: 'x' }])
-  if (kind === 'schedules') await cluster.client.producer().send({ topic: name, value: 'x', deliverAfter: '1h' })
+  if (kind === 'schedules') await createSchedule(name)
   const before = await refusals(kind)
   using full = limitState(undefined, { [kind]: 1 })
   const outcome = attempt(name).then(() => null, String)
-  await expect.poll(() => refusals(kind), { timeout: 60_000, interval: 200 }).toBeGreaterThan(before)
+  await expect.poll(() => refusals(kind), POLLING).toBeGreaterThan(before)
   expect(await Promise.race([outcome, sleep(FULL_MS, 'waiting')])).not.toBeNull()
   full[Symbol.dispose]()
   const failure = await outcome
