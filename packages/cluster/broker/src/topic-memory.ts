@@ -6,7 +6,7 @@ const TOPIC_BYTES = 3000
 const PARTITION_BYTES = 500
 const REPLICA_BYTES = 8000
 /** The heap that each replica of a schedule topic needs for its scheduler, without the index. */
-export const SCHEDULER_BYTES = 100_000
+export const SCHEDULER_BYTES = 150_000
 
 /** Estimates the heap that topics take on a broker. `replicas` counts only the replicas on that broker. */
 export function topicBytes(counts: Readonly<Record<'topics' | 'partitions' | 'replicas', number>>): number {

@@ -10,6 +10,8 @@ import { describeTarget, ensureDeadLetterTopic, type Target } from './topics.ts'
 export interface DispatcherDeps {
   readonly client: Client
   readonly clock: SchedulerClock
+  /** Returns a number that increases with each call. */
+  readonly nextTurn: () => number
   /** Called after each commit. */
   readonly committed: (counts: { readonly delivered: number; readonly deadLetters: number }) => void
 }
@@ -49,7 +51,6 @@ export class Dispatcher {
    * The most records per transaction. It is halved after each conflict or rejection, to isolate the offending record.
    */
   private limit = MAX_TRANSACTION_RECORDS
-  private turns = 0
   /**
    * A record that the target topic rejected even when it was alone in a transaction. The next attempt turns it into a
    * dead letter.
@@ -117,7 +118,7 @@ export class Dispatcher {
   /** Picks the partition for records without a key, rotating through the writable partitions with each transaction. */
   private anyPartition(target: Target | null): number {
     const writable = target?.metadata.partitions.filter(({ partition }) => !target.unwritable.has(partition)) ?? []
-    return writable[this.turns++ % writable.length]?.partition ?? 0
+    return writable[this.deps.nextTurn() % writable.length]?.partition ?? 0
   }
 
   private async currentTarget(): Promise<Target | null> {

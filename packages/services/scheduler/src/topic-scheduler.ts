@@ -52,6 +52,8 @@ const MAX_WAIT_MS = 1_000
  * aborts the transaction, so `read_uncommitted` consumers would see those records twice.
  */
 const HANDOVER_MS = 250
+/** A dispatcher is closed after this time without work, because its buffers and connections take most of the memory. */
+const DISPATCHER_IDLE_MS = 10_000
 const CLOSE_TIMEOUT_MS = 2_000
 const BLOCKED = 'an open transaction blocks the schedule (millrace transaction list)'
 
@@ -67,6 +69,9 @@ export class TopicScheduler {
   private log: ScheduleLog
   private blocked: BlockedRecords | null = null
   private dispatcher: Dispatcher | null = null
+  private dispatchedMs = 0
+  /** Rotates records without a key through the partitions. It outlives the dispatchers. */
+  private turns = 0
   /** When this scheduler may start delivering, on the monotonic clock. Null for a standby. */
   private activeFrom: number | null
   private failure: { readonly message: string; readonly count: number } | null = null
@@ -164,12 +169,22 @@ export class TopicScheduler {
       await this.closeDispatcher()
       return this.idle(log, isInterrupted, (activeFrom ?? Infinity) - clock.now())
     }
-    const dispatcher = (this.dispatcher ??= new Dispatcher({ client, clock, committed: this.committed }, log))
     const { nextDueMs } = log.index
     const nowMs = Math.floor(clock.reachedMs())
-    if (nextDueMs <= nowMs) return dispatcher.deliver(nowMs)
-    if (nextDueMs - nowMs > MAX_WAIT_MS) dispatcher.idle()
-    const timeoutMs = nextDueMs === Infinity ? Infinity : Math.min(nextDueMs - nowMs, MAX_WAIT_MS)
+    if (nextDueMs <= nowMs) {
+      this.dispatchedMs = clock.now()
+      this.dispatcher ??= new Dispatcher(
+        { client, clock, committed: this.committed, nextTurn: () => this.turns++ },
+        log,
+      )
+      return this.dispatcher.deliver(nowMs)
+    }
+    if (this.dispatcher !== null && nextDueMs - nowMs > MAX_WAIT_MS) {
+      if (clock.now() - this.dispatchedMs >= DISPATCHER_IDLE_MS) return this.closeDispatcher()
+      this.dispatcher.idle()
+    }
+    const timeoutMs =
+      nextDueMs === Infinity && this.dispatcher === null ? Infinity : Math.min(nextDueMs - nowMs, MAX_WAIT_MS)
     return this.idle(log, () => isInterrupted() || log.index.nextDueMs < nextDueMs, timeoutMs)
   }
 
