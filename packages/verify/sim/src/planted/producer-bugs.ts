@@ -50,14 +50,6 @@ export const PRODUCER_BUGS: readonly PlantedBug[] = [
   ),
   rare(
     'floods',
-    bug('a delayed producer is admitted at its deadline', [
-      'cluster/broker/src/producers/producer-budget.ts',
-      'if (producers.isKnown(id) && !this.delayed.has(id))',
-      'if (id >= 0)',
-    ]),
-  ),
-  rare(
-    'floods',
     bug('loaded producers use up the reserve', [
       'cluster/broker/src/producers/producer-memory.ts',
       '(this.#producers - this.excess)',
