@@ -93,7 +93,7 @@ export class Program {
     const chosen = Object.entries(choices).filter(() => this.random.chance(0.6))
     const options = Object.fromEntries(chosen.map(([name, values]) => [name, this.random.pick(values)]))
     if (chosen.length > 0) this.lines.push(JSON.stringify(options))
-    return options
+    return options as { [Name in keyof T]?: T[Name][number] }
   }
 
   keyFormat(): Format<string> {
