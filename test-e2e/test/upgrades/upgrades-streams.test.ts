@@ -290,7 +290,9 @@ it.each([1, 2, 3, 101])('tables of the last release follow random upgrades (seed
   const last = tested.at(-1) as (typeof tested)[number]
   const checkout = await releasedCheckout(last)
   const library = await libraryIn((path) => join(checkout, releasedPath(last, path)))
+  // A library recognizes only the `text` of its own client, and cannot check a change from any other format.
+  const client = await load<{ text: typeof text }>(checkout, releasedPath(last, 'packages/sdk/client/src/index.ts'))
   await using own = await clusterForUpgrades()
-  const { story, faults } = await runUpgrades(own, seed, { release: { ...library, text } })
+  const { story, faults } = await runUpgrades(own, seed, { release: { ...library, text: client.text } })
   expect(faults.length === 0 ? [] : [...story, ...faults]).toEqual([])
 })
