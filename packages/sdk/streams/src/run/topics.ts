@@ -184,13 +184,14 @@ export async function completeConfigs({ admin }: Client, topology: Topology, log
 }
 
 /**
- * Warns at startup if the user may not read the configs of a table's topic. A task reads those configs only after a day
- * of downtime, so a missing ACL would otherwise go unnoticed until then.
+ * Warns at startup if the user may not read the configs of a table's topic. Those configs matter only after a downtime,
+ * so a missing ACL would otherwise go unnoticed until then.
  */
-export async function checkTableAccess({ admin }: Client, { parts }: Topology, log: Logger): Promise<void> {
-  for (const topic of new Set(parts.flatMap(({ stores }) => stores.flatMap((store) => store.topic ?? []))))
+export async function checkTableAccess({ admin }: Client, { parts, globals }: Topology, log: Logger): Promise<void> {
+  const stores = [...parts, globals].flatMap((subTopology) => subTopology.stores)
+  for (const topic of new Set(stores.flatMap((store) => store.topic ?? store.source ?? [])))
     await admin.topicConfigs(topic).catch((error: unknown) => {
-      log.warn({ error }, 'cannot read the settings of a table, which its tasks need after a day of downtime')
+      log.warn({ error }, 'cannot read the settings of a table, which are needed after a downtime')
     })
 }
 

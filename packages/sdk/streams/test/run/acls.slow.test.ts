@@ -139,7 +139,7 @@ it.each(rowOf('app').map((acl, at) => ({ ...acl, at })))(
     const isPeriodic = acl.operation === 'describe-configs' || acl.operation === 'delete'
     if (isPeriodic) deployment.worker?.['runners'].forEach((runner) => void runner.restart())
     await deployment.sendRound()
-    const isOnlyForStart = acl.operation === 'create' || (isPeriodic && acl.resourceName === `cities.${name}`)
+    const isOnlyForStart = acl.operation === 'create' || (isPeriodic && /^(cities|rates)/.test(acl.resourceName))
     if (!isOnlyForStart) {
       await expectDenial(deployment, acl)
       await grant(acl)
