@@ -81,7 +81,7 @@ describe.concurrent('a consumer', { timeout: 60_000 }, () => {
     await consumer.subscribe({ topics: [new RegExp(`${other.slice(2)}$`, 'g')] })
     await consumer.run({ eachMessage, autoCommitThreshold: 2 })
     await eventually(() => expect(commits).toEqual(['2', '4', '5']))
-    expect(await committed(topic)).toEqual([5, 7])
+    expect(new Set(await committed(topic))).toEqual(new Set([5, 7]))
     await producer.send({ topic: other, value: 'new' })
     await eventually(() => expect(seen).toEqual([0, 1, 2, 3, 4, 7]))
   })

@@ -1,3 +1,4 @@
+import { Readable } from 'node:stream'
 import { encodeBatch } from '@millrace/records'
 import { expect, test } from 'vitest'
 import { json } from '../../../src/index.ts'
@@ -19,7 +20,7 @@ test.each([
   const client = cluster.client()
   const decoding = { value: json(), onUndecodable: () => undefined }
   const consumer = client.consumer({ group: 'billing', topics: ['orders'], commit: 'manual', ...decoding })
-  void Array.fromAsync(consumer)
+  Readable.from(consumer).resume()
   await expect.poll(() => client.metrics().recordsHandled).toBe(values.length)
   group.assign([])
   await expect.poll(() => consumer.assignment).toEqual([])

@@ -1,5 +1,5 @@
 import { Draw, ErrorCode } from '@millrace/base'
-import { type Client, KafkaError, text } from '@millrace/client'
+import { type Client, type ConsumedRecord, KafkaError, text } from '@millrace/client'
 import { Violation } from '@millrace/history-checker'
 import { SimClock } from '@millrace/sim-world'
 import { type Instance, INSTANCES } from '../../workload/services/instances.ts'
@@ -85,8 +85,7 @@ export class ServicesRun implements ScenarioRun {
     writer.isStopping = true
     this.awaited = 'the writer has not finished'
     await writing
-    const read = () => Array.fromAsync(client.consumer({ assign: [{ topic: TOPIC }], until: 'end', key: text }))
-    await this.retry(read)
+    await this.retry(() => readTopic(client))
       .then((records) => writer.check(records))
       .catch((violation: Violation) => this.deps.driver.fail(violation))
     this.awaited = null
@@ -110,6 +109,7 @@ export class ServicesRun implements ScenarioRun {
 
   private async perform(kind: ServiceStep['kind']): Promise<void> {
     const { running, draw, client } = this
+    if (kind === 'start' || kind === 'add-partitions') this.writer.busyUntilMs = this.operator.wallMs() + 1_000
     if (kind === 'start') this.start()
     else if (kind === 'burst') this.writer.bursts = true
     else if (kind === 'slow-metadata')
@@ -117,6 +117,8 @@ export class ServicesRun implements ScenarioRun {
     else if (kind === 'add-partitions') {
       this.partitions += draw.between(1, 2)
       await this.retry(() => client.admin.createPartitions(TOPIC, this.partitions).catch(unlessDone))
+      // Teams usually add partitions in order to start another instance.
+      if (draw.chance(70)) await this.operator.sleep(1_200).then(() => this.start())
     } else {
       const [{ process, instance }] = running.splice(draw.between(0, running.length - 1), 1) as [Running]
       if (kind === 'kill') process.kill()
@@ -169,6 +171,13 @@ export class ServicesRun implements ScenarioRun {
         await this.operator.sleep(200)
       }
   }
+}
+
+async function readTopic(client: Client): Promise<readonly ConsumedRecord<string>[]> {
+  const records: ConsumedRecord<string>[] = []
+  for await (const record of client.consumer({ assign: [{ topic: TOPIC }], until: 'end', key: text }))
+    records.push(record)
+  return records
 }
 
 /** Rethrows an error unless it says that an earlier attempt has succeeded. */

@@ -14,6 +14,8 @@ export class Writer {
   /** Whether the next message exceeds the quota. */
   bursts = false
   isStopping = false
+  /** Until this time, messages follow each other closely, so that handlers are busy while the group changes. */
+  busyUntilMs = 0
   private readonly plan: ServicesPlan
   private readonly process: ServiceProcess
   private readonly draw: Draw
@@ -41,7 +43,9 @@ export class Writer {
       this.bursts = false
       const sending = producer.send({ topic: TOPIC, messages: [{ key, value }] })
       sends.push(sending.then(() => this.acknowledged.push(key)).catch(() => undefined))
-      await process.sleep(draw.chance(25) ? 0 : draw.between(1, 2 * plan.pauseMs))
+      const dueMs = process.wallMs() + (draw.chance(25) ? 0 : draw.between(1, 2 * plan.pauseMs))
+      do await process.sleep(draw.between(0, 150))
+      while (process.wallMs() < dueMs && process.wallMs() > this.busyUntilMs)
     }
     await Promise.all(sends)
     await producer.disconnect()
