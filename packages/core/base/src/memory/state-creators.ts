@@ -26,6 +26,7 @@ export const RATE_MS = 20_000
 export const MAX_NAME_LENGTH = 100
 const MAX_ENTRIES = 1024
 const TOP_COUNT = 5
+const FILTER_BITS = 8192
 
 /** Replaces the generated part of a name with `*`. That part starts at the first word with a digit or in hex. */
 export function namePattern(name: string): string {
@@ -54,6 +55,25 @@ export class DecayingSum {
   /** Cancels the decay since the last update. */
   hold(nowMs: number): void {
     this.updatedMs = nowMs
+  }
+}
+
+/** A Bloom filter with one hash (FNV-1a). It starts over when it is half full, after about 5,000 names. */
+export class SeenNames {
+  private readonly bits = new Uint8Array(FILTER_BITS / 8)
+  private setBits = 0
+
+  /** Adds a name, and returns whether it is certainly new. */
+  add(name: string): boolean {
+    let hash = 0x81_1c_9d_c5
+    for (let at = 0; at < name.length; at++) hash = Math.imul(hash ^ name.charCodeAt(at), 0x01_00_01_93)
+    const bit = (hash ^ (hash >>> 16)) & (FILTER_BITS - 1)
+    const before = this.bits[bit >> 3] as number
+    const after = before | (1 << (bit & 7))
+    if (after === before) return false
+    this.bits[bit >> 3] = after
+    if (++this.setBits % (FILTER_BITS / 2) === 0) this.bits.fill(0)
+    return true
   }
 }
 

@@ -6,6 +6,7 @@ import {
   MEMORY_MS,
   namePattern,
   RATE_MS,
+  SeenNames,
   type StateCreator,
   StateCreators,
   type StateOwner,
@@ -82,7 +83,7 @@ export interface StateReport {
 class Account {
   readonly bytes = new DecayingSum(MEMORY_MS)
   readonly claims = new DecayingSum(MEMORY_MS)
-  refusedName = ''
+  refusedNames: SeenNames | null = null
 }
 
 /**
@@ -166,9 +167,9 @@ export class StateLedger {
       if (account === undefined || account.claims.at(nowMs) < weight * ALLOWANCE_CLAIMS) continue
       if (account.bytes.at(nowMs) < weight * ALLOWANCE_SHARE * freeBytes) continue
       if (claim.isRetry === true) return false
-      // A client that retries one name regains its allowance over time. One that keeps inventing names does not.
-      if (account.refusedName !== claim.name) for (const sum of [account.bytes, account.claims]) sum.hold(nowMs)
-      account.refusedName = claim.name
+      // A client that retries its names regains its allowance over time. One that keeps inventing names does not.
+      account.refusedNames ??= new SeenNames()
+      if (account.refusedNames.add(claim.name)) for (const sum of [account.bytes, account.claims]) sum.hold(nowMs)
       return false
     }
     for (const [key] of keys) {

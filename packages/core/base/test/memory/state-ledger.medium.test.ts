@@ -97,3 +97,19 @@ test('the report has the rate of a flood and the time until the budget is full',
   ])
   expect(fullInMs).toBeCloseTo(250_000, -4)
 })
+
+test.each([2, 30, 500])('a heavy client that retries %i names in turn regains its allowance', (count) => {
+  const broker = new Broker()
+  for (let at = 0; broker.create(claim('shop', `g-${at}`)); at++);
+  const { usedBytes } = broker
+  for (let step = 0; step < 2000; step++) broker.create(claim('shop', `g-0${step % count}`), 1000 * step)
+  expect(broker.usedBytes - usedBytes).toBeGreaterThan(5000)
+})
+
+test('a flood that retries each of its names does not regain its allowance', () => {
+  const broker = new Broker()
+  for (let at = 0; broker.create(claim('shop', `g-${at}`)); at++);
+  const { usedBytes } = broker
+  for (let step = 0; step < 15_000; step++) broker.create(claim('shop', `g-0${step >> 1}`), 500 * step)
+  expect(broker.usedBytes - usedBytes).toBeLessThanOrEqual(1000)
+})
