@@ -121,10 +121,11 @@ async function refusals(kind: StateKind): Promise<number> {
   return budgets.find((budget) => budget.kind === kind)?.rejected ?? 0
 }
 
-/** Creates a topic's schedule, and waits until the broker has loaded it. */
+/** Fills a topic's schedule with the records that need no claim, and waits until the broker has loaded it. */
 async function createSchedule(topic: string): Promise<void> {
-  await cluster.client.producer().send({ topic, value: 'x', deliverAfter: '1h' })
-  const series = new RegExp(`^millrace_scheduler_waiting_records\\{topic="${topic}"\\} 1$`, 'm')
+  const records = Array.from({ length: 1000 }, () => ({ topic, value: 'x', deliverAfter: 3_600_000 }))
+  await cluster.client.producer().sendAll(records)
+  const series = new RegExp(`^millrace_scheduler_waiting_records\\{topic="${topic}"\\} 1000$`, 'm')
   await expect.poll(async () => (await fetch(`${cluster.http[0]}/metrics`)).text(), POLLING).toMatch(series)
 }
 

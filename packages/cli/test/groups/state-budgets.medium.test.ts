@@ -119,14 +119,14 @@ it('a scheduled record waits for room in the budget', async () => {
   const producer = client.producer()
   const records = (length: number) =>
     Array.from({ length }, () => ({ topic: 't', value: 'x', deliverAfter: 3_600_000 }))
-  await producer.sendAll(records(1))
-  await expect.poll(() => report('schedules')?.count, WAIT).toBe(1)
+  await producer.sendAll(records(1000))
+  await expect.poll(() => report('schedules')?.count, WAIT).toBe(1000)
   using limit = limitState(undefined, { schedules: 1000 })
   const waiting = producer.sendAll(records(10))
   await expect.poll(() => report('schedules')?.rejected, WAIT).toBeGreaterThan(0)
   limit[Symbol.dispose]()
   await waiting
-  await expect.poll(() => report('schedules')?.count, WAIT).toBe(11)
+  await expect.poll(() => report('schedules')?.count, WAIT).toBe(1010)
 })
 
 it('lag monitoring leaves out the groups that have been idle longest, and counts them', async () => {

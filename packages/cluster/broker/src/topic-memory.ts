@@ -4,7 +4,7 @@ import type { ReplicaSlots } from './replicas/replica-slots.ts'
 
 const TOPIC_BYTES = 3000
 const PARTITION_BYTES = 500
-const REPLICA_BYTES = 8000
+const REPLICA_BYTES = 16_000
 /** The heap that each replica of a schedule topic needs for its scheduler, without the index. */
 export const SCHEDULER_BYTES = 150_000
 

@@ -112,6 +112,15 @@ export class TopicScheduler {
     return this.log.index.size
   }
 
+  get isLoaded(): boolean {
+    return this.log.isLoaded
+  }
+
+  /** Whether it holds the buffers and connections for delivery. */
+  get hasDispatcher(): boolean {
+    return this.dispatcher !== null
+  }
+
   /**
    * Switches between active and standby. If two schedulers are active at once, they fence each other but deliver
    * nothing twice.

@@ -86,7 +86,7 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     this.arrived(this.read(batch, 0))
   }
 
-  /** Like `refused`, for a batch that the budget for producers delays. */
+  /** Like `refused`, for a batch that a memory budget delays. */
   delayed(batch: Uint8Array): void {
     this.first.delayed(this.read(batch, 0))
   }

@@ -181,6 +181,8 @@ export class BatchValidator {
       new RecordReader(batch, 0, records),
     )
     if (!('message' in result)) return result.hasValues ? this.deps.settings.topic(target) : topic
+    // The client retries this error, so its later batches must not overtake this one.
+    if (result.error === ErrorCode.NOT_ENOUGH_REPLICAS) partition.replica?.produced.knownProducers.delayed(batch)
     partition.fail(result.error, result.message, result.recordErrors ?? null)
     return null
   }

@@ -46,7 +46,7 @@ function divideHeap(heapBytes: number): StateBudgets {
     queues: eighth,
     // The indexes of schedules are outside the heap.
     schedules: 4 * eighth,
-    topics: 2 * eighth,
+    topics: 3 * eighth,
     lagMonitoring: 2 * eighth,
     total: 4 * eighth,
     heap: heapBytes,
