@@ -268,7 +268,8 @@ class View implements GroupView {
 
   get idleSinceMs(): number | null {
     const { group } = this
-    if (group.type === 'share' || group.state !== 'Empty' || this.pending.hasGroup(this.groupId)) return null
+    if (group.state !== 'Empty' || this.pending.hasGroup(this.groupId)) return null
+    if (group.type === 'share') return group.replayed.targetMs
     if (group.type === 'classic' && group.pending.size > 0) return null
     const sinceMs = Math.max(group.emptyMs, this.committed?.lastCommitMs ?? -1)
     return sinceMs < 0 ? null : sinceMs

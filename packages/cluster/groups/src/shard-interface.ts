@@ -119,7 +119,8 @@ export interface GroupView {
   readonly offsetCount: number
   /**
    * When the group last had a member or a commit. It is null while the group has members, even pending ones, or
-   * offsets in an open transaction. It is also null if the time is unknown, as it is for share groups.
+   * offsets in an open transaction. It is also null if the time is unknown. For a share group, it is the time of the
+   * last assignment, which its last member caused by leaving.
    */
   readonly idleSinceMs: number | null
   offsets(): Iterable<CommittedOffset>

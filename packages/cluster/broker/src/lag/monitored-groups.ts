@@ -73,7 +73,6 @@ function cost(group: GroupView): number {
   return (GROUP_PARTITIONS + count) * (PARTITION_BYTES + SERIES_PER_PARTITION * group.groupId.length)
 }
 
-function activeMs({ type, members, idleSinceMs, rebalances }: GroupView): number {
-  if (type === 'share' && members === 0) return rebalances.at(-1)?.endedMs ?? 0
+function activeMs({ idleSinceMs }: GroupView): number {
   return idleSinceMs ?? Number.MAX_SAFE_INTEGER
 }

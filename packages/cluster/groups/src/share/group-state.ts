@@ -39,6 +39,8 @@ export class ShareGroupState {
   metadataHash = 0
   /** The epoch of the target assignment. */
   targetEpoch = 0
+  /** When the target assignment was computed, or 0 if that is unknown. */
+  targetMs = 0
   states: TopicStates = NO_STATES
   readonly members = new Map<string, ValueOf<'shareMember'>>()
   readonly targets = new Map<string, Assignment>()
@@ -68,6 +70,7 @@ export class ShareGroupState {
         return
       case 'shareTargetMetadata':
         this.targetEpoch = record.value?.epoch ?? 0
+        this.targetMs = record.value?.assignedMs ?? 0
         return
       case 'shareTopics':
         this.states = record.value === null ? NO_STATES : fromRecordValue(record.value)

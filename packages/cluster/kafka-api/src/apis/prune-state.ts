@@ -20,7 +20,9 @@ export const pruneStateAccess: AccessRule<PruneStateRequest, PruneStateResponse>
 /** Deletes idle groups or transactional IDs, also from a partition that does not fit into memory. */
 export const pruneState: Handler<PruneStateRequest, PruneStateResponse> = (exchange, request, { broker }) => {
   const topic = TOPICS.get(request.kind)
-  if (topic === undefined || request.idleMs < 0 || request.cursor < 0)
+  // The coordinator of queue state cannot tell whether a group has members.
+  const lacksGroups = request.kind === 'queues' && !request.dryRun && request.only === null
+  if (topic === undefined || lacksGroups || request.idleMs < 0 || request.cursor < 0)
     return exchange.respond({ ...NOTHING, errorCode: ErrorCode.INVALID_REQUEST })
   if (request.partition < 0) {
     const leaders = broker.image.topicByName(topic)?.partitions.map(({ leader }) => leader) ?? []

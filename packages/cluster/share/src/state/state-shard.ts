@@ -94,9 +94,24 @@ export class StateShard implements CoordinatorMachine<StateRequest> {
 
   /** Removes the states of topics that no longer exist. */
   removeDeletedTopics(): Decision {
+    return this.remove(({ topicId }) => !this.host.hasTopic(topicId))
+  }
+
+  removeGroups(groupIds: ReadonlySet<string>): Decision {
+    return this.remove(({ groupId }) => groupIds.has(groupId))
+  }
+
+  /** Returns the wall-clock time of the last write for each group. */
+  lastWrites(): ReadonlyMap<string, number> {
+    const times = new Map<string, number>()
+    for (const { key, snapshot } of this.states.values())
+      times.set(key.groupId, Math.max(times.get(key.groupId) ?? 0, snapshot?.writeTimestamp ?? 0))
+    return times
+  }
+
+  private remove(isRemoved: (key: SharePartitionKey) => boolean): Decision {
     const records = this.newRecords()
-    for (const { key } of this.states.values())
-      if (!this.host.hasTopic(key.topicId)) records.record({ key, snapshot: null })
+    for (const { key } of this.states.values()) if (isRemoved(key)) records.record({ key, snapshot: null })
     return records
   }
 

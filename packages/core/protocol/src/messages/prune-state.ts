@@ -1,5 +1,16 @@
 // A Millrace-specific API that Kafka does not have. Brokers advertise it in ApiVersions only to Millrace's client.
-import { array, bool, int16, int32, int64, message, nullableString, string, type TypeOf } from '@millrace/codec'
+import {
+  array,
+  bool,
+  int16,
+  int32,
+  int64,
+  message,
+  nullableArray,
+  nullableString,
+  string,
+  type TypeOf,
+} from '@millrace/codec'
 import { api } from '../api.ts'
 
 const COMMON = { key: 29_040, versions: [0, 0], flexible: 0 } as const
@@ -11,7 +22,17 @@ const COMMON = { key: 29_040, versions: [0, 0], flexible: 0 } as const
 export const PruneStateRequest = message({
   ...COMMON,
   name: 'PruneStateRequest',
-  fields: { kind: string, partition: int32, pattern: string, idleMs: int64, dryRun: bool, force: bool, cursor: int32 },
+  fields: {
+    kind: string,
+    partition: int32,
+    pattern: string,
+    idleMs: int64,
+    dryRun: bool,
+    force: bool,
+    cursor: int32,
+    /** Restricts the page to these IDs. Queue state is deleted only if its group is named here. */
+    only: nullableArray(string),
+  },
 })
 export type PruneStateRequest = TypeOf<typeof PruneStateRequest>
 

@@ -17,8 +17,8 @@ export interface PruneOptions extends CallOptions {
   /** Finds the IDs without deleting them. */
   readonly dryRun?: boolean
   /**
-   * Also deletes groups that may be in use: share groups without members, whose idle time can be unknown, and groups
-   * that had members when their partition became too large to load.
+   * Also deletes groups that may be in use: share groups without members, and groups that had members when their
+   * partition became too large to load.
    */
   readonly force?: boolean
   /** Receives the IDs as they are deleted. The IDs of a response that was lost are missing. */
@@ -51,26 +51,41 @@ export const PRUNE_ARGUMENTS = namedArguments({
   ),
 })
 
-/** The kinds of coordinator to ask. Deleting a share group needs its queue state to be loaded. */
-const COORDINATORS = { groups: ['queues', 'groups'], transactionalIds: ['transactionalIds'] }
 /** A page of a partition that is not loaded takes a scan of its whole log, after the scans that are waiting. */
 const PAGE_TIMEOUT_MS = 600_000
 
 export async function prune(call: AdminCall, what: PruneKind, options: PruneOptions): Promise<PruneResult> {
   const { pattern, idleMs, dryRun = false, force = false, onIds } = options
   const result = { count: 0, uncertain: 0 }
-  for (const kind of COORDINATORS[what]) {
-    const query = { kind, partition: -1, pattern, idleMs, dryRun, force, cursor: 0 }
-    for (const partition of (await call.retry('pruning', () => findLeaders(call, query))).keys())
-      for (let cursor = 0; cursor >= 0;) {
-        const page = await prunePage(call, { ...query, partition, cursor })
-        result.count += page.ids.length
-        result.uncertain += page.uncertain
-        if (page.ids.length > 0) onIds?.(page.ids)
-        cursor = page.next
-      }
+  const query = { kind: what, partition: -1, pattern, idleMs, dryRun, force, cursor: 0, only: null }
+  const deletedGroups = new Set<string>()
+  for await (const [{ ids, uncertain }] of pages(call, query)) {
+    result.count += ids.length
+    result.uncertain += uncertain
+    if (ids.length > 0) onIds?.(ids)
+    if (what === 'groups' && force && !dryRun) for (const id of ids) deletedGroups.add(id)
+  }
+  if (deletedGroups.size === 0) return result
+  // A share group cannot delete its queue state while the partition of either is too large to load.
+  for await (const [{ ids }, request] of pages(call, { ...query, kind: 'queues', dryRun: true })) {
+    const only = ids.filter((id) => deletedGroups.has(id))
+    if (only.length > 0) await prunePage(call, { ...request, dryRun: false, only })
   }
   return result
+}
+
+/** Requests each page of each partition, and yields it with its request. */
+async function* pages(
+  call: AdminCall,
+  query: PruneStateRequest,
+): AsyncGenerator<readonly [PruneStateResponse, PruneStateRequest], void> {
+  for (const partition of (await call.retry('pruning', () => findLeaders(call, query))).keys())
+    for (let cursor = 0; cursor >= 0;) {
+      const request = { ...query, partition, cursor }
+      const page = await prunePage(call, request)
+      yield [page, request]
+      cursor = page.next
+    }
 }
 
 function prunePage(call: AdminCall, request: PruneStateRequest): Promise<PruneStateResponse> {
@@ -85,7 +100,7 @@ function prunePage(call: AdminCall, request: PruneStateRequest): Promise<PruneSt
 }
 
 async function findLeaders(call: AdminCall, request: PruneStateRequest): Promise<readonly number[]> {
-  const response = await call.sendToAny(PruneStateApi, { ...request, partition: -1, dryRun: true })
+  const response = await call.sendToAny(PruneStateApi, { ...request, partition: -1, dryRun: true, only: null })
   checkResponse(response, 'pruning')
   return response.leaders
 }

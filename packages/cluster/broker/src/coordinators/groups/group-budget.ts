@@ -14,11 +14,9 @@ const GROUP_PRUNING: Pruning<GroupShard> = {
   },
 
   *idle(machine, force) {
-    for (const { groupId, type, members, idleSinceMs, rebalances } of machine.groups()) {
-      if (idleSinceMs !== null) yield [groupId, idleSinceMs]
-      // A share group does not store when its last member left, and its history is lost at a failover.
-      else if (force && type === 'share' && members === 0) yield [groupId, rebalances.at(-1)?.endedMs ?? 0]
-    }
+    // A share group needs `force`, because a reset of its offsets does not count as a use.
+    for (const { groupId, type, idleSinceMs } of machine.groups())
+      if (idleSinceMs !== null && (force || type !== 'share')) yield [groupId, idleSinceMs]
   },
 
   remove(machine, ids, ...times): GroupDecision {

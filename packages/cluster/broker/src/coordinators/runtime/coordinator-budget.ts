@@ -35,6 +35,8 @@ export interface PruneQuery {
   readonly partition: number
   /** The pattern of the IDs, in which `*` matches any text. */
   readonly pattern: string
+  /** Restricts the page to these IDs, without changing its range. */
+  readonly only?: readonly string[] | null
   readonly idleMs: number
   readonly dryRun: boolean
   /** Whether to include IDs for which it is unknown if they are in use. */

@@ -19,7 +19,7 @@ export function loadedPage<Machine>(
   const remaining = select(query.force)
   const end = query.cursor + Math.ceil((HASH_END - query.cursor) * Math.min(1, PAGE_IDS / remaining.length))
   return {
-    ids: remaining.filter((id) => idHash(id) < end),
+    ids: restrict(remaining, query).filter((id) => idHash(id) < end),
     uncertain: query.cursor === 0 ? select(true).length - remaining.length : 0,
     next: end >= HASH_END ? -1 : end,
   }
@@ -37,7 +37,7 @@ export function scannedPage(scan: KeyScan, query: PruneQuery, clock: Clock): Pru
     if (!query.force && (uses.includes('uncertain') || inTransactions.has(id))) uncertain++
     else ids.push(id)
   }
-  return { ids, uncertain, next: scan.next }
+  return { ids: restrict(ids, query), uncertain, next: scan.next }
 }
 
 /** Yields the tombstones that delete the IDs. Those of one ID stay together, in reverse order of creation. */
@@ -51,6 +51,11 @@ export function* tombstones(scan: KeyScan, ids: readonly string[]): Generator<re
     records = []
   }
   if (records.length > 0) yield records
+}
+
+function restrict(ids: readonly string[], { only = null }: PruneQuery): readonly string[] {
+  const named = new Set(only ?? ids)
+  return ids.filter((id) => named.has(id))
 }
 
 function selector({ pattern, idleMs, cursor }: PruneQuery, clock: Clock): (id: string, sinceMs: number) => boolean {

@@ -21,7 +21,7 @@ const WARNING_INTERVAL_US = 60_000_000
 
 /**
  * Only brokers send requests to this coordinator. The group coordinator admits the state of a share group, and deletes
- * it with the group. So only a partition that cannot be loaded is pruned here, without knowing the group's members.
+ * it with the group. That needs both partitions to be loaded, so a prune also names its deleted groups here.
  */
 const QUEUE_BUDGET: CoordinatorBudget<StateRequest, StateShard> = {
   kind: 'queues',
@@ -31,9 +31,9 @@ const QUEUE_BUDGET: CoordinatorBudget<StateRequest, StateShard> = {
   claim: () => null,
   pruning: {
     idOf: (key) => decodeSnapshotRecord(key, null)?.key.groupId ?? null,
-    isInUse: (_key, _value, force) => !force,
-    idle: () => [],
-    remove: (machine) => machine.tick(),
+    isInUse: () => false,
+    idle: (machine) => machine.lastWrites(),
+    remove: (machine, groupIds) => machine.removeGroups(new Set(groupIds)),
   },
 }
 
