@@ -24,7 +24,7 @@ const TICK_MS = 100
 /** A flood slows down when the requests of this many ticks have no response yet. */
 const MAX_PENDING_TICKS = 20
 /** A node serves a connection's coordinator requests one by one, so a flood needs many connections to it. */
-const MAX_CONNECTIONS = 100
+const MAX_CONNECTIONS = 32
 const SCHEDULED_PER_BATCH = 500
 const NEW_PRODUCER = { transactionalId: null, transactionTimeoutMs: 60_000, producerId: -1, producerEpoch: -1 }
 
@@ -81,7 +81,7 @@ export class Flood {
   /** Floods at `speed` times the usual rate, until `stop`. */
   async run(speed: number): Promise<void> {
     const count = Math.ceil((speed * RECIPES[this.kind].perSecond * TICK_MS) / 1000)
-    this.connections = Math.min(2 * count, MAX_CONNECTIONS)
+    this.connections = Math.min(count, MAX_CONNECTIONS)
     let pending = 0
     for (; !this.isStopped; await sleep(TICK_MS)) {
       if (pending === MAX_PENDING_TICKS) continue
