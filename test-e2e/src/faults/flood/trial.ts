@@ -10,6 +10,7 @@ import { Flood, FLOODED_TOPIC, type FloodKind } from './floods.ts'
 import { Service, SERVICE_TOPICS, type Verdict } from './service.ts'
 
 const DOCTOR_INTERVAL_MS = 10_000
+const MAX_NAMING_SECONDS = 180
 const SETTLE_MS = 40_000
 const PROGRESS_INTERVAL_MS = 15_000
 
@@ -179,7 +180,7 @@ export class Trial {
   private async awaitNames(): Promise<void> {
     const { floods, namedAfterSeconds, options } = this
     const startMs = performance.now()
-    for (let seconds = 0; namedAfterSeconds.size < floods.length && seconds < options.seconds;) {
+    for (let seconds = 0; namedAfterSeconds.size < floods.length && seconds < MAX_NAMING_SECONDS;) {
       await sleep(DOCTOR_INTERVAL_MS)
       const findings = await this.doctor()
       seconds = Math.round((performance.now() - startMs) / 1000)
