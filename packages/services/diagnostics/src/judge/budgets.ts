@@ -96,7 +96,7 @@ function isFillingFast(budget: StateReport): boolean {
 }
 
 function outlook(budget: StateReport): string {
-  if (usedShare(budget) >= 1) return ', and accepts no new ones'
+  if (usedShare(budget) >= 1) return ', and may refuse new ones from any client'
   if (budget.usedBytes >= budget.softLimitBytes) return ', and limits the clients that create the most'
   return isFillingFast(budget) ? `, and this budget is full in ${roundedDurationText(budget.fullInMs ?? 0)}` : ''
 }

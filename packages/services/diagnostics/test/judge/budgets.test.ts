@@ -68,7 +68,7 @@ it('a full budget and a partition that does not fit are problems', () => {
   const unloadedPartitions = [{ topic: '__consumer_offsets', partition: 7, neededBytes: 80e6 }]
   expect(diagnose({ usedBytes: 120e6, unloadedPartitions })).toMatchObject([
     { severity: 'problem', message: expect.stringMatching(/__consumer_offsets-7.* 80 MB/) },
-    { severity: 'problem', message: expect.stringMatching(/accepts no new ones\.$/) },
+    { severity: 'problem', message: expect.stringMatching(/from any client\.$/) },
   ])
 })
 
