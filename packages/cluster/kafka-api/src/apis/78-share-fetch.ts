@@ -121,7 +121,9 @@ function deliver(call: Call, fetch: PendingShareFetch): void {
   // Closing the session released the acquired records, so do not deliver them.
   if (session.isClosed) fetch.giveBack()
   fetch.reauthorize()
-  const { waitMs = 0, isSent = true } = exchange.usage?.fetched(fetch.bytes) ?? {}
+  // A muted connection cannot acknowledge records or renew locks, so each wait is short compared with the lock.
+  const charge = exchange.usage?.fetched(fetch.bytes, Math.ceil(session.lockDurationMs / 10))
+  const { waitMs = 0, isSent = true } = charge ?? {}
   exchange.throttleTimeMs = waitMs
   if (!isSent) fetch.giveBack()
   const [first] = fetch.deliveries.keys()

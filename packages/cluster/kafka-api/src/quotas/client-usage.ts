@@ -65,9 +65,9 @@ export class ClientUsage {
    * Charges fetched records to the quota, and decides whether to send them. The records are sent if enough quota is
    * available for all of them, or at least for the client's fair share. If not, the client gets a reservation, and
    * receives records once the reservation is due. A client that is sent more than the quota covers, such as one large
-   * batch, is throttled afterwards.
+   * batch, is throttled afterwards. If `maxWaitMs` shortens the wait, the client's next fetch gets no records.
    */
-  fetched(bytes: number): { readonly waitMs: number; readonly isSent: boolean } {
+  fetched(bytes: number, maxWaitMs = Infinity): { readonly waitMs: number; readonly isSent: boolean } {
     const { fetch } = this.deps
     if (fetch === null || bytes === 0) return NOT_THROTTLED
     const { usage, limit } = fetch
@@ -80,9 +80,9 @@ export class ClientUsage {
     // Drop the reservation when it is due. Also drop it if the connection has switched to a new usage object, because
     // no later fetch could claim it.
     if (dueMs <= nowMs || this.isReplaced) this.cancelReservation()
-    if (dueMs > nowMs) return { waitMs: throttle(fetch, dueMs - nowMs), isSent: false }
+    if (dueMs > nowMs) return { waitMs: throttle(fetch, Math.min(dueMs - nowMs, maxWaitMs)), isSent: false }
     const debtMs = usage.take(bytes, limit, nowMs)
-    return bytes > paidBytes ? { waitMs: throttle(fetch, debtMs), isSent: true } : NOT_THROTTLED
+    return bytes > paidBytes ? { waitMs: throttle(fetch, Math.min(debtMs, maxWaitMs)), isSent: true } : NOT_THROTTLED
   }
 
   /**

@@ -131,6 +131,26 @@ describe('limits', () => {
     expect(partitionsOf(one.fetch())).toMatchObject([{ acquiredRecords: [{ firstOffset: 1, deliveryCount: 1 }] }])
   })
 
+  test('a member that owes its quota more than the lock duration can acknowledge in time, and still pays', () => {
+    const { first, member, broker, world } = scene()
+    broker.image.limit({ user: 'ANONYMOUS' }, { consumer_byte_rate: 1000 })
+    const one = member('a')
+    for (let i = 0; i < 2; i++) first.append(1, 70_000)
+    let response = one.fetch({ 0: [] })
+    expect(acquired(response)).toEqual(['0:0-0'])
+    let waitedMs = 0
+    do {
+      expect(response.throttleTimeMs).toBeLessThan(response.acquisitionLockTimeoutMs / 3)
+      const acks = waitedMs === 0 ? [ack(0, 0, ACCEPT)] : []
+      world.time.pass(response.throttleTimeMs + 20)
+      waitedMs += response.throttleTimeMs + 20
+      response = one.fetch({ 0: acks })
+      expect(first.states[0]).toBe('done')
+    } while (acquired(response).length === 0 && waitedMs < 70_000)
+    expect(waitedMs).toBeGreaterThan(60_000)
+    expect(partitionsOf(response)).toMatchObject([{ acquiredRecords: [{ firstOffset: 1, deliveryCount: 1 }] }])
+  })
+
   test('a session that has been idle for two minutes gives its slot to a new one', () => {
     const { member, world } = scene({ properties: { 'group.share.max.share.sessions': '1' } })
     const one = member('a')

@@ -86,7 +86,7 @@ export class ShareSession {
   private isClosed = false
   private failures = 0
   private lastError = ''
-  /** The end of the fetch backoff. Acknowledgements are still sent during the backoff. */
+  /** The end of the fetch backoff or throttle time. Acknowledgements are still sent meanwhile. */
   private notBeforeMs = 0
   private renewNotBeforeMs = 0
 
@@ -238,6 +238,8 @@ export class ShareSession {
     if (response !== undefined) {
       this.epoch = (this.epoch % 0x7fffffff) + 1
       if (response.acquisitionLockTimeoutMs > 0) this.lockMs = response.acquisitionLockTimeoutMs
+      // Locks are timed from the fetch that acquires them, so a fetch must not wait in a muted connection.
+      this.notBeforeMs = Math.max(this.notBeforeMs, this.connection?.throttle.endsAt ?? 0)
       try {
         take(response, sentMs)
       } catch (error) {

@@ -31,6 +31,7 @@ interface Link {
   epoch: number
   isBusy: boolean
   closedMs?: number
+  mutedUntilMs?: number
   /** Retries a fetch that waits for records. */
   waiting: (() => void) | null
 }
@@ -59,6 +60,8 @@ export class ShareModel {
    * persisted.
    */
   readonly diskErrors = { read: 0, write: 0 }
+  /** The throttle times of the next fetches, which get no records. The connection is muted meanwhile. */
+  readonly throttlesMs: number[] = []
   /** The group's own `share.auto.offset.reset`. */
   offsetReset: string | null = null
   /** The brokers that do not know `offsetReset` yet. */
@@ -197,6 +200,8 @@ export class ShareModel {
   }
 
   private inSession(link: Link, request: SessionRequest, respond: Respond): void {
+    const mutedMs = (link.mutedUntilMs ?? 0) - this.time.nowMs
+    if (mutedMs > 0) return void this.world.after(mutedMs, () => this.inSession(link, request, respond))
     const { shareSessionEpoch: epoch, topics, isRenewAck, maxRecords = 0, maxWaitMs = 0 } = request
     const named = topics.flatMap(({ partitions }) => partitions)
     const types = named.flatMap((entry) => entry.acknowledgementBatches.flatMap((range) => range.acknowledgeTypes))
@@ -210,6 +215,12 @@ export class ShareModel {
     if (maxRecords > 0) for (const partition of results.keys()) link.partitions.add(partition)
     for (const { partitions } of request.forgottenTopicsData ?? [])
       for (const at of partitions) link.partitions.delete(at)
+    const throttleTimeMs = maxRecords > 0 ? this.throttlesMs.shift() : undefined
+    if (throttleTimeMs !== undefined) {
+      link.mutedUntilMs = this.time.nowMs + throttleTimeMs
+      const partitions = this.acquire(link, results, 0)
+      return respond({ ...top, throttleTimeMs, responses: [{ topicId: TOPIC_ID, partitions }] })
+    }
     const dueMs = this.time.nowMs + maxWaitMs
     const attempt = (): void => {
       const partitions = this.acquire(link, results, maxRecords)
