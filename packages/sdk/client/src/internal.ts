@@ -11,6 +11,7 @@ export type { ClientSocket, ClientTimer, ClientWorld, SocketHandler } from './wo
 export { inheritedReplicationFactor, withOriginalReplicas } from './admin/original-replicas.ts'
 export { readRetried, readRetryCause, type WaitingRetries, withoutErrorMessage } from './records/retried.ts'
 export type { HealthMonitor, HealthSample, HealthSource } from './health/monitor.ts'
+export { STALL_TIMEOUT_MS } from './health/monitor.ts'
 export { RateLimitedLog } from './telemetry/rate-limited-log.ts'
 export { isStartMark } from './group/offsets/group-start.ts'
 export { PROCESS } from './process-world.ts'

@@ -37,7 +37,7 @@ export interface HealthSource {
 }
 
 /** The default of `stallTimeoutMs`, which is that of Kafka's `max.poll.interval.ms`. */
-const STALL_TIMEOUT_MS = 300_000
+export const STALL_TIMEOUT_MS = 300_000
 const SAMPLE_MS = 1_000
 /** An outage is logged once it has lasted this long, so that a leader election is not. */
 const QUIET_MS = 5_000

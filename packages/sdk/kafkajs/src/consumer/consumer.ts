@@ -7,6 +7,7 @@ import { checkSelections, groupOptions, parseCommit, parseSeek, parseTopics, ref
 import { PartitionAssigners } from './assigners.ts'
 import { type Cluster, createCluster } from './cluster.ts'
 import { EVENTS } from './events.ts'
+import { FailingMessages } from './failing-messages.ts'
 import { Lifecycle } from './lifecycle.ts'
 import type { Consumer, ConsumerConfig, TopicPartitionOffsetAndMetadata, TopicSelection } from './types.ts'
 
@@ -23,7 +24,8 @@ export function createConsumer(context: KafkaContext, given: ConsumerConfig): Co
   const cluster = createCluster(session, { create: config.allowAutoTopicCreation ?? true })
   const assigners = partitionAssigners.map((create) => create({ cluster, groupId, logger }))
   const subscriptions = new Map<string, 'earliest' | 'latest'>()
-  const lifecycle = new Lifecycle({ session, config, assigners, subscriptions })
+  const failing = new FailingMessages(session.world)
+  const lifecycle = new Lifecycle({ session, config, assigners, failing, subscriptions })
 
   const control = (call: 'pause' | 'resume', topicPartitions: readonly TopicSelection[] = []): void => {
     checkSelections(call, topicPartitions)

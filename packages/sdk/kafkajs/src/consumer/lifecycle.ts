@@ -36,9 +36,12 @@ export class Lifecycle {
 
   health(): Health {
     const { runner, crashed } = this
+    const { config, failing } = this.deps
+    const stall = runner === null && crashed === null ? null : failing.stall
+    if (stall !== null) return { ready: false, live: false, reason: `group ${config.groupId}: ${stall}` }
     if (runner !== null && crashed === null) return runner.consumer.health()
     const state = crashed === null ? 'not running' : `crashed: ${crashed.message}`
-    return { ready: false, live: crashed?.restart ?? true, reason: `group ${this.deps.config.groupId}: ${state}` }
+    return { ready: false, live: crashed?.restart ?? true, reason: `group ${config.groupId}: ${state}` }
   }
 
   async run(config: ConsumerRunConfig): Promise<void> {

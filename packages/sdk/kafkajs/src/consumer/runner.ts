@@ -16,6 +16,7 @@ import { groupOptions, sessionTimeout } from './arguments.ts'
 import { type Assigner, toAssignment, toAssignor } from './assigners.ts'
 import { Commits } from './commits.ts'
 import { EVENTS } from './events.ts'
+import type { FailingMessages } from './failing-messages.ts'
 import { crashError, fields, isRebalanceError } from './failures.ts'
 import { callHandler, type HandlerDeps } from './handlers.ts'
 import { describeBatch } from './messages.ts'
@@ -34,6 +35,7 @@ export interface RunnerDeps {
   readonly session: Session
   readonly config: ConsumerConfig
   readonly assigners: readonly Assigner[]
+  readonly failing: FailingMessages
   /** The subscribed topics, each with its start position. */
   readonly subscriptions: ReadonlyMap<string, 'earliest' | 'latest'>
 }
@@ -242,8 +244,10 @@ export class Runner {
     emitter.emit(EVENTS.START_BATCH_PROCESS, description)
     try {
       await this.call(batch)
+      this.deps.failing.forget(batch)
       emitter.emit(EVENTS.END_BATCH_PROCESS, { ...description, duration: this.deps.session.world.wallMs() - startMs })
     } catch (error) {
+      this.deps.failing.failed(batch, error)
       await this.autoCommitOrLog()
       if (batch.interruption !== 'rebalance' || !isRebalanceError(error)) throw error
       return

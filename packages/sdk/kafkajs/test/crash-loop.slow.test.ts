@@ -1,0 +1,31 @@
+import { PROCESS } from '@millrace/client/internal'
+import { createTestCluster } from '@millrace/testing'
+import { expect, onTestFinished, test } from 'vitest'
+import { simulatedKafka } from './simulated.ts'
+
+const LONG = { timeout: 30_000 }
+
+test('a consumer that restarts at the same message for five minutes is not live until it gets past it', async () => {
+  const cluster = await createTestCluster({
+    topics: { orders: { partitions: 1 } },
+    properties: { 'group.initial.rebalance.delay.ms': '0', 'offsets.topic.num.partitions': '1' },
+    timeoutMs: 30_000,
+  })
+  onTestFinished(() => cluster.close())
+  await cluster.send('orders', [{ value: 'order' }])
+  const live: unknown[] = []
+  // Each crash moves the clock by 50 s.
+  const world = { ...PROCESS, now: () => PROCESS.now() + 50_000 * live.length, warn: () => undefined }
+  const kafka = simulatedKafka(world, { brokers: cluster.bootstrap, connectionTimeout: 30_000 })
+  const consumer = kafka.consumer({ groupId: 'billing', retry: { retries: 0, initialRetryTime: 1 } })
+  onTestFinished(() => consumer.disconnect())
+  consumer.on(consumer.events.CRASH, () => void live.push(consumer.health?.().live))
+  await consumer.subscribe({ topic: 'orders', fromBeginning: true })
+  await consumer.run({
+    async eachMessage() {
+      if (live.length < 7) throw new Error('the database is down')
+    },
+  })
+  await expect.poll(() => live, LONG).toEqual([true, true, true, true, true, true, false])
+  await expect.poll(() => consumer.health?.(), LONG).toMatchObject({ ready: true, live: true })
+})
