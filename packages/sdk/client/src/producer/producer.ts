@@ -192,7 +192,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
    * unknown, the call asks the coordinator until it answers. False means that the transaction will never commit.
    *
    * Rejects with the same error if the outcome stays unknown: the producer is fenced or closed, the signal is aborted,
-   * or the transaction belongs to another producer.
+   * the cluster has lost the transactional ID, or the transaction belongs to another producer.
    */
   async wasCommitted(error: unknown, options: Pick<TransactionOptions, 'signal'> = {}): Promise<boolean> {
     check('producer.wasCommitted', TRANSACTION_OPTIONS, options)

@@ -44,7 +44,7 @@ export class TransactionState {
    * Counts the requests of the latest transaction. Each transaction gets a new object, so comparing references shows
    * whether a newer transaction has begun.
    */
-  private requests = { writes: 0, commits: 0 }
+  private requests = { writes: 0, commits: 0, isOutcomeLost: false }
 
   get phase(): TransactionPhase {
     return this.current
@@ -69,6 +69,15 @@ export class TransactionState {
     return this.requests.commits > 1
   }
 
+  /** Whether the last transaction has ended, but the coordinator could not tell whether it committed. */
+  get isOutcomeLost(): boolean {
+    return this.requests.isOutcomeLost
+  }
+
+  loseOutcome(): void {
+    this.requests.isOutcomeLost = true
+  }
+
   moveTo(next: TransactionPhase): void {
     assert(TRANSITIONS[this.current].includes(next), `a transaction cannot go from ${this.current} to ${next}`)
     this.current = next
@@ -80,7 +89,7 @@ export class TransactionState {
    */
   open(): () => boolean {
     this.moveTo('open')
-    const requests = (this.requests = { writes: 0, commits: 0 })
+    const requests = (this.requests = { writes: 0, commits: 0, isOutcomeLost: false })
     return () => this.requests === requests
   }
 

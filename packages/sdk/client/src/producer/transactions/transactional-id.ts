@@ -200,7 +200,7 @@ export class TransactionalId implements ProducerIds {
     return this.coordinators.queryOne(this.transactionalId, query, retryPolicy)
   }
 
-  /** Commits the transaction. Resolves with false if the cluster had already aborted it. */
+  /** Commits the transaction. Resolves with false if the cluster had already aborted it or lost its outcome. */
   private async commit(): Promise<boolean> {
     const { state } = this
     const response = await this.sendEndTxn(true)
@@ -214,6 +214,11 @@ export class TransactionalId implements ProducerIds {
     if (!state.wasCommitRetried || errorCode !== DENIAL_CODES['transactional-id']) state.moveTo('aborting')
     if (!NOT_OPEN.has(errorCode)) throw responseError(response, this.name)
     await this.abort().catch(() => undefined)
+    // A stale epoch proves an abort only if the producer got a new one. An unknown producer ID proves nothing.
+    const isAborted = OUTDATED.has(errorCode)
+      ? state.phase === 'ready'
+      : errorCode !== ErrorCode.INVALID_PRODUCER_ID_MAPPING
+    if (state.wasCommitRetried && !isAborted) state.loseOutcome()
     if (!state.isFenced) return false
     // The coordinator does not report transaction outcomes to a fenced producer.
     if (state.wasCommitRetried) state.moveTo('fenced-undecided')

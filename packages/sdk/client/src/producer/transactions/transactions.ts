@@ -158,14 +158,16 @@ export class Transactions<K, V> {
     try {
       const result = await Promise.race([this.prepare(transaction, work), transaction.broken])
       this.checkIntact(transaction)
-      await this.commit()
+      await this.commit(transaction)
       for (const consumer of transaction.consumers) consumer.committed()
       return result
     } catch (error) {
       for (const consumer of transaction.consumers) consumers.add(consumer)
       // Abort unless this transaction may have committed. Check the state rather than the error's `maybeCommitted`,
       // because the application's function may have thrown an error from another producer.
-      throw id.state.isUndecided ? error : await this.abort(transaction, error)
+      throw id.state.isUndecided || this.isUnresolvable(transaction.consumers.size)
+        ? error
+        : await this.abort(transaction, error)
     } finally {
       this.current = null
       signal?.removeEventListener('abort', stop)
@@ -186,7 +188,8 @@ export class Transactions<K, V> {
 
   /** If the previous transaction's outcome was unknown until now, tells its consumers whether it committed. */
   private notifyOutcome(isCommitted: boolean): void {
-    if (this.undecidedError !== null) this.outcomes.set(this.undecidedError, isCommitted)
+    if (this.undecidedError !== null && !this.isUnresolvable(this.undecided.length))
+      this.outcomes.set(this.undecidedError, isCommitted)
     this.undecidedError = null
     const consumers = this.undecided
     this.undecided = []
@@ -223,17 +226,26 @@ export class Transactions<K, V> {
     this.deps.id.checkWritable()
   }
 
-  private async commit(): Promise<void> {
+  /**
+   * Whether the application must be told that the outcome is lost. A transaction with offsets counts as aborted
+   * instead, so that its consumers continue after a restore of the cluster.
+   */
+  private isUnresolvable(consumerCount: number): boolean {
+    return this.deps.id.state.isOutcomeLost && consumerCount === 0
+  }
+
+  private async commit({ consumers }: OpenTransaction<K, V>): Promise<void> {
     const { id } = this.deps
     try {
       if (await id.end()) return
     } catch (error) {
       if (!id.state.isUndecided) throw error
       this.undecidedError = error as Error
-      // The error must not be retriable, because running the function again could write everything twice.
-      throw Object.defineProperties(error as Error, { maybeCommitted: { value: true }, retriable: { value: false } })
+      throw markUndecided(error as Error)
     }
-    throw id.timedOut()
+    if (!this.isUnresolvable(consumers.size)) throw id.timedOut()
+    const why = 'the response to the commit was lost, and the coordinator cannot tell whether the transaction committed'
+    throw markUndecided(new KafkaError(ErrorCode.INVALID_TXN_STATE, `transactionalId ${id.transactionalId}`, why))
   }
 
   /**
@@ -259,6 +271,11 @@ export class Transactions<K, V> {
     if (errors.some((error) => NOT_OPEN_ERRORS.has(errorCode(error)))) return wasIntact ? cause : id.timedOut(cause)
     return isRetriable(cause) ? cause : Object.assign(cause as Error, { retriable: true })
   }
+}
+
+/** The error must not be retriable, because running the function again could write everything twice. */
+function markUndecided(error: Error): Error {
+  return Object.defineProperties(error, { maybeCommitted: { value: true }, retriable: { value: false } })
 }
 
 /** Whether the cluster may have committed the transaction. */

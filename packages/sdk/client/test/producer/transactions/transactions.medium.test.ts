@@ -473,3 +473,32 @@ describe('a transaction with batches that are too large for the topic', () => {
     expect(cluster.values('t')).toEqual([])
   })
 })
+
+describe('a commit whose response was lost', () => {
+  const write = (producer: Producer): Promise<unknown> =>
+    producer.transaction((tx) => tx.send({ topic: 't', value: 'a' })).catch((error: unknown) => error)
+
+  it.each(['at once', 'after an outage'])('stays unknown if the cluster has lost the ID: %s', async (when) => {
+    await using cluster = await coordinating(2)
+    const producer = producerOf(cluster)
+    const forget = (): void =>
+      first(cluster, () => cluster.script(EndTxnApi, () => refusal(ErrorCode.INVALID_PRODUCER_ID_MAPPING), 2))
+    if (when === 'at once') forget()
+    first(cluster, () => cluster.script(EndTxnApi, () => 'close', when === 'at once' ? 1 : ALWAYS))
+    const error = await write(producer)
+    if (when !== 'at once') forget()
+    await expect(producer.wasCommitted(error)).rejects.toBe(error)
+    expect(error).toMatchObject({ maybeCommitted: true, retriable: false })
+    expect(await producer.transaction(() => 'usable')).toBe('usable')
+  })
+
+  it('stays unknown if the coordinator fails before it tells fencing from a timeout', async () => {
+    await using cluster = await coordinating(2)
+    const producer = producerOf(cluster)
+    let count = 0
+    const answer = () => (++count === 2 ? refusal(ErrorCode.PRODUCER_FENCED) : 'close')
+    first(cluster, () => cluster.script(EndTxnApi, answer, ALWAYS))
+    const error = await write(producer)
+    await expect(producer.wasCommitted(error)).rejects.toBe(error)
+  })
+})
