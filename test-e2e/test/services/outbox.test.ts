@@ -139,6 +139,20 @@ describe.skipIf(!HAS_DATABASE)('the outbox', () => {
     expect(await published(cluster, 2)).toEqual(['1', '2'])
   })
 
+  it('publishes the rows before a rejected row, and retries that row alone', async () => {
+    const keyed = { configs: { 'cleanup.policy': 'compact' } }
+    await using cluster = await createTestCluster({ topics: { events: { partitions: 1 }, keyed } })
+    const outbox = cluster.client.outbox({ name, database: pool })
+    await pool.query(`${outbox.schema}; INSERT INTO outbox (topic)
+      SELECT CASE n WHEN 6 THEN 'keyed' ELSE 'events' END FROM generate_series(1, 100) n`)
+    void outbox.run()
+    await expect.poll(async () => (await pool.query('TABLE outbox')).rowCount, POLL).toBe(95)
+    const end = async (topic: string): Promise<number> =>
+      (await cluster.client.admin.partitionOffsets([{ topic, partition: 0 }], 'latest'))[0] as number
+    for (let retries = 0; retries < 3; retries++) await cluster.loseResponse('InitProducerId').arrived()
+    expect(await end('events')).toBeLessThan(20)
+  })
+
   it('does not publish a row again that it cannot delete', async () => {
     await using cluster = await createTestCluster({ topics })
     const outbox = cluster.client.outbox({ name, database: pool })

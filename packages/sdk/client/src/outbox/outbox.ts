@@ -133,7 +133,7 @@ export class Outbox<K = Data, V = Data> implements AsyncDisposable {
   /** Publishes until the lease is lost, something fails or the relay is closed. Then any instance may take over. */
   private async lead(outboxId: string): Promise<void> {
     const { table, settings } = this
-    const { name } = settings
+    const { name, batchRows } = settings
     const ended = new AbortController()
     const signal = AbortSignal.any([ended.signal, this.closing.signal])
     // The records have no trace of their own, and must keep a `traceparent` header that the application has stored.
@@ -142,7 +142,7 @@ export class Outbox<K = Data, V = Data> implements AsyncDisposable {
       transactionalId: name,
       injectTraceContext: false,
     })
-    const publisher = new Publisher({ ...this.deps, options: { signal }, table, producer, name, outboxId })
+    const publisher = new Publisher({ ...this.deps, options: { signal }, table, producer, name, batchRows, outboxId })
     const renewing = this.renew(outboxId, ended.signal).then(() => ended.abort())
     try {
       await orAborted(this.publish(publisher, signal), this.abandoned.signal)

@@ -14,6 +14,7 @@ export interface PublisherDeps extends Call {
   /** A new producer, whose transactional ID is the outbox's name. */
   readonly producer: Producer
   readonly name: string
+  readonly batchRows: number
   /** The key of the progress records. It keeps two databases apart that were given the same name. */
   readonly outboxId: string
 }
@@ -22,6 +23,11 @@ export interface PublisherDeps extends Call {
 export class Publisher {
   private readonly deps: PublisherDeps
   private published: readonly RowId[] = []
+  /**
+   * Transactions start with one row and then double. A rejected row thus ends up being retried alone, so the rows
+   * before it are published, and the retries do not fill the topics with aborted copies of the rows after it.
+   */
+  private maxRows = 1
 
   constructor(deps: PublisherDeps) {
     this.deps = deps
@@ -37,8 +43,9 @@ export class Publisher {
 
   /** Publishes the oldest rows, and resolves with their number. */
   async publish(): Promise<number> {
-    const { table } = this.deps
-    const rows = await table.read()
+    const { table, batchRows } = this.deps
+    const rows = await table.read(this.maxRows)
+    this.maxRows = Math.min(2 * this.maxRows, batchRows)
     if (rows.length === 0) return 0
     const published = new Map(this.published)
     if (rows.some(({ id, eventId }) => published.get(id) === eventId))

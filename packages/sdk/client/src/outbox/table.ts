@@ -95,8 +95,8 @@ END $$`
   }
 
   /** Reads the oldest rows. There is no cursor, because a row with a lower `id` can commit at any time. */
-  async read(): Promise<readonly Row[]> {
-    const { table, batchRows } = this.settings
+  async read(maxRows: number): Promise<readonly Row[]> {
+    const { table } = this.settings
     // If the application has a transaction open on the same connection, its rows may still be rolled back.
     return this.query<Row>(
       `SELECT id::text, event_id::text AS "eventId", topic, key, value,
@@ -106,7 +106,7 @@ END $$`
         FROM (SELECT *, ${ROW_BYTES} AS bytes FROM ${table} ORDER BY id LIMIT $1) oldest
       ) batch
       WHERE bytes_before < $2 AND txid_current_if_assigned() IS NULL ORDER BY batch.id`,
-      [batchRows, BATCH_BYTES],
+      [maxRows, BATCH_BYTES],
     )
   }
 
