@@ -33,6 +33,17 @@ export class KafkaError extends ClientError {
 /** The `KafkaError` of a record that names a partition which its topic does not have. */
 export class InvalidPartitionError extends KafkaError {}
 
+/** The `KafkaError` of a lookup that did not find its topic. */
+export class MissingTopicError extends KafkaError {
+  /** How long the client has found the topic missing, and whether it has seen the topic before. */
+  declare readonly absence: { readonly durationMs: number; readonly wasDeleted: boolean }
+
+  constructor(topic: string, detail: string, absence: MissingTopicError['absence']) {
+    super(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${topic}`, detail)
+    Object.defineProperty(this, 'absence', { value: absence })
+  }
+}
+
 /** No broker could be reached, or a connection was lost. In the second case the request may have been executed. */
 export class ConnectionError extends ClientError {
   override readonly name = 'ConnectionError'

@@ -1,7 +1,7 @@
 import { type Address, ErrorCode, MillraceError, scheduleTarget, ZERO_UUID } from '@millrace/base'
 import type { Api } from '@millrace/protocol'
 import { closingSignal } from '../closing.ts'
-import { ConnectionError, KafkaError } from '../errors.ts'
+import { ConnectionError, KafkaError, MissingTopicError } from '../errors.ts'
 import { Outages } from '../health/outages.ts'
 import { withRetries, type RetryPolicy } from '../retry.ts'
 import { RateLimitedLog } from '../telemetry/rate-limited-log.ts'
@@ -97,11 +97,11 @@ export class Cluster {
    * error names the cause: either the target does not exist, or no scheduler serves it.
    */
   private missingTopicError(name: string): KafkaError {
-    const code = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    const absence = { durationMs: this.missingForMs(name), wasDeleted: this.topics.hasSeen(name) }
     const target = scheduleTarget(name)
     if (target === null || this.missingForMs(target) > 0)
-      return new KafkaError(code, `topic ${target ?? name}`, 'the topic does not exist')
-    const error = new KafkaError(code, `topic ${target}`, `no scheduler serves it: there is no topic ${name}`)
+      return new MissingTopicError(target ?? name, 'the topic does not exist', absence)
+    const error = new MissingTopicError(target, `no scheduler serves it: there is no topic ${name}`, absence)
     const fix = `On Apache Kafka, run: millrace scheduler ${target}. On Millrace, upgrade all nodes, and promote a mirror topic first.`
     return Object.assign(error, { fix })
   }

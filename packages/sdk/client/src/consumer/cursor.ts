@@ -182,6 +182,8 @@ export class OwnedPartition implements TopicPartition {
   delivered = 0
   /** The offset at which the last failed batch is retried; -1 for none. */
   failedOffset = -1
+  /** Why a record last waited for its output topic, and when its next attempt should have ended. */
+  outputWait: { readonly reason: string; readonly untilMs: number } | null = null
   private reachedEarlier = 0
   private readonly budget: MemoryBudget
   private readonly lossController = new AbortController()

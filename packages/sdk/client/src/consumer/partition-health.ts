@@ -9,6 +9,8 @@ export function samplePartitions(
   owners: readonly OwnedPartition[],
   nowMs: number,
 ): Required<Pick<HealthSample, 'outage' | 'pending'>> {
+  const waiting = owners.find(({ outputWait }) => outputWait !== null && nowMs < outputWait.untilMs + RETRY_SLACK_MS)
+  if (waiting !== undefined) return { outage: `${describe(waiting)} waits: ${waiting.outputWait?.reason}`, pending: [] }
   const blocked = owners.find(
     ({ isHeld, cursor }) =>
       isHeld && cursor.lastError !== null && (cursor.inFlight || nowMs < cursor.notBefore + RETRY_SLACK_MS),

@@ -40,6 +40,7 @@ export class Attempts<K, V> {
   readonly blocked = new WeakMap<Job, string>()
   private readonly deps: AttemptDeps<K, V>
   private readonly retry: typeof RETRY_DEFAULTS
+  private readonly missingOutputTimeoutMs: number | undefined
   private readonly handler: RawHandler
   private readonly deadLetters: DeadLetterWriter | null
   private readonly retries: DelayedRetries | null
@@ -53,6 +54,7 @@ export class Attempts<K, V> {
     this.deps = deps
     this.retries = DelayedRetries.of(deps, retry)
     this.retry = withDefaults(RETRY_DEFAULTS, retry)
+    this.missingOutputTimeoutMs = options.missingOutputTimeoutMs
     this.handler = observedHandler(deps, handler)
     this.deadLetters = topic === undefined ? null : new DeadLetterWriter({ ...deps, topic })
   }
@@ -92,7 +94,8 @@ export class Attempts<K, V> {
         this.backups.restore(backup)
         counts.handlerErrors++
         if (job.loss !== null) return 'release'
-        if (!isAccessError(error) && !isUnavailableOutput(error)) return this.afterFailure(job, error)
+        if (!isAccessError(error) && !isUnavailableOutput(error, this.missingOutputTimeoutMs))
+          return this.afterFailure(job, error)
         if (!(await this.waitForAccess(job, error, denials))) return 'release'
       } finally {
         this.backups.release(backup)

@@ -239,8 +239,10 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
     const { ending, member, sessions, attempts, worker } = this
     if (ending.stopped.aborted) return { failure: ending.failure, notReady: 'closing' }
     if (worker === null) return { notReady: 'not started' }
-    const { pending, running } = worker
+    const { running } = worker
     const [blocked = null] = [...running].flatMap((job) => attempts?.blocked.get(job) ?? [])
+    // Each wait restarts the stall timeout, which the attempts between the waits would otherwise use up.
+    const pending = blocked === null ? worker.pending : []
     const outage = member.outage ?? sessions.outage ?? blocked
     return { notReady: member.isJoined ? null : 'joining the group', outage, pending }
   }

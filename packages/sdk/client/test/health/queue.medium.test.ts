@@ -55,3 +55,15 @@ test('the time of an outage is logged, and is no stall', async () => {
   await model.pass(5_000)
   expect(queue.health()).toMatchObject({ ready: true, live: true })
 })
+
+test('the attempts of a job that waits do not add up to a stall', async () => {
+  const { model, queue } = start(async () => {
+    await new Promise<void>((resolve) => model.world.after(3_000, resolve))
+    throw new KafkaError(ErrorCode.TOPIC_AUTHORIZATION_FAILED, 'invoices')
+  })
+  model.append(['job'])
+  for (let second = 0; second < 120; second++) {
+    await model.pass(1_000)
+    expect(queue.health().live).toBe(true)
+  }
+})

@@ -80,3 +80,30 @@ test.concurrent.for(['consumer', 'queue'])('a %s waits for a deleted output topi
   expect(await cluster.records('dead', { count: 2 })).toMatchObject([{ value: 'invalid' }, { value: 'blamed' }])
   await Promise.all([orders.close(), running])
 })
+
+const MISSING = ['consumer', 'queue'].flatMap((kind) => ['default', 'limited', 'forever'].map((wait) => [kind, wait]))
+
+test.concurrent.for(MISSING)('a %s has a record that names a missing topic: %s', async ([kind, wait], context) => {
+  await using cluster = await createTestCluster({ topics, properties: { 'auto.create.topics.enable': 'false' } })
+  const { client } = cluster
+  const producer = client.producer()
+  const options = { group: 'router', topics: ['orders'], value: text, from: 'earliest', stallTimeoutMs: 8_000 } as const
+  const orders = kind === 'queue' ? client.queue(options) : client.consumer(options)
+  const limit = wait === 'default' ? {} : { missingOutputTimeoutMs: wait === 'limited' ? 6_000 : Infinity }
+  const waiting = { ready: false, live: true, reason: expect.stringContaining('topic nowhere') }
+  let calls = 0
+  const running = orders.run({ concurrency: 1, deadLetter: 'dead', ...limit }, ({ value }) => {
+    calls++
+    return producer.send({ topic: value as string, value })
+  })
+  await cluster.send('orders', [{ value: 'nowhere' }, { value: 'payments' }])
+  if (wait === 'forever') {
+    await context.expect.poll(() => calls, { timeout: 60_000 }).toBeGreaterThan(3)
+    await context.expect.poll(() => orders.health(), { timeout: 30_000 }).toEqual(waiting)
+    await client.admin.createTopic({ name: 'nowhere', partitions: 1 })
+  }
+  await context.expect.poll(() => cluster.records('payments'), { timeout: 30_000, interval: 1_000 }).toHaveLength(1)
+  const [record] = await cluster.records(wait === 'forever' ? 'nowhere' : 'dead', { count: 1 })
+  expect(record?.value).toBe('nowhere')
+  await Promise.all([orders.close(), running])
+})
