@@ -20,7 +20,7 @@ const report = (kind: string) =>
 async function unload(kind: 'groups' | 'queues'): Promise<Disposable> {
   await Promise.all(Array.from({ length: FLOOD }, (_, at) => create(`jobs-${at}`)))
   await cluster.stop(1)
-  const limit = limitState(undefined, { [kind]: 30_000, total: 30_000 })
+  const limit = limitState(undefined, { [kind]: 22_000, total: 30_000 })
   await cluster.start(1)
   await expect.poll(() => report(kind)?.unloadedPartitions, WAIT).toHaveLength(1)
   return limit

@@ -61,8 +61,13 @@ export class StateLedgers {
     return bytes
   }
 
-  /** Returns how much stored state of a kind may be loaded: its budget, or all that the other kinds leave unused. */
-  capacityBytes(kind: StateKind): number {
+  /** Returns how much stored state of a kind may be loaded. */
+  loadableBytes(kind: StateKind): number {
+    return this.kinds.get(kind)?.ledger.loadableBytes() ?? Infinity
+  }
+
+  /** Returns the budget of a kind, or all that the other kinds leave unused if that is more. */
+  private capacityBytes(kind: StateKind): number {
     return Math.max(this.budgetBytes(kind), this.spareBytes() + (this.kinds.get(kind)?.holder.usedBytes() ?? 0))
   }
 

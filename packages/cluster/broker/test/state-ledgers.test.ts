@@ -18,3 +18,18 @@ test('the log names the client that creates the most, also when another one is r
   ])
   expect(ledgers.reports()).toMatchObject([{ kind: 'groups', usedBytes: 1000, budgetBytes: 1000, rejected: 2 }])
 })
+
+test.each([0, 1e6])('what is admitted over many restarts loads again when other state grows from %i bytes', (other) => {
+  const clock = { monotonicUs: () => 0, wallMs: () => 0 }
+  const ledgers = new StateLedgers({ log: new MemoryLogger(), clock, stateBudgets: { groups: 1e5, total: 2e5 } })
+  const claim = { owner: { principal: 'User:a', clientId: 'checkout', address: '::1' }, name: 'g', bytes: 500 }
+  ledgers.track('topics', { usedBytes: () => other, count: () => 0 })
+  let used = 0
+  for (let restarts = 0; restarts < 200; restarts++) {
+    const inherited = used
+    ledgers.track('groups', { usedBytes: () => used, inheritedBytes: () => inherited, count: () => 0 })
+    while (ledgers.admit('groups', { ...claim, isGrowth: restarts > 100 })) used += claim.bytes
+  }
+  ledgers.track('topics', { usedBytes: () => 1e6, count: () => 0 })
+  expect(used).toBeLessThan(ledgers.loadableBytes('groups'))
+})

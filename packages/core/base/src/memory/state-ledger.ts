@@ -22,6 +22,8 @@ const CLAIM_SHARE = 1 / 4
 
 /** This share of the budget remains as a reserve on top of inherited state, and for the growth of existing items. */
 const OVERDRAFT_SHARE = 1 / 4
+/** Existing items may grow by this share of the budget beyond the limit for new ones, so that members can join. */
+const GROWTH_SHARE = 1 / 16
 
 /** A request for memory. */
 export interface StateClaim {
@@ -59,7 +61,7 @@ export interface StateHolder {
 
 export interface StateLimits {
   budgetBytes(): number
-  /** How much stored state may be loaded. It is at least the budget. */
+  /** The memory that the other kinds of state leave at present. It is at least the budget. */
   capacityBytes(): number
 }
 
@@ -143,6 +145,12 @@ export class StateLedger {
     }
   }
 
+  /** Returns how much stored state may be loaded: all that can be admitted, and a margin for unclaimed growth. */
+  loadableBytes(): number {
+    const budgetBytes = this.limits.budgetBytes()
+    return Math.max(this.limits.capacityBytes(), budgetBytes * (1 + OVERDRAFT_SHARE)) + 2 * GROWTH_SHARE * budgetBytes
+  }
+
   private measure(nowMs: number): number {
     const usedBytes = this.holder.usedBytes()
     this.netGrowthBytes.add(usedBytes - this.lastUsedBytes, nowMs)
@@ -152,9 +160,13 @@ export class StateLedger {
 
   private freeBytes({ isGrowth = false }: StateClaim, usedBytes: number): number {
     const budgetBytes = this.limits.budgetBytes()
-    const baseBytes = isGrowth ? usedBytes : (this.holder.inheritedBytes?.() ?? 0)
-    // The next start could not load more than the capacity. A little growth beyond it lets members join their groups.
-    const ceilingBytes = this.limits.capacityBytes() + (isGrowth ? budgetBytes / 16 : 0)
+    const inheritedBytes = this.holder.inheritedBytes?.() ?? 0
+    const baseBytes = isGrowth ? usedBytes : inheritedBytes
+    const growthBytes = budgetBytes * GROWTH_SHARE
+    const guaranteedBytes = budgetBytes * (1 + OVERDRAFT_SHARE)
+    // Other kinds may take their memory back before the next start. Only state that already needs it may use more.
+    const maxBytes = inheritedBytes > guaranteedBytes + growthBytes ? Infinity : guaranteedBytes
+    const ceilingBytes = Math.min(this.limits.capacityBytes(), maxBytes) + (isGrowth ? growthBytes : 0)
     const overdraftEnd = Math.min(baseBytes + budgetBytes * OVERDRAFT_SHARE, ceilingBytes)
     return Math.max(budgetBytes, overdraftEnd) - usedBytes
   }

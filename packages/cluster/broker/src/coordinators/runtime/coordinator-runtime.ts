@@ -157,7 +157,7 @@ export class CoordinatorRuntime<Request, Machine extends CoordinatorMachine<Requ
       inspector: budget.pruning,
       jobs: new SerialJobs(),
       usedBytes: (machine) => budget.usedBytes(machine),
-      freeBytes: () => ledgers.capacityBytes(budget.kind) - usedBytes(),
+      freeBytes: () => ledgers.loadableBytes(budget.kind) - usedBytes(),
       scanBytes: () => Math.min(MAX_SCAN_BYTES, ledgers.budgetBytes('total') * SCAN_SHARE),
     }
   }

@@ -123,10 +123,11 @@ export class OversizedLog {
   private stayUnloaded(overflow: Overflow): void {
     const { world, replica, memory } = this.deps
     const { topic, partition } = replica
-    world.log.error(
-      { topic, partition, neededBytes: overflow.neededBytes, freeBytes: Math.max(0, memory.freeBytes()) },
-      'a coordinator partition is unavailable because its state does not fit into memory: run millrace group prune or millrace transaction prune, or add memory',
-    )
+    if (!this.isUnloaded)
+      world.log.error(
+        { topic, partition, neededBytes: overflow.neededBytes, freeBytes: Math.max(0, memory.freeBytes()) },
+        'a coordinator partition is unavailable because its state does not fit into memory: run millrace group prune or millrace transaction prune, or add memory',
+      )
     this.overflow = overflow
     this.isUnloaded = true
     this.isLoadQueued = false
