@@ -3,6 +3,7 @@ import { producerId } from '@millrace/records'
 import { MIN_IDLE_MS } from '@millrace/transactions'
 import type { AppendCallback } from '../replicas/produce-queue.ts'
 import type { StateLedgers } from '../state-ledgers.ts'
+import { AbortPauses } from './abort-pauses.ts'
 import { DelayedBatches } from './delayed-batches.ts'
 import { ABORTED_BYTES, PRODUCER_BYTES, ProducerMemory } from './producer-memory.ts'
 
@@ -14,6 +15,8 @@ const MAX_RECENT = 10_000
 
 const REFUSAL =
   "new producers of this client are refused to stay within the broker's memory budget for producers: reuse one producer instead of creating many, and run millrace doctor to see which client creates the most"
+const PAUSED =
+  "this producer is paused, because it aborts often and the broker's memory budget for aborted transactions is full: abort less often, shorten the retention of the topics, or add memory"
 
 /** The producer state of the partition that a batch is sent to. */
 export interface PartitionProducers {
@@ -37,13 +40,14 @@ export interface ClaimingBatch {
  * Keeps a broker's producer state within its budget. First idle producers expire sooner. Then the first batches of new
  * producers are delayed, if their client creates many. A known producer needs no admission, and can always retry.
  *
- * Aborted transactions are needed as long as their records exist. A client that aborts too many is only slowed down,
- * because a refusal would last until retention deletes those records.
+ * Aborted transactions are needed as long as their records exist. A client that aborts too many is slowed down and
+ * then paused, because a hard limit would last until retention deletes those records.
  */
 export class ProducerBudget {
   readonly memory: ProducerMemory
   private readonly ledgers: StateLedgers
   private readonly delayed: DelayedBatches
+  private readonly pauses: AbortPauses
   /** The producers that were recently admitted to a partition. */
   private readonly recent = new Set<number>()
   private hasRefused = false
@@ -64,13 +68,15 @@ export class ProducerBudget {
     this.memory = memory
     this.ledgers = ledgers
     this.delayed = new DelayedBatches(world)
+    const abortedBytes = (): number => memory.aborted * ABORTED_BYTES
+    this.pauses = new AbortPauses(world.clock, () => abortedBytes() / ledgers.budgetBytes('abortedTransactions'))
     ledgers.track('producers', {
       usedBytes: () => memory.producers * PRODUCER_BYTES,
       chargedBytes: () => memory.chargedBytes,
       count: () => memory.producers,
     })
     ledgers.track('abortedTransactions', {
-      usedBytes: () => memory.aborted * ABORTED_BYTES,
+      usedBytes: abortedBytes,
       count: () => memory.aborted,
     })
   }
@@ -78,7 +84,10 @@ export class ProducerBudget {
   /** Whether a client's batch must be passed to `admit` instead of being appended directly. */
   needsAdmission(batch: Uint8Array, producers: PartitionProducers): boolean {
     const id = producerId(batch, 0)
-    return id >= 0 && (!producers.isKnown(id) || this.delayed.has(id) || this.memory.hasAborted(id))
+    return (
+      id >= 0 &&
+      (!producers.isKnown(id) || this.delayed.has(id) || this.memory.hasAborted(id) || this.pauses.isPaused(id))
+    )
   }
 
   /** Appends the batch now, or a copy of it later, or fails it with a retriable error. */
@@ -90,7 +99,9 @@ export class ProducerBudget {
       this.delayed.poll()
     }
     const abort = { owner: claiming.owner, name: String(id), bytes: ABORTED_BYTES }
-    const isSlowed = this.memory.takeAbort(id) && !this.ledgers.admit('abortedTransactions', abort)
+    const hasAborted = this.memory.takeAbort(id)
+    if (hasAborted) this.pauses.aborted(id)
+    const isSlowed = hasAborted && !this.ledgers.admit('abortedTransactions', abort)
     if (!isSlowed && !this.delayed.has(id) && this.claim(id, claiming, { isRetry: false })) claiming.append(batch)
     // The batch is copied, because the buffer of its request may be much larger, and is recycled.
     else this.delay(new Uint8Array(batch), claiming)
@@ -121,7 +132,8 @@ export class ProducerBudget {
       },
       expire: () => {
         claiming.delayEnded?.()
-        // A known producer is refused only if its batch would overtake earlier ones.
+        if (this.pauses.isPaused(id)) return callback(ErrorCode.NOT_ENOUGH_REPLICAS, -1, -1, -1, PAUSED)
+        // Any other known producer is refused only if its batch would overtake earlier ones.
         if (producers.isKnown(id) && !this.delayed.has(id)) return claiming.append(batch)
         // All clients retry NOT_ENOUGH_REPLICAS, and know that the batch was not written.
         callback(ErrorCode.NOT_ENOUGH_REPLICAS, -1, -1, -1, REFUSAL)
@@ -130,6 +142,7 @@ export class ProducerBudget {
   }
 
   private claim(id: number, { producers, owner }: ClaimingBatch, { isRetry }: { readonly isRetry: boolean }): boolean {
+    if (this.pauses.isPaused(id)) return false
     if (producers.isKnown(id)) return true
     const isPart = this.recent.has(id) && this.memory.chargedBytes < this.shareBytes(SPREAD_SHARE)
     const isAdmitted = this.ledgers.admit('producers', {

@@ -165,8 +165,8 @@ it.each(['stop', 'kill'] as const)(
   },
 )
 
-it('a client that aborts too much is slowed down, but not refused', async () => {
-  using _ = limitState(undefined, { abortedTransactions: 1024 })
+it('a client that aborts too much is slowed down, but not refused within the budget', async () => {
+  using _ = limitState(undefined, { abortedTransactions: 1280 })
   await start()
   const isDelayed: boolean[] = []
   const marker = { producerId: 1, producerEpoch: 0, coordinatorEpoch: 0, timestamp: 0, offset: 0, leaderEpoch: 0 }
@@ -201,4 +201,26 @@ it('an open transaction counts against the budget, and cannot grow beyond its sh
     )
   expect([await add(1000), await add(100)]).toEqual([ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, NONE])
   expect(report(1, 'transactionalIds').usedBytes).toBeGreaterThan(4000)
+})
+
+it('beyond the budget for aborts, a producer that keeps aborting is paused, and one that aborts once is not', async () => {
+  using _ = limitState(undefined, { abortedTransactions: 1024 })
+  await start()
+  const abort = async (producerId: number, baseSequence: number): Promise<Result> => {
+    const result = await send(producerId, { transactional: true, baseSequence })
+    const fields = { producerId, producerEpoch: 0, coordinatorEpoch: 0, timestamp: 0, offset: 0, leaderEpoch: 0 }
+    const marker = encodeMarker({ ...fields, type: 'abort' })
+    await cluster.answer((done) => cluster.named(1, 't').produced.append(marker, -1, done, 'coordinator'))
+    return result
+  }
+  let sequence = 0
+  for (let attempt = 0; attempt < 60; attempt++) if ((await abort(1, sequence)).error === NONE) sequence++
+  expect(report(1, 'abortedTransactions').count).toBeLessThan(32)
+  expect(await abort(1, sequence)).toMatchObject({
+    error: NOT_ENOUGH_REPLICAS,
+    message: expect.stringContaining('abort'),
+  })
+  expect([await abort(2, 0), await abort(2, 1)]).toMatchObject([{ error: NONE }, { error: NONE }])
+  await cluster.pass(15 * MINUTE_MS)
+  expect((await abort(1, sequence)).error).toBe(NONE)
 })

@@ -98,7 +98,7 @@ export class FloodsRun implements ScenarioRun {
 
   private checkBounded({ id }: SimNode, { kind, usedBytes, budgetBytes, rejected }: StateReport): void {
     if (rejected > 0) this.paths[`full budget: ${kind}`] = 1
-    // Aborts are slowed down, but never refused.
+    // Aborts are slowed down, but have no hard limit.
     if (kind === 'abortedTransactions') return
     // A new coordinator has a reserve of a quarter of the budget on top of the groups that it has loaded.
     const overdraft = kind === 'groups' ? ROUNDS / 4 : 0
