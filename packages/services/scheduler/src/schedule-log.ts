@@ -68,11 +68,11 @@ export class ScheduleLog {
 
   /**
    * Reads until `end` is called. Rejects if the topic is unreadable, truncated or recreated, which invalidates the
-   * index.
+   * index. `indexed` is called after each batch of records.
    */
-  async follow(): Promise<void> {
+  async follow(indexed?: (records: number) => void): Promise<void> {
     try {
-      await this.read()
+      await this.read(indexed)
     } catch (error) {
       if (!this.hasEnded) throw error
     } finally {
@@ -96,7 +96,7 @@ export class ScheduleLog {
     })
   }
 
-  private async read(): Promise<void> {
+  private async read(indexed?: (records: number) => void): Promise<void> {
     const { client, clock, topic } = this
     const { signal } = this.ending
     const offset = await this.open()
@@ -106,6 +106,7 @@ export class ScheduleLog {
       for (const record of records) this.apply(record)
       this.applied = consumer.position[0]?.offset ?? this.applied
       this.changes.notify()
+      indexed?.(records.length)
       if (clock.now() - sliceMs < SLICE_MS) continue
       await new Promise<void>((resolve) => clock.afterReading(resolve))
       sliceMs = clock.now()

@@ -11,6 +11,8 @@ export interface SchedulerDeps {
   readonly client: Client
   readonly clock: SchedulerClock
   readonly log: Pick<Logger, 'info' | 'warn'>
+  /** Called with the number of records that were just applied to the index. */
+  readonly indexed?: (records: number) => void
 }
 
 /** The state of the scheduler of one topic. */
@@ -55,6 +57,9 @@ const HANDOVER_MS = 250
 /** A dispatcher is closed after this time without work, because its buffers and connections take most of the memory. */
 const DISPATCHER_IDLE_MS = 10_000
 const CLOSE_TIMEOUT_MS = 2_000
+/** An unloaded index is read again after this time, because compaction or other schedules may have made room. */
+const RELOAD_MS = 300_000
+const OVERSIZED = 'the schedule does not fit into memory (add memory, or cancel records and wait for compaction)'
 const BLOCKED = 'an open transaction blocks the schedule (millrace transaction list)'
 
 /**
@@ -62,8 +67,8 @@ const BLOCKED = 'an open transaction blocks the schedule (millrace transaction l
  * index up to date so that it can take over at once.
  */
 export class TopicScheduler {
+  readonly target: string
   private readonly deps: SchedulerDeps
-  private readonly target: string
   private readonly closing: Condition
   private readonly counts = { delivered: 0, deadLetters: 0 }
   private log: ScheduleLog
@@ -76,6 +81,8 @@ export class TopicScheduler {
   private activeFrom: number | null
   private failure: { readonly message: string; readonly count: number } | null = null
   private isClosed = false
+  /** When an unloaded index is read again. Null unless it was unloaded and has not been loaded since. */
+  private reloadAtMs: number | null = null
 
   constructor(deps: SchedulerDeps, target: string, { isActive }: { readonly isActive: boolean }) {
     this.deps = deps
@@ -103,13 +110,33 @@ export class TopicScheduler {
       hasDueRecords: index.nextDueMs <= nowMs,
       retries: retries && withoutErrorMessage(retries),
       ...this.counts,
-      problem: this.failure?.message ?? (blockedDueMs <= nowMs ? BLOCKED : null),
+      problem: this.isUnloaded ? OVERSIZED : (this.failure?.message ?? (blockedDueMs <= nowMs ? BLOCKED : null)),
     }
   }
 
   /** The number of waiting records. */
   get size(): number {
     return this.log.index.size
+  }
+
+  /** The offset up to which the schedule topic has been read. */
+  get position(): number {
+    return this.log.position
+  }
+
+  /** Whether the index was discarded for lack of memory, and has not been loaded since. */
+  get isUnloaded(): boolean {
+    return this.reloadAtMs !== null
+  }
+
+  /** Discards the index to free its memory. Nothing is delivered until a later attempt has loaded all of it. */
+  unload(): void {
+    const { deps, target: topic, size: records } = this
+    if (!this.isUnloaded) deps.log.warn({ topic, records }, `cannot deliver scheduled records: ${OVERSIZED}`)
+    this.reloadAtMs = deps.clock.now() + RELOAD_MS
+    this.log.end()
+    this.log = new ScheduleLog(deps, topic)
+    this.blocked = null
   }
 
   get isLoaded(): boolean {
@@ -144,9 +171,11 @@ export class TopicScheduler {
   /** Runs until the scheduler is closed. Never rejects. */
   private async run(): Promise<void> {
     while (!this.isClosed) {
-      const { log } = this
-      const [failure] = await Promise.all([log.follow().catch((error: unknown) => ({ error })), this.serve(log)])
+      const following = this.log.follow(this.deps.indexed).catch((error: unknown) => ({ error }))
+      const [failure] = await Promise.all([following, this.serve(this.log)])
       if (failure) await this.failed(failure.error)
+      if (this.reloadAtMs !== null)
+        await this.closing.until(() => this.isClosed, Math.max(0, this.reloadAtMs - this.deps.clock.now()))
       if (!this.isClosed) this.log = new ScheduleLog(this.deps, this.target)
     }
   }
@@ -155,6 +184,8 @@ export class TopicScheduler {
   private async serve(log: ScheduleLog): Promise<void> {
     const { changes } = log
     await changes.until(() => log.isLoaded || log.hasEnded)
+    if (log !== this.log) return
+    if (log.isLoaded) this.reloadAtMs = null
     this.blocked = new BlockedRecords(this.deps, log)
     void this.blocked.watch(() => this.activeFrom !== null)
     while (!log.hasEnded)

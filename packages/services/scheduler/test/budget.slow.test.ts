@@ -29,7 +29,7 @@ async function produce(target: string, baseSequence: number, value: Uint8Array |
   const { topicId } = await client.metadata(name)
   const headers = [{ key: DELIVERY_HEADERS.after, value: Buffer.from('3600000') }]
   const record = { timestamp: cluster.now(), key: Buffer.from('reminder'), value, headers }
-  const records = encodeBatch([record], { producerId: 7, producerEpoch: 0, baseSequence })
+  const records = encodeBatch([record], { producerId: 7e6, producerEpoch: 0, baseSequence })
   const topicData = [{ name, topicId, partitionData: [{ index: 0, records }] }]
   const { responses } = await client.admin['calls'].run({}, (call) =>
     call.sendToAny(ProduceApi, { transactionalId: null, acks: -1, timeoutMs: 30_000, topicData }),
@@ -69,4 +69,48 @@ test("a cancellation does not overtake a new producer's record that the budget r
   limit[Symbol.dispose]()
   expect(await produce('large', 0, Buffer.from('x'))).toBe(ErrorCode.NONE)
   expect(await produce('large', 1, null)).toBe(ErrorCode.NONE)
+})
+
+test('records in an open transaction count against the budget', async () => {
+  await createSchedule('open', 1)
+  const { count } = report()
+  await client.producer({ transactionalId: 'open' }).transaction(async (transaction) => {
+    const record = { topic: 'open', value: 'x', deliverAfter: 3_600_000 }
+    await Promise.all(Array.from({ length: 1100 }, () => transaction.send(record)))
+    using _ = limitState(undefined, { schedules: 1000 })
+    expect(await produce('open', 0, Buffer.from('x'))).toBe(ErrorCode.NOT_ENOUGH_REPLICAS)
+  })
+  await expect.poll(() => report().count, WAIT).toBe(count + 1100)
+})
+
+test('a schedule cannot return to its earlier size while the budget is full', async () => {
+  await createSchedule('refilled', 1100)
+  const { count } = report()
+  expect(await produce('refilled', 0, Buffer.from('x'))).toBe(ErrorCode.NONE)
+  await expect.poll(() => report().count, WAIT).toBe(count + 1)
+  expect(await produce('refilled', 1, null)).toBe(ErrorCode.NONE)
+  await expect.poll(() => report().count, WAIT).toBe(count)
+  using _ = limitState(undefined, { schedules: 1000 })
+  expect(await produce('refilled', 2, Buffer.from('x'))).toBe(ErrorCode.NOT_ENOUGH_REPLICAS)
+})
+
+test('a schedule that does not fit waits for memory, while the others deliver', async () => {
+  await createSchedule('fitting', 1)
+  const { count } = report()
+  await createSchedule('oversized', 8000)
+  await client.producer().send({ topic: 'oversized', value: 'late', deliverAfter: '4m' })
+  await cluster.stop(1)
+  using limit = limitState(undefined, { heap: 400_000 })
+  await cluster.start(1)
+  await expect
+    .poll(() => cluster.node(1).services.scheduler?.problems[0]?.message, WAIT)
+    .toMatch(/oversized.*does not fit into memory/)
+  await expect.poll(() => report().count, WAIT).toBe(count)
+  expect(await produce('oversized', 0, Buffer.from('x'))).toBe(ErrorCode.NOT_ENOUGH_REPLICAS)
+  await client.producer().send({ topic: 'fitting', value: 'a', deliverAfter: 0 })
+  await cluster.records('fitting', { count: 1 })
+  limit[Symbol.dispose]()
+  await cluster.advance('6m')
+  expect(await cluster.records('oversized', { count: 1 })).toMatchObject([{ value: 'late' }])
+  expect(await produce('oversized', 0, Buffer.from('x'))).toBe(ErrorCode.NONE)
 })

@@ -65,7 +65,7 @@ export class NodeScheduler {
 
   constructor(deps: NodeSchedulerDeps) {
     this.deps = deps
-    this.memory = new ScheduleMemory(deps.world.clock, deps.broker.context.ledgers, this.running)
+    this.memory = new ScheduleMemory(deps.world.clock, deps.broker.context, this.running)
     deps.broker.onImageChanged = (hasNewConfigs) => this.update({ hasNewConfigs })
     this.update({ hasNewConfigs: true })
   }
@@ -80,7 +80,7 @@ export class NodeScheduler {
     return [...this.hosted()].every(([id, { target, isActive }]) => {
       const status = this.running.get(id)?.status()
       const replica = this.deps.broker.context.replicas.find(scheduleTopic(target), 0)
-      if (!isActive) return true
+      if (!isActive || this.running.get(id)?.isUnloaded === true) return true
       if (status === undefined || typeof replica === 'number') return false
       return status.isLoaded && !status.hasDueRecords && status.position >= replica.latestOffset(-1, 1).offset
     })
@@ -92,7 +92,7 @@ export class NodeScheduler {
 
   admit(target: string, owner: StateOwner, records: number): boolean {
     const scheduler = this.schedulerOf(target)
-    return scheduler === undefined || this.memory.admit(scheduler, { owner, name: target, records })
+    return scheduler === undefined || this.memory.admit(scheduler, owner, records)
   }
 
   private schedulerOf(target: string): TopicScheduler | undefined {
@@ -192,10 +192,11 @@ export class NodeScheduler {
       ])
       const client = cluster.client({ clientId: 'scheduler', requestTimeoutMs: 10_000 })
       const clock = Object.assign(cluster.clock, { reachedMs: () => broker.reachedMs() })
+      const indexed = (records: number): void => this.memory.enforceCeiling(records)
       this.runtime = {
         client,
         addMetrics,
-        start: (schedule) => new TopicScheduler({ client, clock, log: world.log }, schedule.target, schedule),
+        start: (schedule) => new TopicScheduler({ client, clock, log: world.log, indexed }, schedule.target, schedule),
       }
       this.failure = null
       this.update({ hasNewConfigs: false })

@@ -1,5 +1,6 @@
-import { type Clock, type StateHolder, type StateOwner, sum } from '@millrace/base'
-import { SCHEDULER_BYTES, type StateLedgers } from '@millrace/broker'
+import { type Clock, scheduleTopic, type StateHolder, type StateOwner, sum } from '@millrace/base'
+import { type Broker, SCHEDULER_BYTES, type StateLedgers } from '@millrace/broker'
+import type { TopicScheduler } from '@millrace/scheduler'
 
 const RECORD_BYTES = 40
 const DISPATCHER_BYTES = 500_000
@@ -7,37 +8,70 @@ const DISPATCHER_BYTES = 500_000
 const FREE_RECORDS = 1000
 /** Counting visits every schedule, so its result is reused for this long. */
 const COUNT_INTERVAL_US = 200_000
-
-interface Schedule {
-  /** The number of waiting records. */
-  readonly size: number
-  readonly isLoaded: boolean
-  readonly hasDispatcher: boolean
-}
+/** The indexes may reach this share of the heap size, which is one and a half times their budget. */
+const CEILING_HEAP_SHARE = 3 / 4
 
 /** The budget for a node's schedulers and their indexes. */
 export class ScheduleMemory implements StateHolder {
   private readonly clock: Clock
   private readonly ledgers: StateLedgers
-  private readonly running: ReadonlyMap<string, Schedule>
+  private readonly replicas: Broker['context']['replicas']
+  private readonly running: ReadonlyMap<string, TopicScheduler>
   /** The largest admitted size of each schedule. Only growth is claimed, so a steady flow of records costs nothing. */
-  private readonly peaks = new WeakMap<Schedule, number>()
-  private counted = { atUs: -Infinity, records: 0, dispatchers: 0 }
+  private readonly peaks = new WeakMap<TopicScheduler, number>()
+  /** An upper bound of the records in all indexes, which saves counting them for each batch. */
+  private maxIndexed = 0
+  private counted = { atUs: -Infinity, records: 0, unread: 0, dispatchers: 0 }
 
-  constructor(clock: Clock, ledgers: StateLedgers, running: ReadonlyMap<string, Schedule>) {
+  constructor(clock: Clock, { ledgers, replicas }: Broker['context'], running: ReadonlyMap<string, TopicScheduler>) {
     this.clock = clock
     this.ledgers = ledgers
+    this.replicas = replicas
     this.running = running
     ledgers.track('schedules', this)
   }
 
   usedBytes(): number {
-    const { records, dispatchers } = this.recount()
-    return this.running.size * SCHEDULER_BYTES + dispatchers * DISPATCHER_BYTES + records * RECORD_BYTES
+    const { records, unread, dispatchers } = this.recount()
+    return this.running.size * SCHEDULER_BYTES + dispatchers * DISPATCHER_BYTES + (records + unread) * RECORD_BYTES
   }
 
   count(): number {
     return this.recount().records
+  }
+
+  /** Unloads the largest index if all of them together endanger the node. Loading makes no claims. */
+  enforceCeiling(indexed: number): void {
+    const maxRecords = (this.ledgers.budgetBytes('heap') * CEILING_HEAP_SHARE) / RECORD_BYTES
+    this.maxIndexed += indexed
+    if (this.maxIndexed <= maxRecords) return
+    const schedules = [...this.running.values()]
+    this.maxIndexed = sum(schedules.map(({ size }) => size))
+    if (this.maxIndexed <= maxRecords) return
+    schedules.reduce((largest, schedule) => (schedule.size > largest.size ? schedule : largest)).unload()
+  }
+
+  /** Returns whether a client may add records to a schedule. */
+  admit(schedule: TopicScheduler, owner: StateOwner, records: number): boolean {
+    if (schedule.isUnloaded) return false
+    const size = schedule.size + this.unread(schedule)
+    const peak = this.peaks.get(schedule) ?? Math.max(size, FREE_RECORDS)
+    // Schedules that had their peaks at different times may not fit together.
+    const isFull = this.usedBytes() > this.ledgers.budgetBytes('schedules')
+    const growth = size + records - (isFull ? FREE_RECORDS : peak)
+    if (growth <= 0) return true
+    // The size can also have grown through another leader, which this client must not pay for.
+    const bytes = Math.min(growth, records) * RECORD_BYTES
+    const isAdmitted = this.ledgers.admit('schedules', { owner, name: schedule.target, bytes })
+    // The size of a partly loaded schedule would become a peak far below its real one.
+    if (schedule.isLoaded) this.peaks.set(schedule, isAdmitted ? size + records : peak)
+    return isAdmitted
+  }
+
+  /** Returns an upper bound of the records that the index has yet to see, such as those behind an open transaction. */
+  private unread({ target, isLoaded, position }: TopicScheduler): number {
+    const replica = this.replicas.find(scheduleTopic(target), 0)
+    return isLoaded && typeof replica !== 'number' ? Math.max(0, replica.latestOffset(-1, 0).offset - position) : 0
   }
 
   private recount(): typeof this.counted {
@@ -45,20 +79,7 @@ export class ScheduleMemory implements StateHolder {
     if (atUs - this.counted.atUs < COUNT_INTERVAL_US) return this.counted
     const schedules = [...this.running.values()]
     const dispatchers = schedules.filter(({ hasDispatcher }) => hasDispatcher).length
-    return (this.counted = { atUs, records: sum(schedules.map(({ size }) => size)), dispatchers })
-  }
-
-  /** Returns whether a client may add records to the schedule of the topic `name`. */
-  admit(schedule: Schedule, { owner, name, records }: { owner: StateOwner; name: string; records: number }): boolean {
-    const { size } = schedule
-    const peak = this.peaks.get(schedule) ?? Math.max(size, FREE_RECORDS)
-    const growth = size + records - peak
-    if (growth <= 0) return true
-    // The size can also have grown through another leader, which this client must not pay for.
-    const bytes = Math.min(growth, records) * RECORD_BYTES
-    const isAdmitted = this.ledgers.admit('schedules', { owner, name, bytes })
-    // The size of a partly loaded schedule would become a peak far below its real one.
-    if (schedule.isLoaded) this.peaks.set(schedule, isAdmitted ? size + records : peak)
-    return isAdmitted
+    const unread = sum(schedules.map((schedule) => this.unread(schedule)))
+    return (this.counted = { atUs, records: sum(schedules.map(({ size }) => size)), unread, dispatchers })
   }
 }
