@@ -1,6 +1,7 @@
 import {
   ErrorCode,
   STATE_BUDGETS,
+  STATE_SOFT_SHARE,
   type StateBudgets,
   type StateClaim,
   type StateHolder,
@@ -12,6 +13,10 @@ import {
 import type { PruneCallback, PruneQuery } from './coordinators/runtime/coordinator-budget.ts'
 
 const WARNING_INTERVAL_MS = 60_000
+/** The soft limit of all kinds together, as a share of the total. Their own soft limits add up to more than fits. */
+const JOINT_SOFT_SHARE = 0.6
+/** Other kinds cannot push a soft limit below this share of its budget. */
+const MIN_SOFT_SHARE = 0.1
 
 const WARNINGS: Readonly<Record<StateKind, string>> = {
   producers: 'new producers are delayed to stay within their memory budget: make the top client reuse one producer',
@@ -46,7 +51,11 @@ export class StateLedgers {
 
   /** Opens the ledger of a kind. Until then, all its claims are admitted. */
   track(kind: StateKind, holder: PrunableHolder): void {
-    const limits = { budgetBytes: () => this.budgetBytes(kind), capacityBytes: () => this.capacityBytes(kind) }
+    const limits = {
+      budgetBytes: () => this.budgetBytes(kind),
+      softLimitBytes: () => this.softLimitBytes(kind),
+      capacityBytes: () => this.capacityBytes(kind),
+    }
     this.kinds.set(kind, { ledger: new StateLedger(kind, holder, limits), holder, warnedMs: -Infinity })
   }
 
@@ -66,9 +75,21 @@ export class StateLedgers {
     return this.kinds.get(kind)?.ledger.loadableBytes() ?? Infinity
   }
 
+  /** Returns the size up to which all claims are admitted. It sinks when other kinds are large too. */
+  softLimitBytes(kind: StateKind): number {
+    const budgetBytes = this.budgetBytes(kind)
+    const leftBytes = this.leftBytes(kind) - (1 - JOINT_SOFT_SHARE) * this.budgetBytes('total')
+    return Math.min(STATE_SOFT_SHARE * budgetBytes, Math.max(MIN_SOFT_SHARE * budgetBytes, leftBytes))
+  }
+
+  /** Returns the part of the total budget that the other kinds leave unused. */
+  private leftBytes(kind: StateKind): number {
+    return this.spareBytes() + (this.kinds.get(kind)?.holder.usedBytes() ?? 0)
+  }
+
   /** Returns the budget of a kind, or all that the other kinds leave unused if that is more. */
   private capacityBytes(kind: StateKind): number {
-    return Math.max(this.budgetBytes(kind), this.spareBytes() + (this.kinds.get(kind)?.holder.usedBytes() ?? 0))
+    return Math.max(this.budgetBytes(kind), this.leftBytes(kind))
   }
 
   /** Returns the memory for lag monitoring, which gives up most of its budget when the state itself needs the room. */

@@ -1,3 +1,4 @@
+import { limitState, STATE_BUDGETS, STATE_KINDS } from '@millrace/base'
 import { expect, test } from 'vitest'
 import { MemoryLogger } from '../../runtime/src/memory-logger.ts'
 import { StateLedgers } from '../src/state-ledgers.ts'
@@ -32,4 +33,22 @@ test.each([0, 1e6])('what is admitted over many restarts loads again when other 
   }
   ledgers.track('topics', { usedBytes: () => 1e6, count: () => 0 })
   expect(used).toBeLessThan(ledgers.loadableBytes('groups'))
+})
+
+test('floods of all kinds stay within the total budget, and leave room for another client', () => {
+  using _ = limitState(1e7)
+  const ledgers = new StateLedgers({ log: new MemoryLogger(), clock: { monotonicUs: () => 0, wallMs: () => 0 } })
+  const claim = (clientId: string, name: string) => ({
+    owner: { principal: 'User:a', clientId, address: '::1' },
+    name,
+    bytes: 5000,
+  })
+  for (const kind of STATE_KINDS) {
+    let used = 0
+    ledgers.track(kind, { usedBytes: () => used, count: () => 0 })
+    while (ledgers.admit(kind, claim('checkout', `cart-${used}`))) used += 5000
+    expect(used).toBeGreaterThan(STATE_BUDGETS[kind] / 10)
+  }
+  expect(ledgers.spareBytes()).toBeGreaterThan(0)
+  expect(STATE_KINDS.filter((kind) => !ledgers.admit(kind, claim('mailer', 'mail')))).toEqual([])
 })

@@ -7,8 +7,8 @@ import { AbortPauses } from './abort-pauses.ts'
 import { DelayedBatches } from './delayed-batches.ts'
 import { ABORTED_BYTES, PRODUCER_BYTES, ProducerMemory } from './producer-memory.ts'
 
-/** Idle producers expire early above this share of the budget, which is before anybody is delayed. */
-const EARLY_EXPIRY_SHARE = 0.75 * STATE_SOFT_SHARE
+/** Idle producers expire early above this share of the soft limit, which is before anybody is delayed. */
+const EARLY_EXPIRY_SHARE = 0.75
 /** Below this share of the budget, a producer that was admitted to one partition may write to any number of others. */
 const SPREAD_SHARE = 0.7
 const MAX_RECENT = 10_000
@@ -93,7 +93,7 @@ export class ProducerBudget {
   /** Appends the batch now, or a copy of it later, or fails it with a retriable error. */
   admit(batch: Uint8Array, claiming: ClaimingBatch): void {
     const id = producerId(batch, 0)
-    if (this.hasRefused && this.memory.chargedBytes + PRODUCER_BYTES <= this.shareBytes(STATE_SOFT_SHARE)) {
+    if (this.hasRefused && this.memory.chargedBytes + PRODUCER_BYTES <= this.ledgers.softLimitBytes('producers')) {
       // There is room again, and the batches that are waiting come first.
       this.hasRefused = false
       this.delayed.poll()
@@ -112,7 +112,8 @@ export class ProducerBudget {
    * while memory is short, so that the producers that have been idle longest go first.
    */
   nextIdleMs(expirationMs: number): number {
-    const isShort = this.memory.producers * PRODUCER_BYTES > this.shareBytes(EARLY_EXPIRY_SHARE)
+    const isShort =
+      this.memory.producers * PRODUCER_BYTES > EARLY_EXPIRY_SHARE * this.ledgers.softLimitBytes('producers')
     this.idleMs = Math.max(MIN_IDLE_MS, Math.min(expirationMs, this.idleMs) * (isShort ? 0.5 : 2))
     return isShort ? this.idleMs : Infinity
   }

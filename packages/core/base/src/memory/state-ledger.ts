@@ -61,6 +61,7 @@ export interface StateHolder {
 
 export interface StateLimits {
   budgetBytes(): number
+  softLimitBytes(): number
   /** The memory that the other kinds of state leave at present. It is at least the budget. */
   capacityBytes(): number
 }
@@ -118,7 +119,7 @@ export class StateLedger {
     const heldBytes = this.measure(nowMs)
     const usedBytes = this.holder.chargedBytes?.() ?? heldBytes
     const isAdmitted =
-      usedBytes + bytes <= this.limits.budgetBytes() * STATE_SOFT_SHARE ||
+      usedBytes + bytes <= this.limits.softLimitBytes() ||
       this.takeFromReserve(claim, this.freeBytes(claim, usedBytes), nowMs)
     if (isAdmitted) this.admittedBytes.add(bytes, nowMs)
     else if (claim.isRetry === true) return false
@@ -135,7 +136,7 @@ export class StateLedger {
     return {
       kind: this.kind,
       budgetBytes,
-      softLimitBytes: Math.floor(budgetBytes * STATE_SOFT_SHARE),
+      softLimitBytes: Math.floor(this.limits.softLimitBytes()),
       usedBytes,
       count: this.holder.count(),
       rejected: this.rejected,

@@ -23,7 +23,11 @@ class Broker {
 
   private open(): StateLedger {
     const holder = { usedBytes: () => this.usedBytes, inheritedBytes: () => this.inheritedBytes, count: () => 0 }
-    return new StateLedger('groups', holder, { budgetBytes: () => BUDGET, capacityBytes: () => 2 * BUDGET })
+    return new StateLedger('groups', holder, {
+      budgetBytes: () => BUDGET,
+      softLimitBytes: () => 0.4 * BUDGET,
+      capacityBytes: () => 2 * BUDGET,
+    })
   }
 }
 
