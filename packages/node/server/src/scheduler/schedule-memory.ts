@@ -8,6 +8,8 @@ const DISPATCHER_BYTES = 500_000
 const FREE_RECORDS = 1000
 /** Counting visits every schedule, so its result is reused for this long. */
 const COUNT_INTERVAL_US = 200_000
+/** Admitted records count as in flight for up to this long. Some are never written, such as duplicates. */
+const IN_FLIGHT_US = 10_000_000
 /** The indexes may reach this share of the heap size, which is one and a half times their budget. */
 const CEILING_HEAP_SHARE = 3 / 4
 
@@ -19,6 +21,8 @@ export class ScheduleMemory implements StateHolder {
   private readonly running: ReadonlyMap<string, TopicScheduler>
   /** The largest admitted size of each schedule. Only growth is claimed, so a steady flow of records costs nothing. */
   private readonly peaks = new WeakMap<TopicScheduler, number>()
+  /** The offset at which each log will end when the admitted batches are committed. */
+  private readonly expectedEnds = new WeakMap<TopicScheduler, { offset: number; readonly untilUs: number }>()
   /** An upper bound of the records in all indexes, which saves counting them for each batch. */
   private maxIndexed = 0
   private counted = { atUs: -Infinity, records: 0, unread: 0, dispatchers: 0 }
@@ -54,7 +58,21 @@ export class ScheduleMemory implements StateHolder {
   /** Returns whether a client may add records to a schedule. */
   admit(schedule: TopicScheduler, owner: StateOwner, records: number): boolean {
     if (schedule.isUnloaded) return false
-    const size = schedule.size + this.unread(schedule)
+    const nowUs = this.clock.monotonicUs()
+    const known = this.expectedEnds.get(schedule)
+    const end = known !== undefined && nowUs < known.untilUs ? known : { offset: 0, untilUs: nowUs + IN_FLIGHT_US }
+    const pending = Math.max(this.unread(schedule), end.offset - schedule.position)
+    if (!this.claim(schedule, owner, { size: schedule.size + pending, records })) return false
+    end.offset = schedule.position + pending + records
+    this.expectedEnds.set(schedule, end)
+    return true
+  }
+
+  private claim(
+    schedule: TopicScheduler,
+    owner: StateOwner,
+    { size, records }: { size: number; records: number },
+  ): boolean {
     const peak = this.peaks.get(schedule) ?? Math.max(size, FREE_RECORDS)
     // Schedules that had their peaks at different times may not fit together.
     const isFull = this.usedBytes() > this.ledgers.budgetBytes('schedules')
