@@ -19,7 +19,7 @@ export async function checkChange(sources: Sources, kind: Change['kind'], from: 
   // Argo CD also runs this hook before the first installation.
   if (from === null) return []
   const { release: to } = sources
-  const pods = await askPods(to, from.nodes)
+  const pods = await askPods({ ...to, domain: from.domain ?? to.domain }, from.nodes)
   for (const { message } of pods) print(message)
   // If no pod runs, none has to be ready, but the volumes still have replicas and votes.
   const running = pods.every(({ state }) => state === 'absent') ? [] : pods

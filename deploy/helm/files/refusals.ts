@@ -13,7 +13,13 @@ export interface Change {
 }
 
 export function refusals(change: Change): readonly string[] {
-  return [securityRefusal, quorumRefusal, replicaRefusal, readinessRefusal].flatMap((rule) => rule(change) ?? [])
+  const rules = [domainRefusal, securityRefusal, quorumRefusal, replicaRefusal, readinessRefusal]
+  return rules.flatMap((rule) => rule(change) ?? [])
+}
+
+function domainRefusal({ from, to, pods }: Change): string | null {
+  if ((from.domain ?? to.domain) === to.domain || !pods.some(({ state }) => state === 'ready')) return null
+  return `The pods find each other in ${from.domain}, and this change would make it ${to.domain}. Restore clusterDomain, or use --no-hooks if DNS serves both domains.`
 }
 
 function securityRefusal({ from, to, pods }: Change): string | null {

@@ -8,6 +8,8 @@ export type Files = ReadonlyMap<string, Buffer>
 export interface Shape {
   readonly nodes: number
   readonly controllers: number
+  /** The DNS domain of the pods. Charts before 0.3 do not record it. */
+  readonly domain?: string
 }
 
 /** What the templates write to release.json. */

@@ -48,6 +48,7 @@ describe('a change of a release', () => {
   it.each<[string, Partial<Release>, Partial<Change>]>([
     ['adds brokers', { nodes: 7, processes: 2 }, { pods: [OLD] }],
     ['removes pods that never started', {}, { from: GROWN, pods: [pod(), pod(), pod(), DOWN, DOWN] }],
+    ['corrects a domain that DNS does not know', { domain: 'other.invalid' }, { pods: [] }],
     ['removes former voters', {}, { from: FIVE }],
     ['lets auto count the processes', { processes: 'auto' }, { pods: [pod([1, 3001])] }],
     ['leaves brokers outside the release alone', {}, { pods: [pod([1, 100])] }],
@@ -59,6 +60,7 @@ describe('a change of a release', () => {
   })
 
   it.each<[string, Partial<Release>, Partial<Change>]>([
+    ['Restore clusterDomain', { domain: 'other.invalid' }, {}],
     ['Set controllers=3', FIVE, {}],
     ['Set controllers=5', GROWN, { from: FIVE }],
     ['remove-controller 5', {}, { from: FIVE, pods: [pod([1], [1, 2, 3, 5])] }],
