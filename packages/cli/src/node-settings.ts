@@ -31,6 +31,8 @@ export interface NodeSettings extends ReadConfig {
   readonly ignoredVariables: readonly string[]
   /** Whether the node stands in for one of Kafka's images, so that Kafka's defaults replace the image's file. */
   readonly replacesKafka: boolean
+  /** Whether it does so without keeping any default of that file. */
+  readonly hasKafkaDefaults: boolean
 }
 
 /** Reads the settings of a node. Precedence: flags, then environment variables, then the file. */
@@ -58,6 +60,7 @@ export function nodeSettings({ config, override }: SettingsOptions): NodeSetting
     ],
     ignoredVariables: ignored.filter((text) => !image?.applied.has(text.replace(/:.*/s, ''))),
     replacesKafka: image !== null,
+    hasKafkaDefaults: image?.inherits === false,
   }
 }
 

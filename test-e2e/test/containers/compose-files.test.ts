@@ -73,6 +73,7 @@ describe.skipIf(!hasEngine)("the image in place of Kafka's", () => {
     await write(bootstrap)
     await compose('rm', '--stop', '--force', '--volumes')
     await compose('up', '--wait')
+    expect(await compose('logs')).not.toContain('this node keeps')
     expect(await read(bootstrap)).toContain('order 1')
   })
 

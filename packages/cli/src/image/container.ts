@@ -1,7 +1,8 @@
-import { MillraceError } from '@millrace/base'
+import { type Logger, MillraceError } from '@millrace/base'
 import { readFileSync } from 'node:fs'
+import { writeFile } from 'node:fs/promises'
 import type { Container } from './draft.ts'
-import { OWN_VOLUME } from './example-cluster.ts'
+import { KAFKA_DEFAULTS, OWN_VOLUME } from './example-cluster.ts'
 
 /** Returns the container of this process. */
 export function ownContainer(): Container {
@@ -15,6 +16,14 @@ export function parseMounts(mountInfo: string): readonly string[] {
     const isImplicit = point === OWN_VOLUME && /\/[0-9a-f]{64}(\/_data)?$/.test(source)
     return point === undefined || isImplicit ? [] : point
   })
+}
+
+/** Records that the node runs with Kafka's defaults. It does not wait, because one of the disks may hang. */
+export function markKafkaDefaults(logDirs: readonly string[], log: Logger): void {
+  for (const path of logDirs.map((directory) => `${directory}/${KAFKA_DEFAULTS}`))
+    writeFile(path, '', { flush: true }).catch((error: Error) =>
+      log.warn({ error }, `cannot create ${path}; create this empty file to keep Kafka's defaults after a restart`),
+    )
 }
 
 function read(path: string): string | null {

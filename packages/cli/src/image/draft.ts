@@ -19,6 +19,8 @@ export class Draft {
   readonly warnings: string[] = []
   /** The variables that are not settings, but that a rule has applied. */
   readonly applied = new Set<string>()
+  /** Whether the node keeps defaults of the image's file. */
+  inherits = false
   readonly container: Container
   readonly #settings: Map<string, Property>
 
@@ -37,6 +39,10 @@ export class Draft {
 
   get hasQuorum(): boolean {
     return this.has('controller.quorum.voters') || this.has('controller.quorum.bootstrap.servers')
+  }
+
+  get logDirs(): readonly string[] {
+    return this.list(this.has('log.dirs') ? 'log.dirs' : 'log.dir')
   }
 
   has(key: string): boolean {

@@ -5,6 +5,8 @@ import type { Property } from '@millrace/server'
 import type { Draft } from './draft.ts'
 
 export const OWN_VOLUME = '/var/lib/millrace'
+/** An empty file in the log directories of a node that runs with Kafka's defaults. */
+export const KAFKA_DEFAULTS = 'kafka-defaults'
 
 const EXAMPLE: Readonly<Record<string, string>> = {
   'process.roles': 'broker,controller',
@@ -41,12 +43,34 @@ export function buildsOnExample(given: Draft, flags: readonly Property[]): boole
 }
 
 /**
- * Keeps the file's schema registry and replication for a service that has Kafka's variables, but Millrace's volume.
- * Such a service was written for this image, and its new topics must not silently get fewer replicas.
+ * Keeps the file's schema registry and replication for a service that has Kafka's variables, but Millrace's volume or
+ * data from a start with that file. Its topics must not silently get fewer replicas or a lower `min.insync.replicas`.
  */
 export function inheritFromExample(draft: Draft): void {
-  if (!draft.hasQuorum || !draft.container.mounts.some((point) => point.startsWith(OWN_VOLUME))) return
-  const isSoleVoter = draft.list('controller.quorum.voters').length === 1 && draft.get('process.roles') !== 'broker'
-  const replication = isSoleVoter ? [] : ['default.replication.factor', 'min.insync.replicas']
-  for (const key of ['schema.registry.listener', ...replication]) draft.setDefault(key, EXAMPLE[key] as string)
+  if (!draft.hasQuorum) return
+  draft.inherits = draft.container.mounts.some((point) => point.startsWith(OWN_VOLUME)) || hasUnmarkedData(draft)
+  if (!draft.inherits) return
+  const isCombined = draft.list('process.roles').length !== 1
+  const isAlone = isCombined && draft.list('controller.quorum.voters').length === 1
+  const replication = isAlone ? [] : ['default.replication.factor', 'min.insync.replicas']
+  const keys = ['schema.registry.listener', ...replication].filter((key) => !draft.has(key))
+  for (const key of keys) draft.set(key, EXAMPLE[key] as string)
+  if (keys.length > 0)
+    draft.warnings.push(
+      `Because of its volume, this node keeps ${keys.map((key) => `${key}=${EXAMPLE[key]}`).join(', ')}. A node with a new volume can get Kafka's defaults, so set these in the variables of all nodes`,
+    )
+}
+
+/** Whether the node has joined a cluster, but has never run with Kafka's defaults. */
+function hasUnmarkedData({ container, logDirs }: Draft): boolean {
+  const readAll = (name: string): readonly string[] =>
+    logDirs.flatMap((directory) => {
+      try {
+        return container.read(`${directory}/${name}`) ?? []
+      } catch {
+        // The node reports a failed disk itself, and runs on the others.
+        return []
+      }
+    })
+  return readAll('meta.properties').some((text) => /^cluster\.id=/m.test(text)) && readAll(KAFKA_DEFAULTS).length === 0
 }

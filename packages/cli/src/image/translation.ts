@@ -16,18 +16,18 @@ const OWN_DIRECTORY = `${OWN_VOLUME}/data`
 /** The settings for which an empty value differs from no value. */
 const MAY_BE_EMPTY = /(identification\.algorithm|expected\.audience|\.listener)$/
 
-export type Translation = Pick<Draft, 'settings' | 'problems' | 'warnings' | 'applied'>
+export type Translation = Pick<Draft, 'settings' | 'problems' | 'warnings' | 'applied' | 'inherits'>
 
 /** Returns the settings that replace the image's file and the variables, or null if the service relies on that file. */
 export function translate(container: Container, flags: readonly Property[] = []): Translation | null {
   const given = [...mountedSettings(container), ...environmentSettings(container.variables).settings]
   const draft = new Draft(given.filter(isSet), container)
   if (buildsOnExample(draft, flags)) return null
+  chooseDataDirectory(draft)
   inheritFromExample(draft)
   checkZooKeeper(draft)
   completeTopology(draft)
   completeCredentials(draft)
-  chooseDataDirectory(draft)
   return draft
 }
 
@@ -60,10 +60,19 @@ function checkZooKeeper(draft: Draft): void {
 /** Returns the setting that shows that the broker is one of several, or null. */
 function findOtherBrokers(draft: Draft): string | null {
   const offsets = 'offsets.topic.replication.factor'
-  const key = [offsets, 'default.replication.factor', 'min.insync.replicas'].find((key) => Number(draft.get(key)) > 1)
+  const keys = [
+    offsets,
+    'transaction.state.log.replication.factor',
+    'default.replication.factor',
+    'min.insync.replicas',
+  ]
+  const key = keys.find((key) => Number(draft.get(key)) > 1)
   if (key !== undefined) return `${key}=${draft.get(key)}`
   const id = Number(draft.nodeId)
-  const isNumbered = draft.listeners('advertised.listeners').some(({ host }) => /^[a-z][^.]*[2-9](\.|$)/i.test(host))
+  const hosts = draft.listeners('advertised.listeners').map(({ host }) => host)
+  const isNumbered = hosts.some((host) => /^[a-z][^.]*[2-9](\.|$)/i.test(host))
+  const member = hosts.find((host) => /^(kafka|broker)[_-]?0?[2-9](\.|$)/i.test(host))
+  if (member !== undefined && draft.nodeId === undefined) return `the host name ${member}`
   // A single Kafka broker has no consumer groups unless its file lowers the replication factor of the offsets topic.
   return id > 1 && (isNumbered || (id < 10 && !draft.has(offsets))) ? `the broker ID ${id}` : null
 }
@@ -75,9 +84,10 @@ function chooseDataDirectory(draft: Draft): void {
   const isMounted = (path: string): boolean => mounts.some((point) => `${path}/`.startsWith(`${point}/`))
   const volumes = DATA_DIRECTORIES.filter(isMounted)
   const hasData = (path: string): boolean => container.read(`${path}/meta.properties`) !== null
-  if (!draft.has('log.dirs') && !draft.has('log.dir'))
+  // The `log.dirs` of the image's file overrides `log.dir`, so a node that ran with that file has its data there.
+  if (!draft.has('log.dirs') && (!draft.has('log.dir') || hasData(OWN_DIRECTORY)))
     draft.set('log.dirs', [OWN_DIRECTORY, ...volumes].find(hasData) ?? volumes[0] ?? OWN_DIRECTORY)
-  const used = draft.list(draft.has('log.dirs') ? 'log.dirs' : 'log.dir')
+  const used = draft.logDirs
   if (volumes.length > 0 && !used.some(isMounted))
     draft.warnings.push(
       `The data is in ${used.join()}, not in the volume at ${volumes[0]}. To keep it when the container is removed, move it there and set KAFKA_LOG_DIRS`,

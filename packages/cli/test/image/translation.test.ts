@@ -82,6 +82,8 @@ it.each([
 
 it.each([
   [`${ZOOKEEPER} OFFSETS_TOPIC_REPLICATION_FACTOR=3`, 'several brokers'],
+  [`${ZOOKEEPER} TRANSACTION_STATE_LOG_REPLICATION_FACTOR=2`, 'several brokers'],
+  [`CFG_${ZOOKEEPER} CFG_ADVERTISED_LISTENERS=PLAINTEXT://kafka-2:9092`, 'several brokers'],
   [`${ZOOKEEPER} BROKER_ID=2`, 'several brokers'],
   [
     `${ZOOKEEPER} BROKER_ID=2 OFFSETS_TOPIC_REPLICATION_FACTOR=1 ADVERTISED_LISTENERS=PLAINTEXT://k2:1`,
@@ -163,6 +165,25 @@ describe('a service that was written for Millrace', () => {
     [`${THREE} ADVERTISED_LISTENERS=INTERNAL://b:9092,HOST://localhost:9092`, ''],
   ])("keeps the image's file with %s %s", (variables, flags) => {
     expect(node(variables, { flags })).toBeNull()
+  })
+
+  it.each(['/data', '/var/lib/millrace/data'])('keeps its defaults if it has earlier data in %s', (directory) => {
+    const start = (files: Record<string, string>) => node(`${THREE} LOG_DIRS=/empty,${directory}`, { files })
+    const joined = { [`${directory}/meta.properties`]: 'node.id=2\ncluster.id=a' }
+    const kept = { replicas: 3, 'min.insync.replicas': '2', 'schema.registry.listener': '0.0.0.0:8081' }
+    expect(start(joined)).toMatchObject({ ...kept, warnings: expect.stringContaining('min.insync.replicas=2') })
+    expect(start({ ...joined, [`${directory}/kafka-defaults`]: '' })).toMatchObject({ replicas: 1 })
+    expect(start({ [`${directory}/meta.properties`]: 'node.id=2' })).toMatchObject({ replicas: 1 })
+  })
+
+  it('keeps three replicas on the only controller of separate brokers', () => {
+    const variables = 'PROCESS_ROLES=controller CONTROLLER_QUORUM_VOTERS=1@k:9093'
+    expect(node(variables, { mounts: ['/var/lib/millrace'] })).toMatchObject({ problems: '', replicas: 3 })
+  })
+
+  it("keeps its data where the file's log.dirs has overridden log.dir", () => {
+    const files = { '/var/lib/millrace/data/meta.properties': '' }
+    expect(node(`${THREE} LOG_DIR=/logs`, { files })).toMatchObject({ 'log.dirs': '/var/lib/millrace/data' })
   })
 
   it('is not assumed for an additional node of --nodes', () => {

@@ -53,7 +53,14 @@ export type WithTimeout = <T>(path: string, work: Promise<T>) => Promise<T>
  * Entries that an unformatted directory may contain. `nodes` holds the directories of the extra nodes of
  * `millrace server --nodes`.
  */
-const IGNORED_FILES: readonly string[] = ['nodes', `${META}.tmp`, DIRECTORY_LOCK, REMOTE_CACHE, ...SYSTEM_FILES]
+const IGNORED_FILES: readonly string[] = [
+  'nodes',
+  'kafka-defaults',
+  `${META}.tmp`,
+  DIRECTORY_LOCK,
+  REMOTE_CACHE,
+  ...SYSTEM_FILES,
+]
 /**
  * Errors that mean that a directory is inaccessible, read-only or missing. This process cannot have created anything in
  * such a directory, so a failure to sync it is safe to ignore.

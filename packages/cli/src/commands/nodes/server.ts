@@ -3,6 +3,7 @@ import { lockDirectory, processLogger, productionWorld, SystemClock } from '@mil
 import { type Node, type NodeConfig, NodeLog, startNode } from '@millrace/server'
 import { removeNodeFiles } from '../../dev/node-files.ts'
 import { UsageError } from '../../failure.ts'
+import { markKafkaDefaults } from '../../image/container.ts'
 import { fitInto, memoryLimit, restartWithHeapFor } from '../../memory.ts'
 import { missingMounts } from '../../missing-mounts.ts'
 import { invalidSettings, nodeSettings, type SettingsOptions } from '../../node-settings.ts'
@@ -65,6 +66,7 @@ export async function server(options: ServerOptions): Promise<void> {
       supervisor: (await import('../../services/launch.ts')).superviseServices(nodeLog.logger('services'), memory),
     }),
   })
+  if (read.hasKafkaDefaults) markKafkaDefaults(config.logDirs, log)
   shutdown.started(node)
   await node.ready
   if (shutdown.begun) return

@@ -91,6 +91,7 @@ const KNOWN_ENTRIES: ReadonlySet<string> = new Set([
   'controllers.json',
   'quorum-identity.json',
   '__cluster_metadata',
+  'kafka-defaults',
   'nodes',
   'lost+found',
 ])
