@@ -35,12 +35,11 @@ export class InvalidPartitionError extends KafkaError {}
 
 /** The `KafkaError` of a lookup that did not find its topic. */
 export class MissingTopicError extends KafkaError {
-  /** How long the client has found the topic missing, and whether it has seen the topic before. */
-  declare readonly absence: { readonly durationMs: number; readonly wasDeleted: boolean }
+  declare readonly missingTopic: string
 
-  constructor(topic: string, detail: string, absence: MissingTopicError['absence']) {
+  constructor(topic: string, detail: string, missingTopic: string = topic) {
     super(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${topic}`, detail)
-    Object.defineProperty(this, 'absence', { value: absence })
+    Object.defineProperty(this, 'missingTopic', { value: missingTopic })
   }
 }
 

@@ -97,11 +97,10 @@ export class Cluster {
    * error names the cause: either the target does not exist, or no scheduler serves it.
    */
   private missingTopicError(name: string): KafkaError {
-    const absence = { durationMs: this.missingForMs(name), wasDeleted: this.topics.hasSeen(name) }
     const target = scheduleTarget(name)
     if (target === null || this.missingForMs(target) > 0)
-      return new MissingTopicError(target ?? name, 'the topic does not exist', absence)
-    const error = new MissingTopicError(target, `no scheduler serves it: there is no topic ${name}`, absence)
+      return new MissingTopicError(target ?? name, 'the topic does not exist')
+    const error = new MissingTopicError(target, `no scheduler serves it: there is no topic ${name}`, name)
     const fix = `On Apache Kafka, run: millrace scheduler ${target}. On Millrace, upgrade all nodes, and promote a mirror topic first.`
     return Object.assign(error, { fix })
   }

@@ -1,24 +1,50 @@
 import { isRetriable } from '@millrace/base'
 import { InvalidPartitionError, MissingTopicError } from '../errors.ts'
+import type { ConsumedRecord } from '../records/record.ts'
 import { findCause } from '../security/authorization-error.ts'
-
-/** The default of `missingOutputTimeoutMs` for a topic that the client has seen. */
-const DELETED_OUTPUT_TIMEOUT_MS = 15 * 60_000
+import { describeThrown } from '../thrown.ts'
 
 /**
  * Whether an error comes from a send whose topic is missing or unavailable. That is not the fault of the input record,
  * so a handler that fails with it must not make the record a dead letter.
  *
- * Only the application knows whether its records choose their topics, as with a reply topic that is gone for good. The
- * wait for a missing topic is therefore limited. The time counts per topic, so later records do not wait again.
+ * The exception is a missing topic that the record itself names, such as a reply topic that is gone for good. The
+ * answer depends only on the error and the record, so it is the same after a restart.
  */
-export function isUnavailableOutput(error: unknown, missingOutputTimeoutMs: number | undefined): boolean {
-  const mayReturn = ({ absence }: MissingTopicError): boolean =>
-    absence.durationMs < (missingOutputTimeoutMs ?? (absence.wasDeleted ? DELETED_OUTPUT_TIMEOUT_MS : 0))
+export function isUnavailableOutput(
+  error: unknown,
+  decodeInput: () => ConsumedRecord<unknown, unknown> | Error,
+): boolean {
   const isUnavailable = (cause: Error): boolean =>
     'maybeWritten' in cause &&
     !('outcomes' in cause || cause instanceof InvalidPartitionError) &&
-    (cause instanceof MissingTopicError ? mayReturn(cause) : isRetriable(cause))
+    (cause instanceof MissingTopicError ? !namesTopic(decodeInput(), cause.missingTopic) : isRetriable(cause))
   // With a `NonRetriableError`, the handler has decided that the record is to blame.
   return (error as Error | null)?.name !== 'NonRetriableError' && findCause(error, isUnavailable) !== null
+}
+
+/** Says why a record waits for its output topic, and how to end the wait. */
+export function describeOutputWait(error: unknown): string {
+  const fix = 'Make the topic available, or throw NonRetriableError if the record is at fault.'
+  return `${describeThrown(error).message}. ${fix}`
+}
+
+/** Whether the key, the value, a header or a field in them equals the name. Field names and substrings do not count. */
+function namesTopic(record: ConsumedRecord<unknown, unknown> | Error, topic: string): boolean {
+  if (record instanceof Error) return false
+  // The loop also visits the parts that it adds.
+  const parts = new Set([record.key, record.value, ...record.headers.map(({ value }) => value)])
+  for (const part of parts)
+    if (part instanceof Uint8Array) parts.add(new TextDecoder().decode(part))
+    else if (typeof part === 'string' && part.includes(topic)) parts.add(parseJson(part))
+    else if (typeof part === 'object' && part !== null) for (const field of Object.values(part)) parts.add(field)
+  return parts.has(topic)
+}
+
+function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text)
+  } catch {
+    return null
+  }
 }

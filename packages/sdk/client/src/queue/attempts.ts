@@ -7,7 +7,7 @@ import { RecordBackups } from '../group/handling/record-backups.ts'
 import { observedHandler, type RawHandler, type RunDeps } from '../group/handling/run-handler.ts'
 import { withDefaults } from '../options.ts'
 import { readRetried, type Retried } from '../records/retried.ts'
-import { isUnavailableOutput } from '../producer/unavailable-output.ts'
+import { describeOutputWait, isUnavailableOutput } from '../producer/unavailable-output.ts'
 import { backoff } from '../retry.ts'
 import { findAuthorizationError, isAccessError } from '../security/authorization-error.ts'
 import { describeThrown } from '../thrown.ts'
@@ -40,7 +40,6 @@ export class Attempts<K, V> {
   readonly blocked = new WeakMap<Job, string>()
   private readonly deps: AttemptDeps<K, V>
   private readonly retry: typeof RETRY_DEFAULTS
-  private readonly missingOutputTimeoutMs: number | undefined
   private readonly handler: RawHandler
   private readonly deadLetters: DeadLetterWriter | null
   private readonly retries: DelayedRetries | null
@@ -54,7 +53,6 @@ export class Attempts<K, V> {
     this.deps = deps
     this.retries = DelayedRetries.of(deps, retry)
     this.retry = withDefaults(RETRY_DEFAULTS, retry)
-    this.missingOutputTimeoutMs = options.missingOutputTimeoutMs
     this.handler = observedHandler(deps, handler)
     this.deadLetters = topic === undefined ? null : new DeadLetterWriter({ ...deps, topic })
   }
@@ -94,7 +92,10 @@ export class Attempts<K, V> {
         this.backups.restore(backup)
         counts.handlerErrors++
         if (job.loss !== null) return 'release'
-        if (!isAccessError(error) && !isUnavailableOutput(error, this.missingOutputTimeoutMs))
+        if (
+          !isAccessError(error) &&
+          !isUnavailableOutput(error, () => decoder.decode(this.retried(job).record, job.record))
+        )
           return this.afterFailure(job, error)
         if (!(await this.waitForAccess(job, error, denials))) return 'release'
       } finally {
@@ -156,7 +157,9 @@ export class Attempts<K, V> {
   private async waitForAccess(job: Job, error: unknown, tries: number): Promise<boolean> {
     const { cluster, group, signal } = this.deps
     const { world } = cluster
-    const { message } = findAuthorizationError(error) ?? (error as Error)
+    const message = isAccessError(error)
+      ? (findAuthorizationError(error) ?? (error as Error)).message
+      : describeOutputWait(error)
     if (!this.warned.has(message) && this.warned.size < MAX_WARNINGS) {
       this.warned.add(message)
       world.warn(

@@ -68,11 +68,6 @@ export interface QueueRunOptions {
    */
   readonly deadLetter?: string
   /**
-   * How long a topic that the handler sends to may be missing before records fail because of it. Use `Infinity` if the
-   * output topics are fixed. Default 15 minutes for a topic that the client has seen, and 0 for any other.
-   */
-  readonly missingOutputTimeoutMs?: number
-  /**
    * Aborting this signal closes the queue. `run` then resolves once the records in progress are handled and
    * acknowledged.
    */

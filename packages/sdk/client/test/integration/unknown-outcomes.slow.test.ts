@@ -81,29 +81,37 @@ test.concurrent.for(['consumer', 'queue'])('a %s waits for a deleted output topi
   await Promise.all([orders.close(), running])
 })
 
-const MISSING = ['consumer', 'queue'].flatMap((kind) => ['default', 'limited', 'forever'].map((wait) => [kind, wait]))
+const MISSING = ['consumer', 'queue'].flatMap((kind) => ['named', 'fixed'].map((output) => [kind, output]))
 
-test.concurrent.for(MISSING)('a %s has a record that names a missing topic: %s', async ([kind, wait], context) => {
+test.concurrent.for(MISSING)('a %s starts without its output topic: %s', async ([kind, output], context) => {
   await using cluster = await createTestCluster({ topics, properties: { 'auto.create.topics.enable': 'false' } })
   const { client } = cluster
   const producer = client.producer()
   const options = { group: 'router', topics: ['orders'], value: text, from: 'earliest', stallTimeoutMs: 8_000 } as const
-  const orders = kind === 'queue' ? client.queue(options) : client.consumer(options)
-  const limit = wait === 'default' ? {} : { missingOutputTimeoutMs: wait === 'limited' ? 6_000 : Infinity }
   const waiting = { ready: false, live: true, reason: expect.stringContaining('topic nowhere') }
+  const first = output === 'named' ? 'nowhere' : 'valid'
   let calls = 0
-  const running = orders.run({ concurrency: 1, deadLetter: 'dead', ...limit }, ({ value }) => {
-    calls++
-    return producer.send({ topic: value as string, value })
-  })
-  await cluster.send('orders', [{ value: 'nowhere' }, { value: 'payments' }])
-  if (wait === 'forever') {
+  const start = (): { health(): unknown; stop(): Promise<unknown> } => {
+    const orders = kind === 'queue' ? client.queue(options) : client.consumer(options)
+    const running = orders.run({ concurrency: 1, deadLetter: 'dead' }, ({ value }) => {
+      calls++
+      return producer.send({ topic: value === first ? 'nowhere' : 'payments', value })
+    })
+    return { health: () => orders.health(), stop: () => Promise.all([orders.close(), running]) }
+  }
+  let service = start()
+  await cluster.send('orders', [{ value: first }, { value: 'next' }])
+  if (output === 'fixed') {
     await context.expect.poll(() => calls, { timeout: 60_000 }).toBeGreaterThan(3)
-    await context.expect.poll(() => orders.health(), { timeout: 30_000 }).toEqual(waiting)
+    await context.expect.poll(() => service.health(), { timeout: 30_000 }).toEqual(waiting)
+    await service.stop()
+    service = start()
+    await context.expect.poll(() => service.health(), { timeout: 30_000 }).toEqual(waiting)
     await client.admin.createTopic({ name: 'nowhere', partitions: 1 })
   }
   await context.expect.poll(() => cluster.records('payments'), { timeout: 30_000, interval: 1_000 }).toHaveLength(1)
-  const [record] = await cluster.records(wait === 'forever' ? 'nowhere' : 'dead', { count: 1 })
-  expect(record?.value).toBe('nowhere')
-  await Promise.all([orders.close(), running])
+  const [record] = await cluster.records(output === 'fixed' ? 'nowhere' : 'dead', { count: 1 })
+  expect(record?.value).toBe(first)
+  await service.stop()
+  expect(await cluster.records('dead')).toHaveLength(output === 'fixed' ? 0 : 1)
 })

@@ -72,11 +72,6 @@ export interface RunOptions {
    */
   readonly deadLetter?: string
   /**
-   * How long a topic that the handler sends to may be missing before records fail because of it. Use `Infinity` if the
-   * output topics are fixed. Default 15 minutes for a topic that the client has seen, and 0 for any other.
-   */
-  readonly missingOutputTimeoutMs?: number
-  /**
    * Aborting this signal closes the consumer. `run` then resolves once the records in progress are handled and
    * committed.
    */
@@ -113,7 +108,6 @@ export const RUN_FIELDS = {
   ),
   signal: optional(abortSignal),
   deadLetter: optional(topicName),
-  missingOutputTimeoutMs: optional(numberAtLeast(0)),
 }
 
 export const RUN_OPTIONS = objectOf<RunOptions>('an options object', {

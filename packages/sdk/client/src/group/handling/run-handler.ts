@@ -4,7 +4,7 @@ import type { FetchLoop } from '../../consumer/fetch-loop.ts'
 import type { Task } from '../../consumer/scheduler.ts'
 import { isFinal, TimeoutError } from '../../errors.ts'
 import { withDefaults } from '../../options.ts'
-import { isUnavailableOutput } from '../../producer/unavailable-output.ts'
+import { describeOutputWait, isUnavailableOutput } from '../../producer/unavailable-output.ts'
 import type { RecordDecoder } from '../../records/decoder.ts'
 import { DecodingError } from '../../records/formats.ts'
 import type { ConsumedRecord } from '../../records/record.ts'
@@ -12,7 +12,6 @@ import { readRetried, type Retried } from '../../records/retried.ts'
 import { backoff } from '../../retry.ts'
 import { isAccessError } from '../../security/authorization-error.ts'
 import { HANDLED } from '../../telemetry/telemetry.ts'
-import { describeThrown } from '../../thrown.ts'
 import { DeadLetterWriter } from './dead-letters.ts'
 import type { DelayedRetries } from './delayed-retries.ts'
 import { logFailedCall } from './failure-log.ts'
@@ -43,7 +42,7 @@ const AWAIT_OUTPUT = { backoffMs: 100, backoffMaxMs: 5_000 }
 /** Calls a handler for the tasks of a fetch loop, concurrently, until the consumer stops; see `GroupConsumer.run`. */
 export async function runHandler<K, V>(
   deps: RunDeps<K, V> & { readonly retries: DelayedRetries | null },
-  { concurrency = 1, orderBy = 'partition', retry = { attempts: 1 }, deadLetter: topic, ...options }: RunOptions,
+  { concurrency = 1, orderBy = 'partition', retry = { attempts: 1 }, deadLetter: topic }: RunOptions,
   handler: RecordHandler<K, V>,
 ): Promise<void> {
   const { cluster, group, fetchLoop, retries, signal } = deps
@@ -81,7 +80,8 @@ export async function runHandler<K, V>(
     if (deadLetters === null) throw error
     // The shutdown may have caused the failure, so leave the record for redelivery instead of dead-lettering it.
     if (signal.aborted) return 0
-    if (isUnavailableOutput(error, options.missingOutputTimeoutMs)) return awaitOutput(cluster, task, error)
+    if (isUnavailableOutput(error, () => deps.decoder.decode(record, entry.records[0] as ConsumedRecord)))
+      return awaitOutput(cluster, task, error)
     await persist(() => deadLetters.write(record, { error, attempts: failures + 1 }))
     return null
   }
@@ -128,7 +128,7 @@ export async function runHandler<K, V>(
 /** Shows in `health()` that a record waits for its output topic. Returns the time of its next attempt. */
 function awaitOutput({ world }: Cluster, { cursor, entry }: Task, error: unknown): number {
   const dueMs = world.now() + backoff({ world, ...AWAIT_OUTPUT }, entry.failures)
-  cursor.owner.outputWait = { reason: describeThrown(error).message, untilMs: dueMs + UNKNOWN_TOPIC_TIMEOUT_MS }
+  cursor.owner.outputWait = { reason: describeOutputWait(error), untilMs: dueMs + UNKNOWN_TOPIC_TIMEOUT_MS }
   return dueMs
 }
 
