@@ -356,3 +356,16 @@ it('reports an extra topic that begins with the name of a streams application', 
   const { extra } = await plan('owns: [pay-]\napplications: { pay: { kind: streams, name: pay } }')
   expect(extra).toEqual([{ kind: 'topics', name: 'pay-manual' }])
 })
+
+it("warns about a new prefix that covers another user's streams application, and refuses it if strict", async () => {
+  await using own = await createTestCluster({ acls: [] })
+  const grant = (...names: string[]) =>
+    applyCluster(write({ applications: Object.fromEntries(names.map((name) => [name, { kind: 'streams', name }])) }), {
+      connection: own.connection,
+    })
+  expect((await grant('sales', 'sales-eu')).warnings.join()).toContain('prefix sales- also allow')
+  await own.client.admin.configs.alter([{ type: 'broker', name: '', changes: { 'strict.guards.enable': 'true' } }])
+  await expect(grant('sales-us')).rejects.toThrow('prefix sales- also allow')
+  expect(await own.client.admin.acls.list({ principal: 'User:sales-us' })).toEqual([])
+  expect((await grant('sales', 'sales-eu', 'stock')).warnings).toEqual([])
+})

@@ -2,10 +2,11 @@ import { isIP } from 'node:net'
 import { getOrInsert } from '@millrace/base'
 import type { Acl, Admin } from '@millrace/client'
 import { LONG_TIMEOUT } from '../../cluster-view.ts'
+import { findSharedPrefix, ownsPrefix } from '../../shared-prefix.ts'
 import type { AclSpec } from '../file/cluster-file.ts'
 import { ACL_RESOURCE_KEYS, aclName, hasPrefix, toUser } from '../file/names.ts'
 import { locationText } from '../file/problems.ts'
-import type { Operation, Phase, Resource } from '../resource.ts'
+import type { Operation, Phase, Planning, Resource } from '../resource.ts'
 import { sortByName } from './configs.ts'
 import { type AuthorizerSettings, findLockouts, findOpenings, readAuthorizerSettings } from './lockout.ts'
 import { checkAlterCluster } from './preconditions.ts'
@@ -14,14 +15,23 @@ import { aclWarnings } from './unmatched.ts'
 interface State {
   readonly existing: ReadonlyMap<string, Acl>
   readonly authorizer: AuthorizerSettings
+  /** The cluster's topics, if the file has a streams application. */
+  readonly topics: readonly { readonly name: string }[]
 }
 
 export const acls: Resource<State> = {
   kind: 'acls',
 
-  read: async ({ admin }) => ({ existing: await readAcls(admin), authorizer: await readAuthorizerSettings(admin) }),
+  read: async ({ admin }, file) => ({
+    existing: await readAcls(admin),
+    authorizer: await readAuthorizerSettings(admin),
+    topics: file.applications.some(({ kind }) => kind === 'streams') ? await admin.listTopics() : [],
+  }),
 
-  plan({ existing, authorizer }, { file, principal, problems, add, found, warn }) {
+  plan(state, planning) {
+    const { existing, authorizer } = state
+    const { file, principal, problems, add, found, warn } = planning
+    checkPrefixes(state, planning)
     const created = [...file.acls.declared].filter(([name]) => !existing.has(name))
     const deleted = [...file.acls.deleted].filter(([name]) => existing.has(name))
     const changes = { existing, created: created.map(([, { acl }]) => acl), file, principal, authorizer }
@@ -84,6 +94,21 @@ export const acls: Resource<State> = {
 
 async function readAcls(admin: Admin): Promise<ReadonlyMap<string, Acl>> {
   return new Map((await admin.acls.list({}, LONG_TIMEOUT)).map((acl) => [aclName(acl), acl]))
+}
+
+/** Checks each prefix that a streams application gets against the ACLs that the cluster will have. */
+function checkPrefixes({ existing, authorizer, topics }: State, { file, problems, warn }: Planning): void {
+  const created = [...file.acls.declared].flatMap(([name, spec]) => (existing.has(name) ? [] : spec))
+  const kept = [...existing].flatMap(([name, acl]) => (file.acls.deleted.has(name) ? [] : acl))
+  const cluster = { acls: [...kept, ...created.map(({ acl }) => acl)], topics }
+  for (const { acl, at } of created.filter((spec) => ownsPrefix(spec.acl))) {
+    const { name } =
+      file.applications.find((app) => app.kind === 'streams' && `${app.name}-` === acl.resourceName) ?? {}
+    const shared = name === undefined ? null : findSharedPrefix({ name, principal: acl.principal }, cluster)
+    if (shared === null) continue
+    if (authorizer.isStrict) problems.add(at, `${shared.message} ${shared.fix}`)
+    else warn(`${locationText(at)}: ${shared.message} ${shared.fix}`)
+  }
 }
 
 function creationProblem({ resourceType, patternType, host }: Acl): string | null {
