@@ -6,6 +6,7 @@ import { Lineage } from '../../graph/lineage.ts'
 import { changelogTopic, topologyTopic } from '../../graph/topology.ts'
 import { inputTopics, type Logs, readLogs } from '../input/logs.ts'
 import { findTopics } from '../topics.ts'
+import { storedVersion } from '../versions/stored-topology.ts'
 import { readCommitMetadata, wasSetManually } from './offset-metadata.ts'
 import { type ProcessedOffset, type ProcessedScope, readProcessed } from './processed-offsets.ts'
 import { ownTopics, reachedChangelogs, type ResumeFacts } from './resume.ts'
@@ -43,7 +44,18 @@ export async function readResumeFacts(client: Client, task: Known): Promise<Resu
   if ([...own, ...processed.values()].some(hasOtherId) && (await readOrigin(client, stored)))
     for (const topic of ids.keys()) origins.set(topic, await readOrigin(client, topic))
   const unapplied = own.length === 0 ? await findUnapplied(client, task, logs) : null
-  return { ...task, lineage, logs, ids, origins, processed, unapplied }
+  const isTopologyNew = own.length < inputs.length && (await predatesTopology(client, task, ids.get(stored)))
+  return { ...task, lineage, logs, ids, origins, processed, unapplied, isTopologyNew }
+}
+
+/** Only the topology's topic shows a reset to a task that has no internal topics of its own. */
+async function predatesTopology(client: Client, { topology, position }: Known, topicId?: string): Promise<boolean> {
+  const known = position.topicIds[topologyTopic(topology.name)]
+  if (known !== undefined) return known !== '' && known !== topicId
+  if (Object.keys(position.offsets).length === 0) return false
+  // Releases before 0.3 stored neither that ID nor `bypassed`, so their state is older than a first version with it.
+  const { version, bypassed } = (await storedVersion(client, topology.name))?.description ?? {}
+  return version === 1 && bypassed !== undefined
 }
 
 /**

@@ -48,6 +48,8 @@ export interface ResumeFacts extends TaskScope {
   readonly committed: readonly NewOffset[]
   readonly processed: ReadonlyMap<string, ProcessedOffset>
   readonly position: StatePosition
+  /** Whether the topology's topic was created after the local state was written. */
+  readonly isTopologyNew: boolean
   /** The name of a changelog that is ahead of the input offsets saved in the local state, or null if there is none. */
   readonly unapplied: string | null
 }
@@ -167,9 +169,7 @@ function localOffsets(facts: ResumeFacts, inputs: readonly Input[]): StatePositi
   const { topology, subTopology, partition, position, since, ids, unapplied } = facts
   const own = ownTopics(facts)
   const kept = own.filter((topic) => position.topicIds[topic] === ids.get(topic))
-  // Only the topology's topic shows a reset to a task that has no internal topics of its own.
-  const [before, present] = [position.topicIds[topologyTopic(topology.name)], ids.get(topologyTopic(topology.name))]
-  const offsets = kept.length === 0 && before && before !== present ? {} : position.offsets
+  const offsets = kept.length === 0 && facts.isTopologyNew ? {} : position.offsets
   // A task without offsets has either lost them or is new. A new task skips the checks below, because its changelogs
   // may hold records of dropped steps with the same names. A task is new only if all of these are true:
   // - Other tasks still have offsets.
