@@ -109,8 +109,9 @@ export class StreamJoinOperator {
     let hasMissed = false
     const visit = (item: Item<unknown>): Item<unknown> | void => {
       if (item.time < oldest || item.time > to) return undefined
-      const isWaiting = other.isOuter && item.mark === WAITING
-      if (item.mark === ALONE || (isWaiting && item.time + other.afterMs < watermark)) return void (hasMissed = true)
+      const isWaiting = item.mark === WAITING
+      const isOverdue = other.isOuter && isWaiting && item.time + other.afterMs < watermark
+      if (item.mark === ALONE || isOverdue) return void (hasMissed = true)
       matches.push(item)
       return isWaiting ? { ...item, mark: DONE } : undefined
     }
@@ -148,16 +149,23 @@ export class StreamJoinOperator {
     }
   }
 
-  /** Deletes the lists whose records can no longer match. */
+  /** Deletes the lists whose records can no longer match, and counts the records that never did. */
   private clear(end: number, key: unknown): void {
     for (const { records, afterMs } of Object.values(this.sides)) {
       const start = end - this.keptMs - this.spanMs
-      if (this.startOf(start) === start) records.clear(key, start, start)
+      if (this.startOf(start) === start) {
+        records.visit(key, start, this.countUnmatched)
+        records.clear(key, start, start)
+      }
       // Earlier releases set a list's timer for the end of its join windows, which is too early.
       const early = end - afterMs - this.spanMs
       if (early > start && this.startOf(early) === early && records.has(key, early))
         this.setTimer(early + this.spanMs + this.keptMs, key)
     }
+  }
+
+  private readonly countUnmatched = ({ mark }: Item<unknown>): void => {
+    if (mark === WAITING) this.context.count('withoutPartner')
   }
 
   private startOf(time: number): number {
