@@ -16,6 +16,7 @@ export interface MemoryWorkerOptions {
   readonly now: number
   readonly idleMs: number
   readonly cacheBytes: number
+  readonly strictGuards?: boolean
   readonly failed: (error: StepError) => void
 }
 
@@ -145,6 +146,7 @@ export class MemoryWorker {
       cacheBytes,
       freezes: true,
       checksState: true,
+      strictGuards: this.options.strictGuards,
       writers: writerTasks(topology, subTopology, () => partitions),
       times,
     })

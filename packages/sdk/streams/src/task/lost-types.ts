@@ -1,7 +1,17 @@
 const TYPES = [Date, Map, Set, Uint8Array]
 
+const MAX_DEPTH = 32
+
+/** Whether a value has a part that `findLostType` could report. This is much faster than reading the value back. */
+export function mayLoseType(value: unknown, depth: number = 0): boolean {
+  if (typeof value === 'number') return !Number.isFinite(value)
+  if (typeof value !== 'object' || value === null) return false
+  if (depth > MAX_DEPTH || TYPES.some((type) => value instanceof type)) return true
+  return Object.values(value).some((part) => mayLoseType(part, depth + 1))
+}
+
 /**
- * Returns the name of a type that a value has before it is stored, but not after it is read back, or null. JSON, for
+ * Describes a type that a value has before it is stored, but not after it is read back, or null. JSON, for
  * example, turns a `Date` into a string and a `Set` into an empty object. The cache hides that until a restart.
  */
 export function findLostType(value: unknown, restored: unknown, seen: Set<object> = new Set()): string | null {
@@ -12,7 +22,7 @@ export function findLostType(value: unknown, restored: unknown, seen: Set<object
   seen.add(value)
   for (const [name, part] of Object.entries(value)) {
     const lost = findLostType(part, Reflect.get(Object(restored) as object, name), seen)
-    if (lost !== null) return lost
+    if (lost !== null) return Array.isArray(value) || lost.includes(' ') ? lost : `${lost} in the field ${name}`
   }
   return null
 }

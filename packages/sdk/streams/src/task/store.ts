@@ -3,7 +3,7 @@ import type { Format, FormatContext, RecordHeader } from '@millrace/client'
 import { SmallJson } from '../json/small-json.ts'
 import type { StoredDetails } from '../row.ts'
 import type { KeyCodec } from './keys.ts'
-import { findLostType } from './lost-types.ts'
+import { findLostType, mayLoseType } from './lost-types.ts'
 import { withOwnBytes } from './own-bytes.ts'
 import { extendedJson } from './state-format.ts'
 import { asBytes, INTERNAL_BYTES, NO_LIMITS, RefusedError, sizeRefusal, type TopicLimits } from './topic-limits.ts'
@@ -154,6 +154,8 @@ export interface StoreOptions {
   readonly checks?: boolean
   /** Whether a crash can leave a commit partially written. */
   readonly mayRepeat?: boolean
+  /** Whether a value that its format would change cannot be stored. Otherwise it only causes a warning. */
+  readonly strictGuards?: boolean
   readonly warn?: ((message: string) => void) | undefined
 }
 
@@ -187,6 +189,7 @@ export class TaskStore<K, V> implements Store<K, V> {
   private readonly checks: boolean
   private readonly partialMark: StoreSpec<K, V>['partialMark']
   private readonly warn: StoreOptions['warn']
+  private readonly strictGuards: boolean
   private untilReadBack = 0
   private recent = new Entries<K, V>()
   private older = new Entries<K, V>()
@@ -208,6 +211,7 @@ export class TaskStore<K, V> implements Store<K, V> {
     this.limits = limits
     this.checks = checks
     this.warn = options.warn
+    this.strictGuards = options.strictGuards === true
     this.partialMark = options.mayRepeat === true ? spec.partialMark : undefined
     this.context = { key: { topic, part: 'key' }, value: { topic, part: 'value' } }
   }
@@ -335,17 +339,19 @@ export class TaskStore<K, V> implements Store<K, V> {
 
   private readBack(value: unknown, bytes: Uint8Array): void {
     if (this.warn === undefined) return
-    const { name, value: format } = this.spec
     try {
-      const lost = findLostType(value, format.decode(bytes, this.context.value))
-      if (lost === null) this.untilReadBack = READ_BACK_INTERVAL
-      else
-        this.warn(
-          `the format of the state store ${name} does not preserve ${lost}, so results can change after a restart: store plain JSON data`,
-        )
+      this.checkTypes(value, bytes)
+      this.untilReadBack = READ_BACK_INTERVAL
     } catch (error) {
-      this.warn(`the format of the state store ${name} cannot read what it has written: ${errorMessage(error)}`)
+      this.warn(`the results of ${this.spec.name} can change after a restart: ${errorMessage(error)}`)
     }
+  }
+
+  private checkTypes(value: unknown, bytes: Uint8Array): void {
+    const { name, value: format } = this.spec
+    const lost = findLostType(value, format.decode(bytes, this.context.value))
+    if (lost !== null)
+      throw new TypeError(`the format of the state store ${name} does not preserve ${lost}. Store plain JSON data.`)
   }
 
   private withPartialMark(changes: StoreChange[]): StoreChange[] {
@@ -387,6 +393,7 @@ export class TaskStore<K, V> implements Store<K, V> {
     const size = key.length + (bytes?.length ?? 0) + (rowHeaders?.length ?? 0)
     const problem = sizeRefusal(this.limits(), size + INTERNAL_BYTES)
     if (problem !== null) throw new RefusedError(`the value in the state store ${store} ${problem}`)
+    if (this.strictGuards && bytes !== null && mayLoseType(value)) this.checkTypes(value, bytes)
     const order = writeOrder === 'around' ? (bytes === null ? 'last' : 'first') : writeOrder
     return { store, key, value: bytes, timestamp, order, rowHeaders }
   }

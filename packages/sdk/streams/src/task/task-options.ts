@@ -91,6 +91,8 @@ export interface TaskOptions {
    * it. Without this option, `set` is faster, but such a value makes the whole `commit` throw.
    */
   readonly checksState?: boolean
+  /** See `StoreOptions.strictGuards`. */
+  readonly strictGuards?: boolean | undefined
   /** For each repartition topic that the sub-topology reads: the ids of the tasks that write to it. */
   readonly writers: Readonly<Record<string, readonly string[]>>
   /** Whether record keys such as `{ a, b }` and `{ b, a }`, which differ only in field order, count as equal. */

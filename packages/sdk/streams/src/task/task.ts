@@ -95,10 +95,8 @@ export class Task {
         const read: ReadCommitted = (key) => host.read(spec.name, key)
         const topic = changelogTopic(application, spec)
         const limits = (): TopicLimits => this.limits(topic)
-        return [
-          spec.name,
-          new TaskStore(spec, topic, { read, capacity, freezes, limits, checks, mayRepeat, warn: host.warn }),
-        ]
+        const guards = { freezes, checks, strictGuards: options.strictGuards === true, warn: host.warn }
+        return [spec.name, new TaskStore(spec, topic, { read, capacity, limits, mayRepeat, ...guards })]
       }),
     )
     this.equalKey = options.hasSortedKeys === true ? withSortedFields : (key) => key

@@ -146,6 +146,7 @@ export class TaskLoop implements Disposable {
       writers: Object.fromEntries(progress.offsets.map(({ topic }) => [topic, writers[topic] ?? []])),
       gracePeriods: deps.gracePeriods,
       checksState: written.checksState,
+      strictGuards: settings.strictGuards,
       times: progress.times,
       adopting: progress.adopting,
     })
