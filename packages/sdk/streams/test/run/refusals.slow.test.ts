@@ -75,7 +75,7 @@ it('restores a time that the changelog does not take as a timestamp', async () =
   numbers(app, 'in', (time) => time)
     .aggregate('counts', { n: count() })
     .to('out')
-  const ahead = Date.now() + 2 * HOUR
+  const ahead = Date.now() + HOUR / 2
   for (const [at, time] of [ahead, Date.now()].entries()) {
     // Connect with the test cluster's own credentials, because the worker must alter the changelog's configs. The
     // standard ACLs for a streams application do not allow that.
