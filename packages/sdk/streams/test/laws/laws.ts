@@ -1,6 +1,8 @@
 // Laws that hold for every application. They compare runs with each other, or a step's results with its input, so they
 // need no model that predicts the results of untidy input. Each law yields its violations.
 import { json, text } from '@millrace/client'
+import { inspect } from 'node:util'
+import { collect } from '../../src/index.ts'
 import { drawProgram } from './operators.ts'
 import type { Flow, Program, Value } from './program.ts'
 import { type Arrival, DAY_MS, drawInput, KEYS, LONG, type Result, Run, START } from './run.ts'
@@ -58,6 +60,22 @@ function* lostMatches(run: Run, { name, inputs, within }: Flow): Generator<strin
     }
 }
 
+/** Checks that each record of a stream-stream join is in a result, late, still stored or counted. */
+function* uncountedRecords(run: Run, { name, inputs, within }: Flow): Generator<string> {
+  if (within === undefined) return
+  const found = idsIn([...run.read(`out-${name}`), ...run.read(`late-${name}`)])
+  const entries = ['left', 'right'].flatMap((side) => run.worker.entries(`${name}-${side}`))
+  const stored = Buffer.concat(entries.map(([, { value }]) => value))
+  const ids = inputs
+    .flatMap((input) => run.read(`out-${input.name}`))
+    .flatMap(({ key, value }) => (key === null || value === null ? [] : value.id))
+  const gone = ids.filter((id) => !found.has(id) && !stored.includes(`"id":"${id}"`)).length
+  const { withoutPartner = 0 } = run.worker.counters(name)
+  // The number is only a lower bound if records share an ID.
+  if (new Set(ids).size === ids.length ? gone !== withoutPartner : gone > withoutPartner)
+    yield `${name}: ${gone} records have expired without a partner, and ${withoutPartner} are counted`
+}
+
 function refersTo(buffers: ReadonlySet<ArrayBufferLike>, root: unknown): boolean {
   const reached = new Set([root])
   for (const value of reached)
@@ -85,10 +103,11 @@ export const LAWS: Readonly<Record<string, Law>> = {
       const missing = keeps
         .flatMap((input) => run.read(`out-${input.name}`))
         .filter(({ value }) => !found.has(value?.id))
-      const { late: _, ...skips } = run.worker.counters(name)
-      const counted = Object.values(skips).reduce((sum, count) => sum + count, 0)
+      const { late: _, withoutPartner = 0, ...skips } = run.worker.counters(name)
+      const counted = Object.values(skips).reduce((sum, count) => sum + count, flow.within ? 0 : withoutPartner)
       if (missing.length > counted) yield `${name}: ${missing.length - counted} records vanish, as ${missing[0]?.text}`
       yield* lostMatches(run, flow)
+      yield* uncountedRecords(run, flow)
     }
   },
 
@@ -161,6 +180,28 @@ export const LAWS: Readonly<Record<string, Law>> = {
     const input = drawInput(program, { length: 25 })
     const restarted = await new Run(program, { restarts: true }).finish(input)
     yield* compare(exactFlows(program), await new Run(program, CACHED).finish(input), restarted)
+  },
+
+  async *'with strict guards, a value keeps its type in the state or is refused'(program) {
+    const odd = program.random.pick([new Date(0), new Set([1]), new Map([[1, 2]]), Number.NaN, -Infinity])
+    const { data } = program.stream()
+    const values = data.map(({ x }) => ({ field: x === 0 ? odd : x }))
+    const show = (...seen: unknown[]): string => inspect(seen, { depth: null })
+    program.random
+      .pick([
+        () => values.aggregate('odd', { all: collect() }).map((result) => show(result)),
+        () => values.join('odd', values, { within: '5s' }, show),
+        () => data.join('probe', values.toTable('odd'), {}, (_, row) => show(row)),
+      ])()
+      .to('seen')
+    const input = drawInput(program)
+    const run = await new Run(program, { strictGuards: true }).finish(input)
+    const cached = await new Run(program, { ...CACHED, strictGuards: true }).finish(input)
+    const seen = (of: Run): string[] => of.read('seen').map((result) => result.text)
+    yield* differences('odd', seen(cached), seen(run))
+    // JSON does not preserve the field `raw` either.
+    for (const { message } of run.errors)
+      if (!/store odd|field raw/.test(message)) yield `a valid record fails: ${message}`
   },
 
   async *'a lookup finds what the table has emitted'(program) {

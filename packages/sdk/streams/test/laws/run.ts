@@ -55,10 +55,18 @@ export class Run {
   readonly batches = new Set<ArrayBufferLike>()
   private readonly restarts: boolean
 
-  constructor({ app }: Program, { partitions = 1, cacheBytes = 0, restarts = false } = {}) {
+  constructor({ app }: Program, { partitions = 1, cacheBytes = 0, restarts = false, strictGuards = false } = {}) {
     const topology = withSortedKeys(app.topology())
     const failed = (error: StepError): void => void this.errors.push(error)
-    this.worker = new MemoryWorker({ topology, partitions, cacheBytes, failed, now: START, idleMs: app.idleMs })
+    this.worker = new MemoryWorker({
+      topology,
+      partitions,
+      cacheBytes,
+      failed,
+      now: START,
+      idleMs: app.idleMs,
+      strictGuards,
+    })
     this.restarts = restarts
   }
 

@@ -1,7 +1,9 @@
-import { type App, count, streams } from '@millrace/streams'
-import { expect, it } from 'vitest'
+import { type App, collect, count, streams } from '@millrace/streams'
+import { expect, it, vi } from 'vitest'
 import { Inputs } from '../../src/run/input/inputs.ts'
 import { PROCESS } from '../../src/run/process-world.ts'
+import { State } from '../../src/run/state/state.ts'
+import { LOG } from './application.ts'
 import { startCluster, startWorker, stateFolder } from './workers.ts'
 
 const ORDER = { key: 'ada', value: 'tea' }
@@ -48,6 +50,43 @@ it('a stateless task starts over after a reset, although it has kept its directo
     await cluster.client.admin.groups.delete('shop')
     await cluster.client.admin.deleteTopic('shop-topology')
   }
+})
+
+it.each([
+  ['starts over after a reset', true, ['tea', 'tea']],
+  ['resumes after its offsets have expired', false, ['tea', 'jam']],
+])('a stateless task with the directory of a release before 0.3 %s', async (_, isReset, copies) => {
+  await using cluster = await startCluster({ topics: { orders: { records: [ORDER] } }, timeoutMs: 60_000 })
+  const stateDir = await stateFolder()
+  const write = Reflect.get(State.prototype, 'write')
+  using released = vi.spyOn(State.prototype, 'write').mockImplementation(function (this: State, changes, position) {
+    const { 'shop-topology': _id, ...topicIds } = position.topicIds ?? {}
+    return write.call(this, changes, { ...position, topicIds })
+  })
+  await using first = await startWorker(cluster, shop(), { stateDir })
+  await cluster.records('copies', { count: 1 })
+  await first.close()
+  released.mockRestore()
+  await cluster.send('shop-topology', [{ key: 'topology', value: JSON.stringify(shop().describe('json')) }])
+  await cluster.client.admin.groups.delete('shop')
+  if (isReset) await cluster.client.admin.deleteTopic('shop-topology')
+  await cluster.send('orders', [{ ...ORDER, value: 'jam' }])
+  await using _second = await startWorker(cluster, shop(), { stateDir })
+  expect((await cluster.records('copies', { count: 2 })).slice(0, 2).map(({ value }) => value)).toEqual(copies)
+})
+
+it('with strict guards, only the record fails whose value the state would change', async () => {
+  const records = ['1', 'tea', '2'].map((value) => ({ ...ORDER, value }))
+  await using cluster = await startCluster({ topics: { orders: { records } }, timeoutMs: 60_000 })
+  const app = streams('shop')
+  app
+    .stream('orders')
+    .aggregate('amounts', { all: collect((value) => Number(Buffer.from(value).toString())) })
+    .to('out')
+  const options = { stateDir: await stateFolder(), strictGuards: true, onError: { deadLetter: 'failed' }, log: LOG }
+  await using _ = await startWorker(cluster, app, options)
+  expect((await cluster.records('out', { count: 2 })).at(-1)?.value).toBe('{"all":[1,2]}')
+  expect(await cluster.records('failed', { count: 1 })).toMatchObject([{ value: 'tea' }])
 })
 
 it('a version with a further step can be rolled out and back repeatedly', async () => {
