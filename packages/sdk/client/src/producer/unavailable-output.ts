@@ -1,5 +1,5 @@
-import { isRetriable } from '@millrace/base'
-import { InvalidPartitionError, MissingTopicError } from '../errors.ts'
+import { ErrorCode, isRetriable } from '@millrace/base'
+import { InvalidPartitionError, KafkaError, MissingTopicError } from '../errors.ts'
 import type { ConsumedRecord } from '../records/record.ts'
 import { findCause } from '../security/authorization-error.ts'
 import { describeThrown } from '../thrown.ts'
@@ -18,9 +18,13 @@ export function isUnavailableOutput(
   const isUnavailable = (cause: Error): boolean =>
     'maybeWritten' in cause &&
     !('outcomes' in cause || cause instanceof InvalidPartitionError) &&
-    (cause instanceof MissingTopicError ? !namesTopic(decodeInput(), cause.missingTopic) : isRetriable(cause))
+    (cause instanceof MissingTopicError ? !namesTopic(decodeInput(), cause.missingTopic) : isBrokerFailure(cause))
   // With a `NonRetriableError`, the handler has decided that the record is to blame.
   return (error as Error | null)?.name !== 'NonRetriableError' && findCause(error, isUnavailable) !== null
+}
+
+function isBrokerFailure(error: Error): boolean {
+  return isRetriable(error) || (error instanceof KafkaError && error.code === ErrorCode.UNKNOWN_SERVER_ERROR)
 }
 
 /** Says why a record waits for its output topic, and how to end the wait. */
