@@ -22,6 +22,7 @@ async function main(): Promise<boolean> {
     for (let wallet; (wallet = queue.shift()) !== undefined;) {
       const name = wallet
       const report = await checkWallet(name, new URL(`wallet_${job}`, server.url).href, {
+        ...(name === 'naive' && { scenarios: ['kill-after-output'] }),
         onProgress: (run, result) => values.verbose && result && say(`${name} ${run}: ${result.outcome}`),
       })
       const finding = report.runs.find((run) => run.name === 'kill-after-output')?.finding
