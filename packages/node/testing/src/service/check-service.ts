@@ -64,9 +64,12 @@ class ServiceCheck {
     checkScenarioNames(names)
     const first = await this.runFirst()
     const unordered = { results: first.results, guarantee, ignore, orderedTopics: [] }
-    const second = await this.runControl('no-faults-2', unordered)
+    const keyedTopics = this.topicsWithInputOrder(first)
+    // Several results of one input record may come in any order, but those of different records must not.
+    const oneToOne = keyedTopics.filter((topic) => hasOneResultPerInput(first, topic))
+    const second = await this.runControl('no-faults-2', { ...unordered, orderedTopics: oneToOne })
     if (second.unstable !== null) return second.unstable
-    const orderedTopics = this.topicsWithInputOrder(first).filter(
+    const orderedTopics = keyedTopics.filter(
       (topic) => compare({ ...unordered, orderedTopics: [topic] }, second.results).length === 0,
     )
     const results: ServiceRunResult[] = []
@@ -240,6 +243,17 @@ class ServiceCheck {
       effects === undefined && 'Effects outside Kafka were not compared; see --effects.',
     ].filter((note) => note !== false)
   }
+}
+
+function hasOneResultPerInput({ input, results }: Recording, topic: string): boolean {
+  const keys = results.filter((result) => result.topic === topic).map(({ fields }) => JSON.stringify(fields['key']))
+  return (
+    keys.sort().join() ===
+    input
+      .map(({ keyText }) => String(keyText))
+      .sort()
+      .join()
+  )
 }
 
 function writtenTopics({ events }: Recording): ReadonlySet<string> {

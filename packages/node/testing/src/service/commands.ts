@@ -1,4 +1,5 @@
 import { mkdtempSync, rmSync } from 'node:fs'
+import { getCompileCacheDir } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -116,7 +117,8 @@ export class Commands {
     const { cwd, env } = this.settings
     const group = new ProcessGroup(command, {
       cwd,
-      env: { ...process.env, ...env, ...this.variables, ...variables },
+      // A service starts dozens of times, so one that runs on Node.js shares this process's compile cache directory.
+      env: { NODE_COMPILE_CACHE: getCompileCacheDir(), ...process.env, ...env, ...this.variables, ...variables },
       onOutput,
     })
     this.processes.push(group)

@@ -8,13 +8,12 @@ import type { Recording } from './run.ts'
 const DEAD_LETTER_TOPIC = /dead|dlq|dlt/i
 
 /**
- * Counts the dead letters that a rejection has caused. A dead letter topic either has a usual name, or gets no record
- * without faults.
+ * Counts the committed dead letters that a rejection has caused. A dead letter topic either has a usual name, or gets
+ * no record without faults.
  */
 export function deadLetters(first: Recording, run: Recording): number {
   if (!run.events.some(({ problem }) => problem?.startsWith('rejected'))) return 0
-  const written = ({ events }: Recording): readonly Result[] =>
-    events.flatMap(({ problem, results }) => (problem === null ? results : []))
+  const written = ({ results, otherRecords }: Recording): readonly Result[] => [...results, ...otherRecords]
   const usual = new Set(written(first).map(({ topic }) => topic))
   const count = (recording: Recording): number =>
     written(recording).filter(({ topic }) => !usual.has(topic) || DEAD_LETTER_TOPIC.test(topic ?? '')).length

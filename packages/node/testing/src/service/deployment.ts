@@ -31,6 +31,8 @@ export interface DeploymentDeps {
 }
 
 const MAX_RESTARTS = 5
+/** How long the broker gets to remove the members whose sessions have expired. */
+const EXPIRY_MS = 2_000
 /** The time from SIGTERM to SIGKILL, as with `docker stop`. */
 const GRACE_PERIOD_MS = 10_000
 /** How often to check a state when no events arrive. It is also checked after each event. */
@@ -116,7 +118,13 @@ export class Deployment {
     this.isPaused = true
     group.signal('SIGSTOP')
     traffic.note(1, { kind: 'fault', text: 'SIGSTOP, until its session has expired' })
-    await this.expireSessions()
+    // A heartbeat that is still in flight renews the session, so let it arrive first, and confirm the expiry.
+    await this.within(IDLE_POLL_INTERVAL_MS, () => false)
+    await this.until(async () => {
+      await this.expireSessions()
+      const hasExpired = await this.within(EXPIRY_MS, async () => (await this.groups()).length === 0)
+      return hasExpired ? null : { what: 'lose its session while paused', fix: 'Start it directly, not as a daemon.' }
+    })
     return () => {
       this.active.set(1, group)
       this.isPaused = false

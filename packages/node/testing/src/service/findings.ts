@@ -22,8 +22,22 @@ const ADVICE = {
     fix: 'On SIGTERM, stop fetching, wait for the handlers, flush the producer, and only then commit and close.',
   },
   ignoredError: {
-    cause: 'The service ignores a failed request, or only logs it, and continues with the next record.',
-    fix: 'Check the result of every send. After a failure, retry, seek back to the committed offset, or exit.',
+    cause:
+      'The service continues with the next record after a failed request, or skips the retry because it has marked the record as done.',
+    fix: 'Check the result of every send. After a failure, retry, seek back to the committed offset, or exit. Mark a record as done only after it has succeeded.',
+  },
+  unreplicated: {
+    cause: 'The output is sent with acks=0 or acks=1, so its input is committed while only the leader may have it.',
+    fix: 'Set acks=all.',
+  },
+  notRolledBack: {
+    cause:
+      "Work that was not committed is not undone: the consumer's position, a set of seen IDs or other state in memory still includes it.",
+    fix: 'After an abort or the loss of a partition, seek back to the committed offset and reload the state, or exit.',
+  },
+  revoked: {
+    cause: 'When a partition is revoked, the service commits records that it has not finished.',
+    fix: 'Wait for the handlers and flush the output before giving up a partition, or commit only finished records.',
   },
   repeatedEffect: {
     cause: 'A record is delivered again after a failure, and its effect is not idempotent.',
@@ -71,9 +85,12 @@ const ADVICE = {
 function advise(scenario: string, differences: readonly ServiceDifference[], events: readonly RecordedEvent[]): Advice {
   const has = (kind: ServiceDifference['kind']): boolean => differences.some((difference) => difference.kind === kind)
   if (scenario === 'abort-input') return ADVICE.uncommittedInput
+  if (scenario.startsWith('fail-over')) return ADVICE.unreplicated
+  if (/^(reject-commit|abort-transaction|expire-session)/.test(scenario) && has('lost')) return ADVICE.notRolledBack
   if (has('unexpected')) return scenario === 'move-partition' ? ADVICE.staleState : ADVICE.wrongState
   if (has('lost')) {
     if (/^(lose|reject|retry)-/.test(scenario)) return ADVICE.ignoredError
+    if (scenario === 'rebalance-during-work') return ADVICE.revoked
     const start = events.findIndex(({ text }) => text === 'starts')
     const hasCommitted = events
       .slice(0, start)
@@ -166,6 +183,11 @@ export function explainInstability(
   differences: readonly ServiceDifference[],
   suggestedIgnore: readonly string[],
 ): ServiceFinding {
+  if (differences.every(({ kind }) => kind === 'reordered')) {
+    const { cause, fix } = ADVICE.reordered
+    const summary = `${countDifferences(differences)}, even without faults`
+    return { summary, differences, events: [], cause, fix: `${fix} If the order does not matter, add --ignore key.` }
+  }
   const flags = suggestedIgnore.map((rule) => `--ignore ${commandText(rule)}`).join(' ')
   const others =
     'Clear stored state with --reset. Give related records the same key, or use --partitions 1. Raise --settle for late results.'

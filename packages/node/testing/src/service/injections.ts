@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { ErrorCode, partitionName } from '@millrace/base'
 import type { GroupMember } from '@millrace/client'
 import type { Hold } from '../faults/holds.ts'
-import { Stall } from './deployment.ts'
+import { type Pending, Stall } from './deployment.ts'
 import type { RawRecord } from './requests.ts'
 import { NotExercised, type RunContext } from './run.ts'
 import type { Strike, Trigger } from './traffic.ts'
@@ -23,7 +23,10 @@ export interface Fault {
 
 export type Injection = (context: RunContext, fault: Fault) => Promise<void>
 
-const RETRIABLE = ErrorCode.NOT_ENOUGH_REPLICAS
+export const RETRIABLE = ErrorCode.NOT_ENOUGH_REPLICAS
+const MAX_REJECTIONS = 10
+/** How long a member needs to learn of a rebalance. Most clients send a heartbeat every 3 s. */
+const REBALANCE_NOTICE_MS = 3_500
 /** The latest kill after a fetch. A longer time until the next request is probably a commit interval, and not work. */
 const MAX_KILL_DELAY_MS = 40
 
@@ -109,15 +112,50 @@ export async function loseResponse(context: RunContext, { trigger }: Fault): Pro
   await provoke(context, () => hits() > 0)
 }
 
-/** Rejects the output up to this many times. The fault ends early if the service exits or waits. */
-export function reject(times: number): Injection {
+export function rejectOnce(error: ErrorCode): Injection {
+  return async (context, { trigger }) => {
+    const hits = arm(context, { trigger, error })
+    await provoke(context, () => hits() > 0)
+  }
+}
+
+/**
+ * Rejects the output, and then the writes to any topic, so that a dead letter fails too. The outage ends early if the
+ * service exits, or after this many periods of `settleMs`.
+ */
+export function rejectRepeatedly(error: ErrorCode, periods: number): Injection {
   return async (context, { trigger }) => {
     const { deployment, settings, traffic } = context
-    const hits = arm(context, { trigger, error: ErrorCode.TOPIC_AUTHORIZATION_FAILED, times })
+    const isAffected: Trigger = (request) => trigger(request) || (hits() > 0 && request.kind === 'output')
+    const hits = arm(context, { trigger: isAffected, error, times: MAX_REJECTIONS })
     await provoke(context, () => hits() > 0)
-    await deployment.within(3 * settings.settleMs, () => hits() === times || deployment.hasRestarted)
+    await deployment.within(periods * settings.settleMs, () => hits() === MAX_REJECTIONS || deployment.hasRestarted)
     traffic.disarm()
   }
+}
+
+/** Discards a write that lacks `acks=all`, as a failover does. A service without such writes is not affected. */
+export async function failOver(context: RunContext, { trigger }: Fault): Promise<void> {
+  let hasWritten = false
+  const isAtRisk: Trigger = (request) => {
+    hasWritten ||= trigger(request)
+    return trigger(request) && request.isUnreplicated === true
+  }
+  arm(context, { trigger: isAtRisk, error: ErrorCode.NONE })
+  await provoke(context, () => hasWritten)
+}
+
+/** Aborts a transaction just before its commit, as its timeout does. The consumer keeps its partitions and position. */
+export async function abortTransaction(context: RunContext, { trigger }: Fault): Promise<void> {
+  const { traffic, deployment, cluster } = context
+  const { transactions } = cluster.client.admin
+  const hold = traffic.hold(trigger)
+  await provoke(context, hold.hasArrived)
+  deployment.allowRestarts()
+  const open = await transactions.list({ states: ['Ongoing'] })
+  await transactions.fenceProducers(open.map(({ transactionalId }) => transactionalId))
+  traffic.note(null, { kind: 'fault', text: 'the broker aborts the transaction, and fences its producer' })
+  hold.release()
 }
 
 /** Fails one request only after the service has had time to send later ones, which then overtake its retry. */
@@ -202,6 +240,10 @@ async function initialMembers(context: RunContext): Promise<readonly GroupMember
   return asPrecondition(rebalanced(context, () => true))
 }
 
+function addedMembers(before: readonly GroupMember[], after: readonly GroupMember[]): readonly GroupMember[] {
+  return after.filter(({ memberId }) => before.every((member) => member.memberId !== memberId))
+}
+
 export async function movePartition(context: RunContext): Promise<void> {
   const { deployment, feed, traffic } = context
   const before = await initialMembers(context)
@@ -210,8 +252,7 @@ export async function movePartition(context: RunContext): Promise<void> {
     rebalanced(context, (count) => count >= 2 * before.length),
     TWO_INSTANCES,
   )
-  const added = members.filter(({ memberId }) => before.every((member) => member.memberId !== memberId))
-  const moved = added.flatMap(({ assignment }) => assignment.map(partitionName))
+  const moved = addedMembers(before, members).flatMap(({ assignment }) => assignment.map(partitionName))
   if (feed.partitions.length > 0 && !moved.some((partition) => feed.continuesIn(partition)))
     throw new NotExercised('The second instance got no partition with three records. Give more keys or partitions.')
   traffic.note(2, { kind: 'fault', text: `takes ${moved.join(', ') || 'the requests'}` })
@@ -221,6 +262,46 @@ export async function movePartition(context: RunContext): Promise<void> {
   await deployment.end(2, 'SIGTERM')()
   await deployment.expireSessions(before.length)
   await rebalanced(context, (count) => count <= before.length)
+}
+
+/** Revokes partitions while one request is in flight and further input is waiting behind it. */
+export async function rebalanceDuringWork(context: RunContext, { trigger }: Fault): Promise<void> {
+  const { deployment, feed, traffic } = context
+  const before = await initialMembers(context)
+  const hold = traffic.hold(trigger)
+  await provoke(context, hold.hasArrived)
+  await feed.writeNext()
+  deployment.allowRestarts()
+  deployment.start(2)
+  const pendingJoin = async (): Promise<Pending | null> =>
+    addedMembers(
+      before,
+      (await deployment.groups()).flatMap(({ members }) => members),
+    ).length > 0
+      ? null
+      : { what: 'join its group with a second instance', fix: TWO_INSTANCES }
+  await asPrecondition(deployment.until(pendingJoin), TWO_INSTANCES)
+  traffic.note(2, { kind: 'fault', text: 'starts a rebalance' })
+  await deployment.within(REBALANCE_NOTICE_MS, () => false)
+  hold.release()
+  await deployment.within(REBALANCE_NOTICE_MS, async () => (await feed.pendingCommits()) === null)
+  // An instance may have left a session or a transaction behind, and these expire only when no instance is running.
+  await deployment.end(2, 'SIGTERM', 'process')()
+  await deployment.end(1, 'SIGTERM', 'process')()
+  await restart(context)
+}
+
+/** Gives the same process its uncommitted records again, with all that it remembers of the first attempt. */
+export async function expireSession(context: RunContext, { trigger }: Fault): Promise<void> {
+  const { deployment, traffic } = context
+  await initialMembers(context)
+  const hold = traffic.hold(trigger)
+  await provoke(context, hold.hasArrived)
+  const resume = await deployment.pause()
+  deployment.allowRestarts()
+  resume()
+  hold.release()
+  await rebalanced(context, () => true)
 }
 
 export async function pauseUntilReplaced(context: RunContext, { trigger }: Fault): Promise<void> {

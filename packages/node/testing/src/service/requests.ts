@@ -30,6 +30,8 @@ export interface RequestSummary extends Pick<ServiceEvent, 'kind' | 'text'> {
   readonly points?: readonly string[]
   /** The records of a Produce request. */
   readonly records?: readonly RawRecord[]
+  /** Whether a Produce request succeeds before the followers have its records, because it lacks `acks=all`. */
+  readonly isUnreplicated?: boolean
   /** The offsets of an OffsetCommit request, as `orders-0 at 7`. */
   readonly offsets?: readonly string[]
 }
@@ -65,13 +67,15 @@ export function summarize(api: string, request: unknown, nameOf: TopicName): Req
   switch (api) {
     case 'Produce': {
       const { topicData, acks } = request as ProduceRequest
+      const isUnreplicated = acks !== -1
       const records = topicData.flatMap((topic) =>
         topic.partitionData.flatMap((data) => producedRecords(nameOf(topic), data.records)),
       )
       return {
         kind: 'output',
-        text: `Produce ${topicData.map(nameOf).join(', ')}${acks === 0 ? ' (acks=0)' : ''}`,
+        text: `Produce ${topicData.map(nameOf).join(', ')}${isUnreplicated ? ` (acks=${acks})` : ''}`,
         records,
+        isUnreplicated,
         points: topicData.map((topic) => `output:${nameOf(topic)}`),
       }
     }

@@ -44,6 +44,8 @@ export interface RecordedEvent extends ServiceEvent {
 export interface Recording {
   readonly input: readonly InputRecord[]
   readonly results: readonly Result[]
+  /** The committed records of the other topics that the service wrote, such as dead letters. */
+  readonly otherRecords: readonly Result[]
   /** The effects that existed before the service started. */
   readonly initialEffects: readonly Result[]
   /** Why the run ended early, if it did. */
@@ -51,6 +53,8 @@ export interface Recording {
   readonly events: readonly RecordedEvent[]
   /** What the service's requests have changed, such as `output:invoices`. */
   readonly points: readonly string[]
+  /** The points at which the service wrote without `acks=all`. */
+  readonly unreplicated: readonly string[]
   /** The time from a fetch of new input to the next request that changed something. */
   readonly workMs: number
   readonly durationMs: number
@@ -144,9 +148,11 @@ async function record(deps: DeploymentDeps, plan: RunPlan): Promise<Recording> {
       problem,
       results: await Promise.all(records.map((raw) => topics.decode(raw))),
     })
+  const written = traffic.events.flatMap(({ records = [] }) => records.map(({ topic }) => topic))
   return {
     input,
     results,
+    otherRecords: await topics.readOthers(written),
     initialEffects,
     interruption,
     events,
@@ -199,13 +205,14 @@ async function settle(context: RunContext, isComplete: RunPlan['isComplete']): P
 }
 
 /** Finds out where faults can be injected. They come after the first part of the input, so startup does not count. */
-function observe(events: readonly TracedEvent[]): Pick<Recording, 'points' | 'workMs'> {
+function observe(events: readonly TracedEvent[]): Pick<Recording, 'points' | 'unreplicated' | 'workMs'> {
   const second = events.filter(({ kind }) => kind === 'input')[1]
   const later = events.slice(events.findIndex((event) => event === second))
   const working = later.slice(later.findIndex(({ kind }) => kind === 'read'))
   const request = working.find(({ points }) => points !== undefined)
   return {
     points: [...new Set(later.flatMap(({ points = [] }) => points))],
+    unreplicated: later.flatMap(({ isUnreplicated, points = [] }) => (isUnreplicated ? points : [])),
     workMs: request === undefined ? 0 : request.atMs - (working[0] as TracedEvent).atMs,
   }
 }

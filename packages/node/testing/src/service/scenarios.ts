@@ -1,6 +1,6 @@
 // Derives the scenarios from what the service did without faults. Each kind of request that changes something is a
 // point, such as `output:invoices` or `transaction-end`, and a scenario is one fault at one point.
-import { nearestName } from '@millrace/base'
+import { ErrorCode, nearestName } from '@millrace/base'
 import * as inject from './injections.ts'
 import { type CheckSettings, invalid } from './options.ts'
 import { OTHER_CHANGES } from './requests.ts'
@@ -19,8 +19,17 @@ export interface Scenario {
 type Template = readonly [name: string, inject: inject.Injection, description: string]
 
 const OUTPUT_FAULTS: readonly Template[] = [
-  ['reject-output', inject.reject(1), 'The broker rejects the output once, with an error that clients do not retry.'],
-  ['reject-output-repeatedly', inject.reject(10), 'The broker rejects the output up to ten times in a row.'],
+  // Many services exit on an authorization error, so the single rejection is one that a process may survive.
+  [
+    'reject-output',
+    inject.rejectOnce(ErrorCode.UNKNOWN_SERVER_ERROR),
+    'The broker rejects the output once, with an error that clients do not retry.',
+  ],
+  [
+    'reject-output-repeatedly',
+    inject.rejectRepeatedly(ErrorCode.TOPIC_AUTHORIZATION_FAILED, 3),
+    'The broker rejects the output up to ten times in a row.',
+  ],
   [
     'retry-output',
     inject.retryLate,
@@ -28,17 +37,48 @@ const OUTPUT_FAULTS: readonly Template[] = [
   ],
   ['retry-output-in-burst', inject.retryInBurst, 'The first output for a burst of input gets a retriable error.'],
   [
+    'retry-output-repeatedly',
+    inject.rejectRepeatedly(inject.RETRIABLE, 15),
+    'The output gets a retriable error up to ten times in a row, which exhausts the retries of some clients.',
+  ],
+  ['fail-over', inject.failOver, 'The leader fails before it has replicated output that was sent without acks=all.'],
+  [
     'kill-during-retry',
     inject.killDuringRetry,
     'One record keeps getting a retriable error until the service is killed.',
   ],
 ]
 
+/** The faults that apply to only one kind of request. */
+const SPECIFIC_FAULTS: Readonly<Record<string, readonly Template[]>> = {
+  output: OUTPUT_FAULTS,
+  commit: [
+    [
+      'reject-commit',
+      inject.rejectOnce(ErrorCode.ILLEGAL_GENERATION),
+      'The broker rejects the offsets of a transaction, as in a rebalance, so the service has to abort it.',
+    ],
+  ],
+  'transaction-end': [
+    ['abort-transaction', inject.abortTransaction, 'The broker aborts a transaction just before its commit.'],
+  ],
+}
+
 /** The faults that are not tied to one kind of request. */
 const GENERAL_FAULTS: readonly Template[] = [
   ['kill-during-work', inject.killDuringWork, 'The service is killed between a fetch and its next request.'],
   ['abort-input', inject.abortInput, 'The input is written once more, in a transaction that is aborted.'],
   ['move-partition', inject.movePartition, 'A second instance takes a partition, works on it, and gives it back.'],
+  [
+    'rebalance-during-work',
+    inject.rebalanceDuringWork,
+    'A second instance joins while the first has unfinished records.',
+  ],
+  [
+    'expire-session',
+    inject.expireSession,
+    'The service loses its group membership in the middle of its work, and gets the same records again.',
+  ],
   [
     'pause-until-replaced',
     inject.pauseUntilReplaced,
@@ -64,7 +104,7 @@ function faultsAt(kind: string): readonly Template[] {
       inject.loseResponse,
       `The broker applies the ${what}, but the connection closes before the response.`,
     ],
-    ...(kind === 'output' ? OUTPUT_FAULTS : []),
+    ...(SPECIFIC_FAULTS[kind] ?? []),
   ]
 }
 
@@ -82,21 +122,26 @@ export function checkScenarioNames(names: readonly string[] = []): void {
 }
 
 /** Returns the scenarios that the settings name, or else all that apply to the service. */
-export function planScenarios(settings: CheckSettings, first: Pick<Recording, 'points' | 'workMs'>): Scenario[] {
+export function planScenarios(
+  settings: CheckSettings,
+  first: Pick<Recording, 'points' | 'unreplicated' | 'workMs'>,
+): Scenario[] {
   const { scenarios: names, outputs } = settings
   const all = KINDS.flatMap((kind) => {
     const seen = first.points.filter((point) => isWithin(point, kind))
     const main = kind === 'output' ? outputs.map((topic) => `output:${topic}`) : seen
     // Other topics and auxiliary requests get only the kills, which keeps a check short.
     return [...new Set([...main, ...seen])].flatMap((point) =>
-      faultsAt(kind).map(([fault, injection, description], at) => {
+      faultsAt(kind).flatMap(([fault, injection, description], at) => {
+        if (fault === 'reject-commit' && !point.endsWith(':transactional')) return []
         const isMain = main.includes(point)
         const name = isMain && main.length === 1 ? fault : fault + point.slice(kind.length)
         const trigger: Trigger = ({ points = [] }) => points.includes(point)
         // In a transaction, it is the end that commits the offsets, so the names of the commit select it too.
         const alias = kind === 'transaction-end' && at > 0 ? [fault.replace(kind, 'commit')] : []
         const selectors = [fault + point.slice(kind.length), ...(isMain ? [fault] : []), ...alias]
-        const isDefault = at < 2 || (isMain && MAIN_KINDS.includes(kind))
+        const isDefault =
+          fault === 'fail-over' ? first.unreplicated.includes(point) : at < 2 || (isMain && MAIN_KINDS.includes(kind))
         return { name, description, inject: injection, trigger, obstacle: null, selectors, isDefault }
       }),
     )
@@ -120,9 +165,12 @@ export function planScenarios(settings: CheckSettings, first: Pick<Recording, 'p
 function generalScenarios({ outputs, inputs, effects, guarantee }: CheckSettings, workMs: number): readonly Scenario[] {
   const trigger: Trigger = ({ kind, records = [] }) =>
     kind === 'commit' || records.some(({ topic }) => outputs.includes(topic))
+  const needsInput = Object.keys(inputs).length === 0 && 'It needs --input.'
   const obstacles: Readonly<Record<string, string | false>> = {
     'kill-during-work':
       effects === undefined ? 'It needs --effects.' : workMs < MIN_WORK_MS && 'The work is too short.',
+    'rebalance-during-work': needsInput,
+    'expire-session': needsInput,
     'abort-input':
       (guarantee !== 'exactly-once' || Object.keys(inputs).length === 0) &&
       'It needs --input and --guarantee exactly-once.',

@@ -86,9 +86,17 @@ export class ServiceTopics {
     }
   }
 
-  /** Reads the committed records of the output topics. */
-  async read(): Promise<readonly Result[]> {
-    const assign = this.settings.outputs.map((topic) => ({ topic }))
+  /** Reads the committed records of these topics, except the outputs and those that do not exist. */
+  readOthers(topics: readonly string[]): Promise<readonly Result[]> {
+    const image = this.cluster.node(1).controller?.image
+    return this.read(
+      [...new Set(topics)].filter((name) => !this.settings.outputs.includes(name) && image?.topicByName(name)),
+    )
+  }
+
+  /** Reads the committed records of the output topics, or of the given topics. */
+  async read(topics = this.settings.outputs): Promise<readonly Result[]> {
+    const assign = topics.map((topic) => ({ topic }))
     const results: Result[] = []
     if (assign.length > 0)
       for await (const record of this.cluster.client.consumer({ assign, until: 'end', maxWaitMs: 10 }))

@@ -1,7 +1,7 @@
 // Each instance of the service has its own listener, so the port identifies a request's sender. A request first passes
 // `RequestHolds`, which may delay or drop it, and then the gateway that traces it. The trace therefore shows exactly
 // what the broker receives.
-import { type ByteStreams, type ErrorCode, errorName, type Logger } from '@millrace/base'
+import { type ByteStreams, ErrorCode, errorName, type Logger } from '@millrace/base'
 import type { FetchRequest, FetchResponse } from '@millrace/protocol'
 import type { ExtraListeners } from '../cluster-node.ts'
 import { type Hold, RequestHolds } from '../faults/holds.ts'
@@ -28,7 +28,10 @@ export interface TracedEvent extends ServiceEvent, RequestSummary {
 /** A fault to inject into the next matching request. */
 export interface Strike {
   readonly trigger: Trigger
-  /** The error with which the request is rejected. Without one, it is applied and its response is lost. */
+  /**
+   * The code with which the request is answered instead of being applied, so `NONE` discards it silently. Without a
+   * code, the request is applied and its response is lost.
+   */
   readonly error?: ErrorCode
   /** How many requests are hit. Default 1. */
   readonly times?: number
@@ -177,7 +180,12 @@ export class Traffic implements ExtraListeners {
     const event = this.note(instance, summary)
     const strike = this.strike?.trigger(summary) === true ? this.strike : null
     if (strike?.error !== undefined) {
-      this.fire(strike, event, `rejected with ${errorName(strike.error)}`)
+      const isSilent = strike.error === ErrorCode.NONE
+      this.fire(
+        strike,
+        event,
+        isSilent ? 'accepted, but lost in a failover' : `rejected with ${errorName(strike.error)}`,
+      )
       return { error: strike.error }
     }
     return {

@@ -81,6 +81,12 @@ it('finds a swallowed error', async () => {
 it.each<[string, string, RegExp, Partial<ServiceCheckOptions>?]>([
   ['gives-up', 'reject-output-repeatedly', /lost record/],
   ['dead-letters', 'reject-output', /passed: The service wrote 1 dead letter/, { topics: { 'failed-orders': {} } }],
+  ['drops-dead-letters', 'reject-output-repeatedly', /lost record/, { topics: { 'failed-orders': {} } }],
+  ['acks-0', 'fail-over', /lost record[^]*Set acks=all/],
+  ['acks-1', 'fail-over', /lost record[^]*Set acks=all/],
+  ['', 'fail-over', /fail-over +passed\n/],
+  ['remembers', 'retry-output-repeatedly', /lost record/],
+  ['backwards', 'sigterm', /reordered records?, even without faults/],
   ['in-background', 'retry-output', /reordered record/],
   ['concurrent', 'retry-output-in-burst', /reordered record/],
   ['commits-highest', 'kill-during-retry', /lost record/],
@@ -90,6 +96,15 @@ it.each<[string, string, RegExp, Partial<ServiceCheckOptions>?]>([
 ])('judges the batch service "%s" in %s', async (bug, scenario, expected, options) => {
   const command = [process.execPath, join(SERVICE, '../batch-service.cjs'), bug]
   expect(formatServiceReport(await check(bug, { command, scenarios: [scenario], ...options }))).toMatch(expected)
+})
+
+it.each([
+  ['remembers', 'failed', ['reject-commit', 'expire-session']],
+  ['', 'passed', ['reject-commit', 'expire-session', 'abort-transaction', 'rebalance-during-work']],
+])('gives the transactional service "%s" its records again', { timeout: 600_000 }, async (bug, outcome, scenarios) => {
+  const command = [process.execPath, join(SERVICE, '../transaction-service.cjs'), bug]
+  const report = await check(bug, { command, scenarios, guarantee: 'exactly-once' })
+  expect(outcomes(report)).toEqual(scenarios.map((name) => `${name} ${outcome}`))
 })
 
 it('finds a service that cannot start after a crash, and reports no record as lost', async () => {
@@ -110,7 +125,7 @@ it('does not pass a scenario that it could not exercise', async () => {
 
 it('does not pass a service that stalls before a default scenario', { timeout: 600_000 }, async () => {
   const report = await check('single')
-  expect(report.summary).toBe('The check is inconclusive: 14 scenarios passed; 2 were not exercised.')
+  expect(report.summary).toBe('The check is inconclusive: 16 scenarios passed; 3 were not exercised.')
   expect(outcomes(report)).toEqual(expect.arrayContaining(['reject-output passed', 'kill-after-output:audit passed']))
 })
 
