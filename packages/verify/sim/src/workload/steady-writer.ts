@@ -60,6 +60,10 @@ export class SteadyWriter {
     return this.committed()
   }
 
+  get hasRequestInFlight(): boolean {
+    return this.busy.size > 0
+  }
+
   /** Whether a record that became due at or after this time is acknowledged. */
   hasWrittenSince(us: number): boolean {
     return (this.writes.findLast(({ ackedUs }) => ackedUs !== Infinity)?.dueUs ?? -1) >= us

@@ -102,6 +102,11 @@ export class SteadyLoad {
   /** Checks that each acknowledged record is at its offset. `mayBeLost` exempts only records with acks=1. */
   async checkRecords(mayBeLost: (ack: Acknowledgement) => boolean = () => false): Promise<void> {
     this.stop()
+    // The consumer stops at the end that it sees first, so no acknowledgement may follow its start.
+    await this.deps.driver.waitUntil('liveness', () => {
+      const busy = this.writers.find(({ hasRequestInFlight }) => hasRequestInFlight)
+      return busy === undefined ? null : `${describeWriter(busy)} has a request in flight`
+    })
     await this.converge()
     await this.pass(500_000)
     const read = new Set<string>()
