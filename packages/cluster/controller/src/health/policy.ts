@@ -123,7 +123,11 @@ export class DemotionPolicy {
       durations.helpfulMs >= (other.demotion === null ? HEALTH.shortWindowMs : HEALTH.longWindowMs)
     const isAllowed = ({ id }: Verdict): boolean =>
       situation.brokers.some((broker) => broker.id === id && mayDisplace(broker))
-    const isBlocking = !situation.overloaded && others.some((other) => other.suspect && isAllowed(other))
+    // A machine with a bad network sees its peers as slow, and its reports show that for a whole window afterwards.
+    const mayBeNetwork = demotion.cause === 'network' || demotion.cause === 'unknown'
+    const isBiased = mayBeNetwork && demotion.stage === 'demoted' && durations.wellMs < HEALTH.longWindowMs
+    const isProven = (other: Verdict): boolean => other.suspect && !(isBiased && reliesOn(brokers, other, situation))
+    const isBlocking = !situation.overloaded && others.some((other) => isProven(other) && isAllowed(other))
     if (isSpare && isBlocking)
       return {
         reason: 'displaced',
@@ -173,6 +177,12 @@ interface Machine {
   readonly brokers: readonly PolicyBroker[]
   readonly demotion: Demotion | null
   readonly durations: Durations
+}
+
+/** Whether a suspicion would lack corroboration without the reports of one machine's brokers. */
+function reliesOn(own: readonly PolicyBroker[], { id, witnesses }: Verdict, { brokers }: Situation): boolean {
+  const machines = new Set(brokers.filter((broker) => witnesses.includes(broker.id)).map(({ machine }) => machine))
+  return !witnesses.includes(id) && machines.size <= 2 && own.some(({ machine }) => machines.has(machine))
 }
 
 /** How long a suspicion must last before the broker is demoted. */

@@ -1,11 +1,14 @@
 import { expect, it } from 'vitest'
 import { DemotionPolicy, type PolicyBroker, type Situation } from '../../src/health/policy.ts'
+import type { SlownessCause } from '../../src/health/report.ts'
 
 /** A policy whose changes take effect at once. Brokers 1 and 1001 share a machine. */
 class Scenario {
   readonly policy = new DemotionPolicy()
   delayMs = 400
   hasSmallDelay = false
+  cause: SlownessCause | null = null
+  witnesses: readonly number[] = []
   brokers: readonly PolicyBroker[] = [1, 1001, 2, 3].map((id) => ({
     id,
     machine: String(id % 1000),
@@ -25,10 +28,10 @@ class Scenario {
         return {
           id,
           suspect,
-          cause: null,
+          cause: this.cause,
           delayMs: suspect ? this.delayMs : 0,
           peerDelayMs: 0,
-          witnesses: [],
+          witnesses: this.witnesses,
           isWell: !suspect && !this.hasSmallDelay,
           isTolerable: !suspect,
         }
@@ -112,6 +115,21 @@ it('a demotion follows a fault that moves on soon, but not back again', () => {
   scenario.pass(8, [2])
   expect(scenario.pass(8, [3])).toEqual(['displaced 2', 'sick 3'])
   expect(scenario.pass(61, [2])).toEqual(['recovering 3', 'unhelpful 3'])
+})
+
+it.each([
+  ['network', [1, 2], 20],
+  ['network', [1, 1001, 2], 20],
+  ['unknown', [1, 2], 20],
+  ['network', [2, 3], 0],
+  ['disk', [1, 2], 0],
+] as const)('after a %s fault of broker 2, witnesses %j displace it in %i s', (cause, witnesses, seconds) => {
+  const scenario = new Scenario()
+  scenario.cause = cause
+  scenario.pass(8, [2])
+  scenario.witnesses = witnesses
+  expect(scenario.pass(seconds, [3])).toEqual([])
+  expect(scenario.pass(2, [3])).toEqual(['displaced 2', 'sick 3'])
 })
 
 it('a small delay that no other broker has seen must outlast a burst of I/O', () => {
