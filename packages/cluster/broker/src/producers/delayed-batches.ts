@@ -7,14 +7,23 @@ const MAX_BYTES = 4 * 2 ** 20
 /** A batch is charged this much for its request and callbacks, which also limits the work of one poll. */
 const ENTRY_BYTES = 4096
 
+/** A transaction marker that was written to the partition with this producer state. */
+export interface WrittenMarker {
+  readonly producers: object
+  readonly producerId: number
+  readonly producerEpoch: number
+}
+
 /** A batch that waits for admission. */
 export interface DelayedBatch {
   readonly producerId: number
   readonly bytes: number
-  /** Appends the batch if it is admitted now, and returns whether it was. */
+  /** Appends the batch if it is admitted now, or fails it if it is obsolete. Returns false if it must wait. */
   tryAppend(): boolean
   /** Called at the deadline, or at once if too many batches are waiting. */
   expire(): void
+  /** Called for each marker of the batch's producer. */
+  markerWritten(marker: WrittenMarker): void
 }
 
 /** Holds batches in arrival order for a limited time. A batch never waits for those of another producer. */
@@ -39,6 +48,11 @@ export class DelayedBatches {
     this.deadlinesUs.set(batch, this.world.clock.monotonicUs() + MAX_DELAY_US)
     this.producers.add(batch.producerId)
     this.schedule()
+  }
+
+  markerWritten(marker: WrittenMarker): void {
+    if (!this.has(marker.producerId)) return
+    for (const batch of this.deadlinesUs.keys()) if (batch.producerId === marker.producerId) batch.markerWritten(marker)
   }
 
   /** Appends the batches that are admitted now, oldest first, and expires the overdue ones. */

@@ -1,5 +1,5 @@
 import { ErrorCode, RateLimitedLog, STATE_SOFT_SHARE, type StateOwner, type World } from '@millrace/base'
-import { producerId } from '@millrace/records'
+import { producerEpoch, producerId } from '@millrace/records'
 import { MIN_IDLE_MS } from '@millrace/transactions'
 import type { AppendCallback } from '../replicas/produce-queue.ts'
 import type { StateLedgers } from '../state-ledgers.ts'
@@ -17,6 +17,8 @@ const REFUSAL =
   "new producers of this client are refused to stay within the broker's memory budget for producers: reuse one producer instead of creating many, and run millrace doctor to see which client creates the most"
 const PAUSED =
   "this producer is paused, because it aborts often and the broker's memory budget for aborted transactions is full: abort less often, shorten the retention of the topics, or add memory"
+const ENDED =
+  'the transaction ended while a memory budget delayed this batch, so it was not written: wait for all sends before ending a transaction'
 
 /** The producer state of the partition that a batch is sent to. */
 export interface PartitionProducers {
@@ -29,6 +31,8 @@ export interface PartitionProducers {
 export interface ClaimingBatch {
   readonly producers: PartitionProducers
   readonly owner: StateOwner
+  /** Whether the producer's next transaction has the same epoch, as it does before KIP-890. */
+  readonly keepsEpoch?: boolean
   /** Receives the error if the batch is refused. */
   readonly callback: AppendCallback
   append(batch: Uint8Array): void
@@ -58,6 +62,7 @@ export class ProducerBudget {
     const memory = new ProducerMemory({
       budgetBytes: () => this.shareBytes(1),
       softBytes: () => this.shareBytes(STATE_SOFT_SHARE),
+      markerWritten: (marker) => this.delayed.markerWritten(marker),
       evicted: (count) =>
         log.warn(
           'evicted',
@@ -120,15 +125,21 @@ export class ProducerBudget {
 
   private delay(batch: Uint8Array, claiming: ClaimingBatch): void {
     const id = producerId(batch, 0)
-    const { producers, callback } = claiming
+    const { producers, callback, keepsEpoch = false } = claiming
+    // A batch that outlasts its transaction would pass as part of the next one, and be committed with it.
+    let hasEnded = false
     producers.delayed(batch)
     this.delayed.add({
       producerId: id,
       bytes: batch.length,
+      markerWritten: (marker) => {
+        hasEnded ||= keepsEpoch && marker.producers === producers && marker.producerEpoch === producerEpoch(batch, 0)
+      },
       tryAppend: () => {
-        if (!this.claim(id, claiming, { isRetry: true })) return false
+        if (!hasEnded && !this.claim(id, claiming, { isRetry: true })) return false
         claiming.delayEnded?.()
-        claiming.append(batch)
+        if (hasEnded) callback(ErrorCode.INVALID_TXN_STATE, -1, -1, -1, ENDED)
+        else claiming.append(batch)
         return true
       },
       expire: () => {

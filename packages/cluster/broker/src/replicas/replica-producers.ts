@@ -301,6 +301,7 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     const isLeader = this.states.hasStaged(header.producerId)
     this.states.appended(header)
     this.first.written(header.producerId)
+    if (header.control) this.memory?.markerWritten(this, header)
     if (isLeader && header.aborts) this.memory?.abortedBy(header.producerId)
     // Markers and the records of coordinators have no sequence numbers, and do not pass admission.
     this.recount(isLeader && header.baseSequence >= 0 ? 'client' : 'log')

@@ -295,7 +295,8 @@ class PendingProduce extends Deadline {
       this.exchange.startUs = this.deps.broker.world.clock.monotonicUs()
       this.times.restart(this.exchange.startUs)
     }
-    producerBudget.admit(batch, { producers, owner, callback, append, delayEnded })
+    const keepsEpoch = this.exchange.version < BUMPS_EPOCH_SINCE
+    producerBudget.admit(batch, { producers, owner, keepsEpoch, callback, append, delayEnded })
   }
 
   private submit(replica: Replica, batch: Uint8Array, callback: AppendCallback): void {
