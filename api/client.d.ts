@@ -4,7 +4,7 @@ import { Duplex } from 'node:stream';
 import { SecureContextOptions } from 'node:tls';
 import { Writable } from 'node:stream';
 
-export declare class AbortError extends Error {
+export declare class AbortError extends ClientError {
   readonly name = "AbortError";
   readonly code = "ABORT_ERR";
   readonly retriable = false;
@@ -55,6 +55,7 @@ export declare class Admin extends BackupAdmin {
   readonly logDirs: LogDirAdmin;
   readonly nodes: NodeAdmin;
   readonly transactions: TransactionAdmin;
+  prune(kind: PruneKind, options: PruneOptions): Promise<PruneResult>;
   createTopic(topic: NewTopic, options?: ChangeOptions): Promise<void>;
   createTopics(topics: readonly NewTopic[], options?: ChangeOptions): Promise<void>;
   deleteTopic(topic: TopicRef, options?: CallOptions): Promise<void>;
@@ -111,7 +112,7 @@ export interface Application {
 /** @deprecated */
 export declare const APPLICATION_ACLS: Readonly<Record<ApplicationKind, Row>>;
 
-export type ApplicationKind = 'producer' | 'consumer' | 'queue' | 'send-back' | 'scheduler' | 'streams' | 'connector' | 'source-connector' | 'sink-connector' | 'registry' | 'console' | 'monitor' | 'migration' | 'migration-back' | 'chaos';
+export type ApplicationKind = 'producer' | 'consumer' | 'queue' | 'outbox' | 'send-back' | 'scheduler' | 'streams' | 'connector' | 'source-connector' | 'sink-connector' | 'registry' | 'console' | 'monitor' | 'migration' | 'migration-back' | 'chaos';
 
 export interface Assignment {
   readonly topic: string;
@@ -197,7 +198,7 @@ export interface BackupVerification {
   readonly damage: readonly string[];
 }
 
-export declare class BatchError extends Error {
+export declare class BatchError extends ClientError {
   readonly name: string;
   readonly retriable: boolean;
   readonly outcomes: readonly unknown[];
@@ -262,7 +263,7 @@ export interface Cancellation {
   readonly scheduleId: string;
 }
 
-export declare class CertificateError extends Error {
+export declare class CertificateError extends ClientError {
   readonly name = "CertificateError";
   readonly retriable = false;
   readonly problem: CertificateProblem;
@@ -283,6 +284,7 @@ export declare class Client implements AsyncDisposable {
   consumer<K = Uint8Array, V = Uint8Array>(options: ConsumerOptions<K, V>): Consumer<K, V>;
   consumer<K = Uint8Array, V = Uint8Array>(options: GroupConsumerOptions<K, V>): GroupConsumer<K, V>;
   queue<K = Uint8Array, V = Uint8Array>(options: QueueOptions<K, V>): Queue<K, V>;
+  outbox<K = Data, V = Data>(options: OutboxOptions<K, V>): Outbox<K, V>;
   workGroup(options: WorkGroupOptions): WorkGroup;
   batchReader(partitionBytes?: number): BatchReader;
   connect(arg0?: {
@@ -328,6 +330,11 @@ export interface ClientCredentials {
   readonly clientSecret: string;
   readonly scope?: string;
   readonly urlEncode?: boolean;
+}
+
+export declare class ClientError extends Error {
+  readonly maybeWritten?: boolean;
+  readonly maybeCommitted?: boolean;
 }
 
 export interface ClientLogger {
@@ -392,7 +399,7 @@ export interface ClientWorld {
   connect(to: Address, tls: TlsConnector | null, handler: SocketHandler): ClientSocket;
 }
 
-export declare class ClosedError extends Error {
+export declare class ClosedError extends ClientError {
   readonly name = "ClosedError";
   readonly retriable = false;
   readonly fix: string;
@@ -481,7 +488,7 @@ export declare const CONNECTION_FIELDS: {
   readonly [Name in keyof Required<ConnectionOptions>]: Validator;
 };
 
-export declare class ConnectionError extends Error {
+export declare class ConnectionError extends ClientError {
   readonly name = "ConnectionError";
   readonly connection?: {
     readonly broker: string;
@@ -533,6 +540,7 @@ export declare class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIt
     readonly topic: string;
     readonly partition: number;
   }, to: StartPosition): Promise<number>;
+  health(): Health;
   close(): void;
 }
 
@@ -554,6 +562,7 @@ export interface ConsumerOptions<K = Uint8Array, V = Uint8Array> extends Decodin
   readonly committedOnly?: boolean;
   readonly onOutOfRange?: 'earliest' | 'latest' | 'fail';
   readonly giveUpAfterMs?: number;
+  readonly stallTimeoutMs?: number | undefined;
   readonly signal?: AbortSignal;
 }
 
@@ -734,7 +743,7 @@ export type Duration = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`;
 
 export type Election = keyof typeof ELECTIONS;
 
-export declare class EncodingError extends Error {
+export declare class EncodingError extends ClientError {
   readonly name = "EncodingError";
   readonly topic: string;
   readonly part: 'key' | 'value';
@@ -762,6 +771,7 @@ export interface Feature {
 
 export declare class FeatureAdmin {
   describe(options?: CallOptions): Promise<readonly Feature[]>;
+  apiVersions(broker: number, options?: CallOptions): Promise<readonly Readonly<Record<'key' | 'min' | 'max', number>>[]>;
   update(levels: Readonly<Record<string, number>>, options?: FeatureOptions): Promise<void>;
   finalize(options?: ChangeOptions): Promise<Finalization>;
 }
@@ -865,18 +875,19 @@ export declare class GroupConsumer<K = Uint8Array, V = Uint8Array> implements As
     readonly force?: boolean;
   }): Promise<void>;
   seek(topicPartition: TopicPartition, to: StartPosition): Promise<number>;
+  health(): Health;
   pause(topicPartition: TopicPartition): void;
   resume(topicPartition: TopicPartition): void;
   close(options?: CloseOptions): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array> extends DecodingOptions<K, V>, Pick<ConsumerOptions, 'maxWaitMs' | 'minBytes' | 'rack' | 'maxPartitionBytes' | 'maxBatchRecords' | 'prefetchBytes' | 'committedOnly'> {
+export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array> extends DecodingOptions<K, V>, Pick<ConsumerOptions, 'maxWaitMs' | 'minBytes' | 'rack' | 'maxPartitionBytes' | 'maxBatchRecords' | 'prefetchBytes' | 'committedOnly' | 'stallTimeoutMs'> {
   readonly group: string;
   readonly topics: readonly (string | RegExp)[];
   readonly from?: PerTopic<'earliest' | 'latest'>;
   readonly onOutOfRange?: PerTopic<'earliest' | 'latest' | 'fail'>;
-  readonly commitStart?: boolean;
+  readonly commitStart?: PerTopic<boolean>;
   readonly commit?: 'handled' | 'manual';
   readonly commitIntervalMs?: number;
   readonly instanceId?: string;
@@ -968,6 +979,12 @@ export interface HandlerContext {
   readonly signal: AbortSignal;
 }
 
+export interface Health {
+  readonly ready: boolean;
+  readonly live: boolean;
+  readonly reason: string;
+}
+
 export declare class HealthAdmin {
   describe(options?: CallOptions): Promise<ClusterHealth | null>;
   testVoters(options?: CallOptions): Promise<readonly number[] | null>;
@@ -981,7 +998,7 @@ export declare function isAuthorizationError(error: unknown): boolean;
 
 export declare function json<T = unknown>(): PlainFormat<T>;
 
-export declare class KafkaError extends Error {
+export declare class KafkaError extends ClientError {
   readonly name = "KafkaError";
   readonly code: ErrorCode;
   readonly codeName: string;
@@ -1197,6 +1214,37 @@ export interface OpenTransaction extends TopicPartition {
   readonly coordinatorEpoch: number;
 }
 
+declare class Outbox<K = Data, V = Data> implements AsyncDisposable {
+  get schema(): string;
+  add(connection: OutboxDatabase, record: OutboxRecord<K, V>): Promise<void>;
+  run(): Promise<void>;
+  health(): Health;
+  close(options?: CloseOptions): Promise<void>;
+  [Symbol.asyncDispose](): Promise<void>;
+}
+export type { Outbox };
+
+export interface OutboxDatabase {
+  query(text: string, values?: unknown[]): Promise<{
+    readonly rows: readonly unknown[];
+  }>;
+}
+
+export interface OutboxOptions<K = Data, V = Data> extends RecordFormats<K, V> {
+  readonly name: string;
+  readonly database: OutboxDatabase;
+  readonly table?: string;
+  readonly pollMs?: number;
+  readonly leaseMs?: number;
+  readonly batchRows?: number;
+  readonly producer?: Pick<ProducerOptions, 'compression' | 'partitioner' | 'transactionTimeoutMs'>;
+  readonly signal?: AbortSignal;
+}
+
+export interface OutboxRecord<K = Data, V = Data> extends Pick<ProducerRecord<K, V>, 'topic' | 'key' | 'value'> {
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
 export interface PartitionBatch<K = Uint8Array, V = Uint8Array> extends TopicPartition {
   readonly records: readonly ConsumedRecord<K, V>[];
   readonly nextOffset: number;
@@ -1260,7 +1308,7 @@ export interface PasswordOptions {
 /** @deprecated */
 export declare function passwordOrToken(sasl: SaslOptions | null | undefined): SaslOptions | null;
 
-export type PerTopic<T extends string> = T | ((topic: string) => T);
+export type PerTopic<T extends string | boolean> = T | ((topic: string) => T);
 
 /** @deprecated */
 export declare function pickConnection<T extends Partial<ConnectionOptions>>(options: T): Pick<T, keyof ConnectionOptions & keyof T>;
@@ -1283,10 +1331,12 @@ export declare class Producer<K = Data, V = Data> implements AsyncDisposable {
   sendAll(records: readonly ProducerRecord<K, V>[], options?: SendOptions): Promise<readonly SentRecord[]>;
   cancel(cancellation: Cancellation, options?: SendOptions): Promise<void>;
   transaction<T>(work: (transaction: Transaction<K, V>) => T | Promise<T>, options?: TransactionOptions): Promise<T>;
+  wasCommitted(error: unknown, options?: Pick<TransactionOptions, 'signal'>): Promise<boolean>;
   write(record: ProducerRecord<K, V>): boolean;
   get writable(): boolean;
   drained(): Promise<void>;
   get stats(): ProducerStats;
+  health(): Health;
   partitionLog(topic: string, partition: number): PartitionLog | null;
   stream(options?: ProducerStreamOptions): Writable;
   flush(): Promise<void>;
@@ -1328,16 +1378,32 @@ export interface ProducerStreamOptions {
   readonly topic?: string;
 }
 
-export declare class ProtocolError extends Error {
+export declare class ProtocolError extends ClientError {
   readonly name = "ProtocolError";
   readonly retriable = false;
   readonly fix: string;
   constructor(message: string, fix?: string);
 }
 
+export type PruneKind = 'groups' | 'transactionalIds';
+
+export interface PruneOptions extends CallOptions {
+  readonly pattern: string;
+  readonly idleMs: number;
+  readonly dryRun?: boolean;
+  readonly force?: boolean;
+  readonly onIds?: (ids: readonly string[]) => void;
+}
+
+export interface PruneResult {
+  readonly count: number;
+  readonly uncertain: number;
+}
+
 declare class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
   run(options: QueueRunOptions, handler: RecordHandler<K, V>): Promise<void>;
   run(handler: RecordHandler<K, V>): Promise<void>;
+  health(): Health;
   close(options?: CloseOptions): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }
@@ -1349,6 +1415,7 @@ export interface QueueOptions<K = Uint8Array, V = Uint8Array> extends DecodingOp
   readonly from?: 'earliest' | 'latest';
   readonly prefetchBytes?: number;
   readonly onAcknowledged?: (acknowledgement: Acknowledgement) => unknown;
+  readonly stallTimeoutMs?: number | undefined;
   readonly signal?: AbortSignal;
 }
 
@@ -1625,7 +1692,8 @@ export interface ScramUser {
 
 export declare class SendAllError extends BatchError {
   readonly name = "SendAllError";
-  readonly outcomes: readonly (SentRecord | Error)[];
+  readonly outcomes: readonly (SentRecord | SendError)[];
+  readonly maybeWritten: boolean;
   constructor(outcomes: readonly (SentRecord | Error)[]);
 }
 
@@ -1731,7 +1799,7 @@ export type StreamedRecord<K = Data, V = Data> = Data | RecordInStream<K, V>;
 
 export declare const text: PlainFormat<string>;
 
-export declare class TimeoutError extends Error {
+export declare class TimeoutError extends ClientError {
   readonly name = "TimeoutError";
   readonly connection?: ConnectionError['connection'];
   readonly retriable = true;

@@ -3,6 +3,7 @@ import { Client } from './client.js';
 import { ConnectionOptions } from './client.js';
 import { ConsumedRecord } from './client.js';
 import { Format } from './client.js';
+import { Health } from './client.js';
 import { Logger } from './connect.js';
 import { PlainFormat } from './client.js';
 import { RecordHeader } from './client.js';
@@ -54,9 +55,9 @@ export declare function avg<V>(of: (value: V) => number | null | undefined): Rev
 
 export declare const bytes: PlainFormat<Uint8Array>;
 
-export type CheckOptions = Pick<RunOptions, keyof StreamsConnection | 'dropState'>;
+export type CheckOptions = Pick<RunOptions, keyof StreamsConnection | 'dropState' | 'strictGuards'>;
 
-export declare function checkVersion(client: Client, program: Description, arg2?: Pick<CheckOptions, 'dropState'>): Promise<VersionCheck>;
+export declare function checkVersion(client: Client, program: Description, arg2?: Pick<CheckOptions, 'dropState' | 'strictGuards'>): Promise<VersionCheck>;
 
 export declare function collect<V>(): Reversible<V, V[], V[]>;
 export declare function collect<V, T>(of: (value: V) => T): Reversible<V, T[], T[]>;
@@ -72,6 +73,7 @@ export interface Description {
   readonly hasSortedKeys?: boolean;
   readonly unsortedTopics?: readonly string[];
   readonly keyFormats?: Readonly<Record<string, string>>;
+  readonly bypassed?: readonly string[];
   readonly parts: readonly SubTopologyDescription[];
   readonly globalTables: readonly string[];
   readonly internalTopics: readonly InternalTopic[];
@@ -202,12 +204,14 @@ export interface RunOptions extends StreamsConnection {
   };
   readonly onOutOfRange?: 'fail' | 'earliest' | 'latest';
   readonly dropState?: readonly string[];
+  readonly strictGuards?: boolean;
   readonly standbys?: number;
   readonly snapshots?: SnapshotOptions;
   readonly address?: string;
   readonly queryTimeout?: Duration;
   readonly sessionTimeout?: Duration;
   readonly closeTimeout?: Duration;
+  readonly stallTimeout?: Duration;
   readonly log?: Logger;
   readonly clock?: {
     now(): number;
@@ -274,7 +278,7 @@ declare class Stream<K, V> {
   window<W extends WindowOptions>(options: W): Windowed<K, V, W>;
   join<W, R, Kind extends JoinKind = 'inner'>(name: string, other: WithKeys<K, W>, options: StreamJoinOptions<Kind>, merge: (left: Left<V, Kind>, right: Right<W, Kind>) => R): Stream<K, R> & WithLate<K, V | W>;
   join<W, R, Kind extends LookupKind = 'inner'>(name: string, other: Table<NonNullable<K>, W>, options: TableJoinOptions<Kind>, merge: (left: V, right: Right<W, Kind>) => R): Stream<K, R>;
-  join<L, W, R, Kind extends LookupKind = 'inner'>(name: string, other: GlobalTable<L, W>, options: GlobalJoinOptions<K, V, L, Kind>, merge: (left: V, right: Right<W, Kind>) => R): Stream<K, R>;
+  join<L, W, R, Kind extends LookupKind = 'inner'>(name: string, other: GlobalTable<L, W> | Table<L, W>, options: GlobalJoinOptions<K, V, L, Kind>, merge: (left: V, right: Right<W, Kind>) => R): Stream<K, R>;
   asOf<W, R, Kind extends LookupKind = 'inner'>(name: string, versions: WithKeys<K, W> | Table<NonNullable<K>, W>, options: AsOfOptions<Kind>, merge: (left: V, right: Right<W, Kind>) => R): Stream<K, R>;
   process<R, S = unknown, O = unknown>(name: string, options: ProcessOptions<NonNullable<K>, V, R, S, O>): Stream<K, R> & {
     readonly outputs: {
@@ -419,6 +423,7 @@ export interface VersionCheck {
   readonly storedVersion: number | null;
   readonly changes: readonly string[];
   readonly refusals: readonly Incompatibility[];
+  readonly warnings?: readonly Incompatibility[];
 }
 
 declare class Windowed<K, V, W extends WindowOptions = WindowOptions> {
@@ -452,6 +457,7 @@ export declare class Worker implements AsyncDisposable {
   get tasks(): readonly TaskStatus[];
   store<V = unknown, K = string>(name: string): WorkerStore<K, V>;
   locate(store: string, key: unknown): Promise<string | null>;
+  health(): Health;
   metrics(): Promise<StreamsMetrics>;
   metricsText(): Promise<string>;
   close(): Promise<void>;
@@ -476,6 +482,8 @@ type Branches<K, V, C> = {
 } & {
   readonly rest: Stream<K, V>;
 };
+
+type Detour = unknown;
 
 type Emit = 'onChange' | 'onClose';
 
@@ -523,6 +531,7 @@ interface NodeDescription {
   readonly lates?: readonly string[];
   readonly stores: readonly string[];
   readonly reads: readonly string[];
+  readonly detour?: Detour;
 }
 
 type ProgramClock = 'event' | 'wall';
