@@ -32,7 +32,11 @@ async function write(brokers: string[], login?: typeof LOGIN): Promise<void> {
   const kafka = new Kafka({ brokers, logLevel: logLevel.NOTHING, retry: { retries: 10 }, ...sasl })
   const producer = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner })
   await producer.connect()
-  await producer.send({ topic: 'orders', messages: [{ value: 'order 1' }] }).finally(() => producer.disconnect())
+  try {
+    await producer.send({ topic: 'orders', messages: [{ value: 'order 1' }] })
+  } finally {
+    await producer.disconnect()
+  }
 }
 
 async function read(bootstrap: string[], login?: typeof LOGIN): Promise<readonly string[]> {

@@ -55,7 +55,11 @@ describe.skipIf(!hasEngine)("Testcontainers' Kafka module", { timeout: BUILD_TIM
     const producer = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner })
     await producer.connect()
     const ms = Math.round(performance.now() - started)
-    await producer.send({ topic: 'orders', messages: [{ value: 'order 1' }] }).finally(() => producer.disconnect())
+    try {
+      await producer.send({ topic: 'orders', messages: [{ value: 'order 1' }] })
+    } finally {
+      await producer.disconnect()
+    }
     const [value] = (await readBack(brokers, 'orders', 0)).values
     expect(reportReads(`Node, ${mode}: ready in ${ms} ms, read ${value}`)).toBe(1)
   })

@@ -53,7 +53,7 @@ async function order(cluster: TestCluster, app: streams.App, n?: number, options
     USERS.map((key) => ({ key, value: JSON.stringify(key) })),
   )
   await using _ = await run(cluster, app, options)
-  if (n === undefined) return void (await cluster.records('out', { count: 1 }).then(() => cluster.caughtUp('shop')))
+  if (n === undefined) return await cluster.records('out', { count: 1 }).then(() => cluster.caughtUp('shop'))
   await expect.poll(() => counts(cluster), { timeout: 120_000, interval: 300 }).toEqual(USERS.map(() => n))
 }
 

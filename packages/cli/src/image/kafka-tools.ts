@@ -54,7 +54,7 @@ async function clusterId([command = '', ...args]: readonly string[]): Promise<vo
 }
 
 function storage([command = '', ...args]: readonly string[]): void {
-  if (command === 'random-uuid') return void print(`${randomBytes(16).toString('base64url')}\n`)
+  if (command === 'random-uuid') return print(`${randomBytes(16).toString('base64url')}\n`)
   if (command !== 'format') throw unsupported(`kafka-storage ${command}`, 'millrace disk --help')
   if (args.some((arg) => /^(--add-scram|-S$)/.test(arg)))
     throw unsupported('The option --add-scram', 'millrace user add')

@@ -69,7 +69,7 @@ it.each(['consumer', 'classic'] as const)(
     using limit = limitState(undefined, { groups: await metric('state_bytes{kind="groups"}') })
     await using consumer = cluster.client.consumer({ group: 'new', topics: ['t'], protocol })
     void consumer.run(() => {})
-    await expect.poll(() => String(warn.mock.calls), WAIT).toContain('group prune')
+    await expect.poll(() => warn.mock.calls.map(([warning]) => String(warning)).join(), WAIT).toContain('group prune')
     limit[Symbol.dispose]()
     await expect.poll(() => consumer.assignment, WAIT).toHaveLength(1)
   },

@@ -78,6 +78,7 @@ it.each(['AddPartitionsToTxn', 'Produce', 'AddOffsetsToTxn', 'TxnOffsetCommit', 
       await tx.sendOffsets({ consumerGroupId: 'billing', topics })
       await tx.commit()
     }
-    await expect(useAll().finally(() => producer.disconnect())).rejects.toThrow('policy')
+    await using _ = { [Symbol.asyncDispose]: () => producer.disconnect() }
+    await expect(useAll()).rejects.toThrow('policy')
   },
 )

@@ -90,7 +90,10 @@ test.each(['0', '-2'])('the next owner gets a message after a seek to %s during 
   const options = (consumer: Consumer): ConsumerRunConfig => ({
     partitionsConsumedConcurrently: 2,
     async eachMessage({ topic, partition, heartbeat }: EachMessagePayload) {
-      if (++calls > 2) return void stored.add(partition)
+      if (++calls > 2) {
+        stored.add(partition)
+        return
+      }
       await expect.poll(() => heartbeat().catch(() => 'rebalancing'), LONG).toBe('rebalancing')
       consumer.seek({ topic, partition, offset })
     },

@@ -31,7 +31,8 @@ async function main(): Promise<boolean> {
       say(`${name}: ${values.verbose || !isCorrect ? formatServiceReport(report) : report.summary}`)
     }
   }
-  await Promise.all(Array.from({ length: whole('jobs', 1) }, work)).finally(() => server.close())
+  await using _ = { [Symbol.asyncDispose]: () => server.close() }
+  await Promise.all(Array.from({ length: whole('jobs', 1) }, work))
   say(
     `The example passed ${correct.example} of ${runs} times. The naive outbox failed ${correct.naive} of ${runs} times.`,
   )

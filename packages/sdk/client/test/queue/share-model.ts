@@ -77,7 +77,7 @@ export class ShareModel {
   readonly options: typeof DEFAULTS
   /** The highest version of the share group APIs, for brokers of older releases. */
   private readonly maxVersions = new Map<number, number>()
-  private readonly world: ClientWorld
+  readonly world: ClientWorld
   private members = 0
 
   constructor(options: Partial<typeof DEFAULTS> = {}) {

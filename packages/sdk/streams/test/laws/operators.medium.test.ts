@@ -30,7 +30,7 @@ function optionsOf(parameters: string): string[] {
 function wordsIn(value: unknown): string[] {
   if (typeof value === 'string') return [value]
   if (value?.constructor !== Object) return []
-  return Object.entries(value as object).flatMap(([name, part]) => [name, ...wordsIn(part)])
+  return Object.entries(value).flatMap(([name, part]) => [name, ...wordsIn(part)])
 }
 
 const OPERATORS = Object.entries(CLASSES).flatMap(([owner, { prototype }]) =>

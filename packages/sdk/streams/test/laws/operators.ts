@@ -59,7 +59,7 @@ function window(draw: (program: Program) => WindowOptions): Operator {
     // The IDs in a window of a day would be live state that grows throughout a run.
     const isLong = 'zone' in options
     const aggregates = { ...totals(name), ...(!isLong && { of: collect(({ id }: Value) => id) }) }
-    const results = input.data.window(options).aggregate(name, aggregates as ReturnType<typeof totals>, { emit })
+    const results = input.data.window(options).aggregate(name, aggregates, { emit })
     results.late.to(`late-${name}`, undefined, { key: text })
     const values = results.map((result, record) => ({ ...summary(result, record), of: (result as Partial<Value>).of }))
     program.add(name, values as Values, [input], { keeps: isLong ? [] : [input], isTimed: emit === 'onClose' })

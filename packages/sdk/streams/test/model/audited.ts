@@ -47,7 +47,7 @@ export class AuditedProgram {
     const receipts = results.map(({ value }) => value as Receipt)
     return Object.entries(PATHS).flatMap(([path, from]) =>
       input.flatMap(({ topic, value }) => {
-        const { id, isPunctual } = value as unknown as AuditedEvent
+        const { id, isPunctual } = value as AuditedEvent
         const found = receipts.filter((receipt) => receipt.path === path && receipt.ids.includes(id))
         const times = found.flatMap(({ ids }) => ids.filter((other) => other === id)).length
         if (times !== Number(topic === from)) return `record ${id} is ${path} ${times} times`

@@ -80,7 +80,7 @@ export async function runHandler<K, V>(
     if (deadLetters === null) throw error
     // The shutdown may have caused the failure, so leave the record for redelivery instead of dead-lettering it.
     if (signal.aborted) return 0
-    if (isUnavailableOutput(error, () => deps.decoder.decode(record, entry.records[0] as ConsumedRecord)))
+    if (isUnavailableOutput(error, () => deps.decoder.decode(record, entry.records[0])))
       return awaitOutput(cluster, task, error)
     await persist(() => deadLetters.write(record, { error, attempts: failures + 1 }))
     return null
