@@ -286,7 +286,7 @@ export class ShareGroup {
     return topicInfo === null || partitions === 0 ? null : { ...topicInfo, partitions }
   }
 
-  private bumpGroupEpoch({ nowMs, out }: CallContext): void {
+  private bumpGroupEpoch({ out }: CallContext): void {
     const { replayed, groupId, assignable } = this
     const epoch = Math.max(replayed.epoch, FIRST_EPOCH) + 1
     out.record({ name: 'shareGroup', key: { groupId }, value: { epoch, metadataHash: assignable.hash() } })
@@ -305,7 +305,7 @@ export class ShareGroup {
         value: { topics: targetPartitions(target) },
       })
     }
-    out.record({ name: 'shareTargetMetadata', key: { groupId }, value: { epoch, assignedMs: nowMs } })
+    out.record({ name: 'shareTargetMetadata', key: { groupId }, value: { epoch, assignedMs: out.dateMs } })
   }
 
   private completeIfStable({ nowMs, out }: CallContext): void {

@@ -58,3 +58,13 @@ test.each(['share-assignment.txt', 'share-state-changes.txt'])('%s', (file) => {
   )
   expect(actual).toBe(expected)
 })
+
+test('a group that empties after a slow clock was corrected is idle only from then on', () => {
+  const world = new ShareWorld()
+  const { harness } = world
+  harness.wrongMs = 86_400_000
+  world.beat('m', ['t'])
+  world.beat('m', null, -1)
+  harness.advance(0)
+  expect(harness.shard.group('g')?.idleSinceMs).toBe(harness.wallMs)
+})
