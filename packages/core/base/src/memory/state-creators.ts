@@ -10,7 +10,7 @@ export interface StateOwner {
 
 /** A client that creates much state. If its client ID varies, `clientId` is a pattern that ends with `*`. */
 export interface StateCreator extends StateOwner {
-  /** The pattern of the last name that it claimed, such as `checkout-*`. */
+  /** The pattern of most names that it claimed, such as `checkout-*`, or `*` if none clearly prevails. */
   readonly names: string
   /** The number of its claims that were admitted. */
   readonly created: number
@@ -106,18 +106,28 @@ class Activity {
   readonly owner: { -readonly [Field in keyof StateOwner]: string }
   readonly sinceMs: number
   created = 0
-  names = ''
+  private names = ''
+  private votes = 0
+  private lead = 0
 
   constructor({ principal, clientId, address }: StateOwner, nowMs: number) {
     this.owner = { principal, address, clientId: detachedText(clientId) }
     this.sinceMs = nowMs
   }
 
+  /** Counts a name in a majority vote, because applications can share a client ID and operators prune the winner. */
+  vote(pattern: string): void {
+    if (this.lead === 0) this.names = detachedText(pattern)
+    this.lead += pattern === this.names ? 1 : -1
+    this.votes++
+  }
+
   describe(nowMs: number): StateCreator {
     // A young sum covers less than its time constant.
     const coveredMs = RATE_MS * -Math.expm1(-Math.max(nowMs - this.sinceMs, 1000) / RATE_MS)
     const perSecond = Math.round((100_000 * this.claims.at(nowMs)) / coveredMs) / 100
-    return { ...this.owner, names: this.names, created: this.created, perSecond }
+    const names = 2 * this.lead > this.votes ? this.names : '*'
+    return { ...this.owner, names, created: this.created, perSecond }
   }
 }
 
@@ -136,7 +146,7 @@ export class StateCreators {
       const activity = table.get(name) ?? table.add(name, new Activity({ ...owner, clientId: id }, nowMs), nowMs)
       activity.bytes.add(claim.bytes, nowMs)
       activity.claims.add(1, nowMs)
-      activity.names = detachedText(namePattern(claim.name))
+      activity.vote(namePattern(claim.name))
       if (claim.isAdmitted) activity.created++
       return activity
     }

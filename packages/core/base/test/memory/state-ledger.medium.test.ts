@@ -117,3 +117,14 @@ test('a flood that retries each of its names does not regain its allowance', () 
   for (let step = 0; step < 15_000; step++) broker.create(claim('shop', `g-0${step >> 1}`), 500 * step)
   expect(broker.usedBytes - usedBytes).toBeLessThanOrEqual(1000)
 })
+
+test.each([
+  ['cart-*', (random: SeededRandom): string => `cart-${hex(random)}`],
+  ['*', letters],
+])('a flood is reported as %s after a neighbour with the same client ID has made a claim', (names, draw) => {
+  const broker = new Broker()
+  const random = new SeededRandom(1)
+  for (let at = 0; at < 100; at++) broker.create(claim('rdkafka', draw(random)))
+  broker.create(claim('rdkafka', 'billing-v2'))
+  expect(broker.ledger.report(0).top).toMatchObject([{ names }])
+})
