@@ -93,6 +93,7 @@ it('a node starts with more groups than it can load, and serves the others once 
   using _ = limitState(undefined, { groups: 50_000, total: 100_000 })
   await cluster.start(1)
   await expect.poll(() => report('groups')?.unloadedPartitions, WAIT).toHaveLength(2)
+  expect(await group('lag')).toMatchObject({ code: 1, stderr: expect.stringContaining('2 coordinator partitions') })
   expect(await listed('prune', 'checkout-*', '--idle-for', '0')).toHaveLength(200)
   expect(await cluster.client.admin.groups.list()).toMatchObject([{ groupId: 'shop' }])
   expect(await cluster.client.admin.groups.offsets('shop')).toMatchObject([{ offset: 7 }])

@@ -129,16 +129,28 @@ async function findRetries(
   return new Map(found.map((retries) => [retries.group, retries]))
 }
 
+/** The response of `/groups`. Older nodes send only the groups. */
+interface NodeGroups {
+  readonly groups: readonly GroupSummary[]
+  readonly unmonitored?: number
+  readonly unloadedPartitions?: number
+}
+
+/** Returns an error if the groups of a node are missing, in whole or in part. */
+function listingErrors(response: PromiseSettledResult<NodeGroups>): readonly MillraceError[] {
+  if (response.status === 'rejected') return [response.reason as MillraceError]
+  const { unloadedPartitions = 0 } = response.value
+  if (unloadedPartitions === 0) return []
+  const message = `Groups are missing, because a broker has no memory to load ${pluralize(unloadedPartitions, 'coordinator partition')}.`
+  return [new MillraceError('UNREACHABLE', message, { fix: 'For details: millrace doctor' })]
+}
+
 /**
- * Shows the groups that each node coordinates. If a node does not respond, prints the other nodes' groups and then
- * fails.
+ * Shows the groups that each node coordinates. If a node does not respond or cannot load its groups, prints the other
+ * groups and then fails.
  */
 async function showAll(endpoints: readonly HttpEndpoint[], options: LagOptions): Promise<void> {
-  const responses = await Promise.allSettled(
-    endpoints.map((endpoint) =>
-      getJson<{ readonly groups: readonly GroupSummary[]; readonly unmonitored?: number }>(endpoint, '/groups'),
-    ),
-  )
+  const responses = await Promise.allSettled(endpoints.map((endpoint) => getJson<NodeGroups>(endpoint, '/groups')))
   const summaries = responses
     .flatMap((response) => (response.status === 'fulfilled' ? response.value.groups : []))
     .toSorted((a, b) => (a.group < b.group ? -1 : 1))
@@ -153,9 +165,7 @@ async function showAll(endpoints: readonly HttpEndpoint[], options: LagOptions):
     options,
   )
   const groups = summaries.map((summary) => ({ ...summary, retries: retries.get(summary.group) }))
-  const failed = responses
-    .filter((response) => response.status === 'rejected')
-    .map(({ reason }) => reason as MillraceError)
+  const failed = responses.flatMap(listingErrors)
   const [first] = failed
   if (options.json === true) for (const group of groups) printJson(group)
   else if (groups.length > 0) printSummaries(groups)

@@ -161,6 +161,7 @@ function listGroups(broker: Broker): object {
     surveyedAt: isoTime(broker.lags.scannedMs),
     groups: Array.from(broker.lags.all(), groupSummary),
     unmonitored: broker.lags.unmonitored,
+    unloadedPartitions: broker.stateReports().find(({ kind }) => kind === 'groups')?.unloadedPartitions.length ?? 0,
     otherNodes: [...image.brokers.values()]
       .filter(({ id, fenced }) => id !== config.nodeId && !fenced)
       .map(({ id }) => ({ node: id, url: nodeUrl(broker, id) })),
