@@ -106,7 +106,8 @@ export async function prepareTopics(
 
 /**
  * Returns the deleted changelogs and outputs for which the tasks must wait. A new topic would block the undelete of the
- * old one, so it is created only if the cluster is known to have no backups.
+ * old one, so none is created if the cluster has backups. The standard ACLs do not reveal whether it has. In that case
+ * only outputs are created, because tasks can continue with a new output, but refuse a new changelog.
  */
 async function findAwaited(
   { admin }: Client,
@@ -122,17 +123,20 @@ async function findAwaited(
   const commits = deleted.length === 0 ? [] : await admin.groups.offsets(application)
   // An operator who has also reset the offsets wants the application to start over.
   if (commits.every((commit) => commit.offset === 0 || wasSetManually(commit))) return []
-  const mayHaveBackups = (): Promise<boolean> =>
-    admin.backupStatus().then(
-      (status) => status !== null,
-      () => true,
-    )
-  const waits = strictGuards || (await mayHaveBackups())
+  const backups = await admin.backupStatus().then(
+    (status) => (status === null ? 'none' : 'some'),
+    () => 'unknown',
+  )
+  const awaited: string[] = []
   for (const topic of deleted) {
-    const advice = `its tasks wait for it: run "millrace topic undelete ${topic}", or create it yourself`
+    const isInternal = internalTopics.some(({ name }) => name === topic)
+    const waits = strictGuards || backups === 'some' || (backups === 'unknown' && isInternal)
+    const otherwise = isInternal ? 'rename its step and add the old name to dropState' : 'create it yourself'
+    const advice = `its tasks wait for it: run "millrace topic undelete ${topic}", or ${otherwise}`
     log.warn({}, `the topic ${topic} was deleted, and ${waits ? advice : 'is created again without its records'}`)
+    if (waits) awaited.push(topic)
   }
-  return waits ? deleted : []
+  return awaited
 }
 
 /**

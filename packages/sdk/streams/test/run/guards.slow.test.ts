@@ -1,5 +1,6 @@
 import { json, text } from '@millrace/client'
 import { type App, count, streams } from '@millrace/streams'
+import type { TestCluster, TestClusterOptions } from '@millrace/testing'
 import { expect, it, vi } from 'vitest'
 import { LOG } from './application.ts'
 import { startCluster, startWorker, stateFolder } from './workers.ts'
@@ -15,22 +16,47 @@ function tally(): App {
 }
 
 /** Starts a cluster with backups, on which a worker has counted one ride. */
-async function afterOneRide() {
-  const cluster = await startCluster({ tieredStorage: true, topics: { rides: { records: [RIDE] } }, timeoutMs: 60_000 })
+async function afterOneRide(options: TestClusterOptions = {}): Promise<TestCluster> {
+  const topics = { rides: { records: [RIDE] } }
+  const cluster = await startCluster({ tieredStorage: true, topics, timeoutMs: 60_000, ...options })
   await using _ = await startWorker(cluster, tally(), { stateDir: await stateFolder() })
   await cluster.records('totals', { count: 1 })
   return cluster
 }
 
-it.each(['totals', CHANGELOG])('a worker that starts while %s is deleted waits for the undelete', async (topic) => {
-  await using cluster = await afterOneRide()
+/** Does the same as `millrace group reset-offsets tally --all-topics --to-current`. */
+async function acceptLoss({ client: { admin } }: TestCluster): Promise<void> {
+  const commits = await admin.groups.offsets('tally')
+  await admin.groups.alterOffsets(
+    'tally',
+    commits.map(({ topic, partition, offset }) => ({ topic, partition, offset })),
+  )
+}
+
+it.each([
+  { topic: 'totals', secured: false, strictGuards: false },
+  { topic: 'totals', secured: true, strictGuards: true },
+  { topic: CHANGELOG, secured: false, strictGuards: false },
+  { topic: CHANGELOG, secured: true, strictGuards: false },
+])('a worker that starts without a topic waits for the undelete: %j', async ({ topic, secured, strictGuards }) => {
+  await using cluster = await afterOneRide({ secured })
   await cluster.client.admin.backUpAndDeleteTopic(topic)
   await cluster.send('rides', [RIDE])
-  await using worker = await startWorker(cluster, tally(), { stateDir: await stateFolder(), log: LOG })
+  await using worker = await startWorker(cluster, tally(), { stateDir: await stateFolder(), strictGuards, log: LOG })
   await expect.poll(() => worker.health().reason, { ...POLL, interval: 10 }).toContain(topic)
   expect(worker.health().live).toBe(true)
   await cluster.client.admin.undeleteTopic(topic)
   expect((await cluster.records('totals', { count: 2 })).at(-1)?.value).toBe('{"n":2}')
+})
+
+it('a worker that may not see the backups warns and creates a deleted output again', async () => {
+  await using cluster = await afterOneRide({ secured: true })
+  await cluster.client.admin.backUpAndDeleteTopic('totals')
+  await cluster.send('rides', [RIDE])
+  const log = { ...LOG, warn: vi.fn<typeof LOG.warn>() }
+  await using _ = await startWorker(cluster, tally(), { stateDir: await stateFolder(), log })
+  expect(log.warn).toHaveBeenCalledWith({}, expect.stringContaining('totals was deleted, and is created again'))
+  expect(await cluster.records('totals', { count: 1 })).toMatchObject([{ value: '{"n":2}' }])
 })
 
 it('a task refuses a changelog that has lost records, until the operator accepts the loss', async () => {
@@ -47,10 +73,32 @@ it('a task refuses a changelog that has lost records, until the operator accepts
   await using refused = await start()
   await expect(refused.finished).rejects.toThrow(`${CHANGELOG} has lost state`)
   expect(refused.health()).toMatchObject({ ready: false, live: false })
-  await admin.deleteTopic('tally-topology')
+  await expect(refused.finished).rejects.toHaveProperty('fix', expect.stringContaining('--all-topics --to-current'))
+  await acceptLoss(cluster)
   await using _ = await start()
   await cluster.send('rides', [RIDE])
   expect((await cluster.records('totals', { count: 3 })).at(-1)?.value).toBe('{"n":2}')
+})
+
+it('a step keeps its new state after its changelog was cut to before its start offset', async () => {
+  await using cluster = await afterOneRide()
+  const { admin } = cluster.client
+  let rides = 1
+  const ride = async (app: App, dropState: string[] = []): Promise<unknown> => {
+    await using _ = await startWorker(cluster, app, { stateDir: await stateFolder(), dropState, log: LOG })
+    await cluster.send('rides', [RIDE])
+    return (await cluster.records('totals', { count: ++rides })).at(-1)?.value
+  }
+  const stateless = streams('tally')
+  stateless.stream('rides').to('totals')
+  await admin.backUpCluster()
+  await ride(tally())
+  await ride(stateless, ['counts'])
+  await ride(tally())
+  await admin.deleteTopic(CHANGELOG)
+  await admin.undeleteTopic(CHANGELOG)
+  await acceptLoss(cluster)
+  expect([await ride(tally()), await ride(tally())]).toEqual(['{"n":1}', '{"n":2}'])
 })
 
 it('warns about the records that onOutOfRange skips', async () => {

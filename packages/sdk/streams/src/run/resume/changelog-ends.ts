@@ -42,7 +42,7 @@ export function checkChangelogEnds(facts: ResumeFacts, { added = [] }: Progress)
         'REQUEST_REFUSED',
         `The changelog ${topic} has lost state: its partition ${partition} ends at offset ${latest}, but had reached offset ${end} at the task's last commit.`,
         {
-          fix: `Restore it from a backup that has its records. To start its step without state, rename the step and add the old name to dropState. To continue with the incomplete state, delete the topic ${stored}.`,
+          fix: `Restore it from a backup that has its records. To start its step without state, rename the step and add the old name to dropState. To continue with the incomplete state, stop all workers and run "millrace group reset-offsets ${topology.name} --all-topics --to-current".`,
         },
       )
     }

@@ -145,8 +145,11 @@ function upstreamNodes({ nodes }: SubTopology, step: string): Node[] {
 /** Determines which range of each changelog belongs to the current steps. */
 export function resolveStartOffsets(facts: StoreFacts): StoreStartOffsets {
   const ids = storeIds(facts.subTopology)
-  const start = (store: StoreSpec): number =>
-    facts.startOffsets?.[ids.get(store.name) ?? ''] ?? defaultStartOffset(facts, store)
+  const start = (store: StoreSpec): number => {
+    const offset = facts.startOffsets?.[ids.get(store.name) ?? ''] ?? defaultStartOffset(facts, store)
+    // A changelog that has lost records can end before that offset, and a restore would then skip the next changes.
+    return Math.min(offset, facts.logs.get(changelogTopic(facts.topology.name, store))?.latest ?? offset)
+  }
   return Object.fromEntries(facts.subTopology.stores.map((store) => [store.name, start(store)]))
 }
 

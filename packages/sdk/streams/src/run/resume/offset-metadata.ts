@@ -46,7 +46,7 @@ export interface CommitMetadata {
 /** Lower bounds for the end offsets of a task's changelogs, keyed by store ID. */
 export interface ChangelogEnds {
   readonly offsets: Readonly<Record<string, number>>
-  /** The ID of the topology's topic. An operator accepts a loss of state by deleting that topic. */
+  /** The ID of the topology's topic. If a restore has emptied it, an operator accepts the loss by deleting it. */
   readonly topologyId: string
 }
 
