@@ -1,4 +1,4 @@
-import { Draw, ErrorCode, type StateKind, type StateReport, type World } from '@millrace/base'
+import { Draw, ErrorCode, STATE_BUDGETS, type StateKind, type StateReport, type World } from '@millrace/base'
 import { type Incarnation, SimClock } from '@millrace/sim-world'
 import { assertInvariant } from '../../invariants/assert-invariant.ts'
 import { OffsetCommitter } from '../../workload/groups/offset-committer.ts'
@@ -46,12 +46,14 @@ export class FloodsRun implements ScenarioRun {
     this.deps = deps
     this.draw = draw
     this.machines = new Machines(context, REQUEST_TIMEOUT_MS)
+    const groups = draw.between(256, 512) * KIB
     this.budgets = {
       producers: draw.between(32, 64) * KIB,
       abortedTransactions: draw.between(1, 4) * KIB,
-      groups: draw.between(256, 512) * KIB,
+      groups,
       transactionalIds: draw.between(64, 128) * KIB,
-      queues: draw.between(64, 256) * KIB,
+      // Queue state is admitted through the budget for groups, so the two keep the ratio that every node has.
+      queues: Math.floor((groups * STATE_BUDGETS.queues) / STATE_BUDGETS.groups),
       schedules: draw.between(256, 512) * KIB,
       topics: draw.between(256, 512) * KIB,
     }
