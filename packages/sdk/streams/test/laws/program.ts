@@ -109,7 +109,7 @@ export class Program {
     return (value, record) => {
       check(step, value)
       if (part === 'headers') return record.headers[0]?.value?.[0] ?? 0
-      return part === 'key' ? value.x + String(record.key as string | null).length : value.x
+      return part === 'key' ? value.x + (typeof record.key === 'string' ? record.key : 'null').length : value.x
     }
   }
 
