@@ -53,8 +53,15 @@ export function removableByDemotion(image: ClusterImage, records: readonly Metad
   const changed = records.flatMap(({ name, value }) =>
     name === 'brokerChange' || name === 'registerBroker' ? value.brokerId : [],
   )
-  if (changed.length === 0 && !records.some(({ name }) => name === 'brokerDemotion')) return []
+  if (!records.some(changesBrokerState)) return []
   return demotedBrokers(image).flatMap(({ id, fullDirectories }) =>
     changed.includes(id) || fullDirectories.length > 0 ? [] : id,
   )
+}
+
+/** A record that only notes directory generations changes no ISR, but can share an entry with a leader's request. */
+function changesBrokerState({ name, value }: MetadataRecord): boolean {
+  if (name !== 'brokerChange') return name === 'registerBroker' || name === 'brokerDemotion'
+  const { fenced, shuttingDown, directories, offlineDirectories, fullDirectories } = value
+  return fenced !== -1 || shuttingDown !== -1 || (directories ?? offlineDirectories ?? fullDirectories) !== null
 }
