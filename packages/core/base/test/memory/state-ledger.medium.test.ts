@@ -123,7 +123,7 @@ test.each([
   ['*', letters],
 ])('a flood is reported as %s after a neighbour with the same client ID has made a claim', (names, draw) => {
   const broker = new Broker()
-  const random = new SeededRandom(1)
+  const random = new SeededRandom('1')
   for (let at = 0; at < 100; at++) broker.create(claim('rdkafka', draw(random)))
   broker.create(claim('rdkafka', 'billing-v2'))
   expect(broker.ledger.report(0).top).toMatchObject([{ names }])
