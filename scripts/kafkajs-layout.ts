@@ -105,7 +105,12 @@ function withEnums(declarations: string): string {
 /** A declaration file that TypeScript 4.5 can read, with `any` for the types of the client. */
 function withoutClient(declarations: string): string {
   const text = declarations
-    .replaceAll(/^import .*?(\w+) \} from '(?:\.\.\/)+client\/.*$/gm, 'type $1 = any;')
+    .replaceAll(/^import .*?\{ (.*) \} from '(?:\.\.\/)+client\/.*$/gm, (_, names: string) =>
+      names
+        .split(', ')
+        .map((name) => name.replace(/^.*?(\w+)$/, 'type $1 = any;'))
+        .join('\n'),
+    )
     .replaceAll('export type *', 'export *')
     .replaceAll(/\.cjs(?=['"])/g, '')
   return `/// <reference types="node" />\n${text}export {};\n`
