@@ -4,7 +4,7 @@ import type { GroupConsumer, NewOffset, TopicPartition } from '@millrace/client'
 /** The offsets that a `Kafka` instance's transactions have committed, so that `uncommittedOffsets()` can omit them. */
 export class TransactionOffsets {
   /** The running consumers, each with its group. */
-  readonly members = new Map<GroupConsumer, string>()
+  readonly members: Map<GroupConsumer, string> = new Map()
   private readonly byGroup = new Map<string, Map<string, number>>()
 
   add(group: string, offsets: Iterable<NewOffset>): void {
