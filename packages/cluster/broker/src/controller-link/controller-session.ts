@@ -2,7 +2,6 @@ import {
   type Address,
   afterTicks,
   ErrorCode,
-  exponentialBackoff,
   HEALTH,
   type Logger,
   type PeerHandler,
@@ -12,6 +11,7 @@ import {
 } from '@millrace/base'
 import { BrokerFrame, ControllerFrame, Hello, PROTOCOL_VERSION, RpcDecodeError } from '@millrace/rpc'
 import { Backoff } from '../backoff.ts'
+import { ControllerSearch } from './controller-search.ts'
 import { HeartbeatConfirmations } from './heartbeat-confirmations.ts'
 import { type KnownController, KnownControllers, type KnownControllersConfig } from './known-controllers.ts'
 import type { ControllerFrameOf, ControllerSessionHandler } from './session-handler.ts'
@@ -22,8 +22,6 @@ export interface ControllerSessionConfig extends KnownControllersConfig {
 
 type Phase = 'idle' | 'registering' | 'active' | 'ended'
 
-/** How long to wait for a controller's hello before trying the next controller. It doubles while none responds. */
-const HELLO_TIMEOUT_US = { first: 1_000_000, max: 8_000_000 }
 const REGISTER_TIMEOUT_US = 5_000_000
 /** No extra heartbeat is sent while this many are unanswered, so that they cannot pile up at a busy controller. */
 const MAX_UNANSWERED = 4
@@ -45,18 +43,18 @@ export class ControllerSession {
   private readonly log: Logger
   private readonly backoff: Backoff
   private readonly controllers: KnownControllers
+  private readonly search: ControllerSearch
   private phase: Phase = 'idle'
   private stream: PeerStream | null = null
   private connection = 0
   private target = -1
+  private targetAddress: Address | null = null
   private avoided: { readonly id: number; readonly untilUs: number } | null = null
   /** The time of the controller's last message. */
   private contactUs = 0
   private highestTerm = -1
   /** The number of redirects followed without a delay. It is limited, because two nodes may redirect to each other. */
   private redirects = 0
-  /** Connection attempts without a response since the last registration. */
-  private failures = 0
   private retryTimer: Timer | null = null
   private registerTimer: Timer | null = null
   private heartbeatTimer: Timer | null = null
@@ -79,6 +77,7 @@ export class ControllerSession {
     this.log = world.log
     this.backoff = new Backoff(world.random)
     this.controllers = new KnownControllers(world, config)
+    this.search = new ControllerSearch(this.controllers)
   }
 
   /** Returns the last known address of a controller. */
@@ -174,7 +173,7 @@ export class ControllerSession {
     this.retry()
   }
 
-  private connect(controller: KnownController, helloTimeoutUs?: number): void {
+  private connect(controller: KnownController, helloTimeoutUs = this.search.fullTimeoutUs): void {
     if (this.phase !== 'idle') return
     this.retryTimer?.cancel()
     this.retryTimer = null
@@ -184,6 +183,7 @@ export class ControllerSession {
     }
     this.phase = 'registering'
     this.target = controller.id
+    this.targetAddress = controller.address
     const connection = ++this.connection
     this.stream = this.world.peers.open(
       controller.address,
@@ -192,14 +192,14 @@ export class ControllerSession {
       this.streamHandler(connection),
     )
     this.stream.send(BrokerFrame.encode({ kind: 'register', ...this.handler.register() }))
-    this.waitFor(helloTimeoutUs ?? exponentialBackoff(HELLO_TIMEOUT_US, this.failures))
+    this.waitFor(helloTimeoutUs)
   }
 
   private waitFor(timeoutUs: number): void {
     this.registerTimer?.cancel()
     this.registerTimer = afterTicks(this.world.timers, { delayUs: timeoutUs }, () => {
       this.log.warn({ controller: this.target }, 'controller does not respond: trying the next one')
-      this.failures++
+      if (this.targetAddress !== null) this.search.timedOut(this.targetAddress)
       this.disconnect('no response')
       this.retry()
     })
@@ -273,11 +273,10 @@ export class ControllerSession {
     this.disconnect('not the leader')
     const named = this.controllers.find(leaderId)
     if (named === undefined) {
-      // The quorum is electing a controller. That is quick, so go back to the shortest retry delay. The next node
-      // may be the frozen one that caused the election, so it gets the shortest timeout. If it is only slow and wins,
-      // its voters redirect us to it with the full timeout.
+      // The quorum is electing a controller. That is quick, so go back to the shortest retry delay.
       this.backoff.reset()
-      return this.retry(HELLO_TIMEOUT_US.first)
+      this.search.electionReported(term, this.contactUs)
+      return this.retry()
     }
     if (term < this.highestTerm) return this.retry()
     this.redirects = newer ? 0 : this.redirects + 1
@@ -304,7 +303,7 @@ export class ControllerSession {
     this.registerTimer?.cancel()
     this.phase = 'active'
     this.redirects = 0
-    this.failures = 0
+    this.search.registered()
     this.log.info(
       { controller: this.target, term: frame.term, brokerEpoch: frame.brokerEpoch },
       'registered with controller',
@@ -396,12 +395,13 @@ export class ControllerSession {
     if (wasActive) this.handler.lost()
   }
 
-  private retry(helloTimeoutUs?: number): void {
+  private retry(): void {
     if (this.phase !== 'idle' || this.retryTimer !== null) return
     this.retryTimer = this.world.timers.after(this.backoff.nextUs(), () => {
       this.retryTimer = null
       this.redirects = 0
-      this.connect(this.controllers.nextCandidate(), helloTimeoutUs)
+      const { controller, timeoutUs } = this.search.next(this.world.clock.monotonicUs())
+      this.connect(controller, timeoutUs)
     })
   }
 }
