@@ -22,7 +22,7 @@ import type { CommittedMetadata } from './committed-metadata.ts'
 import { HandoverRequests } from './handover-requests.ts'
 import { ClusterHealth } from './health/cluster-health.ts'
 import { LeaderBalance } from './leader-balance.ts'
-import { type Absences, Liveness, type LivenessConfig } from './liveness.ts'
+import { type Absences, type LastTerm, Liveness, type LivenessConfig } from './liveness.ts'
 import { Proposals, type Rejected } from './proposals.ts'
 import type { Quorum } from './quorum/types.ts'
 import { ReliefDeadlines } from './relief-deadlines.ts'
@@ -38,8 +38,7 @@ export interface ActiveControllerDeps {
   readonly clusterId: string
   readonly term: number
   readonly previousLeader: number | null
-  /** The absences of this node's last term as the active controller, unless they have expired. */
-  readonly absences: Absences | null
+  readonly lastTerm: LastTerm | null
   /** Called when the quorum rejects an entry. This node must then stop making decisions in this term. */
   readonly rejected: Rejected
 }
@@ -146,7 +145,7 @@ export class ActiveController {
       nodesBelow(this.image, quorum.controllerLevels, NEWEST_LEVEL).length === 0
     const start = { term: this.term, index: quorum.status.commitIndex }
     this.proposals.submit({ kind: 'formCluster', clusterId, isFinalized, start }, () => {})
-    this.liveness.start(this.deps.previousLeader, this.deps.absences)
+    this.liveness.start(this.deps.previousLeader, this.deps.lastTerm)
     this.leaderless.start()
     this.balance.start()
     this.balancing.wake()

@@ -1,4 +1,4 @@
-import { assert, ErrorCode, HEALTH } from '@millrace/base'
+import { assert, ErrorCode } from '@millrace/base'
 import type { Accepted, Done, Lane, PeerHandler, PeerStream, Refusal, Steps, Uuid, World } from '@millrace/base'
 import type { Properties } from '@millrace/settings'
 import {
@@ -13,7 +13,7 @@ import type { RaftView } from '@millrace/raft'
 import { ControllerFrame, Hello, OLDEST_PROTOCOL_VERSION, PROTOCOL_VERSION } from '@millrace/rpc'
 import { ActiveController } from './active-controller.ts'
 import { CommittedMetadata } from './committed-metadata.ts'
-import type { Absences, LivenessConfig } from './liveness.ts'
+import type { LastTerm, LivenessConfig } from './liveness.ts'
 import { createQuorum } from './quorum/quorum.ts'
 import type { Leadership, Quorum, QuorumConfig, QuorumListener, QuorumStatus, VoterAddress } from './quorum/types.ts'
 import { flatAddresses } from './quorum/voters-codec.ts'
@@ -103,8 +103,7 @@ class ControllerNode implements Controller, QuorumListener {
    * knows its predecessor.
    */
   private previousLeader: number | null = null
-  /** The absences at the end of this node's last term as the active controller. */
-  private lastTerm: { readonly absences: Absences; readonly endedUs: number } | null = null
+  private lastTerm: LastTerm | null = null
   private reportedLevel: number | null = null
   private stopped = false
 
@@ -245,7 +244,7 @@ class ControllerNode implements Controller, QuorumListener {
       clusterId,
       term,
       previousLeader: this.previousLeader,
-      absences: this.recentAbsences(),
+      lastTerm: this.lastTerm,
       rejected: (proposedIndex) => this.rejected(term, proposedIndex),
     })
     this.previousLeader = null
@@ -255,14 +254,6 @@ class ControllerNode implements Controller, QuorumListener {
   /** Stops the node when a committed entry cannot be applied. Either a newer release wrote it, or there is a bug. */
   private cannotApply(error: unknown): void {
     this.world.fatal('broken-invariant', error)
-  }
-
-  /** Absences expire once another controller has had the time to fence those brokers. */
-  private recentAbsences(): Absences | null {
-    if (this.lastTerm === null) return null
-    const ageMs = (this.world.clock.monotonicUs() - this.lastTerm.endedUs) / 1000
-    const isRecent = ageMs < HEALTH.absenceSessions * this.config.sessionTimeoutMs
-    return isRecent || this.previousLeader === null ? this.lastTerm.absences : null
   }
 
   private livenessConfig(): LivenessConfig {

@@ -31,6 +31,12 @@ export interface LivenessActions {
 /** How long each broker incarnation has been awaited in vain, in microseconds. */
 export type Absences = ReadonlyMap<string, number>
 
+/** What a controller remembers of its last term as the active controller. */
+export interface LastTerm {
+  readonly absences: Absences
+  readonly endedUs: number
+}
+
 /** What is known of one incarnation of a broker. */
 interface BrokerLiveness {
   readonly incarnationId: string
@@ -116,17 +122,13 @@ export class Liveness {
 
   /**
    * Starts watching the brokers in the metadata. The previous controller's node may be dead, so it is probed
-   * immediately. A controller that was active recently goes on counting `absences`. Otherwise a frozen broker would
-   * never be fenced while the quorum is so unstable that each term is shorter than a session.
+   * immediately.
    */
-  start(previousLeader: number | null, absences: Absences | null): void {
+  start(previousLeader: number | null, lastTerm: LastTerm | null): void {
     for (const broker of this.actions.image.brokers.values())
       if (!broker.fenced) this.brokers.set(broker.id, newLiveness(broker.incarnationId, false))
-    // An absent broker may have returned in another controller's term, so it gets the usual time to connect.
-    const { sessionTimeoutMs, takeoverMs } = this.config
-    const maxSilentUs = previousLeader === null ? Infinity : Math.max(0, sessionTimeoutMs - takeoverMs) * 1000
     for (const [id, broker] of this.brokers) {
-      broker.silentUs = Math.min(absences?.get(broker.incarnationId) ?? 0, maxSilentUs)
+      if (lastTerm !== null) broker.silentUs = this.inheritedSilenceUs(broker, lastTerm, previousLeader)
       this.awaited.add(id)
     }
     if (this.awaited.size === 0) this.actions.allAccountedFor()
@@ -193,6 +195,23 @@ export class Liveness {
     const same =
       old !== undefined && newAddress !== undefined && old.host === newAddress.host && old.port === newAddress.port
     return !same && !registered.fenced
+  }
+
+  /**
+   * Continues the silence of a broker that missed this controller's last term. Otherwise a frozen broker would never be
+   * fenced while the quorum is so unstable that each term is shorter than a session.
+   */
+  private inheritedSilenceUs(broker: BrokerLiveness, lastTerm: LastTerm, previousLeader: number | null): number {
+    const sessionUs = this.config.sessionTimeoutMs * 1000
+    const takeoverUs = this.config.takeoverMs * 1000
+    const absentUs = lastTerm.absences.get(broker.incarnationId) ?? 0
+    const gapUs = this.world.clock.monotonicUs() - lastTerm.endedUs
+    // In another controller's term, the broker may have returned.
+    const provenUs = previousLeader === null ? absentUs : 0
+    if (gapUs >= HEALTH.absenceSessions * sessionUs) return provenUs
+    // The time between the terms counts once the broker has had its chance to connect, and leaves it another one.
+    const presumedUs = absentUs >= takeoverUs ? absentUs + gapUs : absentUs
+    return Math.max(provenUs, Math.min(presumedUs, sessionUs - takeoverUs))
   }
 
   private count(): void {

@@ -222,6 +222,22 @@ describe('a new controller', () => {
     expect([fenced(cluster, 1), fenced(cluster, 2)]).toEqual([isFenced, false])
   })
 
+  test.each([
+    [1_600, true],
+    [600, false],
+  ])('counts the election after a missed term of %i ms as silence: %s', (termMs, isFenced) => {
+    const { cluster } = takenOver()
+    cluster.quorum.lead()
+    cluster.time.pass(termMs)
+    cluster.quorum.follow(null)
+    cluster.time.pass(10_000)
+    cluster.quorum.lead()
+    cluster.time.pass(900)
+    expect(fenced(cluster, 1)).toBe(false)
+    cluster.time.pass(700)
+    expect(fenced(cluster, 1)).toBe(isFenced)
+  })
+
   test('lets a broker connect that was absent for most of a session before another controller served it', () => {
     const { cluster, one } = takenOver()
     cluster.quorum.lead()
