@@ -14,10 +14,15 @@ import type { SinkVerifier, SourceVerifier } from './verifier.ts'
 /** A configuration as Kafka Connect's REST API represents it. */
 export type Properties = Readonly<Record<string, string>>
 
-/** A validation error in a configuration. */
+/** A validation error or warning in a configuration. */
 export interface ConfigProblem {
   readonly key: string
   readonly message: string
+  /**
+   * A warning appears in the validation result and in the connector's status, but the connector runs, unless it has
+   * `strict.guards.enable=true`. Default: `error`.
+   */
+  readonly severity?: 'error' | 'warning'
 }
 
 /** The context passed to a connector's functions along with its configuration. */

@@ -137,9 +137,9 @@ interface Validated {
   }[]
 }
 
-/** Extracts the parts of each key definition that consoles use, skipping converter and plugin version keys. */
+/** Extracts the parts of each key definition that consoles use, skipping the keys that only one side has. */
 function definitions(all: readonly Definition[]): object {
-  const shared = all.filter(({ name }) => !/plugin\.version$|^(key|value|header)\.converter/.test(name))
+  const shared = all.filter(({ name }) => !/plugin\.version$|^strict\.|^(key|value|header)\.converter/.test(name))
   return Object.fromEntries(
     shared.map(({ name, type, required, default_value: given, importance, group }) => [
       name,

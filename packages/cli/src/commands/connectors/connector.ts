@@ -46,7 +46,8 @@ export async function listConnectors(options: WorkerOptions): Promise<void> {
   if (statuses.length === 0) return printError('There are no connectors.\n')
   const rows = statuses.map(({ name, type, connector, tasks }) => {
     const running = tasks.filter(({ state }) => state === 'RUNNING').length
-    return [name, type, connector.state, `${running}/${tasks.length}`, firstError({ connector, tasks }) ?? '']
+    const problem = firstError({ connector, tasks }) ?? connector.detail?.split('\n', 1)[0] ?? ''
+    return [name, type, connector.state, `${running}/${tasks.length}`, problem]
   })
   printTable(['CONNECTOR', 'TYPE', 'STATE', 'TASKS', 'PROBLEM'], rows)
 }
@@ -127,6 +128,7 @@ export async function connectorStatus(name: string, options: WorkerOptions): Pro
   if (options.json === true) printJson(status)
   else {
     print(`${displayName(name)} (${type}): ${connector.state}\n`)
+    if (connector.detail !== undefined) print(`${connector.detail}\n`)
     const rows = tasks.map((task) => [String(task.id), task.state, task.worker_id, task.detail ?? ''])
     if (rows.length > 0) printTable(['TASK', 'STATE', 'WORKER', 'DETAIL'], rows)
     for (const { who, trace } of collectTraces(status)) print(`\n${who} has failed:\n${trace}\n`)

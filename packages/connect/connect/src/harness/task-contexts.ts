@@ -3,6 +3,7 @@ import type { ConfigKeys, ConfigOf } from '../config.ts'
 import type { Connector, Properties, TaskContext } from '../connector.ts'
 import { COMMON_KEYS } from '../settings/common-keys.ts'
 import { validConfig } from '../settings/config-values.ts'
+import { checkProblems } from '../settings/guards.ts'
 import { ErrorHandling } from '../tasks/error-handling.ts'
 
 /** Options of the harness. */
@@ -55,7 +56,7 @@ export class TaskContexts<Keys extends ConfigKeys> implements TaskReports {
     const { connector, properties, signal } = this
     const config = validConfig(connector.config, properties)
     const problems = (await connector.validate?.(config, { properties, signal })) ?? []
-    if (problems.length > 0) throw new Error(problems.map(({ key, message }) => `${key}: ${message}`).join('\n'))
+    for (const warning of checkProblems(problems, properties)) this.options.log?.('warn', warning, {})
     const max = this.options.tasksMax ?? 1
     const configs = (await connector.taskConfigs?.(config, { properties, signal, most: max })) ?? [{}]
     return configs.map((own, task) => this.context({ ...properties, ...own }, task))

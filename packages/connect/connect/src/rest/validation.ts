@@ -5,6 +5,7 @@ import { converterOf } from '../converters/converters.ts'
 import { REGISTRY_URL } from '../converters/schema-ids.ts'
 import { SINK_KEYS, SOURCE_KEYS } from '../settings/common-keys.ts'
 import { parseConfig } from '../settings/config-values.ts'
+import { isError } from '../settings/guards.ts'
 import { aliases, transformChain } from '../transforms/chain.ts'
 import { javaRegex } from '../transforms/java-regex.ts'
 import { connectorClassName, connectorNames } from '../plugins.ts'
@@ -41,6 +42,8 @@ interface KeyValue {
   readonly value: string | null
   readonly recommended_values: readonly string[]
   readonly errors: readonly string[]
+  /** The risks that do not stop the connector, if there are any. Kafka Connect has no such field. */
+  readonly warnings?: readonly string[]
   readonly visible: boolean
 }
 
@@ -61,20 +64,26 @@ export async function validateConfig(
   ])
   if (problems.length === 0) problems.push(...(await connectionProblems(worker, connector, properties)))
   if (problems.length === 0) problems.push(...(await connectorProblems(connector, properties)))
-  const errors = Map.groupBy(problems, ({ key }) => key)
-  const names = [...new Set([...Object.keys(keys), ...errors.keys()])]
+  problems.push(...transformChain(properties).warnings)
+  const errors = problems.filter((problem) => isError(problem, properties))
+  const warnings = problems.filter((problem) => !isError(problem, properties))
+  const messages = (list: readonly ConfigProblem[], name: string): readonly string[] =>
+    list.filter(({ key }) => key === name).map(({ message }) => worker.secrets.redact(message))
+  const names = [...new Set([...Object.keys(keys), ...problems.map(({ key }) => key)])]
   const configs = names.map((name, at) => {
     const key = keys[name] ?? { type: 'STRING', default: null, doc: '' }
     return {
       definition: toKeyDefinition(name, key, at),
       value: toKeyValue(name, key, {
         text: given[name],
-        errors: (errors.get(name) ?? []).map(({ message }) => worker.secrets.redact(message)),
+        errors: messages(errors, name),
+        warnings: messages(warnings, name),
       }),
     }
   })
   const groups = new Set(Object.values(keys).flatMap(({ group }) => group ?? []))
-  return { name: connectorClassName(connector), error_count: errors.size, groups: [...groups], configs }
+  const errorCount = new Set(errors.map(({ key }) => key)).size
+  return { name: connectorClassName(connector), error_count: errorCount, groups: [...groups], configs }
 }
 
 /** Validates a configuration, and throws a REST error if it is invalid. */
@@ -128,7 +137,7 @@ function formatDefault({ default: given }: ConfigKey): string | null {
 function toKeyValue(
   name: string,
   key: ConfigKey,
-  { text, errors }: { text: string | undefined; errors: readonly string[] },
+  { text, errors, warnings }: { text: string | undefined; errors: readonly string[]; warnings: readonly string[] },
 ): KeyValue {
   const isUnreadable = errors.some((message) => /Not a number|either true or false|could not be found/.test(message))
   const shown = isUnreadable ? null : (text ?? formatDefault(key))
@@ -137,6 +146,7 @@ function toKeyValue(
     value: key.type === 'PASSWORD' && shown !== null ? HIDDEN : shown && redactValue(name, shown, {}),
     recommended_values: key.oneOf ?? [],
     errors,
+    ...(warnings.length > 0 && { warnings }),
     visible: true,
   }
 }

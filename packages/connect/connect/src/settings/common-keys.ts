@@ -82,6 +82,14 @@ export const COMMON_KEYS = {
     displayName: 'Reload Action',
     doc: 'It has no effect: the values of config providers are read when a task starts.',
   },
+  'strict.guards.enable': {
+    type: 'BOOLEAN',
+    default: false,
+    importance: 'MEDIUM',
+    group: 'Common',
+    displayName: 'Strict guards',
+    doc: 'Refuse settings that can lose data, instead of only warning about them.',
+  },
   'errors.retry.timeout': {
     type: 'LONG',
     default: 0,

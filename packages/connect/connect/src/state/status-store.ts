@@ -11,7 +11,7 @@ export interface Status {
   readonly generation: number
   /** The error trace of a failed connector or task. */
   readonly trace?: string | null
-  /** The task's own status text. Kafka Connect ignores it. */
+  /** A task's own status text, or a connector's warnings. Kafka Connect ignores it. */
   readonly detail?: string
 }
 

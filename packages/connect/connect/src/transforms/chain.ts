@@ -73,19 +73,21 @@ export function classNames({
 export interface Chain {
   readonly transforms: readonly Transform[]
   readonly problems: readonly ConfigProblem[]
+  readonly warnings: readonly ConfigProblem[]
 }
 
 /** The transformations of a connector, with their predicates, in order. */
 export function transformChain(properties: Properties): Chain {
   const problems: ConfigProblem[] = []
+  const warnings: ConfigProblem[] = []
   const tests = new Map<string, Predicate>()
   for (const alias of aliases(properties['predicates'])) {
-    const test = instantiate(PREDICATES, { prefix: `predicates.${alias}.`, properties, problems })
+    const test = instantiate(PREDICATES, { prefix: `predicates.${alias}.`, properties, problems, warnings })
     if (test !== null) tests.set(alias, test)
   }
   const transforms = aliases(properties['transforms']).flatMap((alias) => {
     const prefix = `transforms.${alias}.`
-    const transform = instantiate(TRANSFORMATIONS, { prefix, properties, problems })
+    const transform = instantiate(TRANSFORMATIONS, { prefix, properties, problems, warnings })
     if (transform === null) return []
     const predicate = properties[`${prefix}predicate`]
     if (predicate === undefined) return [transform]
@@ -96,7 +98,7 @@ export function transformChain(properties: Properties): Chain {
       problems.push({ key: `${prefix}predicate`, message: `Predicate '${predicate}' was not found in 'predicates'` })
     return []
   })
-  return { transforms, problems }
+  return { transforms, problems, warnings }
 }
 
 export function aliases(list: string | undefined): readonly string[] {
@@ -114,11 +116,12 @@ interface ChainContext {
   readonly prefix: string
   readonly properties: Properties
   readonly problems: ConfigProblem[]
+  readonly warnings: ConfigProblem[]
 }
 
 function instantiate<Made>(
   classes: readonly TransformClass<ConfigKeys, Made>[],
-  { prefix, properties, problems }: ChainContext,
+  { prefix, properties, problems, warnings }: ChainContext,
 ): Made | null {
   const name = properties[`${prefix}type`]
   const found = name === undefined ? null : findClass(classes, name)
@@ -135,9 +138,12 @@ function instantiate<Made>(
   const parsed = parseConfig(Object.fromEntries(keys), properties)
   problems.push(...parsed.problems)
   if (parsed.problems.length > 0) return null
-  const config = Object.entries(parsed.values).map(([key, value]) => [key.slice(prefix.length), value] as const)
+  const entries = Object.entries(parsed.values).map(([key, value]) => [key.slice(prefix.length), value] as const)
+  const config = Object.fromEntries(entries) as ConfigOf<ConfigKeys>
+  for (const { key, message } of transformation.warnings?.(config) ?? [])
+    warnings.push({ key: prefix + key, message, severity: 'warning' })
   try {
-    return transformation.create(Object.fromEntries(config) as ConfigOf<ConfigKeys>, part)
+    return transformation.create(config, part)
   } catch (error) {
     const key = error instanceof SettingError ? error.key : 'type'
     problems.push({ key: prefix + key, message: (error as Error).message })

@@ -3,12 +3,14 @@ import { type Data, type Header, isTombstone } from '../record.ts'
 import { type Field, OPTIONAL_STRING, type Schema } from '../schema.ts'
 import { cacheBySchema, type Fields, fieldValue, type TransformClass, withFields } from './transformation.ts'
 
+const MODE = 'delete.tombstone.handling.mode'
+
 const NEW_RECORD_STATE = {
-  'delete.tombstone.handling.mode': {
+  [MODE]: {
     type: 'STRING',
-    default: 'drop',
+    default: null,
     oneOf: ['drop', 'tombstone', 'rewrite', 'rewrite-with-tombstone', 'delete-to-tombstone'],
-    doc: 'How to handle a delete event and the tombstone after it: drop both, keep one tombstone, keep the deleted row with __deleted=true, or keep that and the tombstone.',
+    doc: 'How to handle a delete event and the tombstone after it: drop both, keep one tombstone, keep the deleted row with __deleted=true, or keep that and the tombstone. Default: drop, with a warning.',
   },
   'drop.tombstones': { type: 'BOOLEAN', default: null, doc: 'Older form of delete.tombstone.handling.mode.' },
   'delete.handling.mode': {
@@ -41,7 +43,7 @@ interface DeleteHandling {
   readonly ofDeletion: 'drop' | 'rewrite' | 'tombstone'
 }
 
-const MODES: Readonly<Record<Config['delete.tombstone.handling.mode'], DeleteHandling>> = {
+const MODES: Readonly<Record<NonNullable<Config[typeof MODE]>, DeleteHandling>> = {
   drop: { keepsTombstones: false, ofDeletion: 'drop' },
   tombstone: { keepsTombstones: false, ofDeletion: 'tombstone' },
   rewrite: { keepsTombstones: false, ofDeletion: 'rewrite' },
@@ -62,6 +64,13 @@ export const newRecordState: TransformClass<typeof NEW_RECORD_STATE> = {
   package: 'io.debezium.transforms',
   hasParts: false,
   config: NEW_RECORD_STATE,
+  warnings(config) {
+    // With the older settings, a user has either chosen how to handle deletes, or gets their tombstones.
+    if (config[MODE] !== null || config['delete.handling.mode'] !== null || config['drop.tombstones'] === false)
+      return []
+    const message = `ExtractNewRecordState drops deletes, so deleted rows stay in topics and sinks. Set ${MODE} to tombstone, which is Debezium's default, or to drop if you want no deletes.`
+    return [{ key: MODE, message }]
+  },
   create(config) {
     const deletions = deleteHandling(config)
     const fields = parseAdditions(config['add.fields'], config['add.fields.prefix'])
@@ -96,7 +105,7 @@ export const newRecordState: TransformClass<typeof NEW_RECORD_STATE> = {
 
 function deleteHandling(config: Config): DeleteHandling {
   const { 'delete.handling.mode': mode, 'drop.tombstones': isDropped } = config
-  if (mode === null && isDropped === null) return MODES[config['delete.tombstone.handling.mode']]
+  if (config[MODE] !== null) return MODES[config[MODE]]
   const ofDeletion = ({ drop: 'drop', rewrite: 'rewrite', none: 'tombstone' } as const)[mode ?? 'drop']
   return { keepsTombstones: isDropped === false, ofDeletion }
 }

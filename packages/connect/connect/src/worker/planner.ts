@@ -7,10 +7,12 @@ import { COMMON_KEYS, keysWithoutEffect } from '../settings/common-keys.ts'
 import type { ConfigProviders } from '../settings/config-providers.ts'
 import type { Secrets } from '../settings/secrets.ts'
 import { validConfig } from '../settings/config-values.ts'
+import { checkProblems } from '../settings/guards.ts'
 import type { WorkerConfig } from '../settings/worker-config.ts'
 import type { ConfigStore, StoredConnector } from '../state/config-store.ts'
 import type { Status, StatusStore } from '../state/status-store.ts'
 import { backoffAfter } from '../tasks/retry.ts'
+import { transformChain } from '../transforms/chain.ts'
 import { connectorClassName, type Plugins } from '../plugins.ts'
 import { formatTrace } from './task-runner.ts'
 
@@ -91,12 +93,20 @@ export class Planner {
         this.plans.delete(name)
         return await this.deps.statuses.delete(name)
       }
+      let warnings: readonly string[] = []
       if (stored.target === 'STOPPED') {
         if (stored.tasks.length > 0 && (await this.isCurrent(stored, signal)))
           await this.deps.configs.putTasks(name, [])
-      } else await this.reconfigureTasks(stored, signal)
+      } else {
+        const properties = await this.deps.providers.resolve(stored.config)
+        const connector = await this.requireConnector(properties)
+        warnings = await validate(connector, properties, signal)
+        await this.reconfigureTasks(stored, { connector, properties }, signal)
+      }
       plan.failures = 0
-      await this.report(name, { state: stored.target === 'STARTED' ? 'RUNNING' : stored.target })
+      const state = stored.target === 'STARTED' ? 'RUNNING' : stored.target
+      const detail = warnings.map((warning) => `warning: ${warning}`).join('\n')
+      await this.report(name, { state, ...(detail !== '' && { detail }) })
     } catch (error) {
       if (signal.aborted) return
       const maxMs = isAccessError(error) ? DENIED_BACKOFF_MAX_MS : MAX_RETRY_BACKOFF_MS
@@ -107,10 +117,12 @@ export class Planner {
     }
   }
 
-  private async reconfigureTasks(stored: StoredConnector, signal: AbortSignal): Promise<void> {
+  private async reconfigureTasks(
+    stored: StoredConnector,
+    { connector, properties }: { readonly connector: Connector; readonly properties: Properties },
+    signal: AbortSignal,
+  ): Promise<void> {
     const { name, config: given, tasks } = stored
-    const properties = await this.deps.providers.resolve(given)
-    const connector = await this.requireConnector(properties)
     const own = await computeTaskConfigs(connector, properties, signal)
     const configs = own.map((taskConfig) => ({
       ...given,
@@ -168,15 +180,21 @@ export class Planner {
     await configs.putFencing(name, tasks.length)
   }
 
-  private async report(name: string, status: Pick<Status, 'state' | 'trace'>): Promise<void> {
+  private async report(name: string, status: Pick<Status, 'state' | 'trace' | 'detail'>): Promise<void> {
     const { statuses, reporter, secrets, denials, configs } = this.deps
     const next = { ...secrets.redactStatus(status), ...reporter() }
     await denials.write(`connector ${name}`, async () => {
       const known = statuses.connector(name)
-      if (known?.state === next.state && known.trace === next.trace && known.worker_id === next.worker_id) return
+      if ((['state', 'trace', 'detail', 'worker_id'] as const).every((key) => known?.[key] === next[key])) return
       if (configs.get(name) !== null) await statuses.putConnector(name, next)
     })
   }
+}
+
+/** Returns the warnings about a configuration. Throws if it is invalid. */
+async function validate(connector: Connector, properties: Properties, signal: AbortSignal): Promise<readonly string[]> {
+  const own = (await connector.validate?.(validConfig(connector.config, properties), { properties, signal })) ?? []
+  return checkProblems([...own, ...transformChain(properties).warnings], properties)
 }
 
 /** Returns each task's additional settings. Throws if the configuration is invalid. */
@@ -187,8 +205,6 @@ async function computeTaskConfigs(
 ): Promise<readonly Properties[]> {
   const { 'tasks.max': max, 'tasks.max.enforce': isStrict } = validConfig(COMMON_KEYS, properties)
   const config = validConfig(connector.config, properties)
-  const problems = (await connector.validate?.(config, { properties, signal })) ?? []
-  if (problems.length > 0) throw new Error(problems.map(({ key, message }) => `${key}: ${message}`).join('\n'))
   const single = Array.from({ length: connector.kind === 'sink' ? max : 1 }, () => ({}))
   const tasks = (await connector.taskConfigs?.(config, { properties, signal, most: max })) ?? single
   if (tasks.length > max && isStrict)

@@ -18,6 +18,7 @@ export function connectorPane(chosen: Chosen, request: PageRequest): Markup {
   return html`<aside class="pane" aria-labelledby="connector">
     <h2 id="connector">${name}${task !== null && `, task ${task.id}`}</h2>
     <p class="soft">${[outside, kind === 'unknown' ? '' : kind].filter((part) => part !== '').join(', ')}</p>
+    ${connector.detail?.split('\n').map((warning) => html`<p class="foot">${warning}</p>`) ?? null}
     ${failing !== null && errorPart(shown, failing, request)}
     ${task === null ? actionButtons(chosen, request) : html`<p class="foot"><a href="${connectorUrl(chosen, { workers: request.query['workers'] !== undefined })}">View connector</a></p>`}
     ${tasksTable(chosen, request)} ${deadLetters(connector, request)}

@@ -1,0 +1,41 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { expect, it } from 'vitest'
+import type { SourceConnector } from '../src/connector.ts'
+import type { ConfigInfos } from '../src/rest/validation.ts'
+import { ask, create, startCluster, startTestWorker } from './workers.ts'
+
+const risky: SourceConnector = {
+  kind: 'source',
+  name: 'risky',
+  version: '1',
+  config: { delay: { type: 'INT', default: 0, doc: '' } },
+  validate: ({ delay }) => (delay === 0 ? [{ key: 'delay', message: 'Rows can be missed.', severity: 'warning' }] : []),
+  createTask: () => ({ poll: () => sleep(50, []) }),
+}
+
+const MODE = 'transforms.row.delete.tombstone.handling.mode'
+const CONFIG = {
+  name: 'own',
+  'connector.class': 'risky',
+  transforms: 'row',
+  'transforms.row.type': 'ExtractNewRecordState',
+}
+
+it('guards warn in the validation and the status until the settings are safe, and strict guards refuse', async () => {
+  await using cluster = await startCluster({ nodes: 1 })
+  await using worker = await startTestWorker(cluster, { connectors: [risky] })
+  const validated = (await ask(worker, 'PUT', '/connector-plugins/risky/config/validate', CONFIG)).body as ConfigInfos
+  expect(validated.error_count).toBe(0)
+  expect(validated.configs.flatMap(({ value }) => (value.warnings ? [value.name] : []))).toEqual(['delay', MODE])
+
+  const strict = { ...CONFIG, 'strict.guards.enable': 'true' }
+  for (const half of [{ delay: '1' }, { [MODE]: 'drop' }])
+    expect(await ask(worker, 'PUT', '/connectors/own/config', { ...strict, ...half })).toMatchObject({ status: 400 })
+
+  await create(worker, 'own', CONFIG)
+  const status = async (): Promise<string> => JSON.stringify((await ask(worker, 'GET', '/connectors/own/status')).body)
+  expect(await status()).toContain('warning: delay: Rows can be missed.')
+  expect(await status()).toContain(`warning: ${MODE}: `)
+  await ask(worker, 'PUT', '/connectors/own/config', { ...strict, delay: '1', [MODE]: 'drop' })
+  await expect.poll(status).not.toContain('warning')
+})
