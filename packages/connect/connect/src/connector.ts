@@ -222,7 +222,8 @@ export interface SinkContext<Config> extends TaskContext<Config> {
   seek(position: SinkOffset): void
   /**
    * Reports a record that cannot be stored. Depending on the settings, the record goes to the dead letter queue, is
-   * skipped, or fails the task. In the last case, the promise rejects.
+   * skipped, or fails the task. In the last case, the promise rejects. Call it only if the error proves a fault of this
+   * record. A `retriable` error is never tolerated.
    */
   reject(record: SinkRecord, error: Error, mode?: FailureMode | null): Promise<void>
   /** The current ID and partition count of a topic. A new ID means that the topic was deleted and recreated. */

@@ -1,3 +1,4 @@
+import { MillraceError } from '@millrace/base'
 import {
   type RegistryConnection,
   RegistryError,
@@ -128,8 +129,15 @@ export class SchemaIds {
     const { registry, config } = this
     const given = config['use.schema.id']
     if (given < 0 && (config['auto.register.schemas'] || !config['use.latest.version'])) return null
-    const id = given >= 0 ? given : (await registry.admin.schema(subject)).id
-    return { id, schema: await registry.admin.schemaWithId(id, subject) }
+    try {
+      const id = given >= 0 ? given : (await registry.admin.schema(subject)).id
+      return { id, schema: await registry.admin.schemaWithId(id, subject) }
+    } catch (cause) {
+      if (!(cause instanceof RegistryError && cause.status === 404)) throw cause
+      // The settings have chosen this schema, so the record must not be skipped for its absence.
+      const fix = `Register the schema, or change ${given >= 0 ? 'use.schema.id' : 'use.latest.version'}.`
+      throw new MillraceError('CONFIG_INVALID', cause.message, { fix, cause })
+    }
   }
 
   /** The latest schema of a subject; null if it has none. */

@@ -6,6 +6,7 @@ import { isTransient } from '../denials.ts'
 import { pause } from '../pause.ts'
 import type { SourcePosition } from '../record.ts'
 import type { COMMON_KEYS } from '../settings/common-keys.ts'
+import { isConversionFault } from './record-faults.ts'
 import { backoffAfter } from './retry.ts'
 
 /** The stage at which a record failed, using Kafka Connect's stage names. */
@@ -111,11 +112,11 @@ export class ErrorHandling {
   }
 
   /**
-   * Handles a failed record: returns normally if it may be skipped, and otherwise throws. Authorization errors are
-   * never skipped.
+   * Handles a failed record: returns normally if it may be skipped, and otherwise throws. Whatever the settings
+   * say, a record is skipped only for a fault of its own.
    */
   skipOrThrow(error: unknown, { where, record, mode = null }: FailedRecord): void {
-    if (error instanceof InterruptedError || isAccessError(error)) throw error
+    if (!isRecordFault(error)) throw error
     const { counts, log } = this.deps
     const { 'errors.log.enable': isLogged, 'errors.log.include.messages': includesRecord } = this.settings
     counts.failed++
@@ -131,6 +132,12 @@ export class ErrorHandling {
   rejectInput({ sourcePartition, sourceOffset }: SourcePosition, error: unknown, mode?: FailureMode | null): void {
     this.skipOrThrow(error, { where: { sourcePartition, sourceOffset }, mode })
   }
+}
+
+/** A connector that rejects a record vouches that the record is at fault, unless the error itself says otherwise. */
+function isRecordFault(error: unknown): boolean {
+  if (error instanceof InterruptedError || isAccessError(error)) return false
+  return error instanceof StageError ? isConversionFault(error.cause) : !isRetriable(error)
 }
 
 /** Runs a step, and labels its errors with the stage and class that failed. */

@@ -1,22 +1,6 @@
-import { ErrorCode } from '@millrace/base'
-import { KafkaError, type ProducerRecord, SendAllError } from '@millrace/client'
+import { type ProducerRecord, SendAllError } from '@millrace/client'
 import type { ErrorHandling } from './error-handling.ts'
-
-const PERMANENT: ReadonlySet<number> = new Set([
-  ErrorCode.MESSAGE_TOO_LARGE,
-  ErrorCode.RECORD_LIST_TOO_LARGE,
-  ErrorCode.INVALID_RECORD,
-  ErrorCode.INVALID_TIMESTAMP,
-  ErrorCode.INVALID_TOPIC_EXCEPTION,
-])
-
-/**
- * Whether the producer or the cluster has rejected a record permanently. After any other error, a retry may succeed.
- */
-export function isRejection(error: unknown): boolean {
-  if (error instanceof KafkaError) return PERMANENT.has(error.code)
-  return error instanceof TypeError || error instanceof RangeError
-}
+import { isRejection } from './record-faults.ts'
 
 export function hasRejection(error: unknown): error is SendAllError {
   return error instanceof SendAllError && error.outcomes.some(isRejection)
