@@ -19,7 +19,7 @@ const MAX_GROWTH = 16
 /** After this many minimum-size batches, a larger batch is tried in order to measure the fixed cost per call. */
 const PROBE_INTERVAL = 8
 
-interface Call {
+export interface TimedCall {
   readonly count: number
   readonly ms: number
 }
@@ -32,7 +32,7 @@ interface Pace {
    * An earlier handler call. When a later call has at least twice or at most half as many records, the two durations
    * are compared to estimate `callCostMs`.
    */
-  reference: Call
+  reference: TimedCall
   unmergedCalls: number
 }
 
@@ -80,6 +80,6 @@ export class BatchPace {
 }
 
 /** Estimates the fixed cost per call by extrapolating from two calls of different sizes to zero records. */
-function callCostMs(a: Call, b: Call): number {
+export function callCostMs(a: TimedCall, b: TimedCall): number {
   return Math.min(a.ms, b.ms, (a.ms * b.count - b.ms * a.count) / (b.count - a.count))
 }

@@ -1,4 +1,5 @@
 import type { OwnedPartition } from '../../consumer/cursor.ts'
+import { callCostMs, type TimedCall } from './batch-pace.ts'
 
 /** The number of records per handler call grows until a call takes this long. */
 const TARGET_MS = 1_000
@@ -17,6 +18,16 @@ const LATENCY_FACTOR = 1.5
  * needed because the next, larger call may take twice as long.
  */
 const TIMEOUT_FRACTION = 0.1
+/** Two calls reveal the fixed latency only if one has at most this fraction of the other's records. */
+const COMPARABLE = 0.75
+/** A quick call lowers the latency only by this factor, because it may just have avoided the one slow broker. */
+const DECAY = 0.9
+
+interface Pace {
+  readonly size: number
+  /** The part of a call's duration that fewer records would not save, such as a round trip to a broker. */
+  readonly latencyMs: number
+}
 
 /**
  * Limits how many records `runInTransactions` passes to its handler at once, so that each call ends long before the
@@ -26,32 +37,41 @@ const TIMEOUT_FRACTION = 0.1
 export class CallSizes {
   private readonly maxLatencyMs: number
   /** The call size per topic, because the cost of a record can differ widely between topics. */
-  private readonly topics = new Map<string, { readonly size: number; readonly singleBatchMs: number }>()
+  private readonly topics = new Map<string, Pace>()
   /**
    * The number of records per handler call, by partition. With only a size per topic, low-traffic partitions would
    * lower the limit for a partition that has a backlog.
    */
-  private partitions = new WeakMap<OwnedPartition, number>()
+  private partitions = new WeakMap<OwnedPartition, Pace>()
+  /** Each partition's last call that took too long. */
+  private readonly slowCalls = new WeakMap<OwnedPartition, TimedCall>()
 
   constructor(transactionTimeoutMs: number) {
     this.maxLatencyMs = TIMEOUT_FRACTION * transactionTimeoutMs
   }
 
   next(owner: OwnedPartition): number {
-    return Math.max(this.topics.get(owner.topic)?.size ?? 1, this.partitions.get(owner) ?? 1)
+    return Math.max(this.topics.get(owner.topic)?.size ?? 1, this.partitions.get(owner)?.size ?? 1)
   }
 
-  adjust(owner: OwnedPartition, records: number, durationMs: number): void {
-    const earlier = this.topics.get(owner.topic) ?? { size: 1, singleBatchMs: durationMs }
-    const singleBatchMs = this.next(owner) > 1 ? Math.min(durationMs, earlier.singleBatchMs) : durationMs
-    const limitMs = Math.max(TARGET_MS, Math.min(LATENCY_FACTOR * singleBatchMs, this.maxLatencyMs))
+  /** Learns from a call. `isMerged` says that it had several record batches, so that it could have been smaller. */
+  adjust(owner: OwnedPartition, call: TimedCall & { readonly isMerged: boolean }): void {
+    const { count: records, ms: durationMs } = call
+    const earlier = this.topics.get(owner.topic) ?? { size: 1, latencyMs: durationMs }
+    // The latency can rise at any time. It has risen if a smaller call takes as long as the last slow one.
+    const slow = this.slowCalls.get(owner)
+    const measuredMs = slow !== undefined && records <= COMPARABLE * slow.count ? callCostMs(slow, call) : 0
+    const knownMs = Math.max(earlier.latencyMs, this.partitions.get(owner)?.latencyMs ?? 0)
+    const latencyMs = Math.max(DECAY * knownMs, measuredMs, call.isMerged ? Math.min(knownMs, durationMs) : durationMs)
+    const limitMs = Math.max(TARGET_MS, Math.min(LATENCY_FACTOR * latencyMs, this.maxLatencyMs))
+    if (durationMs >= limitMs) this.slowCalls.set(owner, call)
     // This call may have had fewer records than the limit allows. Keep the earlier limit, unless that many records
     // would come too close to the transaction timeout at the speed just measured.
     const safeSize = Math.min(earlier.size, (records * this.maxLatencyMs) / durationMs)
     const doubled = durationMs < QUICK.ms ? Math.min(2 * records, QUICK.records) : 2 * records
     const size = durationMs < limitMs ? Math.max(doubled, safeSize) : records / 2
-    this.topics.set(owner.topic, { size, singleBatchMs })
-    this.partitions.set(owner, size)
+    this.topics.set(owner.topic, { size, latencyMs })
+    this.partitions.set(owner, { size, latencyMs })
   }
 
   reset(): void {

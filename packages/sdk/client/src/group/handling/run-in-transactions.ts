@@ -71,7 +71,7 @@ export async function handleInTransactions<K, V, OutK, OutV>(
       for (let records: typeof first | null = first; records !== null; records = await loop.joinBatch()) {
         if (records.length === 0 && (world.now() >= untilMs || transaction.signal.aborted)) return
         if (records.length === 0) continue
-        const { cursor } = loop.current as Task
+        const { cursor, isMerged } = loop.current as Task
         const { owner } = cursor
         const call = { owner, ...offsetRange(records) }
         const count = records.length
@@ -85,7 +85,7 @@ export async function handleInTransactions<K, V, OutK, OutV>(
           if (!transaction.signal.aborted) keepSeek(cursor)
           throw error
         }
-        sizes.adjust(owner, count, world.now() - calledMs)
+        sizes.adjust(owner, { count, ms: world.now() - calledMs, isMerged })
         if (isIsolated || transaction.signal.aborted || world.now() >= untilMs) return
       }
     }

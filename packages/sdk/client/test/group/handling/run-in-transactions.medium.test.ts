@@ -105,6 +105,14 @@ describe('buffered batches', () => {
   })
 
   it.each([
+    ['every call', 1_000],
+    ['three of four calls', 4],
+  ])('keep sharing calls when slow brokers begin to delay %s', async (_, period) => {
+    let calls = 0
+    expect((await callsFor(() => (calls++ % period === 0 ? 150 : 2_000))).length).toBeLessThan(20)
+  })
+
+  it.each([
     [1_200, 2],
     [6_000, 1],
   ])('are limited, at %i ms per record, to calls of %i records', async (recordMs, size) => {
