@@ -35,12 +35,21 @@ export class InvalidPartitionError extends KafkaError {}
 
 /** The `KafkaError` of a lookup that did not find its topic. */
 export class MissingTopicError extends KafkaError {
-  declare readonly missingTopic: string
+  declare readonly missing: MissingTopic
 
-  constructor(topic: string, detail: string, missingTopic: string = topic) {
+  constructor(topic: string, detail: string, missing: MissingTopic) {
     super(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${topic}`, detail)
-    Object.defineProperty(this, 'missingTopic', { value: missingTopic })
+    Object.defineProperty(this, 'missing', { value: missing })
   }
+}
+
+/** What a client knows about a topic that it did not find. */
+export interface MissingTopic {
+  readonly name: string
+  /** Whether the client has ever seen the topic, which proves that the name is valid. */
+  readonly hasExisted: boolean
+  /** Whether the producer that needs the topic has found the topic of another record. */
+  hasOtherOutput?: boolean
 }
 
 /** No broker could be reached, or a connection was lost. In the second case the request may have been executed. */

@@ -7,7 +7,7 @@ import { RecordBackups } from '../group/handling/record-backups.ts'
 import { observedHandler, type RawHandler, type RunDeps } from '../group/handling/run-handler.ts'
 import { withDefaults } from '../options.ts'
 import { readRetried, type Retried } from '../records/retried.ts'
-import { describeOutputWait, isUnavailableOutput } from '../producer/unavailable-output.ts'
+import { describeOutputWait, type FailedInput, isUnavailableOutput } from '../producer/unavailable-output.ts'
 import { backoff } from '../retry.ts'
 import { findAuthorizationError, isAccessError } from '../security/authorization-error.ts'
 import { describeThrown } from '../thrown.ts'
@@ -45,6 +45,7 @@ export class Attempts<K, V> {
   private readonly retries: DelayedRetries | null
   private readonly backups = new RecordBackups()
   private isFormatWaiting = false
+  private hasSucceeded = false
   /** The authorization errors already warned about. The set is cleared when a job recovers from such an error. */
   private readonly warned = new Set<string>()
 
@@ -86,17 +87,18 @@ export class Attempts<K, V> {
         this.retries?.checkOrigin(retried)
         await this.handler(retried.record, job.record, new JobContext(job, retried.failures + 1))
         counts.recordsHandled++
+        this.hasSucceeded = true
         if (denials > 0) this.warned.clear()
         return 'accept'
       } catch (error) {
         this.backups.restore(backup)
         counts.handlerErrors++
         if (job.loss !== null) return 'release'
-        if (
-          !isAccessError(error) &&
-          !isUnavailableOutput(error, () => decoder.decode(this.retried(job).record, job.record))
-        )
-          return this.afterFailure(job, error)
+        const input: FailedInput = {
+          decode: () => decoder.decode(this.retried(job).record, job.record),
+          hasSucceeded: this.hasSucceeded,
+        }
+        if (!isAccessError(error) && !isUnavailableOutput(error, input)) return this.afterFailure(job, error)
         if (!(await this.waitForAccess(job, error, denials))) return 'release'
       } finally {
         this.backups.release(backup)

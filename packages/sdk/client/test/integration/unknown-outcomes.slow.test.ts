@@ -81,6 +81,25 @@ test.concurrent.for(['consumer', 'queue'])('a %s waits for a deleted output topi
   await Promise.all([orders.close(), running])
 })
 
+test.concurrent.for(['consumer', 'queue'])(
+  'a %s does not wait for computed topics that never existed',
+  async (kind) => {
+    await using cluster = await createTestCluster({ topics, properties: { 'auto.create.topics.enable': 'false' } })
+    const { client } = cluster
+    const producer = client.producer()
+    const options = { group: 'router', topics: ['orders'], value: text, from: 'earliest' } as const
+    const orders = kind === 'queue' ? client.queue(options) : client.consumer(options)
+    const routes: Record<string, string> = { valid: 'payments', stale: 'nowhere' }
+    const running = orders.run({ concurrency: 1, retry: { attempts: 1 }, deadLetter: 'dead' }, ({ value }) =>
+      producer.send({ topic: routes[value ?? ''] ?? `tenant.${value}`, value }),
+    )
+    await cluster.send('orders', [{ value: 'acme' }, { value: 'valid' }, { value: 'stale' }])
+    const dead = await cluster.records('dead', { count: 2, timeoutMs: 30_000 })
+    expect(dead.map(({ value }) => value)).toEqual(['acme', 'stale'])
+    await Promise.all([orders.close(), running])
+  },
+)
+
 const MISSING = ['consumer', 'queue'].flatMap((kind) => ['named', 'fixed'].map((output) => [kind, output]))
 
 test.concurrent.for(MISSING)('a %s starts without its output topic: %s', async ([kind, output], context) => {

@@ -52,6 +52,7 @@ export async function runHandler<K, V>(
   const observed = observedHandler(deps, handler)
   const backups = attempts > 1 || retries !== null || deadLetters !== null ? new RecordBackups() : null
   let running = 0
+  let hasSucceeded = false
 
   /**
    * Handles a failed attempt. Resolves with the time of the next attempt, or with null if the record was written to the
@@ -69,9 +70,8 @@ export async function runHandler<K, V>(
     telemetry.counts.handlerErrors++
     // A missing permission is not the record's fault, and would fail every other record, too.
     if (!cursor.owner.isHeld || isAccessError(error)) throw error
-    const persist = <T>(write: () => Promise<T>): Promise<T> => outlastOutage(write, cursor.owner)
-    if (retries !== null && !isFinal(error) && (await persist(() => retries.scheduleOrRecreate(retried, error))))
-      return null
+    const schedule = async (): Promise<boolean> => retries?.scheduleOrRecreate(retried, error) ?? false
+    if (retries !== null && !isFinal(error) && (await outlastOutage(schedule, cursor.owner))) return null
     if (retries === null && failures + 1 < attempts && !isFinal(error))
       return world.now() + backoff({ world, backoffMs, backoffMaxMs }, failures)
     // Report the position in the retry topic, because that is where the group is stuck.
@@ -80,9 +80,9 @@ export async function runHandler<K, V>(
     if (deadLetters === null) throw error
     // The shutdown may have caused the failure, so leave the record for redelivery instead of dead-lettering it.
     if (signal.aborted) return 0
-    if (isUnavailableOutput(error, () => deps.decoder.decode(record, entry.records[0])))
+    if (isUnavailableOutput(error, { decode: () => deps.decoder.decode(record, entry.records[0]), hasSucceeded }))
       return awaitOutput(cluster, task, error)
-    await persist(() => deadLetters.write(record, { error, attempts: failures + 1 }))
+    await outlastOutage(() => deadLetters.write(record, { error, attempts: failures + 1 }), cursor.owner)
     return null
   }
   const handle = async (task: Task): Promise<void> => {
@@ -96,6 +96,7 @@ export async function runHandler<K, V>(
         retries?.checkOrigin(retried)
         await observed(given, raw, { attempt: retried.failures + 1, signal: task.cursor.owner.signal })
         telemetry.counts.recordsHandled++
+        hasSucceeded = true
       } catch (error) {
         if (backup !== undefined) backups?.restore(backup)
         dueMs = await afterFailure(task, retried, { error, given })
@@ -116,9 +117,7 @@ export async function runHandler<K, V>(
   }
 
   fetchLoop.scheduler.mode = { records: 1, order: orderBy }
-  await deadLetters?.check().catch((error: unknown) => {
-    if (!signal.aborted) deps.fail(error)
-  })
+  await deadLetters?.check().catch((error: unknown) => signal.aborted || deps.fail(error))
   // Keep dispatching while the consumer closes, because some records may still have to be handled before the final
   // commit.
   void fetchLoop.until(begin)
