@@ -70,6 +70,47 @@ test.each(['automatically', 'by itself', 'in transactions'])(
   },
 )
 
+test('without autoCommit, a rebalance before the first commit skips nothing', async () => {
+  const { start, send } = await setUp(2)
+  const seen = new Set<string>()
+  const options = (): ConsumerRunConfig => ({
+    autoCommit: false,
+    eachMessage: async ({ partition, message }) => void seen.add(`${partition}@${message.offset}`),
+  })
+  await send(0, 1)
+  const first = await start(options)
+  first.pause([{ topic: 'orders' }])
+  await send(0, 1)
+  await start(options)
+  first.resume([{ topic: 'orders' }])
+  await expect.poll(() => [...seen].sort(), LONG).toEqual(['0@1', '1@1'])
+})
+
+test.each([
+  ['skips nothing in a partition without a commit', true, ['0@0', '1@1', '1@2']],
+  ['starts at the end if the group never commits', false, ['0@0', '1@2']],
+])('without autoCommit, a restart %s', async (_, commits, expected) => {
+  const { start, send } = await setUp(2)
+  const seen: string[] = []
+  const options = (consumer: Consumer): ConsumerRunConfig => ({
+    autoCommit: false,
+    async eachMessage({ topic, partition, message: { offset } }) {
+      if (commits) await consumer.commitOffsets([{ topic, partition, offset: String(Number(offset) + 1) }])
+      seen.push(`${partition}@${offset}`)
+    },
+  })
+  await send(1)
+  const first = await start(options)
+  await send(0)
+  await expect.poll(() => seen, LONG).toHaveLength(1)
+  await first.disconnect()
+  await send(1)
+  await start(options)
+  await send(1)
+  await expect.poll(() => seen, LONG).toContain('1@2')
+  expect(seen).toEqual(expected)
+})
+
 test('a crash at the first message does not skip it', async () => {
   const { start, send } = await setUp(1)
   const first = await start(() => ({ eachMessage: () => Promise.reject(new TypeError('a bug')) }))

@@ -169,6 +169,11 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     return fetchLoop.until(() => fetchLoop.owned.every(hasPosition))
   }
 
+  /** @internal Preserves start positions without committing them. Call it before the consumer starts. */
+  useHandover(handover: GroupStart['handover']): void {
+    this.groupStart.handover = handover
+  }
+
   /** @internal Returns the metadata for an offset that another client commits in place of this member. */
   startMark(topicPartition: TopicPartition): string | undefined {
     const owner = this.fetchLoop.find(topicPartition)

@@ -213,6 +213,7 @@ export class GroupPartitions implements RebalanceListener {
     if (owned.isHeld && firstUncommitted !== null && delivered > firstUncommitted.offset) this.hasLostProgress = true
     if (owned.isHeld)
       this.previouslyOwned.set(partitionKey(owned), Math.max(owned.lostAt, state === 'lost' ? owned.reached : 0))
+    if (owned.isHeld) this.deps.groupStart.handover?.onReleased(owned)
     this.deps.fetchLoop.remove(owned, state)
   }
 

@@ -8,6 +8,7 @@ import type {
   SkippedOffsets,
   TopicPartition,
 } from '@millrace/client'
+import { StartHandover } from '@millrace/client/internal'
 import { protocolError } from '../error-mapping.ts'
 import { numberOption, retryTime } from '../retry.ts'
 import type { Session } from '../session.ts'
@@ -19,6 +20,7 @@ import { EVENTS } from './events.ts'
 import type { FailingMessages } from './failing-messages.ts'
 import { crashError, fields, isRebalanceError } from './failures.ts'
 import { callHandler, type HandlerDeps } from './handlers.ts'
+import { withHandover } from './handover.ts'
 import { describeBatch } from './messages.ts'
 import { PartitionControls } from './partition-controls.ts'
 import type { ConsumerConfig, ConsumerRunConfig } from './types.ts'
@@ -51,6 +53,8 @@ export class Runner {
   private readonly deps: RunnerDeps
   private readonly config: ConsumerRunConfig
   private readonly commits: Commits
+  /** Replaces the commit of start offsets if `autoCommit` is off. */
+  private readonly handover: StartHandover | null
   private readonly handlerDeps: HandlerDeps
   private readonly firstJoin = Promise.withResolvers<void>()
   /** Resolves when commits no longer have to wait for the first join. */
@@ -83,7 +87,10 @@ export class Runner {
     this.config = config
     this.joinStartMs = session.world.wallMs()
     this.member = { groupId, memberId: '', groupGenerationId: -1 }
+    const readsLatest = [...deps.subscriptions.values()].includes('latest')
+    this.handover = config.autoCommit === false && readsLatest ? new StartHandover(session.world) : null
     const consumer = this.createConsumer(concurrency)
+    consumer.useHandover(this.handover)
     const onCommit = (topics: unknown): void => session.emitter.emit(EVENTS.COMMIT_OFFSETS, { ...this.member, topics })
     const commits = new Commits({ session, groupId, consumer, onCommit, fail: this.fail }, config)
     const controls = new PartitionControls({
@@ -165,7 +172,7 @@ export class Runner {
         onOutOfRange: from,
         // Without this commit, a rebalance or crash before a partition's first commit would skip to its new end.
         commitStart: (topic) => this.commits.isAutomatic && from(topic) === 'latest',
-        assignor: assigners.map((assigner) => toAssignor(assigner, topics, this.fail)),
+        assignor: assigners.map((assigner) => withHandover(toAssignor(assigner, topics, this.fail), this.handover)),
         onMembership: (event) => this.onMembership(event),
         onFetch: (event) => this.onFetch(event),
         // Rebalancing is eager, so each event assigns or revokes all partitions.
@@ -239,6 +246,7 @@ export class Runner {
     await this.announced
     if (batch.interruption !== null) return
     if (!this.config.eachMessage && !this.config.eachBatch) return this.consumer.pause(batch)
+    this.handover?.onDelivered(batch)
     const description = describeBatch(batch)
     const startMs = this.deps.session.world.wallMs()
     emitter.emit(EVENTS.START_BATCH_PROCESS, description)

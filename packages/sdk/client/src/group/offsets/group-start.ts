@@ -9,12 +9,15 @@ import { KafkaError } from '../../errors.ts'
 import { withRetries } from '../../retry.ts'
 import type { GroupSettings } from '../options.ts'
 import type { GroupOffsets } from './group-offsets.ts'
+import type { StartHandover } from './start-handover.ts'
 
 /**
  * The format of the offset metadata that `GroupStart.mark` writes: the topic's initial partition count, optionally
  * followed by the group's start time and a checksum of the subscription.
  */
 const MARK = /^partitions=(\d+)(?: since=(\d+) topics=(\w+))?$/
+/** Replaces the checksum if the start time applies only to the offset's own topic. */
+const OWN_TOPIC = 'own'
 
 /** Whether the metadata of an offset comes from the client rather than from the application. */
 export function isStartMark(metadata: string): boolean {
@@ -35,6 +38,14 @@ interface InitialTopic {
  * consumers skip those first records (KIP-1327).
  */
 export class GroupStart {
+  /**
+   * Set if only the application may commit. Its commits then carry the start time for the topic's other partitions,
+   * and until the first commit, the members pass their start offsets on.
+   */
+  handover: StartHandover | null = null
+  /** The start times that such commits carry, by topic. */
+  private readonly topicSince = new Map<string, number>()
+  private beganMs = 0
   private readonly cluster: Cluster
   private readonly offsets: GroupOffsets
   private readonly settings: Pick<GroupSettings, 'from' | 'topics' | 'commitStart'>
@@ -62,7 +73,7 @@ export class GroupStart {
   /** Records which partitions exist. Called before the member joins its group. */
   async recordPartitions(topics: readonly string[], signal: AbortSignal): Promise<void> {
     if (this.settings.from === 'earliest') return
-    const beganMs = Math.floor(this.cluster.world.wallMs())
+    this.beganMs = Math.floor(this.cluster.world.wallMs())
     const errors = await withRetries('topics', this.cluster.retryPolicy(signal), () => this.cluster.update(topics))
     for (const topic of topics) {
       const { topicId = ZERO_UUID, partitions = null } = this.cluster.cachedTopic(topic) ?? {}
@@ -71,7 +82,7 @@ export class GroupStart {
       this.initialTopics.set(topic, { topicId, partitions: partitions?.length ?? unknown })
     }
     if (this.settings.topics.some((topic) => topic instanceof RegExp || this.cluster.cachedTopic(topic) === null))
-      this.since.member = beganMs
+      this.since.member = this.beganMs
   }
 
   /**
@@ -100,6 +111,10 @@ export class GroupStart {
     // Use the group's start time, because the topic may have been created while no member was running.
     const { group: timestamp, member } = this.since
     if (timestamp < member) return { timestamp }
+    const since = this.topicSince.get(topicPartition.topic)
+    if (since !== undefined) return { timestamp: since }
+    const offset = this.handover?.find(topicPartition)
+    if (offset !== undefined) return { offset }
     // If the partition has no leader, start at the current time instead of `latest`. Producers may write to the next
     // leader before this member looks up the end, and those records would be skipped.
     const hasLeader = this.cluster.leader(topicPartition.topic, topicPartition.partition) >= 0
@@ -132,6 +147,7 @@ export class GroupStart {
     if (Number(partitions) < this.initialPartitionCount(topicPartition))
       this.initialTopics.set(topic, { topicId, partitions: Number(partitions) })
     if (subscription === this.subscription) this.since.group = Math.min(this.since.group, Number(since))
+    if (subscription === OWN_TOPIC) this.topicSince.set(topic, Math.min(this.sinceOf(topic), Number(since)))
   }
 
   /**
@@ -146,8 +162,13 @@ export class GroupStart {
         : Number.POSITIVE_INFINITY
     if (partitions === Number.POSITIVE_INFINITY) return {}
     const since = Math.min(this.since.member, this.since.group)
-    const time = since === Number.POSITIVE_INFINITY ? '' : ` since=${since} topics=${this.subscription}`
+    const own = this.handover === null ? '' : ` since=${this.sinceOf(topicPartition.topic)} topics=${OWN_TOPIC}`
+    const time = since === Number.POSITIVE_INFINITY ? own : ` since=${since} topics=${this.subscription}`
     return { metadata: `partitions=${partitions}${time}` }
+  }
+
+  private sinceOf(topic: string): number {
+    return this.topicSince.get(topic) ?? this.beganMs
   }
 
   /**
