@@ -4,6 +4,7 @@ import type { Cluster } from '../cluster/cluster.ts'
 import type { ClientDeps } from '../dead-letters/topic-scan.ts'
 import { type Health, HealthMonitor } from '../health/monitor.ts'
 import { check, validOrDefaults, withDefaults } from '../options.ts'
+import type { Producer } from '../producer/producer.ts'
 import { RecordEncoder } from '../records/encoder.ts'
 import { RecordValidator } from '../records/record-checks.ts'
 import type { Data } from '../records/record.ts'
@@ -143,7 +144,7 @@ export class Outbox<K = Data, V = Data> implements AsyncDisposable {
       injectTraceContext: false,
     })
     const publisher = new Publisher({ ...this.deps, options: { signal }, table, producer, name, batchRows, outboxId })
-    const renewing = this.renew(outboxId, ended.signal).then(() => ended.abort())
+    const renewing = this.renew(outboxId, producer, ended.signal).then(() => ended.abort())
     try {
       await orAborted(this.publish(publisher, signal), this.abandoned.signal)
     } finally {
@@ -165,10 +166,18 @@ export class Outbox<K = Data, V = Data> implements AsyncDisposable {
     }
   }
 
-  /** Renews the lease, also during a slow transaction. Resolves when that fails. */
-  private async renew(outboxId: string, signal: AbortSignal): Promise<void> {
-    do await sleep(this.deps.cluster.world, this.settings.leaseMs / RENEWALS_PER_LEASE, signal)
-    while (!signal.aborted && (await this.table.acquire().catch(() => null)) === outboxId)
+  /**
+   * Renews the lease, also during a slow transaction. Resolves when that fails. While the producer waits for a broker,
+   * the lease is left to expire, because another instance may be able to reach that broker.
+   */
+  private async renew(outboxId: string, producer: Producer, signal: AbortSignal): Promise<void> {
+    for (;;) {
+      await sleep(this.deps.cluster.world, this.settings.leaseMs / RENEWALS_PER_LEASE, signal)
+      if (signal.aborted) return
+      const { ready, reason } = producer.health()
+      if (!ready) this.problem ??= reason
+      else if ((await this.table.acquire().catch(() => null)) !== outboxId) return
+    }
   }
 
   /** Logs an error, or throws it if a retry cannot help. */
