@@ -1,7 +1,7 @@
 // Wallet: accepts deposits over HTTP, publishes each one to the topic `deposits`, and adds it to a balance once.
 import { createServer } from 'node:http'
 import { json as readJson } from 'node:stream/consumers'
-import { createClient, json } from '@millrace/client'
+import { type ConsumedRecord, createClient, json } from '@millrace/client'
 import { Pool } from 'pg'
 
 interface Deposit {
@@ -12,18 +12,23 @@ interface Deposit {
 }
 
 const { KAFKA_BROKERS = '127.0.0.1:9092', DATABASE_URL, PORT = '8080' } = process.env
-// The timeout releases the locks of an instance that hangs.
-const pool = new Pool({ connectionString: DATABASE_URL, idle_in_transaction_session_timeout: 5_000 })
+// The timeouts discard the connections to a server that has vanished in a failover.
+const pool = new Pool({ connectionString: DATABASE_URL, connectionTimeoutMillis: 10_000, query_timeout: 10_000 })
 // Without these listeners, a broken connection would end the process.
 pool
   .on('error', () => undefined)
   .on('connect', (connection) => connection.on('error', (error) => process.emitWarning(error)))
 const client = createClient({ bootstrap: KAFKA_BROKERS.split(',') })
 const outbox = client.outbox({ name: 'wallet-outbox', database: pool, value: json<Deposit>() })
-const consumer = client.consumer({ group: 'wallet', topics: ['deposits'], value: json<Deposit>() })
+/** The position of each partition, as this instance last saw it in the database. */
+const positions = new Map<number, number>()
+const onRebalance = (): void => positions.clear()
+const consumer = client.consumer({ group: 'wallet', topics: ['deposits'], value: json<Deposit>(), onRebalance })
 
 await pool.query(`${outbox.schema};
-  CREATE TABLE IF NOT EXISTS deposits (id text PRIMARY KEY, account text NOT NULL, cents integer NOT NULL);
+  CREATE TABLE IF NOT EXISTS deposits (
+    id text PRIMARY KEY, account text NOT NULL CHECK (length(account) <= 100), cents integer NOT NULL);
+  CREATE TABLE IF NOT EXISTS positions (partition integer PRIMARY KEY, next bigint NOT NULL);
   CREATE TABLE IF NOT EXISTS applied (id text PRIMARY KEY);
   CREATE TABLE IF NOT EXISTS balances (account text PRIMARY KEY, cents bigint NOT NULL)`)
 
@@ -31,7 +36,8 @@ await pool.query(`${outbox.schema};
 async function accept({ id, account, cents }: Deposit): Promise<void> {
   const connection = await pool.connect()
   try {
-    await connection.query('BEGIN')
+    // The timeout releases the locks of an instance that hangs.
+    await connection.query("BEGIN; SET LOCAL idle_in_transaction_session_timeout = '5s'")
     const insert = 'INSERT INTO deposits VALUES ($1, $2, $3) ON CONFLICT DO NOTHING'
     const { rowCount } = await connection.query(insert, [id, account, cents])
     if (rowCount === 1) await outbox.add(connection, { topic: 'deposits', key: account, value: { id, account, cents } })
@@ -44,14 +50,27 @@ async function accept({ id, account, cents }: Deposit): Promise<void> {
   }
 }
 
-/** Stores the ID and changes the balance atomically, so that a redelivered record changes nothing. */
-async function apply({ id, account, cents }: Deposit): Promise<void> {
-  await pool.query(
-    `WITH fresh AS (INSERT INTO applied VALUES ($1) ON CONFLICT DO NOTHING RETURNING id)
-     INSERT INTO balances SELECT $2, $3 FROM fresh
-     ON CONFLICT (account) DO UPDATE SET cents = balances.cents + excluded.cents`,
-    [id, account, cents],
+/** Stores the position, the ID and the balance atomically, so that a redelivered record is not added again. */
+async function apply({ partition, offset, value }: ConsumedRecord<unknown, Deposit>): Promise<void> {
+  if (value === null) return
+  const { rowCount } = await pool.query(
+    `WITH moved AS (UPDATE positions SET next = $3 WHERE partition = $1 AND next >= $2 RETURNING next),
+       fresh AS (INSERT INTO applied SELECT $4 FROM moved ON CONFLICT DO NOTHING RETURNING id),
+       added AS (INSERT INTO balances SELECT $5, $6 FROM fresh
+         ON CONFLICT (account) DO UPDATE SET cents = balances.cents + excluded.cents)
+     TABLE moved`,
+    [partition, positions.get(partition) ?? offset, offset + 1, value.id, value.account, value.cents],
   )
+  if (rowCount === 1) positions.set(partition, offset + 1)
+  else await rewind(partition, offset)
+}
+
+/** Goes back to the database's position, which is behind the consumer's after a restore or a failover. */
+async function rewind(partition: number, current: number): Promise<void> {
+  await pool.query('INSERT INTO positions VALUES ($1, 0) ON CONFLICT DO NOTHING', [partition])
+  const { rows } = await pool.query<{ next: string }>('SELECT next FROM positions WHERE partition = $1', [partition])
+  const offset = Math.min(current, Number(rows[0]?.next ?? 0))
+  positions.set(partition, await consumer.seek({ topic: 'deposits', partition }, { offset }))
 }
 
 const server = createServer((request, response) => {
@@ -69,5 +88,5 @@ const server = createServer((request, response) => {
 
 // The requests finish first, then the consumer and the relay, and the pool closes last.
 process.once('SIGTERM', () => server.close(() => void client.close()))
-await Promise.all([outbox.run(), consumer.run({ retry: { attempts: Infinity } }, ({ value }) => value && apply(value))])
+await Promise.all([outbox.run(), consumer.run({ retry: { attempts: Infinity } }, apply)])
 await pool.end()

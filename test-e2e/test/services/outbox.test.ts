@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process'
+import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createClient, json, type Outbox, type OutboxDatabase } from '@millrace/client'
@@ -59,6 +59,18 @@ function faulty(faults: string[]): OutboxDatabase {
   }
 }
 
+interface Wallet extends ChildProcess {
+  readonly status: (path: string, init?: RequestInit) => Promise<number>
+}
+
+async function startWallet(cluster: TestCluster): Promise<Wallet> {
+  const [port] = await freePorts(1)
+  const env = { KAFKA_BROKERS: cluster.bootstrap.join(), DATABASE_URL: server.url, HOST: '127.0.0.1', PORT: `${port}` }
+  const wallet = spawn(process.execPath, [WALLETS.example], { env: { ...process.env, ...env }, stdio: 'ignore' })
+  const status: Wallet['status'] = async (path, init) => (await fetch(`http://127.0.0.1:${port}/${path}`, init)).status
+  return Object.assign(wallet, { status })
+}
+
 const KEYS = ['a', 'b', 'c']
 const STEP = fc.record({
   key: fc.constantFrom(...KEYS),
@@ -72,6 +84,8 @@ describe.skipIf(!HAS_DATABASE)('the outbox', () => {
   beforeAll(async () => {
     server = await startDatabase()
     pool = new Pool({ connectionString: server.url })
+    // The server may stop before the connections have closed.
+    pool.on('error', () => undefined)
   })
   beforeEach(() => pool.query('DROP SCHEMA public CASCADE; CREATE SCHEMA public'))
   afterAll(() => pool.end().then(() => server.close()))
@@ -153,6 +167,52 @@ describe.skipIf(!HAS_DATABASE)('the outbox', () => {
     expect(await end('events')).toBeLessThan(20)
   })
 
+  it('hands over to a standby while the active relay waits for a broker', async () => {
+    await using cluster = await createTestCluster({ topics })
+    await using client = createClient({ ...cluster.connection, clientId: 'sick', logger: QUIET })
+    const options = { name, database: pool, leaseMs: 500, producer: { transactionTimeoutMs: 600_000 } }
+    const active = client.outbox(options)
+    await pool.query(active.schema)
+    await active.add(pool, { topic: 'events', value: '1' })
+    const hold = cluster.hold('Produce', { clientId: 'sick' })
+    void active.run()
+    await hold.arrived()
+    void cluster.client.outbox(options).run()
+    await drained()
+    hold.release()
+    await active.close()
+    expect(await published(cluster, 1)).toEqual(['1'])
+  })
+
+  it('outlasts the maintenance of its topics and rows with invalid topics, with the least privileges', async () => {
+    await using cluster = await createTestCluster({ topics })
+    await using stack = new AsyncDisposableStack()
+    const database = stack.adopt(new Pool({ connectionString: server.url, options: '-c role=relay' }), (own) =>
+      own.end(),
+    )
+    const outbox = stack.use(cluster.client.outbox({ name, database }))
+    await pool.query(`${outbox.schema}; CREATE ROLE relay; GRANT USAGE ON SCHEMA public TO relay;
+      GRANT SELECT, INSERT, DELETE ON outbox TO relay; GRANT SELECT, INSERT, UPDATE ON outbox_relay TO relay`)
+    const publish = (value: string): Promise<void> =>
+      outbox.add(database, { topic: 'events', key: 'a', value }).then(drained)
+    const { admin } = cluster.client
+    void outbox.run()
+    await publish('deleted')
+    await admin.deleteTopic('events')
+    await admin.createTopic({ name: 'events', partitions: 1 })
+    await publish('1')
+    await admin.deleteTopic(name)
+    await publish('2')
+    await admin.createPartitions(name, 3)
+    for (const topic of ['', 'a b', 'missing']) {
+      const { rows } = await pool.query<{ id: string }>('INSERT INTO outbox (topic) VALUES ($1) RETURNING id', [topic])
+      await expect.poll(() => outbox.health().reason, POLL).toContain(`Row ${rows[0]?.id} cannot be published`)
+      await pool.query('DELETE FROM outbox')
+    }
+    await publish('3')
+    expect(await published(cluster, 3)).toEqual(['1', '2', '3'])
+  })
+
   it('does not publish a row again that it cannot delete', async () => {
     await using cluster = await createTestCluster({ topics })
     const outbox = cluster.client.outbox({ name, database: pool })
@@ -176,16 +236,8 @@ describe.skipIf(!HAS_DATABASE)('the outbox', () => {
 
   it('has an example that stays live and accepts deposits in an outage, and exits cleanly', async () => {
     await using cluster = await createTestCluster({ topics: { deposits: {} } })
-    const [port] = await freePorts(1)
-    const env = {
-      KAFKA_BROKERS: cluster.bootstrap.join(),
-      DATABASE_URL: server.url,
-      HOST: '127.0.0.1',
-      PORT: `${port}`,
-    }
-    using wallet = spawn(process.execPath, [WALLETS.example], { env: { ...process.env, ...env }, stdio: 'ignore' })
-    const status = async (path: string, init?: RequestInit): Promise<number> =>
-      (await fetch(`http://127.0.0.1:${port}/${path}`, init)).status
+    using wallet = await startWallet(cluster)
+    const { status } = wallet
     await expect.poll(() => status('ready'), POLL).toBe(200)
     cluster.cut('clients', 1, 'broken')
     await expect.poll(() => status('ready'), POLL).toBe(503)
@@ -197,6 +249,46 @@ describe.skipIf(!HAS_DATABASE)('the outbox', () => {
       .toEqual([{ account: 'ann', cents: '5' }])
     wallet.kill('SIGTERM')
     expect(await once(wallet, 'exit')).toEqual([0, null])
+  })
+
+  it('has an example that applies the records again that a restore of its database has lost', async () => {
+    await using cluster = await createTestCluster({ topics: { deposits: { partitions: 1 } } })
+    const deposit = async ({ status }: Wallet, cents: number, total: number): Promise<void> => {
+      const body = JSON.stringify({ id: `${cents}`, account: 'ann', cents })
+      await expect.poll(() => status('deposits', { method: 'POST', body }), POLL).toBe(204)
+      await expect
+        .poll(async () => (await pool.query('TABLE balances')).rows, POLL)
+        .toMatchObject([{ cents: `${total}` }])
+    }
+    using first = await startWallet(cluster)
+    await deposit(first, 1, 1)
+    const { rows } = await pool.query<{ tablename: string }>(
+      "SELECT * FROM pg_tables WHERE schemaname = 'public' AND tablename !~ 'outbox'",
+    )
+    const onTables = (sql: string): Promise<unknown> =>
+      pool.query(rows.map(({ tablename }) => sql.replaceAll('%', tablename)).join(';'))
+    const restore = 'DELETE FROM %; INSERT INTO % TABLE saved_%'
+    await onTables('CREATE TABLE saved_% AS TABLE %')
+    await deposit(first, 10, 11)
+    await onTables(restore)
+    await deposit(first, 100, 111)
+    first.kill('SIGTERM')
+    await once(first, 'exit')
+    await onTables(restore)
+    using second = await startWallet(cluster)
+    await deposit(second, 1_000, 1_111)
+    second.kill('SIGTERM')
+    await once(second, 'exit')
+  })
+
+  it('has an example that refuses an account that is too long for the index of the balances', async () => {
+    await using cluster = await createTestCluster({ topics: { deposits: {} } })
+    using wallet = await startWallet(cluster)
+    await expect.poll(() => wallet.status('ready'), POLL).toBe(200)
+    const body = JSON.stringify({ id: '1', account: fc.sample(fc.uuid(), { seed: 1, numRuns: 300 }).join(), cents: 1 })
+    expect(await wallet.status('deposits', { method: 'POST', body })).toBe(500)
+    wallet.kill('SIGTERM')
+    await once(wallet, 'exit')
   })
 
   it('lets the example pass the scenarios that a naive outbox fails', async () => {
