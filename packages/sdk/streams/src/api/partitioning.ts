@@ -6,6 +6,7 @@ import type { Detour, OperatorFactory } from '../graph/node.ts'
 import { Row, type StreamRecord } from '../row.ts'
 import { digest, EmittedRows, emittedStore } from '../steps/emitted-rows.ts'
 import { asText } from '../steps/foreign-key.ts'
+import { RoutedRow } from '../steps/lookup-join.ts'
 import { JSON_FORMAT } from '../task/as-read.ts'
 import { forState } from '../task/state-format.ts'
 import { asBytes } from '../task/topic-limits.ts'
@@ -44,21 +45,19 @@ export function partitionByLookup<K, V>(
   { step, like, selectKey }: Target & { readonly selectKey: (value: unknown, record: StreamRecord) => unknown },
 ): Origin<K, V> {
   const [keys, context] = [forState<unknown>(origin.key), { topic: origin.keyTopic ?? step, part: 'key' } as const]
-  const leave = rekey(
-    ({ key, headers }) => [
-      ...headers,
-      { key: OWN_KEY, value: key === null ? null : asBytes(keys.encode(key, context)) },
-    ],
-    (row) => selectKey(row.value, row) ?? null,
-  )
-  const arrive = rekey(
-    ({ headers }) => headers.slice(0, -1),
-    ({ headers }) => {
-      const own = headers.at(-1)?.value ?? null
-      return own && keys.decode(own, context)
-    },
-  )
-  const input = builder.detour({ step, from: origin.input, reads: [], isRequired: false }, () => {
+  const leave = mapRows((row) => {
+    const { key, value, timestamp, bytes } = row
+    const headers = [...row.headers, { key: OWN_KEY, value: key === null ? null : asBytes(keys.encode(key, context)) }]
+    return new Row(selectKey(value, row) ?? null, value, { timestamp, headers, value, bytes })
+  })
+  const arrive = mapRows(({ key, value, timestamp, headers, bytes }) => {
+    const own = headers.at(-1)?.value ?? null
+    const source = { timestamp, headers: headers.slice(0, -1), value, bytes }
+    const row = new RoutedRow(own && keys.decode(own, context), value, source)
+    row.lookupKey = key
+    return row
+  })
+  const input = builder.detour({ step, from: origin.input, reads: [], isRequired: false, isByLookup: true }, () => {
     const keyed = builder.step({ type: 'keyBy', name: `${step}-lookup-key`, inputs: [origin.input], create: leave })
     const moved = builder.repartition(withKeysOf(like, { ...origin, input: keyed }), `${step}-by-lookup`)
     return builder.step({ type: 'keyBy', name: `${step}-own-key`, inputs: [moved.input], create: arrive })
@@ -66,13 +65,10 @@ export function partitionByLookup<K, V>(
   return { ...origin, input, isMisplaced: true }
 }
 
-function rekey(headersOf: (row: Row) => Row['headers'], keyOf: (row: Row) => unknown): OperatorFactory {
+function mapRows(change: (row: Row) => Row): OperatorFactory {
   return (context) => {
     const emit = context.output()
-    return (row) => {
-      const { value, timestamp, bytes } = row
-      emit(new Row(keyOf(row), value, { timestamp, headers: headersOf(row), value, bytes }))
-    }
+    return (row) => emit(change(row))
   }
 }
 

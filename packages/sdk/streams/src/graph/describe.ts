@@ -28,6 +28,8 @@ export interface Description {
    * running application stores. If it is absent there, that applies to all steps.
    */
   readonly bypassed?: readonly string[]
+  /** Set if a release before 0.3 stored this version, and `bypassed` was added afterwards. */
+  readonly isUpgraded?: boolean
   readonly parts: readonly SubTopologyDescription[]
   readonly globalTables: readonly string[]
   readonly internalTopics: readonly InternalTopic[]
@@ -110,7 +112,7 @@ const CHANGELOG = {
 }
 
 export function describe(topology: Topology): Description {
-  const { name, parts, globals, hasSortedKeys, unsortedTopics, bypassed } = topology
+  const { name, parts, globals, hasSortedKeys, unsortedTopics, exempt } = topology
   const formats = parts
     .flatMap(({ sinks }) => sinks)
     .flatMap(({ topic, keyFormat }) => (keyFormat === undefined ? [] : [[topic, keyFormat] as const]))
@@ -118,7 +120,7 @@ export function describe(topology: Topology): Description {
     application: name,
     ...(hasSortedKeys === undefined ? {} : { hasSortedKeys }),
     ...(unsortedTopics === undefined ? {} : { unsortedTopics }),
-    ...(bypassed && { bypassed: [...new Set(bypassed.map(({ step }) => step))] }),
+    ...(exempt && { bypassed: exempt }),
     ...(formats.length === 0 ? {} : { keyFormats: Object.fromEntries(formats) }),
     parts: parts.map(({ id, name: named, nodes }) => ({
       id,

@@ -20,6 +20,8 @@ export interface Detour {
   readonly reads: readonly string[]
   /** Whether the step is known to miss rows without the detour. */
   readonly isRequired: boolean
+  /** Whether the rows are moved for the option `key` of a lookup, rather than for their own keys. */
+  readonly isByLookup?: boolean
 }
 
 /** Where the rows of a node come from. A node can have side outputs, such as `late`. */

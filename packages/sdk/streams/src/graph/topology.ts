@@ -35,6 +35,8 @@ export interface Topology {
   readonly unsortedTopics?: readonly string[]
   /** The detours that were removed, because their steps have run without them. */
   readonly bypassed?: readonly Detour[]
+  /** The IDs of the detours that all versions of the application bypass, whether or not this one has them. */
+  readonly exempt?: readonly string[]
 }
 
 /**

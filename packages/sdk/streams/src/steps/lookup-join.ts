@@ -5,6 +5,14 @@ import type { Join } from './stream-join.ts'
 import { emitComputed, lookUp, type TableReader } from './tables.ts'
 
 /**
+ * A row that was repartitioned for a lookup. Its key must not be computed again: a new application version or an impure
+ * function could return the key of another partition.
+ */
+export class RoutedRow extends Row {
+  lookupKey: unknown = null
+}
+
+/**
  * Joins each stream record with a table's current value, looked up by the record's key or by the result of `selectKey`.
  */
 export function lookupJoin(
@@ -15,7 +23,7 @@ export function lookupJoin(
     const lookup = table(context)
     const emit = context.output()
     return (row) => {
-      const key = selectKey === null ? row.key : selectKey(row.value, row)
+      const key = selectKey === null ? row.key : row instanceof RoutedRow ? row.lookupKey : selectKey(row.value, row)
       const found = key === null || key === undefined ? undefined : lookup(key, undefined, row.timestamp).value
       if (found !== undefined || kind === 'left') emit(new Row(row.key, merge(row.value, found ?? null), row))
       else context.count('withoutPartner')

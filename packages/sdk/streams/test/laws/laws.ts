@@ -2,9 +2,11 @@
 // need no model that predicts the results of untidy input. Each law yields its violations.
 import { json, text } from '@millrace/client'
 import { inspect } from 'node:util'
-import { collect } from '../../src/index.ts'
+import { type Description, describe } from '../../src/graph/describe.ts'
+import { bypassDetours } from '../../src/graph/detours.ts'
+import { type App, collect, streams } from '../../src/index.ts'
 import { drawProgram } from './operators.ts'
-import type { Flow, Program, Value } from './program.ts'
+import type { Flow, InputTopic, Program, Value } from './program.ts'
 import { type Arrival, DAY_MS, drawInput, KEYS, LONG, type Result, Run, START } from './run.ts'
 
 type Law = (program: Program) => AsyncGenerator<string>
@@ -91,6 +93,27 @@ export const LAWS: Readonly<Record<string, Law>> = {
     const input = drawInput(program)
     const spread = await new Run(program, { partitions: 3 }).finish(input)
     yield* compare(exactFlows(program), await new Run(program).finish(input), spread)
+  },
+
+  async *'a lookup finds its row although the function of its key changes'(program) {
+    const [name, formats] = program.input('table')
+    const table = program.topics.at(-1) as InputTopic
+    const rows = program.app.table(name, formats)
+    program.stream().data.join('probe', rows, { key: () => program.random.pick(KEYS) }, (value) => value)
+    const run = await new Run(program, { partitions: 3 }).send([
+      ...KEYS.map((key) => ({ topic: table, key, value: '{}', now: START, timestamp: START, header: 0 })),
+      ...drawInput(program).filter(({ topic }) => topic !== table),
+    ])
+    const { withoutPartner = 0 } = run.worker.counters('probe')
+    if (withoutPartner > 0) yield `${withoutPartner} records miss their rows`
+  },
+
+  async *'a rollback brings back the same partitioning'({ app }) {
+    const deploy = (next: App, stored: Description): Description => describe(bypassDetours(next.topology(), stored))
+    const upgraded = deploy(app, app.describe('json'))
+    const again = deploy(app, deploy(streams(app.name), upgraded))
+    const topics = ({ internalTopics }: Description): string[] => internalTopics.map(({ name }) => name)
+    yield* differences('internal topics', topics(upgraded), topics(again))
   },
 
   async *'every input is accounted for'(program) {

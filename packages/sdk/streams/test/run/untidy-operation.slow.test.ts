@@ -4,7 +4,7 @@ import { Inputs } from '../../src/run/input/inputs.ts'
 import { PROCESS } from '../../src/run/process-world.ts'
 import { State } from '../../src/run/state/state.ts'
 import { LOG } from './application.ts'
-import { startCluster, startWorker, stateFolder } from './workers.ts'
+import { startCluster, startWorker, stateFolder, storeAsReleased } from './workers.ts'
 
 const ORDER = { key: 'ada', value: 'tea' }
 
@@ -67,7 +67,7 @@ it.each([
   await cluster.records('copies', { count: 1 })
   await first.close()
   released.mockRestore()
-  await cluster.send('shop-topology', [{ key: 'topology', value: JSON.stringify(shop().describe('json')) }])
+  await storeAsReleased(cluster, 'shop')
   await cluster.client.admin.groups.delete('shop')
   if (isReset) await cluster.client.admin.deleteTopic('shop-topology')
   await cluster.send('orders', [{ ...ORDER, value: 'jam' }])

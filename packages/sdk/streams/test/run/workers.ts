@@ -6,6 +6,7 @@ import { createTestCluster, type TestCluster, type TestClusterOptions } from '@m
 import { onTestFinished } from 'vitest'
 import { PROCESS } from '../../src/run/process-world.ts'
 import { type FillDirectory, State } from '../../src/run/state/state.ts'
+import { storedVersion } from '../../src/run/versions/stored-topology.ts'
 import { connectionFor, LOG } from './application.ts'
 import { quickenHeartbeats } from './heartbeats.ts'
 
@@ -50,4 +51,11 @@ export async function untilRecords(cluster: TestCluster, topic: string, count: n
   const consumer = cluster.client.consumer({ assign: [{ topic }] })
   let left = count
   for await (const batch of consumer.batches()) if ((left -= batch.length) <= 0) return
+}
+
+/** Rewrites the stored description of an application's first version as a release before 0.3 stored it. */
+export async function storeAsReleased(cluster: TestCluster, application: string): Promise<void> {
+  const stored = await storedVersion(cluster.client, application)
+  const value = JSON.stringify({ ...stored?.description, bypassed: undefined })
+  await cluster.send(`${application}-topology`, [{ key: 'topology', value }])
 }

@@ -38,7 +38,7 @@ it.each(Object.entries(JOINS))('a join %s keeps its topics only if it has run wi
   const stored = app.describe('json')
   for (const topology of [app.topology(), buildOutline(stored)]) {
     const kept = describe(bypassDetours(topology, stored))
-    expect(kept.bypassed).toEqual(['named'])
+    expect(kept.bypassed).toEqual([join === JOINS['by the option key'] ? 'named by lookup' : 'named'])
     expect(JSON.stringify(kept.parts)).not.toMatch(/aligned|by-lookup/)
     expect(bypassDetours(topology, { ...stored, bypassed: [] }).nodes).toEqual(topology.nodes)
   }

@@ -54,8 +54,8 @@ async function predatesTopology(client: Client, { topology, position }: Known, t
   if (known !== undefined) return known !== '' && known !== topicId
   if (Object.keys(position.offsets).length === 0) return false
   // Releases before 0.3 stored neither that ID nor `bypassed`, so their state is older than a first version with it.
-  const { version, bypassed } = (await storedVersion(client, topology.name))?.description ?? {}
-  return version === 1 && bypassed !== undefined
+  const { version, bypassed, isUpgraded } = (await storedVersion(client, topology.name))?.description ?? {}
+  return version === 1 && bypassed !== undefined && isUpgraded !== true
 }
 
 /**

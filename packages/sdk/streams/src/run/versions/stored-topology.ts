@@ -84,7 +84,7 @@ export async function checkTopology(client: Client, given: Topology, options: St
         { version: own, newest: versionNumber(stored) },
         'a newer version of the application is running, and keeps its tasks',
       )
-    else await addKeyFormats(client, stored, description)
+    else await completeStored(client, stored, description)
     await prepare?.(topology, stored.description)
     return { topology, version: own, history: historyUntil(own, stored.history) }
   }
@@ -99,12 +99,14 @@ export async function checkTopology(client: Client, given: Topology, options: St
 }
 
 /**
- * Adds the key formats to the stored description if they are missing, as in descriptions from earlier library releases.
- * A change of key format in the next application version can then be detected.
+ * Adds what earlier library releases did not store: the key formats and the bypassed detours. A change of either in the
+ * next application version can then be detected.
  */
-async function addKeyFormats(client: Client, stored: StoredVersion, { keyFormats }: Description): Promise<void> {
-  if (keyFormats !== undefined && stored.description.keyFormats === undefined)
-    await store(client, { ...stored, description: { ...stored.description, keyFormats } })
+async function completeStored(client: Client, stored: StoredVersion, own: Description): Promise<void> {
+  const { keyFormats, bypassed = [] } = own
+  if (stored.description.bypassed !== undefined) return
+  const description = { ...(keyFormats && { keyFormats }), ...stored.description, bypassed, isUpgraded: true }
+  await store(client, { ...stored, description })
 }
 
 /**
