@@ -33,8 +33,6 @@ interface Side {
   /** A record at `time` can match records from `time - beforeMs` to `time + afterMs`. */
   readonly beforeMs: number
   readonly afterMs: number
-  /** How long after its start a list is deleted. */
-  readonly lifeMs: number
   /** Whether an unmatched record is emitted. */
   readonly isOuter: boolean
   readonly emitMatch: (row: Row, match: Item<unknown>) => void
@@ -55,24 +53,24 @@ export class StreamJoinOperator {
   private readonly spanMs: number
   /** How long a record is kept: until the join window of its last possible partner has closed. */
   private readonly keptMs: number
+  /** How long after its start a list is deleted. */
+  private readonly lifeMs: number
 
   constructor(context: StepContext, join: StreamJoin) {
     const { stores, beforeMs, afterMs, kind } = join
+    const side = (name: SideName, store: string): Pick<Side, 'records' | 'emitMatch'> => ({
+      records: new Lists(context.store(store)),
+      emitMatch: (row, match) => this.emitPair(row, name, match),
+    })
     this.context = context
     this.join = join
     this.keptMs = beforeMs + afterMs
     this.spanMs = Math.max(1000, this.keptMs)
-    const side = (name: SideName, store: string, window: Pick<Side, 'beforeMs' | 'afterMs'>): Side => ({
-      ...window,
-      records: new Lists(context.store(store)),
-      // The extra millisecond tells the timer from the early ones of older releases, which cost `clear` a read.
-      lifeMs: this.spanMs + this.keptMs + Math.sign(window.beforeMs),
-      isOuter: name === 'left' ? kind !== 'inner' : kind === 'outer',
-      emitMatch: (row, match) => this.emitPair(row, name, match),
-    })
+    // The extra millisecond tells these timers from those of earlier releases, each of which costs `clear` a read.
+    this.lifeMs = this.spanMs + this.keptMs + 1
     this.sides = {
-      left: side('left', stores[0], { beforeMs, afterMs }),
-      right: side('right', stores[1], { beforeMs: afterMs, afterMs: beforeMs }),
+      left: { ...side('left', stores[0]), beforeMs, afterMs, isOuter: kind !== 'inner' },
+      right: { ...side('right', stores[1]), beforeMs: afterMs, afterMs: beforeMs, isOuter: kind === 'outer' },
     }
     this.setTimer = closingTimers(context, {
       ...join,
@@ -86,7 +84,7 @@ export class StreamJoinOperator {
   readonly receive = (row: Row, input: number): void => {
     const side = input === 0 ? 'left' : 'right'
     const { key, value, timestamp: time } = row
-    const { records, beforeMs, afterMs, lifeMs, isOuter, emitMatch } = this.sides[side]
+    const { records, beforeMs, afterMs, isOuter, emitMatch } = this.sides[side]
     // A record without a key never has a match.
     if (key === null && value !== null && isOuter) return this.emitPair(row, side, null)
     if (isIncomplete(row, this.context)) return
@@ -101,7 +99,7 @@ export class StreamJoinOperator {
     if ((isLate && isClosed) || time + this.keptMs < watermark) return
     const start = this.startOf(time)
     const mark = hasMatch || isLate ? DONE : WAITING
-    if (records.add(key, start, { time, value, mark })) this.setTimer(start + lifeMs, key)
+    if (records.add(key, start, { time, value, mark })) this.setTimer(start + this.lifeMs, key)
     if (isOuter && mark === WAITING) this.setTimer(time + afterMs + 1, key)
   }
 
@@ -157,15 +155,15 @@ export class StreamJoinOperator {
 
   /** Deletes the lists whose records can no longer match, and counts the records that never did. */
   private clear(end: number, key: unknown): void {
-    for (const { records, afterMs, lifeMs } of Object.values(this.sides)) {
-      const start = end - lifeMs
+    for (const { records, afterMs } of Object.values(this.sides)) {
+      const start = end - this.lifeMs
       if (this.startOf(start) === start) {
         records.visit(key, start, this.countUnmatched)
         records.clear(key, start, start)
       }
       // Earlier releases set a list's timer for the end of its join windows, which is too early.
       const early = end - afterMs - this.spanMs
-      if (early > start && this.startOf(early) === early && records.has(key, early)) this.setTimer(early + lifeMs, key)
+      if (this.startOf(early) === early && records.has(key, early)) this.setTimer(early + this.lifeMs, key)
     }
   }
 
