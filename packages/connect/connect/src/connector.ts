@@ -214,6 +214,8 @@ export interface PartitionOrigin {
 }
 
 export interface SinkContext<Config> extends TaskContext<Config> {
+  /** Identifies the last time that a user reset or altered the connector's offsets. Absent until the first time. */
+  readonly lastReset?: string | undefined
   /** Pauses the delivery of records from these partitions until `resume`. */
   pause(partitions: readonly TopicPartition[]): void
   /** Resumes the delivery of records from paused partitions. */

@@ -8,6 +8,7 @@ export { decimalBytes, decimalText, isDecimal, unscaledText } from './converters
 export { parseExactly } from './converters/long-numbers.ts'
 export { fileSink } from './file/file-sink.ts'
 export { fileSource } from './file/file-source.ts'
+export { COPIED_TO } from './record.ts'
 export { orDefault } from './schema.ts'
 export type { NullOptions } from './schema.ts'
 export { resolveReferences } from './settings/config-providers.ts'

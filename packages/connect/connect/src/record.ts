@@ -62,6 +62,11 @@ export interface SourceRemoval {
 
 /** The header that gives the original location of a record copied from another system. */
 export const COPIED_FROM = '__connect.copied.from'
+/**
+ * The header after {@link COPIED_FROM} that names the topic of the copy, unless a directory of the location has that
+ * name. Records that are derived from a copy inherit its headers, and differ from it by their topic.
+ */
+export const COPIED_TO = '__connect.copied.to'
 
 /**
  * A record that a source connector has read. After a restart, the connector gets the offset of the last written record
@@ -109,6 +114,16 @@ export interface SinkRecord {
    * it. All records of a partition share the same object, so it works as a `Map` key.
    */
   readonly source: TopicPartition
+  /**
+   * The epoch of the leader that wrote the record, if it is known. A redelivered record keeps its epoch, whereas a new
+   * record at the offset of a lost one has another.
+   */
+  readonly leaderEpoch?: number | undefined
+  /**
+   * Whether this task has read, or its group had committed, another record at this offset, which an unclean leader
+   * election has removed.
+   */
+  readonly reusesOffset?: boolean | undefined
 }
 
 /** The offset of the next record that a sink has not yet stored. */

@@ -6,12 +6,13 @@ import { SinkLoop, type SinkLoopDeps } from '../src/tasks/sink-loop.ts'
 it('commits the offsets of a topic that was created again during a commit', async () => {
   const stopController = new AbortController()
   const topicPartition = { topic: 'orders', partition: 0 }
-  const batch = (offset: number) => [{ ...topicPartition, offset }]
+  const batch = (offset: number) => [{ ...topicPartition, offset, headers: [] }]
   const [recreated, stored] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
   const commits: number[] = []
   let laterFlushes = 0
   const consumer = ({ onRecreated }: Required<GroupConsumerOptions>) => ({
     membershipConfirmed: () => null,
+    leaderEpochs: () => undefined,
     async *batches() {
       yield batch(99)
       await recreated.promise

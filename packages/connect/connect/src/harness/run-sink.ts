@@ -20,7 +20,7 @@ export interface SinkRunOptions extends HarnessOptions {
 }
 
 /** A record to pass to a sink. It defaults to partition 0, the next offset, the current time, no key and no headers. */
-export interface RecordToPut {
+export interface RecordToPut extends Pick<SinkRecord, 'leaderEpoch' | 'reusesOffset'> {
   readonly topic: string
   readonly value: Data
   /** The key, as a converter would have decoded it. Default: none. */
@@ -169,6 +169,6 @@ class HarnessedSink implements SinkRun {
     }
     const offset = record.offset ?? partitionState.next
     partitionState.next = offset + 1
-    return { topic, partition, offset, timestamp, key, value, headers, source: partitionState.source }
+    return { ...record, topic, partition, offset, timestamp, key, value, headers, source: partitionState.source }
   }
 }

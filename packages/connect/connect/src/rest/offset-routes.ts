@@ -157,6 +157,7 @@ async function alterSink(
   }).catch((error: unknown) => {
     throw withMembers(error, stored.name)
   })
+  await worker.configs.putReset(stored.name)
 }
 
 async function resetSink(worker: RestWorker, stored: StoredConnector): Promise<void> {
@@ -164,6 +165,7 @@ async function resetSink(worker: RestWorker, stored: StoredConnector): Promise<v
     if (!(error instanceof KafkaError && error.code === ErrorCode.GROUP_ID_NOT_FOUND))
       throw withMembers(error, stored.name)
   })
+  await worker.configs.putReset(stored.name)
 }
 
 const HAS_MEMBERS: ReadonlySet<number> = new Set([

@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto'
 import type { Logger } from '@millrace/base'
 import type { Properties } from '../connector.ts'
 import { type NewRecord, type StoredRecord, TopicLog, type TopicLogDeps, type TopicLogSettings } from './topic-log.ts'
@@ -43,6 +44,7 @@ const TASK = 'task-'
 const COMMIT = 'commit-'
 const RESTART = 'restart-connector-'
 const LEVEL = 'logger-cluster-'
+const RESET = 'offsets-reset-'
 
 interface Entry {
   config: Properties | null
@@ -62,6 +64,8 @@ export class ConfigStore {
   end = 0
   private readonly log: Logger
   private readonly entries = new Map<string, Entry>()
+  /** The ID of each sink's last offset reset. Like the offsets, it outlives the connector. */
+  private readonly resets = new Map<string, string | undefined>()
   private listener: ConfigListener | null = null
   readonly topic: TopicLog
 
@@ -127,6 +131,15 @@ export class ConfigStore {
     await this.write([{ key: RESTART + connector, value }])
   }
 
+  lastReset(name: string): string | undefined {
+    return this.resets.get(name)
+  }
+
+  /** Records that a user has changed a sink's offsets, which its next tasks could otherwise take for a crash. */
+  async putReset(name: string): Promise<void> {
+    await this.write([{ key: RESET + name, value: JSON.stringify({ id: randomUUID() }) }])
+  }
+
   async putLevel(logger: string, level: string): Promise<void> {
     await this.write([{ key: LEVEL + logger, value: JSON.stringify({ level }) }])
   }
@@ -148,6 +161,7 @@ export class ConfigStore {
       return void (json?.level !== undefined && this.listener?.level(key.slice(LEVEL.length), json.level))
     if (key.startsWith(CONNECTOR)) this.applyConnector(key.slice(CONNECTOR.length), json?.properties ?? null)
     else if (key.startsWith(TARGET)) this.applyTarget(key.slice(TARGET.length), json)
+    else if (key.startsWith(RESET)) this.resets.set(key.slice(RESET.length), json?.id)
     else if (json === null) return
     else if (key.startsWith(COMMIT)) this.applyCommit(key.slice(COMMIT.length), json.tasks ?? 0, offset)
     else if (key.startsWith(TASK)) this.applyTask(key.slice(TASK.length), json)
@@ -213,6 +227,7 @@ interface Json {
   readonly tasks?: number
   readonly state?: string
   readonly 'state.v2'?: string
+  readonly id?: string
   readonly level?: string
   readonly 'include-tasks'?: boolean
   readonly 'only-failed'?: boolean

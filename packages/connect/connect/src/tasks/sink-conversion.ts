@@ -1,4 +1,5 @@
 import type { ConsumedRecord } from '@millrace/client'
+import type { LeaderEpochs } from '@millrace/client/internal'
 import type { FailureMode } from '../connector.ts'
 import type { Data, Header, SinkRecord, TopicPartition } from '../record.ts'
 import { transformed } from '../transforms/chain.ts'
@@ -8,6 +9,12 @@ import { runStage } from './error-handling.ts'
 
 export interface SinkConversionDeps extends ConversionDeps {
   readonly deadLetters: DeadLetters
+}
+
+/** The partition that records were read from. */
+export interface ReadPartition {
+  readonly source: TopicPartition
+  readonly epochs?: LeaderEpochs | undefined
 }
 
 /** Turns consumed records into sink records, by applying the converters and then the transformations. */
@@ -21,16 +28,16 @@ export class SinkConversion {
   }
 
   /** Converts a record. Returns null if a transformation drops it, or if it is skipped after an error. */
-  convert(record: ConsumedRecord, source: TopicPartition): SinkRecord | null | Promise<SinkRecord | null> {
+  convert(record: ConsumedRecord, from: ReadPartition): SinkRecord | null | Promise<SinkRecord | null> {
     try {
-      const converted = this.attempt(record, source)
+      const converted = this.attempt(record, from)
       if (!(converted instanceof Promise)) return this.remember(converted, record)
       return converted.then(
         (result) => this.remember(result, record),
-        (error: unknown) => this.handleFailure(record, source, error),
+        (error: unknown) => this.handleFailure(record, from, error),
       )
     } catch (error) {
-      return this.handleFailure(record, source, error)
+      return this.handleFailure(record, from, error)
     }
   }
 
@@ -50,22 +57,18 @@ export class SinkConversion {
     return record
   }
 
-  private async handleFailure(
-    record: ConsumedRecord,
-    source: TopicPartition,
-    first: unknown,
-  ): Promise<SinkRecord | null> {
+  private async handleFailure(record: ConsumedRecord, from: ReadPartition, first: unknown): Promise<SinkRecord | null> {
     const { errors, deadLetters } = this.deps
     try {
-      return this.remember(await errors.retry(() => this.attempt(record, source), first), record)
+      return this.remember(await errors.retry(() => this.attempt(record, from), first), record)
     } catch (error) {
-      errors.skipOrThrow(error, { where: { ...source, offset: record.offset }, record })
+      errors.skipOrThrow(error, { where: { ...from.source, offset: record.offset }, record })
       await deadLetters.write(record, error)
       return null
     }
   }
 
-  private attempt(record: ConsumedRecord, source: TopicPartition): SinkRecord | null | Promise<SinkRecord | null> {
+  private attempt(record: ConsumedRecord, from: ReadPartition): SinkRecord | null | Promise<SinkRecord | null> {
     const { key, value, header } = this.deps.converters
     const { topic } = record
     const parts = [
@@ -76,11 +79,11 @@ export class SinkConversion {
       ),
     ]
     if (parts.some((part) => part instanceof Promise))
-      return Promise.all(parts.map(async (part) => part)).then((all) => this.transform(record, source, all))
-    return this.transform(record, source, parts as Data[])
+      return Promise.all(parts.map(async (part) => part)).then((all) => this.transform(record, from, all))
+    return this.transform(record, from, parts as Data[])
   }
 
-  private transform(record: ConsumedRecord, source: TopicPartition, parts: readonly Data[]): SinkRecord | null {
+  private transform(record: ConsumedRecord, from: ReadPartition, parts: readonly Data[]): SinkRecord | null {
     const [key, value, ...headers] = parts as readonly [Data, Data, ...Data[]]
     const { topic, partition, offset, timestamp } = record
     const named = record.headers.map((header, at): Header => ({
@@ -89,7 +92,19 @@ export class SinkConversion {
       // Copy the bytes, so that they do not keep the large fetch buffer in memory.
       ...(header.value !== null && { raw: Buffer.from(header.value) }),
     }))
-    const whole: SinkRecord = { topic, partition, offset, timestamp, key, value, headers: named, source }
+    const epoch = from.epochs?.before(offset + 1) ?? -1
+    const whole: SinkRecord = {
+      topic,
+      partition,
+      offset,
+      timestamp,
+      key,
+      value,
+      headers: named,
+      source: from.source,
+      leaderEpoch: epoch < 0 ? undefined : epoch,
+      reusesOffset: from.epochs?.isReused(offset, epoch),
+    }
     return runStage('TRANSFORMATION', 'transforms', () => transformed(this.deps.transforms, whole))
   }
 }

@@ -15,6 +15,7 @@ import type { DeadLetters } from './dead-letters.ts'
 import { partitionOrigin } from './partition-origin.ts'
 import type { SinkConversion } from './sink-conversion.ts'
 import { type SinkItem, SinkDelivery } from './sink-delivery.ts'
+import { Truncations } from './truncations.ts'
 
 /** A sink task's consumer options: its group, its topics and any overrides. */
 export type SinkSubscription = Pick<GroupConsumerOptions, 'group' | 'topics'> & Partial<GroupConsumerOptions>
@@ -28,6 +29,8 @@ export interface SinkLoopDeps<Config> {
   readonly conversion: SinkConversion
   readonly deadLetters: DeadLetters
   readonly reading: SinkSubscription
+  /** See `SinkContext.lastReset`. */
+  readonly lastReset: string | undefined
   readonly flushIntervalMs: number
   /** How long a task method may keep running after the task is asked to stop. */
   readonly graceMs: number
@@ -51,6 +54,7 @@ export class SinkLoop<Config> {
   /** Partitions with a seek that has not completed yet. Records that are read from them meanwhile are dropped. */
   private readonly seeking = new Set<string>()
   private readonly usedTopics = new Set<string>()
+  private readonly truncations = new Truncations()
   private inbox: SinkItem[] = []
   private inboxBytes = 0
   private isFull = false
@@ -102,11 +106,14 @@ export class SinkLoop<Config> {
   }
 
   private async accept(records: readonly ConsumedRecord[], source: TopicPartition): Promise<void> {
+    const from = { source, epochs: this.consumer.leaderEpochs(source) }
     for (const record of records) {
-      const converted = this.deps.conversion.convert(record, source)
-      const ready = converted instanceof Promise ? await converted : converted
-      this.inboxBytes += RECORD_BYTES + (record.key?.length ?? 0) + (record.value?.length ?? 0)
-      this.inbox.push({ record: ready, source, next: record.offset + 1 })
+      const item = { record: null as SinkRecord | null, source, next: record.offset + 1 }
+      this.truncations.read(item)
+      const converted = this.deps.conversion.convert(record, from)
+      item.record = converted instanceof Promise ? await converted : converted
+      this.inboxBytes += estimateSize(record)
+      this.inbox.push(item)
     }
     if (this.inboxBytes > Math.min(MAX_INBOX_BYTES, this.deps.context.bufferBytes)) this.pauseAll()
     this.notify()
@@ -121,6 +128,7 @@ export class SinkLoop<Config> {
       for (let at = 0; at < items.length && !signal.aborted; at += maxPollRecords) {
         const part = items.slice(at, at + maxPollRecords)
         await this.delivery.put(part)
+        this.truncations.delivered(part)
         this.deps.stored(part.length)
       }
       this.resumeAll()
@@ -141,12 +149,16 @@ export class SinkLoop<Config> {
   private async commit(store: () => Promise<readonly SinkOffset[]>): Promise<void> {
     const sources = new Map(this.sources)
     const stored = await store()
+    const limited = stored.map((entry) => this.truncations.limit(entry))
     await this.deps.deadLetters.flush()
     // Drop the offsets of any topic that was recreated in the meantime, because they are not valid in the new topic.
-    const offsets = stored.filter((entry) => this.sources.get(partitionKey(entry)) === sources.get(partitionKey(entry)))
+    const isCurrent = (entry: SinkOffset): boolean =>
+      this.sources.get(partitionKey(entry)) === sources.get(partitionKey(entry))
+    const offsets = stored.filter(isCurrent)
     if (offsets.length === 0) return
     try {
-      await this.consumer.commit(offsets)
+      // Limit the offsets again, because the consumer has read on while the dead letters were written.
+      await this.consumer.commit(limited.filter(isCurrent).map((entry) => this.truncations.limit(entry)))
       // Filter again, because a topic can also be recreated during the commit.
       const isReplaced = (key: string): boolean => this.sources.has(key) && this.sources.get(key) !== sources.get(key)
       this.delivery.committed(offsets.filter((entry) => !isReplaced(partitionKey(entry))))
@@ -244,6 +256,7 @@ export class SinkLoop<Config> {
           this.sources.has(partitionKey(topicPartition)) && change(topicPartition, partitionKey(topicPartition)),
       )
     return Object.assign(Object.create(context) as TaskContext<Config>, {
+      lastReset: this.deps.lastReset,
       pause: (partitions: readonly TopicPartition[]) =>
         each(partitions, (topicPartition, name) => {
           this.pausedByTask.add(name)
@@ -317,5 +330,11 @@ const CLOSE_MS = 30_000
  * records take several times as much memory.
  */
 const MAX_INBOX_BYTES = 16 << 20
-/** The memory overhead of a record. */
+/** The memory overhead of a record, and of each of its headers. */
 const RECORD_BYTES = 200
+
+function estimateSize({ key, value, headers }: ConsumedRecord): number {
+  let bytes = RECORD_BYTES + (key?.length ?? 0) + (value?.length ?? 0)
+  for (const header of headers) bytes += RECORD_BYTES + header.key.length + (header.value?.length ?? 0)
+  return bytes
+}

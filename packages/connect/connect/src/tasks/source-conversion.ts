@@ -1,7 +1,7 @@
 import { topicNameProblem } from '@millrace/base'
 import { isAccessError, type ProducerRecord } from '@millrace/client'
 import type { Encoded } from '../converters/converter.ts'
-import { COPIED_FROM, NOTHING, type SourceRecord } from '../record.ts'
+import { COPIED_FROM, COPIED_TO, NOTHING, type SourceRecord } from '../record.ts'
 import { STRING } from '../schema.ts'
 import { transformed } from '../transforms/chain.ts'
 import type { ConnectRecord } from '../transforms/transformation.ts'
@@ -69,8 +69,9 @@ export class SourceConversion {
 
   private attempt(record: SourceRecord): ProducerRecord | null | Promise<ProducerRecord | null> {
     const { transforms, converters } = this.deps
-    const changed = runStage('TRANSFORMATION', 'transforms', () => transformed(transforms, toConnectRecord(record)))
-    if (changed === null) return null
+    const routed = runStage('TRANSFORMATION', 'transforms', () => transformed(transforms, toConnectRecord(record)))
+    if (routed === null) return null
+    const changed = withCopyTopic(routed, record)
     const { topic } = changed
     // Check the topic name first, or the converters would register a schema for an invalid name.
     runStage('KAFKA_PRODUCE', 'topic', () => checkTopicName(topic))
@@ -96,6 +97,13 @@ function toConnectRecord(record: SourceRecord): ConnectRecord {
   const { copiedFrom, headers = [] } = record
   if (copiedFrom === undefined) return { key: NOTHING, headers, ...record }
   return { key: NOTHING, ...record, headers: [...headers, { key: COPIED_FROM, schema: STRING, value: copiedFrom }] }
+}
+
+function withCopyTopic(record: ConnectRecord, { copiedFrom }: SourceRecord): ConnectRecord {
+  const { topic, headers } = record
+  if (copiedFrom === undefined || copiedFrom.includes(`/${topic}/`) || !headers.some(({ key }) => key === COPIED_FROM))
+    return record
+  return { ...record, headers: [...headers, { key: COPIED_TO, schema: STRING, value: topic }] }
 }
 
 function toProducerRecord(

@@ -53,6 +53,7 @@ export class SinkRun<Keys extends ConfigKeys> {
         ...sinkSubscription(name, properties, config),
         prefetchBytes: Math.min(MAX_PREFETCH_BYTES, context.bufferBytes),
       },
+      lastReset: this.resources.configs.lastReset(name),
       flushIntervalMs: config['offset.flush.interval.ms'],
       graceMs: config['task.shutdown.graceful.timeout.ms'],
       maxPollRecords: maxPollRecords(config.properties, properties),

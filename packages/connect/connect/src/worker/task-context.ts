@@ -5,6 +5,7 @@ import type { Plugins } from '../plugins.ts'
 import type { ConfigProviders } from '../settings/config-providers.ts'
 import type { Secrets } from '../settings/secrets.ts'
 import type { WorkerConfig } from '../settings/worker-config.ts'
+import type { ConfigStore } from '../state/config-store.ts'
 import type { OffsetStore } from '../state/offset-store.ts'
 import type { StatusStore } from '../state/status-store.ts'
 import type { ErrorCounts } from '../tasks/error-handling.ts'
@@ -20,6 +21,7 @@ export interface TaskResources {
   readonly plugins: Plugins
   readonly providers: ConfigProviders
   readonly secrets: Secrets
+  readonly configs: Pick<ConfigStore, 'lastReset'>
   readonly offsets: OffsetStore
   readonly statuses: Pick<StatusStore, 'topicsOf'>
   readonly budget: MemoryBudget

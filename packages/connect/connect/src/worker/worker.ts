@@ -243,14 +243,14 @@ export class Worker implements AsyncDisposable {
   }
 
   private createRunner(connector: string, task: number, mayWrite: () => boolean): TaskRunner {
-    const { client, config, connections, plugins, providers, secrets, offsets, statuses, budget } = this
+    const { client, config, connections, plugins, providers, secrets, configs, offsets, statuses, budget } = this
     const name = `${connector}-${task}`
     const log = this.levels.logger('org.apache.kafka.connect.tasks', this.log).child({ connector, task })
     return new TaskRunner({
       connector,
       task,
       log,
-      resources: { client, config, connections, plugins, providers, secrets, offsets, statuses, budget },
+      resources: { client, config, connections, plugins, providers, secrets, configs, offsets, statuses, budget },
       mayWrite,
       reporter: () => this.reporter,
       report: (status) =>

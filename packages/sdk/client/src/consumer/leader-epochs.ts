@@ -1,3 +1,5 @@
+import { UNDELETE_GAP } from '@millrace/base'
+
 /** How many leader epochs are remembered. An application's commits never lag this many epochs behind. */
 const MAX_RANGES = 100
 
@@ -20,5 +22,15 @@ export class LeaderEpochs {
   /** Returns the leader epoch last seen for the record before `offset`, or -1 if that record was not read. */
   before(offset: number): number {
     return this.ranges.findLast(({ start, end }) => start < offset && offset <= end)?.epoch ?? -1
+  }
+
+  /**
+   * Whether an unclean leader election has replaced a record that was read or committed at this offset. Restores and
+   * undeletes do not count: they raise the epoch by a large gap.
+   */
+  isReused(offset: number, epoch: number): boolean {
+    const lowest = epoch - (epoch % UNDELETE_GAP)
+    for (const range of this.ranges) if (range.epoch >= lowest && range.epoch < epoch && offset < range.end) return true
+    return false
   }
 }

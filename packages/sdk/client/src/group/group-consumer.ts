@@ -7,6 +7,7 @@ import { Coordinators } from '../cluster/coordinators.ts'
 import { START_POSITION, type StartPosition } from '../cluster/list-offsets.ts'
 import type { OwnedPartition } from '../consumer/cursor.ts'
 import { FetchLoop } from '../consumer/fetch-loop.ts'
+import type { LeaderEpochs } from '../consumer/leader-epochs.ts'
 import { samplePartitions } from '../consumer/partition-health.ts'
 import { RecordLoop } from '../consumer/record-loop.ts'
 import { type Health, HealthMonitor, type HealthSample } from '../health/monitor.ts'
@@ -172,6 +173,11 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   /** @internal Preserves start positions without committing them. Call it before the consumer starts. */
   useHandover(handover: GroupStart['handover']): void {
     this.groupStart.handover = handover
+  }
+
+  /** @internal Returns the leader epochs of the records that were read from a partition of this member. */
+  leaderEpochs(topicPartition: TopicPartition): LeaderEpochs | undefined {
+    return this.fetchLoop.find(topicPartition)?.epochs
   }
 
   /** @internal Returns the metadata for an offset that another client commits in place of this member. */
