@@ -9,8 +9,10 @@ import { describeMigrations } from '../test/suites/migration-suite.ts'
 import { describeOrder } from '../test/suites/order-suite.ts'
 import { keyed, type TestDatabase, struct, TEXT } from '../test/suites/place.ts'
 import { describeDuplicates } from '../test/suites/duplicate-suite.ts'
+import { describeProofs } from '../test/suites/proof-suite.ts'
 import { describeSink } from '../test/suites/sink-suite.ts'
 import { describeSource } from '../test/suites/source-suite.ts'
+import { describeFaults } from './fault-suite.ts'
 
 export interface ServerDatabase extends TestDatabase {
   readonly server: TestServer
@@ -40,6 +42,8 @@ export function useServer(name: Name, ...statements: readonly string[]): ServerD
   describeOrder(shared, 2)
   describeBatches(shared, 2)
   describeDuplicates(shared)
+  describeProofs(shared, 3)
+  describeFaults(database, name)
   describeMigrations(shared)
   describeSource(shared)
 

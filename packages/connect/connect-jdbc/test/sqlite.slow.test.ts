@@ -11,6 +11,7 @@ import { describeMigrations } from './suites/migration-suite.ts'
 import { describeOrder } from './suites/order-suite.ts'
 import type { TestDatabase } from './suites/place.ts'
 import { describeDuplicates } from './suites/duplicate-suite.ts'
+import { describeProofs } from './suites/proof-suite.ts'
 import { describeSink } from './suites/sink-suite.ts'
 import { describeSource } from './suites/source-suite.ts'
 
@@ -41,6 +42,7 @@ describeSink(openFile)
 describeOrder(openFile, 12)
 describeBatches(openFile, 12)
 describeDuplicates(openFile)
+describeProofs(openFile, 12)
 describeMigrations(openFile)
 describeSource(openFile)
 
@@ -57,6 +59,15 @@ it('stores the other records once when a trigger undoes the whole transaction', 
     '4 negative',
   ])
   expect((await database.query('SELECT n FROM undone')).map(({ n }) => n)).toEqual(['1', '3', '4', '6'])
+})
+
+it('skips no record because of a broken trigger', async () => {
+  await using database = await openFile()
+  await database.query('CREATE TABLE broken (n INTEGER)')
+  await database.query('CREATE TRIGGER audit AFTER INSERT ON broken BEGIN INSERT INTO gone VALUES (1); END')
+  await using run = await runSink(jdbcSink, { 'connection.url': database.url })
+  await expect(run.put([{ topic: 'broken', value: { schema: null, value: { n: 1 } } }])).rejects.toThrow('gone')
+  expect(run.rejected).toEqual([])
 })
 
 it('rejects a plain row when the table name needs a change event', async () => {

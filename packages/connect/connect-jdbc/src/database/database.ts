@@ -128,8 +128,8 @@ export interface Read {
  *
  * - `lost`: the database is unreachable or temporarily unavailable. A retry may succeed later, on a new connection.
  * - `conflict`: it conflicted with another transaction. It can be retried immediately.
- * - `refused`: the database rejects these rows.
- * - `setup`: no row would succeed, for example because a privilege is missing.
+ * - `refused`: the error proves a fault of these rows. Each driver lists such errors.
+ * - `setup`: any other error, such as a missing privilege. No record may be skipped for it.
  */
 export type ErrorKind = 'lost' | 'conflict' | 'refused' | 'setup'
 
@@ -165,6 +165,8 @@ export interface Database {
   identity(table: TableName): Promise<string | null>
   /** Whether the table has a row with the given key. `rows` must contain exactly one key. */
   has(key: Omit<Write, 'action'>): Promise<boolean>
+  /** Runs a query for one text column, as a part of the transaction. Returns null if it finds no row. */
+  firstValue(sql: string): Promise<string | null>
   /** Deletes all rows, as a part of the transaction. */
   empty(table: TableName): Promise<void>
   /**

@@ -5,7 +5,9 @@ export function classifyError(error: unknown): ErrorKind {
   if (number === null) return 'lost'
   if (CONFLICTS.has(number)) return 'conflict'
   if (CONNECTION_ERRORS.has(number)) return 'lost'
-  return SETUP_ERRORS.has(number) ? 'setup' : 'refused'
+  const { sqlState } = error as { readonly sqlState: string }
+  const isRecordFault = RECORD_STATES.test(sqlState) ? !MISFILED_ERRORS.has(number) : RECORD_ERRORS.has(number)
+  return isRecordFault ? 'refused' : 'setup'
 }
 
 export const NO_SUCH_TABLE = 1146
@@ -24,25 +26,22 @@ export const ROW_CONFLICTS = new Set([1062, 1216, 1217, 1451, 1452])
  * queries and connections.
  */
 const CONNECTION_ERRORS = new Set([
-  1053, 1040, 1203, 1226, 1129, 1021, 1114, 1037, 1041, 1047, 1290, 1836, 1317, 1927, 3024, 4031,
+  1053, 1040, 1203, 1226, 1129, 1021, 1114, 1037, 1041, 1047, 1290, 1792, 1836, 1317, 1927, 3024, 4031,
 ])
-/**
- * Errors that affect every row: a missing privilege, database or table, a trigger or view whose definer is gone, and a
- * read-only or corrupt table.
- */
-const SETUP_ERRORS = new Set([
-  1044,
-  1045,
-  1049,
-  TABLE_ACCESS_DENIED,
-  1143,
-  1227,
-  1698,
-  NO_SUCH_TABLE,
-  1449,
-  1036,
-  1194,
-  1195,
+/** The SQLSTATEs that prove a fault of a record: an invalid value, and a violated constraint or check option. */
+const RECORD_STATES = /^(22|23|44)/
+/** These errors have such a state, but affect every row: an exhausted auto-increment column and an ambiguous name. */
+const MISFILED_ERRORS = new Set([167, 1052])
+/** The faults of a record that have a general SQLSTATE. */
+const RECORD_ERRORS = new Set([
+  // A value is missing, truncated, too large or invalid.
+  1364, 1423, 1265, 1118, 1301, 1366, 1411, 1525, 3643, 3854, 4078,
+  // The column's character set cannot hold the text.
+  1267, 1270, 1300, 1977, 3988,
+  // A check constraint, a view, the partitioning, a functional index or a trigger's SIGNAL rejects the row.
+  3819, 1369, 1526, 3751, 1643, 1644,
+  // A new field cannot become a column, because of its name, default or size.
+  1059, 1060, 1166, 1067, 1101, 1074, 1117, 1425, 1426,
 ])
 
 /** Returns the MySQL error number, or null for a connection error. */

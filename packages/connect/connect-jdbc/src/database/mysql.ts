@@ -169,6 +169,10 @@ class MysqlDatabase implements Database {
     return id === null ? null : String(id)
   }
 
+  async firstValue(sql: string): Promise<string | null> {
+    return (await queryRows(this.connection, sql))[0]?.[0]?.toString() ?? null
+  }
+
   async has(key: Omit<Write, 'action'>): Promise<boolean> {
     return (await queryRows(this.connection, existsSql(this, key)).catch(withoutRows)).length > 0
   }

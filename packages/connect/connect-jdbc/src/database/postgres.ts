@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Schema } from '@millrace/connect'
-import { Client, DatabaseError, type FieldDef, types as parsers } from 'pg'
+import { Client, type DatabaseError, type FieldDef, types as parsers } from 'pg'
 import type { Address } from './connection-url.ts'
 import {
   type Column,
@@ -8,7 +8,6 @@ import {
   type Constraints,
   type Database,
   type Driver,
-  type ErrorKind,
   fromSql,
   type Read,
   type ReadValue,
@@ -21,6 +20,7 @@ import {
   withoutRows,
   type Write,
 } from './database.ts'
+import { classifyError } from './postgres-errors.ts'
 import { toColumnArrays, COLLATE_CLAUSE, CONSTRAINTS, plainText, WIDEST, writeSql } from './postgres-statements.ts'
 import { newType } from './postgres-types.ts'
 
@@ -167,6 +167,10 @@ class PostgresDatabase implements Database {
     return (await this.client.query(sql, toColumnArrays(key)).catch(withoutRows)).rowCount !== 0
   }
 
+  async firstValue(text: string): Promise<string | null> {
+    return (await this.client.query<string[]>({ text, rowMode: 'array' })).rows[0]?.[0] ?? null
+  }
+
   async empty(table: TableName): Promise<void> {
     await this.client.query(`DELETE FROM ${tableSql(this, table)}`).catch(withoutRows)
   }
@@ -253,15 +257,6 @@ export const postgres: Driver = {
   open: (address) => PostgresDatabase.open(address),
   classifyError,
   isTlsUnsupported: (error) => (error as Error).message.includes('does not support SSL'),
-}
-
-function classifyError(error: unknown): ErrorKind {
-  // An error that does not come from the server is a connection error.
-  if (!(error instanceof DatabaseError)) return 'lost'
-  const { code = '' } = error
-  if (/^(40|55P03)/.test(code)) return 'conflict'
-  if (/^(08|53|57|58|25006|25P03)/.test(code)) return 'lost'
-  return /^(28|3D|3F|42501|42P01|42P10|55000|XX001|XX002)/.test(code) ? 'setup' : 'refused'
 }
 
 const TABLE_KINDS: Readonly<Record<string, readonly string[]>> = {

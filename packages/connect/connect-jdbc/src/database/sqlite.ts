@@ -104,6 +104,11 @@ class SqliteDatabase implements Database {
     return this.database.prepare(sql).get(...values, ...values) !== undefined
   }
 
+  async firstValue(sql: string): Promise<string | null> {
+    const row = this.database.prepare(sql).get()
+    return row === undefined ? null : String(Object.values(row)[0])
+  }
+
   async empty(table: TableName): Promise<void> {
     this.database.exec(`DELETE FROM ${tableSql(this, table)}`)
   }
@@ -213,24 +218,27 @@ export const sqlite: Driver = {
 
 function classifyError(error: unknown): ErrorKind {
   const code = (error as { readonly errcode?: number }).errcode
+  if (code === GENERIC_ERROR && RECORD_MESSAGES.test((error as Error).message)) return 'refused'
   // The low byte of an extended result code is its primary result code.
-  return code === undefined ? 'setup' : (FAULTS[code & 0xff] ?? 'refused')
+  return FAULTS[(code ?? 0) & 0xff] ?? 'setup'
 }
 
 /**
- * Classifies SQLite result codes: busy, locked, I/O error, disk full, and a file that cannot be opened, written or
- * parsed.
+ * Classifies SQLite result codes: busy, locked, I/O error, disk full, and a value that is too large, violates a
+ * constraint or has the wrong type.
  */
 const FAULTS: Readonly<Record<number, ErrorKind>> = {
   5: 'conflict',
   6: 'conflict',
   10: 'lost',
   13: 'lost',
-  8: 'setup',
-  11: 'setup',
-  14: 'setup',
-  26: 'setup',
+  18: 'refused',
+  19: 'refused',
+  20: 'refused',
 }
+const GENERIC_ERROR = 1
+/** The faults of a record that have no result code of their own. */
+const RECORD_MESSAGES = /^(malformed JSON|integer overflow|duplicate column name|too many columns|Cannot add a)/
 
 /** Whether the statement has a parameter for this column. Binding an unused parameter is an error. */
 function isBound({ action, columns, keyLength }: Write, at: number): boolean {

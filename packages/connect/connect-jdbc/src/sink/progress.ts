@@ -2,6 +2,7 @@
 // can do permanent harm: a delete cascades to newer rows, a large value is lost, or a constraint is violated. So the
 // sink stores a checkpoint in the same transaction as the rows, and uses it to skip duplicates.
 import {
+  hasStrictGuards,
   type Schema,
   type SinkContext,
   type SinkRecord,
@@ -9,31 +10,22 @@ import {
   type TopicDescription,
   type TopicPartition,
 } from '@millrace/connect'
-import { type Column, type Database, type TableName, tableSql } from '../database/database.ts'
+import { type Column, type Database, SetupError, type TableName, tableSql } from '../database/database.ts'
 import type { Session } from '../database/session.ts'
 import { plainName } from '../database/table-name.ts'
+import {
+  type Applied,
+  BEGINNING,
+  formatApplied,
+  mayBeDuplicate,
+  parseApplied,
+  wasRead,
+  withChange,
+  withRecord,
+} from './applied.ts'
+import { ChangeHistory, MAX_PAGES } from './change-history.ts'
 import type { ParsedRecord } from './key-changes.ts'
-import { NO_CHANGES, type RecentChanges, wasOvertaken, withChange } from './recent-changes.ts'
-import { advancePosition, isBefore, isSamePosition, type LogPosition, parseLogPosition } from './source-position.ts'
-
-/** How far a partition has been applied to the database. */
-interface Applied {
-  readonly topicId: string
-  /** The value of `TopicDescription.restores` when the checkpoint was written. */
-  readonly restores?: number | undefined
-  /** The offset after the last record. */
-  readonly next: number
-  /** The highest record timestamp so far. A record with an old offset but a later timestamp is new, not a duplicate. */
-  readonly timestamp: number
-  /**
-   * The source log position of the last applied change. Its `ms` field is the highest timestamp of any change so far.
-   */
-  readonly position: LogPosition | null
-  /** Digests of the most recent changes. Absent if the partition's earlier changes are unknown. */
-  readonly recent?: RecentChanges | undefined
-  /** Whether the last record was a duplicate delete. Its tombstone has no log position, and must be skipped as well. */
-  readonly skipsTombstone: boolean
-}
+import { isBefore, type LogPosition, parseLogPosition } from './source-position.ts'
 
 interface Checkpoint {
   /** The stored progress, or null if the partition has no checkpoint. */
@@ -47,6 +39,14 @@ interface Checkpoint {
 
 /** The checkpoints that a transaction writes, each with the offset of the partition's last record. */
 export type Checkpoints = ReadonlyMap<TopicPartition, Checkpoint & { readonly offset: number }>
+
+/** A partition's checkpoint while a transaction advances it. */
+interface Advancing {
+  applied: Applied
+  committed: number
+  offset: number
+  readonly history: ChangeHistory
+}
 
 const INT64: Schema = { type: 'int64' }
 const COLUMNS = { connector: STRING, topic: STRING, topic_partition: INT64, committed_offset: INT64, applied: STRING }
@@ -68,6 +68,8 @@ export class Progress {
   private readonly unsaved = new Map<TopicPartition, number>()
   /** The last offset that this task has stored for each partition. It decreases only if the partition is truncated. */
   private readonly reached = new WeakMap<TopicPartition, number>()
+  /** The partitions whose late changes this task has reported. */
+  private readonly warned = new WeakSet<TopicPartition>()
 
   constructor(table: TableName, session: Session, context: SinkContext<unknown>) {
     this.table = table
@@ -107,7 +109,7 @@ export class Progress {
       if (origin?.id !== applied.topicId) continue
       const next = Math.min(applied.next, origin.endOffset)
       this.known.set(source, {
-        applied: { ...applied, ...this.identity(source), next },
+        applied: { ...applied, ...this.identity(source), next, epoch: undefined },
         committed: Math.min(committed, origin.endOffset),
       })
     }
@@ -143,30 +145,84 @@ export class Progress {
     database: Database,
     steps: readonly ParsedRecord[],
   ): Promise<{ fresh: readonly ParsedRecord[]; notes: Checkpoints }> {
-    const checkpoints = new Map<TopicPartition, Checkpoint & { readonly offset: number }>()
-    if (this.columns === null) return { fresh: steps, notes: checkpoints }
+    const open = new Map<TopicPartition, Advancing>()
+    if (this.columns === null) return { fresh: steps, notes: open }
     const fresh: ParsedRecord[] = []
     for (const step of steps) {
-      const { source, offset } = step.record
-      const { applied: former, committed } = this.previousCheckpoint(step.record, checkpoints)
-      const isDeadLetter = this.isDeadLetter(step.record)
-      const { applied, isDuplicate } = after(
-        former ?? { ...BEGINNING, ...(offset === 0 && { recent: NO_CHANGES }), ...this.identity(source) },
-        step,
-        { isDeadLetter },
+      const { record, event } = step
+      const own = this.moveTo(database, record, open)
+      const last = own.applied
+      if (wasRead(last, record)) continue
+      const found = parseLogPosition(event)
+      if (this.isDeadLetter(record)) {
+        // The record has an old log position, but was never stored. The checkpoint keeps its position, which is still
+        // needed to check the records that come directly from the source.
+        own.applied = withRecord(last, record, last)
+        fresh.push(step)
+      } else if (event.source === null && event.operation === 'delete' && record.offset === last.next) {
+        // A tombstone belongs to the preceding delete event, unless compaction has removed records between them.
+        own.applied = withRecord(last, record, BEGINNING)
+        if (!last.skipsTombstone) fresh.push(step)
+      } else if (
+        found !== null &&
+        isBefore(found, last.position) &&
+        (await this.isRepeated(record, found, own.history))
       )
-      checkpoints.set(source, { applied, committed, offset })
-      const mayBeDuplicate =
-        !isDeadLetter && step.event.before === null && isSamePosition(applied.position, former?.position ?? null)
-      if (!isDuplicate) fresh.push(mayBeDuplicate ? { ...step, mayBeDuplicate } : step)
+        own.applied = withRecord(last, record, { skipsTombstone: event.operation === 'delete' })
+      else {
+        own.applied = withChange(last, record, found)
+        if (found !== null) own.history.add(step, found)
+        fresh.push(mayBeDuplicate(step, last, own.applied) ? { ...step, mayBeDuplicate: true } : step)
+      }
     }
-    const rows = Array.from(checkpoints, ([source, one]) => [
-      ...this.rowKey(source),
-      one.committed,
-      JSON.stringify(one.applied),
-    ])
+    const checkpoints = new Map<TopicPartition, Checkpoint & { readonly offset: number }>()
+    const rows: (string | number)[][] = []
+    for (const [source, { history, ...own }] of open) {
+      const applied = { ...own.applied, recent: history.recent }
+      checkpoints.set(source, { ...own, applied })
+      rows.push([...this.rowKey(source), own.committed, formatApplied(applied)])
+      for (const [page, digests] of history.newPages) rows.push([...this.rowKey(pageKey(source, page)), 0, digests])
+    }
     await database.write([{ action: 'upsert', table: this.table, columns: this.columns, keyLength: KEY_LENGTH, rows }])
     return { fresh, notes: checkpoints }
+  }
+
+  /** Returns the checkpoint against which a record is checked, and notes the record's offset in it. */
+  private moveTo(database: Database, record: SinkRecord, open: Map<TopicPartition, Advancing>): Advancing {
+    const { source, offset } = record
+    const { applied: former, committed } = this.previousCheckpoint(record, open)
+    const applied = former ?? { ...BEGINNING, ...this.identity(source) }
+    const history = open.get(source)?.history ?? this.history(database, source, applied)
+    const own = { applied, committed, offset, history }
+    open.set(source, own)
+    return own
+  }
+
+  private history(database: Database, source: TopicPartition, { recent }: Applied): ChangeHistory {
+    return new ChangeHistory(recent, (text, count) => {
+      const pages = `BETWEEN ${pageKey(source, count - 1).partition} AND ${pageKey(source, 0).partition}`
+      const from = this.rowsSql(database, source)
+      return database.firstValue(
+        `SELECT applied ${from} AND topic_partition ${pages} AND applied LIKE '%${text}%' LIMIT 1`,
+      )
+    })
+  }
+
+  /** Whether a change with an old log position is proved to have arrived before. */
+  private async isRepeated(record: SinkRecord, position: LogPosition, history: ChangeHistory): Promise<boolean> {
+    // Another consumer's dead letter was in the topic before, however long ago.
+    if (isSentBack(record) || (await history.has(record, position))) return true
+    const { source, offset } = record
+    const problem = `the change at offset ${offset} of ${source.topic} partition ${source.partition} precedes changes that are already stored`
+    if (history.mayHaveExpired(position) && hasStrictGuards(this.context.properties))
+      throw new SetupError(
+        `Cannot tell whether a record is a duplicate: ${problem}, and may be older than the history in ${plainName(this.table)}. To apply it, delete the connector's rows in that table. To skip it, alter the connector's offsets.`,
+      )
+    if (this.warned.has(source)) return false
+    this.warned.add(source)
+    this.context.log.warn({ ...source, offset }, 'applying a late change, and those that are repeated after it')
+    this.context.status(`storing records; warning: ${problem}, and was applied. Run millrace connector verify`)
+    return false
   }
 
   /** Called once the transaction that wrote these checkpoints has committed. */
@@ -210,9 +266,9 @@ export class Progress {
   }
 
   /** Whether the record may have been resubmitted to its topic from this sink's dead letter queue. */
-  private isDeadLetter({ headers }: SinkRecord): boolean {
+  private isDeadLetter(record: SinkRecord): boolean {
     const queue = this.context.properties['errors.deadletterqueue.topic.name'] ?? ''
-    return queue !== '' && headers.some(({ key }) => key === 'millrace-sent-back')
+    return queue !== '' && isSentBack(record)
   }
 
   /**
@@ -245,35 +301,41 @@ export class Progress {
     }
   }
 
-  private identity(source: TopicPartition): Pick<Applied, 'topicId' | 'restores'> {
+  private identity(source: TopicPartition): Pick<Applied, 'topicId' | 'restores' | 'lastReset'> {
     const topic = this.topics.get(source)
-    return { topicId: topic?.id ?? '', restores: topic?.restores }
+    return { topicId: topic?.id ?? '', restores: topic?.restores, lastReset: this.context.lastReset }
   }
 
   private rowKey({ topic, partition }: TopicPartition): readonly (string | number)[] {
     return [this.context.connector, topic, partition]
   }
 
+  /** Returns the FROM and WHERE clauses for this connector's rows about a topic. */
+  private rowsSql(database: Database, { topic }: TopicPartition): string {
+    const isOwn = [this.context.connector, topic].map((value, at) => {
+      const column = this.columns?.[at] as Column
+      return `${column.name} = ${database.defaultSql(value, column)}`
+    })
+    return `FROM ${tableSql(database, this.table)} WHERE ${isOwn.join(' AND ')}`
+  }
+
   private async read(database: Database, source: TopicPartition): Promise<Checkpoint> {
     const { columns } = this
     if (columns === null) return NO_CHECKPOINT
     await this.awaitWriters(database, columns, source)
-    const isOwn = this.rowKey(source).map((value, at) => {
-      const column = columns[at] as Column
-      return `${column.name} = ${database.defaultSql(value, column)}`
-    })
-    const sql = `SELECT committed_offset, applied FROM ${tableSql(database, this.table)} WHERE ${isOwn.join(' AND ')}`
+    const sql = `SELECT committed_offset, applied ${this.rowsSql(database, source)} AND topic_partition = ${source.partition}`
     let found = NO_CHECKPOINT
     for await (const page of database.read({ sql, columns: [], pageRows: 2 }))
       for (const [committed, text] of page) {
-        const applied = JSON.parse(String(text)) as Applied
+        const applied = parseApplied(String(text))
         const checkpoint = { applied, committed: Number(committed) }
-        const { topicId, restores } = this.identity(source)
-        if (applied.topicId !== topicId) this.foreign.set(source, checkpoint)
+        const { topicId, restores, lastReset = applied.lastReset } = this.identity(source)
+        // Without a committed offset, only the worker can tell that records are redelivered on purpose.
+        if (checkpoint.committed === 0 && lastReset !== applied.lastReset) continue
         // After a restore, offsets may be reused for different records, so discard the stored offset.
-        else
-          found =
-            applied.restores === restores ? checkpoint : { ...checkpoint, applied: { ...applied, restores, next: 0 } }
+        const next = applied.restores === restores ? applied.next : 0
+        if (applied.topicId === topicId) found = { ...checkpoint, applied: { ...applied, restores, lastReset, next } }
+        else this.foreign.set(source, checkpoint)
       }
     return found
   }
@@ -281,13 +343,14 @@ export class Progress {
   /**
    * Runs a step on the progress table. If the table is unusable, for example for lack of privileges, duplicate
    * detection is turned off instead of failing the task. Sinks that were set up before the table was introduced thus
-   * keep working.
+   * keep working, unless they have strict guards.
    */
   private async unlessRefused(step: () => Promise<void>): Promise<void> {
     try {
       await step()
     } catch (error) {
-      if (/lost|conflict/.test(this.session.classifyError(error))) throw error
+      if (/lost|conflict/.test(this.session.classifyError(error)) || hasStrictGuards(this.context.properties))
+        throw error
       this.isRefused = true
       this.columns = null
       const table = plainName(this.table)
@@ -300,28 +363,12 @@ export class Progress {
 }
 
 const NO_CHECKPOINT: Checkpoint = { applied: null, committed: 0 }
-const BEGINNING = { next: 0, timestamp: -1, position: null, skipsTombstone: false } as const
 
-function after(
-  last: Applied,
-  step: ParsedRecord,
-  { isDeadLetter }: { readonly isDeadLetter: boolean },
-): { readonly applied: Applied; readonly isDuplicate: boolean } {
-  const { record, event } = step
-  if (record.offset < last.next && record.timestamp <= last.timestamp) return { applied: last, isDuplicate: true }
-  const read = { ...last, next: record.offset + 1, timestamp: Math.max(last.timestamp, record.timestamp) }
-  // A record that is sent back from the dead letter queue has an old log position, but was never stored, so it is not a
-  // duplicate. Leave the checkpoint's position unchanged, because it is still needed to check the records that come
-  // directly from the source.
-  if (isDeadLetter) return { applied: read, isDuplicate: false }
-  if (event.source === null && event.operation === 'delete')
-    return { applied: { ...read, skipsTombstone: false }, isDuplicate: last.skipsTombstone }
-  const found = parseLogPosition(event)
-  if (found !== null && isBefore(found, last.position) && !wasOvertaken(last.recent, step, found))
-    return { applied: { ...read, skipsTombstone: event.operation === 'delete' }, isDuplicate: true }
-  // If this change arrived late, the position moves backwards. That is intended: the late change may overwrite newer
-  // data, so the newer changes must be applied again when they are redelivered.
-  const position = advancePosition(found, last.position)
-  const recent = found === null ? last.recent : withChange(last.recent, step, found)
-  return { applied: { ...read, position, recent, skipsTombstone: false }, isDuplicate: false }
+/** Pages are stored under negative partition numbers, so that they need no other table or column. */
+function pageKey({ topic, partition }: TopicPartition, page: number): TopicPartition {
+  return { topic, partition: -1 - partition * MAX_PAGES - page }
+}
+
+function isSentBack({ headers }: SinkRecord): boolean {
+  return headers.some(({ key }) => key === 'millrace-sent-back')
 }

@@ -260,7 +260,7 @@ export class RecordWriter {
       const failure = await this.tables.change(database, change).catch((error: unknown) => {
         // Lacking permission to widen a column is not fatal, because the table still accepts the other records.
         const errorKind = this.session.classifyError(error)
-        if (errorKind !== 'refused' && (errorKind !== 'setup' || change.kind !== 'widen')) throw error
+        if (errorKind !== 'refused' && (errorKind !== 'setup' || change.kind === 'add')) throw error
         if (change.kind !== 'create') return error as Error
         throw new SetupError(`${message} The sink could not create it: ${(error as Error).message}`, { cause: error })
       })

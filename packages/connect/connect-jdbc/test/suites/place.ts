@@ -40,7 +40,7 @@ export function change(schema: Schema, op: string, rows: { before?: object; afte
 
 /** Returns the sink with some of its context functions replaced. */
 export function sinkWith(
-  parts: Partial<Pick<SinkContext<never>, 'reject' | 'certainty' | 'requestCommit'>>,
+  parts: Partial<Pick<SinkContext<never>, 'reject' | 'certainty' | 'requestCommit' | 'lastReset'>>,
 ): typeof jdbcSink {
   return {
     ...jdbcSink,

@@ -1,0 +1,75 @@
+import { runSink } from '@millrace/connect'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { jdbcSink } from '../src/index.ts'
+import type { TestDatabase } from '../test/suites/place.ts'
+import { downgradeProgress, inLog, inserts, proofSql } from '../test/suites/proof-suite.ts'
+
+/** Tests which errors of a server let the sink skip a record. */
+export function describeFaults(database: TestDatabase, name: 'postgres' | 'mysql' | 'mariadb'): void {
+  const isPostgres = name === 'postgres'
+  const start = (url = database.url) =>
+    runSink(jdbcSink, { 'connection.url': url, 'pk.mode': 'record_key', 'max.retries': '0' })
+  const outcome = async (table: string): Promise<object> => {
+    await using run = await start()
+    const error = await run.put(inserts(table, 2)).catch(String)
+    return { fails: error !== undefined, skipped: run.rejected.length }
+  }
+  const createWithTrigger = async (table: string, body: string): Promise<void> => {
+    await database.query(proofSql(table))
+    const trigger = `CREATE TRIGGER ${table} BEFORE INSERT ON ${table} FOR EACH ROW`
+    await database.query(
+      isPostgres
+        ? `CREATE FUNCTION ${table}() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN ${body}; RETURN new; END$$; ${trigger} EXECUTE FUNCTION ${table}()`
+        : `${trigger} ${body}`,
+    )
+  }
+
+  describe('the fault of a record', () => {
+    it('is proved by a trigger that objects', async () => {
+      await createWithTrigger('objecting', `${isPostgres ? 'RAISE' : 'SIGNAL'} SQLSTATE '45000'`)
+      expect(await outcome('objecting')).toEqual({ fails: false, skipped: 2 })
+    })
+
+    it('is not proved by a broken trigger', async () => {
+      await createWithTrigger('broken', 'CALL gone()')
+      expect(await outcome('broken')).toEqual({ fails: true, skipped: 0 })
+    })
+
+    it('is not proved by a sequence that has no more values', async () => {
+      const serial = isPostgres ? 'GENERATED ALWAYS AS IDENTITY (START 32767)' : 'AUTO_INCREMENT'
+      await database.query(
+        `CREATE TABLE exhausted (id INTEGER, code INTEGER, n INTEGER, counter SMALLINT ${serial} UNIQUE)`,
+      )
+      await database.query(
+        isPostgres ? 'INSERT INTO exhausted DEFAULT VALUES' : 'ALTER TABLE exhausted AUTO_INCREMENT = 40000',
+      )
+      expect(await outcome('exhausted')).toEqual({ fails: true, skipped: 0 })
+    })
+
+    it('is not proved by read-only transactions', async () => {
+      const set = {
+        postgres: 'SET TRANSACTION READ WRITE; ALTER ROLE CURRENT_USER SET default_transaction_read_only',
+        mysql: 'SET GLOBAL transaction_read_only',
+        mariadb: 'SET GLOBAL tx_read_only',
+      }[name]
+      await database.query(proofSql('frozen'))
+      await database.query(`${set} = 1`)
+      onTestFinished(async () => void (await database.query(`${set} = 0`)))
+      expect(await outcome('frozen')).toEqual({ fails: true, skipped: 0 })
+    })
+  })
+
+  it('continues a released progress table as a user who may not alter it', async () => {
+    await database.query(proofSql('granted'))
+    const records = inserts('granted', 800)
+    await using owner = await start()
+    await owner.put(inLog(records.slice(0, 400)))
+    await downgradeProgress(database, 'granted')
+    await database.query(`CREATE USER modest ${isPostgres ? 'PASSWORD' : 'IDENTIFIED BY'} 'modest'`)
+    for (const table of ['granted', 'millrace_sink_progress'])
+      await database.query(`GRANT SELECT, INSERT, UPDATE ON ${table} TO modest`)
+    await using run = await start(database.url.replace(/user=.*/, 'user=modest&password=modest'))
+    for (const first of [400, 1_200]) await run.put(inLog(records, first))
+    expect([run.rejected, run.reports.gauges.get('duplicate_records')]).toEqual([[], 1_200])
+  })
+}

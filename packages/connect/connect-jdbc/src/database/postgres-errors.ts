@@ -1,0 +1,28 @@
+import { DatabaseError } from 'pg'
+import type { ErrorKind } from './database.ts'
+
+export function classifyError(error: unknown): ErrorKind {
+  // An error that does not come from the server is a connection error.
+  if (!(error instanceof DatabaseError)) return 'lost'
+  const { code = '' } = error
+  if (/^(40|55P03)/.test(code)) return 'conflict'
+  if (/^(08|53|57|58|25006|25P03)/.test(code)) return 'lost'
+  return isRecordFault(error) ? 'refused' : 'setup'
+}
+
+/**
+ * The SQLSTATEs that prove a fault of a record: a key that occurs twice in a statement, an invalid value, a violated
+ * constraint or check option, an exceeded size, a trigger's objection, and a field whose column name is taken.
+ */
+const RECORD_STATES = /^(21|22|23|44|54|P0|42701)/
+/** The server reports that it is out of sequence values or transaction IDs with one of those states. */
+const EXHAUSTED_ROUTINES = /^(nextval_internal|GetNew)/
+/** The source files of types that report an invalid value as a syntax error or an internal error. */
+const VALUE_PARSERS = /^(tsvector|tsquery|jsonpath|hstore_io|ltree_io|lwgeom)/
+/** The states that concern a whole table or database, even if a trigger raises them. */
+const SETUP_STATES = /^(0A|25|28|3D|3F|42|55|XX)/
+
+function isRecordFault({ code = '', routine = '', file = '' }: DatabaseError): boolean {
+  if (routine === 'exec_stmt_raise') return !SETUP_STATES.test(code)
+  return RECORD_STATES.test(code) ? !EXHAUSTED_ROUTINES.test(routine) : VALUE_PARSERS.test(file)
+}
