@@ -22,6 +22,11 @@ export class RecordOffsets {
     return this.steps.length <= 2
   }
 
+  /** The approximate memory that the ranges use. */
+  get bytes(): number {
+    return 8 * this.steps.length
+  }
+
   add(offset: number): void {
     const last = this.steps.length - 1
     if (offset === this.next && last > 0) this.steps[last] = (this.steps[last] as number) + 1

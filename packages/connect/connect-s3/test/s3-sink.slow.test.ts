@@ -471,6 +471,8 @@ describe('the S3 sink', () => {
     await run.put(records(1))
     await expect.poll(() => server.keys).toEqual(['topics/orders/partition=0/orders+0+0000000000.json'])
     expect(events).toContain('cannot check for objects of an earlier topic')
+    await using strict = await runSink(s3Sink, config({ 'strict.guards.enable': 'true' }))
+    await expect(strict.put(records(1))).rejects.toThrow('needs s3:ListBucket')
   })
 
   it('gives objects tags with their offsets', async () => {

@@ -25,3 +25,16 @@ it('stores and commits the records that follow a truncation of the partition', a
     'old 6',
   ])
 })
+
+it('keeps the objects with records that a restore or an undelete has lost', async () => {
+  await using server = await S3Server.start()
+  const config = { ...server.config, 'format.class': 'JsonFormat', 'flush.size': '1' }
+  const states = [{}, { restores: 1 }, { restores: 1, undeletes: 1 }, { restores: 2 }]
+  // The second task in each state stores the record again, as after a crash.
+  for (const value of states.flatMap((state) => [state, state])) {
+    await using run = await runSink(s3Sink, config, { topics: { orders: { id: 'a', partitions: 1, ...value } } })
+    await run.put([{ topic: 'orders', value: { schema: null, value } }])
+  }
+  const stored = server.keys.map((key) => server.text(key).trim())
+  expect(stored.toSorted()).toEqual(states.map((state) => JSON.stringify(state)).toSorted())
+})

@@ -56,3 +56,27 @@ it('does not store what the source has restored from the directory of the sink',
   await fetch(`${worker.url}/connectors/restore`, { method: 'DELETE' })
   await fetch(`${worker.url}/connectors/archive`, { method: 'DELETE' })
 })
+
+it.each(['same', 'renamed'])('stores a record that inherits the headers of a copy in the %s topic', async (topic) => {
+  await using server = await S3Server.start()
+  server.put('topics/same/partition=0/same+0+0000000007.json', '{}\n')
+  const { admin } = cluster.client
+  const derived = `from-${topic}`
+  for (const name of [topic, derived]) await admin.createTopic({ name, partitions: 1 })
+  await configure(worker, `read-${topic}`, {
+    ...server.config,
+    'connector.class': 's3-source',
+    's3.poll.interval.ms': '3600000',
+    transforms: 'route',
+    'transforms.route.type': 'org.apache.kafka.connect.transforms.RegexRouter',
+    'transforms.route.regex': 'same',
+    'transforms.route.replacement': topic,
+  })
+  const [copy] = await cluster.records(topic, { count: 1 })
+  await cluster.send(derived, [{ value: '{}', headers: copy?.headers ?? [] }])
+  const own = { topics: `${topic},${derived}`, 'format.class': 'JsonFormat', 'flush.size': '1' }
+  await configure(worker, topic, { ...server.config, 'connector.class': 's3-sink', ...own })
+  await expect.poll(() => admin.groups.offsets(`connect-${topic}`)).toMatchObject([{ offset: 1 }, { offset: 1 }])
+  expect(server.keys.map((key) => key.split('/')[1])).toEqual([derived, 'same'])
+  for (const name of [topic, `read-${topic}`]) await fetch(`${worker.url}/connectors/${name}`, { method: 'DELETE' })
+})

@@ -6,6 +6,7 @@ import { avroTypes } from '@millrace/registry/internal'
 import avsc, { type Type } from 'avsc'
 import { snappyCompress } from 'hyparquet-writer/src/snappy.js'
 import { OFFSETS } from '../object-names.ts'
+import { Block } from './block.ts'
 import type { Encoder, Format } from './format.ts'
 
 const BLOCK_BYTES = 64 << 10
@@ -66,11 +67,10 @@ export function avroFormat(
 class AvroEncoder implements Encoder {
   readonly blockBytes = BLOCK_BYTES
   readonly storesOffsets = true
-  heldBytes = 0
   private readonly layout: Layout
   private readonly codec: string
   private readonly sync = randomBytes(16)
-  private block = Buffer.allocUnsafeSlow(1024)
+  private readonly block = new Block()
   private count = 0
 
   constructor(layout: Layout, codec: string) {
@@ -78,28 +78,31 @@ class AvroEncoder implements Encoder {
     this.codec = codec
   }
 
+  get heldBytes(): number {
+    return this.block.length
+  }
+
   prepare({ value }: Data): () => void {
-    const avro = this.layout.convert(value)
-    let end = this.layout.type.encode(avro, this.block, this.heldBytes)
+    const { block, layout } = this
+    const avro = layout.convert(value)
+    block.reserve(1)
+    let end = layout.type.encode(avro, block.buffer, block.length)
     if (end < 0) {
       // The buffer was too small. A negative result is the number of missing bytes.
-      const larger = Buffer.allocUnsafeSlow(2 * (this.block.length - end))
-      this.block.copy(larger, 0, 0, this.heldBytes)
-      this.block = larger
-      end = this.layout.type.encode(avro, this.block, this.heldBytes)
+      block.reserve(block.buffer.length - end - block.length)
+      end = layout.type.encode(avro, block.buffer, block.length)
     }
     return () => {
-      this.heldBytes = end
+      block.length = end
       this.count++
     }
   }
 
   encode(): readonly Uint8Array[] {
     if (this.count === 0) return []
-    const block = (CODECS[this.codec] as (block: Buffer) => Buffer)(Buffer.from(this.block.subarray(0, this.heldBytes)))
+    const block = (CODECS[this.codec] as (block: Buffer) => Buffer)(this.block.take())
     const parts = [LONG.toBuffer(this.count), LONG.toBuffer(block.length), block, this.sync]
     this.count = 0
-    this.heldBytes = 0
     return parts
   }
 

@@ -27,7 +27,7 @@ const COMPRESSORS = {
 }
 
 interface Layout {
-  readonly elements: readonly SchemaElement[]
+  readonly elements: SchemaElement[]
   readonly columns: readonly string[]
   readonly row: ToParquet
   /**
@@ -56,7 +56,7 @@ export function parquetFormat(codec: ParquetCodec, nullOptions: NullOptions): Fo
 
 function buildLayout(schema: Schema, nullOptions: NullOptions): Layout {
   return {
-    elements: toSchemaElements('schema', { ...schema, optional: false }),
+    elements: [...toSchemaElements('schema', { ...schema, optional: false })],
     columns: (schema.fields ?? []).map(({ name }) => name),
     row: toParquet({ ...schema, optional: false }, nullOptions),
     avro: JSON.stringify(toAvroSchema({ ...schema, optional: false }, { keepsNames: true })),
@@ -71,7 +71,8 @@ class ParquetEncoder implements Encoder {
   heldBytes = 0
   private readonly layout: Layout
   private readonly bytes = new ByteWriter()
-  private readonly writer: ParquetWriter
+  /** Null after the end. The file may wait long for its upload, and the column statistics can outweigh its rows. */
+  private writer: ParquetWriter | null
   private readonly metadata: { readonly key: string; readonly value: string }[]
   private rows: Row[] = []
 
@@ -80,7 +81,7 @@ class ParquetEncoder implements Encoder {
     this.metadata = [{ key: 'parquet.avro.schema', value: layout.avro }]
     this.writer = new ParquetWriter({
       writer: this.bytes,
-      schema: [...layout.elements],
+      schema: layout.elements,
       codec,
       compressors: COMPRESSORS,
       createdBy: 'millrace',
@@ -100,7 +101,7 @@ class ParquetEncoder implements Encoder {
     const { rows } = this
     if (rows.length === 0) return []
     const columnData = this.layout.columns.map((name) => ({ name, data: rows.map((row) => row[name]) }))
-    void this.writer.write({ columnData, rowGroupSize: rows.length })
+    void this.writer?.write({ columnData, rowGroupSize: rows.length })
     this.rows = []
     this.heldBytes = 0
     return this.takeOutput()
@@ -109,13 +110,16 @@ class ParquetEncoder implements Encoder {
   end(offsets: string | null): readonly Uint8Array[] {
     const last = this.encode()
     if (offsets !== null) this.metadata.push({ key: OFFSETS, value: offsets })
-    void this.writer.finish()
+    void this.writer?.finish()
+    this.writer = null
     return [...last, ...this.takeOutput()]
   }
 
-  /** Returns a copy of the bytes written so far. The writer then reuses its buffer, but keeps its file position. */
+  /** Returns the bytes written so far. The writer then starts a new buffer, but keeps its file position. */
   private takeOutput(): readonly Uint8Array[] {
-    const bytes = this.bytes.getBytes().slice()
+    const bytes = this.bytes.getBytes()
+    this.bytes.buffer = new ArrayBuffer(0)
+    this.bytes.view = new DataView(this.bytes.buffer)
     this.bytes.index = 0
     return [bytes]
   }

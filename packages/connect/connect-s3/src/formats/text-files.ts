@@ -1,5 +1,6 @@
 import { gzipSync } from 'node:zlib'
 import { type Data, encodeValue, type ValueOptions } from '@millrace/connect'
+import { Block } from './block.ts'
 import type { Encoder, Format } from './format.ts'
 
 export interface TextOptions {
@@ -18,14 +19,14 @@ export function jsonFormat(options: TextOptions & Partial<ValueOptions>): Format
   const text = ({ schema, value }: Data): string =>
     value === null ? 'null\n' : `${encodeValue(schema, value, rules)}\n`
   const extension = `.json${gzipExtension(options)}`
-  return { extension, hasSchema: false, storesNull: true, encoder: () => new JsonEncoder(text, options) }
+  return { extension, hasSchema: false, storesNull: true, encoder: () => new LineEncoder(text, null, options) }
 }
 
 /** The format that writes each record's raw bytes, followed by a separator. */
 export function bytesFormat(options: TextOptions & { readonly extension: string; readonly separator: string }): Format {
   const separator = Buffer.from(options.separator)
   const extension = options.extension.replace(/^\.?/, '.') + gzipExtension(options)
-  return { extension, hasSchema: false, encoder: () => new BytesEncoder(separator, options) }
+  return { extension, hasSchema: false, encoder: () => new LineEncoder(rawValue, separator, options) }
 }
 
 function gzipExtension({ gzipLevel }: TextOptions): string {
@@ -41,70 +42,41 @@ function blockBytes({ gzipLevel }: TextOptions): number {
   return gzipLevel === null ? PLAIN_BLOCK_BYTES : GZIP_BLOCK_BYTES
 }
 
-class JsonEncoder implements Encoder {
-  readonly blockBytes: number
-  private readonly text: (data: Data) => string
-  private readonly options: TextOptions
-  private held = ''
-
-  constructor(text: (data: Data) => string, options: TextOptions) {
-    this.text = text
-    this.options = options
-    this.blockBytes = blockBytes(options)
-  }
-
-  get heldBytes(): number {
-    return this.held.length
-  }
-
-  prepare(data: Data): () => void {
-    const text = this.text(data)
-    return () => void (this.held += text)
-  }
-
-  encode(): readonly Uint8Array[] {
-    if (this.held === '') return []
-    const block = Buffer.from(this.held)
-    this.held = ''
-    return [compress(block, this.options)]
-  }
-
-  end(): readonly Uint8Array[] {
-    return this.encode()
-  }
+function rawValue({ value }: Data): string | Uint8Array {
+  if (typeof value === 'string' || value instanceof Uint8Array) return value
+  throw new Error(
+    'ByteArrayFormat stores bytes or text only. Use org.apache.kafka.connect.converters.ByteArrayConverter.',
+  )
 }
 
-class BytesEncoder implements Encoder {
+class LineEncoder implements Encoder {
   readonly blockBytes: number
-  heldBytes = 0
-  private readonly separator: Buffer
+  private readonly line: (data: Data) => string | Uint8Array
+  private readonly separator: Buffer | null
   private readonly options: TextOptions
-  private held: Uint8Array[] = []
+  private readonly block = new Block()
 
-  constructor(separator: Buffer, options: TextOptions) {
+  constructor(line: (data: Data) => string | Uint8Array, separator: Buffer | null, options: TextOptions) {
+    this.line = line
     this.separator = separator
     this.options = options
     this.blockBytes = blockBytes(options)
   }
 
-  prepare({ value }: Data): () => void {
-    const bytes = typeof value === 'string' ? Buffer.from(value) : value
-    if (!(bytes instanceof Uint8Array))
-      throw new Error(
-        'ByteArrayFormat stores bytes or text only. Use org.apache.kafka.connect.converters.ByteArrayConverter.',
-      )
+  get heldBytes(): number {
+    return this.block.length
+  }
+
+  prepare(data: Data): () => void {
+    const line = this.line(data)
     return () => {
-      this.held.push(bytes, this.separator)
-      this.heldBytes += bytes.length + this.separator.length
+      this.block.append(line)
+      if (this.separator !== null) this.block.append(this.separator)
     }
   }
 
   encode(): readonly Uint8Array[] {
-    if (this.heldBytes === 0) return []
-    const block = Buffer.concat(this.held)
-    this.held = []
-    this.heldBytes = 0
-    return [compress(block, this.options)]
+    return this.heldBytes === 0 ? [] : [compress(this.block.take(), this.options)]
   }
 
   end(): readonly Uint8Array[] {

@@ -1,5 +1,5 @@
 import { HeadObjectCommand, paginateListObjectsV2, type S3Client } from '@aws-sdk/client-s3'
-import type { Logger, SinkRecord } from '@millrace/connect'
+import type { Logger, SinkRecord, TopicDescription } from '@millrace/connect'
 import { isRetriable, isUnauthenticated, isUnsupported, describeError, type S3Error } from '@millrace/s3'
 import { topicIdMark, parseObjectName, namePrefix, TOPIC_ID } from '../object-names.ts'
 import type { SinkConfig } from './sink-config.ts'
@@ -7,7 +7,7 @@ import type { SinkConfig } from './sink-config.ts'
 /** Identifies a topic's objects, which may share a directory with those of an earlier topic of the same name. */
 export interface Archive {
   readonly topicId: string
-  /** The name suffix that distinguishes a recreated topic's objects. Empty for the original topic. */
+  /** The name suffix that distinguishes a recreated or restored topic's objects. Empty for the original topic. */
   readonly mark: string
 }
 
@@ -15,6 +15,8 @@ export interface ArchiveDeps {
   readonly client: S3Client
   readonly config: SinkConfig
   readonly log: Logger
+  /** Whether to fail if the objects of an earlier topic cannot be searched. */
+  readonly isStrict: boolean
 }
 
 /**
@@ -22,10 +24,12 @@ export interface ArchiveDeps {
  * suffix (`mark`), so that nothing is overwritten. `directory` is where the task stores the partition's first record.
  */
 export async function findArchive(
-  topicId: string,
+  { id: topicId, restores = 0, undeletes = 0 }: TopicDescription,
   { record, directory }: { readonly record: SinkRecord; readonly directory: string },
   deps: ArchiveDeps,
 ): Promise<Archive> {
+  // A restored or undeleted topic reuses the offsets of lost records, whose objects may be their last copy.
+  if (restores > 0 || undeletes > 0) return { topicId, mark: topicIdMark(`${topicId} ${restores} ${undeletes}`) }
   try {
     return { topicId, mark: await findMark(topicId, { record, directory }, deps) }
   } catch (error) {
@@ -34,6 +38,7 @@ export async function findArchive(
     if (!isDeniedOrUnsupported(error as S3Error))
       throw new Error(`S3 rejected a request: ${describeError(error)}`, { cause: error })
     const fix = 'the sink needs s3:ListBucket and s3:GetObject to keep the objects of a recreated topic'
+    if (deps.isStrict) throw new Error(`S3 rejected a request: ${describeError(error)}; ${fix}`, { cause: error })
     deps.log.warn({ topic: record.source.topic, error, fix }, 'cannot check for objects of an earlier topic')
     return { topicId, mark: '' }
   }

@@ -7,6 +7,8 @@ import { RecordOffsets } from '../record-offsets.ts'
 import type { AbortSignals, Uploads } from './uploads.ts'
 
 const LAST_PARTS = 10
+/** The memory that an object needs besides its data: its writer, its encoder and the promises that await its upload. */
+const OBJECT_BYTES = 6 << 10
 
 /** What all objects of a task have in common. */
 export interface ObjectSettings {
@@ -40,6 +42,8 @@ export class ObjectWriter {
   private firstOffset = -1
   private lastOffset = -1
   private offsets: RecordOffsets | null = null
+  /** The memory besides the data that counts toward the task's limit, until the object is stored or aborted. */
+  private overheadBytes = 0
   private hasHead = false
   /** The encoded bytes that have not been uploaded yet. */
   private chunks: Uint8Array[] = []
@@ -94,8 +98,8 @@ export class ObjectWriter {
       this.addHead()
       const Body = this.takeBytes(this.chunkBytes)
       const isInMetadata = encoder.storesOffsets !== true && (offsets?.length ?? 0) <= MAX_METADATA
-      const put = new PutObjectCommand({ ...this.location, ...this.createParams(isInMetadata ? offsets : null), Body })
-      await uploads.send(Body.length, (client, signal) => client.send(put, signal), signals)
+      const input = { ...this.location, ...this.createParams(isInMetadata ? offsets : null), Body }
+      await uploads.send(Body.length, (client, signal) => client.send(new PutObjectCommand(input), signal), signals)
     } else {
       this.sendParts(this.partBytes ?? settings.partBytes)
       if (this.chunkBytes > 0) this.sendPart(this.chunkBytes)
@@ -105,12 +109,14 @@ export class ObjectWriter {
     }
     this.upload = null
     if (settings.tagsObjects) await this.tag()
+    this.setOverhead(0)
   }
 
   /** Aborts the upload. An incomplete object never appears in the bucket. */
   async abort(): Promise<void> {
     const { uploads, signals } = this.deps
     uploads.heldBytes -= this.bytes
+    this.setOverhead(0)
     this.chunks = []
     const upload = await this.upload?.catch(() => undefined)
     await Promise.allSettled(this.sent)
@@ -123,6 +129,7 @@ export class ObjectWriter {
     if (this.records === 0) this.firstOffset = offset
     this.offsets ??= new RecordOffsets(offset)
     this.offsets.add(offset)
+    this.setOverhead(OBJECT_BYTES + this.offsets.bytes)
     this.lastOffset = offset
     this.records++
     if (encoder.heldBytes < encoder.blockBytes) return
@@ -141,10 +148,16 @@ export class ObjectWriter {
   private take(encoded: () => readonly Uint8Array[]): void {
     this.trackMemory(() => {
       for (const chunk of encoded()) {
-        this.chunks.push(chunk)
+        // A view would keep its whole buffer in memory, which is 16 KiB for the smallest output of zlib.
+        this.chunks.push(chunk.length < chunk.buffer.byteLength ? new Uint8Array(chunk) : chunk)
         this.chunkBytes += chunk.length
       }
     })
+  }
+
+  private setOverhead(bytes: number): void {
+    this.deps.uploads.heldBytes += bytes - this.overheadBytes
+    this.overheadBytes = bytes
   }
 
   /** Reports to the task how much memory a step has used or freed. */

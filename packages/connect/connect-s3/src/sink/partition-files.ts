@@ -153,6 +153,8 @@ export class PartitionFiles {
     if (!this.isCommitted) return false
     this.next = offset
     this.lastEnd = 0
+    // The topic may have been undeleted, which changes the names of its objects.
+    this.archive = null
     return true
   }
 
@@ -258,7 +260,7 @@ export class PartitionFiles {
     const writers = parts.map(({ suffix, format, data }) => {
       const key = directory + slash + name + suffix + format.extension
       const encoder = format.encoder(data.schema)
-      const isBesideOthers = (): boolean => suffix === '' && allObjects(open).length > 1
+      const isBesideOthers = (): boolean => suffix === '' && (open.directories.size > 1 || allObjects(open).length > 1)
       return new ObjectWriter({ ...common, key, encoder, isBesideOthers })
     })
     return new RecordObjects(parts, writers)

@@ -1,8 +1,7 @@
 import { VERSION } from '@millrace/base'
 import type { S3Client } from '@aws-sdk/client-s3'
 import {
-  COPIED_FROM,
-  headerText,
+  hasStrictGuards,
   isTombstone,
   type SinkClosing,
   type SinkConnector,
@@ -17,6 +16,7 @@ import { isRetriable, MIN_PART_BYTES, describeError, abortUpload, incompleteUplo
 import { bucketProblems, s3Client } from '../connection.ts'
 import { formatLocation } from '../object-names.ts'
 import { findArchive } from './archive.ts'
+import { isCopy } from './copies.ts'
 import { createFormat, SINK_CONFIG, type SinkConfig } from './sink-config.ts'
 import { type FilesDeps, PartitionFiles } from './partition-files.ts'
 import { createPartitioner, timestampExtractor } from './partitioner.ts'
@@ -171,12 +171,11 @@ class S3SinkTask implements SinkTask<SinkConfig> {
   }
 
   /** Whether the S3 source restored this record from this sink's directory. Storing it again would create a loop. */
-  private isCopy({ headers, source }: SinkRecord): boolean {
-    const header = headers.find(({ key }) => key === COPIED_FROM)
-    if (header === undefined || headerText(header)?.startsWith(this.directory) !== true) return false
+  private isCopy(record: SinkRecord): boolean {
+    if (!isCopy(record, this.directory, this.context.config['directory.delim'])) return false
     if (!this.hasCopies)
       this.context.log.info(
-        { ...source, place: this.directory },
+        { ...record.source, place: this.directory },
         'skipping records that were copied from the directory of the sink',
       )
     this.hasCopies = true
@@ -205,12 +204,16 @@ class S3SinkTask implements SinkTask<SinkConfig> {
     } catch {
       return
     }
-    const { config, log } = this.context
-    const { id } = await this.context.topic(record.source.topic)
-    files.archive = await findArchive(id, { record, directory }, { client: this.client as S3Client, config, log })
+    const { config, log, properties } = this.context
+    const deps = { client: this.client as S3Client, config, log, isStrict: hasStrictGuards(properties) }
+    const topic = await this.context.topic(record.source.topic)
+    files.archive = await findArchive(topic, { record, directory }, deps)
   }
 
-  /** Adds a record. Returns the error if it cannot be stored, and null otherwise. */
+  /**
+   * Adds a record. Returns the error if it has no directory or does not fit the format, and null otherwise. These are
+   * the only faults of a record. No response of S3 is one: requests fail later, in `Uploads`.
+   */
   private add(record: SinkRecord, files: PartitionFiles): Error | null {
     const { 'behavior.on.null.values': behavior } = this.context.config
     if (isTombstone(record) && behavior === 'ignore') return null
