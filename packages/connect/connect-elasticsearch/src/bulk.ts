@@ -3,6 +3,7 @@ import type { SinkContext } from '@millrace/connect'
 import { type Change, needsFields } from './changes.ts'
 import type { Config } from './config.ts'
 import { type Document, rawNumber } from './document.ts'
+import { isDocumentFault, type ServerError } from './document-faults.ts'
 import { type SearchResponse, ClusterBusyError, failureReason, type SearchServer } from './search-server.ts'
 
 export type Outcome =
@@ -19,7 +20,7 @@ export type Outcome =
 
 interface Item {
   readonly status: number
-  readonly error?: { readonly type: string; readonly reason: string; readonly caused_by?: { readonly reason?: string } }
+  readonly error?: ServerError
 }
 
 /** The result of reading a stored document. `_source` is absent if the document does not exist. */
@@ -31,13 +32,8 @@ interface Found {
 type Line = readonly [change: Change, text: string]
 
 const STORED: Outcome = { kind: 'stored' }
-/**
- * Errors caused by a transient state of the index, not by the document. They are matched by type, because a closed
- * index returns the same status code as a malformed document.
- */
+/** Errors caused by a transient state of the index, although their status is 403 or 404. */
 const INDEX_ERRORS = /^(cluster_block|index_not_found|index_closed)/
-/** Transient index errors that can be distinguished from document errors only by their reason text. */
-const SETUP_ERRORS = /^(no write index is defined for|pipeline with id \[.*\] does not exist)/
 
 /** Writes changes of different documents with the bulk API. */
 export class BulkWriter {
@@ -134,8 +130,7 @@ export class BulkWriter {
       throw new Error(`Documents cannot be written: ${failureReason(response)}`)
     // Either one bad document failed the whole request, or the request is too large for the server.
     const [first] = batch
-    if (batch.length === 1 && first !== undefined)
-      return void outcomes.set(first[0], { kind: 'refused', error: new Error(failureReason(response)) })
+    if (batch.length === 1 && first !== undefined) return void outcomes.set(first[0], requestOutcome(response))
     const half = Math.ceil(batch.length / 2)
     await this.send(batch.slice(0, half), outcomes)
     await this.send(batch.slice(half), outcomes)
@@ -164,20 +159,22 @@ function responseItem({ body }: SearchResponse, at: number): Item {
   )
 }
 
+/** Returns the outcome of the only change in a request that has failed as a whole. */
+function requestOutcome(response: SearchResponse): Outcome {
+  const { error } = (response.body ?? {}) as Pick<Item, 'error'>
+  if (response.status === 413 || (error !== undefined && isDocumentFault(error)))
+    return { kind: 'refused', error: new Error(failureReason(response)) }
+  throw new ClusterBusyError(failureReason(response))
+}
+
 function toOutcome({ action, target, id }: Change, { status, error }: Item): Outcome {
   if (error === undefined) return STORED
   if (status === 409 && action !== 'update')
     return { kind: 'outdated', version: BigInt(/current version \[(\d+)\]/.exec(error.reason)?.[1] ?? 0) }
   const reason = [error.reason, error.caused_by?.reason].filter((part) => part !== undefined).join(': ')
   const text = `document ${id} of ${target.name}: ${error.type}: ${reason}`
-  if (
-    status === 429 ||
-    status >= 500 ||
-    status === 409 ||
-    INDEX_ERRORS.test(error.type) ||
-    SETUP_ERRORS.test(error.reason)
-  )
+  if (status === 400 && isDocumentFault(error)) return { kind: 'refused', error: new Error(text) }
+  if ([400, 409, 429].includes(status) || status >= 500 || INDEX_ERRORS.test(error.type))
     return { kind: 'busy', error: new ClusterBusyError(text) }
-  if (status === 400) return { kind: 'refused', error: new Error(text) }
   throw new Error(text)
 }

@@ -213,6 +213,8 @@ export class Changes {
     const { 'external.version.header': name, 'write.method': method } = this.config
     if (method === 'upsert') return null
     if (name !== '') return { number: readNumber(record, name), from: 'header' }
+    // Switch before any conflict, because the next task cannot know that documents have the offsets of lost records.
+    if (record.reusesOffset === true) await this.versions.useTimestamps(target)
     const from = await this.versions.versionKind(target, record.source.topic)
     return { number: from === 'offsets' ? BigInt(record.offset) : timestampVersion(record), from }
   }

@@ -1,3 +1,4 @@
+import { restoreCount, undeleteCount } from '@millrace/base'
 import type { PartitionOrigin, SinkContext, SinkRecord, TopicDescription, TopicPartition } from '@millrace/connect'
 import type { Config } from './config.ts'
 import type { Indices, IndexMeta } from './indices.ts'
@@ -5,6 +6,8 @@ import type { Target } from './targets.ts'
 
 /** The `_meta` entry that maps each topic name to the ID of the first topic that had this name. */
 const TOPIC_IDS = 'topic_ids'
+/** The `_meta` entry that lists, for each partition, the leader epochs in which offsets were reused. */
+const REUSED = 'reused_offsets'
 
 /**
  * Generates document IDs of the form topic+partition+offset for keyless records.
@@ -28,6 +31,8 @@ export class OffsetIds {
    * used to restore that entry if the index is recreated or another task overwrites `_meta`.
    */
   private readonly firstIds = new Map<string, string>()
+  /** The epochs that this task has added to `reused_offsets`, for the same purpose. */
+  private readonly reused = new WeakMap<TopicPartition, readonly number[]>()
 
   constructor(indices: Indices, context: SinkContext<Config>) {
     this.indices = indices
@@ -57,19 +62,38 @@ export class OffsetIds {
   }
 
   /** Returns the record's document ID. Call `identify` and prepare the index first. */
-  async of(target: Target, { source, offset }: SinkRecord): Promise<string> {
-    const { id: own, restores, undeletes } = this.topics.get(source) as TopicDescription
-    // After a restore or undelete, new records can reuse the offsets of lost records. A data stream would drop them as
-    // duplicates, so their IDs get a suffix. A regular index needs no suffix, because the new record simply overwrites
-    // the old document.
-    const suffix =
-      (restores === undefined ? '' : `+restore${restores}`) + (undeletes === undefined ? '' : `+undelete${undeletes}`)
-    const id = `${source.topic}+${source.partition}+${offset}${target.isStream ? suffix : ''}`
+  async of(target: Target, record: SinkRecord): Promise<string> {
+    const { source, offset } = record
+    const topic = this.topics.get(source) as TopicDescription
+    const own = topic.id
+    // New records can reuse the offsets of lost records. Without a suffix, a data stream would drop them as duplicates,
+    // and an index would overwrite what may be the last copy of the lost ones.
+    const hasReuse =
+      record.reusesOffset === true || this.reused.has(source) || this.indices.metaOf(target).some(listsReuse)
+    const suffix = restoreSuffix(target, topic, record) + (hasReuse ? await this.epochSuffix(target, own, record) : '')
+    const id = `${source.topic}+${source.partition}+${offset}${suffix}`
     const first = await this.firstId(target, source.topic, own)
     if (first === own) return id
     const origin = await this.fetchOrigin(source)
     const topicId = origin !== null && offset < origin.endOffset ? origin.id : own
     return topicId === first ? id : `${id}+${topicId}`
+  }
+
+  /** Returns the suffix for the last unclean leader election before a record, and notes a new one in `_meta`. */
+  private async epochSuffix(target: Target, topicId: string, record: SinkRecord): Promise<string> {
+    const { source, leaderEpoch = -1, reusesOffset = false } = record
+    const key = `${topicId}+${source.partition}`
+    const noted = this.indices.metaOf(target).map((meta) => parseReused(meta)[key] ?? [])
+    const epochs = [
+      ...new Set([...noted.flat(), ...(this.reused.get(source) ?? []), ...(reusesOffset ? [leaderEpoch] : [])]),
+    ]
+    if (reusesOffset) this.reused.set(source, epochs)
+    if (noted.some(({ length }) => length < epochs.length))
+      await this.indices.putMeta(target, (notes) => ({
+        [REUSED]: { ...Object.fromEntries(notes.flatMap((meta) => Object.entries(parseReused(meta)))), [key]: epochs },
+      }))
+    const earlier = epochs.filter((epoch) => epoch <= leaderEpoch)
+    return earlier.length === 0 ? '' : `+epoch${Math.max(...earlier)}`
   }
 
   private async fetchOrigin(source: TopicPartition): Promise<PartitionOrigin | null> {
@@ -92,6 +116,25 @@ export class OffsetIds {
       await this.indices.putMeta(target, (notes) => ({ [TOPIC_IDS]: { ...collectTopicIds(notes), [topic]: first } }))
     return first
   }
+}
+
+/**
+ * Returns the suffix for restores and undeletes. In an index, it counts those before the record was written, so that an
+ * older record keeps its ID. Data streams have released IDs that count all of them.
+ */
+function restoreSuffix({ isStream }: Target, topic: TopicDescription, { leaderEpoch }: SinkRecord): string {
+  const written = isStream || leaderEpoch === undefined ? null : { partitions: [{ leaderEpoch }] }
+  const restores = written === null ? (topic.restores ?? 0) : restoreCount(written)
+  const undeletes = written === null ? (topic.undeletes ?? 0) : undeleteCount(written)
+  return (restores === 0 ? '' : `+restore${restores}`) + (undeletes === 0 ? '' : `+undelete${undeletes}`)
+}
+
+function listsReuse(note: IndexMeta[number]): boolean {
+  return REUSED in note
+}
+
+function parseReused(note: IndexMeta[number]): Readonly<Record<string, readonly number[]>> {
+  return (note[REUSED] ?? {}) as Record<string, readonly number[]>
 }
 
 function parseTopicIds(note: IndexMeta[number]): Readonly<Record<string, string>> {

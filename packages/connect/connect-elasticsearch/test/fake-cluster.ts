@@ -147,7 +147,11 @@ export class FakeCluster implements AsyncDisposable {
     fields: Fields,
   ): object {
     const status = this.interceptItem(fields)
-    if (status !== null) return { status, error: { type: 'injected', reason: 'by the test' } }
+    if (status !== null)
+      return {
+        status,
+        error: { type: status === 400 ? 'mapper_parsing_exception' : 'injected', reason: 'by the test' },
+      }
     const path = `${_index}/${_id}`
     const stored = this.documents.get(path)
     const current = stored?.version ?? this.deletedVersions.get(path) ?? 0

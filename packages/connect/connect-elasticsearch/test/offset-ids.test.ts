@@ -47,7 +47,20 @@ describe.each<{ index: string; settings: Properties }>([
       await using run = await runSink(elasticsearchSink, { 'connection.url': cluster.url, ...settings }, options)
       await put(run, 'new')
     }
-    expect(stored()).toEqual(index === 'events' ? ['events+0+0 new'] : ['events+0+0 lost', 'events+0+0+restore1 new'])
+    expect(stored()).toEqual(['events+0+0 lost', 'events+0+0+restore1 new'])
+  })
+
+  it('stores the records from before and after an unclean election once', async () => {
+    const record = (text: string, leaderEpoch: number) => ({
+      topic: 'events',
+      value: { schema: null, value: { text } },
+      leaderEpoch,
+    })
+    for (const second of [record('lost', 1), { ...record('new', 2), reusesOffset: true }, record('new', 2)]) {
+      await using run = await start('first')
+      await run.put([record('kept', 1), second])
+    }
+    expect(stored()).toEqual(['events+0+0 kept', 'events+0+1 lost', 'events+0+1+epoch2 new'])
   })
 
   it('has each record of a migrated topic once, and keeps those that a failover has lost', async () => {
@@ -89,4 +102,42 @@ describe.each<{ index: string; settings: Properties }>([
     for (const text of ['a', 'b']) await put(run, text)
     expect({ stored: stored(), refusals }).toEqual({ stored: ['events+0+0 a', 'events+0+1 b'], refusals: 1 })
   })
+})
+
+it('keeps the ID of a record from before a restore in an index', async () => {
+  const topics = { events: { id: 'first', partitions: 1, restores: 1 } }
+  await using run = await runSink(
+    elasticsearchSink,
+    { 'connection.url': cluster.url, 'key.ignore': 'true' },
+    { topics },
+  )
+  await run.put(
+    [3, 100_003].map((leaderEpoch) => ({
+      topic: 'events',
+      value: { schema: null, value: { text: 'a' } },
+      leaderEpoch,
+    })),
+  )
+  expect(stored()).toEqual(['events+0+0 a', 'events+0+1+restore1 a'])
+})
+
+it('replaces the keyed document of a record that an unclean election has lost', async () => {
+  for (const [key, offset, reusesOffset] of [
+    ['a', 9, false],
+    ['b', 1, true],
+    ['a', 2, false],
+  ] as const) {
+    await using run = await runSink(elasticsearchSink, { 'connection.url': cluster.url })
+    const value = { schema: null, value: { text: offset } }
+    await run.put([{ topic: 'events', key: { schema: null, value: key }, value, offset, reusesOffset }])
+  }
+  expect(stored()).toEqual(['a 2', 'b 1'])
+})
+
+it('writes nothing with strict guards if the topic ID cannot be stored', async () => {
+  cluster.intercept = (method) => (method === 'PUT' ? 403 : null)
+  const config = { 'connection.url': cluster.url, 'key.ignore': 'true', 'strict.guards.enable': 'true' }
+  await using run = await runSink(elasticsearchSink, config)
+  await expect(put(run, 'a')).rejects.toThrow('update the index mapping')
+  expect(stored()).toEqual([])
 })

@@ -181,3 +181,21 @@ it.each([
   expect(sink.rejected.map(({ error }) => error.message)).toEqual([expect.stringContaining('deletes no document')])
   expect(cluster.written).toEqual([])
 })
+
+it.each([
+  ['item', 'document_parsing_exception', 'failed to parse field [n]', 1],
+  ['item', 'illegal_argument_exception', 'mapper [n] cannot be changed from type [long] to [float]', 1],
+  ['item', 'illegal_argument_exception', 'only write ops with an op_type of create are allowed in data streams', 0],
+  ['item', 'validation_exception', 'this action would add [2] shards', 0],
+  ['request', 'action_request_validation_exception', 'id is too long', 1],
+  ['request', 'illegal_argument_exception', 'explicit index in bulk is not allowed', 0],
+  ['request', undefined, 'a proxy responds', 0],
+])('after the status 400 for one %s (%s: %s), skips %i records', async (scope, type, reason, skipped) => {
+  const error = type && { type, reason }
+  const items = [{ index: { status: 400, error } }]
+  const answers = [scope === 'item' ? { status: 200, body: { items } } : { status: 400, body: { error } }]
+  await using cluster = await FakeCluster.start(() => answers.pop() ?? null)
+  await using sink = await run({ 'connection.url': cluster.url })
+  await sink.put(records(1))
+  expect([sink.rejected.length, cluster.documents.size]).toEqual([skipped, 1 - skipped])
+})
