@@ -18,11 +18,15 @@ export class Block {
   }
 
   append(data: string | Uint8Array): void {
-    const bytes = Buffer.byteLength(data)
-    this.reserve(bytes)
-    if (typeof data === 'string') this.buffer.write(data, this.length)
-    else this.buffer.set(data, this.length)
-    this.length += bytes
+    if (typeof data === 'string') {
+      // A UTF-16 code unit takes at most three bytes. Measuring the text is worth its time only near the buffer's end.
+      if (this.length + 3 * data.length > this.buffer.length) this.reserve(Buffer.byteLength(data))
+      this.length += this.buffer.write(data, this.length)
+    } else {
+      this.reserve(data.length)
+      this.buffer.set(data, this.length)
+      this.length += data.length
+    }
   }
 
   /** Returns the content, and releases the buffer. */

@@ -111,6 +111,16 @@ class S3SinkTask implements SinkTask<SinkConfig> {
     await this.clean()
     await this.freeMemory()
     await this.findAll(records)
+    const added: SinkRecord[] = []
+    await this.addAll(records, added).catch((error: unknown) => {
+      for (const record of added) this.taken.add(record)
+      throw error
+    })
+    this.taken = new WeakSet()
+  }
+
+  /** Adds the records that are not taken yet, and lists them in `added`. */
+  private async addAll(records: readonly SinkRecord[], added: SinkRecord[]): Promise<void> {
     for (const record of records) {
       const files = this.files.get(record.source)
       if (files === undefined || this.taken.has(record)) continue
@@ -121,10 +131,9 @@ class S3SinkTask implements SinkTask<SinkConfig> {
         if (problem !== null) await this.context.reject(record, problem)
       }
       files.next = record.offset + 1
-      this.taken.add(record)
+      added.push(record)
       if (this.uploads.bytes > this.context.bufferBytes) await this.freeMemory()
     }
-    this.taken = new WeakSet()
   }
 
   flush(): readonly SinkOffset[] {

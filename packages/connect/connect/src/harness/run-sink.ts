@@ -169,6 +169,8 @@ class HarnessedSink implements SinkRun {
     }
     const offset = record.offset ?? partitionState.next
     partitionState.next = offset + 1
-    return { ...record, topic, partition, offset, timestamp, key, value, headers, source: partitionState.source }
+    const { leaderEpoch, reusesOffset } = record
+    const { source } = partitionState
+    return { topic, partition, offset, timestamp, key, value, headers, source, leaderEpoch, reusesOffset }
   }
 }
