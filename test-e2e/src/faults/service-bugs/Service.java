@@ -25,7 +25,8 @@ public class Service {
             "transactional.id", "billing-" + System.getenv("MILLRACE_INSTANCE"), "transaction.timeout.ms", 300_000);
         Map<String, Object> consuming = Map.of(
             "bootstrap.servers", brokers, "metric.reporters", "", "enable.metrics.push", false,
-            "group.id", "billing", "enable.auto.commit", false, "isolation.level", "read_committed");
+            "group.id", "billing", "enable.auto.commit", false, "isolation.level", "read_committed",
+            "auto.offset.reset", "earliest");
         try (var producer = new KafkaProducer<>(producing, new StringSerializer(), new StringSerializer());
              var consumer = new KafkaConsumer<>(consuming, new StringDeserializer(), new StringDeserializer())) {
             producer.initTransactions();

@@ -1,4 +1,4 @@
-// A billing service on KafkaJS, with its default timeouts. It starts at the latest offset.
+// A billing service on KafkaJS, with its default timeouts.
 import { existsSync, writeFileSync } from 'node:fs'
 import { Kafka, logLevel, Partitioners } from 'kafkajs'
 
@@ -10,7 +10,7 @@ process.on('SIGTERM', () => void consumer.disconnect().then(() => process.exit()
 consumer.on(consumer.events.CRASH, () => process.exit(1))
 
 await producer.connect()
-await consumer.subscribe({ topic: 'orders' })
+await consumer.subscribe({ topic: 'orders', fromBeginning: true })
 await consumer.run({
   autoCommit: BUG !== 'commit-before-work',
   eachMessage: async ({ topic, partition, message: { key, value, offset } }) => {

@@ -8,6 +8,7 @@ os.chdir(os.environ['MILLRACE_RUN_DIR'])
 brokers = {'bootstrap.servers': os.environ['KAFKA_BROKERS']}
 producer = Producer(brokers)
 consumer = Consumer({**brokers, 'group.id': 'billing', 'enable.auto.commit': is_automatic,
+                     'auto.offset.reset': 'earliest',
                      'enable.auto.offset.store': bug == 'auto-commit-runs-ahead'})
 counts, signals = {}, []
 

@@ -7,7 +7,7 @@ import { type CheckSettings, readOptions, type ServiceCheckOptions } from './opt
 import type { ServiceReport, ServiceRunResult } from './report.ts'
 import { normalizer } from './results.ts'
 import { NotExercised, type Recording, type RunContext, type RunPlan, runService } from './run.ts'
-import { checkScenarioNames, planScenarios, type Scenario } from './scenarios.ts'
+import { checkScenarioNames, COLD_START, planScenarios, type Scenario } from './scenarios.ts'
 import { compare, conclude, type Expectation, suggestIgnore } from './verdict.ts'
 
 /**
@@ -153,7 +153,8 @@ class ServiceCheck {
     if (obstacle !== null) return this.report({ name, description, outcome: 'not exercised', reason: obstacle })
     const fault = (context: RunContext): Promise<void> =>
       scenario.inject(context, { trigger, commitWindowMs: this.commitWindowMs, workMs: first.workMs })
-    const recording = await this.record(name, { warmUp: commitNextPhase, fault }, expectation)
+    const warmUp = name === COLD_START ? () => Promise.resolve() : commitNextPhase
+    const recording = await this.record(name, { warmUp, fault }, expectation)
     const { interruption, results } = recording
     const letters = deadLetters(first, recording)
     const reason =

@@ -3,6 +3,7 @@ import { commandText, pluralize } from '@millrace/base'
 import { type ServiceDifference, type ServiceEvent, type ServiceFinding, shorten } from './report.ts'
 import { normalizer } from './results.ts'
 import type { RecordedEvent, Recording } from './run.ts'
+import { COLD_START } from './scenarios.ts'
 
 type Advice = Pick<ServiceFinding, 'cause' | 'fix'>
 
@@ -16,6 +17,11 @@ const ADVICE = {
     cause:
       'The record was not committed, but the service skipped it afterwards: it had marked it as done too early, or it seeks to the end.',
     fix: 'Resume at the committed offset, and send the output again even if the effect of a record already exists.',
+  },
+  startsAtEnd: {
+    cause:
+      'Without a committed offset, as in a new group or an added partition, the consumer starts at the end. Or it had marked the record as done too early.',
+    fix: 'Set auto.offset.reset=earliest (in KafkaJS, fromBeginning: true), or commit the start position before handling records.',
   },
   shutdown: {
     cause: 'The service exits while committed records are unfinished, or commits unfinished records when it closes.',
@@ -87,6 +93,7 @@ function advise(scenario: string, differences: readonly ServiceDifference[], eve
   if (scenario === 'abort-input') return ADVICE.uncommittedInput
   if (scenario.startsWith('fail-over')) return ADVICE.unreplicated
   if (/^(reject-commit|abort-transaction|expire-session)/.test(scenario) && has('lost')) return ADVICE.notRolledBack
+  if (scenario === COLD_START && has('lost')) return ADVICE.startsAtEnd
   if (has('unexpected')) return scenario === 'move-partition' ? ADVICE.staleState : ADVICE.wrongState
   if (has('lost')) {
     if (/^(lose|reject|retry)-/.test(scenario)) return ADVICE.ignoredError
@@ -112,8 +119,8 @@ export function explainFailure(
 ): ServiceFinding {
   const focus = differences.find(({ kind }) => kind === 'unexpected') ?? differences[0]
   const normalize = normalizer(ignore)
-  const secondInput = events.filter(({ kind }) => kind === 'input')[1]
-  const recent = events.slice(events.findIndex((event) => event === secondInput || event.kind === 'fault'))
+  const faultInput = events.filter(({ kind }) => kind === 'input')[scenario === COLD_START ? 0 : 1]
+  const recent = events.slice(events.findIndex((event) => event === faultInput || event.kind === 'fault'))
   const isFocus = (result: RecordedEvent['results'][number]): boolean =>
     result.topic === focus?.topic && normalize(result).text === focus.record
   const shown = selectEvents(recent, ({ results }) => results.some(isFocus)).map((event) => ({

@@ -1,5 +1,6 @@
-// Each scenario begins with one running instance, which has committed the first part of the input. It also ends with
-// one running instance. Faults are triggered by requests, so a scenario can be reproduced from its name alone.
+// Each scenario begins with one running instance, which has committed the first part of the input unless the
+// scenario is `COLD_START`. It also ends with one running instance. Faults are triggered by requests, so a scenario can
+// be reproduced from its name alone.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { ErrorCode, partitionName } from '@millrace/base'

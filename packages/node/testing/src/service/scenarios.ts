@@ -18,6 +18,9 @@ export interface Scenario {
 
 type Template = readonly [name: string, inject: inject.Injection, description: string]
 
+/** The only scenario without a warm-up, so that its fault hits a group that has no committed offsets. */
+export const COLD_START = 'kill-on-first-input'
+
 const OUTPUT_FAULTS: readonly Template[] = [
   // Many services exit on an authorization error, so the single rejection is one that a process may survive.
   [
@@ -66,6 +69,7 @@ const SPECIFIC_FAULTS: Readonly<Record<string, readonly Template[]>> = {
 
 /** The faults that are not tied to one kind of request. */
 const GENERAL_FAULTS: readonly Template[] = [
+  [COLD_START, inject.killImmediatelyBefore, 'The service is killed before it has committed its first records.'],
   ['kill-during-work', inject.killDuringWork, 'The service is killed between a fetch and its next request.'],
   ['abort-input', inject.abortInput, 'The input is written once more, in a transaction that is aborted.'],
   ['move-partition', inject.movePartition, 'A second instance takes a partition, works on it, and gives it back.'],
@@ -169,6 +173,7 @@ function generalScenarios({ outputs, inputs, effects, guarantee }: CheckSettings
   const obstacles: Readonly<Record<string, string | false>> = {
     'kill-during-work':
       effects === undefined ? 'It needs --effects.' : workMs < MIN_WORK_MS && 'The work is too short.',
+    [COLD_START]: needsInput,
     'rebalance-during-work': needsInput,
     'expire-session': needsInput,
     'abort-input':

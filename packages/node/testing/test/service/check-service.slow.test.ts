@@ -74,6 +74,13 @@ it('finds the one output that is not awaited, and shows records by their schema'
   )
 })
 
+it.each([
+  ['latest', /lost record[^]*Fetch returns[^]*SIGKILL[^]*auto.offset.reset=earliest/],
+  ['', /The service passed 1 scenario/],
+])('kills the service "%s" before its first commit', async (bug, expected) => {
+  expect(formatServiceReport(await check(bug, { scenarios: ['kill-on-first-input'] }))).toMatch(expected)
+})
+
 it('finds a swallowed error', async () => {
   expect(outcomes(await check('swallowed', { scenarios: ['reject-output'] }))).toEqual(['reject-output failed'])
 })
@@ -125,7 +132,7 @@ it('does not pass a scenario that it could not exercise', async () => {
 
 it('does not pass a service that stalls before a default scenario', { timeout: 600_000 }, async () => {
   const report = await check('single')
-  expect(report.summary).toBe('The check is inconclusive: 16 scenarios passed; 3 were not exercised.')
+  expect(report.summary).toBe('The check is inconclusive: 17 scenarios passed; 3 were not exercised.')
   expect(outcomes(report)).toEqual(expect.arrayContaining(['reject-output passed', 'kill-after-output:audit passed']))
 })
 
