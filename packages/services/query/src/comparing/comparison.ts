@@ -29,6 +29,7 @@ export type OnWarning = (
     | 'division'
     | 'digits'
     | 'not-json'
+    | 'json-operand'
     | 'fraction'
     | 'frame'
     | 'escape'

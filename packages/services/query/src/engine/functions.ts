@@ -29,6 +29,7 @@ export const FUNCTIONS = {
   text: 'millrace_text',
   forJson: 'millrace_for_json',
   fieldText: 'millrace_field_text',
+  jsonOperand: 'millrace_json_operand',
   notJson: 'millrace_not_json',
   condition: 'millrace_condition',
   time: 'millrace_time',
@@ -86,6 +87,15 @@ export function addFunctions(db: DatabaseSync, onWarning: OnWarning): void {
   add(FUNCTIONS.forJson, (value) => {
     if (isRoundedAsText(value))
       onWarning(() => `${String(value)} keeps 15 digits in JSON. With -> instead of ->> it keeps all.`, 'digits')
+    return value
+  })
+  add(FUNCTIONS.jsonOperand, (value) => {
+    if (typeof value === 'string' && value.startsWith('"'))
+      onWarning(
+        () =>
+          `The JSON string ${value.slice(0, 40)} is compared with its quotes. Use ->> instead of -> to compare its text.`,
+        'json-operand',
+      )
     return value
   })
   add(FUNCTIONS.ranked, (value) => (typeof value === 'object' ? value : withSortKey(value)))

@@ -8,6 +8,7 @@ import { parsePath } from '../../search/field-path.ts'
 import { tokenize } from '../../tokens.ts'
 import type { Cursor } from './cursor.ts'
 import type { Grouping } from './grouping.ts'
+import { type HoldsJson, meetsOtherType, MIXED_JSON, typeOf, typeOfCall, typeOfChoice } from './json-operands.ts'
 import {
   asCondition,
   asNumber,
@@ -21,10 +22,12 @@ import {
   givesJson,
   hasDecimal,
   inList,
-  inQuery,
+  inSubquery,
   isRandom,
   joinKeySql,
   onlyJson,
+  operandFor,
+  patternOperand,
   READS_JSON,
   RefusedExpression,
   nullSafeEqualSql,
@@ -51,8 +54,10 @@ export interface StatementContext {
   readonly hasDecimals: boolean
   /** Reads a query, the definition of a window, or other clauses, up to the closing parenthesis. */
   clauses(): string
-  /** Reads a query that is used as a value. */
-  scalarQuery(): string
+  /** Reads a query that is used as a value, or as the list after `in`. The result includes the parentheses. */
+  subquery(use: 'value' | 'list'): Term
+  /** Returns the type of the columns with this name, or of an unknown column. */
+  columnType(name: string | null): HoldsJson
   /** The grouping of the `select` that is being read. */
   readonly grouping: Grouping
   /** Whether either term has an index on its `joinKeySql`. */
@@ -70,7 +75,6 @@ const LEVELS = [
   'and',
   '= == != <> is between in like glob regexp match isnull notnull not',
   '< <= > >=',
-  'escape',
   '& | << >> ||',
   '+ -',
   '* / %',
@@ -112,7 +116,8 @@ export class ExpressionRewriter {
     const { cursor } = this
     const sign = cursor.take().toLowerCase()
     if (sign === 'collate') this.context.constructs.add(sign)
-    if (sign === 'collate') return { sql: `${left.sql} collate ${cursor.take()}`, isCollated: true }
+    if (sign === 'collate')
+      return { sql: `${left.sql} collate ${cursor.take()}`, isCollated: true, holdsJson: typeOf(left) }
     const right = this.read(level + 1)
     if (Object.hasOwn(OPERATORS, sign) && left.isCondition === true)
       this.context.constructs.add('a chain such as a < b < c (it compares 1 or 0 with c)')
@@ -124,8 +129,7 @@ export class ExpressionRewriter {
     const isCollated = left.isCollated === true || right.isCollated === true
     if (level === FIELD) return { ...this.field(left, sign, right), isCollated }
     if (sign === '||') return { sql: concatSql(left, right), isCollated, isConcatenation: true }
-    const convert = sign === 'escape' ? asText : asCondition
-    return { sql: `${convert(left)} ${sign} ${convert(right)}`, isCollated, isCondition: sign !== 'escape' }
+    return { sql: `${asCondition(left)} ${sign} ${asCondition(right)}`, isCollated, isCondition: true }
   }
 
   private arithmetic(left: Term, sign: ArithmeticOperator, right: Term): Term {
@@ -147,7 +151,7 @@ export class ExpressionRewriter {
     const [source, path] = [onlyJson(json), pathInto(json, step, this.context.names).sql]
     const sql = `${source} ${arrow} ${path}`
     return arrow === '->'
-      ? { sql, isJson: true }
+      ? { sql, isJson: true, holdsJson: 'always' }
       : { sql, isField: true, text: `${FUNCTIONS.fieldText}(${source} -> ${path})` }
   }
 
@@ -172,24 +176,36 @@ export class ExpressionRewriter {
     }
     if (Object.hasOwn(OPERATORS, sign)) return this.equality(left, right(), OPERATORS[sign] as '=' | '!=')
     this.context.constructs.add(sign)
-    return `(${asText(left)} ${sign} ${asText(right())})`
+    const pattern = right()
+    const escape = cursor.accept('escape') ? ` escape ${asText(right())}` : ''
+    return `(${patternOperand(left, pattern)} ${sign} ${patternOperand(pattern, left)}${escape})`
   }
 
   private equality(a: Term, b: Term, sign: '=' | '!=' | 'is'): string {
     // Treat `x = null` as `x is null`, as topic search filters do. In standard SQL, `x = null` is never true, which is
     // not what users intend.
     if (/^null$/i.test(b.sql)) return `((${a.sql}) is ${sign === '!=' ? 'not ' : ''}null)`
-    if (sign !== '!=' && this.context.isIndexed(a, b)) return `((${a.sql}) ${sign} (${b.sql}))`
+    if (sign !== '!=' && this.context.isIndexed(a, b))
+      return `((${this.joinOperand(a, b).sql}) ${sign} (${this.joinOperand(b, a).sql}))`
     const sql = sign === 'is' ? nullSafeEqualSql(a, b) : comparisonSql(a, sign, b)
     // Do not use join keys for `is true` and `is false`, which test truth rather than equality.
     const isKeyed = sign !== '!=' && this.context.isKeyed(a, b) && !/^(?:true|false)$/i.test(b.sql)
-    return isKeyed ? `(${joinKeySql(a)} ${sign} ${joinKeySql(b)} and ${sql})` : sql
+    if (!isKeyed) return sql
+    return `(${joinKeySql(this.joinOperand(a, b))} ${sign} ${joinKeySql(this.joinOperand(b, a))} and ${sql})`
+  }
+
+  /** Prepares an operand of an index lookup. A column gets a note instead of a check, which would hide its index. */
+  private joinOperand(term: Term, other: Term): Term {
+    if (term.column === undefined) return operandFor(term, other)
+    if (meetsOtherType(term, other)) this.context.constructs.add(MIXED_JSON)
+    return term
   }
 
   private readIn(left: Term): string {
-    const { cursor } = this
-    if (!cursor.accept('(')) return inQuery(left, `select * from ${this.readIdentifier().sql}`)
-    const sql = QUERY.test(cursor.word()) ? inQuery(left, this.context.clauses()) : inList(left, this.values())
+    const { cursor, context } = this
+    if (!cursor.accept('('))
+      return inSubquery(left, { sql: this.readIdentifier().sql, columns: [context.columnType(null)] })
+    const sql = inList(left, QUERY.test(cursor.word()) ? [context.subquery('list')] : this.values())
     cursor.expect(')')
     return sql
   }
@@ -213,7 +229,7 @@ export class ExpressionRewriter {
     if (word === '-' && cursor.next.kind === 'number') return numberTerm(`-${cursor.take()}`)
     // Follow PostgreSQL's precedence, where `~a + b` means `~(a + b)`.
     const term = this.read(Math.max(minPrecedence, word === '~' ? SUM : FIELD))
-    if (word === '+') return { sql: `+ ${term.sql}`, isCollated: term.isCollated === true }
+    if (word === '+') return { sql: `+ ${term.sql}`, isCollated: term.isCollated === true, holdsJson: typeOf(term) }
     return {
       sql: word === '-' ? `(- ${asNumber(term)})` : `(~ ${arithmeticSql(term, '|', { sql: '0' })})`,
       isDecimal: hasDecimal([term]),
@@ -222,8 +238,9 @@ export class ExpressionRewriter {
 
   /** Reads the rest of an expression after its opening parenthesis. */
   private readParenthesized(): Term {
-    const parts = QUERY.test(this.cursor.word()) ? [{ sql: this.context.scalarQuery(), isQuery: true }] : this.values()
+    const parts = QUERY.test(this.cursor.word()) ? [this.context.subquery('value')] : this.values()
     this.cursor.expect(')')
+    if (parts.length === 1 && parts[0]?.columns !== undefined) return parts[0]
     const sql = `(${parts.map((part) => part.sql).join(', ')})`
     return parts.length === 1 ? { ...parts[0], sql } : { sql, parts }
   }
@@ -246,11 +263,13 @@ export class ExpressionRewriter {
       const body = branches.map(([start, result]) => `${start} ${convert(result)}`).join(' ')
       return `(case ${isNative ? (subject?.sql ?? '') : ''} ${body} end)`
     }
+    const results = branches.map(([, result]) => result)
     return {
       sql: write(({ sql }) => sql),
       text: write(asText),
-      isDecimal: hasDecimal(branches.map(([, result]) => result)),
-      isJson: givesJson(branches.map(([, result]) => result)),
+      isDecimal: hasDecimal(results),
+      isJson: givesJson(results),
+      holdsJson: typeOfChoice(results),
     }
   }
 
@@ -265,7 +284,7 @@ export class ExpressionRewriter {
       sql += `.${cursor.take()}`
     }
     this.context.grouping.addColumn(name)
-    return { sql, column: name }
+    return { sql, column: name, holdsJson: this.context.columnType(name) }
   }
 
   /**
@@ -310,11 +329,11 @@ export class ExpressionRewriter {
     const window = this.callClause('over') || (cursor.accept('over') ? ` over ${cursor.take()}` : '')
     const call = { name, isDistinct, values, rest, clauses: filter + window }
     if (window === '') context.grouping.addCall(call, start)
-    const isDecimal = givesDecimal(call)
+    const type = { isDecimal: givesDecimal(call), holdsJson: typeOfCall(name, values) }
     context.constructs.add(constructName(call))
     const [sql, text] = [selectorCallSql(call, (term) => term.sql), selectorCallSql(call, asText)]
-    if (sql === null || text === null) return { sql: callSql(call), isCondition: name === 'exists', isDecimal }
-    return { sql, text, isDecimal, isJson: /^(?:coalesce|ifnull)$/.test(name) && givesJson(values) }
+    if (sql === null || text === null) return { sql: callSql(call), isCondition: name === 'exists', ...type }
+    return { sql, text, ...type, isJson: /^(?:coalesce|ifnull)$/.test(name) && givesJson(values) }
   }
 
   private callClause(word: 'filter' | 'over'): string {

@@ -1,11 +1,13 @@
 // SQLite compares text byte by byte, and Node has no API for custom collations. So each statement is rewritten to
 // compare, sort and group through the functions in `functions.ts`. The rest of the statement and the stored values are
 // unchanged.
+import { tokenize } from '../../tokens.ts'
 import { FUNCTIONS } from '../functions.ts'
 import { COLUMNS, type ShownNames } from '../messages.ts'
 import { Cursor } from './cursor.ts'
 import { ExpressionRewriter, type StatementContext } from './expressions.ts'
 import { Grouping, normalize } from './grouping.ts'
+import { ColumnTypes, type HoldsJson, meetsOtherType, MIXED_JSON, typeOf } from './json-operands.ts'
 import { asCondition, DECIMAL_TYPE, isRandom, RefusedExpression, sortKeySql, type Term } from './terms.ts'
 import { SPECIAL_CLAUSE } from './verified.ts'
 
@@ -36,13 +38,22 @@ export function rewriteStatement(
   keyed: ReadonlySet<string> = new Set(),
   names: ShownNames = new Map(),
 ): RewriteResult {
-  const statement = new StatementRewriter(sql, indexed, keyed, names)
-  return {
-    sql: statement.clauses(),
-    constructs: statement.constructs,
-    inexactJoins: [...statement.inexactJoins],
-    inexactKeys: [...statement.inexactKeys],
+  const types = new ColumnTypes()
+  // A column can be used before the subquery that defines it, so a statement with JSON columns takes several passes.
+  for (;;) {
+    const statement = new StatementRewriter(sql, { indexed, keyed, names, types })
+    const rewritten = statement.clauses()
+    if (types.endPass()) continue
+    const { constructs, inexactJoins, inexactKeys } = statement
+    return { sql: rewritten, constructs, inexactJoins: [...inexactJoins], inexactKeys: [...inexactKeys] }
   }
+}
+
+interface RewriteOptions {
+  readonly indexed: ReadonlySet<string>
+  readonly keyed: ReadonlySet<string>
+  readonly names: ShownNames
+  readonly types: ColumnTypes
 }
 
 /** An item of the select list, or null for `*`. */
@@ -57,10 +68,12 @@ interface Query {
   isDistinct: boolean
   /** Whether the query's last `select` returns at most one row. */
   givesOneRow: boolean
+  /** The names in `with name(a, b) as`, until the query that they belong to has been read. */
+  columnList: readonly string[]
 }
 
 function newQuery(): Query {
-  return { first: null, last: [], isCompound: false, isDistinct: false, givesOneRow: false }
+  return { first: null, last: [], isCompound: false, isDistinct: false, givesOneRow: false, columnList: [] }
 }
 
 const AFTER_ITEM = /^(?:,|from|where|group|having|window|order|limit|union|intersect|except)$/
@@ -77,6 +90,7 @@ class StatementRewriter implements StatementContext {
   grouping = new Grouping()
   /** The aliases that the statement has defined so far. */
   private readonly aliases = new Set<string>()
+  private readonly types: ColumnTypes
   private readonly cursor: Cursor
   private readonly expressions: ExpressionRewriter
   private readonly indexed: ReadonlySet<string>
@@ -87,7 +101,8 @@ class StatementRewriter implements StatementContext {
    */
   private readsOnlyTopics = true
 
-  constructor(sql: string, indexed: ReadonlySet<string>, keyed: ReadonlySet<string>, names: ShownNames) {
+  constructor(sql: string, { indexed, keyed, names, types }: RewriteOptions) {
+    this.types = types
     this.names = names
     this.hasDecimals = DECIMAL_TYPE.test(sql) || mayHaveFieldColumns(sql)
     this.cursor = new Cursor(sql)
@@ -122,12 +137,38 @@ class StatementRewriter implements StatementContext {
     return sql
   }
 
-  scalarQuery(): string {
+  columnType(name: string | null): HoldsJson {
+    return this.types.get(name)
+  }
+
+  subquery(use: 'value' | 'list'): Term {
     const query = newQuery()
     const sql = this.clauses(query)
-    if ((query.isCompound || !query.givesOneRow) && !/ limit 1(?: offset .*)?$/i.test(sql))
+    if (use === 'value' && (query.isCompound || !query.givesOneRow) && !/ limit 1(?: offset .*)?$/i.test(sql))
       this.constructs.add('a subquery that may give several rows (only the first one is used)')
-    return sql
+    return this.queryTerm(sql, query)
+  }
+
+  private queryTerm(sql: string, { last }: Query): Term {
+    const items = last.filter((item) => item !== null)
+    return {
+      sql: `(${sql})`,
+      columns: items.length < last.length ? [this.types.get(null)] : items.map(({ term }) => typeOf(term)),
+    }
+  }
+
+  /** Reads what follows an opening parenthesis outside an expression: a table, or a list of column names. */
+  private parenthesized(query: Query): string {
+    const { cursor } = this
+    this.readsOnlyTopics = false
+    const [start, inner] = [cursor.next, newQuery()]
+    const table = this.queryTerm(this.clauses(inner), inner)
+    for (const [at, name] of query.columnList.entries()) this.types.define(name, typeOf(table, at))
+    const isColumnList = cursor.word(1) === 'as' && /^(?:\(|not|materialized)$/.test(cursor.word(2))
+    const tokens = isColumnList ? tokenize(cursor.since(start)) : []
+    query.columnList = tokens.filter(({ kind }) => kind !== 'sign').map(({ text }) => text.toLowerCase())
+    cursor.expect(')')
+    return table.sql
   }
 
   private endSelect(query: Query): void {
@@ -158,12 +199,7 @@ class StatementRewriter implements StatementContext {
       return `partition by ${cursor.list(() => sortKeySql(expressions.read())).join()}`
     if (/^jsonb?_(?:each|tree)$/.test(word) && cursor.word(1) === '(')
       return expressions.readTableFunction(cursor.word(-1) === 'from' ? 'first' : 'joined')
-    if (cursor.accept('(')) {
-      this.readsOnlyTopics = false
-      const inner = this.clauses()
-      cursor.expect(')')
-      return `(${inner})`
-    }
+    if (cursor.accept('(')) return this.parenthesized(query)
     query.isCompound ||= /^(?:union|intersect|except)$/.test(word)
     if (SPECIAL_CLAUSE.test(word)) this.constructs.add(word)
     if (word === 'using' && !this.readsOnlyTopics) this.constructs.add('"using" with a subquery (5 does not match "5")')
@@ -178,6 +214,14 @@ class StatementRewriter implements StatementContext {
     const start = `${cursor.take()} ${/^(?:distinct|all)$/.test(cursor.word()) ? cursor.take() : ''}`
     const items = cursor.list(() => this.item())
     query.last = items.map(({ item }) => item)
+    for (const [at, item] of query.last.entries()) {
+      if (item === null) continue
+      if (item.name !== item.term.column) this.types.define(item.name, typeOf(item.term))
+      // `union`, `intersect` and `except` compare the columns of their queries.
+      const first = query.first?.[at]?.term
+      if (first && (meetsOtherType(first, item.term) || meetsOtherType(item.term, first)))
+        this.constructs.add(MIXED_JSON)
+    }
     query.first ??= query.last
     query.givesOneRow = cursor.word() !== 'from'
     if (query.last.includes(null)) this.grouping.addColumn('*')

@@ -3,14 +3,12 @@
 import type { Operator } from '../../comparing/comparison.ts'
 import type { ArithmeticOperator } from '../arithmetic.ts'
 import { FUNCTIONS } from '../functions.ts'
+import { checkedSql, type Operand, typeOf } from './json-operands.ts'
 
 /** A rewritten SQL expression, and what is known about it. */
-export interface Term {
-  readonly sql: string
+export interface Term extends Operand {
   /** The lowercase column name, if the term is a bare column. */
   readonly column?: string
-  /** The SQL to use in comparisons, if the term is a literal. A number that SQLite would round is quoted as text. */
-  readonly literal?: string
   /** The elements, if the term is a row such as `(a, b)`. */
   readonly parts?: readonly Term[]
   /** Whether the term has an explicit collation, which overrides our comparison rules. */
@@ -33,8 +31,6 @@ export interface Term {
    * values, such as `true` to 1.
    */
   readonly text?: string
-  /** Whether the term is a parenthesized subquery. */
-  readonly isQuery?: boolean
 }
 
 /** Thrown to reject an expression that SQLite would evaluate differently from PostgreSQL. */
@@ -77,11 +73,25 @@ function checkComparable({ isJson }: Term, other: Term): void {
     throw new RefusedExpression(`-> gives JSON, and ${other.sql} is not JSON. Use ->> to compare a field with text.`)
 }
 
-export function comparisonSql(a: Term, operator: Operator, b: Term): string {
-  checkComparable(a, b)
-  checkComparable(b, a)
+/** Prepares an operand for a comparison with `other`. */
+export function operandFor(term: Term, other: Term): Term {
+  checkComparable(term, other)
+  const parts = term.parts?.map((part, at) =>
+    operandFor(part, other.parts?.[at] ?? { sql: '', holdsJson: typeOf(other, at) }),
+  )
+  if (parts !== undefined) return { sql: `(${parts.map(({ sql }) => sql).join(', ')})`, parts }
+  return { ...term, sql: checkedSql(term, other) }
+}
+
+/** Returns the SQL for one side of `like` or `glob`. */
+export function patternOperand(term: Term, other: Term): string {
+  return checkedSql({ sql: asText(term), holdsJson: typeOf(term) }, other)
+}
+
+export function comparisonSql(left: Term, operator: Operator, right: Term): string {
+  if (left.parts !== undefined && right.parts !== undefined) return rowComparisonSql(left.parts, operator, right.parts)
+  const [a, b] = [operandFor(left, right), operandFor(right, left)]
   if (a.isCollated === true || b.isCollated === true) return `((${a.sql}) ${operator} (${b.sql}))`
-  if (a.parts !== undefined && b.parts !== undefined) return rowComparisonSql(a.parts, operator, b.parts)
   const width = (a.parts ?? b.parts)?.length
   if (width !== undefined) return `(${rowKeys(a, width)} ${operator} ${rowKeys(b, width)})`
   return `${FUNCTIONS[operator]}(${a.literal ?? a.sql}, ${b.literal ?? b.sql})`
@@ -176,14 +186,18 @@ export function inList(term: Term, list: readonly Term[]): string {
   const [first, second] = list
   if (first === undefined) return '0'
   for (const item of list) checkComparable(term, item)
-  if (first.isQuery === true && second === undefined) return inQuery(term, `select * from ${first.sql}`)
+  if (first.columns !== undefined && second === undefined) return inSubquery(term, first)
   if (isRandom(term)) return `((${term.sql}) in (${list.map(({ sql }) => sql).join(', ')}))`
   if (list.length > MAX_COMPARED && list.every(({ literal }) => literal !== undefined))
-    return inQuery(term, `values ${list.map(({ literal }) => `(${literal})`).join()}`)
+    return inQuery(operandFor(term, first), `values ${list.map(({ literal }) => `(${literal})`).join()}`)
   return `(${list.map((item) => comparisonSql(term, '=', item)).join(' or ')})`
 }
 
-export function inQuery(term: Term, query: string): string {
+export function inSubquery(term: Term, query: Term): string {
+  return inQuery(operandFor(term, query), `select * from ${operandFor(query, term).sql}`)
+}
+
+function inQuery(term: Term, query: string): string {
   if (term.isCollated === true || isRandom(term)) return `((${term.sql}) in (${query}))`
   const width = term.parts?.length
   if (width !== undefined) return rowInQuery(term, width, query)
