@@ -12,6 +12,8 @@
 set -euo pipefail
 name=$(basename "$0")
 home=${XDG_CACHE_HOME:-$HOME/.cache}/millrace-tests/servers/$name
+# MySQL and MariaDB add these to their command line.
+read -ra extra_options <<<"${SERVER_OPTIONS:-}"
 
 fail() {
   echo "$name: $*" >&2

@@ -12,7 +12,11 @@ export function hasImages(): boolean {
   return spawnSync('docker', ['image', 'inspect', ...names], { stdio: 'ignore', timeout: 60_000 }).status === 0
 }
 
-export async function startContainer(name: ServerName, port: number): Promise<TestServer> {
+export async function startContainer(
+  name: ServerName,
+  port: number,
+  options: readonly string[] = [],
+): Promise<TestServer> {
   // Import lazily, because many tests use this package only for its certificates.
   const { GenericContainer, getContainerRuntimeClient, Wait } = await import('testcontainers')
   const image = findImage(name)
@@ -28,7 +32,7 @@ export async function startContainer(name: ServerName, port: number): Promise<Te
     .withCopyFilesToContainer((image.files ?? []).map((file) => ({ ...file, mode: 0o644 })))
     .withWaitStrategy(Wait.forSuccessfulCommand(image.probe))
     .withStartupTimeout(START_MS)
-  if (image.command !== undefined) container.withCommand([...image.command])
+  if (image.command !== undefined) container.withCommand([...image.command, ...options])
   const started = await container.start()
   const handle = (await getContainerRuntimeClient()).container.getById(started.getId())
   const isRunning = async (): Promise<boolean> => (await handle.inspect()).State.Running

@@ -21,10 +21,15 @@ export function hasScriptedServers(): boolean {
   return SERVER_NAMES.every((name) => existsSync(join(TEST_CACHE, 'servers', name, 'release')))
 }
 
-export async function startScripted(name: ServerName, port: number): Promise<TestServer> {
+export async function startScripted(
+  name: ServerName,
+  port: number,
+  options: readonly string[] = [],
+): Promise<TestServer> {
   const script = join(SCRIPTS, name)
   const directory = await mkdtemp(join(tmpdir(), `millrace-${name}-`))
-  const up = async (): Promise<string> => (await run(script, ['up', directory, String(port)])).stdout
+  const env = { ...process.env, SERVER_OPTIONS: options.join(' ') }
+  const up = async (): Promise<string> => (await run(script, ['up', directory, String(port)], { env })).stdout
   const kill = async (): Promise<void> => void (await run(script, ['kill', directory]))
   const dispose = startReaper(script, directory)
   const lines = await up().catch(async (error: unknown) => {

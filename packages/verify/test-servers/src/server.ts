@@ -20,10 +20,13 @@ export const HAS_SERVERS = start !== null
 export const WITHOUT_SERVERS =
   'PostgreSQL, MySQL, MariaDB, S3 and OpenSearch are not installed for tests, and no Docker engine has their images: run `npm run setup -- servers`.'
 
-/** Starts a server without data, and resolves when it serves clients. Throws if `HAS_SERVERS` is false. */
-export async function startServer(name: ServerName): Promise<TestServer> {
+/**
+ * Starts a server without data, and resolves when it serves clients. Throws if `HAS_SERVERS` is false. MySQL and
+ * MariaDB take further command-line `options`, which must not contain spaces.
+ */
+export async function startServer(name: ServerName, options: readonly string[] = []): Promise<TestServer> {
   if (start === null) throw new Error(WITHOUT_SERVERS)
   // Reserve the port, so that no other test takes it while the server is down.
   const [port = 0] = await freePorts(1)
-  return start(name, port)
+  return start(name, port, options)
 }
