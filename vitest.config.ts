@@ -12,6 +12,8 @@ declare module 'vitest' {
   interface TaskMeta {
     /** The CPU time of a test file, without that of its child processes. */
     cpuSeconds?: number
+    /** Why a test is skipped. `onlyIf` of `@millrace/test-servers` sets it. */
+    skipReason?: string
   }
 }
 

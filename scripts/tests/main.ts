@@ -15,6 +15,7 @@ import {
   SIMULATION,
   TYPE_AWARE_CHECKS,
 } from './checks.ts'
+import { checkSkips } from './skips.ts'
 import { StatusLine } from './status-line.ts'
 import { type FileResult, runSuites, type SuitesResult } from './suites.ts'
 
@@ -167,15 +168,6 @@ async function runTests(): Promise<SuitesResult | null> {
   return result
 }
 
-async function printSkipped(files: readonly FileResult[]): Promise<void> {
-  const skipping = files.filter(({ skipped }) => skipped > 0)
-  // Do not report skipped fast and medium tests. They need only Node, so no tool can be missing.
-  if (skipping.length === 0 || suites.every((suite) => suite === 'fast' || suite === 'medium')) return
-  for (const { path, skipped } of skipping) print(`  ${skipped} skipped in ${path}`)
-  const { unmetRequirements } = await import('./requirements.ts')
-  for (const line of unmetRequirements(suites)) print(line)
-}
-
 function printOverBudget(seconds: number, files: readonly FileResult[]): void {
   print(
     `Warning: this took ${seconds.toFixed(0)} s, and the budget on two quiet cores is ${budgetSeconds} s. The slowest files:`,
@@ -200,7 +192,9 @@ for (const { package: name, covered, lines } of coverage)
   print(`${name.padEnd(24)}${((100 * covered) / lines).toFixed(1).padStart(6)} %  ${covered} of ${lines} lines`)
 if (values['cpu-budget']) checked.push(report(checkCpuBudget(files)))
 printRepeats(files)
-if (values.name === undefined) await printSkipped(files)
+// Do not report skipped fast and medium tests. They need only Node, so no tool can be missing.
+const skipping = files.filter(({ suite, skipped }) => skipped > 0 && suite !== 'fast' && suite !== 'medium')
+if (values.name === undefined && skipping.length > 0) checked.push(report(await checkSkips(skipping)))
 if (seconds > budgetSeconds) printOverBudget(seconds, files)
 if (values.times !== undefined)
   appendFileSync(values.times, files.map((file) => `${file.seconds.toFixed(1)} ${file.path}\n`).join(''))

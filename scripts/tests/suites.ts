@@ -6,6 +6,7 @@ import {
   MinimalReporter,
   type Reporter,
   startVitest,
+  type TestCase,
   type TestModule,
   type TestState,
   type Vitest,
@@ -14,12 +15,15 @@ import { owningPackage, ROOT } from '../workspace.ts'
 
 export interface FileResult {
   readonly path: string
+  readonly suite: string
   readonly seconds: number
   readonly cpuSeconds: number
   readonly passed: number
   /** The number of failed tests. It is at least 1 if the file cannot be loaded or a hook fails. */
   readonly failed: number
   readonly skipped: number
+  /** Why each skipped test did not run, or null if it does not say. */
+  readonly skipReasons: readonly (string | null)[]
 }
 
 export interface LineCoverage {
@@ -125,12 +129,21 @@ function toFileResult(module: TestModule): FileResult {
   const { duration, collectDuration } = module.diagnostic()
   return {
     path: relative(ROOT, module.moduleId).replaceAll(sep, '/'),
+    suite: module.project.name,
     seconds: (collectDuration + duration) / 1000,
     cpuSeconds: module.meta().cpuSeconds ?? 0,
     passed: count('passed'),
     failed: Math.max(count('failed'), module.state() === 'failed' ? 1 : 0),
     skipped: count('skipped'),
+    skipReasons: Array.from(module.children.allTests('skipped'), skipReason),
   }
+}
+
+function skipReason(test: TestCase): string | null {
+  const result = test.result()
+  const given = (result.state === 'skipped' ? result.note : undefined) ?? test.meta().skipReason
+  // Vitest skips the tests after a failed hook.
+  return given ?? (test.module.state() === 'failed' ? 'the file has failed' : null)
 }
 
 function byPackage(map: CoverageMap): readonly LineCoverage[] {

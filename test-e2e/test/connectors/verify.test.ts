@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { ConsumedRecord } from '@millrace/client'
-import { HAS_SERVERS } from '@millrace/test-servers'
+import { HAS_SERVERS, onlyIf } from '@millrace/test-servers'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { KillableWorker } from '../../src/harness/cluster/killable-worker.ts'
@@ -158,7 +158,8 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
     await deleteConnectors()
   })
 
-  it.runIf(name === 'mysql')('waits for a commit that is logged but not visible, also without GTIDs', async () => {
+  const gtidMode = onlyIf(name === 'mysql', 'only MySQL has gtid_mode')
+  it('waits for a commit that is logged but not visible, also without GTIDs', gtidMode, async () => {
     await run(
       ...['ON_PERMISSIVE', 'OFF_PERMISSIVE', 'OFF'].map((mode) => `SET GLOBAL gtid_mode = ${mode}`),
       "INSTALL PLUGIN rpl_semi_sync_source SONAME 'semisync_source.so'",
@@ -180,7 +181,8 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
     await deleteConnectors()
   })
 
-  it.runIf(name === 'mysql')('treats times and bytes in JSON as equal between the binlog and a query', async () => {
+  const binaryJson = onlyIf(name === 'mysql', 'only MySQL stores times and bytes in JSON')
+  it('treats times and bytes in JSON as equal between the binlog and a query', binaryJson, async () => {
     await run('CREATE TABLE audit (id int PRIMARY KEY, entry json)')
     const source = await fixture.capture('audit')
     const times = "NOW(), CAST('2024-01-01 10:00:00.5' AS datetime(3)), CAST('-100:00:00' AS time), CURDATE()"
@@ -191,7 +193,8 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
     await deleteConnectors()
   })
 
-  it.runIf(isPostgres)('knows the placeholder that the connector has for large values', async () => {
+  const toast = onlyIf(isPostgres, 'only PostgreSQL leaves unchanged large values out of its log')
+  it('knows the placeholder that the connector has for large values', toast, async () => {
     await run(
       'CREATE TABLE files (id int PRIMARY KEY, name text, body text, raw bytea)',
       'ALTER TABLE files ALTER body SET STORAGE EXTERNAL, ALTER raw SET STORAGE EXTERNAL',
@@ -203,7 +206,8 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
     await deleteConnectors()
   })
 
-  it.runIf(isPostgres)('repairs rows whose keys together would not fit into an offset', async () => {
+  const textKeys = onlyIf(isPostgres, 'only PostgreSQL has primary keys of the type text')
+  it('repairs rows whose keys together would not fit into an offset', textKeys, async () => {
     await run('CREATE TABLE pages (url text PRIMARY KEY)')
     const source = await fixture.capture('pages')
     await unlogged('pages', "INSERT INTO pages SELECT repeat('u', 1500) || n FROM generate_series(1, 800) n")
@@ -230,7 +234,8 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
     await deleteConnectors()
   })
 
-  it.runIf(isPostgres)('follows an empty table without a topic, and then its rows in several partitions', async () => {
+  const dialect = onlyIf(isPostgres, "its setup is in PostgreSQL's dialect")
+  it('follows an empty table without a topic, and then its rows in several partitions', dialect, async () => {
     await run('CREATE TABLE spread (id int PRIMARY KEY)')
     const source = await fixture.capture('spread', {
       'skipped.operations': 'none',
@@ -244,7 +249,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
     await deleteConnectors()
   })
 
-  describe.runIf(isPostgres)('a sink whose table has a second unique index', () => {
+  describe('a sink whose table has a second unique index', dialect, () => {
     let sink: string
     const isEqual = () => expect.poll(async () => findings(await verified(sink, 'timeout=5'))).toEqual([])
     beforeAll(async () => {
@@ -288,7 +293,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
     })
   })
 
-  describe.runIf(isPostgres)('the limits of verification', () => {
+  describe('the limits of verification', toast, () => {
     let source: string
     beforeAll(async () => {
       await run(

@@ -1,5 +1,5 @@
 import type { SourcePosition } from '@millrace/connect'
-import { HAS_SERVERS } from '@millrace/test-servers'
+import { HAS_SERVERS, onlyIf } from '@millrace/test-servers'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { type Flavour, rowsOf, useDatabase } from './databases.ts'
 
@@ -42,35 +42,32 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(rowsOf(await run.take(1))).toMatchObject([{ id: 2, name: 'Zoë' }])
   })
 
-  it.runIf(flavour === 'mariadb').each(['OFF', 'ON'])(
-    'knows older columns with binlog_alter_two_phase=%s',
-    async (isOn) => {
-      await database.empty('phases')
-      await database.run('CREATE TABLE phases.t (id int PRIMARY KEY)')
-      const first = await database.source('phases', { 'snapshot.mode': 'no_data' })
-      await expect.poll(() => first.reports.statuses[0]).toMatch(/^reading changes/)
-      await database.run('INSERT INTO phases.t VALUES (1)')
-      await first.take(1)
-      await first.commit()
-      await first.stop()
-      await database.run(
-        `SET binlog_alter_two_phase = ${isOn}`,
-        'ALTER TABLE phases.t ADD a int',
-        'INSERT INTO phases.t VALUES (2, 10)',
-        'ALTER TABLE phases.t ADD b int',
-      )
-      await using second = await database.source('phases', {}, { offsets: first.offsets })
-      expect(rowsOf(await second.take(1))).toEqual([{ id: 2, a: 10 }])
-    },
-  )
+  const twoPhases = onlyIf(flavour === 'mariadb', 'only MariaDB logs ALTER TABLE in two phases')
+  it.each(['OFF', 'ON'])('knows older columns with binlog_alter_two_phase=%s', twoPhases, async (isOn) => {
+    await database.empty('phases')
+    await database.run('CREATE TABLE phases.t (id int PRIMARY KEY)')
+    const first = await database.source('phases', { 'snapshot.mode': 'no_data' })
+    await expect.poll(() => first.reports.statuses[0]).toMatch(/^reading changes/)
+    await database.run('INSERT INTO phases.t VALUES (1)')
+    await first.take(1)
+    await first.commit()
+    await first.stop()
+    await database.run(
+      `SET binlog_alter_two_phase = ${isOn}`,
+      'ALTER TABLE phases.t ADD a int',
+      'INSERT INTO phases.t VALUES (2, 10)',
+      'ALTER TABLE phases.t ADD b int',
+    )
+    await using second = await database.source('phases', {}, { offsets: first.offsets })
+    expect(rowsOf(await second.take(1))).toEqual([{ id: 2, a: 10 }])
+  })
 
-  it
-    .runIf(flavour === 'mariadb')
-    .each([
-      ['ALTER TABLE named.t MODIFY a varchar(9) COLLATE uca1400_ai_ci'],
-      ['CREATE OR REPLACE TABLE named.t (a varchar(9)) COLLATE uca1400_ai_ci'],
-      ['SET NAMES latin1', "ALTER TABLE named.t MODIFY a enum('Zoë')"],
-    ])('reads text after %s', async (...statements) => {
+  const collations = onlyIf(flavour === 'mariadb', 'only MariaDB has the uca1400 collations')
+  it.each([
+    ['ALTER TABLE named.t MODIFY a varchar(9) COLLATE uca1400_ai_ci'],
+    ['CREATE OR REPLACE TABLE named.t (a varchar(9)) COLLATE uca1400_ai_ci'],
+    ['SET NAMES latin1', "ALTER TABLE named.t MODIFY a enum('Zoë')"],
+  ])('reads text after %s', collations, async (...statements) => {
     await database.empty('named')
     await database.run('CREATE TABLE named.t (a varchar(9))')
     await using run = await database.source('named', { 'snapshot.mode': 'no_data' })
@@ -79,7 +76,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(rowsOf(await run.take(1))).toEqual([{ a: 'Zoë' }])
   })
 
-  it.runIf(flavour === 'mariadb')('does not reuse the columns of an earlier binlog', async () => {
+  it('does not reuse the columns of an earlier binlog', async () => {
     await database.empty('reset')
     await database.run(
       "CREATE TABLE reset.t (id int PRIMARY KEY, a enum('new', 'paid'))",
@@ -94,7 +91,8 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
       return { rows, offsets: run.offsets }
     }
     const first = await session([], 'DELETE FROM reset.t')
-    await database.run("INSERT INTO reset.t VALUES (1, 'new')", 'RESET MASTER', 'CREATE TABLE reset.other (id int)')
+    const reset = flavour === 'mysql' ? 'RESET BINARY LOGS AND GTIDS' : 'RESET MASTER'
+    await database.run("INSERT INTO reset.t VALUES (1, 'new')", reset, 'CREATE TABLE reset.other (id int)')
     const labels = "ALTER TABLE reset.t MODIFY a enum('open', 'new', 'paid')"
     const second = await session(first.offsets, labels, "INSERT INTO reset.t VALUES (2, 'new')")
     await database.run('SET gtid_seq_no = 100000', "INSERT INTO reset.t VALUES (3, 'new')")
@@ -128,11 +126,14 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await using second = await database.source('keyed', {}, { offsets: first.offsets })
     expect((await second.take(3)).map((record) => record.key?.value)).toEqual([key, key, key])
   })
+})
 
-  // `lower_case_table_names=1` is the default on Windows.
-  it('recognizes a table name written in uppercase, with lower_case_table_names=1', async (context) => {
-    const [server] = await database.run('SELECT @@lower_case_table_names AS mode')
-    context.skip(server?.['mode'] !== 1)
+// `lower_case_table_names=1` is the default on Windows. MySQL accepts it only when its data directory is created.
+describe.skipIf(!HAS_SERVERS)('mariadb with lower_case_table_names=1', () => {
+  const database = useDatabase('mariadb', ['--lower-case-table-names=1', '--binlog-row-metadata=NO_LOG'])
+
+  it('recognizes a table name written in uppercase', async () => {
+    expect(await database.run('SELECT @@lower_case_table_names AS mode')).toEqual([{ mode: 1 }])
     await database.empty('named')
     await database.run('CREATE TABLE named.Orders (id int PRIMARY KEY, a int, b int)')
     await using run = await database.source('named', { 'snapshot.mode': 'no_data' })

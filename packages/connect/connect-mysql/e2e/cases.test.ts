@@ -113,7 +113,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     },
   )
 
-  it.runIf(flavour === 'mysql')('knows a table that was created with its first rows, and altered since', async () => {
+  it('knows a table that was created with its first rows, and altered since', async () => {
     await database.empty('filled')
     await database.run(
       'SET GLOBAL binlog_row_metadata = MINIMAL',

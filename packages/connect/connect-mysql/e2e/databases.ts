@@ -15,9 +15,9 @@ import { mariadb, mysql } from '../src/connector.ts'
 export type Flavour = 'mysql' | 'mariadb'
 
 /** Starts a real server before a suite's tests, and stops it afterwards. */
-export function useDatabase(flavour: Flavour): TestDatabase {
+export function useDatabase(flavour: Flavour, options: readonly string[] = []): TestDatabase {
   const database = new TestDatabase(flavour)
-  beforeAll(() => database.start())
+  beforeAll(() => database.start(options))
   afterAll(() => database.stop())
   return database
 }
@@ -37,8 +37,8 @@ export class TestDatabase {
     return this.started
   }
 
-  async start(): Promise<void> {
-    this.started = await startServer(this.flavour)
+  async start(options: readonly string[] = []): Promise<void> {
+    this.started = await startServer(this.flavour, options)
   }
 
   async stop(): Promise<void> {

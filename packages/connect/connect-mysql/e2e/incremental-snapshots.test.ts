@@ -1,6 +1,6 @@
 // Tests Debezium features: incremental snapshots during streaming, the schema change topic, and heartbeats.
 import type { Properties, SourceRecord, SourceRun } from '@millrace/connect'
-import { HAS_SERVERS } from '@millrace/test-servers'
+import { HAS_SERVERS, onlyIf } from '@millrace/test-servers'
 import { describe, expect, it, vi } from 'vitest'
 import { idsOf, valueOf } from '../../cdc/test/records.ts'
 import { Database } from '../src/server/connection.ts'
@@ -79,7 +79,8 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await run.stop()
   })
 
-  it.runIf(flavour === 'mariadb')('fails at a row that cannot be converted, or skips and counts it', async () => {
+  const badPoints = onlyIf(flavour === 'mariadb', 'only MariaDB stores an invalid point')
+  it('fails at a row that cannot be converted, or skips and counts it', badPoints, async () => {
     await database.empty('bad')
     // MariaDB fills the existing row with an empty value, which is not a valid point.
     await database.run(
@@ -227,28 +228,26 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     ])
   })
 
-  it.runIf(flavour === 'mysql')(
-    'reads rows on a server that commits in any order, with and without GTIDs',
-    async () => {
-      const modes = ['ON_PERMISSIVE', 'OFF_PERMISSIVE', 'OFF'].map((mode) => `SET GLOBAL gtid_mode = ${mode}`)
-      await database.empty('unordered')
-      await database.run(
-        `CREATE TABLE unordered.${SIGNALS}`,
-        'CREATE TABLE unordered.t (id int PRIMARY KEY)',
-        'INSERT INTO unordered.t VALUES (1)',
-        'SET GLOBAL binlog_order_commits = OFF',
-      )
-      for (const statements of [[], modes]) {
-        await database.run(...statements)
-        await using run = await start('unordered')
-        await order('unordered', ['unordered.t'])
-        expect(idsOf(await take(run, 1))).toEqual([1])
-        await database.run('RENAME TABLE unordered.t TO test.away', 'RENAME TABLE test.away TO unordered.t')
-        expect(idsOf(await take(run, 1))).toEqual([1])
-      }
-      await database.run(...modes.toReversed(), 'SET GLOBAL gtid_mode = ON, GLOBAL binlog_order_commits = ON')
-    },
-  )
+  const unordered = onlyIf(flavour === 'mysql', 'only MySQL has binlog_order_commits and gtid_mode')
+  it('reads rows on a server that commits in any order, with and without GTIDs', unordered, async () => {
+    const modes = ['ON_PERMISSIVE', 'OFF_PERMISSIVE', 'OFF'].map((mode) => `SET GLOBAL gtid_mode = ${mode}`)
+    await database.empty('unordered')
+    await database.run(
+      `CREATE TABLE unordered.${SIGNALS}`,
+      'CREATE TABLE unordered.t (id int PRIMARY KEY)',
+      'INSERT INTO unordered.t VALUES (1)',
+      'SET GLOBAL binlog_order_commits = OFF',
+    )
+    for (const statements of [[], modes]) {
+      await database.run(...statements)
+      await using run = await start('unordered')
+      await order('unordered', ['unordered.t'])
+      expect(idsOf(await take(run, 1))).toEqual([1])
+      await database.run('RENAME TABLE unordered.t TO test.away', 'RENAME TABLE test.away TO unordered.t')
+      expect(idsOf(await take(run, 1))).toEqual([1])
+    }
+    await database.run(...modes.toReversed(), 'SET GLOBAL gtid_mode = ON, GLOBAL binlog_order_commits = ON')
+  })
 
   it('lets the changes continue while the table of a signal is locked', async () => {
     await database.empty('locked')

@@ -1,5 +1,5 @@
 import type { SourceRun } from '@millrace/connect'
-import { HAS_SERVERS } from '@millrace/test-servers'
+import { HAS_SERVERS, onlyIf } from '@millrace/test-servers'
 import { describe, expect, it } from 'vitest'
 import { idsOf } from '../../cdc/test/records.ts'
 import { type Flavour, useDatabase } from './databases.ts'
@@ -46,30 +46,28 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     return new Set(ids)
   }
 
-  it.runIf(flavour === 'mariadb')(
-    'has a transaction that is in the binlog and not yet visible, although it takes no locks',
-    async () => {
-      await database.empty('late')
-      await database.run(
-        'CREATE TABLE late.t (id int PRIMARY KEY)',
-        'INSERT INTO late.t VALUES (1)',
-        'SET GLOBAL rpl_semi_sync_master_wait_point = AFTER_SYNC, GLOBAL rpl_semi_sync_master_timeout = 3600000',
-        'SET GLOBAL rpl_semi_sync_master_enabled = ON',
-      )
-      const committing = database.run('INSERT INTO late.t VALUES (2), (3)')
-      await using stack = new AsyncDisposableStack()
-      const release = async (): Promise<void> =>
-        void (await database.run('SET GLOBAL rpl_semi_sync_master_enabled = OFF'))
-      stack.defer(release)
-      const waiting = "SELECT 1 FROM information_schema.PROCESSLIST WHERE STATE LIKE 'Waiting for semi-sync ACK%'"
-      await expect.poll(() => database.run(waiting)).toHaveLength(1)
-      const run = stack.use(await database.source('late', { 'snapshot.locking.mode': 'none' }))
-      await expect.poll(() => run.reports.statuses[0]).toMatch(/^reading changes/)
-      await release()
-      await committing
-      expect(await idsUntilEnd(run, 'late')).toEqual(new Set([1, 2, 3, 4]))
-    },
-  )
+  const lockFree = onlyIf(flavour === 'mariadb', 'only MariaDB gives the binlog position of a snapshot without locks')
+  it('has a transaction that is in the binlog and not yet visible, although it takes no locks', lockFree, async () => {
+    await database.empty('late')
+    await database.run(
+      'CREATE TABLE late.t (id int PRIMARY KEY)',
+      'INSERT INTO late.t VALUES (1)',
+      'SET GLOBAL rpl_semi_sync_master_wait_point = AFTER_SYNC, GLOBAL rpl_semi_sync_master_timeout = 3600000',
+      'SET GLOBAL rpl_semi_sync_master_enabled = ON',
+    )
+    const committing = database.run('INSERT INTO late.t VALUES (2), (3)')
+    await using stack = new AsyncDisposableStack()
+    const release = async (): Promise<void> =>
+      void (await database.run('SET GLOBAL rpl_semi_sync_master_enabled = OFF'))
+    stack.defer(release)
+    const waiting = "SELECT 1 FROM information_schema.PROCESSLIST WHERE STATE LIKE 'Waiting for semi-sync ACK%'"
+    await expect.poll(() => database.run(waiting)).toHaveLength(1)
+    const run = stack.use(await database.source('late', { 'snapshot.locking.mode': 'none' }))
+    await expect.poll(() => run.reports.statuses[0]).toMatch(/^reading changes/)
+    await release()
+    await committing
+    expect(await idsUntilEnd(run, 'late')).toEqual(new Set([1, 2, 3, 4]))
+  })
 
   it('waits for an XA transaction that is prepared when the snapshot begins', async () => {
     await database.empty('prepared')

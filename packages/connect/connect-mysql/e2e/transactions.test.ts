@@ -1,4 +1,4 @@
-import { HAS_SERVERS } from '@millrace/test-servers'
+import { HAS_SERVERS, onlyIf } from '@millrace/test-servers'
 import { describe, expect, it } from 'vitest'
 import { idsOf } from '../../cdc/test/records.ts'
 import { type Flavour, useDatabase } from './databases.ts'
@@ -46,21 +46,19 @@ const ROLLED_BACK = {
 describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour) => {
   const database = useDatabase(flavour)
 
-  it.runIf(flavour === 'mariadb').each(Object.entries(ROLLED_BACK))(
-    'leaves out what was rolled back: %s',
-    async (_, statements) => {
-      await database.empty('rolled')
-      await database.run(
-        'CREATE TABLE rolled.orders (id int PRIMARY KEY) ENGINE=InnoDB',
-        'CREATE TABLE rolled.log (id int PRIMARY KEY) ENGINE=MyISAM',
-      )
-      const tables = { 'table.include.list': 'rolled.orders' }
-      await using run = await database.source('rolled', { 'snapshot.mode': 'no_data', ...tables })
-      await expect.poll(() => run.reports.statuses[0]).toMatch(/^reading changes/)
-      await database.run(...statements, 'INSERT INTO rolled.orders VALUES (4)')
-      expect(idsOf(await run.take(2))).toEqual([2, 4])
-    },
-  )
+  const rollbacks = onlyIf(flavour === 'mariadb', 'only MariaDB logs these rolled-back rows')
+  it.each(Object.entries(ROLLED_BACK))('leaves out what was rolled back: %s', rollbacks, async (_, statements) => {
+    await database.empty('rolled')
+    await database.run(
+      'CREATE TABLE rolled.orders (id int PRIMARY KEY) ENGINE=InnoDB',
+      'CREATE TABLE rolled.log (id int PRIMARY KEY) ENGINE=MyISAM',
+    )
+    const tables = { 'table.include.list': 'rolled.orders' }
+    await using run = await database.source('rolled', { 'snapshot.mode': 'no_data', ...tables })
+    await expect.poll(() => run.reports.statuses[0]).toMatch(/^reading changes/)
+    await database.run(...statements, 'INSERT INTO rolled.orders VALUES (4)')
+    expect(idsOf(await run.take(2))).toEqual([2, 4])
+  })
 
   it('omits the rolled-back rows of a transaction that does not fit in memory', async () => {
     await database.empty('large')
@@ -81,7 +79,8 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(idsOf(await run.take(7))).toEqual([0, 1, 2, 3, 4, 12, 13])
   })
 
-  it.runIf(flavour === 'mariadb')('delivers a transaction of very many statements and savepoints', async () => {
+  const loops = onlyIf(flavour === 'mariadb', 'only MariaDB has FOR loops outside stored programs')
+  it('delivers a transaction of very many statements and savepoints', loops, async () => {
     await database.empty('many')
     await database.run('CREATE TABLE many.t (id int PRIMARY KEY)', 'CREATE TABLE many.other (id int PRIMARY KEY)')
     await using run = await database.source('many', { 'snapshot.mode': 'no_data', 'table.include.list': 'many.t' })
@@ -93,7 +92,8 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(idsOf(await run.take(2))).toEqual([1, 2])
   })
 
-  it.runIf(flavour === 'mariadb')('lets the server wait for longer than its net_write_timeout', async () => {
+  const sequences = onlyIf(flavour === 'mariadb', 'only MariaDB has the sequence tables that produce the rows')
+  it('lets the server wait for longer than its net_write_timeout', sequences, async () => {
     await database.empty('slow')
     await database.run('CREATE TABLE slow.t (id int PRIMARY KEY, note text)', 'SET GLOBAL net_write_timeout = 1')
     const sender = async (): Promise<Readonly<Record<string, unknown>> | undefined> =>
@@ -135,32 +135,30 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(idsOf([...before, ...after])).toEqual(Array.from({ length: 5_001 }, (_, at) => at))
   })
 
-  it.runIf(flavour === 'mysql')(
-    'goes on within a transaction that another server has logged with fewer events',
-    async () => {
-      await database.empty('moved')
-      await database.run('CREATE TABLE moved.t (id int PRIMARY KEY)')
-      const first = await database.source('moved', { 'snapshot.mode': 'no_data' })
-      await expect.poll(() => first.reports.statuses[0]).toMatch(/^reading changes/)
-      const [server] = await database.run('SELECT @@GLOBAL.server_uuid AS uuid, @@GLOBAL.gtid_executed AS gtids')
-      const { uuid, gtids } = server as { readonly uuid: string; readonly gtids: string }
-      const inserts = [1, 2, 3, 4, 5].map((id) => `INSERT INTO moved.t VALUES (${id})`)
-      await database.run('SET binlog_rows_query_log_events = ON', 'BEGIN', ...inserts, 'COMMIT')
-      expect(idsOf(await first.take(3))).toEqual([1, 2, 3])
-      await first.commit()
-      await first.stop()
+  const rowQueries = onlyIf(flavour === 'mysql', 'only MySQL has binlog_rows_query_log_events and GTID sets')
+  it('goes on within a transaction that another server has logged with fewer events', rowQueries, async () => {
+    await database.empty('moved')
+    await database.run('CREATE TABLE moved.t (id int PRIMARY KEY)')
+    const first = await database.source('moved', { 'snapshot.mode': 'no_data' })
+    await expect.poll(() => first.reports.statuses[0]).toMatch(/^reading changes/)
+    const [server] = await database.run('SELECT @@GLOBAL.server_uuid AS uuid, @@GLOBAL.gtid_executed AS gtids')
+    const { uuid, gtids } = server as { readonly uuid: string; readonly gtids: string }
+    const inserts = [1, 2, 3, 4, 5].map((id) => `INSERT INTO moved.t VALUES (${id})`)
+    await database.run('SET binlog_rows_query_log_events = ON', 'BEGIN', ...inserts, 'COMMIT')
+    expect(idsOf(await first.take(3))).toEqual([1, 2, 3])
+    await first.commit()
+    await first.stop()
 
-      // Simulate a replica that logs the same transaction without binlog_rows_query_log_events.
-      const next = `${uuid}:${Number(/\d+$/.exec(gtids)?.[0]) + 1}`
-      await database.run(
-        'SET sql_log_bin = 0',
-        'TRUNCATE TABLE moved.t',
-        'RESET BINARY LOGS AND GTIDS',
-        `SET GLOBAL gtid_purged = '${gtids}'`,
-      )
-      await database.run(`SET gtid_next = '${next}'`, 'BEGIN', ...inserts, 'COMMIT')
-      await using second = await database.source('moved', {}, { offsets: first.offsets })
-      expect(idsOf(await second.take(2))).toEqual([4, 5])
-    },
-  )
+    // Simulate a replica that logs the same transaction without binlog_rows_query_log_events.
+    const next = `${uuid}:${Number(/\d+$/.exec(gtids)?.[0]) + 1}`
+    await database.run(
+      'SET sql_log_bin = 0',
+      'TRUNCATE TABLE moved.t',
+      'RESET BINARY LOGS AND GTIDS',
+      `SET GLOBAL gtid_purged = '${gtids}'`,
+    )
+    await database.run(`SET gtid_next = '${next}'`, 'BEGIN', ...inserts, 'COMMIT')
+    await using second = await database.source('moved', {}, { offsets: first.offsets })
+    expect(idsOf(await second.take(2))).toEqual([4, 5])
+  })
 })
