@@ -1,13 +1,10 @@
 // Starts our worker on the topics of a Kafka Connect cluster that ran Debezium. Needs Java, Maven and real databases.
-import { spawnSync } from 'node:child_process'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { beforeAll, describe, expect, it, vi } from 'vitest'
 import { DATABASES } from '../../src/harness/databases/connection.ts'
 import { type Database, startDatabase } from '../../src/compat/debezium/database.ts'
+import { HAS_MAVEN } from '../../src/compat/debezium/java-libraries.ts'
 import { type ChangeRecord, reached, Reader, type Recording } from '../../src/compat/debezium/reader.ts'
-
-const HAS_MAVEN = spawnSync('mvn', ['-version']).status === 0
-if (!HAS_MAVEN) process.stdout.write('Skipping tests that need Debezium. To get it, install Java 17 and Maven.\n')
 
 const TABLES = ['CREATE TABLE progress (id int PRIMARY KEY)', 'CREATE TABLE orders (id int PRIMARY KEY)']
 

@@ -19,6 +19,8 @@ export function customersConnector(database: URL): Record<string, string> {
     // `shop.public.customers`.
     transforms: 'row,route',
     'transforms.row.type': 'ExtractNewRecordState',
+    // The services keep deleted customers, whose orders still count.
+    'transforms.row.delete.tombstone.handling.mode': 'drop',
     'transforms.route.type': 'RegexRouter',
     'transforms.route.regex': 'shop[.]public[.](.*)',
     'transforms.route.replacement': '$1',

@@ -1,4 +1,4 @@
-import { execFile } from 'node:child_process'
+import { execFile, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
@@ -6,6 +6,8 @@ import { promisify } from 'node:util'
 
 const POM = join(import.meta.dirname, 'pom.xml')
 const CACHE = join(import.meta.dirname, '../../../../.cache/debezium')
+
+export const HAS_MAVEN = spawnSync('mvn', ['-version']).status === 0
 
 export interface JavaLibraries {
   /** A directory with the jars of Kafka Connect. */

@@ -1,5 +1,17 @@
 // Generates settings for each transform and predicate, with a record that they are likely to affect.
-import { BYTES, Generator, INSTANTS, INT32, NAMES, type Sample, serialize, strings, struct, TIMES } from './records.ts'
+import {
+  BYTES,
+  Generator,
+  INSTANTS,
+  INT32,
+  NAMES,
+  nulled,
+  type Sample,
+  serialize,
+  strings,
+  struct,
+  TIMES,
+} from './records.ts'
 
 /** A record whose key, value and headers are in the format of `JsonConverter`. */
 export interface JsonRecord {
@@ -31,7 +43,7 @@ const CASTS = words('int8 int16 int32 int64 float32 float64 boolean string strin
 const REGEXES = words(String.raw`
   .* (.*) (.*?) (.+?)s? (a|aa) ([^.]+)\.([^.]+)\.(?<name>.*) (?i)(SHOP).* shop(?i)\.(PUBLIC).* (?i:SHOP)(.*) (order)
   ^(\w+)$ \A(.*)\z (\p{Lower}+) (\p{Alpha}+)\p{Punct}.* (\p{L}+) ([\p{Alnum}_-]+) \Qshop.\E(.*) (\w++) (?>shop)(.*)
-  ([a-z&&[^o]]+) ([a-z[A-Z]]+).* (?!shop)(.*) (a)\1 (x)?(.*) ([\w-.]+) (.*)\-(.*) ( a)(b (\P{Digit}+)`)
+  ([a-z&&[^o]]+) ([a-z[A-Z]]+).* (?!shop)(.*) (a)\1 (x)?(.*) ([\w-.]+) (.*)\-(.*) ( (\P{Digit}+) ([\p{Alnum}-_]+)`)
 const REPLACEMENTS = words(String.raw`$1 new-$1 $1_x $0.x fixed $3 $2$1 $10 $01 \$1 a\.$1 $ $& ${'${name}'}`)
 const LITERALS = [
   ...words('x 007 -1 300 1.5 1.0 1e3 true TRUE null 3000000000 "q" [1,2] {"a":1} 2024-02-12 1.2.3 v1,v2 0.1 1.10'),
@@ -45,7 +57,10 @@ const DATES: readonly (readonly [string, ...string[]])[] = [
   ["yyyy-MM-dd'T'HH:mm:ss.SSSXXX", '2024-02-29T10:30:00.123+05:30', '2024-02-29T10:30:00.5Z'],
   ["yyyy-MM-dd'T'HH:mm:ss.SSSSSS'Z'", '2024-02-29T10:30:00.123456Z'],
   ['yyyy-MM-dd HH:mmZ', '2024-02-29 10:30-0800', '2024-02-29 10:30GMT+02:00', '2024-02-29 10:30UTC'],
-  ['EEE MMM d HH:mm:ss z yyyy', ...['9 10:30:00 GMT', ' 9 10:30:00 UTC', '9 10:30:00 PST', '9 10:30:00 CET'].map((part) => `Fri Feb ${part} 2024`)],
+  [
+    'EEE MMM d HH:mm:ss z yyyy',
+    ...['9 10:30:00 GMT', ' 9 10:30:00 UTC', '9 10:30:00 PST', '9 10:30:00 CET'].map((part) => `Fri Feb ${part} 2024`),
+  ],
   ['dMMMyy h:mma', '1Feb24 12:05AM', '11february99 3:05pm'],
   ['HH:mm a', '15:00 PM', '03:00 PM', '15:00 AM'],
   ['yyyy-MM-dd hh:mm', '2024-02-29 12:30', '2024-02-29 15:30'],
@@ -66,11 +81,21 @@ const PAYLOADS = [
 const RECIPES: Readonly<Record<string, Recipe>> = {
   Cast(random) {
     if (random.oneIn(2)) return [{ spec: random.pick(CASTS) }, random.column()]
-    return [{ spec: random.some(NAMES).map((name) => `${name}:${random.pick(CASTS)}`).join() }]
+    return [
+      {
+        spec: random
+          .some(NAMES)
+          .map((name) => `${name}:${random.pick(CASTS)}`)
+          .join(),
+      },
+    ]
   },
   DropHeaders: (random) => [{ headers: random.some(HEADERS).join(', ') }],
   ExtractField: (random) => [
-    { field: random.pick([...NAMES, '`a.b`', 'a.`a.b`', 'a.b.c']), ...random.optional({ 'field.syntax.version': ['V1', 'V2', 'v2'] }) },
+    {
+      field: random.pick([...NAMES, '`a.b`', 'a.`a.b`', 'a.b.c']),
+      ...random.optional({ 'field.syntax.version': ['V1', 'V2', 'v2'] }),
+    },
     struct({ a: random.row(), b: random.column(), 'a.b': random.column() }),
   ],
   Filter: () => [{}],
@@ -83,17 +108,26 @@ const RECIPES: Readonly<Record<string, Recipe>> = {
   HoistField: (random) => [{ field: random.pick(NAMES) }, random.column()],
   InsertField(random) {
     const kinds = random.some(['topic', 'partition', 'offset', 'timestamp', 'static'])
-    const fields = kinds.map((kind) => [`${kind}.field`, random.pick([kind, kind, `${kind}!`, `${kind}?`, 'a'])] as const)
+    const fields = kinds.map(
+      (kind) => [`${kind}.field`, random.pick([kind, kind, `${kind}!`, `${kind}?`, 'a'])] as const,
+    )
     return [{ ...Object.fromEntries(fields), ...(!random.oneIn(8) && { 'static.value': random.pick(['x', '', '5']) }) }]
   },
   InsertHeader: (random) => [{ header: random.pick(HEADERS), 'value.literal': random.pick(LITERALS) }],
   MaskField: (random) => [
-    { fields: random.some(NAMES).join(), ...random.optional({ replacement: words('*** 0 -1 300 1.50 9007199254740993') }) },
+    {
+      fields: random.some(NAMES).join(),
+      ...random.optional({ replacement: words('*** 0 -1 300 1.50 9007199254740993') }),
+    },
   ],
   RegexRouter: (random) => [{ regex: random.pick(REGEXES), replacement: random.pick(REPLACEMENTS) }],
   ReplaceField: (random) => [
     {
-      ...random.optional({ include: [random.some(NAMES).join()], exclude: [random.some(NAMES).join()], renames: ['a:x', 'a:b,b:a', 'a:b', 'a:x, c:y', 'z:a', 'a'] }),
+      ...random.optional({
+        include: [random.some(NAMES).join()],
+        exclude: [random.some(NAMES).join()],
+        renames: ['a:x', 'a:b,b:a', 'a:b', 'a:x, c:y', 'z:a', 'a'],
+      }),
       ...random.optional({ blacklist: ['a'], whitelist: ['b'] }, 8),
     },
   ],
@@ -110,30 +144,43 @@ const RECIPES: Readonly<Record<string, Recipe>> = {
     return [{ ...settings, field: random.oneIn(10) ? 'z' : 'at' }, struct({ at: time, b: random.column() })]
   },
   TimestampRouter: (random) => [
-    random.optional({ 'topic.format': ['${timestamp}.${topic}.${topic}', '$1-${other}'], 'timestamp.format': DATES.map(([format]) => format) }),
+    random.optional({
+      'topic.format': ['${timestamp}.${topic}.${topic}', '$1-${other}'],
+      'timestamp.format': DATES.map(([format]) => format),
+    }),
   ],
   ValueToKey: (random) => [{ fields: random.some(NAMES).join() }],
   ExtractNewRecordState(random) {
-    const metadata = words('op table lsn ts_ms ts_us source.ts_ms op:kind source.table:from snapshot transaction.id id total_order before.a after.b source nothing')
+    const metadata = words(
+      'op table lsn ts_ms ts_us source.ts_ms op:kind source.table:from snapshot transaction.id id total_order before.a after.b source nothing',
+    )
     const mode = random.pick(words('drop tombstone rewrite rewrite-with-tombstone delete-to-tombstone'))
     const settings = {
       ...(!random.oneIn(10) && { 'delete.tombstone.handling.mode': mode }),
-      ...random.optional({ 'add.fields': [random.some(metadata).join()], 'add.headers': [random.some(metadata).join()] }, 3),
-      ...random.optional({
-        'add.fields.prefix': ['', 'cdc_'],
-        'add.headers.prefix': ['', 'cdc_'],
-        'route.by.field': ['a', 'b', 'z', ''],
-        'drop.tombstones': BOOLEAN,
-        'delete.handling.mode': ['drop', 'rewrite', 'none'],
-        'drop.fields.header.name': ['unchanged'],
-      }, 6),
+      ...random.optional(
+        { 'add.fields': [random.some(metadata).join()], 'add.headers': [random.some(metadata).join()] },
+        3,
+      ),
+      ...random.optional(
+        {
+          'add.fields.prefix': ['', 'cdc_'],
+          'add.headers.prefix': ['', 'cdc_'],
+          'route.by.field': ['a', 'b', 'z', ''],
+          'drop.tombstones': BOOLEAN,
+          'delete.handling.mode': ['drop', 'rewrite', 'none'],
+          'drop.fields.header.name': ['unchanged'],
+        },
+        6,
+      ),
       ...random.optional({ 'drop.fields.from.key': BOOLEAN, 'drop.fields.keep.schema.compatible': BOOLEAN }),
     }
     const columns = { a: random.column(strings('eu', 'us')), b: random.column(INT32), c: random.column() }
     return [settings, random.event(columns, 'ccruudddtm')]
   },
   EventRouter(random) {
-    const placements = words('c:header c:envelope c:header:h c:envelope:more shard:partition shard:envelope z:header z:envelope')
+    const placements = words(
+      'c:header c:envelope c:header:h c:envelope:more shard:partition shard:envelope z:header z:envelope',
+    )
     const settings = {
       ...random.optional({
         'table.expand.json.payload': ['true'],
@@ -143,23 +190,27 @@ const RECIPES: Readonly<Record<string, Recipe>> = {
         'table.field.additional.missing': ['error', 'ignore'],
         'route.tombstone.on.empty.payload': BOOLEAN,
       }),
-      ...random.optional({
-        'table.field.event.id': ['c'],
-        'table.field.event.key': ['c', 'id'],
-        'table.field.event.payload': ['c'],
-        'table.field.event.timestamp': ['at'],
-        'table.field.event.schema.version': ['shard'],
-        'table.op.invalid.behavior': ['warn', 'error', 'fatal'],
-        'route.by.field': ['id', 'shard'],
-        'route.topic.regex': ['(?i)(?<routedByValue>ORD).*', '(?<routedByValue>order)'],
-        'route.topic.replacement': ['${routedByValue}.events', 'all', '$1'],
-      }, 7),
+      ...random.optional(
+        {
+          'table.field.event.id': ['c'],
+          'table.field.event.key': ['c', 'id'],
+          'table.field.event.payload': ['c'],
+          'table.field.event.timestamp': ['at'],
+          'table.field.event.schema.version': ['shard'],
+          'table.op.invalid.behavior': ['warn', 'error', 'fatal'],
+          'route.by.field': ['id', 'shard'],
+          'route.topic.regex': ['(?i)(?<routedByValue>ORD).*', '(?<routedByValue>order)'],
+          'route.topic.replacement': ['${routedByValue}.events', 'all', '$1'],
+        },
+        7,
+      ),
     }
+    const payload = random.required(random.oneIn(10) ? BYTES : strings(...PAYLOADS))
     const columns = {
       id: random.required(strings('e1')),
       aggregatetype: random.column(strings('order', 'Customer', 'order-line')),
       aggregateid: random.column(random.pick([strings('k', '7'), INT32])),
-      payload: random.column(random.oneIn(10) ? BYTES : strings(...PAYLOADS)),
+      payload: random.oneIn(8) ? nulled(payload) : payload,
       at: random.column(random.pick(TIMES)),
       shard: random.column(INT32),
       c: random.column(),
@@ -181,7 +232,10 @@ export function generateCase(type: string, seed: number): Case {
   const other = serialize(struct({ a: random.column(INT32), k: random.required(INT32) }))
   const headers = random.some(HEADERS).map((name) => [name, serialize(random.required(INT32))] as const)
   if ('drop.fields.header.name' in own && !random.oneIn(5))
-    headers.push(['unchanged', serialize({ schema: { type: 'array', items: { type: 'string' } }, json: JSON.stringify(random.some(NAMES)) })])
+    headers.push([
+      'unchanged',
+      serialize({ schema: { type: 'array', items: { type: 'string' } }, json: JSON.stringify(random.some(NAMES)) }),
+    ])
   const record = {
     topic: random.pick(TOPICS),
     ...random.pick([{ partition: null }, { partition: 1 }, { partition: 2, offset: 2 ** 40 }]),

@@ -6,7 +6,13 @@ import { DataError } from '../../../../packages/connect/connect/src/converters/d
 import { JSON_CONFIG, JsonConverter } from '../../../../packages/connect/connect/src/converters/json-converter.ts'
 import { type Data, isNull } from '../../../../packages/connect/connect/src/record.ts'
 import { validConfig } from '../../../../packages/connect/connect/src/settings/config-values.ts'
-import { classNames, PREDICATES, TRANSFORMATIONS, transformChain, transformed } from '../../../../packages/connect/connect/src/transforms/chain.ts'
+import {
+  classNames,
+  PREDICATES,
+  TRANSFORMATIONS,
+  transformChain,
+  transformed,
+} from '../../../../packages/connect/connect/src/transforms/chain.ts'
 import type { ConnectRecord } from '../../../../packages/connect/connect/src/transforms/transformation.ts'
 import { javaLibraries } from '../debezium/java-libraries.ts'
 import type { Case, JsonRecord } from './cases.ts'
@@ -26,10 +32,15 @@ export interface Outcome {
 export async function javaOutcomes(cases: readonly Case[]): Promise<readonly Outcome[]> {
   const { plugins } = await javaLibraries()
   const args = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-cp', join(plugins, 'debezium/*')]
-  const running = promisify(execFile)('java', [...args, join(import.meta.dirname, 'Transforms.java')], { maxBuffer: 2 ** 29 })
+  const running = promisify(execFile)('java', [...args, join(import.meta.dirname, 'Transforms.java')], {
+    maxBuffer: 2 ** 29,
+  })
   // If Java exits early, its own error says more than the broken pipe.
   running.child.stdin?.on('error', () => undefined).end(cases.map((testCase) => JSON.stringify(testCase)).join('\n'))
-  return (await running).stdout.trim().split('\n').map((line) => JSON.parse(line) as Outcome)
+  return (await running).stdout
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line) as Outcome)
 }
 
 export function ownOutcome({ type, settings, record }: Case): Outcome {
@@ -97,14 +108,29 @@ function summary({ record, error, crash }: Outcome): string {
 }
 
 function parseRecord({ key, value, headers, ...rest }: JsonRecord): object {
-  return { ...rest, key: parse(key), value: parse(value), headers: headers.map(([name, text]) => ({ name, ...parse(text) })) }
+  return {
+    ...rest,
+    key: parse(key),
+    value: parse(value),
+    headers: byName(headers.map(([name, text]) => [name, parse(text)])),
+  }
 }
 
 /** Parses a key or value without rounding long integers. */
-function parse(text: string | null): object | null {
-  return JSON.parse(text ?? 'null', (_, value: unknown, context?: { readonly source?: string }) =>
-    /^-?\d+$/.test(context?.source ?? '') && !Number.isSafeInteger(value) ? `${context?.source}n` : value,
-  ) as object | null
+function parse(text: string | null): unknown {
+  return JSON.parse(text ?? 'null', (key, value: unknown, context?: { readonly source?: string }) => {
+    if (key === 'fields') return byName((value as { field: string }[]).map((schema) => [schema.field, schema]))
+    return /^-?\d+$/.test(context?.source ?? '') && !Number.isSafeInteger(value) ? `${context?.source}n` : value
+  })
+}
+
+/** Separates the order of fields or headers from their content, so that one that has moved is one difference. */
+function byName(entries: readonly (readonly [string, unknown])[]): object {
+  const groups = Array.from(
+    Map.groupBy(entries, ([name]) => name),
+    ([name, all]) => [name, all.map(([, value]) => value)] as const,
+  )
+  return { order: entries.map(([name]) => name).join(), ...Object.fromEntries(groups) }
 }
 
 function compare(own: unknown, java: unknown, path: readonly string[]): readonly Difference[] {

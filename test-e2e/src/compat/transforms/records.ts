@@ -10,7 +10,10 @@ export interface Sample {
 /** A schema with the JSON of its possible values. The first value also serves as the default. */
 export type ColumnType = readonly [schema: Readonly<Record<string, unknown>>, ...values: string[]]
 
-export const strings = (...texts: string[]): ColumnType => [{ type: 'string' }, ...texts.map((text) => JSON.stringify(text))]
+export const strings = (...texts: string[]): ColumnType => [
+  { type: 'string' },
+  ...texts.map((text) => JSON.stringify(text)),
+]
 const kafka = (type: string, name: string) => ({ type, name: `org.apache.kafka.connect.data.${name}`, version: 1 })
 const debezium = (type: string, name: string) => ({ type, name: `io.debezium.time.${name}`, version: 1 })
 
@@ -57,7 +60,10 @@ export function struct(fields: Readonly<Record<string, Sample>>, more: object = 
   }
 }
 
-export const nulled = ({ schema }: Sample): Sample => ({ schema: schema && { ...schema, optional: true }, json: 'null' })
+export const nulled = ({ schema }: Sample): Sample => ({
+  schema: schema && { ...schema, optional: true },
+  json: 'null',
+})
 
 export function serialize({ schema, json }: Sample): string | null {
   return schema === null && json === 'null' ? null : `{"schema":${JSON.stringify(schema)},"payload":${json}}`
@@ -104,7 +110,9 @@ export class Generator {
 
   row(depth = 2): Sample {
     const names = NAMES.filter((_, at) => (at < 3 ? !this.oneIn(8) : this.oneIn(6)))
-    const fields = names.map((name) => [name, depth > 0 && this.oneIn(6) ? this.row(depth - 1) : this.column()] as const)
+    const fields = names.map(
+      (name) => [name, depth > 0 && this.oneIn(6) ? this.row(depth - 1) : this.column()] as const,
+    )
     const more = this.pick([{}, { optional: true }, { name: 'Row', version: 2, doc: 'A row.', parameters: { p: '1' } }])
     const row = struct(Object.fromEntries(fields), more)
     return this.oneIn(10) ? nulled(row) : row
@@ -120,7 +128,10 @@ export class Generator {
     const row = struct(columns, { name: 'shop.public.orders.Value', optional: true })
     const snapshot = this.column(strings('false', 'last'))
     const source = struct({ table: text('orders'), ts_ms: long('5'), lsn: long(this.pick(['9', 'null'])), snapshot })
-    const transaction = struct({ id: text('tx'), total_order: long('2'), data_collection_order: long('1') }, { optional: true })
+    const transaction = struct(
+      { id: text('tx'), total_order: long('2'), data_collection_order: long('1') },
+      { optional: true },
+    )
     const envelope = {
       before: 'ud'.includes(op) && !this.oneIn(8) ? row : nulled(row),
       after: 'cru'.includes(op) ? row : nulled(row),
@@ -132,6 +143,9 @@ export class Generator {
     }
     if (op !== 'm') return struct(envelope, { name: 'shop.public.orders.Envelope' })
     const message = struct({ prefix: text('audit'), content: this.required(BYTES) })
-    return struct({ op: text(op), ts_ms: envelope.ts_ms, source, message }, { name: 'io.debezium.connector.postgresql.MessageValue' })
+    return struct(
+      { op: text(op), ts_ms: envelope.ts_ms, source, message },
+      { name: 'io.debezium.connector.postgresql.MessageValue' },
+    )
   }
 }

@@ -62,7 +62,7 @@ function castFields(data: Data, types: ReadonlyMap<string, SchemaType>, rule: Nu
   const value: Record<string, unknown> = { ...fields }
   for (const [name, type] of types) {
     const schema = data.schema?.fields?.find((field) => field.name === name)?.schema ?? null
-    if (schema === null ? !(name in fields) || data.schema !== null : false) continue
+    if (schema === null && (data.schema !== null || !Object.hasOwn(fields, name))) continue
     value[name] = castValue(schema === null ? fields[name] : orDefault(schema, fields[name], rule), type, schema)
   }
   return value

@@ -2,7 +2,7 @@ import type { ConfigKeys } from '../config.ts'
 import { DataError } from '../converters/data-error.ts'
 import type { Data } from '../record.ts'
 import type { Schema } from '../schema.ts'
-import { requireFields, fieldValue } from './transformation.ts'
+import { ownField, requireFields, fieldValue } from './transformation.ts'
 
 export const FIELD_SYNTAX = {
   'field.syntax.version': {
@@ -36,7 +36,7 @@ export function fieldPath(text: string, version: 'V1' | 'V2'): FieldPath {
       let at: Data = data
       for (const name of steps) {
         if (at.value === null) return { schema: data.schema === null ? null : findSchema(data.schema), value: null }
-        const value = requireFields(at, 'field extraction')[name] ?? null
+        const value = ownField(requireFields(at, 'field extraction'), name)
         const schema =
           at.schema === null ? null : (at.schema.fields?.find((candidate) => candidate.name === name)?.schema ?? null)
         if (at.schema !== null && schema === null) throw unknown()

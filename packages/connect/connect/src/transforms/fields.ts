@@ -6,6 +6,7 @@ import { FIELD_SYNTAX, fieldPath } from './field-path.ts'
 import {
   cacheBySchema,
   type Fields,
+  ownField,
   requireFields,
   fieldValue,
   KAFKA,
@@ -171,7 +172,7 @@ export const valueToKey: TransformClass<typeof VALUE_TO_KEY> = {
     function buildKey(fields: Fields, schema: Schema | null): Data {
       const values = names.map((name, at) => {
         const field = schema?.fields?.[at]
-        return [name, field === undefined || !nullIsDefault ? (fields[name] ?? null) : fieldValue(fields[name], field)]
+        return [name, field === undefined || !nullIsDefault ? ownField(fields, name) : fieldValue(fields[name], field)]
       })
       return { schema, value: Object.fromEntries(values) }
     }
@@ -252,7 +253,7 @@ function flattenInto(
         prefix: prefix + name + delimiter,
         delimiter,
       })
-    else into.push([prefix + name, inner === null ? value : fieldValue(value, { schema: inner })])
+    else into.push([prefix + name, inner === null || fields === null ? value : fieldValue(value, { schema: inner })])
   }
 }
 

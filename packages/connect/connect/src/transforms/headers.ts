@@ -2,7 +2,15 @@ import type { ConfigKeys } from '../config.ts'
 import { DataError } from '../converters/data-error.ts'
 import { parseHeader } from '../converters/header-text.ts'
 import type { Data, Header } from '../record.ts'
-import { cacheBySchema, requireFields, fieldValue, KAFKA, type TransformClass, withFields } from './transformation.ts'
+import {
+  cacheBySchema,
+  ownField,
+  requireFields,
+  fieldValue,
+  KAFKA,
+  type TransformClass,
+  withFields,
+} from './transformation.ts'
 
 const DROP_HEADERS = {
   headers: { type: 'LIST', importance: 'HIGH', doc: 'The headers to drop.' },
@@ -80,7 +88,7 @@ export const headerFrom: TransformClass<typeof HEADER_FROM> = {
     )
     const headerOf = (data: Data, at: number): Header => {
       const name = names[at] as string
-      const value = requireFields(data, 'header from')[name] ?? null
+      const value = ownField(requireFields(data, 'header from'), name)
       if (data.schema === null) return { key: headers[at] as string, schema: null, value }
       const field = data.schema.fields?.find((candidate) => candidate.name === name)
       if (field === undefined) throw new DataError(`The record has no field ${name} to put into a header`)

@@ -5,6 +5,7 @@ import { type Field, OPTIONAL_STRING, type Schema, type SchemaType, STRING, TIME
 import {
   cacheBySchema,
   type ConnectRecord,
+  ownField,
   requireFields,
   fieldValue,
   KAFKA,
@@ -59,7 +60,8 @@ export const insertField: TransformClass<typeof INSERT_FIELD> = {
       const value: Record<string, unknown> = { ...requireFields(data, 'field insertion') }
       if (config['replace.null.with.default'])
         for (const field of data.schema?.fields ?? []) value[field.name] = fieldValue(value[field.name], field)
-      for (const insertion of inserted) value[insertion.name] = insertion.valueOf(record)
+      for (const insertion of inserted)
+        value[insertion.name] = insertion.valueOf(record) ?? ownField(value, insertion.name)
       return { schema: data.schema === null ? null : extended(data.schema), value }
     })
   },

@@ -1,3 +1,5 @@
+import { DataError } from '../converters/data-error.ts'
+
 /**
  * Formats and parses dates with a Java `SimpleDateFormat` pattern such as `yyyy-MM-dd HH:mm:ss.SSS`, in UTC and
  * English.
@@ -25,6 +27,8 @@ export function datePattern(pattern: string): DatePattern {
   return {
     format: (ms) => {
       const date = new Date(ms)
+      if (Number.isNaN(date.getTime()))
+        throw new DataError(`${ms} ms since 1970 is out of the range of dates. Check the unit of the time.`)
       return tokens
         .map(({ letter, text }) => (letter === null ? text : dateField(letter).write(date, text.length)))
         .join('')
@@ -43,7 +47,10 @@ function tokenize(pattern: string): readonly Token[] {
 interface ParsedFields {
   year: number
   month: number
-  day: number
+  day: number | null
+  week: number | null
+  /** The day of the week, from 0 for Sunday. */
+  weekday: number
   hour: number
   minute: number
   second: number
@@ -102,25 +109,57 @@ function expandYear(digits: number): number {
   return first + ((((digits - first) % 100) + 100) % 100)
 }
 
-const offset = (utc: string): DateField => ({
-  write: () => utc,
-  expected: () => String.raw`Z|UTC|GMT|[+-]\d\d:?\d\d|[+-]\d\d`,
+/** The zone abbreviations that can be parsed, with their offsets in hours. */
+const ZONES: Readonly<Record<string, number>> = {
+  Z: 0,
+  UTC: 0,
+  GMT: 0,
+  CET: 1,
+  CEST: 2,
+  EST: -5,
+  EDT: -4,
+  CST: -6,
+  CDT: -5,
+  MST: -7,
+  MDT: -6,
+  PST: -8,
+  PDT: -7,
+}
+
+const offset = (utc: string, long = utc): DateField => ({
+  write: (_, length) => (length < 4 ? utc : long),
+  expected: () => String.raw`GMT[+-]\d\d?:\d\d|[+-]\d\d(?::?\d\d)?|${Object.keys(ZONES).join('|')}`,
   read(text, found) {
-    const [, sign, hours, minutes = '0'] = /^([+-])(\d\d):?(\d\d)?$/.exec(text) ?? []
-    if (hours !== undefined) found.zoneMinutes = (sign === '-' ? -1 : 1) * (Number(hours) * 60 + Number(minutes))
+    const [, sign, hours = ZONES[text.toUpperCase()], minutes = '0'] = /([+-])(\d\d?):?(\d\d)?$/.exec(text) ?? []
+    found.zoneMinutes = (sign === '-' ? -1 : 1) * (Number(hours) * 60 + Number(minutes))
   },
 })
 
-/** The week-based year as Java computes it for the US locale: the year of the week's Saturday. */
-const WEEK_YEAR: DateField = {
-  ...YEAR,
-  write: (date, length) => YEAR.write(new Date(date.getTime() + (6 - date.getUTCDay()) * 86_400_000), length),
+/** In the US locale, a week starts on Sunday and belongs to the year of its Saturday. */
+function saturdayOf(date: Date): Date {
+  return new Date(date.getTime() + (6 - date.getUTCDay()) * 86_400_000)
 }
+
+/** A field that is written, but matches no text. */
+const writeOnly = (get: (date: Date) => number): DateField => ({
+  ...numeric(get, () => undefined),
+  expected: () => '[]',
+})
 
 const FIELDS: Readonly<Record<string, DateField>> = {
   y: YEAR,
-  Y: WEEK_YEAR,
-  u: { write: (date) => String(date.getUTCDay() || 7), expected: () => String.raw`\d` },
+  Y: { ...YEAR, write: (date, length) => YEAR.write(saturdayOf(date), length) },
+  G: { write: (date) => (date.getUTCFullYear() > 0 ? 'AD' : 'BC'), expected: () => 'AD' },
+  w: numeric(
+    (date) => Math.ceil(dayOfYear(saturdayOf(date)) / 7),
+    (value, found) => (found.week = value),
+  ),
+  W: writeOnly((date) => Math.ceil((date.getUTCDate() + 6 - date.getUTCDay()) / 7)),
+  F: writeOnly((date) => Math.ceil(date.getUTCDate() / 7)),
+  u: numeric(
+    (date) => date.getUTCDay() || 7,
+    (value, found) => (found.weekday = value % 7),
+  ),
   M: MONTH,
   L: MONTH,
   d: numeric(
@@ -134,7 +173,7 @@ const FIELDS: Readonly<Record<string, DateField>> = {
   ),
   k: numeric(
     (date) => date.getUTCHours() || 24,
-    (value, found) => (found.hour = value % 24),
+    (value, found) => (found.hour = value === 24 ? 0 : value),
   ),
   K: numeric(
     (date) => date.getUTCHours() % 12,
@@ -142,7 +181,7 @@ const FIELDS: Readonly<Record<string, DateField>> = {
   ),
   h: numeric(
     (date) => date.getUTCHours() % 12 || 12,
-    (value, found) => (found.hour = value % 12),
+    (value, found) => (found.hour = value === 12 ? 0 : value),
   ),
   m: numeric(
     (date) => date.getUTCMinutes(),
@@ -164,10 +203,12 @@ const FIELDS: Readonly<Record<string, DateField>> = {
   E: {
     write: (date, length) => (DAYS[date.getUTCDay()] as string).slice(0, length < 4 ? 3 : undefined),
     expected: () => '[A-Za-z]+',
+    read: (text, found) =>
+      void (found.weekday = DAYS.findIndex((name) => name.toLowerCase().startsWith(text.toLowerCase()))),
   },
   Z: offset('+0000'),
   X: offset('Z'),
-  z: offset('UTC'),
+  z: offset('UTC', 'Coordinated Universal Time'),
 }
 
 function dateField(letter: string): DateField {
@@ -181,18 +222,20 @@ function dayOfYear(date: Date): number {
 function parseDate(text: string, pattern: string, tokens: readonly Token[]): number {
   const expected = tokens.map(({ letter, text: own }, at) => {
     if (letter === null) return own.replaceAll(/[.*+?^${}()|[\]\\]/g, String.raw`\$&`)
-    // If no separator follows a numeric field, as in `yyyyMMdd`, the field has exactly as many digits as pattern
-    // letters.
-    const next = tokens[at + 1]?.letter ?? null
+    // If another number follows directly, as in `yyyyMMdd`, a number has exactly as many digits as pattern letters.
+    const { letter: next = null, text: nextText = '' } = tokens[at + 1] ?? {}
     const field = dateField(letter).expected(own.length)
-    return field === DIGITS && next !== null ? `(\\d{${own.length}})` : `(${field})`
+    const isFixed = field === DIGITS && next !== null && dateField(next).expected(nextText.length) === DIGITS
+    return `[ \\t]*(${isFixed ? `\\d{${own.length}}` : field})`
   })
   const values = new RegExp(`^${expected.join('')}`, 'i').exec(text)
-  if (values === null) throw new Error(`Unparseable date: "${text}" does not fit ${pattern}`)
+  if (values === null) throw new DataError(`Unparseable date: "${text}" does not fit ${pattern}`)
   const found: ParsedFields = {
     year: 1970,
     month: 1,
-    day: 1,
+    day: null,
+    week: null,
+    weekday: 0,
     hour: 0,
     minute: 0,
     second: 0,
@@ -203,9 +246,19 @@ function parseDate(text: string, pattern: string, tokens: readonly Token[]): num
   const fields = tokens.flatMap(({ letter, text: own }) => (letter === null ? [] : [{ letter, length: own.length }]))
   for (const [at, { letter, length }] of fields.entries())
     dateField(letter).read?.(values[at + 1] as string, found, length)
-  const hour = found.isAfternoon === null ? found.hour : (found.hour % 12) + (found.isAfternoon ? 12 : 0)
-  const { year, month, day, minute, second, ms, zoneMinutes } = found
+  return toEpochMs(found)
+}
+
+function toEpochMs(found: ParsedFields): number {
+  const { year, month, day, week, weekday, minute, second, ms, zoneMinutes } = found
+  const hour =
+    found.isAfternoon === null || found.hour > 12 ? found.hour : (found.hour % 12) + (found.isAfternoon ? 12 : 0)
   // Avoid `Date.UTC`, which treats the years 0–99 as 1900–1999.
-  const midnight = new Date(0).setUTCFullYear(year, month - 1, day)
+  const dayAt = (months: number, days: number): number => new Date(0).setUTCFullYear(year, months, days)
+  const midnight =
+    day === null && week !== null
+      ? dayAt(0, 1 + (week - 1) * 7 + weekday - new Date(dayAt(0, 1)).getUTCDay())
+      : dayAt(month - 1, day ?? 1)
+  if (Number.isNaN(midnight)) throw new DataError(`The year ${year} is out of the range of dates. Check the pattern.`)
   return midnight + ((hour * 60 + minute - zoneMinutes) * 60 + second) * 1_000 + ms
 }

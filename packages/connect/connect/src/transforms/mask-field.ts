@@ -34,7 +34,7 @@ export const maskField: TransformClass<typeof MASK_FIELD> = {
       if (isNull(data)) return data
       const fields: Record<string, unknown> = { ...requireFields(data, 'mask fields') }
       if (data.schema === null) {
-        for (const name of masked) if (name in fields) fields[name] = mask(fields[name], null)
+        for (const name of masked) if (Object.hasOwn(fields, name)) fields[name] = mask(fields[name], null)
         return { schema: null, value: fields }
       }
       for (const field of data.schema.fields ?? []) {
@@ -68,5 +68,7 @@ function parseReplacement(value: unknown, schema: Schema | null, replacement: st
   const number = Number(replacement)
   if (replacement.trim() === '' || Number.isNaN(number))
     throw new DataError(`replacement "${replacement}" does not fit a numeric field`)
-  return typeof value === 'string' ? replacement : number
+  if (typeof value === 'string') return replacement
+  const isLong = schema === null ? Number.isInteger(Number(value)) : schema.type === 'int64'
+  return isLong && /^[+-]?\d+$/.test(replacement) && !Number.isSafeInteger(number) ? BigInt(replacement) : number
 }

@@ -1,7 +1,14 @@
 import type { ConfigKeys, ConfigOf } from '../config.ts'
-import { type Data, type Header, isTombstone } from '../record.ts'
-import { type Field, OPTIONAL_STRING, type Schema } from '../schema.ts'
-import { cacheBySchema, type Fields, fieldValue, type TransformClass, withFields } from './transformation.ts'
+import { type Data, type Header, isNull, isTombstone } from '../record.ts'
+import { type Field, OPTIONAL_STRING, type Schema, STRING } from '../schema.ts'
+import {
+  cacheBySchema,
+  type ConnectRecord,
+  type Fields,
+  fieldValue,
+  type TransformClass,
+  withFields,
+} from './transformation.ts'
 
 const MODE = 'delete.tombstone.handling.mode'
 
@@ -31,7 +38,14 @@ const NEW_RECORD_STATE = {
   'replace.null.with.default': {
     type: 'BOOLEAN',
     default: true,
-    doc: 'Write the default of a column instead of a null.',
+    doc: 'In the rewrite modes, write the default of a column instead of a null.',
+  },
+  'drop.fields.header.name': { type: 'STRING', default: null, doc: 'The header that lists the columns to drop.' },
+  'drop.fields.from.key': { type: 'BOOLEAN', default: false, doc: 'Drop the listed columns from the key, too.' },
+  'drop.fields.keep.schema.compatible': {
+    type: 'BOOLEAN',
+    default: true,
+    doc: 'Drop a listed column only if it is optional.',
   },
 } as const satisfies ConfigKeys
 
@@ -77,9 +91,15 @@ export const newRecordState: TransformClass<typeof NEW_RECORD_STATE> = {
     const headers = parseAdditions(config['add.headers'], config['add.headers.prefix'])
     const isMarked = deletions.ofDeletion === 'rewrite'
     const rowSchema = cacheBySchema((envelope) => extendedRow(envelope, fields, isMarked))
+    const nullIsDefault = isMarked && config['replace.null.with.default']
+    // A tombstone has no metadata, but its operation is known.
+    const ofTombstone = headers
+      .filter(({ path }) => path[0] === 'op')
+      .map(({ name }) => ({ key: name, schema: STRING, value: 'd' }))
     return (record) => {
       const { schema, value } = record.value
-      if (isTombstone(record)) return deletions.keepsTombstones ? record : null
+      if (isTombstone(record))
+        return deletions.keepsTombstones ? { ...record, headers: [...record.headers, ...ofTombstone] } : null
       if (schema === null || !isEnvelope(schema)) return record
       const event = value as Fields
       const isDeletion = event['op'] === 'd'
@@ -94,11 +114,11 @@ export const newRecordState: TransformClass<typeof NEW_RECORD_STATE> = {
       const route = config['route.by.field'] === null ? null : row?.[config['route.by.field']]
       const topic = typeof route === 'string' ? route : record.topic
       if (isDeletion && deletions.ofDeletion === 'tombstone')
-        return { ...withHeaders, topic, value: { schema: findRowSchema(schema), value: null } }
-      const extended: Record<string, unknown> = { ...completed(schema, row, config) }
+        return dropFields({ ...withHeaders, topic, value: { schema: findRowSchema(schema), value: null } }, config)
+      const extended: Record<string, unknown> = nullIsDefault ? withDefaults(schema, row) : { ...row }
       for (const addition of fields) extended[addition.name] = eventField(record.value, addition.path).value
       if (isMarked) extended['__deleted'] = String(isDeletion)
-      return { ...withHeaders, topic, value: { schema: rowSchema(schema), value: extended } }
+      return dropFields({ ...withHeaders, topic, value: { schema: rowSchema(schema), value: extended } }, config)
     }
   },
 }
@@ -110,6 +130,25 @@ function deleteHandling(config: Config): DeleteHandling {
   return { keepsTombstones: isDropped === false, ofDeletion }
 }
 
+/** Drops the columns that the header `drop.fields.header.name` lists. */
+function dropFields<R extends ConnectRecord>(record: R, config: Config): R {
+  const names = record.headers.find(({ key }) => key === config['drop.fields.header.name'])?.value
+  if (!Array.isArray(names)) return record
+  const isKept = ({ name, schema }: Field): boolean =>
+    !names.includes(name) || (config['drop.fields.keep.schema.compatible'] && schema.optional !== true)
+  const narrow = (data: Data): Data => {
+    if (data.schema?.fields === undefined || isNull(data)) return data
+    const kept = data.schema.fields.filter(isKept)
+    const value = Object.fromEntries(kept.map(({ name }) => [name, (data.value as Fields)[name]]))
+    return { schema: withFields(data.schema, kept), value }
+  }
+  return {
+    ...record,
+    key: config['drop.fields.from.key'] ? narrow(record.key) : record.key,
+    value: narrow(record.value),
+  }
+}
+
 export function isEnvelope({ name = '' }: Schema): boolean {
   return name.endsWith('.Envelope') || name === 'Envelope'
 }
@@ -118,19 +157,23 @@ function parseAdditions(list: readonly string[], prefix: string): readonly Addit
   return list.map((entry) => {
     const [fieldPath = '', alias] = entry.split(':')
     const path = fieldPath.split('.')
-    return { path, name: prefix + (alias ?? path.join('_')) }
+    return { path: fullPath(path), name: prefix + (alias ?? path.join('_')) }
   })
 }
 
 const EVENT_FIELDS = new Set(['op', 'ts_ms', 'ts_us', 'ts_ns', 'before', 'after', 'source', 'transaction'])
+const TRANSACTION_FIELDS = new Set(['id', 'total_order', 'data_collection_order'])
 
-/**
- * Reads a field of the change event, with its schema. A name that is not an envelope field is looked up in `source`.
- */
+/** Adds the block that a short name such as `table` leaves out. */
+function fullPath(path: readonly string[]): readonly string[] {
+  const [first = ''] = path
+  return EVENT_FIELDS.has(first) ? path : [TRANSACTION_FIELDS.has(first) ? 'transaction' : 'source', ...path]
+}
+
+/** Reads a field of the change event, with its schema. */
 function eventField(event: Data, path: readonly string[]): Data {
-  const whole = EVENT_FIELDS.has(path[0] ?? '') ? path : ['source', ...path]
   let at = event
-  for (const name of whole) {
+  for (const name of path) {
     const schema = at.schema?.fields?.find((field) => field.name === name)?.schema ?? null
     at = { schema, value: (at.value as Fields | null)?.[name] ?? null }
   }
@@ -159,8 +202,7 @@ function extendedRow(envelope: Schema, additions: readonly Addition[], isMarked:
   return Object.freeze(required)
 }
 
-function completed(envelope: Schema, row: Fields | null, config: Config): Fields {
+function withDefaults(envelope: Schema, row: Fields | null): Fields {
   const { fields = [] } = findRowSchema(envelope)
-  if (!config['replace.null.with.default']) return row ?? {}
   return Object.fromEntries(fields.map((field) => [field.name, fieldValue(row?.[field.name], field)]))
 }

@@ -2,9 +2,10 @@ import type { ConfigKeys, ConfigOf } from '../config.ts'
 import { DataError } from '../converters/data-error.ts'
 import { parseExactly } from '../converters/long-numbers.ts'
 import { decodeValue } from '../converters/json-values.ts'
+import { timeOf } from '../logical-times.ts'
 import { type Data, type Header, isTombstone } from '../record.ts'
-import { OPTIONAL_STRING, type Schema, TIMESTAMP } from '../schema.ts'
-import { javaReplacement } from './java-regex.ts'
+import { OPTIONAL_STRING, type Schema } from '../schema.ts'
+import { javaRegex, javaReplacement } from './java-regex.ts'
 import { isEnvelope } from './new-record-state.ts'
 import { type Fields, type TransformClass } from './transformation.ts'
 
@@ -24,6 +25,12 @@ const EVENT_ROUTER = {
     default: [],
     doc: 'Other columns, as COLUMN:PLACE or COLUMN:PLACE:NAME, where the place is header, envelope or partition.',
   },
+  'table.field.additional.missing': {
+    type: 'STRING',
+    default: 'error',
+    oneOf: ['error', 'ignore'],
+    doc: 'How to handle an event that lacks one of those columns.',
+  },
   'table.expand.json.payload': {
     type: 'BOOLEAN',
     default: false,
@@ -34,6 +41,12 @@ const EVENT_ROUTER = {
     default: 'ignore',
     oneOf: ['ignore', 'optional_bytes'],
     doc: 'What a null in such a payload becomes.',
+  },
+  'table.json.payload.empty.array.behavior': {
+    type: 'STRING',
+    default: 'ignore',
+    oneOf: ['ignore', 'optional_string'],
+    doc: 'Whether an empty array in such a payload is left out, or becomes an array of strings.',
   },
   'table.op.invalid.behavior': {
     type: 'STRING',
@@ -55,7 +68,7 @@ const EVENT_ROUTER = {
   'route.tombstone.on.empty.payload': {
     type: 'BOOLEAN',
     default: false,
-    doc: 'Write a tombstone for an event without payload.',
+    doc: 'Write a tombstone for an event whose payload is null or an empty string.',
   },
 } as const satisfies ConfigKeys
 
@@ -76,7 +89,8 @@ export const eventRouter: TransformClass<typeof EVENT_ROUTER> = {
   config: EVENT_ROUTER,
   create(config) {
     const placements = config['table.fields.additional.placement'].map(parsePlacement)
-    const topics = new RegExp(`^(?:${config['route.topic.regex']})$`)
+    const hasEnvelope = placements.some(({ target }) => target === 'envelope')
+    const topics = javaRegex(config['route.topic.regex'], 'route.topic.regex')
     const replacement = javaReplacement(config['route.topic.replacement'])
     return (record) => {
       const { schema, value } = record.value
@@ -87,8 +101,11 @@ export const eventRouter: TransformClass<typeof EVENT_ROUTER> = {
       if (event['op'] === 'u') return handleUpdate(config)
       const rowSchema = schema.fields?.find(({ name }) => name === 'after')?.schema
       const row: Data = { schema: rowSchema ?? null, value: event['after'] }
+      const isUsed = (placement: Placement): boolean =>
+        config['table.field.additional.missing'] === 'error' ||
+        rowSchema?.fields?.some(({ name }) => name === placement.column) === true
       const at = (target: Placement['target']): readonly Placement[] =>
-        placements.filter((placement) => placement.target === target)
+        placements.filter((placement) => placement.target === target && isUsed(placement))
       const headers = at('header').map((placement): Header => ({
         key: placement.name,
         ...readColumn(row, placement.column),
@@ -103,7 +120,7 @@ export const eventRouter: TransformClass<typeof EVENT_ROUTER> = {
         partition:
           partition === undefined ? undefined : eventPartition(readColumn(row, partition.column), partition.column),
         key: readColumn(row, config['table.field.event.key'] ?? ''),
-        value: buildValue(config, row, { added: at('envelope'), route }),
+        value: buildValue(config, row, { added: hasEnvelope ? at('envelope') : null, route }),
         headers: [
           ...record.headers,
           { key: 'id', ...readColumn(row, config['table.field.event.id'] ?? '') },
@@ -115,18 +132,10 @@ export const eventRouter: TransformClass<typeof EVENT_ROUTER> = {
   },
 }
 
-/** The length of one unit in milliseconds, for each timestamp type of Debezium and Kafka Connect. */
-const UNITS: Readonly<Record<string, number>> = {
-  [TIMESTAMP]: 1,
-  'io.debezium.time.Timestamp': 1,
-  'io.debezium.time.MicroTimestamp': 1e-3,
-  'io.debezium.time.NanoTimestamp': 1e-6,
-}
-
 function eventTimestamp({ schema, value }: Data): number | null {
   if (value === null) return null
-  const unit = UNITS[schema?.name ?? '']
-  if (unit !== undefined) return Math.floor(Number(value) * unit)
+  const ms = schema?.type === 'int64' ? timeOf(schema, value) : null
+  if (ms !== null) return ms
   if (schema?.name === 'io.debezium.time.ZonedTimestamp') return Date.parse(value as string)
   throw new DataError(`The timestamp column of the outbox has the type ${schema?.type}, which is not a time`)
 }
@@ -161,11 +170,12 @@ function readColumn({ schema, value }: Data, name: string): Data {
 function buildValue(
   config: Config,
   row: Data,
-  { added, route }: { readonly added: readonly Placement[]; readonly route: string },
+  { added, route }: { readonly added: readonly Placement[] | null; readonly route: string },
 ): Data {
   const payload = expandJsonPayload(config, readColumn(row, config['table.field.event.payload'] ?? ''))
-  if (payload.value === null && config['route.tombstone.on.empty.payload']) return { schema: null, value: null }
-  if (added.length === 0) return payload
+  const isEmpty = payload.value === null || (typeof payload.value === 'string' && payload.value.trim() === '')
+  if (isEmpty && config['route.tombstone.on.empty.payload']) return { schema: null, value: null }
+  if (added === null) return payload
   const parts = [
     { name: 'payload', data: payload },
     ...added.map((placement) => ({ name: placement.name, data: readColumn(row, placement.column) })),
@@ -173,8 +183,15 @@ function buildValue(
   const fields = parts.map(({ name, data }) => ({ name, schema: data.schema ?? OPTIONAL_STRING }))
   const own = row.schema?.name
   const name = own && `${own.slice(0, own.lastIndexOf('.') + 1)}${route}.Value`
+  const versionColumn = config['table.field.event.schema.version']
+  const version = versionColumn === null ? null : (row.value as Fields)[versionColumn]
   return {
-    schema: Object.freeze({ type: 'struct', fields, ...(name !== undefined && { name }) }),
+    schema: Object.freeze({
+      type: 'struct',
+      fields,
+      ...(typeof version === 'number' && { version }),
+      ...(name !== undefined && { name }),
+    }),
     value: Object.fromEntries(parts.map((part) => [part.name, part.data.value])),
   }
 }
@@ -189,7 +206,8 @@ function expandJsonPayload(config: Config, payload: Data): Data {
   try {
     const json = JSON.parse(text, exactIntegers) as unknown
     const ofNull = config['table.json.payload.null.behavior'] === 'ignore' ? null : OPTIONAL_BYTES
-    const schema = typeof json === 'object' ? inferSchema(json, { name: 'payload', ofNull }) : null
+    const ofEmpty = config['table.json.payload.empty.array.behavior'] === 'ignore' ? null : EMPTY_ARRAY
+    const schema = json instanceof Object ? inferSchema(json, { name: 'payload', ofNull, ofEmpty }) : null
     return schema === null ? payload : { schema, value: decodeValue(schema, parseExactly(text)) }
   } catch {
     return payload
@@ -203,11 +221,14 @@ function exactIntegers(_key: string, value: unknown, context?: { readonly source
 }
 
 const OPTIONAL_BYTES: Schema = Object.freeze({ type: 'bytes', optional: true })
+const EMPTY_ARRAY: Schema = Object.freeze({ type: 'array', values: OPTIONAL_STRING, optional: true })
 
 interface InferenceContext {
   readonly name: string
   /** The schema to use for null fields, or null to omit them. */
   readonly ofNull: Schema | null
+  /** The schema to use for empty arrays, or null to omit them. */
+  readonly ofEmpty: Schema | null
 }
 
 /**
@@ -224,7 +245,7 @@ function inferSchema(json: unknown, context: InferenceContext): Schema | null {
   if (Array.isArray(json)) {
     const values = json.map((element) => inferSchema(element, context)).reduce(commonSchema, null)
     if (values === null && json.length > 0) throw new DataError(`The list ${name} has no element with a type`)
-    return values === null ? null : { type: 'array', values, optional: true }
+    return values === null ? context.ofEmpty : { type: 'array', values, optional: true }
   }
   const fields = Object.entries(json).flatMap(([field, value]) => {
     const schema = inferSchema(value, { ...context, name: `${name}.${field}` })
@@ -245,6 +266,7 @@ function commonSchema(one: Schema | null, other: Schema | null): Schema | null {
   if (one === null || one.type === 'bytes') return other ?? one
   if (other === null || other.type === 'bytes') return one
   if (one.type !== other.type) throw new DataError(`A list has elements of the types ${one.type} and ${other.type}`)
+  if (one === EMPTY_ARRAY || other === EMPTY_ARRAY) return one === EMPTY_ARRAY ? other : one
   if (one.type === 'array')
     return { ...one, values: commonSchema(one.values as Schema, other.values as Schema) as Schema }
   if (one.type !== 'struct') return one

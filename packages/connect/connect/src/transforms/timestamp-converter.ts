@@ -5,6 +5,7 @@ import { timeOf } from '../logical-times.ts'
 import { datePattern } from './java-dates.ts'
 import {
   cacheBySchema,
+  ownField,
   requireFields,
   fieldValue,
   KAFKA,
@@ -82,7 +83,7 @@ export const timestampConverter: TransformClass<typeof TIMESTAMP_CONVERTER> = {
       if (value === null) return { schema, value }
       const fields = requireFields({ schema, value }, 'convert timestamp formats')
       const own = schema?.fields?.find((field) => field.name === name)
-      if (schema === null) return { schema, value: { ...fields, [name]: convert(fields[name] ?? null, null) } }
+      if (schema === null) return { schema, value: { ...fields, [name]: convert(ownField(fields, name), null) } }
       if (own === undefined) return { schema, value }
       const given = config['replace.null.with.default'] ? fieldValue(fields[name], own) : (fields[name] ?? null)
       return { schema: convertedField(schema), value: { ...fields, [name]: convert(given, own.schema) } }
@@ -115,5 +116,11 @@ function createConverter(config: Config): (value: unknown, schema: Schema | null
     Time: (ms) => ((ms % DAY_MS) + DAY_MS) % DAY_MS,
     Timestamp: (ms) => ms,
   }
-  return (value, schema) => (value === null ? null : write[config['target.type']](toMs(value, schema)))
+  const target = config['target.type']
+  const keepsMs = unit === 1 && TARGETS[target].type === 'int64'
+  return (value, schema) => {
+    // A number would round a long integer, such as the largest one, which often stands for "never".
+    if (keepsMs && typeof value === 'bigint' && toMs(value, schema) === Number(value)) return value
+    return value === null ? null : write[target](toMs(value, schema))
+  }
 }

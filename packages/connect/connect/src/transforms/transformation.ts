@@ -66,6 +66,11 @@ export function requireFields({ schema, value }: Data, purpose: string): Fields 
   return value instanceof Map ? Object.fromEntries(value) : (value as Fields)
 }
 
+/** Returns a field's value, or null if it is missing. Inherited properties such as `constructor` are not fields. */
+export function ownField(fields: Fields, name: string): unknown {
+  return Object.hasOwn(fields, name) ? (fields[name] ?? null) : null
+}
+
 /** Copies a struct schema with new fields. Throws on duplicate names, because one value would overwrite the other. */
 export function withFields(schema: Schema, fields: readonly Field[]): Schema {
   checkUnique(fields.map(({ name }) => name))

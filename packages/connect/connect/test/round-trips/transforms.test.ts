@@ -33,8 +33,13 @@ const event = (after: Data): Data => struct('shop.Envelope', { after, op: text('
 
 function leaves(schema: Schema, value: unknown, path: readonly string[] = []): (readonly [string, unknown])[] {
   if (schema.fields === undefined) return [[path.join('/'), value ?? schema.default ?? null]]
+  // The fields of a null struct are null, whatever their defaults are.
+  const isAbsent = value === null || value === undefined
   return schema.fields.flatMap((field) =>
-    leaves(field.schema, (value as Fields | null)?.[field.name], [...path, field.name]),
+    leaves(isAbsent ? { ...field.schema, default: null } : field.schema, (value as Fields | null)?.[field.name], [
+      ...path,
+      field.name,
+    ]),
   )
 }
 

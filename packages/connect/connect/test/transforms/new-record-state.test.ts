@@ -1,0 +1,45 @@
+import { expect, it } from 'vitest'
+import { NOTHING } from '../../src/record.ts'
+import type { Schema } from '../../src/schema.ts'
+import { type Chain, transformChain, transformed } from '../../src/transforms/chain.ts'
+
+const MODE = 'delete.tombstone.handling.mode'
+const ROW: Schema = {
+  type: 'struct',
+  fields: [{ name: 'note', schema: { type: 'string', optional: true, default: 'none' } }],
+}
+const ENVELOPE: Schema = { type: 'struct', name: 'shop.Envelope', fields: [{ name: 'after', schema: ROW }] }
+
+function chain(settings: Readonly<Record<string, string>>): Chain {
+  const own = Object.entries({ type: 'ExtractNewRecordState', ...settings })
+  return transformChain({
+    transforms: 'x',
+    ...Object.fromEntries(own.map(([key, value]) => [`transforms.x.${key}`, value])),
+  })
+}
+
+function flatten(op: string, { transforms }: Chain): unknown {
+  const value = { schema: ENVELOPE, value: { op, before: { note: 'old' }, after: { note: null } } }
+  const result = transformed(transforms, { topic: 't', key: NOTHING, value, headers: [] })
+  return result === null ? 'dropped' : result.value.value
+}
+
+it('the older delete settings apply only without a mode', () => {
+  const rewritten = { note: 'old', __deleted: 'true' }
+  expect(flatten('d', chain({ [MODE]: 'rewrite', 'drop.tombstones': 'true' }))).toEqual(rewritten)
+  expect(flatten('d', chain({ [MODE]: 'tombstone', 'delete.handling.mode': 'drop' }))).toBeNull()
+  expect(flatten('d', chain({ 'delete.handling.mode': 'rewrite' }))).toEqual(rewritten)
+})
+
+it('drops deletes by default, and warns unless that was chosen', () => {
+  expect(flatten('d', chain({}))).toBe('dropped')
+  expect(chain({}).warnings).toMatchObject([{ key: `transforms.x.${MODE}` }])
+  expect(chain({ 'drop.tombstones': 'true' }).warnings).toHaveLength(1)
+  expect(chain({ [MODE]: 'drop' }).warnings).toEqual([])
+})
+
+it('replaces a null with its default only in the rewrite modes', () => {
+  expect(flatten('c', chain({}))).toEqual({ note: null })
+  expect(flatten('c', chain({ [MODE]: 'rewrite' }))).toMatchObject({ note: 'none' })
+  expect(flatten('c', chain({ [MODE]: 'rewrite', 'replace.null.with.default': 'false' }))).toMatchObject({ note: null })
+})
