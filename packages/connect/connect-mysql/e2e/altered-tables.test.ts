@@ -76,7 +76,8 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(rowsOf(await run.take(1))).toEqual([{ a: 'Zoë' }])
   })
 
-  it('does not reuse the columns of an earlier binlog', async () => {
+  const sequenceNumbers = onlyIf(flavour === 'mariadb', 'only MariaDB has gtid_seq_no')
+  it('does not reuse the columns of an earlier binlog', sequenceNumbers, async () => {
     await database.empty('reset')
     await database.run(
       "CREATE TABLE reset.t (id int PRIMARY KEY, a enum('new', 'paid'))",
@@ -91,8 +92,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
       return { rows, offsets: run.offsets }
     }
     const first = await session([], 'DELETE FROM reset.t')
-    const reset = flavour === 'mysql' ? 'RESET BINARY LOGS AND GTIDS' : 'RESET MASTER'
-    await database.run("INSERT INTO reset.t VALUES (1, 'new')", reset, 'CREATE TABLE reset.other (id int)')
+    await database.run("INSERT INTO reset.t VALUES (1, 'new')", 'RESET MASTER', 'CREATE TABLE reset.other (id int)')
     const labels = "ALTER TABLE reset.t MODIFY a enum('open', 'new', 'paid')"
     const second = await session(first.offsets, labels, "INSERT INTO reset.t VALUES (2, 'new')")
     await database.run('SET gtid_seq_no = 100000', "INSERT INTO reset.t VALUES (3, 'new')")

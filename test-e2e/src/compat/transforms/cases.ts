@@ -80,6 +80,7 @@ const PAYLOADS = [
 
 const RECIPES: Readonly<Record<string, Recipe>> = {
   Cast(random) {
+    if (random.oneIn(3)) return [{ spec: `a:${random.pick(CASTS)}` }, struct({ a: random.column() })]
     if (random.oneIn(2)) return [{ spec: random.pick(CASTS) }, random.column()]
     return [
       {

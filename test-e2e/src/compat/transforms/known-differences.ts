@@ -178,6 +178,12 @@ const VALUES = [
       / (CET|PST) /.test(String(java)) &&
       Date.parse(String(own)) === Date.parse(String(java).replace('CET', 'GMT+0100')),
   ),
+  known(
+    'a date up to 1970 is not written as a time',
+    /Cast/,
+    ({ own, java }) => /^(1969-12-31|1970-01-01)$/.test(String(own)) && java === '00:00:00.000Z',
+  ),
+  known('a decimal has no exponent', /Cast/, ({ own, java }) => own === '0.00000001' && java === '1E-8'),
   known('PM counts beside HH', /TimestampConverter/, otherTime(/HH:mm a/, /03:00 PM/)),
   known('the month and day count beside YYYY', /TimestampConverter/, otherTime(/YYYY-MM/, /"2024-/)),
   known('the calendar is Gregorian before 1582, too', /TimestampConverter/, otherTime(/^/, /"24-01-02/)),

@@ -88,13 +88,12 @@ function asciiMembers(isMember: (character: string) => boolean): string {
  * Converts a Java replacement string for use with `String.replace`. In Java, `$1` and `${name}` are groups, `$0` is the
  * whole match, and a backslash escapes the next character.
  */
-export function javaReplacement(text: string): string {
-  return text.replaceAll(
-    /\\(.)|\$\{(\w+)\}|\$0(?![1-9])/g,
-    (all, plain: string | undefined, name: string | undefined) => {
-      if (all === '$0') return '$&'
-      if (name !== undefined) return `$<${name}>`
-      return plain === '$' ? '$$' : (plain ?? '')
-    },
-  )
+export function javaReplacement(text: string, regex: RegExp): string {
+  const groups = (new RegExp(`${regex.source}|`).exec('')?.length ?? 1) - 1
+  return text.replaceAll(/\\(.)|\$\{(\w+)\}|\$0[1-9]?/g, (all, plain: string | undefined, name: string | undefined) => {
+    // A digit after `$0` is text, unless there is a group of that number.
+    if (all.startsWith('$0')) return Number(all[2]) <= groups ? all : `$&${all.slice(2)}`
+    if (name !== undefined) return `$<${name}>`
+    return plain === '$' ? '$$' : (plain ?? '')
+  })
 }

@@ -91,7 +91,7 @@ export const eventRouter: TransformClass<typeof EVENT_ROUTER> = {
     const placements = config['table.fields.additional.placement'].map(parsePlacement)
     const hasEnvelope = placements.some(({ target }) => target === 'envelope')
     const topics = javaRegex(config['route.topic.regex'], 'route.topic.regex')
-    const replacement = javaReplacement(config['route.topic.replacement'])
+    const replacement = javaReplacement(config['route.topic.replacement'], topics)
     return (record) => {
       const { schema, value } = record.value
       if (isTombstone(record)) return null

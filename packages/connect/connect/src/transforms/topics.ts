@@ -24,7 +24,7 @@ export const regexRouter: TransformClass<typeof REGEX_ROUTER> = {
   config: REGEX_ROUTER,
   create({ regex, replacement }) {
     const whole = javaRegex(regex, 'regex')
-    const text = javaReplacement(replacement)
+    const text = javaReplacement(replacement, whole)
     return (record) => (whole.test(record.topic) ? { ...record, topic: record.topic.replace(whole, text) } : record)
   },
 }
