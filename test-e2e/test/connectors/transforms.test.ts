@@ -1,9 +1,15 @@
 import { beforeAll, describe, expect, it } from 'vitest'
 import { seeds } from '../../../packages/connect/connect/test/round-trips/random-data.ts'
+import {
+  type Case,
+  CLASSES,
+  type Outcome,
+  ownOutcome,
+} from '../../../packages/connect/connect/test/transforms/own-outcome.ts'
 import { HAS_MAVEN } from '../../src/compat/debezium/java-libraries.ts'
-import { type Case, generateCase } from '../../src/compat/transforms/cases.ts'
+import { generateCase } from '../../src/compat/transforms/cases.ts'
 import { KNOWN_DIFFERENCES } from '../../src/compat/transforms/known-differences.ts'
-import { CLASSES, differences, javaOutcomes, type Outcome, ownOutcome } from '../../src/compat/transforms/outcomes.ts'
+import { differences, javaOutcomes } from '../../src/compat/transforms/outcomes.ts'
 
 describe.skipIf(!HAS_MAVEN)('with generated settings and records', () => {
   let runs: readonly { readonly testCase: Case; readonly java: Outcome }[]

@@ -1,4 +1,5 @@
 // Generates settings for each transform and predicate, with a record that they are likely to affect.
+import type { Case } from '../../../../packages/connect/connect/test/transforms/own-outcome.ts'
 import {
   BYTES,
   Generator,
@@ -12,25 +13,6 @@ import {
   struct,
   TIMES,
 } from './records.ts'
-
-/** A record whose key, value and headers are in the format of `JsonConverter`. */
-export interface JsonRecord {
-  readonly topic: string
-  readonly partition: number | null
-  readonly timestamp: number | null
-  readonly offset?: number
-  readonly key: string | null
-  readonly value: string | null
-  readonly headers: readonly (readonly [string, string | null])[]
-}
-
-export interface Case {
-  readonly seed: number
-  /** The full name of the Java class. */
-  readonly type: string
-  readonly settings: Readonly<Record<string, string>>
-  readonly record: JsonRecord
-}
 
 type Recipe = (random: Generator) => readonly [settings: Case['settings'], data?: Sample]
 

@@ -1,6 +1,6 @@
 // The differences that are kept, because Java's result loses or invents data, or because changing ours would break the
 // schemas or consumers of released connectors. docs/reference/connect/converters.md describes them for users.
-import type { Case } from './cases.ts'
+import type { Case } from '../../../../packages/connect/connect/test/transforms/own-outcome.ts'
 import type { Difference } from './outcomes.ts'
 
 interface KnownDifference {
@@ -184,6 +184,13 @@ const VALUES = [
     ({ own, java }) => /^(1969-12-31|1970-01-01)$/.test(String(own)) && java === '00:00:00.000Z',
   ),
   known('a decimal has no exponent', /Cast/, ({ own, java }) => own === '0.00000001' && java === '1E-8'),
+  known(
+    'a null payload with a default is empty, also in an envelope',
+    /EventRouter/,
+    (difference, testCase) =>
+      difference.path === 'value' &&
+      keepsNull({ ...difference, java: (difference.java as { payload: unknown } | null)?.payload }, testCase),
+  ),
   known('PM counts beside HH', /TimestampConverter/, otherTime(/HH:mm a/, /03:00 PM/)),
   known('the month and day count beside YYYY', /TimestampConverter/, otherTime(/YYYY-MM/, /"2024-/)),
   known('the calendar is Gregorian before 1582, too', /TimestampConverter/, otherTime(/^/, /"24-01-02/)),

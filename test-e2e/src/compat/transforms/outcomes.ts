@@ -1,32 +1,9 @@
-// Runs cases through Millrace's transforms and through the Java classes that they replace.
+// Runs cases through the Java classes, and compares their outcomes with Millrace's.
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { DataError } from '../../../../packages/connect/connect/src/converters/data-error.ts'
-import { JSON_CONFIG, JsonConverter } from '../../../../packages/connect/connect/src/converters/json-converter.ts'
-import { type Data, isNull } from '../../../../packages/connect/connect/src/record.ts'
-import { validConfig } from '../../../../packages/connect/connect/src/settings/config-values.ts'
-import {
-  classNames,
-  PREDICATES,
-  TRANSFORMATIONS,
-  transformChain,
-  transformed,
-} from '../../../../packages/connect/connect/src/transforms/chain.ts'
-import type { ConnectRecord } from '../../../../packages/connect/connect/src/transforms/transformation.ts'
+import type { Case, JsonRecord, Outcome } from '../../../../packages/connect/connect/test/transforms/own-outcome.ts'
 import { javaLibraries } from '../debezium/java-libraries.ts'
-import type { Case, JsonRecord } from './cases.ts'
-
-export const CLASSES: readonly string[] = [...TRANSFORMATIONS, ...PREDICATES].flatMap(classNames)
-
-export interface Outcome {
-  /** The result, or null if a transform dropped the record or a predicate selected it. */
-  readonly record?: JsonRecord | null
-  /** Why the settings or the record were refused. */
-  readonly error?: string
-  /** An error that the worker would not recognize as a fault of the record. */
-  readonly crash?: string
-}
 
 /** Runs all cases in one JVM. */
 export async function javaOutcomes(cases: readonly Case[]): Promise<readonly Outcome[]> {
@@ -41,50 +18,6 @@ export async function javaOutcomes(cases: readonly Case[]): Promise<readonly Out
     .trim()
     .split('\n')
     .map((line) => JSON.parse(line) as Outcome)
-}
-
-export function ownOutcome({ type, settings, record }: Case): Outcome {
-  const kind = type.includes('.predicates.') ? 'predicates' : 'transforms'
-  const { transforms, problems } = transformChain({
-    ...(kind === 'predicates' && { transforms: 'f', 'transforms.f.type': 'Filter', 'transforms.f.predicate': 'x' }),
-    [kind]: 'x',
-    ...Object.fromEntries(Object.entries({ type, ...settings }).map(([key, value]) => [`${kind}.x.${key}`, value])),
-  })
-  if (problems.length > 0) return { error: problems.map(({ message }) => message).join() }
-  const input = decode(record)
-  try {
-    const result = transformed(transforms, input)
-    return { record: result && encode(result) }
-  } catch (error) {
-    return error instanceof DataError ? { error: error.message } : { crash: String(error) }
-  }
-}
-
-// The converter keeps nulls, or it would hide which transform replaces them with defaults.
-const converter = new JsonConverter(validConfig(JSON_CONFIG, { 'replace.null.with.default': 'false' }))
-const read = (text: string | null): Data => converter.decode('t', text === null ? null : Buffer.from(text))
-const write = (data: Data): string | null => (isNull(data) ? null : (converter.encode('t', data) as string))
-
-function decode({ partition, timestamp, key, value, headers, ...rest }: JsonRecord): ConnectRecord {
-  return {
-    ...rest,
-    ...(partition !== null && { partition }),
-    ...(timestamp !== null && { timestamp }),
-    key: read(key),
-    value: read(value),
-    headers: headers.map(([name, text]) => ({ key: name, ...read(text) })),
-  }
-}
-
-function encode({ topic, partition, timestamp, key, value, headers }: ConnectRecord): JsonRecord {
-  return {
-    topic,
-    partition: partition ?? null,
-    timestamp: timestamp ?? null,
-    key: write(key),
-    value: write(value),
-    headers: headers.map((header) => [header.key, write(header)]),
-  }
 }
 
 /** One place in which two outcomes differ. */
