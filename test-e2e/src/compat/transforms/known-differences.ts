@@ -100,6 +100,11 @@ const REFUSED = [
 
 const SCHEMAS = [
   known(
+    'the fields of array elements are in the order of the payload',
+    /EventRouter/,
+    ({ path, own }) => path.endsWith('items.fields.order') && own === 'b,c',
+  ),
+  known(
     'a struct stays optional',
     /Flatten|HeaderFrom|InsertField|ReplaceField|EventRouter/,
     ({ path, own }) => /(schema|items)\.optional$/.test(path) && own === true,
