@@ -84,7 +84,7 @@ export function useServer(name: Name, ...statements: readonly string[]): ServerD
   return database
 }
 
-async function openServer(name: Name): Promise<ServerDatabase> {
+export async function openServer(name: Name): Promise<ServerDatabase> {
   const server = await startServer(name)
   const {
     HOST: host = '',

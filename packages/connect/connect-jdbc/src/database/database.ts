@@ -1,5 +1,6 @@
 import type { Schema } from '@millrace/connect'
 import type { Address } from './connection-url.ts'
+import type { OpenTransactions } from './open-transactions.ts'
 
 /**
  * A database-independent column type. `instant` is a timestamp with a time zone. `interval` and `bits` exist only in
@@ -189,6 +190,8 @@ export interface Database {
   read(read: Read): AsyncIterable<readonly (readonly ReadValue[])[]>
   /** The time of the database in UTC, such as `2024-02-12 10:11:12.123456`. */
   now(): Promise<string>
+  /** The transactions of other sessions that may still commit rows out of order. */
+  openTransactions(): Promise<OpenTransactions>
   /** Returns an SQL expression that makes a timestamp column compare chronologically. */
   timeExpression(column: Column): string
   /** Returns the SQL type for a new column that stores values of this schema. */

@@ -42,6 +42,7 @@ import {
 } from './mysql-errors.ts'
 import { type Capabilities, prepareSession, queryRows } from './mysql-session.ts'
 import { buildStatement, existsSql, joinWithin, literal, statementTexts } from './mysql-statements.ts'
+import { type OpenTransactions, parseInnodbStatus } from './open-transactions.ts'
 
 /** How long closing a connection may wait for a statement. */
 const CLOSE_MS = 1_000
@@ -293,6 +294,17 @@ class MysqlDatabase implements Database {
       if (!isComplete) this.connection.destroy()
     }
     if (page.length > 0) yield page
+  }
+
+  async openTransactions(): Promise<OpenTransactions> {
+    const [[isReadOnly] = []] = await queryRows(this.connection, 'SELECT @@read_only OR @@innodb_read_only')
+    if (String(isReadOnly) === '1') return { hiddenBecause: 'the server is a read-only replica' }
+    try {
+      return parseInnodbStatus(String((await queryRows(this.connection, 'SHOW ENGINE INNODB STATUS'))[0]?.[2]))
+    } catch (error) {
+      if (classifyError(error) === 'lost') throw error
+      return { hiddenBecause: `SHOW ENGINE INNODB STATUS fails (${(error as Error).message})` }
+    }
   }
 
   async now(): Promise<string> {

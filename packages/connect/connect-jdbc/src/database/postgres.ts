@@ -21,6 +21,7 @@ import {
   type Write,
 } from './database.ts'
 import { classifyError } from './postgres-errors.ts'
+import { type OpenTransactions, POSTGRES_TRANSACTIONS } from './open-transactions.ts'
 import { toColumnArrays, COLLATE_CLAUSE, CONSTRAINTS, plainText, WIDEST, writeSql } from './postgres-statements.ts'
 import { newType } from './postgres-types.ts'
 
@@ -227,6 +228,11 @@ class PostgresDatabase implements Database {
     } finally {
       await this.client.query('ROLLBACK').catch(() => undefined)
     }
+  }
+
+  async openTransactions(): Promise<OpenTransactions> {
+    const { rows } = await this.client.query<{ json: string }>(POSTGRES_TRANSACTIONS)
+    return JSON.parse(rows[0]?.json as string) as OpenTransactions
   }
 
   async now(): Promise<string> {

@@ -40,6 +40,11 @@ export class Session {
     return this.database
   }
 
+  /** Whether the session has a connection that answers a query. */
+  async isConnected(): Promise<boolean> {
+    return (await this.database?.now().catch(() => undefined)) !== undefined
+  }
+
   private async connect(): Promise<Database> {
     const { address, driver } = this
     try {

@@ -22,6 +22,7 @@ import {
   type Write,
   writableColumns,
 } from './database.ts'
+import type { OpenTransactions } from './open-transactions.ts'
 
 /** A connection to SQLite. The database runs in this process, so its calls are synchronous. */
 class SqliteDatabase implements Database {
@@ -172,6 +173,11 @@ class SqliteDatabase implements Database {
       page = []
     }
     if (page.length > 0) yield page
+  }
+
+  /** SQLite has one writer at a time, so rows commit in order. */
+  async openTransactions(): Promise<OpenTransactions> {
+    return []
   }
 
   async now(): Promise<string> {

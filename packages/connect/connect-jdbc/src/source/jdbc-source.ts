@@ -6,9 +6,24 @@ import type { Selection } from '../database/database.ts'
 import { Session } from '../database/session.ts'
 import { type Instant, parseDateTime, settledUntil } from '../times.ts'
 import { NO_LANDMARKS } from './landmarks.ts'
-import { checkNotNull, findOffsetColumns } from './offset-columns.ts'
-import { BEGINNING, checkPosition, committedPosition, type Position } from './position.ts'
-import { isIncrementingMode, isTimestampMode, SOURCE_KEYS, type SourceConfig, sourceProblems } from './source-config.ts'
+import { findOffsetColumns, nullableProblem } from './offset-columns.ts'
+import {
+  BEGINNING,
+  checkPosition,
+  committedPosition,
+  FIRST_START,
+  parsePosition,
+  type Position,
+  toOffset,
+} from './position.ts'
+import {
+  isIncrementingMode,
+  isTimestampMode,
+  SOURCE_KEYS,
+  type SourceConfig,
+  sourceProblems,
+  sourceWarnings,
+} from './source-config.ts'
 import { selectTables, missingTables, tablesOfTask, taskTables } from './table-filter.ts'
 import { TableReader } from './table-reader.ts'
 
@@ -24,7 +39,7 @@ export const jdbcSource: SourceConnector<typeof SOURCE_KEYS> = {
   config: SOURCE_KEYS,
   async validate(config, { properties }) {
     const problems = sourceProblems(config, properties)
-    return problems.length > 0 ? problems : authenticationProblems(config)
+    return problems.length > 0 ? problems : [...(await authenticationProblems(config)), ...sourceWarnings(config)]
   },
   exactlyOnce: isIncrementingMode,
   checkPosition,
@@ -67,15 +82,15 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
       config.query === '' ? tablesOfTask(properties) : [{ query: config.query.trim().replace(/;$/, '') }]
     const schedule: ScheduledReader[] = []
     const starts: SourcePosition[] = []
+    const isFromNow = config['timestamp.initial'] === -1 && isTimestampMode(config)
+    const first = isFromNow ? await this.firstStart() : configuredStart(config)
+    if (isFromNow && context.task === 0 && config.query === '')
+      starts.push({ sourcePartition: FIRST_START, sourceOffset: toOffset(first) })
     for (const selection of selections) {
       const committed = config.mode === 'bulk' ? null : await committedPosition(context, selection)
-      const reader = new TableReader(
-        selection,
-        context,
-        committed ?? { position: await this.firstPosition(), landmarks: NO_LANDMARKS },
-      )
+      const reader = new TableReader(selection, context, committed ?? { position: first, landmarks: NO_LANDMARKS })
       schedule.push({ reader, dueMs: 0 })
-      if (committed === null && config['timestamp.initial'] === -1 && isTimestampMode(config)) starts.push(reader.start)
+      if (committed === null && isFromNow) starts.push(reader.start)
     }
     this.starts = starts
     this.schedule = schedule
@@ -95,8 +110,7 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
       return []
     } catch (error) {
       this.open = null
-      const errorKind = this.session?.classifyError(error)
-      if (errorKind !== 'lost' && errorKind !== 'conflict' && !(await this.hasChanged())) throw error
+      if (!(await this.isTransient(error)) && !(await this.hasChanged())) throw error
       void this.session?.close()
       throw new MillraceError('UNREACHABLE', (error as Error).message, { retriable: true, cause: error })
     }
@@ -107,6 +121,17 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
     // Closing the connection aborts any running query.
     await this.session?.close()
     await ended
+  }
+
+  /**
+   * Whether the database is unavailable or busy. The drivers report some lost connections as plain errors, which look
+   * like the connector's own. An error without a code therefore counts only if the connection no longer works.
+   */
+  private async isTransient(error: unknown): Promise<boolean> {
+    const session = this.session as Session
+    const errorKind = session.classifyError(error)
+    if (errorKind !== 'lost') return errorKind === 'conflict'
+    return 'code' in (error as Error) || 'errno' in (error as Error) || !(await session.isConnected())
   }
 
   /** Whether a schema migration ran after the columns were read and before the query. */
@@ -136,7 +161,9 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
     this.current = next.reader
     this.open = await next.reader.read(await (this.session as Session).open())
     const hints = this.schedule.flatMap(({ reader }) => reader.hint ?? [])
-    this.context.status(`${hints.length > 0 ? hints.join('; ') : `reading ${next.reader.name}`}${this.missing ?? ''}`)
+    const activity = hints.length > 0 ? hints : [`reading ${next.reader.name}`]
+    const notes = new Set(this.schedule.flatMap(({ reader }) => reader.notes))
+    this.context.status(`${[...activity, ...[...notes].slice(0, MAX_NOTES)].join('; ')}${this.missing ?? ''}`)
     if (this.open === null) this.context.log.warn({ table: next.reader.name }, 'table no longer exists')
   }
 
@@ -155,11 +182,17 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
     return task === 0 && config.query === '' ? missingTables(await (this.session as Session).open(), config) : ''
   }
 
-  private async firstPosition(): Promise<Position> {
+  /**
+   * Returns the time of the connector's first start. It also applies to tables that are found later, which would
+   * otherwise lose their first rows. Earlier releases did not store it, so their latest offset stands in for it.
+   */
+  private async firstStart(): Promise<Position> {
     const { config } = this.context
-    const initial = config['timestamp.initial']
-    if (initial === null || !isTimestampMode(config)) return BEGINNING
-    if (initial !== -1) return { number: null, time: { ms: initial, nanos: 0 } }
+    const stored = await this.context.offset(FIRST_START)
+    if (stored !== null) return parsePosition(stored)
+    const times = (await this.context.offsets()).flatMap(({ sourceOffset }) => parsePosition(sourceOffset).time ?? [])
+    const [latest] = times.toSorted((one, other) => other.ms - one.ms)
+    if (latest !== undefined) return { number: null, time: latest }
     const now = parseDateTime(await (await (this.session as Session).open()).now()) as Instant
     return { number: null, time: settledUntil(now, config['db.timezone']) }
   }
@@ -171,10 +204,17 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
     const database = await (this.session as Session).open()
     for (const { reader } of this.schedule) {
       const columns = await database.describe(reader.selection)
-      if (columns !== null) checkNotNull(findOffsetColumns(columns, config, reader.name), reader.name)
+      const problem = columns && nullableProblem(findOffsetColumns(columns, config, reader.name), reader.name)
+      if (problem !== null) throw new Error(problem)
     }
   }
 }
 
+function configuredStart(config: SourceConfig): Position {
+  const ms = config['timestamp.initial']
+  return ms === null || !isTimestampMode(config) ? BEGINNING : { number: null, time: { ms, nanos: 0 } }
+}
+
+const MAX_NOTES = 10
 /** The maximum delay of a timer. */
 const MAX_SLEEP_MS = 2 ** 31 - 1

@@ -1,4 +1,4 @@
-import type { Column } from '../database/database.ts'
+import { type Column, SetupError } from '../database/database.ts'
 import { isIncrementingMode, isTimestampMode, type SourceConfig } from './source-config.ts'
 
 /** The columns that identify new rows. */
@@ -16,7 +16,7 @@ export function findOffsetColumns(columns: readonly Column[], config: SourceConf
     const found =
       columns.find((column) => column.name === name) ??
       columns.find((column) => column.name.toLowerCase() === name.toLowerCase())
-    if (found === undefined) throw new Error(`${table} has no column ${name}, which ${key} names.`)
+    if (found === undefined) throw new SetupError(`${table} has no column ${name}, which ${key} names.`)
     return found
   }
   const number = isIncrementingMode(config) ? incrementingColumn(columns, config, { table, named }) : null
@@ -34,21 +34,19 @@ function incrementingColumn(
   const name = config['incrementing.column.name']
   const column = name === '' ? columns.find(({ isAutomatic }) => isAutomatic) : named(name, 'incrementing.column.name')
   if (column === undefined)
-    throw new Error(`${table} has no auto-increment column. Name one in incrementing.column.name.`)
+    throw new SetupError(`${table} has no auto-increment column. Name one in incrementing.column.name.`)
   // Accept an empty type, because SQLite does not know the types of expressions.
   if (column.kind !== 'integer' && column.kind !== 'decimal' && column.type !== '')
-    throw new Error(
+    throw new SetupError(
       `The column ${column.name} of ${table} has the type ${column.type}, but incrementing columns must be integers.`,
     )
   return column
 }
 
-/** Throws if rows could be missed because an incrementing or timestamp column is nullable. */
-export function checkNotNull({ number, times }: OffsetColumns, table: string): void {
-  const problem = (name: string): Error =>
-    new Error(
-      `The column ${name} of ${table} may be null, and rows with null there would never be read. Make it NOT NULL, or set validate.non.null=false.`,
-    )
-  if (number?.isOptional === true) throw problem(number.name)
-  if (times.length > 0 && times.every(({ isOptional }) => isOptional)) throw problem((times[0] as Column).name)
+/** Explains why rows could be missed if an incrementing or timestamp column is nullable. Returns null if none is. */
+export function nullableProblem({ number, times }: OffsetColumns, table: string): string | null {
+  const time = times.every(({ isOptional }) => isOptional) ? times[0] : undefined
+  const column = number?.isOptional === true ? number : time
+  if (column === undefined) return null
+  return `The column ${column.name} of ${table} may be null, and rows with null there would never be read. Make it NOT NULL, or set validate.non.null=false.`
 }

@@ -18,6 +18,9 @@ export interface Start {
   readonly landmarks: Landmarks
 }
 
+/** The source partition whose offset is the time that `timestamp.initial=-1` stands for. */
+export const FIRST_START: SourceMap = { start: 'connector' }
+
 export const BEGINNING: Position = { number: null, time: null }
 
 /**
@@ -59,7 +62,8 @@ export function checkPosition({
   sourcePartition: SourceMap
   sourceOffset: SourceMap
 }): void {
-  if (typeof sourcePartition['table'] !== 'string' && sourcePartition['query'] !== 'query')
+  const { table, query, start } = sourcePartition
+  if (typeof table !== 'string' && query !== 'query' && start !== FIRST_START['start'])
     throw new Error(
       'A partition of this connector is { "protocol": "1", "table": "SCHEMA.TABLE" } or { "query": "query" }.',
     )

@@ -26,14 +26,20 @@ export const SOURCE_KEYS = {
     type: 'LONG',
     default: null,
     group: 'Mode',
-    doc: 'Start with changes after this timestamp, in milliseconds since 1970; -1 is now. Default: the oldest row.',
+    doc: 'Start with changes after this timestamp, in milliseconds since 1970; -1 is the first start of the connector. Default: the oldest row.',
   },
   'timestamp.delay.interval.ms': {
     type: 'LONG',
     default: 0,
     min: 0,
     group: 'Mode',
-    doc: 'Read rows only when their timestamp is at least this old. Set it higher than the duration of the longest transaction, because rows that are committed later than others may have an earlier timestamp.',
+    doc: 'Read rows only when their timestamp is at least this old. It covers timestamps from the clock of an application, and transactions that the database does not show.',
+  },
+  'open.transactions.wait': {
+    type: 'BOOLEAN',
+    default: true,
+    group: 'Mode',
+    doc: 'Read a row only when no open transaction can still commit a row with an earlier timestamp or a lower number.',
   },
   'validate.non.null': {
     type: 'BOOLEAN',
@@ -51,7 +57,7 @@ export const SOURCE_KEYS = {
     type: 'STRING',
     default: '',
     group: 'Mode',
-    doc: 'Appended to each query. With mode=timestamp a LIMIT can lose rows that have the same timestamp.',
+    doc: 'Appended to each query.',
   },
   'table.whitelist': {
     type: 'LIST',
@@ -185,6 +191,14 @@ export function sourceProblems(config: SourceConfig, properties: Properties): re
   for (const [key, fix] of Object.entries(UNSUPPORTED))
     if ((properties[key] ?? '').trim() !== '') problem(key, `This connector does not support ${key}: ${fix}.`)
   return problems
+}
+
+/** Warns about settings that can lose rows. */
+export function sourceWarnings(config: SourceConfig): readonly ConfigProblem[] {
+  if (config.mode !== 'timestamp' || !/\b(limit|fetch)\b/i.test(config['query.suffix'])) return []
+  const message =
+    'With mode=timestamp, a limit loses the rows that share their timestamp with the last row of a query. Remove it, or use mode=timestamp+incrementing.'
+  return [{ key: 'query.suffix', message, severity: 'warning' }]
 }
 
 /** Compiles a case-insensitive pattern that must match the whole name. Returns null if it is invalid. */

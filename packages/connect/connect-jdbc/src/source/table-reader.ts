@@ -1,5 +1,11 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { SourceContext, SourceMap, SourcePosition, SourceRecord } from '@millrace/connect'
+import {
+  hasStrictGuards,
+  type SourceContext,
+  type SourceMap,
+  type SourcePosition,
+  type SourceRecord,
+} from '@millrace/connect'
 import {
   type Column,
   type Database,
@@ -8,11 +14,13 @@ import {
   type ReadValue,
   RefusedError,
   type Selection,
+  SetupError,
 } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
 import { dateTimeText, type Instant, parseDateTime, settledUntil } from '../times.ts'
+import { Horizon } from './horizon.ts'
 import { rowDigest, isSameRow, type Landmark, type Landmarks, landmarksOffset } from './landmarks.ts'
-import { type OffsetColumns, findOffsetColumns } from './offset-columns.ts'
+import { type OffsetColumns, findOffsetColumns, nullableProblem } from './offset-columns.ts'
 import { BEGINNING, toOffset, toSourcePartition, type Position, type Start } from './position.ts'
 import { type RowSchema, toInstant, rowSchema } from './row-schema.ts'
 import { isTimestampMode, type SourceConfig } from './source-config.ts'
@@ -31,6 +39,7 @@ interface Version {
   readonly offsetColumns: OffsetColumns
 }
 
+const NO_ROWS = '1 = 0'
 const SLOW_LOOKUP_MS = 1_000
 /** After a slow landmark lookup, the next lookup waits this many times as long as the slow one took. */
 const SLOW_LOOKUP_BACKOFF_FACTOR = 50
@@ -52,11 +61,14 @@ export class TableReader {
   private lookUpDueMs = 0
   private hintDueMs = 0
   private lastHint: string | null = null
+  private warning: string | null = null
+  private horizon: Horizon
 
   constructor(selection: Selection, context: SourceContext<SourceConfig>, { position, landmarks }: Start) {
     this.selection = selection
     this.config = context.config
     this.context = context
+    this.horizon = new Horizon(context)
     this.position = position
     this.mark(landmarks)
   }
@@ -73,9 +85,13 @@ export class TableReader {
     const { selection } = this
     this.seen = null
     const columns = await database.describe(selection)
-    if (columns === null) return null
+    if (columns === null) {
+      this.warning = `warning: ${isTable(selection) ? this.name : 'a table of the query'} does not exist`
+      return null
+    }
     this.seen = { columns, identity: isTable(selection) ? await database.identity(selection) : null }
     const version = { columns, offsetColumns: findOffsetColumns(columns, this.config, this.name) }
+    this.checkNullable(version.offsetColumns)
     const moved = await this.check(database, version)
     const sql = await this.sql(database, version)
     const pages = database.read({ sql, columns, pageRows: this.config['batch.max.rows'] })
@@ -99,6 +115,11 @@ export class TableReader {
     return this.lastHint
   }
 
+  /** What the task status says about rows that are delayed or can be missed. */
+  get notes(): readonly string[] {
+    return [this.warning, this.horizon.note].filter((note) => note !== null)
+  }
+
   /**
    * The position at which reading starts. It is stored so that a task that restarts before its first row resumes there.
    */
@@ -115,6 +136,14 @@ export class TableReader {
    */
   private get hasLandmarks(): boolean {
     return isTable(this.selection) && this.config.mode !== 'bulk'
+  }
+
+  /** Repeats the check of the task's start, because a migration can make a column nullable. */
+  private checkNullable(offsetColumns: OffsetColumns): void {
+    const isChecked = this.config['validate.non.null'] && isTable(this.selection)
+    const problem = isChecked ? nullableProblem(offsetColumns, this.name) : null
+    if (problem !== null && hasStrictGuards(this.context.properties)) throw new SetupError(problem)
+    this.warning = problem && `warning: ${problem}`
   }
 
   private mark(landmarks: Landmarks): void {
@@ -163,6 +192,8 @@ export class TableReader {
 
   private follow({ goOn, landmarks }: Verdict, offsetColumns: OffsetColumns): void {
     this.mark(landmarks)
+    // The numbers that the horizon has seen may be used again.
+    if (goOn !== 'position' && offsetColumns.times.length === 0) this.horizon = new Horizon(this.context)
     if (goOn === 'landmark')
       this.position = positionAt(landmarks.last as Landmark, comparisonZone(offsetColumns, this.config))
     if (goOn === 'beginning') {
@@ -211,7 +242,7 @@ export class TableReader {
           ...(time === null || landmark.time === null ? [] : [`${time} = ${text(landmark.time)}`]),
         ]
         const isSame = ({ digest }: Landmark): boolean => isSameRow(digest, landmark.digest)
-        return (await find(`WHERE ${conditions.join(' AND ') || '1 = 0'}`, isSame)) !== null
+        return (await find(`WHERE ${conditions.join(' AND ') || NO_ROWS}`, isSame)) !== null
       },
     }
   }
@@ -308,7 +339,9 @@ export class TableReader {
     if (time !== null && offsetColumns.times.every(({ kind }) => kind !== 'date'))
       await this.lookAhead(database, time, offsetColumns)
     const conditions = [
-      ...(await this.lateRows(database, time, offsetColumns)),
+      ...(await (time === null
+        ? this.settledNumbers(database, number, offsetColumns)
+        : this.settledTimes(database, time, offsetColumns))),
       ...this.knownRows(number, time, offsetColumns),
     ]
     return [
@@ -319,18 +352,35 @@ export class TableReader {
     ].join(' ')
   }
 
+  /** Returns the condition that excludes the numbers below which an open transaction may still commit a row. */
+  private async settledNumbers(
+    database: Database,
+    number: string | null,
+    offsetColumns: OffsetColumns,
+  ): Promise<readonly string[]> {
+    if (number === null || !this.config['open.transactions.wait']) return []
+    const [unread] = this.knownRows(number, null, offsetColumns)
+    const sql = `SELECT MAX(${number}) AS millrace_0 FROM ${fromSql(database, this.selection)} WHERE ${unread}`
+    let highest = this.position.number
+    for await (const [row] of database.read({ sql, columns: [], pageRows: 2 }))
+      highest = (row?.[0] as string | null) ?? highest
+    const horizon = highest === null ? null : await this.horizon.advance(database, BigInt(highest.replace(/\.0*$/, '')))
+    return [horizon === null || highest === this.position.number ? NO_ROWS : `${number} <= ${horizon}`]
+  }
+
   /**
    * Returns the condition that excludes recent timestamps, at which more rows may still appear. For example, if the
    * column stores whole seconds, the current second is excluded.
    */
-  private async lateRows(
+  private async settledTimes(
     database: Database,
-    time: string | null,
+    time: string,
     offsetColumns: OffsetColumns,
   ): Promise<readonly string[]> {
-    if (time === null) return []
     const now = parseDateTime(await database.now()) as Instant
-    const end = { ms: now.ms - this.config['timestamp.delay.interval.ms'], nanos: now.nanos }
+    const horizon = await this.horizon.advance(database, BigInt(now.ms))
+    if (horizon === null) return [NO_ROWS]
+    const end = { ms: Number(horizon) - this.config['timestamp.delay.interval.ms'], nanos: 0 }
     const zone = comparisonZone(offsetColumns, this.config)
     const text = dateTimeText(settledUntil(end, zone), zone)
     const digits = Math.min(...offsetColumns.times.map(({ kind, scale = 6 }) => (kind === 'date' ? -9 : scale)))

@@ -114,6 +114,64 @@ export function describeSource(open: () => Promise<TestDatabase>): void {
       expect(valuesOf(await run.take(1), 'id')).toEqual([1])
     })
 
+    it.each(['its own', 'released'])(
+      'reads a new table from the first start of the connector, with %s offsets',
+      async (kind) => {
+        const [old, added] = [`older_${kind.length}`, `added_${kind.length}`]
+        const columns = `(id INTEGER NOT NULL PRIMARY KEY, at ${database.timestamp} NOT NULL)`
+        await database.query(`CREATE TABLE ${old} ${columns}`)
+        const given = config(`${old},${added}`, {
+          mode: 'timestamp',
+          'timestamp.column.name': 'at',
+          'timestamp.initial': '-1',
+        })
+        const first = await runSource(jdbcSource, given)
+        await expect.poll(() => first.reports.statuses[0]).toMatch(/^reading /)
+        await first.commit()
+        await first.stop()
+        const offsets = first.offsets.filter(({ sourcePartition }) => kind !== 'released' || 'table' in sourcePartition)
+        const at = (ms: number): string =>
+          new Date(Number(offsets[0]?.sourceOffset['timestamp']) + ms).toISOString().slice(0, 23).replace('T', ' ')
+        await database.query(`CREATE TABLE ${added} ${columns}`)
+        await database.query(`INSERT INTO ${added} VALUES (1, '${at(-1)}'), (2, '${at(1)}')`)
+        await using run = await runSource(jdbcSource, given, { offsets })
+        expect(valuesOf(await run.take(1), 'id')).toEqual([2])
+      },
+    )
+
+    it.each([
+      ['timestamp', 'at'],
+      ['incrementing', 'id'],
+    ])('fails when its %s column is gone', async (mode, column) => {
+      const table = `gone_${column}`
+      await database.query(`CREATE TABLE ${table} (id INTEGER NOT NULL, at ${database.timestamp} NOT NULL)`)
+      await database.query(`INSERT INTO ${table} VALUES (1, '2024-02-12 10:00:00')`)
+      const run = await runSource(jdbcSource, config(table, { mode, [`${mode}.column.name`]: column }))
+      await run.take(1)
+      await database.query(`ALTER TABLE ${table} RENAME COLUMN ${column} TO other`)
+      await expect(run.take(1)).rejects.toThrow(`has no column ${column}`)
+      await run.stop().catch(() => undefined)
+    })
+
+    it('warns when its table is gone, or its column has become nullable', async () => {
+      await database.query('CREATE TABLE relaxed (id INTEGER NOT NULL)')
+      await using run = await runSource(
+        jdbcSource,
+        config('relaxed', { mode: 'incrementing', 'incrementing.column.name': 'id' }),
+      )
+      await expect.poll(() => run.reports.statuses[0]).toMatch(/^reading /)
+      await database.query('DROP TABLE relaxed')
+      await expect.poll(() => run.reports.statuses[0]).toMatch(/warning: \S*relaxed does not exist/)
+      await database.query('CREATE TABLE relaxed (id INTEGER)')
+      await expect.poll(() => run.reports.statuses[0]).toMatch(/warning: The column id of \S*relaxed may be null/)
+    })
+
+    it('refuses a limit that can split a timestamp only with strict guards', async () => {
+      const given = config('none', { mode: 'timestamp', 'timestamp.column.name': 'at', 'query.suffix': 'LIMIT 10' })
+      await (await runSource(jdbcSource, given)).stop()
+      await expect(runSource(jdbcSource, { ...given, 'strict.guards.enable': 'true' })).rejects.toThrow('a limit loses')
+    })
+
     it('resumes where the Java connector has stopped', async () => {
       await database.query(`CREATE TABLE taken (id INTEGER NOT NULL PRIMARY KEY, at ${database.timestamp} NOT NULL)`)
       await database.query(

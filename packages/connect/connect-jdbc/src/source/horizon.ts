@@ -1,0 +1,93 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { hasStrictGuards, type SourceContext } from '@millrace/connect'
+import { type Database, SetupError } from '../database/database.ts'
+import type { OpenTransaction } from '../database/open-transactions.ts'
+import { isTimestampMode, type SourceConfig } from './source-config.ts'
+
+/** The pauses in which short transactions can end, so that they do not delay rows by a whole poll interval. */
+const PAUSES_MS = [5, 20]
+/** How long a transaction that has written nothing, such as a backup, delays rows without strict guards. */
+const MAX_READER_MS = 60_000
+
+interface Known {
+  /** The value below which the transaction has no rows, or null if that is unknown. */
+  readonly floor: bigint | null
+  readonly sinceMs: number
+}
+
+/**
+ * Finds the timestamp or incrementing value below which no open transaction can still commit a row. A poll must not
+ * read beyond it, or the position would pass such a row.
+ *
+ * A transaction that was not open at the previous poll can have only values from after that poll. So the start times
+ * of transactions, which PostgreSQL hides from other users, only make the horizon more exact.
+ */
+export class Horizon {
+  /** What the task status says about open transactions, or null if they do not matter. */
+  note: string | null = null
+  private readonly config: SourceConfig
+  private readonly isStrict: boolean
+  private readonly isTime: boolean
+  private known = new Map<string, Known>()
+  private previous: bigint | null = null
+
+  constructor({ config, properties }: Pick<SourceContext<SourceConfig>, 'config' | 'properties'>) {
+    this.config = config
+    this.isStrict = hasStrictGuards(properties)
+    this.isTime = isTimestampMode(config)
+  }
+
+  /**
+   * Returns the horizon, or null if no row is safe to read. `current` is the database's time in milliseconds, or the
+   * highest incrementing value. It must have been read before this call.
+   */
+  async advance(database: Database, current: bigint): Promise<bigint | null> {
+    if (!this.config['open.transactions.wait'] || (current === this.previous && this.known.size === 0)) return current
+    this.note = null
+    const open = await this.lasting(database)
+    this.known = new Map(open.map((one) => [one.id, this.known.get(one.id) ?? this.discover(one, current)]))
+    this.previous = current
+    let horizon: bigint | null = current
+    for (const { id, name, hasWritten } of open) {
+      const { floor, sinceMs } = this.known.get(id) as Known
+      if (!hasWritten && !this.isStrict && Date.now() - sinceMs > MAX_READER_MS)
+        this.note ??= `warning: ${name} has only read for over a minute, and rows that it still writes can be missed. To wait for it, set strict.guards.enable=true`
+      else if (horizon !== null && (floor === null || floor < horizon)) {
+        horizon = floor
+        this.note = `newer rows wait for ${name} to end`
+      }
+    }
+    return horizon
+  }
+
+  private discover({ ageMs }: OpenTransaction, current: bigint): Known {
+    const start = this.isTime && ageMs !== null ? current - BigInt(ageMs) : null
+    return { floor: start ?? this.previous, sinceMs: Date.now() - (ageMs ?? 0) }
+  }
+
+  /** Returns the transactions that are open now, except new ones that end within a moment. */
+  private async lasting(database: Database): Promise<readonly OpenTransaction[]> {
+    let open = await this.list(database)
+    for (const ms of PAUSES_MS) {
+      if (open.every(({ id }) => this.known.has(id))) break
+      await sleep(ms)
+      const left = new Set((await this.list(database)).map(({ id }) => id))
+      open = open.filter(({ id }) => left.has(id))
+    }
+    return open
+  }
+
+  private async list(database: Database): Promise<readonly OpenTransaction[]> {
+    const open = await database.openTransactions()
+    // A transaction that has only read has taken no number, but PostgreSQL has already fixed its `now()`.
+    if (!('hiddenBecause' in open)) return open.filter(({ hasWritten }) => hasWritten || this.isTime)
+    if (this.isTime && this.config['timestamp.delay.interval.ms'] > 0) return []
+    const fix = this.isTime
+      ? 'set timestamp.delay.interval.ms higher than the duration of the longest transaction'
+      : 'set open.transactions.wait=false if rows commit in the order of their numbers'
+    const problem = `Rows that commit late are missed: open transactions are not visible, because ${open.hiddenBecause}. Change that, or ${fix}`
+    if (this.isStrict) throw new SetupError(`${problem}.`)
+    this.note = `warning: ${problem}`
+    return []
+  }
+}
