@@ -12,8 +12,9 @@ import { ColumnRules, isRule } from './column-rules.ts'
 import { type EventConfig, SELECT_OVERRIDES } from './config.ts'
 import { Heartbeats } from './heartbeats.ts'
 import type { ClosedWindow } from './incremental-snapshot.ts'
-import { createFilter, type Pattern, compilePattern, topicName } from './names.ts'
+import { createFilter, compilePattern, topicName } from './names.ts'
 import { SignalTable } from './signals.ts'
+import { StaleTopics } from './stale-topics.ts'
 import { TableEvents, type EventSettings, Clock } from './table-events.ts'
 import { Transactions, type TransactionStart } from './transactions.ts'
 import type { Column, Row, Table } from './types.ts'
@@ -35,9 +36,11 @@ export interface EventOptions {
 /** Converts database changes to Debezium change events. Each task has one instance. */
 export class ChangeEvents {
   readonly signals: SignalTable
+  readonly stale: StaleTopics
+  /** Whether `table.include.list` and `table.exclude.list` capture a table. The signaling table is always captured. */
+  readonly includes: (path: Table['path']) => boolean
   private readonly options: EventOptions
   private readonly settings: EventSettings
-  private readonly includesTable: Pattern
   private readonly heartbeats: Heartbeats
 
   /** Throws if a setting is invalid; `eventProblems` reports which one. */
@@ -46,14 +49,17 @@ export class ChangeEvents {
     const prefix = config['topic.prefix']
     const delimiter = config['topic.delimiter']
     this.options = options
-    this.signals = new SignalTable(config)
-    this.includesTable = createFilter(config['table.include.list'], config['table.exclude.list'])
+    const { signals, includes } = capturedNames(config)
+    this.signals = signals
+    this.stale = new StaleTopics(config)
+    this.includes = includes
     this.heartbeats = new Heartbeats(config)
     const transactionTopic = topicName([prefix, config['topic.transaction']].join(delimiter))
     this.settings = {
       config,
       source,
       signals: this.signals,
+      stale: this.stale,
       rules: new ColumnRules(config, properties),
       includesColumn: createFilter(config['column.include.list'], config['column.exclude.list']),
       keyOf: keyColumns(config['message.key.columns']),
@@ -62,11 +68,6 @@ export class ChangeEvents {
       transactions: config['provide.transaction.metadata'] ? new Transactions(transactionTopic) : null,
       clock: new Clock(),
     }
-  }
-
-  /** Whether `table.include.list` and `table.exclude.list` capture a table. The signaling table is always captured. */
-  includes(path: Table['path']): boolean {
-    return this.signals.has(path) || this.includesTable(path.join('.'))
   }
 
   /** Builds the schemas of a table. Cache the result until the table's structure changes. */
@@ -128,6 +129,13 @@ export class ChangeEvents {
     const mode = config['event.processing.failure.handling.mode']
     context.reject(position, error, mode === 'skip' ? 'ignore' : mode)
   }
+}
+
+/** Returns the part of `ChangeEvents` that selects tables, which validation can use without a task. */
+export function capturedNames(config: EventConfig): Pick<ChangeEvents, 'signals' | 'includes'> {
+  const signals = new SignalTable(config)
+  const includesTable = createFilter(config['table.include.list'], config['table.exclude.list'])
+  return { signals, includes: (path) => signals.has(path) || includesTable(path.join('.')) }
 }
 
 /** The log position at which a snapshot window closes. */

@@ -1,6 +1,7 @@
 import type { Logger, SourceMap } from '@millrace/connect'
 import { Removals } from './removals.ts'
 import { type Signal, stoppedTables, type TableToRead, tablesToRead, WINDOW_CLOSE, WINDOW_OPEN } from './signals.ts'
+import { type StaleTopics, TABLE_REPAIRED } from './stale-topics.ts'
 import type { TableEvents } from './table-events.ts'
 import type { Operation, Row, Table } from './types.ts'
 
@@ -122,6 +123,7 @@ const NO_WATERMARKS_MS = 5_000
 export class IncrementalSnapshot {
   readonly removals: Removals
   private readonly log: Logger
+  private readonly stale: StaleTopics | undefined
   private state: State
   private window: Window | null = null
   /** A ring buffer of the most recent transactions in the log. */
@@ -137,9 +139,10 @@ export class IncrementalSnapshot {
   private cached: { readonly state: State; readonly fields: SourceMap } = { state: IDLE, fields: NOTHING }
 
   /** Resumes from a stored offset. If Debezium wrote the offset, the current table starts over. */
-  constructor(offset: SourceMap, log: Logger) {
+  constructor(offset: SourceMap, log: Logger, stale?: StaleTopics) {
     this.state = parseState(offset)
     this.log = log
+    this.stale = stale
     this.removals = new Removals(log)
   }
 
@@ -293,6 +296,9 @@ export class IncrementalSnapshot {
         return null
       case WINDOW_CLOSE:
         return this.window !== null && signal.id.startsWith(this.window.id) ? this.close(this.window) : null
+      case TABLE_REPAIRED:
+        this.stale?.onRepaired(signal)
+        return null
       case 'log':
         this.log.info({ signal: signal.id }, String((JSON.parse(signal.data || '{}') as { message?: string }).message))
         return null

@@ -6,6 +6,7 @@ import type { Change, Column, Operation, Row, Table } from './types.ts'
 import { ColumnRules } from './column-rules.ts'
 import type { EventConfig } from './config.ts'
 import { SignalTable } from './signals.ts'
+import type { StaleTopics } from './stale-topics.ts'
 import { Transactions } from './transactions.ts'
 
 export interface Time {
@@ -19,6 +20,7 @@ export interface EventSettings {
   readonly config: EventConfig
   readonly source: Schema
   readonly signals: SignalTable
+  readonly stale: StaleTopics
   readonly rules: ColumnRules
   readonly includesColumn: Pattern
   readonly keyOf: (table: Table) => readonly Column[]
@@ -75,7 +77,7 @@ export class TableEvents {
   /** The records of a change, in order: none if it is skipped, and three if the key has changed. */
   records(change: Change): readonly SourceRecord[] {
     const { operation, before, after } = change
-    if (operation === 't') return this.event('t', NOTHING, change)
+    if (operation === 't') return this.truncation(change)
     if (operation === 'd') return this.deletion(this.buildKey(before), change)
     const key = this.buildKey(after)
     if (operation !== 'u' || before === null) return this.event(operation, key, change)
@@ -143,6 +145,12 @@ export class TableEvents {
 
   private isUnchanged(before: Row, after: Row | null): boolean {
     return this.captured.every(({ column }) => isSame(before[column], after?.[column]))
+  }
+
+  private truncation(change: Change): readonly SourceRecord[] {
+    const records = this.event('t', NOTHING, change)
+    if (records.length > 0) this.settings.stale.clear(this.name)
+    return records
   }
 
   private deletion(key: Data, change: Change): readonly SourceRecord[] {

@@ -1,5 +1,5 @@
 import { VERSION } from '@millrace/base'
-import { eventProblems, hasEventKey, compilePattern } from '@millrace/cdc'
+import { eventProblems, hasEventKey, compilePattern, StaleTopics } from '@millrace/cdc'
 import type { ConfigProblem, SourceConnector } from '@millrace/connect'
 import { CONFIG, type PostgresConfig } from './config.ts'
 import { parsePosition } from './replication/position.ts'
@@ -22,9 +22,10 @@ export const postgres: SourceConnector<typeof CONFIG> = {
     const problems = [...eventProblems(config, properties), ...ownProblems(config)]
     return problems.length > 0 ? problems : databaseProblems(config)
   },
-  checkPosition({ sourcePartition: { server }, sourceOffset }) {
-    if (typeof server !== 'string') throw new Error('A partition of this connector is { "server": TOPIC_PREFIX }.')
-    parsePosition(sourceOffset)
+  checkPosition({ sourcePartition, sourceOffset }) {
+    if (typeof sourcePartition['server'] !== 'string')
+      throw new Error('A partition of this connector is { "server": TOPIC_PREFIX }.')
+    if (!StaleTopics.isMark(sourcePartition)) parsePosition(sourceOffset)
   },
   verifier: (context) => PostgresVerifier.open(context),
   createTask: () => new PostgresTask(),

@@ -1,5 +1,5 @@
-import { type ChangeEvents, selectOverride, snapshotFilter } from '@millrace/cdc'
-import { type Logger, pause, type SourceContext, type SourceMap } from '@millrace/connect'
+import { AFTER_GAP, type ChangeEvents, selectOverride, snapshotFilter } from '@millrace/cdc'
+import { hasStrictGuards, type Logger, pause, type SourceContext, type SourceMap } from '@millrace/connect'
 import type { Client } from 'pg'
 import { NO_OVERLAP, type Overlap } from './changes/logged-tables.ts'
 import type { PostgresConfig } from './config.ts'
@@ -55,10 +55,18 @@ export interface Start {
   readonly overlap: Overlap
 }
 
+/**
+ * Changes are missing, and this offset must be committed before the slot is replaced. After a crash, the old offset
+ * could otherwise be taken for a position in the new slot.
+ */
+export interface Gap {
+  readonly gapOffset: SourceMap
+}
+
 const BLOCKERS_MS = 1_000
 
 /** Decides between a snapshot and streaming, and prepares the publication and the slot. */
-export async function prepareStart(deps: StartDeps): Promise<Start> {
+export async function prepareStart(deps: StartDeps): Promise<Start | Gap> {
   const { config, offset: committedOffset } = deps.context
   const replication = await connect(deps.context, 'replication')
   try {
@@ -69,6 +77,7 @@ export async function prepareStart(deps: StartDeps): Promise<Start> {
     const offset = deps.last === null ? await committedOffset(deps.partition) : null
     const before = deps.last ?? knownPosition(offset, slot, deps.context)
     const position = before === null ? null : await usablePosition(before, slot, { deps, server, replication })
+    if (before !== null && position === null) return { gapOffset: { ...snapshotOffset(before), [AFTER_GAP]: true } }
     const isWanted = deps.last === null ? isSnapshotWanted(config['snapshot.mode'], position) : position === null
     // Adopt the server's current identity, because after a failover the next changes belong to a new timeline.
     if (position !== null && !isWanted)
@@ -78,7 +87,7 @@ export async function prepareStart(deps: StartDeps): Promise<Start> {
         overlap: NO_OVERLAP,
       }
     const tables = deps.last?.tables ?? storedTables(offset)
-    const hasGap = before === null ? hasPassedSnapshot(slot, offset) : position === null
+    const hasGap = before === null && offset !== null && hasGapInSnapshot(config, slot, offset)
     return await freshStart({ ...deps, server, replication, tables, hasGap }, { slot, isWanted, position })
   } finally {
     await closeClient(replication)
@@ -128,17 +137,18 @@ function knownPosition(
   { config, log }: StartDeps['context'],
 ): Position | null {
   if (offset !== null && !isPartOfSnapshot(offset)) return atMessageEnd(parsePosition(offset), slot, log)
-  if (offset !== null && slot?.isLost === true) throw slotLostError(config, slot)
+  if (offset !== null && offset[AFTER_GAP] !== true && slot?.isLost === true) throw slotLostError(config, slot)
   return null
 }
 
 /**
- * Whether the slot has advanced past the position of an incomplete snapshot. If so, changes to the rows that the
- * snapshot already emitted are lost. This happens if the Kafka cluster is restored to a point during the snapshot.
+ * Whether the topics have missed changes before or since an incomplete snapshot. The slot may have been dropped, or be
+ * further ahead because the Kafka cluster was restored to a point during the snapshot.
  */
-function hasPassedSnapshot(slot: Slot | null, offset: SourceMap | null): boolean {
-  if (slot === null || offset?.['system_id'] === undefined) return false
-  return slot.confirmed > parsePosition(offset).change
+function hasGapInSnapshot(config: PostgresConfig, slot: Slot | null, offset: SourceMap): boolean {
+  if (offset[AFTER_GAP] === true) return true
+  if (slot === null) return config['snapshot.mode'] !== 'initial_only'
+  return offset['system_id'] !== undefined && slot.confirmed > parsePosition(offset).change
 }
 
 /**
@@ -169,13 +179,33 @@ async function usablePosition(
   const { config, log } = deps.context
   const mode = config['snapshot.mode']
   if (mode === 'initial_only') return position
-  const gap = (await gapAfter(position, slot, link)) ?? unpublishedAfter(position, slot, deps.publications)
+  const gap =
+    (await gapAfter(position, slot, link)) ??
+    unpublishedAfter(position, slot, deps.publications) ??
+    (await unprovenSlot(position, slot, deps))
   if (gap === null) return position
   if (mode !== 'when_needed' && (mode !== 'always' || deps.last !== null))
     throw new Error(
       `Changes are missing: ${gap}. Take a new snapshot with snapshot.mode=when_needed, or reset the offsets of the connector.`,
     )
   log.warn({ gap }, 'changes are missing: starting a new snapshot')
+  return null
+}
+
+/**
+ * Handles a slot that is ahead of Debezium's offset. It may be a new slot, but Debezium also advances its own slot
+ * while the tables are idle. So this counts as a gap only with strict guards, and otherwise leaves a warning.
+ */
+async function unprovenSlot(position: Position, slot: Slot | null, deps: StartDeps): Promise<string | null> {
+  const { context, events, publications, sql, warnings } = deps
+  const reached = Math.max(position.committed, position.change)
+  // The restart LSN of Debezium's own slot stays behind the offset for much longer than the confirmed LSN does.
+  if (position.identity !== null || slot === null || slot.restart <= reached) return null
+  const reason = `the slot begins at ${formatLsn(slot.confirmed)}, after Debezium's offset ${formatLsn(reached)}, and may have been recreated`
+  if (hasStrictGuards(context.properties)) return reason
+  const includes = tableFilter(context.config, events)
+  for (const { path } of await publishedTables(sql, publications))
+    if (includes(path) && !events.signals.has(path)) warnings.missedChanges(tableKey(path), reason)
   return null
 }
 
@@ -280,7 +310,7 @@ interface SnapshotTopics {
  */
 async function topicsAt(
   sql: Client,
-  { context, events, publications, tables, hasGap }: FreshDeps,
+  { context, events, publications, tables, hasGap, warnings }: FreshDeps,
   isRead: (table: CurrentTable) => boolean,
 ): Promise<SnapshotTopics> {
   const { config } = context
@@ -290,9 +320,10 @@ async function topicsAt(
   topics.compare(published, { filled: new Set(), hasTruncations: true })
   for (const table of published.filter(({ path }) => !topics.hasFormerRows(tableKey(path)))) {
     topics.follow(table)
+    if (!hasGap) continue
     // Truncate the topic only if the snapshot will emit all of the table's rows afterwards.
-    if (hasGap && isRead(table) && selectOverride(context.properties, table.path) === null)
-      topics.release(tableKey(table.path))
+    if (isRead(table) && selectOverride(context.properties, table.path) === null) topics.release(tableKey(table.path))
+    else warnings.missedChanges(tableKey(table.path), 'the snapshot after a gap does not read all its rows')
   }
   const replaced = published.filter(({ path }) => topics.hasFormerRows(tableKey(path)))
   const during = topics.text

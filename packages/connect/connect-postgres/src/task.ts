@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ChangeEvents, hasElapsed, readNextChunk, runHeartbeatQuery, type SourceItem } from '@millrace/cdc'
-import type { SourceContext, SourceMap, SourcePosition, SourceTask } from '@millrace/connect'
+import { AFTER_GAP, ChangeEvents, hasElapsed, readNextChunk, runHeartbeatQuery, type SourceItem } from '@millrace/cdc'
+import type { SourceContext, SourceMap, SourcePosition, SourceRemoval, SourceTask } from '@millrace/connect'
 import { type Client, DatabaseError } from 'pg'
 import { ChangeReader, type ReaderDeps } from './changes/change-reader.ts'
 import { NO_OVERLAP, type Overlap } from './changes/logged-tables.ts'
@@ -22,7 +22,7 @@ import type { Snapshot } from './snapshot/snapshot.ts'
 import { slotLostError, prepareStart } from './start.ts'
 import { readableTable } from './tables/catalog.ts'
 import { missingTables, nameLister, tableFilter } from './tables/table-filter.ts'
-import { tableIds, wasMovedTo } from './tables/current-tables.ts'
+import { tablesBefore, wasMovedTo } from './tables/current-tables.ts'
 import { publishedTables } from './tables/published-tables.ts'
 import { setIdentities } from './tables/identity-autoset.ts'
 import { TableWarnings } from './tables/table-warnings.ts'
@@ -30,6 +30,7 @@ import { TableWarnings } from './tables/table-warnings.ts'
 /** The longest that `poll` waits for changes, so that heartbeats and offsets are still sent while tables are idle. */
 const IDLE_MS = 1_000
 const RETRY_MS = 1_000
+const COMMIT_CHECK_MS = 50
 /** How many status updates may go unanswered before the task checks on the server. */
 const MAX_MISSED_REPLIES = 6
 const OBJECT_IN_USE = '55006'
@@ -48,6 +49,8 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   private partition: SourceMap = {}
   private sql: Client | null = null
   private isPrepared = false
+  /** Whether the task waits for the commit of the offset that records a gap. */
+  private isGapPending = false
   private snapshot: Snapshot | null = null
   /** The position up to which all changes were returned. Null until the snapshot is complete. */
   private position: Position | null = null
@@ -60,7 +63,8 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   private publications: Publications = { names: [], own: null, isNew: false, since: 0 }
   private later: AddedTables | null = null
   /**
-   * The OIDs of the tables at startup. The set survives reconnects, so that every table created later gets a snapshot.
+   * The OIDs of the tables at the first position. The set survives reconnects, so that every table created later gets a
+   * snapshot.
    */
   private oldTables: ReadonlySet<number> | null = null
   private overlap: Overlap = NO_OVERLAP
@@ -76,16 +80,21 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     this.context = context
     this.events = new ChangeEvents({ config, properties, source: SOURCE, log, context })
     this.watch = new SlotMonitor(context)
-    this.warnings = new TableWarnings(log)
+    this.warnings = new TableWarnings(log, this.events.stale)
     this.missing = missingTables(config)
     this.partition = { server: config['topic.prefix'] }
     context.signal.addEventListener('abort', () => void this.disconnect(), { once: true })
   }
 
-  async poll(): Promise<readonly SourceItem[]> {
+  async poll(): Promise<readonly (SourceItem | SourceRemoval)[]> {
+    return this.events.stale.saveWith(await this.next())
+  }
+
+  private async next(): Promise<readonly SourceItem[]> {
+    if (this.isGapPending) return sleep(COMMIT_CHECK_MS, [], { signal: this.context.signal })
     try {
       this.sql ??= await connect(this.context, 'sql')
-      if (!this.isPrepared) await this.prepare(this.sql)
+      if (!this.isPrepared) return await this.prepare(this.sql)
       if (this.snapshot !== null) return await this.nextRows(this.snapshot, this.sql)
       if (this.context.config['snapshot.mode'] === 'initial_only') return await this.rest(this.sql)
       return await this.nextChanges(this.sql)
@@ -97,6 +106,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
 
   committed(positions: readonly SourcePosition[]): void {
     for (const { sourceOffset } of positions) {
+      if (sourceOffset[AFTER_GAP] === true) this.isGapPending = false
       const { lsn_commit: committed, system_id: systemId, timeline } = sourceOffset
       // Ignore offsets from another server or timeline. After a database restore, old positions are meaningless in the
       // new WAL.
@@ -110,14 +120,17 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     await this.disconnect()
   }
 
-  private async prepare(sql: Client): Promise<void> {
+  private async prepare(sql: Client): Promise<readonly SourceItem[]> {
     const { context, events, partition, position: last, warnings } = this
     const includes = tableFilter(context.config, events)
-    this.oldTables ??= await tableIds(sql)
+    const transaction = (await context.offset(partition))?.['txId']
+    this.oldTables ??= await tablesBefore(sql, typeof transaction === 'number' ? transaction : null)
+    await events.stale.load(context)
     await setIdentities(sql, context.config, includes)
     const publications = await preparePublications(sql, context, includes)
-    const start = { context, events, partition, publications, warnings, sql, last }
-    const { position, snapshot, overlap } = await prepareStart(start)
+    const start = await prepareStart({ context, events, partition, publications, warnings, sql, last })
+    if ('gapOffset' in start) return this.recordGap(start.gapOffset)
+    const { position, snapshot, overlap } = start
     this.publications = publications
     this.identity = position.identity
     this.safeLsn = 0
@@ -125,6 +138,14 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     this.overlap = overlap
     this.position = snapshot === null ? position : null
     this.isPrepared = true
+    return []
+  }
+
+  private recordGap(sourceOffset: SourceMap): readonly SourceItem[] {
+    this.position = null
+    this.isGapPending = true
+    this.context.status('changes are missing: a new snapshot begins after the next offset commit')
+    return [{ sourcePartition: this.partition, sourceOffset, endsTransaction: true }]
   }
 
   private async nextRows(snapshot: Snapshot, sql: Client): Promise<readonly SourceItem[]> {

@@ -65,6 +65,8 @@ export interface OpenSourceTable {
    * log.
    */
   watch(): Promise<KeyWatch>
+  /** Called at the end of a repair if the topic equals the table, so that the task can clear its warnings. */
+  confirm?(): Promise<void>
 }
 
 /** Controls a watch, during which the task tracks which keys of a table change. */

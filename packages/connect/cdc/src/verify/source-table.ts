@@ -14,6 +14,7 @@ import { type ChunkSource, TableLocked } from '../chunks.ts'
 import type { Chunk, ChunkRequest, RowKey } from '../incremental-snapshot.ts'
 import { type DescribedTable, END_WATCH, REMOVE_KEYS, WATCH_KEYS } from '../removals.ts'
 import { zeroValue } from '../rows.ts'
+import type { StaleTopics } from '../stale-topics.ts'
 import type { TableEvents } from '../table-events.ts'
 import type { Change, Row, Table } from '../types.ts'
 
@@ -21,6 +22,8 @@ import type { Change, Row, Table } from '../types.ts'
 export interface VerifiedDatabase {
   readonly chunks: ChunkSource
   readonly signal: AbortSignal
+  /** The marks that were committed before the comparison began. */
+  readonly stale: StaleTopics
   /** The `source` field of records that have no log position. */
   source(path: Table['path']): Row
   /** An SQL condition for the rows with these primary keys. */
@@ -111,6 +114,11 @@ class VerifiedTable implements OpenSourceTable {
       const filter = this.database.among(this.table, part)
       return JSON.stringify({ ...request, 'additional-conditions': [{ 'data-collection': pattern, filter }] })
     })
+  }
+
+  async confirm(): Promise<void> {
+    const signal = this.database.stale.repairSignal(this.name)
+    if (signal !== null) await this.database.chunks.insertSignal(signal)
   }
 
   async watch(): Promise<KeyWatch> {

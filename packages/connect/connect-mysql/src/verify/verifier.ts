@@ -51,6 +51,7 @@ export class MySqlVerifier implements SourceVerifier {
 
   async tables(): Promise<readonly SourceTable[]> {
     const { context, events, database } = this
+    if (this.repairProblem === null) await events.stale.load(context)
     const includes = tableFilter(context.config, events)
     const read = (await readTables(database)).filter(({ path }) => includes(path) && !events.signals.has(path))
     const byName = new Map(read.map((table) => [table.path.join('.'), table]))
@@ -59,6 +60,7 @@ export class MySqlVerifier implements SourceVerifier {
     const verified: VerifiedDatabase = {
       chunks: new MySqlChunks({ context, events, database }),
       signal: context.signal,
+      stale: events.stale,
       source: (path) => info.at(moment, { path, snapshot: 'true', serverId: 0, file: '', pos: 0, row: 0 }),
       among: ({ path }, keys) => amongKeys(byName.get(path.join('.'))?.shape ?? { columns: [], key: [] }, keys),
     }

@@ -81,7 +81,7 @@ export class ChangeReader {
     // snapshot had no records to store it with.
     this.reportedLsn = position.tables === undefined ? position.committed : -1
     this.tables = new LoggedTables(deps, position)
-    this.snapshot = new IncrementalSnapshot(position.progress, deps.log)
+    this.snapshot = new IncrementalSnapshot(position.progress, deps.log, deps.events.stale)
     this.info = new SourceInfo(config['topic.prefix'], config['database.dbname'])
     this.messages = new LogicalMessages(config, deps.events)
   }

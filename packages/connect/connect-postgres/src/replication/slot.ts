@@ -12,6 +12,8 @@ export interface Slot {
   readonly activePid: number | null
   /** The confirmed LSN. Transactions committed before it are not sent again. */
   readonly confirmed: number
+  /** The oldest LSN that the slot still needs. */
+  readonly restart: number
   /** Whether the slot's creation is still waiting for open transactions, so that it has no LSN yet. */
   readonly isPending: boolean
   /** Whether the server has removed WAL that the slot needs. */
@@ -42,6 +44,7 @@ export async function findSlot(sql: Client, name: string): Promise<Slot | null> 
     database: String(row['database']),
     activePid: row['active_pid'] as number | null,
     confirmed: parseLsn(String(row['confirmed_flush_lsn'] ?? '0/0')),
+    restart: parseLsn(String(row['restart_lsn'] ?? '0/0')),
     isPending: row['confirmed_flush_lsn'] === null && row['active_pid'] !== null,
     isLost: row['wal_status'] === 'lost',
     limit: row['invalidation_reason'] === 'idle_timeout' ? IDLE_LIMIT : 'max_slot_wal_keep_size',

@@ -21,9 +21,7 @@ import { markLog, snapshotTable, type TableSnapshot } from './table-snapshot.ts'
 export interface AddedTablesDeps extends SearchDeps {
   readonly partition: SourceMap
   readonly overlap: Overlap
-  /** The ID of the last transaction at the position where streaming started, or null if it is unknown. */
-  readonly transaction: number | null
-  /** The OIDs of the tables that existed when the task started. */
+  /** The OIDs of the tables that existed at the position where the task started. */
   readonly oldTables: ReadonlySet<number>
 }
 

@@ -3,6 +3,7 @@ import type { SourceContext } from '@millrace/connect'
 import { type Client, escapeIdentifier } from 'pg'
 import type { ChangeReader } from '../changes/change-reader.ts'
 import type { PostgresConfig } from '../config.ts'
+import { Membership } from '../publications/membership.ts'
 import type { OwnPublications, Placement, Publications } from '../publications/own-publications.ts'
 import { queryWithTimeout } from '../server/connection.ts'
 import { unlessLocked } from '../server/locks.ts'
@@ -21,6 +22,8 @@ export interface SearchDeps {
   readonly warnings: TableWarnings
   readonly sql: Client
   readonly log: ChangeReader
+  /** The ID of the last transaction at the position where streaming started, or null if it is unknown. */
+  readonly transaction: number | null
 }
 
 /** The state of the catalog at one point in time. */
@@ -46,10 +49,15 @@ export interface UnreadTable extends Pick<TableRequest, 'table' | 'publish'> {
 export class TableSearch {
   private readonly deps: SearchDeps
   private readonly topics: TopicTables
+  /** Null if the connector itself adds the tables to the publication. */
+  private readonly membership: Membership | null
 
   constructor(deps: SearchDeps) {
     this.deps = deps
     this.topics = deps.log.tables.topics
+    const { config } = deps.context
+    const isUserManaged = deps.publications.own === null && config['publication.autocreate.mode'] !== 'filtered'
+    this.membership = isUserManaged ? new Membership(config['publication.name'], deps.transaction) : null
   }
 
   /** Reads the catalog. Returns null if a lock prevents that. */
@@ -60,8 +68,21 @@ export class TableSearch {
       const tables = capturedTables(all, context.config, events)
       const filled = await nonEmptyPartitions(sql, this.topics.newPartitions(tables))
       const misplaced = (await publications.own?.misplaced(sql)) ?? []
+      await this.warnOfAdded(tables)
       return { all, tables, options: { filled, hasTruncations: hasTruncations(context.config) }, misplaced }
     })
+  }
+
+  /** Warns about tables that the user has published with rows, unless they are read anyway as replacements. */
+  private async warnOfAdded(tables: readonly CurrentTable[]): Promise<void> {
+    const { sql, warnings } = this.deps
+    const added = await this.membership?.added(sql)
+    for (const { id, path, isMoved } of tables) {
+      if (added?.has(id) !== true) continue
+      const name = tableKey(path)
+      if (isMoved || this.topics.needsSnapshot(name) || this.topics.hasOther(name, id)) continue
+      warnings.missedChanges(name, 'the table was added to the publication, or its row filter or column list changed')
+    }
   }
 
   /** Whether the mapping of names to tables differs from the one that the change reader knows. */

@@ -81,11 +81,14 @@ export async function currentTables(
   return (await sql.query<CurrentTable>(queryWithTimeout(TABLES, [slot, publications]))).rows
 }
 
-/** The OIDs of all tables. The query waits for no table lock. */
-export async function tableIds(sql: Client): Promise<ReadonlySet<number>> {
-  const { rows } = await sql.query<{ id: number }>(
-    queryWithTimeout("SELECT oid AS id FROM pg_class WHERE relkind IN ('r', 'p')"),
-  )
+/**
+ * The OIDs of the tables that were created before a transaction, or of all tables if it is null. The query waits for no
+ * table lock.
+ */
+export async function tablesBefore(sql: Client, transaction: number | null): Promise<ReadonlySet<number>> {
+  const text = `SELECT c.oid AS id ${FROM}
+    WHERE relkind IN ('r', 'p') AND (age(creation.xmin) BETWEEN 0 AND age($1::text::xid)) IS NOT TRUE`
+  const { rows } = await sql.query<{ id: number }>(queryWithTimeout(text, [transaction && transaction % 2 ** 32]))
   return new Set(rows.map(({ id }) => id))
 }
 

@@ -228,3 +228,8 @@ export interface PartitionOptions {
 export function tableKey(path: Path): string {
   return path.map((name) => (/[."]/.test(name) ? JSON.stringify(name) : name)).join('.')
 }
+
+/** Removes the quotes that `tableKey` has added. */
+export function plainName(key: string): string {
+  return key.replaceAll(/"(?:[^"\\]|\\.)*"/g, (quoted) => JSON.parse(quoted) as string)
+}

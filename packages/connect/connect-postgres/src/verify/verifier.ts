@@ -55,6 +55,7 @@ export class PostgresVerifier implements SourceVerifier {
   }
 
   async tables(): Promise<readonly SourceTable[]> {
+    if (this.repairProblem === null) await this.events.stale.load(this.context)
     const publications = await this.publications()
     const published = (await publishedTables(this.sql, publications)).filter(({ path }) => this.isRead(path))
     const names = new Set(published.map(({ path }) => path.join('.')))
@@ -132,6 +133,7 @@ export class PostgresVerifier implements SourceVerifier {
     const info = new SourceInfo(context.config['topic.prefix'], context.config['database.dbname'])
     return {
       chunks,
+      stale: events.stale,
       signal: context.signal,
       source: (path) => info.at(toCommitInfo(0, null), { path, committed: null, lsn: 0, snapshot: 'true' }),
       among(table, keys) {

@@ -126,6 +126,8 @@ class HarnessedSource implements SourceRun {
       } else if (this.failure !== null) throw this.failure.error
       else if (late.aborted)
         throw new Error(`only ${records.length} of ${count} records arrived within ${timeoutMs} ms`)
+      // A task may wait for the commit of a position before it returns its next record.
+      else if (records.length === 0 && this.taken.length > 0) await this.commit()
       else await this.waitForChange()
     }
     return records

@@ -1,6 +1,7 @@
 import type { Data } from '../record.ts'
 import type { KeyWatch } from '../verifier.ts'
 import type { Comparison } from './comparison.ts'
+import { overallResult, type TableReport } from './report.ts'
 import type { Session } from './session.ts'
 import type { FollowedTable, SourceSides } from './source-sides.ts'
 
@@ -56,6 +57,12 @@ export class Repair {
       if (!(await this.isDelivered())) break
     }
     return true
+  }
+
+  /** Tells the task which topics equal their tables. */
+  async confirm(reports: readonly TableReport[]): Promise<void> {
+    for (const report of reports)
+      if (overallResult([report]) === 'equal') await this.sides.followed.get(report.table)?.open.confirm?.()
   }
 
   private async collect(): Promise<ReadonlyMap<string, Work>> {

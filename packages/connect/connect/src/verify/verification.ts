@@ -53,15 +53,21 @@ async function verifySource(connector: SourceConnector, deps: VerificationDeps):
   const comparison = stack.adopt(new Comparison(sides, ON_DISK), (resource) => resource.close())
   await comparison.run()
   const found = comparison.report()
-  if (!deps.repairs || overallResult(found) === 'equal') return { tables: found, advice: [] }
-  if (verifier.repairProblem !== null) return { tables: found, advice: [verifier.repairProblem] }
+  if (!deps.repairs) return { tables: found, advice: [] }
+  const isEqual = overallResult(found) === 'equal'
+  if (verifier.repairProblem !== null) return { tables: found, advice: isEqual ? [] : [verifier.repairProblem] }
   const repair = new Repair(deps.session, sides, comparison)
+  if (isEqual) {
+    await repair.confirm(found)
+    return { tables: found, advice: [] }
+  }
   let tables = found
   for (let left = REPAIR_ATTEMPTS; left > 0 && (await repair.attempt()); left--) {
     await comparison.run()
     tables = comparison.report()
     if (overallResult(tables) !== 'different') break
   }
+  await repair.confirm(tables)
   if (overallResult(tables) === 'different' && repair.advice.size === 0)
     repair.advice.add('Differences remain. Look for warnings in the log of the worker, and run the repair again.')
   const withBefore = (table: TableReport, at: number): TableReport => ({

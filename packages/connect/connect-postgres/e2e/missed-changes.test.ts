@@ -1,0 +1,132 @@
+// Tests the guards against missed changes, as a user who only owns the tables and may replicate.
+import type { Properties, SourceRun } from '@millrace/connect'
+import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { changeOf, idsOf } from '../../cdc/test/records.ts'
+import { ask, create, startCluster, startTestWorker } from '../../connect/test/workers.ts'
+import { postgres } from '../src/connector.ts'
+import { commitUntil, connectTo, createDatabase, type Database, startServer } from './databases.ts'
+
+const READER = { 'database.user': 'reader', 'database.password': 'secret' }
+const WHEN_NEEDED = { ...READER, 'snapshot.mode': 'when_needed' }
+const TRUNCATIONS = { ...WHEN_NEEDED, 'skipped.operations': 'none' }
+const ITEMS = 'CREATE TABLE items (id integer PRIMARY KEY); INSERT INTO items VALUES (1), (2)'
+const REPLACE = `DROP TABLE items; ${ITEMS}; DELETE FROM items WHERE id = 1`
+const STALE = 'stay in the topic of public.items'
+
+describe.skipIf(!HAS_SERVERS)('a topic that misses changes', () => {
+  let server: TestServer
+  beforeAll(async () => {
+    server = await startServer('postgres')
+    const admin = await connectTo(server)
+    await admin.query("CREATE USER reader REPLICATION PASSWORD 'secret'")
+    await admin.end()
+  })
+  afterAll(() => server[Symbol.asyncDispose]())
+
+  async function open(): Promise<Database> {
+    const database = await createDatabase(server, 'GRANT CREATE ON SCHEMA public TO reader')
+    await database.sql.query(`GRANT CREATE ON DATABASE ${database.sql.database} TO reader; SET ROLE reader; ${ITEMS}`)
+    return database
+  }
+
+  /** Runs the connector until it streams and its status contains a text. Returns the offsets. */
+  async function runUntil(run: SourceRun, text = ''): Promise<SourceRun['offsets']> {
+    const status = (): string => run.reports.statuses[0] ?? ''
+    await commitUntil(run, () => status().startsWith('reading changes') && status().includes(text))
+    await run.commit()
+    await run.stop()
+    return run.offsets
+  }
+
+  /** Returns an offset in Debezium's format, after which a delete and the slot are lost. */
+  async function debeziumGap({ read, sql }: Database): Promise<SourceRun['offsets']> {
+    const lsn = (await runUntil(await read(READER)))[0]?.sourceOffset['lsn_commit'] ?? null
+    await expect
+      .poll(() => sql.query('SELECT pg_drop_replication_slot(current_database())').then(Boolean, String))
+      .toBe(true)
+    await sql.query('DELETE FROM items WHERE id = 1')
+    return [{ sourcePartition: { server: 't' }, sourceOffset: { lsn, lsn_proc: lsn, lsn_commit: lsn } }]
+  }
+
+  it("gets a snapshot if the task is interrupted while it replaces Debezium's slot", async () => {
+    await using database = await open()
+    const first = await database.read(TRUNCATIONS, { offsets: await debeziumGap(database) })
+    await expect.poll(() => first.reports.statuses[0]).toContain('after the next offset commit')
+    expect(await database.confirmed()).toBeUndefined()
+    await first.commit()
+    await expect.poll(() => database.confirmed()).toBeTruthy()
+    await first.stop()
+    await using second = await database.read(TRUNCATIONS, { offsets: first.offsets })
+    expect((await second.take(2)).map(changeOf)).toEqual([
+      ['t', null],
+      ['r', { id: 2 }],
+    ])
+  })
+
+  it("is reported if somebody has recreated Debezium's slot", async () => {
+    await using database = await open()
+    const offsets = await debeziumGap(database)
+    await database.sql.query("SELECT pg_create_logical_replication_slot(current_database(), 'pgoutput')")
+    const strict = await database.read({ ...READER, 'strict.guards.enable': 'true' }, { offsets })
+    await expect(strict.take(1)).rejects.toThrow(/after Debezium's offset .* may have been recreated/)
+    await strict.stop().catch(() => undefined)
+    await runUntil(await database.read(READER, { offsets }), 'the topic of public.items may lack changes')
+  })
+
+  it('gets the rows of a table that was created while the task was stopped, also with no_data', async () => {
+    await using database = await open()
+    const settings: Properties = { ...READER, 'snapshot.mode': 'no_data' }
+    const offsets = await runUntil(await database.read({ ...settings, 'table.exclude.list': 'public.items' }))
+    await database.sql.query('CREATE TABLE later (id integer PRIMARY KEY); INSERT INTO later VALUES (7)')
+    await using run = await database.read(settings, { offsets })
+    expect(idsOf(await run.take(1, 30_000))).toEqual([7])
+  })
+
+  it('is reported across restarts, until it gets a truncate event', async () => {
+    await using database = await open()
+    let offsets = await runUntil(await database.read(READER))
+    await database.sql.query(REPLACE)
+    offsets = await runUntil(await database.read(READER, { offsets }), STALE)
+    await using run = await database.read(TRUNCATIONS, { offsets })
+    await expect.poll(() => run.reports.statuses[0]).toContain(STALE)
+    await database.sql.query('TRUNCATE items')
+    await commitUntil(run, () => run.offsets.length === 1)
+    await expect.poll(() => run.reports.statuses[0]).not.toContain(STALE)
+  })
+
+  it.each(['runs', 'is stopped'])(
+    'is reported if its table leaves the publication briefly while the task %s',
+    async (state) => {
+      await using database = await open()
+      await database.sql.query('CREATE PUBLICATION dbz_publication FOR TABLE items')
+      let run = await database.read(READER)
+      await expect.poll(() => run.reports.statuses[0]).toMatch(/^reading changes at \S+$/)
+      await run.take(2)
+      const offsets = state === 'runs' ? null : await runUntil(run)
+      await database.sql.query(`ALTER PUBLICATION dbz_publication DROP TABLE items; DELETE FROM items WHERE id = 1;
+      ALTER PUBLICATION dbz_publication ADD TABLE items`)
+      if (offsets !== null) run = await database.read(READER, { offsets })
+      await expect.poll(() => run.reports.statuses[0]).toContain('the topic of public.items may lack changes')
+      await run.stop()
+    },
+  )
+
+  it('is reported until a repair', async () => {
+    await using database = await open()
+    await database.sql.query('CREATE TABLE signals (id varchar(42) PRIMARY KEY, type varchar(32), data text)')
+    await using cluster = await startCluster()
+    const properties = { 'key.converter': 'JsonConverter', 'value.converter': 'JsonConverter' }
+    await using worker = await startTestWorker(cluster, { connectors: [postgres], properties })
+    const signals = { 'connector.class': 'postgres', 'signal.data.collection': 'public.signals' }
+    await create(worker, 'shop', { ...database.properties, ...READER, ...signals })
+    const get = (path: string) => async () => JSON.stringify(await ask(worker, 'GET', `/connectors/shop/${path}`))
+    await expect.poll(get('status'), { interval: 200 }).toContain('reading changes')
+    await database.sql.query(REPLACE)
+    await expect.poll(get('offsets'), { interval: 200 }).toContain('stale_table')
+    const response = await fetch(`${worker.url}/connectors/shop/verify?repair=true`, { method: 'POST' })
+    expect(await response.text()).toContain('"result":"equal"')
+    await expect.poll(get('offsets'), { interval: 200 }).not.toContain('stale_table')
+    await expect.poll(get('status'), { interval: 200 }).not.toContain(STALE)
+  })
+})
