@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import {
   type Properties,
   runSource,
@@ -23,6 +24,8 @@ export function useDatabase(flavour: Flavour, options: readonly string[] = []): 
 }
 
 export class TestDatabase {
+  /** The settings for the user that `createReader` creates. */
+  readonly reader: Properties = { 'database.user': 'least', 'database.password': 'secret' }
   private readonly flavour: Flavour
   private readonly connector: SourceConnector<typeof mysql.config>
   private started: TestServer | null = null
@@ -71,6 +74,29 @@ export class TestDatabase {
     } finally {
       connection.destroy()
     }
+  }
+
+  /**
+   * Purges all binlog files but the last. This can take a while, because the server refuses to purge a file until it
+   * notices that the file's reader has disconnected.
+   */
+  async purgeLogs(): Promise<void> {
+    const names = async (): Promise<readonly unknown[]> =>
+      (await this.run('SHOW BINARY LOGS')).map((log) => log['Log_name'])
+    const last = (await names()).at(-1)
+    const purged = async (): Promise<readonly unknown[]> => {
+      await this.run(`PURGE BINARY LOGS TO '${String(last)}'`)
+      return names()
+    }
+    while ((await purged()).length > 1) await sleep(50)
+  }
+
+  /** Creates a user with only the privileges that the manual lists. */
+  async createReader(): Promise<void> {
+    await this.run(
+      "CREATE USER least IDENTIFIED BY 'secret'",
+      'GRANT SELECT, LOCK TABLES, REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO least',
+    )
   }
 
   /** Drops and recreates a database. */

@@ -7,21 +7,6 @@ import { type Flavour, rowsOf, stateOf, useDatabase } from './databases.ts'
 describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour) => {
   const database = useDatabase(flavour)
 
-  /**
-   * Purges all binlog files but the last. This can take a while, because the server refuses to purge a file until it
-   * notices that the file's reader has disconnected.
-   */
-  async function purgeLogs(): Promise<void> {
-    const names = async (): Promise<readonly unknown[]> =>
-      (await database.run('SHOW BINARY LOGS')).map((log) => log['Log_name'])
-    const last = (await names()).at(-1)
-    const purged = async (): Promise<readonly unknown[]> => {
-      await database.run(`PURGE BINARY LOGS TO '${String(last)}'`)
-      return names()
-    }
-    await expect.poll(purged).toEqual([last])
-  }
-
   it('resumes by GTID where the files have other names, as after a failover', async () => {
     await database.empty('moved')
     await database.run('CREATE TABLE moved.t (id int PRIMARY KEY)', 'INSERT INTO moved.t VALUES (1)')
@@ -66,7 +51,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await first.commit()
     await first.stop()
     await database.run('INSERT INTO purged.t VALUES (3)', 'FLUSH BINARY LOGS', 'INSERT INTO purged.t VALUES (4)')
-    await purgeLogs()
+    await database.purgeLogs()
 
     const second = await database.source('purged', {}, { offsets: first.offsets })
     await expect(second.take(1)).rejects.toThrow(/no longer has the next changes.*snapshot\.mode=when_needed/)

@@ -256,7 +256,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     while (records.at(-1)?.topic !== 'shop.shop.marks') records.push(...(await run.take(1)))
     await other.query(end)
     // The connector must retry the chunk by itself, with no further change to wake it.
-    expect(words([...records.slice(0, -1), ...(await run.take(rest.split('r').length - 1))])).toBe(rest)
+    expect(words([...records.slice(0, -1), ...(await run.take(rest.split(' ').length))])).toBe(rest)
     await expect.poll(() => run.reports.statuses[0]).not.toContain('again')
   })
 

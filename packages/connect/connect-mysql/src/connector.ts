@@ -1,11 +1,13 @@
 import { VERSION } from '@millrace/base'
-import { eventProblems, hasEventKey, compilePattern } from '@millrace/cdc'
+import { capturedNames, eventProblems, hasEventKey, compilePattern, StaleTopics } from '@millrace/cdc'
 import type { ConfigContext, ConfigProblem, SourceConnector } from '@millrace/connect'
 import { parsePosition } from './binlog/position.ts'
 import type { ConnectorName } from './changes/source-info.ts'
 import { CONFIG, type MySqlConfig } from './config.ts'
 import { Database, DRIVER_KEYS, sslOptions } from './server/connection.ts'
 import { serverProblems } from './server/server-state.ts'
+import { replicaProblems, tableProblems } from './server/unlogged-changes.ts'
+import { tableFilter } from './tables/table-filter.ts'
 import { MySqlTask } from './task.ts'
 import { MySqlVerifier } from './verify/verifier.ts'
 
@@ -28,9 +30,10 @@ function connector(name: ConnectorName, aliases: readonly string[]): SourceConne
     hasKey: (key) => hasEventKey(key) || DRIVER_KEYS.includes(key),
     exactlyOnce: () => true,
     endsTransactions: () => true,
-    checkPosition({ sourcePartition: { server, table }, sourceOffset }) {
+    checkPosition({ sourcePartition, sourceOffset }) {
+      const { server, table } = sourcePartition
       if (typeof server !== 'string') throw new Error('A partition of this connector is { "server": TOPIC_PREFIX }.')
-      if (table === undefined) parsePosition(sourceOffset)
+      if (table === undefined && !StaleTopics.isMark(sourcePartition)) parsePosition(sourceOffset)
     },
     validate,
     verifier: (context) => MySqlVerifier.open(name, context),
@@ -60,7 +63,10 @@ async function validate(config: MySqlConfig, { properties }: ConfigContext): Pro
   if (problems.length > 0) return problems
   try {
     await using database = await Database.connect(config, properties)
-    return await serverProblems(database)
+    const settings = await serverProblems(database)
+    if (settings.length > 0 || config['snapshot.mode'] === 'initial_only') return settings
+    const includes = tableFilter(config, capturedNames(config))
+    return [...(await replicaProblems(database)), ...(await tableProblems(database, includes))]
   } catch (error) {
     return [{ key: 'database.hostname', message: `The database cannot be used: ${(error as Error).message}` }]
   }

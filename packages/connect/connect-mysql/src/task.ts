@@ -1,6 +1,21 @@
 import { randomInt } from 'node:crypto'
-import { ChangeEvents, progressFields, readNextChunk, runHeartbeatQuery, type SourceItem } from '@millrace/cdc'
-import { pause, type SourceContext, type SourceMap, type SourceRemoval, type SourceTask } from '@millrace/connect'
+import {
+  AFTER_GAP,
+  ChangeEvents,
+  hasElapsed,
+  progressFields,
+  readNextChunk,
+  runHeartbeatQuery,
+  type SourceItem,
+} from '@millrace/cdc'
+import {
+  checkProblems,
+  pause,
+  type SourceContext,
+  type SourceMap,
+  type SourceRemoval,
+  type SourceTask,
+} from '@millrace/connect'
 import type { Charsets } from './binlog/charsets.ts'
 import { filterCommitted, type RereadBinlog } from './binlog/committed.ts'
 import { dump, type DumpOptions } from './binlog/dump.ts'
@@ -12,7 +27,9 @@ import {
   isWithinSnapshot,
   parsePosition,
   startPosition,
+  withPrepared,
 } from './binlog/position.ts'
+import { PreparedTransactions } from './binlog/prepared.ts'
 import { withTicks } from './binlog/ticks.ts'
 import { ChangeReader, type Items } from './changes/change-reader.ts'
 import type { LogCursor } from './changes/cursor.ts'
@@ -25,6 +42,7 @@ import type { MySqlConfig } from './config.ts'
 import { Database } from './server/connection.ts'
 import { MissingChanges, UnreadableChanges } from './server/errors.ts'
 import { firstPosition, gtidsBefore, readCharsets, usesGtids } from './server/server-state.ts'
+import { replicaProblems } from './server/unlogged-changes.ts'
 import { MySqlChunks } from './snapshot/chunk-source.ts'
 import { Snapshot } from './snapshot/snapshot.ts'
 import type { RowsDeps } from './snapshot/table-rows.ts'
@@ -47,6 +65,9 @@ interface StreamContext {
 /** Random server IDs start here, because lower ones are assigned to replicas by hand. */
 const FIRST_RANDOM_ID = 2 ** 30
 
+/** How often the task checks whether its server has become a replica. */
+const REPLICA_CHECK_MS = 30_000
+
 const WITHOUT_GTIDS =
   'the server has GTIDs but the offset has none, so the connector cannot follow a failover until it reaches a new binlog file: run FLUSH BINARY LOGS when it has caught up'
 
@@ -66,6 +87,9 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
   private position: BinlogPosition | null = null
   /** Where streaming starts after an interrupted snapshot. */
   private since: BinlogPosition | null = null
+  /** Whether changes are missing, and no snapshot has completed since. */
+  private hasGap = false
+  private replicaCheck = { dueMs: 0, status: '' }
   private lastSnapshot: Snapshot | null = null
   /** The offset fields that track an incremental snapshot and the rereads of replaced tables. */
   private progress: SourceMap = {}
@@ -84,7 +108,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     this.events = new ChangeEvents({ config, properties, source: SOURCES[this.connector], log, context })
     this.source = new SourceInfo(this.connector, config['topic.prefix'])
     this.includes = tableFilter(config, this.events)
-    this.warnings = new TableWarnings(log)
+    this.warnings = new TableWarnings(log, this.events.stale)
     // Closing a connection aborts its pending operations.
     signal.addEventListener('abort', () => this.close(), { once: true })
   }
@@ -93,7 +117,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     this.items ??= this.read()
     try {
       const { value, done } = await this.items.next()
-      if (done !== true) return value
+      if (done !== true) return this.events.stale.saveWith(value)
       await untilAborted(this.context.signal)
       return []
     } catch (error) {
@@ -142,6 +166,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
       offsets: await this.context.offsets(),
     })
     this.queries = database
+    await this.events.stale.load(this.context)
     if (this.position === null) yield* this.begin(database)
     if (config['snapshot.mode'] === 'initial_only') return this.context.status('the snapshot is complete')
     for (;;)
@@ -151,6 +176,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
         if (!(error instanceof MissingChanges)) throw error
         if (config['snapshot.mode'] !== 'when_needed') throw lost(error)
         log.warn({ reason: error.message }, 'the next changes are missing: starting a new snapshot')
+        this.hasGap = true
         yield* this.snapshot({ withRows: true })
       }
   }
@@ -163,6 +189,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     const isWithoutRows = ['no_data', 'schema_only', 'recovery', 'schema_only_recovery'].includes(mode)
     if (offset === null || isWithinSnapshot(offset) || mode === 'always') {
       if (offset !== null) this.since ??= wholeTransactions(parsePosition(offset))
+      this.hasGap ||= offset?.[AFTER_GAP] === true
       if (mode === 'never') this.position = await firstPosition(database)
       else yield* this.snapshot({ withRows: !isWithoutRows })
       return
@@ -191,14 +218,16 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     const { since, rereadBinlog } = this
     const schemaChanges = this.schemaChanges()
     const deps = { ...this.rowsDeps(), source, schemaChanges, versions, partition, includes, since, rereadBinlog }
-    const snapshot = new Snapshot(deps)
+    const snapshot = new Snapshot({ ...deps, hasGap: this.hasGap, warnings: this.warnings })
     try {
       yield* snapshot.read(options)
     } catch (error) {
       this.since = snapshot.position ?? since
+      this.hasGap = snapshot.hasGap
       throw error
     }
     this.since = null
+    this.hasGap = false
     this.lastSnapshot = snapshot
     this.position = snapshot.position
     this.progress = {}
@@ -210,14 +239,13 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     const start = this.position as BinlogPosition
     const hasGtids = await usesGtids(database)
     if (hasGtids && start.gtids === null) context.log.warn({ file: start.file }, WITHOUT_GTIDS)
-    const gtids = start.gtids && hasGtids ? gtidSet(start.gtids, database.isMariaDb) : null
-    const options = dumpOptions(config, charsets, config['database.server.id'])
+    await this.checkReplica(database)
     const missing = missingTables(config)
     const reading = `reading changes since position ${start.pos} of ${start.file}`
     const rereads = new Rereads({ ...this.rowsDeps(), includes: this.includes }, this.progress)
     const setStatus = async (activity: string | null = null): Promise<void> => {
-      const notes = `${rereads.takeStatus()}${await missing.status(nameLister(database))}${this.warnings.status}`
-      context.status(`${activity ?? reading}${notes}`)
+      const notes = `${rereads.takeStatus()}${await missing.status(nameLister(database))}${this.warnings.takeStatus()}`
+      context.status(`${activity ?? reading}${notes}${this.replicaCheck.status}`)
     }
     const reader = this.changeReader(database, { charsets, start, rereads, setStatus })
     const chunks = events.signals.path === null ? null : new MySqlChunks({ context, events, database })
@@ -226,9 +254,12 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     }
     await setStatus()
     await readRows()
-    const { isMariaDb } = database
-    const binlog = dump(await this.connect(), { file: start.file, position: start.pos, gtids }, options)
-    const batches = filterCommitted(binlog, { isMariaDb, file: start.file, rereadBinlog: this.rereadBinlog })
+    const prepared = new PreparedTransactions({
+      start,
+      includes: this.includes,
+      reread: (from) => this.transactionsFrom(from, { hasGtids, serverId: null }),
+    })
+    const batches = prepared.defer(this.transactionsFrom(start, { hasGtids, serverId: config['database.server.id'] }))
     for await (const batch of withTicks(batches, () => rereads.waitMs ?? (chunks && chunkWaitMs(reader)))) {
       const { heartbeats } = reader
       for await (const items of reader.read(batch)) {
@@ -237,9 +268,30 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
         yield items
       }
       if (reader.heartbeats > heartbeats) await runHeartbeatQuery(context, (query) => database.run(query))
-      if (missing.isDue || rereads.hasNewStatus) await setStatus()
+      const isCheckDue = hasElapsed(this.replicaCheck.dueMs, REPLICA_CHECK_MS)
+      if (isCheckDue) await this.checkReplica(database)
+      if (isCheckDue || missing.isDue || rereads.hasNewStatus || this.warnings.hasNewStatus) await setStatus()
       await readRows()
     }
+  }
+
+  /** Streams the binlog without the rows that were rolled back. Without a `serverId`, it uses a random one. */
+  private async *transactionsFrom(
+    { file, pos, gtids }: BinlogCoordinates,
+    { hasGtids, serverId }: { readonly hasGtids: boolean; readonly serverId: number | null },
+  ): AsyncGenerator<readonly BinlogEvent[]> {
+    const database = await this.connect()
+    const { isMariaDb } = database
+    const start = { file, position: pos, gtids: gtids && hasGtids ? gtidSet(gtids, isMariaDb) : null }
+    const binlog = dump(database, start, dumpOptions(this.context.config, this.charsets, serverId))
+    yield* filterCommitted(binlog, { isMariaDb, file, rereadBinlog: this.rereadBinlog })
+  }
+
+  /** Repeats a check of the validation, because a failover can turn the server into a replica. */
+  private async checkReplica(database: Database): Promise<void> {
+    const warnings = checkProblems(await replicaProblems(database), this.context.properties)
+    const status = warnings.map((warning) => `; warning: ${warning}`).join('')
+    this.replicaCheck = { dueMs: Date.now() + REPLICA_CHECK_MS, status }
   }
 
   private async gainGtids(cursor: LogCursor): Promise<void> {
@@ -317,8 +369,8 @@ function chunkWaitMs({ snapshot }: ChangeReader): number | null {
 }
 
 /** The position at the start of the partially read transaction. */
-function wholeTransactions({ file, pos, gtids }: BinlogPosition): BinlogPosition {
-  return startPosition(file, pos, gtids)
+function wholeTransactions({ file, pos, gtids, prepared }: BinlogPosition): BinlogPosition {
+  return withPrepared(startPosition(file, pos, gtids), prepared)
 }
 
 function lost(error: MissingChanges): Error {

@@ -18,6 +18,8 @@ const MAX_BYTES = 32 << 20
  * memory than the bytes of a small row. Keep it below V8's argument limit, because the events are spread into one call.
  */
 const MAX_EVENTS = 50_000
+/** Matches the statements that undo the transaction in which they are logged. */
+export const ROLLBACK = /^(?:rollback$|xa rollback\b)/i
 const OTHER: EventData = Object.freeze({ kind: 'other' })
 
 /**
@@ -58,6 +60,7 @@ export async function* filterCommitted(
 }
 
 function beginsTransaction(data: EventData, isMariaDb: boolean): boolean {
+  if (data.kind === 'query') return !isMariaDb && data.sql.startsWith('XA START')
   return data.kind === 'begin' || (isMariaDb && data.kind === 'gtid' && !data.isStandalone)
 }
 
@@ -72,6 +75,7 @@ class Transaction {
   private outcome: Outcome | null = null
   private events: BinlogEvent[] = []
   private released = 0
+  private isBegun = false
 
   constructor(file: string, { header }: BinlogEvent) {
     this.file = file
@@ -112,6 +116,9 @@ class Transaction {
     const { events } = this
     const outcome = this.outcome ?? this.own
     this.events = []
+    if (!this.isBegun && outcome.prepares !== null)
+      events[0] = { ...(events[0] as BinlogEvent), prepares: outcome.prepares }
+    this.isBegun = true
     return events.map((event) => {
       if (event.data.kind !== 'rows') return event
       return outcome.isRolledBack(this.released++) ? { ...event, data: OTHER } : event
@@ -122,6 +129,9 @@ class Transaction {
 /** Which row events were rolled back, by their index in the transaction. */
 class Outcome {
   isDone = false
+  /** The XID, if the transaction has ended with `XA PREPARE`. */
+  prepares: string | null = null
+  private xid: string | null = null
   private rows = 0
   /**
    * The number of row events before each savepoint. The map can grow large, because the binlog does not record
@@ -132,8 +142,10 @@ class Outcome {
 
   add(data: EventData): void {
     if (data.kind === 'rows') this.rows++
-    else if (data.kind === 'commit') this.isDone = true
-    else if (data.kind === 'query') this.applyStatement(data.sql)
+    else if (data.kind === 'commit') {
+      this.isDone = true
+      if (data.isPrepare) this.prepares = this.xid
+    } else if (data.kind === 'query') this.applyStatement(data.sql)
   }
 
   isRolledBack(row: number): boolean {
@@ -141,7 +153,8 @@ class Outcome {
   }
 
   private applyStatement(sql: string): void {
-    if (/^rollback$/i.test(sql)) {
+    this.xid ??= /^XA END (\S+)/.exec(sql)?.[1] ?? null
+    if (ROLLBACK.test(sql)) {
       this.rolledBack.push({ from: 0, to: this.rows })
       this.isDone = true
       return

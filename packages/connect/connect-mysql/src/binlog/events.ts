@@ -47,7 +47,12 @@ export type EventData =
       readonly isWithoutEffect?: boolean
     }
   | { readonly kind: 'begin'; readonly thread: number | null }
-  | { readonly kind: 'commit' }
+  | {
+      readonly kind: 'commit'
+      /** Whether the transaction is only prepared, and a later `XA COMMIT` or `XA ROLLBACK` decides its outcome. */
+      readonly isPrepare?: true
+      readonly xa?: XaChange
+    }
   | {
       readonly kind: 'query'
       readonly thread: number
@@ -66,9 +71,17 @@ export type EventData =
   | { readonly kind: 'incident' }
   | { readonly kind: 'other' }
 
+/** Tells whether rows of an XA transaction are held back from now on. `PreparedTransactions` adds it to an event. */
+export interface XaChange {
+  readonly xid: string
+  readonly isPrepared: boolean
+}
+
 export interface BinlogEvent {
   readonly header: EventHeader
   readonly data: EventData
+  /** The XID, on the first event of a transaction that ends with `XA PREPARE`. `filterCommitted` sets it. */
+  readonly prepares?: string
 }
 
 const HEADER_BYTES = 19
@@ -137,9 +150,10 @@ export class EventDecoder {
         return { kind: 'rotate', position, file: reader.text(reader.remaining) }
       }
       case 16:
-      // The end of an XA transaction's rows: `XA PREPARE`.
-      case 38:
         return { kind: 'commit' }
+      case 38:
+        // The first byte tells `XA PREPARE` from `XA COMMIT … ONE PHASE`.
+        return reader.u8() === 0 ? { kind: 'commit', isPrepare: true } : { kind: 'commit' }
       case 19:
         return this.readTable(reader)
       case 26:

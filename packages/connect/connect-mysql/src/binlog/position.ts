@@ -1,3 +1,4 @@
+import { getOrInsert } from '@millrace/base'
 import type { SourceMap } from '@millrace/connect'
 import { type GtidSet, MariaDbGtidSet, MySqlGtidSet } from './gtid-set.ts'
 
@@ -21,6 +22,13 @@ export interface BinlogPosition {
    * on every server. Older offsets lack it.
    */
   readonly rows?: number
+  /** The prepared XA transactions whose rows are not delivered yet, oldest first. Absent if there are none. */
+  readonly prepared?: readonly PreparedTransaction[]
+}
+
+/** An XA transaction, with the position before its rows. */
+export interface PreparedTransaction extends Pick<BinlogPosition, 'file' | 'pos' | 'gtids'> {
+  readonly xid: string
 }
 
 /** The position of the first event in a file. */
@@ -28,6 +36,10 @@ export const FIRST_POSITION = 4
 
 export function startPosition(file: string, pos: number, gtids: string | null): BinlogPosition {
   return { file, pos, gtids, gtid: null, event: 0, row: 0 }
+}
+
+export function withPrepared(position: BinlogPosition, prepared: BinlogPosition['prepared']): BinlogPosition {
+  return prepared === undefined || prepared.length === 0 ? position : { ...position, prepared }
 }
 
 export function gtidSet(text: string, isMariaDb: boolean): GtidSet {
@@ -40,7 +52,25 @@ export interface Origin {
   readonly seconds: number
 }
 
-export function toOffset(position: BinlogPosition, { serverId, seconds }: Origin): SourceMap {
+/** The serialized lists of prepared transactions, cached because many rows share each. */
+const PREPARED_TEXTS = new WeakMap<object, string>()
+
+/**
+ * Converts a position to an offset. While XA transactions are prepared, Debezium's fields point before the oldest of
+ * them. Debezium and earlier releases ignore the other fields, so they repeat rows instead of losing the prepared ones.
+ */
+export function toOffset(position: BinlogPosition, origin: Origin): SourceMap {
+  const { prepared } = position
+  if (prepared?.[0] === undefined) return positionFields(position, origin)
+  const { file, pos, gtids } = prepared[0]
+  return {
+    ...positionFields(startPosition(file, pos, gtids), origin),
+    xa_position: JSON.stringify(positionFields(position, origin)),
+    xa_prepared: getOrInsert(PREPARED_TEXTS, prepared, () => JSON.stringify(prepared)),
+  }
+}
+
+function positionFields(position: BinlogPosition, { serverId, seconds }: Origin): SourceMap {
   const { file, pos, gtids, gtid, event, row, rows } = position
   return {
     ts_sec: seconds,
@@ -56,6 +86,14 @@ export function toOffset(position: BinlogPosition, { serverId, seconds }: Origin
 
 /** Parses an offset written by this connector or by Debezium. Throws for any other format. */
 export function parsePosition(offset: SourceMap): BinlogPosition {
+  const position = parseFields(offset)
+  const prepared = JSON.parse(String(offset['xa_prepared'] ?? '[]')) as readonly PreparedTransaction[]
+  // The XA fields do not apply to an offset that an operator has moved.
+  if ((['file', 'pos', 'gtids'] as const).some((key) => prepared[0]?.[key] !== position[key])) return position
+  return { ...parseFields(JSON.parse(String(offset['xa_position'])) as SourceMap), prepared }
+}
+
+function parseFields(offset: SourceMap): BinlogPosition {
   const { file, gtids = null, gtid = null } = offset
   const whole = (key: string, min: number): number => {
     const value = Number(offset[key] ?? 0)

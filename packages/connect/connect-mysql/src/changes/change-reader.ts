@@ -10,7 +10,8 @@ import {
   type SourceItem,
 } from '@millrace/cdc'
 import type { Logger, SourceMap, SourceRecord, SourceRemoval } from '@millrace/connect'
-import type { BinlogEvent, EventData, EventHeader } from '../binlog/events.ts'
+import { ROLLBACK } from '../binlog/committed.ts'
+import type { BinlogEvent, EventData, EventHeader, XaChange } from '../binlog/events.ts'
 import { type BinlogPosition, FIRST_POSITION, toOffset, type Origin } from '../binlog/position.ts'
 import { readRows, type RowsEvent } from '../binlog/rows.ts'
 import { UnreadableChanges } from '../server/errors.ts'
@@ -95,7 +96,7 @@ export class ChangeReader {
     this.tables = new LoggedTables(deps)
     this.sessions = new SessionSettings(deps)
     this.includesSource = createFilter(included, excluded)
-    this.snapshot = new IncrementalSnapshot(deps.progress, deps.log)
+    this.snapshot = new IncrementalSnapshot(deps.progress, deps.log, deps.events.stale)
     this.noted = start
     this.origin = { serverId: 0, seconds: Math.floor(Date.now() / 1000) }
     this.offset = this.offsetWith(progressFields(deps.progress))
@@ -117,7 +118,7 @@ export class ChangeReader {
       if (data.kind === 'rows' && this.signals(data.rows) !== null) await this.applySignals(data.rows, header)
       else if (data.kind === 'rows') yield* this.rows(data.rows, header)
       else if (data.kind !== 'query') await this.other(header, data)
-      else if (this.cursor.isWithinTransaction && /^rollback$/i.test(data.sql)) this.commit(header)
+      else if (this.cursor.isWithinTransaction && ROLLBACK.test(data.sql)) this.commit(header)
       // `XA START` begins a transaction, just like `BEGIN`.
       else if (!this.cursor.isWithinTransaction && /^xa start\b/i.test(data.sql)) this.begin(header)
       else yield* this.query(header, data)
@@ -206,7 +207,7 @@ export class ChangeReader {
         this.commitInfo = { ...this.commitInfo, thread: data.thread }
         return this.begin(header)
       case 'commit':
-        return this.commit(header)
+        return this.commit(header, data.xa)
       case 'table':
         // Look up the table as of this event, because its CREATE statement may be in the same transaction.
         await this.tables.describe(data, () => ({ file: cursor.file, pos: header.end, gtids: cursor.gtidsAfter() }))
@@ -233,11 +234,11 @@ export class ChangeReader {
     if (!cursor.isResumed) this.items.push(...records)
   }
 
-  private commit(header: EventHeader): void {
+  private commit(header: EventHeader, xa?: XaChange): void {
     const { cursor, deps } = this
     const hasChanges = cursor.position.event > 0
     const wasWithin = cursor.isWithinTransaction
-    cursor.commit(header.end)
+    cursor.commit(header.end, xa)
     this.hasExactTime = false
     const isNumbered = wasWithin && deps.config['provide.transaction.metadata']
     if (!hasChanges && !isNumbered) return

@@ -1,5 +1,6 @@
+import type { XaChange } from '../binlog/events.ts'
 import type { GtidSet } from '../binlog/gtid-set.ts'
-import { type BinlogPosition, gtidSet, startPosition } from '../binlog/position.ts'
+import { type BinlogPosition, gtidSet, startPosition, withPrepared } from '../binlog/position.ts'
 
 /**
  * How much of a transaction was already delivered, in one of two forms:
@@ -45,7 +46,7 @@ export class LogCursor {
     this.isMariaDb = isMariaDb
     this.done = start.gtids === null ? null : gtidSet(start.gtids, isMariaDb)
     this.partial = start.event > 0 ? start : null
-    this.base = startPosition(start.file, start.pos, start.gtids)
+    this.base = withPrepared(startPosition(start.file, start.pos, start.gtids), start.prepared)
   }
 
   get isWithinTransaction(): boolean {
@@ -83,7 +84,7 @@ export class LogCursor {
   }
 
   rotate(file: string, pos: number): void {
-    this.base = startPosition(file, pos, this.base.gtids)
+    this.base = withPrepared(startPosition(file, pos, this.base.gtids), this.base.prepared)
   }
 
   /** Starts tracking GTIDs, from this set. */
@@ -132,22 +133,29 @@ export class LogCursor {
   }
 
   /** Completes a transaction or a standalone statement. */
-  commit(pos: number): void {
+  commit(pos: number, xa?: XaChange): void {
+    const prepared = xa === undefined ? this.base.prepared : this.preparedAfter(xa)
     if (this.gtid !== null) this.done?.add(this.gtid)
     // On MariaDB, a Debezium offset can have an event count that started at a standalone statement. Discard that count,
     // because it does not apply to the next transaction.
     if (this.partial?.gtid === null) this.partial = null
-    this.base = startPosition(this.base.file, pos, this.done?.toString() ?? null)
+    this.base = withPrepared(startPosition(this.base.file, pos, this.done?.toString() ?? null), prepared)
     this.position = this.base
     this.gtid = null
     this.event = null
     this.skipped = NOTHING
   }
 
+  private preparedAfter({ xid, isPrepared }: XaChange): BinlogPosition['prepared'] {
+    const { file, pos, gtids, prepared = [] } = this.base
+    const others = prepared.filter((other) => other.xid !== xid)
+    return isPrepared ? [...others, { xid, file, pos, gtids }] : others
+  }
+
   /** Advances the position over events outside of transactions. */
   advance(pos: number): void {
     if (this.event !== null || this.gtid !== null || pos === 0) return
-    this.base = startPosition(this.base.file, pos, this.base.gtids)
+    this.base = withPrepared(startPosition(this.base.file, pos, this.base.gtids), this.base.prepared)
     if (this.partial === null) this.position = this.base
   }
 }

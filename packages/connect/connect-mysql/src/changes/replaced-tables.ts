@@ -110,11 +110,17 @@ export class ReplacedTables {
     // of the read, which MySQL reports only under a lock.
     const isLocked = !catalog.isMariaDb && withRows && isKeyless
     await using view = await openView(this.deps, { tables: (database) => readTables(database, path), isLocked })
-    const isCovered = await this.storeColumns(change, { view, coordinates: cause.coordinates, withRows })
+    const { isCovered, isUnreadable } = await this.storeColumns(change, {
+      view,
+      coordinates: cause.coordinates,
+      withRows,
+    })
     // Also truncate before repeating an interrupted read of a keyless table. Without keys, the rows would be
     // duplicated.
     if (truncates || (withRows && isKeyless && change.isRepeated))
       yield this.truncation(path, change.shape ?? view.tables[0]?.shape ?? versions.known(path), cause)
+    // Warn only now, because a truncate event clears the table's warnings.
+    if (isUnreadable) this.deps.warnings.add('merged', path)
     if (!withRows && !(isCovered && snapshotFilter(context.config, events)(change))) return
     if (!isBlocking && view.tables[0]?.shape.key.length !== 0) {
       rereads.request(path)
@@ -130,9 +136,9 @@ export class ReplacedTables {
   /**
    * Stores the table's columns as the transaction `view` sees them.
    *
-   * The rows in `view` already reflect the table's changes from `coordinates` up to `view.position`. Returns true if
-   * streaming must skip those changes, for either of two reasons:
-   * - Their columns are unknown, so they cannot be decoded.
+   * The rows in `view` already reflect the table's changes from `coordinates` up to `view.position`. `isCovered` is
+   * true if streaming must skip those changes, for either of two reasons:
+   * - Their columns are unknown, so they cannot be decoded (`isUnreadable`).
    * - The table has no key, so consumers could not detect duplicates.
    */
   private async storeColumns(
@@ -142,16 +148,15 @@ export class ReplacedTables {
       coordinates,
       withRows,
     }: { readonly view: View; readonly coordinates: BinlogCoordinates; readonly withRows: boolean },
-  ): Promise<boolean> {
-    const { versions, warnings } = this.deps
+  ): Promise<{ readonly isCovered: boolean; readonly isUnreadable: boolean }> {
+    const { versions } = this.deps
     const shape = view.tables[0]?.shape ?? null
     const preview = known === null ? await lookAhead(path, { from: coordinates, to: view.position }, this.deps) : null
     const isUnreadable = preview !== null && preview.isChanged && preview.hasNamelessRows
     if (preview !== null && shape !== null) versions.add(path, shape, preview.isChanged ? view.position : coordinates)
-    if (isUnreadable) warnings.add('merged', path)
     const isCovered = isUnreadable || (withRows && shape?.key.length === 0)
     if (isCovered) versions.cover(path, shape, { from: coordinates, to: view.position })
-    return isCovered
+    return { isCovered, isUnreadable }
   }
 
   private truncation(path: Path, shape: CapturedTable['shape'] | null, cause: Cause): readonly SourceRecord[] {

@@ -1,3 +1,4 @@
+import type { StaleTopics } from '@millrace/cdc'
 import type { Logger } from '@millrace/connect'
 import type { Path } from '../statements/alter-table.ts'
 
@@ -7,6 +8,10 @@ const WARNINGS = {
   partition:
     'a partition was dropped or emptied, and its rows stay in the topic, because skipped.operations skips truncate events',
   unread: 'the rows of a replaced table are not read, because snapshot.include.collection.list excludes it',
+  gap: 'changes are missing, and deleted rows may stay in the topic, because skipped.operations skips truncate events',
+  missed: 'changes are missing, and the new snapshot does not read all rows; run millrace connector verify --repair',
+  prepared:
+    'the snapshot lacks the changes of XA transactions that stayed prepared; run millrace connector verify --repair when they have ended',
   merged:
     'changes of a new table were skipped up to a snapshot of its rows, because their columns are unknown without binlog_row_metadata=FULL',
 }
@@ -16,27 +21,36 @@ const MAX_NAMES = 10
 
 /**
  * Warns when a topic does not reflect everything that happened to its table. Warnings are logged, and stay in the task
- * status until the task stops.
+ * status until a truncate event or a repair corrects the topic.
  */
 export class TableWarnings {
   private readonly log: Logger
-  private readonly tables = new Map<keyof typeof WARNINGS, readonly string[]>()
+  private readonly stale: StaleTopics
+  private shownVersion = 0
 
-  constructor(log: Logger) {
+  constructor(log: Logger, stale: StaleTopics) {
     this.log = log
+    this.stale = stale
   }
 
-  /** A suffix for the task status; empty without warnings. */
-  get status(): string {
-    const names = (all: readonly string[]): string =>
-      `${all.slice(-MAX_NAMES).join(', ')}${all.length > MAX_NAMES ? ' and others, see the log' : ''}`
-    return Array.from(this.tables, ([kind, all]) => `; ${WARNINGS[kind]}: ${names(all)}`).join('')
+  get hasNewStatus(): boolean {
+    return this.stale.version !== this.shownVersion
+  }
+
+  /** Returns a suffix for the task status; empty without warnings. */
+  takeStatus(): string {
+    this.shownVersion = this.stale.version
+    const parts = Object.entries(WARNINGS).map(([kind, text]) => {
+      const all = this.stale.tables(kind)
+      const more = all.length > MAX_NAMES ? ' and others, see the offsets' : ''
+      return all.length === 0 ? '' : `; ${text}: ${all.slice(-MAX_NAMES).join(', ')}${more}`
+    })
+    return parts.join('')
   }
 
   add(kind: keyof typeof WARNINGS, path: Path): void {
     const table = path.join('.')
     this.log.warn({ table }, WARNINGS[kind])
-    const others = (this.tables.get(kind) ?? []).filter((name) => name !== table)
-    this.tables.set(kind, [...others.slice(-MAX_NAMES), table])
+    this.stale.add(table, kind)
   }
 }

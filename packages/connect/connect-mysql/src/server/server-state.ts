@@ -60,10 +60,12 @@ interface LogStatus {
   readonly File: string
   readonly Position: number
   readonly Executed_Gtid_Set?: string
+  readonly Binlog_Do_DB?: string
+  readonly Binlog_Ignore_DB?: string
 }
 
 /** Reads the binlog status. MySQL 8.4 renamed the statement, so this falls back to the old name on older servers. */
-async function logStatus(database: Database): Promise<LogStatus> {
+export async function logStatus(database: Database): Promise<LogStatus> {
   const rows = await database.rows<LogStatus>('SHOW BINARY LOG STATUS').catch((error: unknown) => {
     if ((error as { readonly code?: string }).code !== 'ER_PARSE_ERROR') throw error
     return database.rows<LogStatus>('SHOW MASTER STATUS')

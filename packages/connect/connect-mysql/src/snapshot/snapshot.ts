@@ -1,9 +1,11 @@
 import { isRetriable } from '@millrace/base'
 import {
+  AFTER_GAP,
   asTransaction,
   inSnapshotOrder,
   type MarkedRow,
   MarkedRows,
+  selectOverride,
   snapshotFilter,
   type SourceItem,
 } from '@millrace/cdc'
@@ -14,10 +16,11 @@ import type { Items } from '../changes/change-reader.ts'
 import { findSwaps } from '../changes/look-ahead.ts'
 import type { SchemaChanges } from '../changes/schema-changes.ts'
 import type { CommitInfo, SourceInfo } from '../changes/source-info.ts'
+import type { TableWarnings } from '../changes/table-warnings.ts'
 import type { Database } from '../server/connection.ts'
 import { firstPosition, loggedEnd } from '../server/server-state.ts'
 import type { Path } from '../statements/alter-table.ts'
-import type { CapturedTable } from '../tables/captured-table.ts'
+import { type CapturedTable, capturedTable } from '../tables/captured-table.ts'
 import { readTables, type CurrentTable } from '../tables/catalog.ts'
 import type { BinlogCoordinates } from '../tables/schema-history.ts'
 import type { TableVersions } from '../tables/versions.ts'
@@ -37,7 +40,12 @@ export interface SnapshotDeps extends RowsDeps {
    * The start position of an earlier, interrupted snapshot, from which streaming must begin. Null if there was none.
    */
   readonly since: BinlogPosition | null
+  /** Whether the topics have missed changes, and so may still contain deleted rows. */
+  readonly hasGap: boolean
+  readonly warnings: TableWarnings
 }
+
+type Truncation = Omit<MarkedRow<CapturedTable>, 'row'> & { readonly row: null }
 
 const SECOND = 1_000_000
 
@@ -48,6 +56,8 @@ const SECOND = 1_000_000
 export class Snapshot {
   /** Where streaming starts; null until the snapshot has begun. */
   position: BinlogPosition | null = null
+  /** Whether changes are missing, before this snapshot or since an interrupted one. */
+  hasGap: boolean
   /** The position in the binlog at which the snapshot sees the rows. */
   private seen!: BinlogPosition
   private readonly deps: SnapshotDeps
@@ -60,6 +70,7 @@ export class Snapshot {
 
   constructor(deps: SnapshotDeps) {
     this.deps = deps
+    this.hasGap = deps.hasGap
   }
 
   /** Runs the snapshot. If `withRows` is false, it only stores the table structures. */
@@ -74,16 +85,21 @@ export class Snapshot {
     this.seen = view.position
     const position = await this.start(this.deps.catalog)
     this.position = position
+    this.hasGap ||= this.deps.since !== null && position !== this.deps.since
     if (position === this.seen) versions.skipStatements()
     versions.endAt(this.seen)
     const sourceOffset = toOffset(position, { serverId: 0, seconds: Math.floor(this.commitInfo.micros / SECOND) })
-    this.offset = { ...sourceOffset, snapshot: 'INITIAL' }
+    this.offset = { ...sourceOffset, snapshot: 'INITIAL', ...(this.hasGap && { [AFTER_GAP]: true }) }
     for (const { path, shape } of tables) versions.add(path, shape, this.seen)
     // Store the position and table structures before any rows, because the next snapshot needs them after a crash.
     yield [...versions.changes(), { sourcePartition: partition, sourceOffset: this.offset, endsTransaction: true }]
     if (this.deps.schemaChanges !== null)
       yield asTransaction(await this.statements(database, tables, this.deps.schemaChanges))
-    if (withRows) yield* this.tables(database, tables.filter(snapshotFilter(context.config, events)))
+    const read = withRows ? tables.filter(snapshotFilter(context.config, events)) : []
+    if (this.hasGap) yield* this.truncations(tables, new Set(read))
+    if (view.lacksPrepared && position === this.seen)
+      for (const { path } of read) this.deps.warnings.add('prepared', path)
+    if (withRows) yield* this.tables(database, read)
     if (context.config['snapshot.mode'] === 'initial_only') await this.failIfTablesMissed()
     yield [{ sourcePartition: partition, sourceOffset, endsTransaction: true }]
     context.log.info({ tables: tables.length, rows: this.marked.count, position: sourceOffset }, 'snapshot done')
@@ -147,7 +163,7 @@ export class Snapshot {
   private async start(database: Database): Promise<BinlogPosition> {
     const { since, context } = this.deps
     if (since === null || !isReached(since, this.seen)) return this.seen
-    if (isReached(await firstPosition(database), since)) return since
+    if (isReached(await firstPosition(database), since.prepared?.[0] ?? since)) return since
     context.log.warn({ since }, 'the server no longer has the changes since the last snapshot, including deletes')
     return this.seen
   }
@@ -156,6 +172,29 @@ export class Snapshot {
     const { context, includes } = this.deps
     const tables = (await readTables(database)).filter(({ path }) => includes(path))
     return inSnapshotOrder(tables, context.config)
+  }
+
+  /**
+   * Empties the topics of the tables that the snapshot reads completely, and warns about the others. All truncate
+   * events precede all rows, because a sink's foreign keys may cascade them. They are in reverse order, because
+   * `table.include.list` usually names parents first.
+   */
+  private *truncations(
+    tables: readonly CurrentTable[],
+    read: ReadonlySet<CurrentTable>,
+  ): Generator<readonly SourceItem[]> {
+    const { context, events, warnings } = this.deps
+    const { config, properties } = context
+    for (const table of tables.toReversed()) {
+      const { path, shape } = table
+      if (events.signals.has(path)) continue
+      if (!read.has(table) || selectOverride(properties, path) !== null) warnings.add('missed', path)
+      else if (config['skipped.operations'].includes('t')) warnings.add('gap', path)
+      else
+        yield asTransaction(
+          this.records({ table: capturedTable(path, shape, { config, events }), row: null, mark: 'true' }),
+        )
+    }
   }
 
   private async *tables(database: Database, tables: readonly CurrentTable[]): Items {
@@ -168,14 +207,15 @@ export class Snapshot {
     yield asTransaction(this.records(this.marked.end()))
   }
 
-  private records(row: MarkedRow<CapturedTable> | null): readonly SourceRecord[] {
+  private records(row: MarkedRow<CapturedTable> | Truncation | null): readonly SourceRecord[] {
     if (row === null) return []
     const { events, partition, source } = this.deps
     const { file, pos } = this.seen
     const position = { sourcePartition: partition, sourceOffset: this.offset }
     const { path } = row.table
     const coordinates = { path, snapshot: row.mark, serverId: 0, file, pos, row: 0 }
-    const change = { operation: 'r', before: null, after: row.row, previousOffset: position.sourceOffset } as const
+    const operation = row.row === null ? 't' : 'r'
+    const change = { operation, before: null, after: row.row, previousOffset: position.sourceOffset } as const
     try {
       return row.table.events.records({ ...change, ...position, source: source.at(this.commitInfo, coordinates) })
     } catch (error) {

@@ -28,6 +28,8 @@ export interface View extends AsyncDisposable {
   readonly position: BinlogPosition
   /** The table structures at the view's position. */
   readonly tables: readonly CurrentTable[]
+  /** Whether XA transactions were still prepared, so that their rows are before the position but not in the view. */
+  readonly lacksPrepared: boolean
 }
 
 /** The maximum number of attempts to open a view without locks while tables are being altered. */
@@ -55,10 +57,11 @@ export async function openView({ context, connect }: ViewDeps, options: ViewOpti
     const prepared = waitsForPrepared ? await preparedTransactions(database) : []
     const tables = await options.tables(database)
     if (before === null || isDeepStrictEqual(before, tables) || attempt === MAX_ATTEMPTS) {
-      if (prepared.length > 0) context.log.warn({ prepared }, PREPARED)
+      const lacksPrepared = prepared.length > 0
+      if (lacksPrepared) context.log.warn({ prepared }, PREPARED)
       if (mode !== 'extended') await lock?.release()
       const kept = stack.move()
-      return { database, position, tables, [Symbol.asyncDispose]: () => kept.disposeAsync() }
+      return { database, position, tables, lacksPrepared, [Symbol.asyncDispose]: () => kept.disposeAsync() }
     }
     await database.run('ROLLBACK')
     before = tables

@@ -5,7 +5,10 @@ import type { Path } from '../statements/alter-table.ts'
 import { IS_USER_TABLE, isSystem } from './catalog.ts'
 
 /** Whether a table is captured. System tables never are. */
-export function tableFilter(config: MySqlConfig, events: ChangeEvents): (path: Path) => boolean {
+export function tableFilter(
+  config: MySqlConfig,
+  events: Pick<ChangeEvents, 'includes' | 'signals'>,
+): (path: Path) => boolean {
   const includesDatabase = createFilter(config['database.include.list'], config['database.exclude.list'])
   return (path) => !isSystem(path) && events.includes(path) && (includesDatabase(path[0]) || events.signals.has(path))
 }
