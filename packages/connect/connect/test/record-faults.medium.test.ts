@@ -43,6 +43,7 @@ describe.each(['AvroConverter', 'JsonSchemaConverter', 'ProtobufConverter'])('a 
         worker: {},
         registries: { value: { url, retries: 0 } },
       }),
+      { properties, log: LOG },
     )
     const schema = { type: 'struct', name: 'Order', fields: [{ name: 'id', schema: STRING }] } as const
     const record = { topic: 'orders', value: { schema, value: { id: 'a' } }, sourcePartition: {}, sourceOffset: {} }

@@ -17,6 +17,7 @@ import { defaultMark, withLegacyDefault } from './avro-legacy-defaults.ts'
 import { avroFieldNames, avroTypeName } from './avro-names.ts'
 import { isUnionSchema, RECURSIVE, unionSchema } from './avro-unions.ts'
 import { DataError } from './data-error.ts'
+import { withoutNegativeScale } from './decimal.ts'
 import { LongNumber } from './long-numbers.ts'
 import { encodeValue } from './json-values.ts'
 
@@ -113,7 +114,7 @@ function plainAvro(schema: Schema, names: NamingContext): AvroSchema {
     const { name: _, ...struct } = schema
     return plainAvro(struct, names)
   }
-  const { type, name, version, doc, parameters } = withAvroScale(schema)
+  const { type, name, version, doc, parameters } = withoutNegativeScale(schema)
   const more = {
     ...((type === 'int8' || type === 'int16') && { 'connect.type': type }),
     ...(version !== undefined && { 'connect.version': version }),
@@ -130,12 +131,6 @@ function plainAvro(schema: Schema, names: NamingContext): AvroSchema {
   if (type === 'array') return { type: 'array', items: optionalAvro(schema.values as Schema, names), ...more }
   if (type === 'map') return toAvroMap(schema, more, names)
   return Object.keys(more).length === 0 ? TO_AVRO[type] : { type: TO_AVRO[type], ...more }
-}
-
-/** Avro has no negative scales, so such decimals are written with scale 0. */
-function withAvroScale(schema: Schema): Schema {
-  const isNegative = schema.name === DECIMAL && Number(schema.parameters?.['scale']) < 0
-  return isNegative ? { ...schema, parameters: { ...schema.parameters, scale: '0' } } : schema
 }
 
 function toAvroRecord(schema: Schema, more: object, names: NamingContext): AvroSchema {
@@ -229,7 +224,7 @@ function defaultJson(schema: Schema, value: unknown, names: NamingContext): unkn
       return Object.fromEntries(entries.map(([key, one]) => [key, part(values, one)]))
     return entries.map(([key, one]) => ({ key: part(keys, key), value: part(values, one) }))
   }
-  const json = parseToWrite(encodeValue(withAvroScale(schema), value))
+  const json = parseToWrite(encodeValue(withoutNegativeScale(schema), value))
   return type === 'bytes' ? Buffer.from(json as string, 'base64').toString('latin1') : json
 }
 

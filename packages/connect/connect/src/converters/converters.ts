@@ -131,6 +131,7 @@ function preservingNull(converter: Converter): Converter {
   return {
     encode: (topic, data) => (isNull(data) ? null : converter.encode(topic, data)),
     decode: (topic, bytes, headers) => converter.decode(topic, bytes, headers),
+    nullProblem: (field) => converter.nullProblem?.(field) ?? null,
   }
 }
 

@@ -20,6 +20,14 @@ export function decimalScale({ parameters }: Schema): number {
   return requireScale(scale)
 }
 
+/** Avro and Parquet have no negative scales. Such a decimal gets scale 0, and a digit for each trailing zero. */
+export function withoutNegativeScale(schema: Schema): Schema {
+  const { scale, 'connect.decimal.precision': digits } = schema.parameters ?? {}
+  if (schema.name !== DECIMAL || !(Number(scale) < 0)) return schema
+  const precision = digits !== undefined && { 'connect.decimal.precision': String(Number(digits) - Number(scale)) }
+  return { ...schema, parameters: { ...schema.parameters, scale: '0', ...precision } }
+}
+
 /** Parses an integer. Its length is limited, because parsing takes superlinear time. */
 export function parseInteger(digits: string): bigint {
   if (digits.length > MAX_DIGITS + 1) throw tooLongError()

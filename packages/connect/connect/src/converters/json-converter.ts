@@ -1,7 +1,7 @@
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import { type Data, NOTHING } from '../record.ts'
 import type { Schema } from '../schema.ts'
-import type { Converter, Encoded } from './converter.ts'
+import { defaultProblem, type Converter, type Encoded } from './converter.ts'
 import { DataError } from './data-error.ts'
 import { schemaFromJson, schemaJson } from './json-schema.ts'
 import { parseExactly } from './long-numbers.ts'
@@ -68,6 +68,10 @@ export class JsonConverter implements Converter {
     const payload = encodeValue(schema, value, this.options)
     if (!this.hasSchemas) return payload
     return `${PREFIX}${schema === null ? 'null' : schemaJson(schema)}${MIDDLE}${payload}}`
+  }
+
+  nullProblem(field: Schema): string | null {
+    return this.options.nullIsDefault ? defaultProblem(field, 'replace.null.with.default=false') : null
   }
 
   decode(_topic: string, bytes: Uint8Array | null): Data {

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import { type Data, isNull, NOTHING } from '../record.ts'
 import type { Schema } from '../schema.ts'
-import type { Converter, Encoded } from './converter.ts'
+import { defaultProblem, type Converter, type Encoded } from './converter.ts'
 import { DataError } from './data-error.ts'
 import { jsonDocument } from './json-documents.ts'
 import { ANY_JSON } from './json-schema-names.ts'
@@ -69,6 +69,10 @@ export class JsonSchemaConverter implements Converter {
     writePrefix(bytes, id)
     bytes.write(text, PREFIX_BYTES)
     return bytes
+  }
+
+  nullProblem(field: Schema): string | null {
+    return this.options.nullIsDefault ? defaultProblem(field) : null
   }
 
   async decode(_topic: string, bytes: Uint8Array | null, headers: readonly RecordHeader[] = []): Promise<Data> {

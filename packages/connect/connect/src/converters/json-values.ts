@@ -3,7 +3,7 @@ import { doubleJson, floatJson, numberJson, textJson } from '@millrace/schema-mo
 import { type NullOptions, orDefault, type Schema } from '../schema.ts'
 import { DataError, withFieldName } from './data-error.ts'
 import { decimalBytes, decimalText, isDecimal, decimalScale, parseInteger } from './decimal.ts'
-import { LongNumber } from './long-numbers.ts'
+import { fitsDouble, isLongNumber, LongNumber, roundNumbers, withAllDigits } from './long-numbers.ts'
 
 export interface ValueOptions extends NullOptions {
   /** Whether decimals are written as numbers instead of Base64 bytes. */
@@ -161,6 +161,10 @@ function hasTextKeys(keys: Schema | undefined): boolean {
 
 /** Serializes a schemaless value as JSON. */
 export function anyJson(value: unknown): string {
+  return partJson(withAllDigits(value))
+}
+
+function partJson(value: unknown): string {
   switch (typeof value) {
     case 'string':
       return textJson(value)
@@ -174,9 +178,10 @@ export function anyJson(value: unknown): string {
     case 'object':
       if (value === null) return 'null'
       if (value instanceof Uint8Array) return `"${base64(value)}"`
-      if (Array.isArray(value)) return `[${value.map(anyJson).join()}]`
+      if (Array.isArray(value)) return `[${value.map(partJson).join()}]`
+      if (isLongNumber(value)) return value.text
       return `{${toEntries(value)
-        .map(([name, one]) => `${textJson(String(name))}:${anyJson(one)}`)
+        .map(([name, one]) => `${textJson(String(name))}:${partJson(one)}`)
         .join()}}`
     default:
       throw new DataError(`a ${typeof value} cannot be written as JSON`)
@@ -272,15 +277,26 @@ function mapDecoder({ keys, values }: Schema, options: ValueOptions): Decoder {
 
 /** Converts schemaless JSON to a value. Large integers become `bigint`, and long fractions are rounded. */
 function anyValue(json: unknown): unknown {
+  const found = { hasLongFraction: false }
+  const value = exactValue(json, found)
+  return found.hasLongFraction ? roundNumbers(value) : value
+}
+
+function exactValue(json: unknown, found: { hasLongFraction: boolean }): unknown {
+  if (typeof json !== 'object') return json
   if (json instanceof LongNumber) {
+    if (!json.isWhole && !fitsDouble(json.text)) {
+      found.hasLongFraction = true
+      return json
+    }
     const number = Number(json.text)
     // Use `bigint` only outside the safe integer range. The same number must always get the same JavaScript type,
     // because source partitions are compared by value.
     return json.isWhole && !Number.isSafeInteger(number) ? parseInteger(json.text) : number
   }
-  if (Array.isArray(json)) return json.map(anyValue)
+  if (Array.isArray(json)) return json.map((item) => exactValue(item, found))
   if (!isRecordObject(json)) return json
-  for (const name of Object.keys(json)) json[name] = anyValue(json[name])
+  for (const name of Object.keys(json)) json[name] = exactValue(json[name], found)
   return json
 }
 

@@ -19,10 +19,10 @@ import type Protobuf from 'protobufjs'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import { type Data, isNull, NOTHING } from '../record.ts'
 import type { Schema } from '../schema.ts'
-import type { Converter, Encoded } from './converter.ts'
+import { defaultProblem, type Converter, type Encoded } from './converter.ts'
 import { DataError } from './data-error.ts'
 import { type Reader, type ReadOptions, rootReader } from './protobuf-reader.ts'
-import { buildProto, type ProtoText } from './protobuf-schema.ts'
+import { buildProto, isScalar, type ProtoText } from './protobuf-schema.ts'
 import { messageWriter } from './protobuf-writer.ts'
 import { type ConvertedKey, inferSchema, REGISTRY_CONFIG, SchemaIds, type WrittenSchema } from './schema-ids.ts'
 import { SchemaCache } from './schema-cache.ts'
@@ -105,6 +105,15 @@ export class ProtobufConverter implements Converter {
     const encode =
       this.encoders.get(known, topic) ?? (await this.encoders.load(known, topic, () => this.encoder(known, topic)))
     return encode(value)
+  }
+
+  nullProblem(field: Schema): string | null {
+    const { config } = this
+    if (field.type === 'array' || field.type === 'map')
+      return 'A null list or map becomes an empty one. Use another converter than Protobuf.'
+    if (isScalar(field) && !config['optional.for.nullables'] && !config['wrapper.for.nullables'])
+      return 'A null becomes 0, false or an empty value. Set optional.for.nullables=true on the converter.'
+    return config['ignore.default.for.nullables'] ? null : defaultProblem(field)
   }
 
   async decode(_topic: string, bytes: Uint8Array | null, headers: readonly RecordHeader[] = []): Promise<Data> {

@@ -145,8 +145,7 @@ class ProtoWriter {
       return `repeated ${this.fieldType(name, schema.values as Schema, scope)} ${name}`
     }
     const type = this.fieldType(name, schema, scope)
-    const isPlain = schema.type !== 'struct' && LOGICAL[schema.name ?? ''] === undefined
-    if (schema.optional !== true || !isPlain || oneof !== null) return `${type} ${name}`
+    if (schema.optional !== true || !isScalar(schema) || oneof !== null) return `${type} ${name}`
     const wrapper = this.settings.wrapperForNullables ? WRAPPERS[type] : undefined
     if (wrapper === undefined) return `${this.settings.optionalForNullables ? 'optional ' : ''}${type} ${name}`
     this.imports.add('google/protobuf/wrappers.proto')
@@ -212,6 +211,11 @@ class ProtoWriter {
     const texts = given.map(([key, value]) => `{ key: ${JSON.stringify(key)}, value: ${JSON.stringify(value)} }`)
     return ` [(confluent.field_meta) = { params: [${texts.join(', ')}] }]`
   }
+}
+
+/** Whether a single value is written without a message of its own. */
+export function isScalar({ type, name = '' }: Schema): boolean {
+  return type !== 'struct' && LOGICAL[name] === undefined
 }
 
 /** Returns the schema that determines a field's options. For an array, that is the element schema. */

@@ -15,14 +15,22 @@ interface LogicalMessage {
 
 interface Long {
   toNumber(): number
+  toString(): string
 }
 
 const timestamp: LogicalMessage = {
   name: TIMESTAMP,
   schema: { type: 'int64', name: TIMESTAMP, version: 1 },
-  read: ({ seconds, nanos }: { readonly seconds: Long | number; readonly nanos: number }) =>
-    (typeof seconds === 'number' ? seconds : seconds.toNumber()) * 1_000 + Math.floor(nanos / 1e6),
+  read: ({ seconds, nanos }: { readonly seconds: Long | number; readonly nanos: number }) => {
+    const rest = Math.floor(nanos / 1e6)
+    const ms = (typeof seconds === 'number' ? seconds : seconds.toNumber()) * 1_000 + rest
+    return Number.isSafeInteger(ms) ? ms : BigInt(seconds.toString()) * 1_000n + BigInt(rest)
+  },
   write: (value) => {
+    if (typeof value === 'bigint') {
+      const rest = ((value % 1_000n) + 1_000n) % 1_000n
+      return { seconds: String((value - rest) / 1_000n), nanos: Number(rest) * 1e6 }
+    }
     const ms = toNumber(value, TIMESTAMP)
     const seconds = Math.floor(ms / 1_000)
     return { seconds, nanos: (ms - seconds * 1_000) * 1e6 }
@@ -41,7 +49,7 @@ const date: LogicalMessage = {
   write: (value) => {
     const day = new Date(toNumber(value, DATE) * DAY_MS)
     if (Number.isNaN(day.getTime()))
-      throw new DataError(`${describeValue(value)} is not a day that Protobuf's Date can hold`)
+      throw new DataError(`${describeValue(value)} is not a day that Protobuf's Date can hold. Use another converter.`)
     return { year: day.getUTCFullYear(), month: day.getUTCMonth() + 1, day: day.getUTCDate() }
   },
 }
@@ -60,7 +68,7 @@ const time: LogicalMessage = {
     ((hours * 60 + minutes) * 60 + seconds) * 1_000 + Math.floor(nanos / 1e6),
   write: (value) => {
     const ms = toNumber(value, TIME)
-    const [hours, minutes, seconds] = [3_600_000, 60_000, 1_000].map((unit) => Math.floor(ms / unit))
+    const [hours, minutes, seconds] = [3_600_000, 60_000, 1_000].map((unit) => Math.trunc(ms / unit))
     return { hours, minutes: minutes! % 60, seconds: seconds! % 60, nanos: (ms % 1_000) * 1e6 }
   },
 }

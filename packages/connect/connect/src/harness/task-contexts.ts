@@ -5,6 +5,7 @@ import { COMMON_KEYS } from '../settings/common-keys.ts'
 import { validConfig } from '../settings/config-values.ts'
 import { checkProblems } from '../settings/guards.ts'
 import { ErrorHandling } from '../tasks/error-handling.ts'
+import { taskStatus } from '../tasks/task-status.ts'
 
 /** Options of the harness. */
 export interface HarnessOptions {
@@ -63,15 +64,16 @@ export class TaskContexts<Keys extends ConfigKeys> implements TaskReports {
   }
 
   private context(properties: Properties, task: number): TaskContext<ConfigOf<Keys>> {
+    const log = logger(this.options.log ?? (() => undefined))
     return {
       config: validConfig(this.connector.config, properties),
       properties,
       connector: this.connector.name,
       task,
-      log: logger(this.options.log ?? (() => undefined)),
+      log,
       signal: this.signal,
       bufferBytes: this.options.bufferBytes ?? 16 << 20,
-      status: (text) => void (this.statuses[task] = text),
+      ...taskStatus((text) => void (this.statuses[task] = text), log),
       gauge: (name, value) => void this.gauges.set(name, value),
       requestTaskConfigs: () => void this.taskConfigRequests++,
     }

@@ -1,5 +1,7 @@
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import type { ConfigProblem, Properties } from '../connector.ts'
+import { restoreDigits, withAllDigits, withDigitsAsText } from '../converters/long-numbers.ts'
+import type { Data } from '../record.ts'
 import { parseConfig } from '../settings/config-values.ts'
 import { cast } from './cast.ts'
 import { extractField, flatten, hoistField, replaceField, setSchemaMetadata, valueToKey } from './fields.ts'
@@ -156,7 +158,28 @@ export function transformed<R extends Parameters<Transform>[0]>(transforms: read
   let at: R | null = record
   for (const transform of transforms) {
     if (at === null) return null
-    at = transform(at)
+    const next: R | null = transform(at)
+    if (next !== null && (hasRounded(at.value) || hasRounded(at.key))) keepDigits(transform, at, next)
+    at = next
   }
   return at
+}
+
+function hasRounded({ schema, value }: Data): boolean {
+  return schema === null && !Object.is(withAllDigits(value), value)
+}
+
+/** Finds where a transformation has moved rounded numbers, by repeating it with their digits as text. */
+function keepDigits<R extends Parameters<Transform>[0]>(transform: Transform, record: R, next: R): void {
+  const withTexts = (data: Data): Data =>
+    hasRounded(data) ? { schema: null, value: withDigitsAsText(data.value) } : data
+  let traced: R | null
+  try {
+    traced = transform({ ...record, key: withTexts(record.key), value: withTexts(record.value) })
+  } catch {
+    // The transformation computes with the number, so its result is based on the double.
+    return
+  }
+  restoreDigits(next.key.value, traced?.key.value)
+  restoreDigits(next.value.value, traced?.value.value)
 }

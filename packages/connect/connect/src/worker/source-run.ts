@@ -95,7 +95,7 @@ export class SourceRun<Keys extends ConfigKeys> {
    * record.
    */
   private async checkSchema(lastError: Error): Promise<void> {
-    const conversion = new SourceConversion(this.createConversionDeps())
+    const conversion = new SourceConversion(this.createConversionDeps(), this.context)
     const denial = await withGracePeriod(() => conversion.recheck(lastError), {
       signal: this.deps.stopController.signal,
       graceMs: 0,
@@ -166,7 +166,7 @@ export class SourceRun<Keys extends ConfigKeys> {
       offsets,
       budget,
       errors: conversion.errors,
-      conversion: new SourceConversion(conversion),
+      conversion: new SourceConversion(conversion, this.context),
       signal,
       mayWrite,
       topic: (name) => creation.prepare(name),

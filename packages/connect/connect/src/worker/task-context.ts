@@ -10,6 +10,7 @@ import type { OffsetStore } from '../state/offset-store.ts'
 import type { StatusStore } from '../state/status-store.ts'
 import type { ErrorCounts } from '../tasks/error-handling.ts'
 import type { MemoryBudget } from '../tasks/memory-budget.ts'
+import { taskStatus } from '../tasks/task-status.ts'
 import type { Connections, ConnectorConnection } from '../connections.ts'
 
 /** What all tasks of a worker share. */
@@ -60,6 +61,7 @@ export class WorkerContext<Config> implements TaskContext<Config> {
   readonly log: Logger
   readonly signal: AbortSignal
   readonly status: TaskContext<Config>['status']
+  readonly warn: (text: string) => void
   readonly gauge: TaskContext<Config>['gauge']
   readonly requestTaskConfigs: TaskContext<Config>['requestTaskConfigs']
   private readonly budget: MemoryBudget
@@ -75,7 +77,9 @@ export class WorkerContext<Config> implements TaskContext<Config> {
     this.task = task
     this.log = log
     this.signal = stopController.signal
-    this.status = report.status
+    const { status, warn } = taskStatus(report.status, log)
+    this.status = status
+    this.warn = warn
     this.gauge = report.gauge
     this.requestTaskConfigs = report.requestTaskConfigs
   }
