@@ -1,12 +1,14 @@
-import type {
-  ConfigProblem,
-  Logger,
-  Properties,
-  Schema,
-  SourceContext,
-  SourceMap,
-  SourcePosition,
-  SourceRecord,
+import {
+  type ConfigProblem,
+  type Logger,
+  type Properties,
+  type Schema,
+  type SourceContext,
+  type SourceMap,
+  type SourcePosition,
+  type SourceRecord,
+  type LossContext,
+  Losses,
 } from '@millrace/connect'
 import { ColumnRules, isRule } from './column-rules.ts'
 import { type EventConfig, SELECT_OVERRIDES } from './config.ts'
@@ -30,7 +32,7 @@ export interface EventOptions {
    * The task context, which decides whether to skip a change that cannot be converted. If there is no context,
    * conversion errors are always thrown.
    */
-  readonly context?: Pick<SourceContext<unknown>, 'reject'>
+  readonly context?: Pick<SourceContext<unknown>, 'reject'> & LossContext
 }
 
 /** Converts database changes to Debezium change events. Each task has one instance. */
@@ -67,6 +69,7 @@ export class ChangeEvents {
       hasTombstones: config['tombstones.on.delete'],
       transactions: config['provide.transaction.metadata'] ? new Transactions(transactionTopic) : null,
       clock: new Clock(),
+      losses: options.context && Losses.of(options.context),
     }
   }
 

@@ -1,4 +1,12 @@
-import { type Data, type Header, NOTHING, type Schema, type SourceRecord } from '@millrace/connect'
+import {
+  type Data,
+  type Header,
+  NOTHING,
+  type Schema,
+  type SourceRecord,
+  type Losses,
+  type ReportLoss,
+} from '@millrace/connect'
 import { adjustFieldName, adjustSchemaName, topicName, type Pattern } from './names.ts'
 import { isSame, type CapturedColumn, rowMaker } from './rows.ts'
 import { envelopeSchema, struct } from './schemas.ts'
@@ -28,6 +36,7 @@ export interface EventSettings {
   readonly hasTombstones: boolean
   readonly transactions: Transactions | null
   readonly clock: Clock
+  readonly losses: Losses | undefined
 }
 
 /** Converts the changes of one table version to records. Its schemas are built once. */
@@ -84,6 +93,11 @@ export class TableEvents {
     if (this.hasNewKey(before, after)) return this.primaryKeyUpdate(this.buildKey(before), key, change)
     if (this.settings.config['skip.messages.without.change'] && this.isUnchanged(before, after)) return []
     return this.event('u', key, change)
+  }
+
+  /** Returns the reporter for a column's inexact values, if the column appears in the records of a task. */
+  lossReporter(column: string): ReportLoss | undefined {
+    return this.columns.has(column) ? this.settings.losses?.reporter(`${this.name}.${column}`) : undefined
   }
 
   private schemaName(end: string): string {

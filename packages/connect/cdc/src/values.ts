@@ -1,10 +1,21 @@
-import { DATE, DECIMAL, decimalBytes, type Schema, STRING, TIME, TIMESTAMP } from '@millrace/connect'
+import {
+  calendarDate,
+  DATE,
+  DECIMAL,
+  decimalBytes,
+  isoYear,
+  type ReportLoss,
+  type Schema,
+  STRING,
+  TIME,
+  TIMESTAMP,
+} from '@millrace/connect'
 import type { EventConfig } from './config.ts'
 
 /** How the values of a database type convert to record values. The schema is that of a NOT NULL column. */
 export interface ValueType<Raw> {
   readonly schema: Schema
-  readonly convert: (raw: Raw) => unknown
+  readonly convert: (raw: Raw, report?: ReportLoss) => unknown
 }
 
 function logical(type: Schema['type'], name: string, parameters?: Readonly<Record<string, string>>): Schema {
@@ -70,7 +81,8 @@ export function binaryType(mode: EventConfig['binary.handling.mode']): ValueType
 type TimeMode = EventConfig['time.precision.mode']
 
 const DEBEZIUM = 'io.debezium.time'
-const DAY_MS = 86_400_000
+const DAY_MICROS = 86_400_000_000
+const LOST_MICROS = 'A time loses its microseconds. Set time.precision.mode=microseconds.'
 
 /** Converts dates that are given as days since the epoch. */
 export function dateType(mode: TimeMode): ValueType<number> {
@@ -81,14 +93,21 @@ export function dateType(mode: TimeMode): ValueType<number> {
 
 /** Times of day, given as microseconds. `digits` is the column's fractional seconds precision. */
 export function timeType(mode: TimeMode, digits: number): ValueType<number> {
-  if (mode === 'isostring')
-    return { schema: logical('string', `${DEBEZIUM}.IsoTime`), convert: (micros) => `${isoTime(micros)}Z` }
+  if (mode === 'isostring') return { schema: logical('string', `${DEBEZIUM}.IsoTime`), convert: isoTimeOfDay }
   if (mode === 'nanoseconds')
     return { schema: logical('int64', `${DEBEZIUM}.NanoTime`), convert: (micros) => micros * 1000 }
-  const inMillis = (micros: number): number => Math.floor(micros / 1000)
+  const inMillis = (micros: number, report?: ReportLoss): number => {
+    if (micros % 1000 !== 0) report?.(LOST_MICROS)
+    return Math.floor(micros / 1000)
+  }
   if (mode === 'connect') return { schema: logical('int32', TIME), convert: inMillis }
   if (mode === 'adaptive' && digits <= 3) return { schema: logical('int32', `${DEBEZIUM}.Time`), convert: inMillis }
   return { schema: logical('int64', `${DEBEZIUM}.MicroTime`), convert: (micros) => micros }
+}
+
+function isoTimeOfDay(micros: number, report?: ReportLoss): string {
+  if (micros === DAY_MICROS) report?.('The time 24:00 becomes 00:00. Set time.precision.mode=microseconds.')
+  return `${isoTime(micros)}Z`
 }
 
 /**
@@ -101,16 +120,18 @@ export function timestampType(mode: TimeMode, digits: number): ValueType<number 
   if (mode === 'nanoseconds')
     return {
       schema: logical('int64', `${DEBEZIUM}.NanoTimestamp`),
-      convert: (micros) => withinLong(BigInt(micros) * 1000n),
+      convert: (micros, report) => withinLong(BigInt(micros) * 1000n, report),
     }
-  const inMillis = (micros: number | bigint): number | bigint =>
-    typeof micros === 'number' ? Math.floor(micros / 1000) : narrowInteger(floorDiv(micros, 1000n))
+  const inMillis = (micros: number | bigint, report?: ReportLoss): number | bigint => {
+    if (digits > 3 && (typeof micros === 'number' ? micros % 1000 !== 0 : micros % 1000n !== 0n)) report?.(LOST_MICROS)
+    return typeof micros === 'number' ? Math.floor(micros / 1000) : narrowInteger(floorDiv(micros, 1000n))
+  }
   if (mode === 'connect') return { schema: logical('int64', TIMESTAMP), convert: inMillis }
   if (mode.startsWith('adaptive') && digits <= 3)
     return { schema: logical('int64', `${DEBEZIUM}.Timestamp`), convert: inMillis }
   return {
     schema: logical('int64', `${DEBEZIUM}.MicroTimestamp`),
-    convert: (micros) => (typeof micros === 'number' ? micros : withinLong(micros)),
+    convert: (micros, report) => (typeof micros === 'number' ? micros : withinLong(micros, report)),
   }
 }
 
@@ -123,29 +144,20 @@ export function narrowInteger(value: bigint): number | bigint {
 const LONG = 2n ** 63n
 
 /** Clamps a value to 64 bits, because databases support timestamps beyond that range. */
-function withinLong(value: bigint): bigint {
-  return value >= LONG ? LONG - 1n : value < -LONG ? -LONG : value
+function withinLong(value: bigint, report?: ReportLoss): bigint {
+  if (value < LONG - 1n && value > -LONG) return value
+  report?.('A timestamp beyond 64 bits becomes infinity. Set time.precision.mode=isostring.')
+  return value > 0 ? LONG - 1n : -LONG
 }
 
 function floorDiv(value: bigint, by: bigint): bigint {
   return (value - (((value % by) + by) % by)) / by
 }
 
-/**
- * Formats days since the epoch as an ISO 8601 date, in which the year before 1 is 0. PostgreSQL allows years beyond
- * 275760, the limit of `Date`. The calendar repeats every 400 years, so the date is shifted into range by whole cycles,
- * and the year is corrected afterwards.
- */
 function isoDate(days: number): string {
-  const eras = Math.floor(days / ERA_DAYS)
-  const date = new Date((days - eras * ERA_DAYS) * DAY_MS)
-  const year = date.getUTCFullYear() + eras * 400
-  const digits = String(Math.abs(year)).padStart(4, '0')
-  const sign = year < 0 ? '-' : year > 9999 ? '+' : ''
-  return `${sign}${digits}${date.toISOString().slice(4, 10)}`
+  const { year, rest } = calendarDate(days)
+  return isoYear(year) + rest
 }
-
-const ERA_DAYS = 146_097
 
 /** Formats an ISO 8601 time of day, with only as many fractional digits as needed. */
 function isoTime(micros: number): string {

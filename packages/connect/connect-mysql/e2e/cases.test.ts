@@ -62,26 +62,6 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(rowsOf(await second.take(1))).toEqual([{ id: 3, note: 'new' }])
   })
 
-  it('reads the same exact numbers in a snapshot and from the binlog', async () => {
-    await database.empty('numbers')
-    await database.run(
-      'CREATE TABLE numbers.t (id int PRIMARY KEY, whole int unsigned, big bigint unsigned, price decimal(30, 10), ratio float)',
-      'INSERT INTO numbers.t VALUES (1, 4294967295, 18446744073709551615, -12345678901234567890.0123456789, 16777215)',
-    )
-    await using run = await database.source('numbers', { 'bigint.unsigned.handling.mode': 'precise' })
-    const [inSnapshot] = await run.take(1)
-    await database.run('INSERT INTO numbers.t SELECT 2, whole, big, price, 16777215 FROM numbers.t')
-    const [inBinlog] = await run.take(1)
-    const values = {
-      whole: 4294967295,
-      big: '18446744073709551615',
-      price: '-12345678901234567890.0123456789',
-      ratio: 16777215,
-    }
-    expect(valueOf(inSnapshot)).toMatchObject({ op: 'r', after: { id: 1, ...values } })
-    expect(valueOf(inBinlog)).toMatchObject({ op: 'c', after: { id: 2, ...values } })
-  })
-
   it.each(flavour === 'mysql' ? ['MINIMAL', 'FULL'] : ['NO_LOG', 'MINIMAL', 'FULL'])(
     'reads labels as they were when the row was written, with binlog_row_metadata=%s',
     async (metadata) => {

@@ -1,11 +1,10 @@
+import { parseArray, parseHstore } from '@millrace/connect'
 import { describe, expect, it } from 'vitest'
 import {
   parseDateTime,
-  parseArray,
   intervalMicros,
   intervalText,
   parseEpochMicros,
-  parseHstore,
   readBits,
   readInteger,
   zonedTime,
@@ -46,14 +45,14 @@ describe("PostgreSQL's text formats", () => {
   })
 
   it('have intervals with months of average length, or exactly', () => {
-    expect(['P1M-1D', 'P178000000Y', 'PT-0.000001S'].map(intervalMicros)).toEqual([
+    expect(['P1M-1D', 'P178000000Y', 'PT-0.000001S'].map((text) => intervalMicros(text))).toEqual([
       2_543_400_000_000,
       2n ** 63n - 1n,
       -1,
     ])
     expect(intervalText('P-1Y-2M3DT-4H-5M-6.789S')).toBe('P-1Y-2M3DT-4H-5M-6.789S')
     expect(intervalText('PT0S')).toBe('P0Y0M0DT0H0M0S')
-    expect(['infinity', '-infinity'].map(intervalMicros)).toEqual([2n ** 63n - 1n, -(2n ** 63n)])
+    expect(['infinity', '-infinity'].map((text) => intervalMicros(text))).toEqual([2n ** 63n - 1n, -(2n ** 63n)])
     expect(intervalText('-infinity')).toBe('-infinity')
   })
 

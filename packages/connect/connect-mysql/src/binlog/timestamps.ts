@@ -1,16 +1,19 @@
 import { narrowInteger } from '@millrace/cdc'
+import { epochDays, isValidDate } from '@millrace/connect'
 
 const DAY_MS = 86_400_000
 
-/** Days since the epoch. Null for dates with a zero month or day, which only MySQL allows. */
-export function toEpochDays(year: number, month: number, day: number): number | null {
-  if (month === 0 || day === 0) return null
-  // `Date.UTC` would map the years 0 to 99 to the 20th century.
-  return new Date(0).setUTCFullYear(year, month - 1, day) / DAY_MS
+/** Stands for a date that does not exist, such as 0000-00-00, which only MySQL allows. */
+export const INVALID_DATE = Symbol('invalid date')
+export type InvalidDate = typeof INVALID_DATE
+
+export function toEpochDays(year: number, month: number, day: number): number | InvalidDate {
+  return isValidDate(year, month, day) ? epochDays(year, month, day) : INVALID_DATE
 }
 
 /** Returns microseconds since the epoch, as a `bigint` if they exceed the safe integer range. */
-export function toEpochMicros(days: number, microsOfDay: number): number | bigint {
+export function toEpochMicros(days: number | InvalidDate, microsOfDay: number): number | bigint | InvalidDate {
+  if (days === INVALID_DATE) return days
   const sum = days * DAY_MS * 1000 + microsOfDay
   if (Number.isSafeInteger(sum)) return sum
   return narrowInteger(BigInt(days * DAY_MS) * 1000n + BigInt(microsOfDay))

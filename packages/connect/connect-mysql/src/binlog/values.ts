@@ -3,7 +3,7 @@ import type { Decode } from './charsets.ts'
 import { decompressColumn } from './compression.ts'
 import { decimalReader } from './decimal.ts'
 import { jsonText, readJson } from './json.ts'
-import { toEpochDays, toEpochMicros, timeToMicros } from './timestamps.ts'
+import { INVALID_DATE, type InvalidDate, toEpochDays, toEpochMicros, timeToMicros } from './timestamps.ts'
 import { type MappedColumn, TYPE } from './table-map.ts'
 
 /**
@@ -99,16 +99,16 @@ function timeReader(type: number, meta: number): ValueReader {
       return (from) => {
         const seconds = from.uintBe(4)
         const micros = fraction(from, meta)
-        return seconds === 0 && micros === 0 ? null : seconds * 1_000_000 + micros
+        return seconds === 0 && micros === 0 ? INVALID_DATE : seconds * 1_000_000 + micros
       }
     case TYPE.oldTimestamp:
-      return (from) => from.u32() * 1_000_000 || null
+      return (from) => from.u32() * 1_000_000 || INVALID_DATE
     case TYPE.oldDatetime:
       return (from) => {
         const digits = String(from.u64()).padStart(14, '0')
         const [year = 0, month = 0, day = 0, ...time] = (digits.match(/^\d{4}|\d\d/g) ?? []).map(Number)
         const days = toEpochDays(year, month, day)
-        return days === null ? null : toEpochMicros(days, timeToMicros(time[0] ?? 0, time[1] ?? 0, time[2] ?? 0))
+        return toEpochMicros(days, timeToMicros(time[0] ?? 0, time[1] ?? 0, time[2] ?? 0))
       }
     case TYPE.oldTime:
       return (from) => {
@@ -134,11 +134,10 @@ function fraction(from: ByteReader, digits: number): number {
  * Unpacks a DATETIME. From the highest bit down, it has the sign, 17 bits for year and month, then day, hour, minute
  * and second.
  */
-function packedDatetime(packed: number, micros: number): number | bigint | null {
+function packedDatetime(packed: number, micros: number): number | bigint | InvalidDate {
   const low = packed % 2 ** 22
   const months = Math.floor(packed / 2 ** 22) - 2 ** 17
   const days = toEpochDays(Math.floor(months / 13), months % 13, low >> 17)
-  if (days === null) return null
   return toEpochMicros(days, timeToMicros((low >> 12) & 31, (low >> 6) & 63, low & 63) + micros)
 }
 

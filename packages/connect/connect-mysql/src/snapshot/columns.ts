@@ -1,3 +1,4 @@
+import { exactFloatSql } from '@millrace/connect'
 import { quotedName } from '../tables/catalog.ts'
 import type { ColumnShape } from '../tables/shape.ts'
 
@@ -9,7 +10,7 @@ export function selectList(columns: readonly ColumnShape[]): string {
   return columns
     .map(({ name, type }) => {
       const column = quotedName([name])
-      return /^float/i.test(type) ? `${column} + 0E0 AS ${column}` : column
+      return /^float/i.test(type) ? `${exactFloatSql(column)} AS ${column}` : column
     })
     .join()
 }

@@ -79,7 +79,14 @@ async function* heldRows(
   let bytes = 0
   for await (const cells of database.stream(`SELECT ${selectList(now.shape.columns)} FROM ${from}`)) {
     const raw = cells.map((cell, column) => (cell === null ? null : table.values[column]?.parse(cell)))
-    batch.push({ table, row: toRow(table, raw) })
+    try {
+      batch.push({ table, row: toRow(table, raw) })
+    } catch (error) {
+      events.failed(error, {
+        sourcePartition: { server: context.config['topic.prefix'] },
+        sourceOffset: { table: path.join('.') },
+      })
+    }
     for (const cell of cells) bytes += cell?.length ?? 0
     if (batch.length < BATCH && bytes < BATCH_BYTES) continue
     yield batch

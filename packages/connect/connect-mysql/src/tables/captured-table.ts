@@ -1,4 +1,5 @@
 import type { ChangeEvents, Operation, Row, TableEvents } from '@millrace/cdc'
+import { columnError, type ReportLoss } from '@millrace/connect'
 import type { Charsets } from '../binlog/charsets.ts'
 import { formatUuid } from '../binlog/events.ts'
 import type { RowChange, RowReader, RowValues } from '../binlog/rows.ts'
@@ -16,6 +17,8 @@ export interface CapturedTable {
   readonly shape: TableShape
   readonly events: TableEvents
   readonly values: readonly ColumnValues[]
+  /** The reporter for each column's inexact values. */
+  readonly reporters: readonly (ReportLoss | undefined)[]
 }
 
 export function capturedTable(
@@ -25,15 +28,20 @@ export function capturedTable(
 ): CapturedTable {
   const values = shape.columns.map((column) => columnValues(column, config))
   const table = { path, columns: values.map(({ column }) => column), key: shape.key }
-  return { path, shape, events: events.table(table), values }
+  const own = events.table(table)
+  return { path, shape, events: own, values, reporters: shape.columns.map(({ name }) => own.lossReporter(name)) }
 }
 
 /** Converts a row's values, in column order, to a record row. */
-export function toRow({ values }: CapturedTable, raw: RowValues): Row {
+export function toRow({ path, values, reporters }: CapturedTable, raw: RowValues): Row {
   const row: Record<string, unknown> = {}
   for (let at = 0; at < values.length; at++) {
     const { column, convert } = values[at] as ColumnValues
-    row[column.name] = convert(raw[at])
+    try {
+      row[column.name] = convert(raw[at], reporters[at])
+    } catch (error) {
+      throw columnError(`${path.join('.')}.${column.name}`, error)
+    }
   }
   return row
 }

@@ -9,7 +9,8 @@ import {
   timeType,
   type ValueType,
 } from '@millrace/cdc'
-import { type Schema, STRING } from '@millrace/connect'
+import { type ReportLoss, type Schema, STRING } from '@millrace/connect'
+import { INVALID_DATE } from '../binlog/timestamps.ts'
 import type { MySqlConfig } from '../config.ts'
 import { hasBinaryDefault, normalizeDefault } from './defaults.ts'
 import { geometryType, vectorType } from './geometry.ts'
@@ -23,7 +24,7 @@ export interface ColumnValues {
   /** Parses a value from a query result into the same form that a `ValueReader` returns for the binlog. */
   readonly parse: (text: Buffer) => unknown
   /** Builds the record value from what `parse` or a `ValueReader` returns. */
-  readonly convert: (raw: unknown) => unknown
+  readonly convert: (raw: unknown, report?: ReportLoss) => unknown
 }
 
 /** Marks a value that is in neither the before image nor the after image of a change. */
@@ -40,7 +41,11 @@ export function columnValues(shape: ColumnShape, config: MySqlConfig): ColumnVal
   const { schema: plain, convert } = valueType(type, config) as ValueType<unknown>
   const parse = textParser(type)
   const typed: Schema = Object.freeze({ ...plain, ...(shape.isOptional && { optional: true }) })
-  const toValue = (raw: unknown): unknown => (raw === null ? null : convert(raw))
+  const toValue = (raw: unknown, report?: ReportLoss): unknown => {
+    if (raw !== INVALID_DATE) return raw === null ? null : convert(raw, report)
+    report?.('An invalid date, such as 0000-00-00, becomes null or the default. Replace it with NULL or a valid date.')
+    return null
+  }
   const byDefault = defaultValue(type, shape.default, (text) => toValue(parse(text)))
   const hasDefault = byDefault !== undefined && (byDefault !== null || !shape.isOptional)
   const schema = hasDefault ? Object.freeze({ ...typed, default: byDefault ?? zeroValue(typed) }) : typed
@@ -49,9 +54,9 @@ export function columnValues(shape: ColumnShape, config: MySqlConfig): ColumnVal
   return {
     column: { name: shape.name, schema, type: describeType(type) },
     parse,
-    convert: (raw) => {
+    convert: (raw, report) => {
       if (raw === UNAVAILABLE) return placeholder(schema, config)
-      return raw === undefined ? undefined : (toValue(raw) ?? missing)
+      return raw === undefined ? undefined : (toValue(raw, report) ?? missing)
     },
   }
 }
@@ -146,16 +151,26 @@ function timeValueType({ name, sizes }: SqlType, config: MySqlConfig): ValueType
       return { schema: logical('int32', 'time.Year'), convert: isAdjusted ? adjustYear : same }
     case 'date': {
       const { schema, convert } = dateType(mode)
-      return { schema, convert: isAdjusted ? (days: number) => convert(adjustDays(days)) : convert }
+      return { schema, convert: isAdjusted ? (days: number, report) => convert(adjustDays(days, report)) : convert }
     }
     case 'datetime': {
       const { schema, convert } = timestampType(mode, digits)
-      return { schema, convert: isAdjusted ? (micros: number | bigint) => convert(adjustMicros(micros)) : convert }
+      return {
+        schema,
+        convert: isAdjusted
+          ? (micros: number | bigint, report) => convert(adjustMicros(micros, report), report)
+          : convert,
+      }
     }
     case 'time': {
       const { schema, convert } = timeType(mode, digits)
       const isOfDay = mode === 'connect' || mode === 'isostring'
-      return { schema, convert: (micros: number) => (isOfDay && !isWithinDay(micros) ? null : convert(micros)) }
+      const ofDay = (micros: number, report?: ReportLoss): unknown => {
+        if (isWithinDay(micros)) return convert(micros, report)
+        report?.('A time outside of one day becomes null or the default. Set time.precision.mode=microseconds.')
+        return null
+      }
+      return { schema, convert: isOfDay ? ofDay : convert }
     }
     case 'timestamp':
       return {
@@ -190,7 +205,11 @@ function unsignedBigint(config: MySqlConfig): ValueType<number | bigint> {
   }
   return {
     schema: Object.freeze({ type: 'int64' }),
-    convert: (raw) => (typeof raw === 'bigint' ? BigInt.asIntN(64, raw) : raw),
+    convert: (raw, report) => {
+      if (typeof raw !== 'bigint' || raw < 2n ** 63n) return raw
+      report?.('A number from 2^63 up becomes negative. Set bigint.unsigned.handling.mode=precise.')
+      return BigInt.asIntN(64, raw)
+    },
   }
 }
 
@@ -218,20 +237,21 @@ const FIRST_DAY_OF_YEAR_100 = -683_003
 /**
  * Implements `enable.time.adjuster`: maps two-digit years, which applications write by mistake, to the range 1970–2069.
  */
-function adjustYear(year: number): number {
+function adjustYear(year: number, report?: ReportLoss): number {
   if (year >= 100) return year
+  report?.('A year below 100 is moved to between 1970 and 2069. Set enable.time.adjuster=false.')
   return year < 70 ? year + 2000 : year + 1900
 }
 
-function adjustDays(days: number): number {
+function adjustDays(days: number, report?: ReportLoss): number {
   if (days >= FIRST_DAY_OF_YEAR_100) return days
   const date = new Date(days * DAY_MS)
-  return date.setUTCFullYear(adjustYear(date.getUTCFullYear())) / DAY_MS
+  return date.setUTCFullYear(adjustYear(date.getUTCFullYear(), report)) / DAY_MS
 }
 
-function adjustMicros(micros: number | bigint): number | bigint {
+function adjustMicros(micros: number | bigint, report?: ReportLoss): number | bigint {
   const days = Math.floor(Number(micros) / DAY_MICROS)
   if (days >= FIRST_DAY_OF_YEAR_100) return micros
-  const added = BigInt(adjustDays(days) - days) * BigInt(DAY_MICROS)
+  const added = BigInt(adjustDays(days, report) - days) * BigInt(DAY_MICROS)
   return Number(BigInt(micros) + added)
 }

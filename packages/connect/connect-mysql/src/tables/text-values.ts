@@ -1,6 +1,6 @@
-import { narrowInteger } from '@millrace/cdc'
+import { parseClock, parseInt64 } from '@millrace/connect'
 import { compactJson } from '../binlog/json.ts'
-import { toEpochDays, toEpochMicros, timeToMicros } from '../binlog/timestamps.ts'
+import { type InvalidDate, toEpochDays, toEpochMicros } from '../binlog/timestamps.ts'
 import { isGeometry, type SqlType } from './sql-type.ts'
 
 const BYTES = ['binary', 'varbinary', 'tinyblob', 'blob', 'mediumblob', 'longblob', 'vector']
@@ -15,9 +15,9 @@ export function textParser(type: SqlType): (text: Buffer) => unknown {
   if (SMALL.includes(name)) return (text) => Number(text.toString('latin1'))
   switch (name) {
     case 'bigint':
-      return (text) => narrowInteger(BigInt(text.toString('latin1')))
+      return (text) => parseInt64(text.toString('latin1'))
     case 'decimal':
-      return (text) => text.toString('latin1')
+      return (text) => (type.isUnsigned ? withoutZerofill(text.toString('latin1')) : text.toString('latin1'))
     case 'float':
       return (text) => Math.fround(Number(text.toString('latin1')))
     case 'date':
@@ -26,7 +26,7 @@ export function textParser(type: SqlType): (text: Buffer) => unknown {
     case 'timestamp':
       return (text) => parseDateTime(text.toString('latin1'))
     case 'time':
-      return (text) => parseTime(text.toString('latin1'))
+      return (text) => parseClock(text.toString('latin1'))
     case 'bit':
       return (bytes) => (bytes.length === 0 ? Buffer.alloc((sizes[0] ?? 1) >> 3) : bytes)
     case 'json':
@@ -36,20 +36,14 @@ export function textParser(type: SqlType): (text: Buffer) => unknown {
   }
 }
 
-function parseDate(text: string): number | null {
+function parseDate(text: string): number | InvalidDate {
   return toEpochDays(Number(text.slice(0, 4)), Number(text.slice(5, 7)), Number(text.slice(8, 10)))
 }
 
-function parseDateTime(text: string): number | bigint | null {
-  const days = parseDate(text)
-  return days === null ? null : toEpochMicros(days, parseTime(text.slice(11) || '00:00:00'))
+function parseDateTime(text: string): number | bigint | InvalidDate {
+  return toEpochMicros(parseDate(text), parseClock(text.slice(11) || '00:00:00'))
 }
 
-/** Parses a time such as `-838:59:59.000001` to microseconds. */
-function parseTime(text: string): number {
-  const isNegative = text.startsWith('-')
-  const [hours = '0', minutes = '0', seconds = '0'] = text.slice(isNegative ? 1 : 0).split(':')
-  const [whole = '0', fraction = ''] = seconds.split('.')
-  const micros = timeToMicros(Number(hours), Number(minutes), Number(whole)) + Number(fraction.padEnd(6, '0'))
-  return isNegative ? -micros : micros
+function withoutZerofill(text: string): string {
+  return text.replace(/^0+(?=\d)/, '')
 }

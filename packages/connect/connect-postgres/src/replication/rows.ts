@@ -1,5 +1,5 @@
 import type { Row, TableEvents } from '@millrace/cdc'
-import { STRING } from '@millrace/connect'
+import { columnError, type ReportLoss, STRING } from '@millrace/connect'
 import type { ReadableTable } from '../tables/catalog.ts'
 import { unavailableValue } from '../tables/column-types.ts'
 import type { ByteReader } from './byte-reader.ts'
@@ -7,7 +7,9 @@ import { type Reader, readText } from '../tables/text-values.ts'
 
 interface RowColumn {
   readonly name: string
+  readonly qualifiedName: string
   readonly read: Reader
+  readonly report: ReportLoss | undefined
   readonly unavailable: unknown
 }
 
@@ -22,12 +24,18 @@ export class RowReader {
   private readonly table: string
   private readonly columns: readonly (RowColumn | null)[]
 
-  constructor(table: ReadableTable, events: Pick<TableEvents, 'columns'>, placeholder: string) {
+  constructor(table: ReadableTable, events: Pick<TableEvents, 'columns' | 'lossReporter'>, placeholder: string) {
     this.table = table.path.join('.')
     this.columns = table.columns.map(({ name, schema }, at) => {
       const type = table.types[at]
       if (type === undefined || !events.columns.has(name)) return null
-      return { name, read: type.read, unavailable: unavailableValue(schema, placeholder) }
+      return {
+        name,
+        qualifiedName: `${this.table}.${name}`,
+        read: type.read,
+        report: events.lossReporter(name),
+        unavailable: unavailableValue(schema, placeholder),
+      }
     })
   }
 
@@ -44,7 +52,7 @@ export class RowReader {
         if (column !== null) row[column.name] = old?.[column.name] ?? this.unavailable(column)
       } else {
         const length = reader.int32()
-        if (column !== null) row[column.name] = column.read(reader.bytes, reader.at, reader.at + length)
+        if (column !== null) row[column.name] = readValue(column, reader.bytes, reader.at, reader.at + length)
         reader.skip(length)
       }
     }
@@ -80,7 +88,7 @@ export class RowReader {
       let isEscaped = false
       for (; to < end - 1 && bytes[to] !== TAB; to++) if (bytes[to] === BACKSLASH) isEscaped = true
       if (column !== null)
-        row[column.name] = isEscaped ? readEscaped(column, bytes, [from, to]) : column.read(bytes, from, to)
+        row[column.name] = isEscaped ? readEscaped(column, bytes, [from, to]) : readValue(column, bytes, from, to)
       from = to + 1
     }
     return row
@@ -98,7 +106,19 @@ export class RowReader {
 export function textReader(names: readonly string[], wanted: readonly string[] = names): RowReader {
   const columns = names.map((name) => ({ name, schema: STRING, type: { name: 'text' } }))
   const types = names.map(() => ({ schema: STRING, read: readText }))
-  return new RowReader({ path: ['', ''], key: [], columns, types }, { columns: new Set(wanted) }, '')
+  return new RowReader(
+    { path: ['', ''], key: [], columns, types },
+    { columns: new Set(wanted), lossReporter: () => undefined },
+    '',
+  )
+}
+
+function readValue(column: RowColumn, bytes: Buffer, start: number, end: number): unknown {
+  try {
+    return column.read(bytes, start, end, column.report)
+  } catch (error) {
+    throw columnError(column.qualifiedName, error)
+  }
 }
 
 function readEscaped(column: RowColumn, bytes: Buffer, [from, to]: readonly [number, number]): unknown {
@@ -110,7 +130,7 @@ function readEscaped(column: RowColumn, bytes: Buffer, [from, to]: readonly [num
     if (isEscape) at++
     plain[length++] = isEscape ? (ESCAPES[bytes[at] as number] ?? (bytes[at] as number)) : (bytes[at] as number)
   }
-  return column.read(plain, 0, length)
+  return readValue(column, plain, 0, length)
 }
 
 const ESCAPES: Readonly<Record<number, number>> = { 0x62: 8, 0x66: 12, 0x6e: 10, 0x72: 13, 0x74: 9, 0x76: 11 }

@@ -1,5 +1,15 @@
 import { binaryType, dateType, decimalType, zeroValue, timestampType, timeType, type ValueType } from '@millrace/cdc'
-import { isDecimal, OPTIONAL_STRING, type Schema, STRING, unscaledText } from '@millrace/connect'
+import {
+  isDecimal,
+  LEADING_ZERO_BITS,
+  OPTIONAL_STRING,
+  parseArray,
+  parseClock,
+  parseHstore,
+  type Schema,
+  STRING,
+  unscaledText,
+} from '@millrace/connect'
 import type { PostgresConfig } from '../config.ts'
 import { GEOMETRY } from './geometry.ts'
 import * as values from './text-values.ts'
@@ -64,7 +74,7 @@ function namedText(name: string): () => ColumnType {
 
 /** A type whose text is parsed first, and then converted according to the configuration. */
 function convertedType<Raw>({ schema, convert }: ValueType<Raw>, read: (text: string) => Raw): ColumnType {
-  return { schema, read: (bytes, start, end) => convert(read(bytes.toString('latin1', start, end))) }
+  return { schema, read: (bytes, start, end, report) => convert(read(bytes.toString('latin1', start, end)), report) }
 }
 
 function numeric(config: PostgresConfig, modifier: number): ColumnType {
@@ -92,6 +102,15 @@ function bits(length: number): ColumnType {
 
 const ANY_LENGTH = 2 ** 31 - 1
 
+function varyingBits(_: PostgresConfig, modifier: number): ColumnType {
+  const fixed = bits(modifier < 0 ? ANY_LENGTH : modifier)
+  const read: Reader = (bytes, start, end, report) => {
+    if (modifier !== 1 && start < end && bytes[start] === 0x30) report?.(LEADING_ZERO_BITS)
+    return fixed.read(bytes, start, end)
+  }
+  return { ...fixed, read }
+}
+
 function bytea(config: PostgresConfig): ColumnType {
   const { schema, convert } = binaryType(config['binary.handling.mode'])
   return { schema, read: (bytes, start, end) => convert(values.readHex(bytes, start, end)) }
@@ -114,23 +133,19 @@ function fractionDigits(modifier: number): number {
 }
 
 function time(config: PostgresConfig, modifier: number): ColumnType {
-  const { schema, convert } = timeType(config['time.precision.mode'], fractionDigits(modifier))
-  return {
-    schema,
-    read: (bytes, start, end) => convert(values.readTime(bytes, start, end)),
-    length: fractionDigits(modifier),
-  }
+  const digits = fractionDigits(modifier)
+  return { ...convertedType(timeType(config['time.precision.mode'], digits), parseClock), length: digits }
 }
 
 function timestamp(config: PostgresConfig, modifier: number): ColumnType {
   const { schema, convert } = timestampType(config['time.precision.mode'], fractionDigits(modifier))
   const isInMillis = schema.name?.endsWith('.Timestamp') === true
-  const read: Reader = (bytes, start, end) => {
-    const commitInfo = bytes.toString('latin1', start, end)
-    const micros = values.parseEpochMicros(commitInfo)
-    if (micros !== null) return convert(micros)
-    const infinity = (isInMillis ? INFINITY_MILLIS : INFINITY_INT64)[commitInfo.startsWith('-') ? 1 : 0]
-    return schema.type === 'string' ? commitInfo : infinity
+  const read: Reader = (bytes, start, end, report) => {
+    const written = bytes.toString('latin1', start, end)
+    const micros = values.parseEpochMicros(written)
+    if (micros !== null) return convert(micros, report)
+    const infinity = (isInMillis ? INFINITY_MILLIS : INFINITY_INT64)[written.startsWith('-') ? 1 : 0]
+    return schema.type === 'string' ? written : infinity
   }
   return { schema, read, length: fractionDigits(modifier) }
 }
@@ -156,9 +171,12 @@ const PAIRS: Schema = Object.freeze({ type: 'map', keys: STRING, values: OPTIONA
 
 function hstore(config: PostgresConfig): ColumnType {
   const pairs = (bytes: Buffer, start: number, end: number): ReadonlyMap<string, string | null> =>
-    values.parseHstore(values.readText(bytes, start, end))
+    parseHstore(values.readText(bytes, start, end))
   if (config['hstore.handling.mode'] === 'map') return { schema: PAIRS, read: pairs }
-  return { schema: JSON_TEXT, read: (...at) => JSON.stringify(Object.fromEntries(pairs(...at))) }
+  return {
+    schema: JSON_TEXT,
+    read: (bytes, start, end) => JSON.stringify(Object.fromEntries(pairs(bytes, start, end))),
+  }
 }
 
 /** A pgvector vector. */
@@ -186,7 +204,7 @@ const TYPES: Readonly<Record<string, (config: PostgresConfig, modifier: number) 
   ltree: namedText('Ltree'),
   tsvector: namedText('Tsvector'),
   bit: (_, modifier) => bits(modifier),
-  varbit: (_, modifier) => ({ ...bits(modifier < 0 ? ANY_LENGTH : modifier) }),
+  varbit: varyingBits,
   bytea,
   date,
   time,
@@ -208,11 +226,11 @@ const TYPES: Readonly<Record<string, (config: PostgresConfig, modifier: number) 
 function arrayType({ schema, read }: ColumnType, { delimiter }: PostgresType): ColumnType {
   return {
     schema: Object.freeze({ type: 'array', values: Object.freeze({ ...schema, optional: true }) }),
-    read: (bytes, start, end) =>
-      values.parseArray(values.readText(bytes, start, end), delimiter).map((element) => {
+    read: (bytes, start, end, report) =>
+      parseArray(values.readText(bytes, start, end), delimiter, report).map((element) => {
         if (element === null) return null
         const own = Buffer.from(element)
-        return read(own, 0, own.length)
+        return read(own, 0, own.length, report)
       }),
   }
 }

@@ -1,8 +1,10 @@
+import { epochDays, isoYear, parseInt64, type ReportLoss } from '@millrace/connect'
+
 /**
  * Parses a value in PostgreSQL's text format from `bytes[start..end)`. It assumes the session settings in
  * `connection.ts`.
  */
-export type Reader = (bytes: Buffer, start: number, end: number) => unknown
+export type Reader = (bytes: Buffer, start: number, end: number, report?: ReportLoss) => unknown
 
 const ZERO = 0x30
 const MINUS = 0x2d
@@ -13,16 +15,11 @@ export function readText(bytes: Buffer, start: number, end: number): string {
 }
 
 export function readInteger(bytes: Buffer, start: number, end: number): number | bigint {
-  if (end - start > MAX_EXACT_DIGITS) return exactInteger(bytes.toString('latin1', start, end))
+  if (end - start > MAX_EXACT_DIGITS) return parseInt64(bytes.toString('latin1', start, end))
   const isNegative = bytes[start] === MINUS
   let value = 0
   for (let at = isNegative ? start + 1 : start; at < end; at++) value = value * 10 + (bytes[at] as number) - ZERO
   return isNegative ? -value : value
-}
-
-function exactInteger(text: string): number | bigint {
-  const value = Number(text)
-  return Number.isSafeInteger(value) ? value : BigInt(text)
 }
 
 export function readFloat(bytes: Buffer, start: number, end: number): number {
@@ -68,21 +65,9 @@ interface DateTime {
 export function parseDateTime(text: string): DateTime | null {
   const [, year, month, day, hour = 0, minute = 0, second = 0, fraction = '', era] = DATE_TIME.exec(text) ?? []
   if (year === undefined) return null
-  const days = toEpochDays(era === undefined ? Number(year) : 1 - Number(year), Number(month), Number(day))
+  const days = epochDays(era === undefined ? Number(year) : 1 - Number(year), Number(month), Number(day))
   const seconds = Number(hour) * 3600 + Number(minute) * 60 + Number(second)
   return { days, micros: seconds * 1_000_000 + Number(fraction.padEnd(6, '0')) }
-}
-
-/**
- * Days since the epoch in the proleptic Gregorian calendar. Years begin in March for this count, so that the leap day
- * comes last.
- */
-function toEpochDays(year: number, month: number, day: number): number {
-  const shifted = month > 2 ? year : year - 1
-  const era = Math.floor(shifted / 400)
-  const ofEra = shifted - era * 400
-  const ofYear = Math.floor((153 * (month > 2 ? month - 3 : month + 9) + 2) / 5) + day - 1
-  return era * 146_097 + ofEra * 365 + Math.floor(ofEra / 4) - Math.floor(ofEra / 100) + ofYear - 719_468
 }
 
 const DAY_MICROS = 86_400_000_000
@@ -95,20 +80,14 @@ export function parseEpochMicros(text: string): number | bigint | null {
   return Number.isSafeInteger(micros) ? micros : BigInt(parts.days) * BigInt(DAY_MICROS) + BigInt(parts.micros)
 }
 
-/** Microseconds since midnight. */
-export function readTime(bytes: Buffer, start: number, end: number): number {
-  const text = bytes.toString('latin1', start, end)
-  const seconds = Number(text.slice(0, 2)) * 3600 + Number(text.slice(3, 5)) * 60 + Number(text.slice(6, 8))
-  return seconds * 1_000_000 + Number(text.slice(9).padEnd(6, '0'))
-}
-
 /** An ISO 8601 timestamp in UTC, with the column's precision. */
 export function zonedTimestamp(text: string, digits: number): string {
   if (text.endsWith('infinity')) return text
   // Fast path: with a four-digit year, the parts are at fixed offsets.
   if (text[4] === '-' && text.endsWith('+00')) return `${text.slice(0, 10)}T${clock(text, 11, digits)}Z`
   const [date = '', time = ''] = text.split(' ')
-  return `${isoYear(date, text.endsWith('BC'))}T${clock(time, 0, digits)}Z`
+  const year = Number(date.slice(0, -6))
+  return `${isoYear(text.endsWith('BC') ? 1 - year : year)}${date.slice(-6)}T${clock(time, 0, digits)}Z`
 }
 
 /** Extracts the time of day that starts at `from` and ends before the time zone, `+00`. */
@@ -119,13 +98,6 @@ function clock(text: string, from: number, digits: number): string {
   if (missing === 0) return text.slice(from, end)
   const isWhole = end - from === '00:00:00'.length
   return text.slice(from, end) + (isWhole ? '.'.padEnd(digits + 1, '0') : '0'.repeat(missing))
-}
-
-function isoYear(date: string, isBeforeChrist: boolean): string {
-  const [, year = '', rest = ''] = /^(\d+)(.*)$/.exec(date) ?? []
-  const number = isBeforeChrist ? Number(year) - 1 : Number(year)
-  const sign = isBeforeChrist && number > 0 ? '-' : number > 9999 ? '+' : ''
-  return `${sign}${String(number).padStart(4, '0')}${rest}`
 }
 
 const ZONED_TIME = /^(\d\d):(\d\d):(\d\d)(\.\d+)?([+-])(\d\d)(?::(\d\d))?(?::(\d\d))?$/
@@ -145,12 +117,13 @@ export function zonedTime(text: string): string {
 const INTERVAL = /^P(?:(-?\d+)Y)?(?:(-?\d+)M)?(?:(-?\d+)D)?(?:T(?:(-?\d+)H)?(?:(-?\d+)M)?(?:(-?[\d.]+)S)?)?$/
 const MONTH_DAYS = 365.25 / 12
 const LONG = 2n ** 63n
+const AS_STRING = 'Set interval.handling.mode=string.'
 
 /**
  * Converts an interval to microseconds, using the average month length and clamping to 64 bits. Infinite intervals
  * (PostgreSQL 17 and later) map to the limits.
  */
-export function intervalMicros(text: string): number | bigint {
+export function intervalMicros(text: string, report?: ReportLoss): number | bigint {
   if (text.endsWith('infinity')) return text.startsWith('-') ? -LONG : LONG - 1n
   const [years, months, days, hours, minutes, seconds] = parseInterval(text).map(Number) as [
     number,
@@ -160,11 +133,15 @@ export function intervalMicros(text: string): number | bigint {
     number,
     number,
   ]
-  const ofDays = ((years * 12 + months) * MONTH_DAYS + days) * DAY_MICROS
-  const micros = ofDays + (hours * 60 + minutes) * 60_000_000 + Math.round(seconds * 1_000_000)
+  if (years !== 0 || months !== 0) report?.(`The months of an interval become ${MONTH_DAYS} days each. ${AS_STRING}`)
+  const wholeMinutes = ((years * 12 + months) * MONTH_DAYS + days) * 1_440 + hours * 60 + minutes
+  const rest = Math.round(seconds * 1_000_000)
+  const micros = wholeMinutes * 60_000_000 + rest
   if (Number.isSafeInteger(micros)) return micros
-  const exact = BigInt(Math.round(micros))
-  return exact >= LONG ? LONG - 1n : exact < -LONG ? -LONG : exact
+  const exact = BigInt(wholeMinutes) * 60_000_000n + BigInt(rest)
+  if (exact < LONG - 1n && exact > -LONG) return exact
+  report?.(`An interval beyond 64 bits of microseconds becomes infinity. ${AS_STRING}`)
+  return exact > 0 ? LONG - 1n : -LONG
 }
 
 /** Formats an interval with all its parts, as Debezium does. Infinity is returned unchanged. */
@@ -178,49 +155,4 @@ function parseInterval(text: string): readonly string[] {
   const parts = INTERVAL.exec(text)
   if (parts === null) throw new Error(`"${text}" is not an interval`)
   return Array.from({ length: 6 }, (_, at) => parts[at + 1] ?? '0')
-}
-
-/** The pairs of an `hstore`, such as `"a"=>"1", "b"=>NULL`. */
-export function parseHstore(text: string): ReadonlyMap<string, string | null> {
-  const pairs = new Map<string, string | null>()
-  const quoted = (from: number, to: number): string => text.slice(from, to).replaceAll(/\\(.)/gs, '$1')
-  for (let at = text.indexOf('"'); at >= 0;) {
-    const end = endOfQuote(text, at + 1)
-    const key = quoted(at + 1, end)
-    const valueAt = end + '"=>'.length
-    const valueEnd = text[valueAt] === '"' ? endOfQuote(text, valueAt + 1) : valueAt
-    pairs.set(key, valueEnd === valueAt ? null : quoted(valueAt + 1, valueEnd))
-    at = text.indexOf('"', valueEnd + 1)
-  }
-  return pairs
-}
-
-/**
- * The elements of an array as text, null for NULL. Multidimensional arrays are flattened, because topics have no type
- * for them.
- */
-export function parseArray(text: string, delimiter = ','): readonly (string | null)[] {
-  const elements: (string | null)[] = []
-  for (let at = text.indexOf('{'); at < text.length; at++) {
-    const one = text[at]
-    if (one === '{' || one === '}' || one === delimiter) continue
-    const isQuoted = one === '"'
-    const end = isQuoted ? endOfQuote(text, at + 1) : endOfWord(text, at, delimiter)
-    const word = text.slice(isQuoted ? at + 1 : at, end)
-    elements.push(isQuoted ? word.replaceAll(/\\(.)/gs, '$1') : word === 'NULL' ? null : word)
-    at = isQuoted ? end : end - 1
-  }
-  return elements
-}
-
-function endOfQuote(text: string, from: number): number {
-  let at = from
-  while (text[at] !== '"') at += text[at] === '\\' ? 2 : 1
-  return at
-}
-
-function endOfWord(text: string, from: number, delimiter: string): number {
-  let at = from
-  while (text[at] !== delimiter && text[at] !== '}') at++
-  return at
 }
