@@ -173,7 +173,12 @@ function toOutcome({ action, target, id }: Change, { status, error }: Item): Out
     return { kind: 'outdated', version: BigInt(/current version \[(\d+)\]/.exec(error.reason)?.[1] ?? 0) }
   const reason = [error.reason, error.caused_by?.reason].filter((part) => part !== undefined).join(': ')
   const text = `document ${id} of ${target.name}: ${error.type}: ${reason}`
-  if (status === 400 && isDocumentFault(error)) return { kind: 'refused', error: new Error(text) }
+  if (status === 400 && isDocumentFault(error)) {
+    const fix = reason.includes('failed to parse field')
+      ? `. Change the field's mapping, or convert the field with a transformation.`
+      : ''
+    return { kind: 'refused', error: new Error(text + fix) }
+  }
   if ([400, 409, 429].includes(status) || status >= 500 || INDEX_ERRORS.test(error.type))
     return { kind: 'busy', error: new ClusterBusyError(text) }
   throw new Error(text)

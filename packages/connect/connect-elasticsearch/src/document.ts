@@ -1,4 +1,14 @@
-import { type Data, DATE, DECIMAL, decimalText, type Schema, TIMESTAMP } from '@millrace/connect'
+import {
+  type Data,
+  DATE,
+  DECIMAL,
+  decimalText,
+  isLongNumber,
+  type Schema,
+  TIMESTAMP,
+  unscaledText,
+  withAllDigits,
+} from '@millrace/connect'
 import type { FieldMapping, Properties } from './mapping.ts'
 
 /** A document, ready for `JSON.stringify`. */
@@ -60,7 +70,7 @@ export class DocumentFormat {
    * written as dates. Throws `InvalidRecordError` if the value has no fields.
    */
   toDocument({ schema, value }: Data, properties: Properties | null): Document {
-    const json = this.json(schema, value, properties === null ? undefined : { properties })
+    const json = this.json(schema, withAllDigits(value), properties === null ? undefined : { properties })
     if (typeof json === 'object' && json !== null && !Array.isArray(json)) return json as Document
     throw new InvalidRecordError(
       `The value has no fields, which a document needs: ${JSON.stringify(json).slice(0, 100)}`,
@@ -74,6 +84,7 @@ export class DocumentFormat {
     if (typeof value === 'bigint') return rawNumber(String(value))
     if (typeof value === 'number' && !Number.isFinite(value)) return String(value)
     if (typeof value !== 'object') return value
+    if (isLongNumber(value)) return rawNumber(value.text)
     if (value instanceof Uint8Array) return base64(value)
     if (Array.isArray(value)) return value.map((element) => this.json(schema?.values ?? null, element, field))
     if (value instanceof Map) return this.mapJson(schema, [...value], field)
@@ -103,6 +114,8 @@ export class DocumentFormat {
 }
 
 const DAY_MS = 86_400_000n
+/** Sources encode infinity as an extreme 64-bit value, in any unit. */
+const INFINITY = 9.223372e18
 
 /** For each logical time type, the factor that converts its values to nanoseconds since the epoch. */
 const NANOS: Readonly<Record<string, bigint>> = {
@@ -118,20 +131,22 @@ const NANOS: Readonly<Record<string, bigint>> = {
 function logicalJson(name: string, value: unknown, field: FieldMapping | undefined): unknown {
   const nanos = NANOS[name]
   if (nanos !== undefined && (typeof value === 'number' || typeof value === 'bigint'))
-    return field?.type?.startsWith('date') === true ? dateText(BigInt(value) * nanos, name) : undefined
+    return field?.type?.startsWith('date') === true && Math.abs(Number(value)) < INFINITY
+      ? dateJson(BigInt(value) * nanos, name)
+      : undefined
   if (name === DECIMAL && typeof value === 'string') return /^-?\d/.test(value) ? rawNumber(value) : value
   if (name !== 'io.debezium.data.VariableScaleDecimal') return undefined
   const { scale, value: bytes } = value as { readonly scale: number; readonly value: Uint8Array }
   return rawNumber(decimalText(bytes, scale))
 }
 
-/** Formats a time as a date string. Returns undefined if the year is outside the range that servers accept. */
-function dateText(nanos: bigint, name: string): string | undefined {
+/** Formats a time as a date string. A year that does not have four digits needs milliseconds since the epoch. */
+function dateJson(nanos: bigint, name: string): unknown {
   const second = 1_000_000_000n
   const fraction = ((nanos % second) + second) % second
   const date = new Date(Number((nanos - fraction) / 1_000_000n))
   const year = date.getUTCFullYear()
-  if (!(year >= 0 && year <= 9999)) return undefined
+  if (!(year >= 0 && year <= 9999)) return rawNumber(unscaledText(nanos, 6).replace(/\.?0+$/, ''))
   const text = date.toISOString()
   if (name.endsWith('.Date')) return text.slice(0, 10)
   const digits = String(fraction)

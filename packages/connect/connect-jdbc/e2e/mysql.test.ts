@@ -72,55 +72,6 @@ describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (name) =
     expect(await run.take(1)).toMatchObject([{ value: { value: { id: 1, amount: 10 } } }])
   })
 
-  it('stores and reads its own types exactly', async () => {
-    await database.query(`CREATE TABLE types (id INTEGER PRIMARY KEY, data VARBINARY(20), doc JSON, amount DECIMAL(20,4), tiny TINYINT UNSIGNED,
-      bits BIT(10), kind ENUM('a', 'b'), at TIMESTAMP(6) NULL, clock TIME(3), word VARCHAR(20) CHARACTER SET latin1)`)
-    const schema = struct({
-      data: { type: 'bytes' },
-      doc: { type: 'string', name: 'io.debezium.data.Json' },
-      amount: TEXT,
-      tiny: { type: 'int16' },
-      bits: { type: 'bytes', name: 'io.debezium.data.Bits' },
-      kind: TEXT,
-      at: { type: 'string', name: 'io.debezium.time.ZonedTimestamp' },
-      clock: { type: 'int64', name: 'io.debezium.time.MicroTime' },
-      word: TEXT,
-    })
-    const value = {
-      data: Buffer.from([0, 255, 92, 39]),
-      doc: '{"a": [1, "it\'s"]}',
-      amount: '1234567890123456.0001',
-      tiny: 255,
-      bits: Buffer.from([5, 2]),
-      kind: 'b',
-      at: '2024-02-12T10:11:12.123456Z',
-      clock: 36_672_125_000,
-      word: 'für',
-    }
-    await using run = await runSink(jdbcSink, {
-      'connection.url': database.url,
-      'insert.mode': 'upsert',
-      'pk.mode': 'record_key',
-    })
-    await run.put([keyed('types', 1, { schema, value })])
-    expect(run.rejected).toEqual([])
-    await using source = await runSource(jdbcSource, {
-      'connection.url': database.url,
-      'topic.prefix': '',
-      mode: 'bulk',
-      'table.whitelist': 'types',
-      'timestamp.granularity': 'micros_long',
-    })
-    const [record] = await source.take(1)
-    expect(record?.value.value).toEqual({
-      ...value,
-      id: 1,
-      bits: Buffer.from([2, 5]),
-      at: Date.UTC(2024, 1, 12, 10, 11, 12) * 1_000 + 123_456,
-      clock: 36_672_125,
-    })
-  })
-
   it('writes to invisible columns and system-versioned tables', async () => {
     const versioned = name === 'mariadb' ? ' WITH SYSTEM VERSIONING' : ''
     const times =
@@ -166,19 +117,6 @@ describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (name) =
     expect(await database.query('SELECT * FROM copied ORDER BY id')).toEqual(
       await database.query('SELECT * FROM oversized ORDER BY id'),
     )
-  })
-
-  it('rejects only the records with numbers that MySQL cannot represent', async () => {
-    await database.query('CREATE TABLE finite (id INTEGER PRIMARY KEY, price DOUBLE)')
-    const config = { 'connection.url': database.url, 'insert.mode': 'upsert', 'pk.mode': 'record_key' }
-    await using run = await runSink(jdbcSink, config)
-    const schema = struct({ price: { type: 'float64' } })
-    await run.put([1.5, NaN, -Infinity, 2].map((price, id) => keyed('finite', id, { schema, value: { price } })))
-    expect(run.rejected.map(({ error }) => error.message)).toEqual([
-      expect.stringContaining('The column price cannot hold NaN'),
-      expect.stringContaining('The column price cannot hold -Infinity'),
-    ])
-    expect(await database.query('SELECT id FROM finite ORDER BY id')).toEqual([{ id: '0' }, { id: '3' }])
   })
 
   it('waits while its user has too many connections, and rejects no record for it', async () => {

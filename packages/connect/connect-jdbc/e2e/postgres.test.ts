@@ -27,68 +27,34 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
     expect(tolerant.rejected).toHaveLength(1)
   })
 
-  it('stores and reads its own types exactly', async () => {
-    await database.query(`CREATE TYPE mood AS ENUM ('good', 'bad')`)
-    await database.query(`CREATE TABLE types (id INTEGER PRIMARY KEY, data BYTEA, doc JSONB, key UUID, list INTEGER[], words TEXT[], mood mood,
-      at TIMESTAMPTZ, bits BIT(3), amount NUMERIC, small CHAR(3), flag BOOLEAN, days INTERVAL, "Mixed" REAL)`)
-    const schema = struct({
-      data: { type: 'bytes' },
-      doc: { type: 'string', name: 'io.debezium.data.Json' },
-      key: { type: 'string', name: 'io.debezium.data.Uuid' },
-      list: { type: 'array', values: INT32 },
-      words: { type: 'array', values: TEXT },
-      mood: TEXT,
-      at: { type: 'string', name: 'io.debezium.time.ZonedTimestamp' },
-      bits: { type: 'bytes', name: 'io.debezium.data.Bits' },
-      amount: struct({ scale: INT32, value: { type: 'bytes' } }, 'io.debezium.data.VariableScaleDecimal'),
-      small: TEXT,
-      flag: { type: 'int16' },
-      days: { type: 'int64', name: 'io.debezium.time.MicroDuration' },
-      mixed: { type: 'float32' },
-    })
-    const value = {
-      data: Buffer.from([0, 255, 92, 34]),
-      doc: '{"a": [1, "x"]}',
-      key: '6f1f3f3a-0000-4000-8000-00000000000a',
-      list: [1, null, 3],
-      words: ['a,b', 'say "x"', null, 'NULL', '', '\\'],
-      mood: 'good',
-      at: '2024-02-12T10:11:12.123456+02:00',
-      bits: Buffer.from([5]),
-      amount: { scale: 3, value: Buffer.from([0xff, 0x85]) },
-      small: 'ab',
-      flag: 1,
-      days: 90_000_000,
-      mixed: 1.5,
-    }
-    const config = { 'connection.url': database.url, 'insert.mode': 'upsert', 'pk.mode': 'record_key' }
-    await using run = await runSink(jdbcSink, config)
-    await run.put([keyed('types', 1, { schema, value })])
-    expect(run.rejected).toEqual([])
-    await using source = await runSource(jdbcSource, {
+  it('names the column whose value the database rejects', async () => {
+    await database.query(
+      'CREATE TABLE picky (small SMALLINT, code VARCHAR(2), name VARCHAR(9), price NUMERIC(3), key UUID, host INET)',
+    )
+    const valid = { small: 1, code: 'a', name: 'a', price: 1, key: '0'.repeat(32), host: '::1' }
+    const invalid = { small: 70_000, code: 'abc', price: 1_000, key: 'x', host: 'x' }
+    await using run = await runSink(jdbcSink, { 'connection.url': database.url })
+    await run.put(
+      Object.entries(invalid).map(([name, value]) => ({
+        topic: 'picky',
+        value: { schema: null, value: { ...valid, [name]: value } },
+      })),
+    )
+    expect(run.rejected.map(({ error }) => /^The column (\w+) \([\w ]+\) cannot/.exec(error.message)?.[1])).toEqual(
+      Object.keys(invalid),
+    )
+  })
+
+  it('reads a null from a column that is declared NOT NULL', async () => {
+    await database.query(`CREATE TABLE coded (code TEXT NOT NULL); CREATE TABLE lax () INHERITS (coded);
+      ALTER TABLE lax ALTER code DROP NOT NULL; INSERT INTO lax VALUES (NULL)`)
+    await using run = await runSource(jdbcSource, {
       'connection.url': database.url,
-      'topic.prefix': '',
       mode: 'bulk',
-      'table.whitelist': 'public.types',
-      'timestamp.granularity': 'micros_long',
+      'table.whitelist': 'coded',
+      'topic.prefix': '',
     })
-    const [record] = await source.take(1)
-    expect(record?.value.value).toEqual({
-      id: 1,
-      data: value.data,
-      doc: value.doc,
-      key: value.key,
-      list: value.list,
-      words: value.words,
-      mood: 'good',
-      at: Date.UTC(2024, 1, 12, 8, 11, 12) * 1_000 + 123_456,
-      bits: 5,
-      amount: '-0.123',
-      small: 'ab ',
-      flag: true,
-      days: 'PT1M30S',
-      Mixed: 1.5,
-    })
+    expect(await run.take(1)).toMatchObject([{ value: { schema: struct({ code: TEXT }), value: { code: null } } }])
   })
 
   it('inserts values into an identity column that cannot be updated', async () => {

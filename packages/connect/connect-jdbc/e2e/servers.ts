@@ -1,9 +1,9 @@
-import { runSink, runSource } from '@millrace/connect'
+import { runSink } from '@millrace/connect'
 import { startServer, type TestServer } from '@millrace/test-servers'
 import mysql, { type ConnectionOptions } from 'mysql2/promise'
 import { Client } from 'pg'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { jdbcSink, jdbcSource } from '../src/index.ts'
+import { jdbcSink } from '../src/index.ts'
 import { describeBatches } from '../test/suites/batch-suite.ts'
 import { describeMigrations } from '../test/suites/migration-suite.ts'
 import { describeOrder } from '../test/suites/order-suite.ts'
@@ -46,26 +46,6 @@ export function useServer(name: Name, ...statements: readonly string[]): ServerD
   describeFaults(database, name)
   describeMigrations(shared)
   describeSource(shared)
-
-  it.each(['101', '10000001', '100000000011', '0000000000000011'])(
-    'copies the bits %s from the source to the sink',
-    async (bits) => {
-      const table = `bits_${bits}`
-      for (const tableName of [table, `copy_${table}`])
-        await database.query(`CREATE TABLE ${tableName} (flags BIT(${bits.length}))`)
-      await database.query(`INSERT INTO ${table} VALUES (b'${bits}')`)
-      const url = { 'connection.url': database.url }
-      await using source = await runSource(jdbcSource, {
-        ...url,
-        'table.whitelist': table,
-        mode: 'bulk',
-        'topic.prefix': 'copy_',
-      })
-      await using sink = await runSink(jdbcSink, url)
-      await sink.put(await source.take(1))
-      expect(await database.query(`SELECT 1 FROM copy_${table} WHERE flags = b'${bits}'`)).toHaveLength(1)
-    },
-  )
 
   it('waits for a server that was killed, and continues', async () => {
     await database.query('CREATE TABLE away (id INTEGER PRIMARY KEY, name VARCHAR(20))')

@@ -1,3 +1,5 @@
+import { calendarDate, epochDays, isValidDate } from '@millrace/connect'
+
 /** A point in time to the nanosecond. */
 export interface Instant {
   /** Milliseconds since 1970. */
@@ -8,13 +10,13 @@ export interface Instant {
 
 const DAY_MS = 86_400_000
 /**
- * Times at or beyond this value are treated as infinity. Sources encode infinity as an extreme 64-bit value, or as
- * Java's equivalent. No database supports real times this late.
+ * Times at or beyond this value are infinity. Sources encode it as an extreme 64-bit value, or as Java's equivalent.
  */
-const INFINITY_MS = 9_223_372_036_854_776
+const INFINITY_MS = 9.223372e18
 const INFINITY_DAYS = 2_146_033_979
 /** The latest time that a `Date` can represent. */
 const MAX_MS = 8.64e15
+const MAX_INT64 = 2n ** 63n - 1n
 
 /** Converts a count of units since the epoch to an instant. `perMs` is the number of units per millisecond. */
 export function fromEpochUnits(units: number | bigint, perMs: 1 | 1_000 | 1_000_000): Instant {
@@ -24,6 +26,7 @@ export function fromEpochUnits(units: number | bigint, perMs: 1 | 1_000 | 1_000_
     return { ms, nanos: (units - ms * perMs) * (1_000_000 / perMs) }
   }
   const [all, per] = [BigInt(units), BigInt(perMs)]
+  if (all >= MAX_INT64 || all <= -MAX_INT64) return { ms: Number(all), nanos: 0 }
   const rest = ((all % per) + per) % per
   return { ms: Number((all - rest) / per), nanos: Number(rest) * (1_000_000 / perMs) }
 }
@@ -33,6 +36,11 @@ export function toEpochUnits({ ms, nanos }: Instant, perMs: 1 | 1_000 | 1_000_00
   if (perMs === 1 && Number.isSafeInteger(ms)) return ms
   const units = BigInt(ms) * BigInt(perMs) + BigInt(Math.floor(nanos / (1_000_000 / perMs)))
   return Number.isSafeInteger(Number(units)) ? Number(units) : units
+}
+
+/** Whether an instant is so far away that a `number` has rounded its milliseconds, but is not infinity. */
+export function isRounded({ ms }: Instant): boolean {
+  return Math.abs(ms) > Number.MAX_SAFE_INTEGER && Math.abs(ms) < INFINITY_MS
 }
 
 /** Caches the most recently formatted date. Most times in a batch are from the same day, and `toISOString` is slow. */
@@ -58,25 +66,13 @@ function clockText(ms: number, nanos: number): string {
 
 export function dateText(days: number): string {
   if (Math.abs(days) >= INFINITY_DAYS) return days > 0 ? 'infinity' : '-infinity'
-  // Some databases support dates beyond the range of `Date`. The calendar repeats every 400 years, so shift the date
-  // into range by a multiple of 400 years, and add those years back afterwards.
-  const eras = Math.floor(days / ERA_DAYS)
-  const date = new Date((days - eras * ERA_DAYS) * DAY_MS)
-  const year = date.getUTCFullYear() + eras * 400
-  const text = `${String(year > 0 ? year : 1 - year).padStart(4, '0')}${date.toISOString().slice(4, 10)}`
+  const { year, rest } = calendarDate(days)
+  const text = String(year > 0 ? year : 1 - year).padStart(4, '0') + rest
   return year > 0 ? text : `${text} BC`
 }
 
-const ERA_DAYS = 146_097
-
-/** Just above MySQL's maximum TIME value, 838:59:59. */
-const LONG_TIME_MS = 839 * 3_600_000
-
 /** Formats a time since midnight, such as `10:11:12.123456`. As in MySQL, it may be negative or exceed one day. */
-export function timeText(time: Instant): string {
-  const { ms, nanos } = time
-  // Some applications write a full timestamp, of which only the time of day is used.
-  if (Math.abs(ms) >= LONG_TIME_MS) return dateTimeText(time).slice(11)
+export function timeText({ ms, nanos }: Instant): string {
   if (ms >= 0) return clockText(ms, nanos)
   return `-${nanos === 0 ? clockText(-ms, 0) : clockText(-ms - 1, 1_000_000 - nanos)}`
 }
@@ -95,12 +91,9 @@ export function parseDateTime(text: string, zone = 'UTC'): Instant | null {
   if (found === null) return null
   const [, year, month, day, hour = 0, minute = 0, second = 0, fraction = '', offset, era] = found
   const ofEra = era === undefined ? Number(year) : 1 - Number(year)
-  const eras = Math.floor(ofEra / 400)
-  const date = new Date(0)
-  date.setUTCFullYear(ofEra - eras * 400, Number(month) - 1, Number(day))
-  if (date.getUTCDate() !== Number(day)) return null
+  if (!isValidDate(ofEra, Number(month), Number(day))) return null
   const digits = fraction.padEnd(9, '0')
-  const dayMs = date.getTime() + eras * ERA_DAYS * DAY_MS
+  const dayMs = epochDays(ofEra, Number(month), Number(day)) * DAY_MS
   const clock = dayMs + Number(hour) * 3_600_000 + Number(minute) * 60_000 + Number(second) * 1_000
   const local = clock + Number(digits.slice(0, 3))
   return { ms: local - resolveOffset(offset, local, zone), nanos: Number(digits.slice(3)) }

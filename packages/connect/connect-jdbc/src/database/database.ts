@@ -1,4 +1,4 @@
-import type { Schema } from '@millrace/connect'
+import { exactFloatSql, type Schema } from '@millrace/connect'
 import type { Address } from './connection-url.ts'
 import type { OpenTransactions } from './open-transactions.ts'
 
@@ -49,6 +49,8 @@ export interface Column {
   readonly length?: number
   /** Whether the database does not enforce the declared type, as in SQLite. */
   readonly keepsDigits?: true
+  /** Whether the server's text for a value has fewer digits than it stores, as for a MySQL FLOAT. */
+  readonly hasShortText?: true
   /** The element type of an array column. */
   readonly element?: Column
 }
@@ -77,6 +79,9 @@ export type SqlValue = string | number | bigint | boolean | Uint8Array | null | 
 
 /** A value that the database returns. Everything but bytes and arrays arrives as text. */
 export type ReadValue = string | Uint8Array | null | readonly ReadValue[]
+
+/** The elements of an SQL array. `loss` says what the flat list does not represent. */
+export type ReadArray = readonly ReadValue[] & { readonly loss?: string }
 
 /**
  * The action to apply to each row:
@@ -285,6 +290,27 @@ export async function inSavepoint(database: Database, work: () => Promise<void>)
     })
     throw error
   }
+}
+
+/** Returns the expression that selects a column's exact value. */
+export function selectSql(database: Pick<Database, 'quote'>, { name, hasShortText }: Column): string {
+  return hasShortText ? exactFloatSql(database.quote(name)) : database.quote(name)
+}
+
+/** Returns the shortest decimal form of a 32-bit float, without the spurious digits that it gains as a double. */
+export function shortestFloat(value: number): number {
+  for (let digits = 6; digits < 9; digits++) {
+    const short = Number(value.toPrecision(digits))
+    if (Math.fround(short) === Math.fround(value)) return short
+  }
+  return value
+}
+
+/** Adds the column and the fix to a database's error about a value. */
+export function explainValueError(error: Error, columns: readonly Column[]): void {
+  if (columns.length === 0) return
+  const names = columns.map(({ name, type }) => `${name} (${type})`).join(' or ')
+  error.message = `The column ${names} cannot hold the value: ${error.message}. Change the column's type, or convert the field with a transformation.`
 }
 
 export function tableSql(database: Pick<Database, 'quote'>, { schema, name }: TableName): string {

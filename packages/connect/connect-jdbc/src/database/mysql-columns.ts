@@ -1,6 +1,6 @@
 import { DATE, DECIMAL, type Schema, TIME, TIMESTAMP } from '@millrace/connect'
 import type mysql from 'mysql2'
-import { bitsType, type Column, type ColumnKind, type ReadValue } from './database.ts'
+import { bitsType, type Column, type ColumnKind, type ReadValue, shortestFloat } from './database.ts'
 
 /** A row returned by a `SHOW` statement, keyed by column name. */
 export type NamedRow = Readonly<Record<string, string | null>>
@@ -41,6 +41,7 @@ const KINDS: Readonly<Record<number, readonly [type: string, kind: ColumnKind, s
   12: ['datetime', 'timestamp'],
   13: ['year', 'integer', 16],
   16: ['bit', 'bits'],
+  242: ['vector', 'bytes'],
   245: ['json', 'json'],
   246: ['decimal', 'decimal'],
   255: ['geometry', 'bytes'],
@@ -68,11 +69,13 @@ export function toColumn(field: mysql.FieldPacket): Column {
     return { ...base, scale: decimals, size: columnLength - (decimals > 0 ? 1 : 0) - (isUnsigned ? 0 : 1) }
   if (/^(time|timestamp|instant)$/.test(kind)) return { ...base, scale: Math.min(decimals, 6) }
   if (size === undefined) return base
+  if (type === 'float') return { ...base, size, hasShortText: true }
   return { ...base, size: isUnsigned && kind === 'integer' ? Math.min(size * 2, 64) : size }
 }
 
 export function readValue(value: Buffer | null, column: Column | undefined): ReadValue {
   if (value === null || column?.kind === 'bytes') return value
+  if (column?.hasShortText) return String(shortestFloat(Number(value.toString())))
   if (column?.type !== 'bit') return value.toString()
   return BigInt(`0x${value.toString('hex')}`)
     .toString(2)

@@ -141,6 +141,12 @@ export function joinWithin(texts: readonly string[], separator: string, maxBytes
   return parts.map((part) => part.join(separator))
 }
 
+/** Returns the column that an error about a value names, if any. MariaDB qualifies the name. */
+export function namedColumns({ message }: Error, writes: readonly Write[]): readonly Column[] {
+  const [, name] = /for column .*['`](.+)['`] at row \d+$/.exec(message) ?? []
+  return writes.flatMap(({ columns }) => columns.filter((column) => column.name === name)).slice(0, 1)
+}
+
 function rowLiterals(values: readonly SqlValue[], columns: readonly Column[]): readonly string[] {
   return values.map((value, at) => literal(value, columns[at] as Column))
 }
@@ -150,12 +156,15 @@ function statements(row: Statement['row']): Statement {
   return { start: '', row, between: ';', end: '' }
 }
 
-export function literal(value: SqlValue, { name, kind }: Column): string {
+export function literal(value: SqlValue, { name, kind, size }: Column): string {
   if (value instanceof Uint8Array) return `X'${Buffer.from(value).toString('hex')}'`
   if (typeof value === 'number' && !Number.isFinite(value))
     throw new RefusedError(
       `The column ${name} cannot hold ${value}: MySQL has only finite numbers. Replace the value before the sink, or skip such records with errors.tolerance=all.`,
     )
+  // MySQL reads a literal as a double, which must equal the FLOAT to match a key, and must not exceed the largest one.
+  if (kind === 'float' && size === 32 && typeof value === 'number' && Number.isFinite(Math.fround(value)))
+    return Math.fround(value).toExponential()
   // Write the literal in the column's type. MySQL compares a string with a number as floats, which would confuse keys
   // such as '0123' and 123, or adjacent large numbers.
   if (typeof value === 'number' || typeof value === 'bigint')

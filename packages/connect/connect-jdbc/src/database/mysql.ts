@@ -8,6 +8,7 @@ import {
   type Constraints,
   type Database,
   type Driver,
+  explainValueError,
   fromSql,
   type Read,
   type ReadValue,
@@ -41,8 +42,8 @@ import {
   TABLE_ACCESS_DENIED,
 } from './mysql-errors.ts'
 import { type Capabilities, prepareSession, queryRows } from './mysql-session.ts'
-import { buildStatement, existsSql, joinWithin, literal, statementTexts } from './mysql-statements.ts'
 import { type OpenTransactions, parseInnodbStatus } from './open-transactions.ts'
+import { buildStatement, existsSql, joinWithin, literal, namedColumns, statementTexts } from './mysql-statements.ts'
 
 /** How long closing a connection may wait for a statement. */
 const CLOSE_MS = 1_000
@@ -265,7 +266,10 @@ class MysqlDatabase implements Database {
     })
     for (const sql of joinWithin(texts, ';', Math.min(maxBytes, PIPELINE_BYTES))) {
       checkSize(sql, maxBytes)
-      await this.promised.query(sql).catch(withoutRows)
+      await this.promised.query(sql).catch((error: Error) => {
+        explainValueError(error, namedColumns(error, writes))
+        return withoutRows(error)
+      })
     }
   }
 

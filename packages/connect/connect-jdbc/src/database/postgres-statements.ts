@@ -1,3 +1,4 @@
+import type { DatabaseError } from 'pg'
 import {
   updatableColumns,
   type Column,
@@ -64,6 +65,25 @@ function sameSql({ column, name }: WrittenColumn, value: string): string {
 /** Whether a column's values must be sent as text, because `unnest` would expand arrays and composite types. */
 function isSentAsText({ kind }: Column): boolean {
   return kind === 'array' || kind === 'other'
+}
+
+/**
+ * Returns the columns whose value may have caused an error. The server names a parameter that it cannot parse, but at
+ * most the type of a failed cast.
+ */
+export function suspectColumns(
+  { code = '', message, where = '' }: DatabaseError,
+  { columns, rows }: Write,
+): readonly Column[] {
+  const [row] = rows
+  if (!code.startsWith('22') || row === undefined || rows.length > 1) return []
+  const parsed = columns[Number(/parameter \$(\d+)/.exec(where)?.[1]) - 1]
+  if (parsed !== undefined) return [parsed]
+  const cast = columns.filter(
+    (column, at) => row[at] !== null && (isSentAsText(column) || /^(text|decimal|bits)$/.test(column.kind)),
+  )
+  const named = cast.filter(({ type, length = '' }) => message.includes(length === '' ? type : `${type}(${length})`))
+  return named.length > 0 ? named : cast.filter(isSentAsText)
 }
 
 export function toColumnArrays({ columns, rows }: Pick<Write, 'columns' | 'rows'>): string[] {

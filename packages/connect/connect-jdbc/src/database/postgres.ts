@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Schema } from '@millrace/connect'
-import { Client, type DatabaseError, type FieldDef, types as parsers } from 'pg'
+import { parseArray, type Schema } from '@millrace/connect'
+import { Client, type DatabaseError, type FieldDef } from 'pg'
 import type { Address } from './connection-url.ts'
 import {
   type Column,
@@ -8,8 +8,11 @@ import {
   type Constraints,
   type Database,
   type Driver,
+  explainValueError,
   fromSql,
+  isTable,
   type Read,
+  type ReadArray,
   type ReadValue,
   sameKeyError,
   type Selection,
@@ -22,7 +25,15 @@ import {
 } from './database.ts'
 import { classifyError } from './postgres-errors.ts'
 import { type OpenTransactions, POSTGRES_TRANSACTIONS } from './open-transactions.ts'
-import { toColumnArrays, COLLATE_CLAUSE, CONSTRAINTS, plainText, WIDEST, writeSql } from './postgres-statements.ts'
+import {
+  toColumnArrays,
+  COLLATE_CLAUSE,
+  CONSTRAINTS,
+  plainText,
+  suspectColumns,
+  WIDEST,
+  writeSql,
+} from './postgres-statements.ts'
 import { newType } from './postgres-types.ts'
 
 /** The column kind for each type name in `pg_type`. */
@@ -73,6 +84,12 @@ const PIPELINE_DEPTH = 256
 /** How long closing a connection may wait for a statement. */
 const CLOSE_MS = 200
 
+/**
+ * Matches outer joins and grouping sets. They return nulls for NOT NULL columns, but the server only says which table
+ * column a result comes from.
+ */
+const ADDS_NULLS = /\b(?:(?:left|right|full)\b(?!\s*\()|(?:rollup|cube|grouping)\b)/i
+
 class PostgresDatabase implements Database {
   // If a worker stalls, the timeout releases its locks, so that the task that takes over is not blocked.
   readonly begin = `BEGIN; SET LOCAL idle_in_transaction_session_timeout = '5min'`
@@ -119,8 +136,10 @@ class PostgresDatabase implements Database {
     await this.client.query(sql)
   }
 
-  describe(selection: Selection): Promise<readonly Column[] | null> {
-    return this.readColumns(selection, 'read')
+  async describe(selection: Selection): Promise<readonly Column[] | null> {
+    const columns = await this.readColumns(selection, 'read')
+    if (columns === null || isTable(selection) || !ADDS_NULLS.test(selection.query)) return columns
+    return columns.map((column) => ({ ...column, isOptional: true }))
   }
 
   private async readColumns(selection: Selection, use: Use): Promise<readonly Column[] | null> {
@@ -210,7 +229,12 @@ class PostgresDatabase implements Database {
 
   private async send(write: Write): Promise<void> {
     const { columns, rows } = write
-    const { rowCount } = await this.client.query(writeSql(this, write), toColumnArrays(write)).catch(withoutRows)
+    const { rowCount } = await this.client
+      .query(writeSql(this, write), toColumnArrays(write))
+      .catch((error: DatabaseError) => {
+        explainValueError(error, suspectColumns(error, write))
+        return withoutRows(error)
+      })
     const key = columns.slice(0, write.keyLength)
     if (write.action === 'upsert' && key.some(({ isLoose }) => isLoose) && rowCount !== rows.length)
       throw sameKeyError(key)
@@ -373,16 +397,14 @@ function parseTypeModifier(name: string, modifier: number): Pick<Column, 'size' 
   return name.endsWith('bit') && modifier >= 0 ? { size: modifier } : {}
 }
 
-const TEXT_ARRAY = 1009
-const MAX_DIMENSIONS = 6
-const arrayOf = (parsers.getTypeParser as (type: number) => (text: string) => readonly ReadValue[])(TEXT_ARRAY)
+function readArray(text: string, element: Column | undefined): ReadArray {
+  let loss: string | undefined
+  const elements = parseArray(text, ',', (problem) => (loss = problem)).map((item) => readValue(item, element))
+  return loss === undefined ? elements : Object.assign(elements, { loss })
+}
 
 function readValue(value: string | null, column: Column | undefined): ReadValue {
   if (value === null) return null
-  // Flatten multidimensional arrays, because Connect schemas cannot describe them.
-  if (column?.kind === 'array')
-    return arrayOf(value)
-      .flat(MAX_DIMENSIONS)
-      .map((item) => readValue(item as string | null, column.element))
+  if (column?.kind === 'array') return readArray(value, column.element)
   return column?.kind === 'bytes' ? Buffer.from(value.slice(2), 'hex') : value
 }

@@ -1,4 +1,4 @@
-import { type Data, isTombstone, type Schema } from '@millrace/connect'
+import { type Data, isTombstone, type Schema, withAllDigits } from '@millrace/connect'
 import { RefusedError } from '../database/database.ts'
 
 export type Fields = Readonly<Record<string, unknown>>
@@ -23,7 +23,8 @@ const PLAIN = { before: null, source: null, isFromLog: false } as const
 
 /** Reads a row, a tombstone, or a change event in the format of Debezium. Throws if the value is something else. */
 export function changeEvent(data: Data): ChangeEvent {
-  const { schema, value } = data
+  const { schema } = data
+  const value = schema === null ? withAllDigits(data.value) : data.value
   if (isTombstone({ value: data })) return { ...PLAIN, operation: 'delete', row: null, schema: null }
   if (!isFields(value) || (schema !== null && schema.type !== 'struct'))
     throw new RefusedError(

@@ -1,8 +1,9 @@
-import type { Column, SqlValue } from '../database/database.ts'
+import { type Column, RefusedError, type SqlValue } from '../database/database.ts'
 
 /** The fields of the `io.debezium.data.geometry.…` structs. Not every struct has all of them. */
 interface GeometryStruct {
-  readonly wkb?: Uint8Array | null
+  /** Well-known binary (WKB). Plain JSON has it as Base64. */
+  readonly wkb?: Uint8Array | string | null
   readonly srid?: number | null
   readonly x?: number
   readonly y?: number
@@ -16,10 +17,19 @@ interface GeometryStruct {
 
 type Point = readonly [number, number]
 
-const NAMES = 'io.debezium.data.geometry.'
+function wkbBytes(wkb: GeometryStruct['wkb']): Buffer {
+  if (wkb === null || wkb === undefined) throw notGeometry()
+  return typeof wkb === 'string' ? Buffer.from(wkb, 'base64') : Buffer.from(wkb)
+}
 
-export function isGeometry(name: string | undefined): boolean {
-  return name?.startsWith(NAMES) === true
+function notGeometry(): RefusedError {
+  return new RefusedError("The value is not a geometry of the column's type. Change the column's type to JSON.")
+}
+
+/** Whether a value has the fields of a geometry. Its schema does not tell, because not all converters keep its name. */
+export function isGeometry(value: unknown): boolean {
+  if (Array.isArray(value)) return true
+  return typeof value === 'object' && value !== null && ['wkb', 'x', 'a', 'center'].some((name) => name in value)
 }
 
 /** Returns the conversion for a geometry column, or null for other columns, which store geometries as JSON. */
@@ -29,7 +39,7 @@ export function geometryConversion({ type, kind }: Column): ((value: unknown) =>
 }
 
 /** Formats an array of boxes. PostgreSQL separates them with semicolons, because a box contains commas. */
-export function boxArray(value: unknown): SqlValue {
+function boxArray(value: unknown): SqlValue {
   const boxes = value as readonly (GeometryStruct | null)[]
   return `{${boxes.map((box) => (box === null ? 'NULL' : boxText(box))).join(';')}}`
 }
@@ -43,14 +53,14 @@ function boxText(value: GeometryStruct): string {
 function withSrid({ wkb, srid }: GeometryStruct): SqlValue {
   const reference = Buffer.alloc(4)
   reference.writeUInt32LE(srid ?? 0)
-  return Buffer.concat([reference, wkb ?? new Uint8Array()])
+  return Buffer.concat([reference, wkbBytes(wkb)])
 }
 
 const HAS_SRID = 0x2000_0000
 
 /** Encodes a geometry as EWKB for PostGIS. A flag in the type field indicates that the SRID follows. */
 function toEwkb({ wkb, srid }: GeometryStruct): SqlValue {
-  const bytes = Buffer.from(wkb ?? [])
+  const bytes = wkbBytes(wkb)
   if (srid === null || srid === undefined || bytes.length < 5) return bytes.toString('hex')
   const isLittle = bytes[0] === 1
   const head = Buffer.alloc(9, bytes.subarray(0, 1))
@@ -67,13 +77,18 @@ function toEwkb({ wkb, srid }: GeometryStruct): SqlValue {
 const pointText = ([x, y]: Point): string => `(${x},${y})`
 const pointsText = (points: readonly Point[]): string => points.map(pointText).join()
 
+function structPointText({ x, y }: GeometryStruct): string {
+  if (x === undefined || y === undefined) throw notGeometry()
+  return pointText([x, y])
+}
+
 /** The formatters for PostgreSQL's geometric types, by type name. */
 const WRITERS: Readonly<Record<string, (value: GeometryStruct) => SqlValue>> = {
   geometry: toEwkb,
   geography: toEwkb,
-  point: ({ x = 0, y = 0 }) => pointText([x, y]),
+  point: structPointText,
   line: ({ a, b, c }) => `{${a},${b},${c}}`,
-  circle: ({ center: { x = 0, y = 0 } = {}, radius }) => `<${pointText([x, y])},${radius}>`,
+  circle: ({ center = {}, radius }) => `<${structPointText(center)},${radius}>`,
   lseg: (value) => `[${pointsText(readPoints(value))}]`,
   path: (value) => {
     const text = pointsText(readPoints(value))
@@ -81,6 +96,7 @@ const WRITERS: Readonly<Record<string, (value: GeometryStruct) => SqlValue>> = {
   },
   polygon: (value) => `(${pointsText(readRing(value))})`,
   box: boxText,
+  'box[]': boxArray,
 }
 
 function findExtension({ extensions }: GeometryStruct, name: string): string | undefined {
@@ -91,7 +107,7 @@ function findExtension({ extensions }: GeometryStruct, name: string): string | u
 
 /** The points of a line string, or of the first ring of a polygon. */
 function readPoints({ wkb }: GeometryStruct): readonly Point[] {
-  const bytes = Buffer.from(wkb ?? [])
+  const bytes = wkbBytes(wkb)
   const isLittle = bytes[0] === 1
   const whole = (at: number): number => (isLittle ? bytes.readUInt32LE(at) : bytes.readUInt32BE(at))
   const number = (at: number): number => (isLittle ? bytes.readDoubleLE(at) : bytes.readDoubleBE(at))

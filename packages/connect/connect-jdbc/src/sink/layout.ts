@@ -1,5 +1,5 @@
 import { getOrInsert } from '@millrace/base'
-import { type Schema, type SinkRecord, STRING } from '@millrace/connect'
+import { type Schema, type SinkRecord, STRING, withAllDigits } from '@millrace/connect'
 import { RefusedError } from '../database/database.ts'
 import type { ChangeEvent, Fields } from './change-event.ts'
 import type { SinkSettings } from './sink-config.ts'
@@ -18,6 +18,8 @@ export interface Layout {
   readonly keyLength: number
   /** Whether the record is a delete, which has only a key and no row. */
   readonly isDeletion: boolean
+  /** Whether the records are change events, whose values are in Debezium's formats even if no schema says so. */
+  readonly isChangeEvent: boolean
 }
 
 const COORDINATES = ['__connect_topic', '__connect_partition', '__connect_offset'] as const
@@ -44,7 +46,7 @@ export class Layouts {
       throw new RefusedError('The record has no key, but pk.mode=record_key takes the primary key from it.')
     const ofValue = event.schema ?? PLAIN_JSON
     const known = getOrInsert(this.bySchema, ofValue, () => new Map<string, Layout>())
-    const shape = `${record.topic} ${this.shapeKey(record.key)} ${event.schema === null ? fieldNames(event.row) : ''}${event.operation}`
+    const shape = `${record.topic} ${this.shapeKey(record.key)} ${event.schema === null ? fieldNames(event.row) : ''}${event.operation}${event.source === null ? '' : '!'}`
     const layout = known.get(shape) ?? this.create(record, event)
     // Bound the cache, because records may keep arriving with new field names.
     if (known.size > MAX_SHAPES) known.clear()
@@ -69,7 +71,7 @@ export class Layouts {
         )
     const fields = [...key, ...others.map(({ name, schema }) => ({ name, schema, of: fieldGetter(name) }))]
     if (fields.length === 0) throw new RefusedError('The record has no fields that could be stored.')
-    return { fields, keyLength: key.length, isDeletion }
+    return { fields, keyLength: key.length, isDeletion, isChangeEvent: isChangeEvent(record, event) }
   }
 
   private primaryKeyFields(record: SinkRecord, event: ChangeEvent): readonly LayoutField[] {
@@ -80,6 +82,12 @@ export class Layouts {
     const fields = listFields(event.schema, event.row)
     return selectFields(fields, keyFields, 'value').map(({ name, schema }) => ({ name, schema, of: fieldGetter(name) }))
   }
+}
+
+/** Tombstones and flattened events have no envelope, so only the names of their schemas show where they come from. */
+function isChangeEvent({ key }: SinkRecord, { source, row, schema }: ChangeEvent): boolean {
+  if (source !== null) return true
+  return /(^|\.)Key$/.test(key.schema?.name ?? '') && (row === null || /(^|\.)Value$/.test(schema?.name ?? ''))
 }
 
 /** The cache key that stands in for the schema of schemaless JSON. */
@@ -119,7 +127,7 @@ function keyOfRecord({ key }: SinkRecord, names: readonly string[]): readonly La
     return selectFields(listFields(schema, value), names, 'key').map(({ name, schema: ofField }) => ({
       name,
       schema: ofField,
-      of: (record) => (record.key.value as Fields)[name],
+      of: (record) => (withAllDigits(record.key.value) as Fields)[name],
     }))
   const [name] = names
   if (name === undefined || names.length > 1)

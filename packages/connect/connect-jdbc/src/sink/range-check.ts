@@ -1,5 +1,5 @@
 import { DECIMAL, type Schema } from '@millrace/connect'
-import type { Column, SqlValue, WiderType } from '../database/database.ts'
+import { type Column, shortestFloat, type SqlValue, type WiderType } from '../database/database.ts'
 
 /** Why a column cannot hold a value. */
 export interface Overflow {
@@ -84,7 +84,8 @@ function exactCheck(schema: Schema | null, { kind, size, scale = 0 }: Column): R
   return (value) => {
     const isInRange = !(Math.abs(Number(value)) >= limit)
     if (isInRange && scale >= 0 && Number.isInteger(value)) return null
-    const { digits = '', point = 0 } = parseDigits(shortest(value, schema)) ?? {}
+    const { digits = '', point = 0 } =
+      parseDigits(schema?.type === 'float32' ? shortestFloat(Number(value)) : value) ?? {}
     const isSilent = digits !== '' && digits.length - point > scale
     if (!isSilent && (isInRange || holdsAtEdge(value, { kind, size, whole, point }))) return null
     const isBigint = kind === 'integer' && schema?.type !== 'bytes' && Math.abs(Number(value)) <= 2 ** 63
@@ -102,14 +103,6 @@ function exactCheck(schema: Schema | null, { kind, size, scale = 0 }: Column): R
 function holdsAtEdge(value: SqlValue, of: { kind: string; size: number; whole: number; point: number }): boolean {
   if (of.kind === 'decimal') return of.point <= of.whole
   return of.size === 64 ? Math.abs(Number(value)) <= 2 ** 64 : Number(value) === -(2 ** (of.size - 1))
-}
-
-/** Returns the shortest decimal form of a `float32`, without the spurious digits that it gains as a double. */
-function shortest(value: SqlValue, schema: Schema | null): SqlValue {
-  if (schema?.type !== 'float32' || typeof value !== 'number') return value
-  for (let digits = 1; digits < 9; digits++)
-    if (Math.fround(Number(value.toPrecision(digits))) === Math.fround(value)) return value.toPrecision(digits)
-  return value
 }
 
 function floatCheck(schema: Schema | null, { size = 64 }: Column): RangeCheck | null {

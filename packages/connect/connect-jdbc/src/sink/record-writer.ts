@@ -1,4 +1,4 @@
-import { isUnavailable, type SinkContext, type SinkRecord, type TopicPartition } from '@millrace/connect'
+import { isUnavailable, Losses, type SinkContext, type SinkRecord, type TopicPartition } from '@millrace/connect'
 import {
   type Constraints,
   type Database,
@@ -229,7 +229,7 @@ export class RecordWriter {
       if (columns === null && !settings.creates)
         throw new SetupError(`The table ${plainName(table)} does not exist. Create it, or set auto.create=true.`)
       if (columns !== null) constraints.set(table, await database.constraints(table))
-      targets.set(table, new Target(table, columns, { settings, rounded, wasTried }))
+      targets.set(table, new Target(table, columns, { settings, rounded, wasTried, losses: Losses.of(this.context) }))
     }
     return { targets, order: new WriteOrder(constraints) }
   }

@@ -1,31 +1,26 @@
-import { DATE, decimalText, isUnavailable, type Schema, TIME, TIMESTAMP } from '@millrace/connect'
+import { decimalText, isUnavailable, isLongNumber, type Schema } from '@millrace/connect'
 import { type Column, RefusedError, type SqlValue } from '../database/database.ts'
-import { boxArray, geometryConversion, isGeometry } from './geometry.ts'
-import { dateText, dateTimeText, hasOffset, type Instant, fromEpochUnits, parseDateTime, timeText } from '../times.ts'
+import { geometryConversion, isGeometry } from './geometry.ts'
+import { type ConversionOptions, type Convert, timeConversion } from './sql-times.ts'
 
 /**
  * Converts a value for a column. Returns undefined to leave the column unchanged, and throws if the value does not fit.
  */
 export type ToSql = (value: unknown) => SqlValue | undefined
 
-/**
- * Creates the conversion for a field's values. `zone` is the time zone that the database assumes for timestamps without
- * a zone.
- */
-export function toSql(schema: Schema | null, column: Column, { zone }: { readonly zone: string }): ToSql {
-  const whole = conversion(schema, column, zone)
-  const convert = column.kind === 'date' ? dayConversion(whole) : whole
+/** Creates the conversion for a field's values. */
+export function toSql(schema: Schema | null, column: Column, options: ConversionOptions): ToSql {
+  const convert = timeConversion(schema, column, options) ?? conversion(schema, column, options)
+  const geometry = geometryConversion(column)
   return (value) => {
     if (value === null || value === undefined) return null
     if (column.kind === 'boolean') checkBoolean(value)
-    return isUnavailable(value) ? undefined : convert(value)
+    if (isUnavailable(value)) return undefined
+    if (isLongNumber(value))
+      return /^(decimal|integer|text|json|other)$/.test(column.kind) ? value.text : convert(Number(value.text))
+    return geometry !== null && isGeometry(value) ? geometry(value) : convert(value)
   }
 }
-
-type Convert = (value: unknown) => SqlValue
-
-const DAY_MS = 86_400_000
-const MIDNIGHT = /(?<=\d) 00:00:00(?:\.0+)?(?![\d.])/
 
 function checkBoolean(value: unknown): void {
   if ((typeof value === 'number' || typeof value === 'bigint') && Number(value) !== 0 && Number(value) !== 1)
@@ -34,54 +29,29 @@ function checkBoolean(value: unknown): void {
     )
 }
 
-/**
- * Wraps a conversion for a date column, and strips the time of day if it is midnight. Any other time is left in place,
- * so that the range check notices that the column would lose it.
- */
-function dayConversion(convert: Convert): Convert {
-  return (value) => {
-    const text = convert(value)
-    return typeof text === 'string' ? text.replace(MIDNIGHT, '') : text
-  }
-}
-
-function conversion(schema: Schema | null, column: Column, zone: string): Convert {
-  const geometry = isGeometry(schema?.name) ? geometryConversion(column) : null
-  if (geometry !== null) return geometry
-  if (column.type === 'box[]' && isGeometry(schema?.values?.name)) return boxArray
-  const time = TIMES[schema?.name ?? '']
-  if (time !== undefined) return timeConversion(time, column, zone)
-  // Debezium writes local date-times as if they were in UTC.
-  if (schema?.name?.startsWith('io.debezium.time.Iso') === true) return (value) => isoText(String(value))
+function conversion(schema: Schema | null, column: Column, options: ConversionOptions): Convert {
+  if (/(?:^|\.)hstore$/.test(column.type)) return hstoreText
+  if (/^(?:integer|decimal|float)$/.test(column.kind) || column.type === 'money') return numberConversion(schema)
   switch (column.kind) {
-    case 'date':
-    case 'time':
-    case 'timestamp':
-    case 'instant':
-      return schema === null || schema.type === 'string' ? plainTime(column, zone) : numberOfTime(column, zone)
-    case 'interval':
-      return (value) => (typeof value === 'string' ? value : intervalText(value as number | bigint, column))
     case 'bits':
-      return (value) => fitBits(bitsText(value, schema), column)
-    case 'bytes':
-      return schema === null ? bytesOfJson : simple
+      return (value) => {
+        const bits = bitsText(value, schema, options)
+        return bits === value && column.type === 'bit varying' ? bits : fitBits(bits, column)
+      }
+    case 'bytes': {
+      const bytes = schema === null ? bytesOfJson : simple
+      return column.type === 'vector' ? (value) => (Array.isArray(value) ? vectorBytes(value) : bytes(value)) : bytes
+    }
     case 'array':
-      return arrayConversion(schema, column, zone)
+      return arrayConversion(schema, column, options)
     case 'boolean':
       return (value) => (typeof value === 'number' || typeof value === 'bigint' ? Number(value) !== 0 : simple(value))
     case 'json':
       // Assume that a string is already JSON text, which is how databases and Debezium deliver it.
       return (value) => (typeof value === 'string' ? value : json(value))
     default:
-      return schema?.name === 'io.debezium.data.VariableScaleDecimal' ? scaledDecimal : plainConversion(column)
+      return schema?.name?.endsWith('VariableScaleDecimal') === true ? scaledDecimal : plainConversion(column)
   }
-}
-
-/** Converts ISO 8601 text to the database format, which differs for years before 1 and after 9999. */
-function isoText(text: string): string {
-  const instant = /^(?:[+-]\d|0000-)/.test(text) ? parseDateTime(text) : null
-  if (instant === null) return text.replace('T', ' ').replace(/Z$/, '')
-  return text.includes('T') ? dateTimeText(instant) : dateText(Math.floor(instant.ms / DAY_MS))
 }
 
 /** The default conversion. In a non-boolean column, `true` is written as text or as 1. */
@@ -92,70 +62,43 @@ function plainConversion({ kind }: Column): Convert {
   }
 }
 
-/** A logical type that counts time since the epoch or since midnight. */
-interface TimeType {
-  readonly of: 'date' | 'time' | 'timestamp'
-  readonly perMs: 1 | 1_000 | 1_000_000
-  /** Whether the value is an instant rather than a local date-time. */
-  readonly isMoment?: boolean
+const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/
+
+function isBase64(text: string): boolean {
+  return text.length % 4 === 0 && BASE64.test(text)
 }
 
-const TIMES: Readonly<Record<string, TimeType>> = {
-  [DATE]: { of: 'date', perMs: 1 },
-  [TIME]: { of: 'time', perMs: 1 },
-  [TIMESTAMP]: { of: 'timestamp', perMs: 1, isMoment: true },
-  'io.debezium.time.Date': { of: 'date', perMs: 1 },
-  'io.debezium.time.Time': { of: 'time', perMs: 1 },
-  'io.debezium.time.MicroTime': { of: 'time', perMs: 1_000 },
-  'io.debezium.time.NanoTime': { of: 'time', perMs: 1_000_000 },
-  'io.debezium.time.Timestamp': { of: 'timestamp', perMs: 1 },
-  'io.debezium.time.MicroTimestamp': { of: 'timestamp', perMs: 1_000 },
-  'io.debezium.time.NanoTimestamp': { of: 'timestamp', perMs: 1_000_000 },
-}
-
-function timeConversion({ of, perMs, isMoment = false }: TimeType, column: Column, zone: string): Convert {
-  // Numeric columns get the raw number. SQLite's JDBC driver and some existing tables store times this way.
-  if (/^(integer|decimal|float)$/.test(column.kind)) return simple
-  if (of === 'date') return (value) => dateText(Number(value))
-  if (of === 'time') return (value) => timeText(fromEpochUnits(value as number | bigint, perMs))
-  const write = instantText(column, isMoment ? zone : 'UTC')
-  return (value) => write(fromEpochUnits(value as number | bigint, perMs))
-}
-
-function instantText({ kind }: Column, zone: string): (instant: Instant) => string {
-  if (kind === 'instant') return (instant) => dateTimeText(instant)
-  return (instant) => dateTimeText(instant, zone)
-}
-
-/**
- * Creates the conversion for time values without a logical type. A string with a UTC offset, such as
- * `2024-02-12T10:11:12Z`, is converted as an instant. Other strings are passed on for the database to parse.
- */
-function plainTime(column: Column, zone: string): Convert {
-  const write = instantText(column, zone)
-  const ofNumber = numberOfTime(column, zone)
+function numberConversion(schema: Schema | null): Convert {
   return (value) => {
-    if (typeof value === 'number' || typeof value === 'bigint') return ofNumber(value)
-    const text = String(value)
-    if (column.kind === 'time') return text.replace(/Z$/, '')
-    const instant = parseDateTime(text)
-    return instant === null || !hasOffset(text) ? text : write(instant)
-  }
-}
-
-const YEAR_10000_MS = 253_402_300_800_000
-
-/** Numbers without a logical type are treated as in Kafka Connect: days for a date, milliseconds for anything else. */
-function numberOfTime(column: Column, zone: string): Convert {
-  if (column.kind === 'date') return (value) => dateText(Number(value))
-  if (column.kind === 'time') return (value) => timeText(fromEpochUnits(value as number, 1))
-  const write = instantText(column, zone)
-  return (value) => {
-    if (Math.abs(Number(value)) < YEAR_10000_MS) return write(fromEpochUnits(Number(value), 1))
-    throw new RefusedError(
-      `${String(value)} is not a valid time in milliseconds for the column ${column.name}. Use a converter with schemas, which specify the unit.`,
+    if (typeof value === 'object') return scaledDecimal(value)
+    if (
+      schema === null &&
+      typeof value === 'string' &&
+      isBase64(value) &&
+      Number.isNaN(Number(value)) &&
+      !/^\+?inf(?:inity)?$/i.test(value)
     )
+      throw new RefusedError(
+        "The text seems to be a decimal in Base64, whose scale is unknown without a schema. Set decimal.format=NUMERIC on the source's converter.",
+      )
+    return typeof value === 'boolean' ? Number(value) : (value as SqlValue)
   }
+}
+
+/** Encodes a MySQL VECTOR. */
+function vectorBytes(numbers: readonly unknown[]): Uint8Array {
+  const bytes = Buffer.alloc(4 * numbers.length)
+  numbers.forEach((number, at) => bytes.writeFloatLE(Number(number), 4 * at))
+  return bytes
+}
+
+/** Formats an `hstore`. Change events have it as a map or as JSON, and the JDBC source in the database's own format. */
+function hstoreText(value: unknown): SqlValue {
+  const pairs: unknown = typeof value === 'string' && /^\{\s*["}]/.test(value) ? JSON.parse(value) : value
+  if (typeof pairs !== 'object' || pairs === null) return simple(value)
+  const quote = (part: unknown): string =>
+    part === null ? 'NULL' : `"${String(simple(part)).replaceAll(/["\\]/g, '\\$&')}"`
+  return (pairs instanceof Map ? [...pairs] : Object.entries(pairs)).map((pair) => pair.map(quote).join('=>')).join()
 }
 
 function simple(value: unknown): SqlValue {
@@ -166,12 +109,12 @@ function simple(value: unknown): SqlValue {
 /** Decodes bytes from JSON, where they are Base64 text. */
 function bytesOfJson(value: unknown): SqlValue {
   if (typeof value !== 'string') return simple(value)
-  if (value.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(value)) return Buffer.from(value, 'base64')
+  if (isBase64(value)) return Buffer.from(value, 'base64')
   throw new RefusedError('Text without a schema for a column of bytes must be Base64.')
 }
 
-function arrayConversion(schema: Schema | null, column: Column, zone: string): Convert {
-  const element = toSql(schema?.values ?? null, column.element as Column, { zone })
+function arrayConversion(schema: Schema | null, column: Column, options: ConversionOptions): Convert {
+  const element = toSql(schema?.values ?? null, { ...(column.element as Column), name: column.name }, options)
   const convert = (value: unknown): SqlValue => (Array.isArray(value) ? value.map(convert) : (element(value) ?? null))
   // Pass strings through: Debezium delivers some array types in PostgreSQL's text format.
   return (value) => (typeof value === 'string' ? value : convert(value))
@@ -181,17 +124,26 @@ function arrayConversion(schema: Schema | null, column: Column, zone: string): C
  * Formats a bit string. Debezium's `Bits` are little-endian, while the JDBC source writes big-endian bytes, or a signed
  * byte for up to 8 bits.
  */
-function bitsText(value: unknown, schema: Schema | null): string {
+function bitsText(given: unknown, schema: Schema | null, options: ConversionOptions): string {
+  const value = schema === null && typeof given === 'string' ? bitsOfJson(given, options) : given
   if (typeof value === 'boolean') return value ? '1' : '0'
   if (typeof value === 'string') return value
   if (value instanceof Uint8Array) {
-    const bytes = schema?.name === 'io.debezium.data.Bits' ? value.toReversed() : value
+    const bytes =
+      options.isChangeEvent === true || schema?.name === 'io.debezium.data.Bits' ? value.toReversed() : value
     return Array.from(bytes, (byte) => byte.toString(2).padStart(8, '0')).join('')
   }
   const number = BigInt(value as number)
   if (number >= 0) return number.toString(2)
   if (number >= -128 && (schema?.type ?? 'int8') === 'int8') return BigInt.asUintN(8, number).toString(2)
   throw new RefusedError('A column of bits cannot hold a negative number, except one of the type int8.')
+}
+
+/** Decodes the Base64 of a change event. Other JSON must spell out the bits, because its byte order is unknown. */
+function bitsOfJson(text: string, { isChangeEvent }: ConversionOptions): string | Uint8Array {
+  if (isChangeEvent === true && isBase64(text)) return Buffer.from(text, 'base64')
+  if (/^(?:b?[01]*|x[\da-f]+)$/i.test(text)) return text
+  throw new RefusedError('Text for a column of bits must consist of 0 and 1. Use a converter with schemas.')
 }
 
 /**
@@ -206,22 +158,17 @@ function fitBits(bits: string, { size, type }: Column): string {
   return bits.padStart(size, '0').slice(-size)
 }
 
-/** Formats an interval. Sources encode infinity as the minimum or maximum 64-bit value. */
-function intervalText(micros: number | bigint, { hasInfinity }: Column): string {
-  const isInfinite = hasInfinity === true && (BigInt(micros) === 2n ** 63n - 1n || BigInt(micros) === -(2n ** 63n))
-  return isInfinite ? `${micros < 0 ? '-' : ''}infinity` : `${String(micros)} microseconds`
-}
-
 /** Converts Debezium's `VariableScaleDecimal`. */
 function scaledDecimal(value: unknown): SqlValue {
-  if (typeof value !== 'object') return simple(value)
-  const { scale, value: bytes } = value as { readonly scale: number; readonly value: Uint8Array }
-  return decimalText(bytes, scale)
+  const { scale, value: bytes } = value as { readonly scale?: unknown; readonly value?: unknown }
+  if (typeof scale !== 'number' || (typeof bytes !== 'string' && !(bytes instanceof Uint8Array))) return simple(value)
+  return decimalText(bytesOfJson(bytes) as Uint8Array, scale)
 }
 
 /** Serializes a value as JSON, keeping all digits of large numbers and encoding bytes as Base64. */
 function json(value: unknown): string {
-  if (typeof value === 'bigint') return String(value)
+  if (typeof value === 'bigint' || isLongNumber(value)) return String(value)
+  if (typeof value === 'number' && !Number.isFinite(value)) return `"${value}"`
   if (value instanceof Uint8Array) return `"${Buffer.from(value).toString('base64')}"`
   if (Array.isArray(value)) return `[${value.map(json).join()}]`
   if (typeof value !== 'object' || value === null) return JSON.stringify(value) ?? 'null'

@@ -1,3 +1,4 @@
+import type { Losses } from '@millrace/connect'
 import { type Column, RefusedError, type SqlValue, type TableName } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
 import { type Change, NO_ROW } from './change-writer.ts'
@@ -38,6 +39,7 @@ export class NeedsChange extends Error {
 export interface TargetDeps {
   readonly settings: SinkSettings
   readonly rounded: RoundedColumns
+  readonly losses: Losses
   /** Whether a table change was already attempted for this batch. */
   readonly wasTried: (change: TableChange) => boolean
 }
@@ -106,7 +108,11 @@ export class Target {
         field,
         column,
         isKey,
-        convert: toSql(field.schema, column, settings),
+        convert: toSql(field.schema, column, {
+          zone: settings.zone,
+          isChangeEvent: layout.isChangeEvent,
+          report: this.deps.losses.reporter(`${plainName(table)}.${column.name}`),
+        }),
         fit: createRangeCheck(field.schema, column),
       }
     })

@@ -159,13 +159,13 @@ export class JdbcVerifier implements SinkVerifier {
   /**
    * Maps record fields to table columns. Fields without a column are skipped, because the column may have been dropped.
    */
-  private bind(target: Target, { fields, keyLength }: Layout): Binding | string {
+  private bind(target: Target, { fields, keyLength, isChangeEvent }: Layout): Binding | string {
     if (target.columns === null) return 'it does not exist'
     const all = fields.map((field) => ({ field, column: findColumn(target.columns ?? [], field.name) }))
     const parts = all.flatMap(({ field, column }, at) =>
       column === null || (column.isComputed === true && at >= keyLength)
         ? []
-        : [{ field, column, convert: toSql(field.schema, column, this.settings) }],
+        : [{ field, column, convert: toSql(field.schema, column, { zone: this.settings.zone, isChangeEvent }) }],
     )
     const lacking = all.slice(0, keyLength).find(({ column }) => column === null || !isExact(column))
     if (lacking !== undefined) return `the column ${lacking.field.name} of the key is missing, or cannot be compared`

@@ -1,7 +1,22 @@
 import { getOrInsert } from '@millrace/base'
-import { type Data, DATE, DECIMAL, type Schema, type SchemaType, TIME, TIMESTAMP } from '@millrace/connect'
-import type { Column, ReadValue } from '../database/database.ts'
-import { dateTimeText, type Instant, parseDateTime, toEpochUnits } from '../times.ts'
+import {
+  columnError,
+  type Data,
+  DATE,
+  DECIMAL,
+  fitsDouble,
+  LEADING_ZERO_BITS,
+  type Losses,
+  parseClock,
+  parseInt64,
+  type ReportLoss,
+  type Schema,
+  type SchemaType,
+  TIME,
+  TIMESTAMP,
+} from '@millrace/connect'
+import type { Column, ReadArray, ReadValue } from '../database/database.ts'
+import { dateTimeText, type Instant, isRounded, parseDateTime, toEpochUnits } from '../times.ts'
 import type { SourceConfig } from './source-config.ts'
 
 /** Converts the rows of a table or query to record values. */
@@ -11,40 +26,82 @@ export type RowSchema = (row: readonly ReadValue[]) => Data
  * Creates the row converter for a table. `name` is the table name, and becomes the struct name. A row whose values do
  * not fit the usual schema gets a wider schema.
  */
-export function rowSchema(name: string | null, columns: readonly Column[], config: SourceConfig): RowSchema {
-  const conversions = columns.map((column) => conversion(column, config))
-  const usual = buildStruct(name, columns, conversions)
-  const limited = conversions.flatMap(({ larger }, at) => (larger === undefined ? [] : [{ at, ...larger }]))
+export function rowSchema(
+  name: string | null,
+  columns: readonly Column[],
+  { config, losses }: RowSchemaDeps,
+): RowSchema {
+  const fields = columns.map((column): ReadField => {
+    const qualifiedName = name === null ? column.name : `${name}.${column.name}`
+    return { column, qualifiedName, conversion: conversion(column, config), report: losses.reporter(qualifiedName) }
+  })
+  const usual = buildStruct(name, fields)
+  const variants = fields.flatMap(widerVariants)
   const others = new Map<string, RowSchema>()
   return (row) => {
-    const large = limited.filter(({ at, isNeeded }) => isNeeded(String(row[at] ?? '')))
-    if (large.length === 0) return usual(row)
-    const key = large.map(({ at }) => at).join()
-    const own = large.reduce((all, wide) => all.with(wide.at, wide.conversion), conversions)
-    const other = getOrInsert(others, key, () => buildStruct(name, columns, own))
-    return other(row)
+    const needed = variants.filter(({ at, isNeeded }) => isNeeded(row[at] ?? null))
+    if (needed.length === 0) return usual(row)
+    const key = needed.map((variant) => variants.indexOf(variant)).join()
+    const own = needed.reduce((all, { at, field }) => all.with(at, field), fields)
+    return getOrInsert(others, key, () => buildStruct(name, own))(row)
   }
 }
 
-function buildStruct(name: string | null, columns: readonly Column[], conversions: readonly Conversion[]): RowSchema {
+interface RowSchemaDeps {
+  readonly config: SourceConfig
+  readonly losses: Losses
+}
+
+interface ReadField {
+  readonly column: Column
+  readonly qualifiedName: string
+  readonly conversion: Conversion
+  readonly report: ReportLoss
+}
+
+/** The replacement for a field in the rows whose value does not fit it. */
+interface Variant {
+  readonly at: number
+  readonly isNeeded: (value: ReadValue) => boolean
+  readonly field: ReadField
+}
+
+function widerVariants(field: ReadField, at: number): readonly Variant[] {
+  const { column } = field
+  const { larger } = field.conversion
+  const variants: Variant[] = []
+  if (larger !== undefined) {
+    const isNeeded = (value: ReadValue): boolean => value !== null && larger.isNeeded(String(value))
+    variants.push({ at, isNeeded, field: { ...field, conversion: larger.conversion } })
+  }
+  // NOT NULL is no guarantee for a foreign table, or while the constraint is not validated.
+  if (!column.isOptional)
+    variants.push({
+      at,
+      isNeeded: (value) => value === null,
+      field: { ...field, column: { ...column, isOptional: true } },
+    })
+  return variants
+}
+
+function buildStruct(name: string | null, fields: readonly ReadField[]): RowSchema {
   const schema: Schema = Object.freeze({
     type: 'struct',
     ...(name !== null && { name }),
-    fields: columns.map((column, at) => ({
-      name: column.name,
-      schema: columnSchema(column, conversions[at] as Conversion),
-    })),
+    fields: fields.map((field) => ({ name: field.column.name, schema: columnSchema(field.column, field.conversion) })),
   })
-  const fields = columns.map((column, at) => ({ name: column.name, decode: (conversions[at] as Conversion).decode }))
   return (row) => ({
     schema,
-    value: Object.fromEntries(
-      fields.map((field, at) => {
-        const value = row[at] ?? null
-        return [field.name, value === null ? null : field.decode(value)]
-      }),
-    ),
+    value: Object.fromEntries(fields.map((field, at) => [field.column.name, decodeField(field, row[at] ?? null)])),
   })
+}
+
+function decodeField(field: ReadField, value: ReadValue): unknown {
+  try {
+    return value === null ? null : field.conversion.decode(value, field.report)
+  } catch (error) {
+    throw columnError(field.qualifiedName, error)
+  }
 }
 
 function columnSchema({ isOptional }: Column, given: Conversion): Schema {
@@ -54,7 +111,7 @@ function columnSchema({ isOptional }: Column, given: Conversion): Schema {
 
 type Conversion = Pick<Schema, 'name' | 'version' | 'parameters' | 'values'> & {
   readonly type: SchemaType
-  readonly decode: (value: NonNullable<ReadValue>) => unknown
+  readonly decode: (value: NonNullable<ReadValue>, report: ReportLoss) => unknown
   /** The fallback conversion for values that do not fit the type. */
   readonly larger?: Larger
 }
@@ -63,6 +120,8 @@ interface Larger {
   readonly isNeeded: (value: string) => boolean
   readonly conversion: Conversion
 }
+
+const AS_TEXT = 'Select the column as text in a query.'
 
 const TEXT: Conversion = { type: 'string', decode: String }
 const FLOAT64: Conversion = { type: 'float64', decode: Number }
@@ -87,7 +146,7 @@ function conversion(column: Column, config: SourceConfig): Conversion {
         type: 'int32',
         name: DATE,
         version: 1,
-        decode: (value) => toEpochDays(toInstant(value, 'UTC')),
+        decode: (value, report) => toEpochDays(toInstant(value, 'UTC', report)),
       }
     case 'time':
       return { type: 'int32', name: TIME, version: 1, decode: timeOfDay, larger: LONG_TIME }
@@ -102,8 +161,12 @@ function conversion(column: Column, config: SourceConfig): Conversion {
 }
 
 function integer(value: ReadValue): number | bigint {
-  const number = Number(value)
-  return Number.isSafeInteger(number) ? number : BigInt(String(value))
+  return parseInt64(finite(value))
+}
+
+function finite(value: ReadValue): string {
+  if (value === 'NaN') throw new Error(`NaN does not fit into a Decimal or an integer. ${AS_TEXT}`)
+  return String(value)
 }
 
 /** The fallback for MySQL BIGINT UNSIGNED values that exceed the range of int64. */
@@ -121,6 +184,15 @@ const UNSIGNED: Larger = {
 /** The number of decimal digits that always fit in 64 bits. */
 const MAX_DIGITS = 18
 
+const DECIMAL_AS_DOUBLE: Conversion = {
+  type: 'float64',
+  decode: (value, report) => {
+    if (!fitsDouble(String(value)))
+      report('A decimal with more digits than a double is rounded. Set numeric.mapping=none.')
+    return Number(value)
+  },
+}
+
 function decimalConversion({ size, scale }: Column, config: SourceConfig): Conversion {
   const older = config['numeric.precision.mapping'] ? 'precision_only' : 'none'
   const mapping = config['numeric.mapping'] ?? older
@@ -129,20 +201,21 @@ function decimalConversion({ size, scale }: Column, config: SourceConfig): Conve
   if (size === undefined || scale === undefined) return TEXT
   if (mapping !== 'none' && scale === 0 && size <= MAX_DIGITS)
     return { type: size > 9 ? 'int64' : size > 4 ? 'int32' : size > 2 ? 'int16' : 'int8', decode: integer }
-  if (mapping === 'best_fit' && scale > 0 && size <= MAX_DIGITS) return FLOAT64
+  if (mapping === 'best_fit' && scale > 0 && size <= MAX_DIGITS) return DECIMAL_AS_DOUBLE
   const parameters = { scale: String(scale), 'connect.decimal.precision': String(size) }
-  return { type: 'bytes', name: DECIMAL, version: 1, parameters, decode: String }
+  return { type: 'bytes', name: DECIMAL, version: 1, parameters, decode: finite }
 }
 
-function bitsConversion({ size = 0 }: Column): Conversion {
+function bitsConversion({ size = 0, type }: Column): Conversion {
   if (size === 1) return { type: 'boolean', decode: (value) => value === '1' }
-  const bytes = (value: ReadValue): Buffer => {
+  const bytes = (value: ReadValue, report: ReportLoss): Buffer => {
     const text = String(value)
+    if (type === 'bit varying' && text.startsWith('0')) report(LEADING_ZERO_BITS)
     const whole = text.padStart(Math.ceil(text.length / 8) * 8, '0')
     return Buffer.from((whole.match(/.{8}/g) ?? []).map((bits) => Number.parseInt(bits, 2)))
   }
   return size > 1 && size <= 8
-    ? { type: 'int8', decode: (value) => bytes(value).readInt8() }
+    ? { type: 'int8', decode: (value, report) => (value === '' ? 0 : bytes(value, report).readInt8()) }
     : { type: 'bytes', decode: bytes }
 }
 
@@ -154,23 +227,22 @@ function toEpochDays({ ms }: Instant): number {
 }
 
 /** Returns milliseconds since midnight. In MySQL, the result can be negative or exceed one day. */
-function timeOfDay(value: ReadValue): number {
-  const [, sign, hours, minutes, seconds = 0, fraction = ''] =
-    /^(-?)(\d+):(\d\d)(?::(\d\d)(?:\.(\d+))?)?/.exec(String(value)) ?? []
-  const ms = (Number(hours) * 3_600 + Number(minutes) * 60 + Number(seconds)) * 1_000
-  return (sign === '-' ? -1 : 1) * (ms + Number(fraction.padEnd(3, '0').slice(0, 3)))
+function timeOfDay(value: ReadValue, report: ReportLoss): number {
+  const micros = parseClock(String(value))
+  if (micros % 1_000 !== 0) report(`A time loses its microseconds. ${AS_TEXT}`)
+  return Math.trunc(micros / 1_000)
 }
 
 /**
  * The fallback for long MySQL TIME values. TIME reaches 838 hours, but milliseconds in an int32 reach only 596 hours.
  */
 const LONG_TIME: Larger = {
-  isNeeded: (value) => /^-?\d{3}:/.test(value) && Math.abs(timeOfDay(value)) > MAX_INT32,
+  isNeeded: (value) => /^-?\d{3}:/.test(value) && Math.abs(parseClock(value)) > MAX_INT32 * 1_000,
   conversion: {
     type: 'int64',
     name: 'io.debezium.time.MicroTime',
     version: 1,
-    decode: (value) => timeOfDay(value) * 1_000,
+    decode: (value) => parseClock(String(value)),
   },
 }
 
@@ -178,32 +250,53 @@ const LONG_TIME: Larger = {
  * Parses a timestamp, which SQLite may also return as epoch milliseconds. Invalid MySQL dates, such as 0000-00-00,
  * become 1970-01-01.
  */
-export function toInstant(value: ReadValue, zone: string): Instant {
+export function toInstant(value: ReadValue, zone: string, report?: ReportLoss): Instant {
   const text = String(value)
-  return /^-?\d+$/.test(text) ? { ms: Number(text), nanos: 0 } : (parseDateTime(text, zone) ?? { ms: 0, nanos: 0 })
+  const instant = /^-?\d+$/.test(text) ? { ms: Number(text), nanos: 0 } : parseDateTime(text, zone)
+  if (instant === null) report?.(`An invalid date, such as 0000-00-00, becomes 1970-01-01. ${AS_TEXT}`)
+  return instant ?? { ms: 0, nanos: 0 }
 }
+
+const AS_ISO = 'Set timestamp.granularity=micros_iso_datetime_string.'
 
 function timestampConversion(zone: string, config: SourceConfig): Conversion {
   const granularity = config['timestamp.granularity']
-  if (granularity === 'connect_logical')
-    return { type: 'int64', name: TIMESTAMP, version: 1, decode: (value) => toEpochUnits(toInstant(value, zone), 1) }
-  const [perMs, digits] = granularity.startsWith('micros') ? ([1_000, 6] as const) : ([1_000_000, 9] as const)
-  if (granularity.endsWith('_long'))
-    return { type: 'int64', decode: (value) => toEpochUnits(toInstant(value, zone), perMs) }
+  const perMs = granularity === 'connect_logical' ? 1 : granularity.startsWith('micros') ? 1_000 : 1_000_000
+  const parse = (value: ReadValue, report: ReportLoss): Instant => {
+    const instant = toInstant(value, zone, report)
+    if (isRounded(instant)) report(`A timestamp after the year 287395 is rounded. ${AS_TEXT}`)
+    if (perMs === 1 && instant.nanos !== 0) report(`A timestamp loses its microseconds. ${AS_ISO}`)
+    return instant
+  }
+  const units: Conversion['decode'] = (value, report) => toEpochUnits(parse(value, report), perMs)
+  if (perMs === 1) return { type: 'int64', name: TIMESTAMP, version: 1, decode: units }
+  if (granularity.endsWith('_long')) return { type: 'int64', decode: (value, report) => int64(units(value, report)) }
   if (!granularity.endsWith('_iso_datetime_string'))
-    return { type: 'string', decode: (value) => String(toEpochUnits(toInstant(value, zone), perMs)) }
+    return { type: 'string', decode: (value, report) => String(units(value, report)) }
+  const digits = perMs === 1_000 ? 6 : 9
   return {
     type: 'string',
-    decode: (value) =>
-      dateTimeText(toInstant(value, zone), config['db.timezone'])
-        .replace(' ', 'T')
-        .padEnd(20 + digits, '0'),
+    decode: (value, report) => isoText(dateTimeText(parse(value, report), config['db.timezone']), digits),
   }
+}
+
+function int64(units: unknown): unknown {
+  if (typeof units !== 'bigint' || BigInt.asIntN(64, units) === units) return units
+  throw new Error(`The timestamp does not fit into 64 bits. ${AS_ISO}`)
+}
+
+function isoText(text: string, digits: number): string {
+  const [date, clock, era] = text.split(' ')
+  if (clock === undefined) return text
+  return `${date}T${clock.padEnd('00:00:00.'.length + digits, '0')}${era === undefined ? '' : ` ${era}`}`
 }
 
 function arrayConversion(element: Column, config: SourceConfig): Conversion {
   const own = conversion(element, config)
-  const decodeAll = (values: ReadValue): unknown =>
-    (values as readonly ReadValue[]).map((value) => (value === null ? null : own.decode(value)))
+  const decodeAll = (value: ReadValue, report: ReportLoss): unknown => {
+    const elements = value as ReadArray
+    if (elements.loss !== undefined) report(elements.loss)
+    return elements.map((item) => (item === null ? null : own.decode(item, report)))
+  }
   return { type: 'array', values: columnSchema(element, own), decode: decodeAll }
 }

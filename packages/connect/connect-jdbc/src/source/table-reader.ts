@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import {
   hasStrictGuards,
+  Losses,
   type SourceContext,
   type SourceMap,
   type SourcePosition,
@@ -15,6 +16,7 @@ import {
   RefusedError,
   type Selection,
   SetupError,
+  selectSql,
 } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
 import { dateTimeText, type Instant, parseDateTime, settledUntil } from '../times.ts'
@@ -95,7 +97,10 @@ export class TableReader {
     const moved = await this.check(database, version)
     const sql = await this.sql(database, version)
     const pages = database.read({ sql, columns, pageRows: this.config['batch.max.rows'] })
-    const toData = rowSchema(isTable(selection) ? selection.name : null, columns, this.config)
+    const toData = rowSchema(isTable(selection) ? selection.name : null, columns, {
+      config: this.config,
+      losses: Losses.of(this.context),
+    })
     return this.records(pages, toData, { ...version, moved, database })
   }
 
@@ -407,7 +412,7 @@ function buildExpressions(database: Database, selection: Selection, { columns, o
   const time = times.length > 1 ? `COALESCE(${times.join()})` : (times[0] ?? null)
   const order = [time, number].flatMap((expression) => expression ?? [])
   // The aliases must not shadow the columns that the conditions refer to.
-  const selected = [...columns.map(({ name }) => database.quote(name)), ...order].map(
+  const selected = [...columns.map((column) => selectSql(database, column)), ...order].map(
     (expression, at) => `${expression} AS millrace_${at}`,
   )
   return { number, time, order, select: `SELECT ${selected.join()} FROM ${fromSql(database, selection)}` }

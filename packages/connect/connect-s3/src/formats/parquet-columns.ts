@@ -7,6 +7,7 @@ import {
   type Schema,
   TIME,
   TIMESTAMP,
+  withoutNegativeScale,
 } from '@millrace/connect'
 import type { ConvertedType, FieldRepetitionType, ParquetType, SchemaElement } from 'hyparquet'
 
@@ -90,7 +91,7 @@ function decimalScale({ parameters }: Schema): number {
 
 function decimalPrecision(schema: Schema): number {
   return Math.max(
-    Number(schema.parameters?.['connect.decimal.precision'] ?? DEFAULT_PRECISION),
+    Number(withoutNegativeScale(schema).parameters?.['connect.decimal.precision'] ?? DEFAULT_PRECISION),
     decimalScale(schema),
     1,
   )
