@@ -11,13 +11,13 @@ import { isListening } from '@millrace/chaos/process'
 import { TEST_CACHE, type TestServer } from '@millrace/test-servers'
 import { freePorts } from '@millrace/testing'
 
-export type InstalledName = 'postgresql=18' | 'mysql-server=8'
+export type InstalledName = 'postgresql=14' | 'postgresql=18' | 'mysql-server=8'
 
 /** Whether this machine can install the servers. If not, the tests that need them are skipped. */
 export const CAN_INSTALL = spawnSync('micromamba', ['--version']).status === 0
 if (!CAN_INSTALL)
   process.stdout.write(
-    'Skipping tests that need PostgreSQL 18, MySQL 8.4 or SeaweedFS. To get them, put micromamba on the PATH.\n',
+    'Skipping tests that need PostgreSQL 14 or 18, MySQL 8.4 or SeaweedFS. To get them, put micromamba on the PATH.\n',
   )
 
 const run = promisify(execFile)

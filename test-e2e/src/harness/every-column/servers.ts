@@ -29,7 +29,7 @@ export interface ServerKind {
   start(): Promise<Server>
 }
 
-type Started = Pick<TestServer, 'settings'> & AsyncDisposable
+export type Started = Pick<TestServer, 'settings'> & AsyncDisposable
 
 /** Connects to a starting server, and stops the server if that fails. */
 async function opened(starting: Promise<Started>, open: (server: Started) => Promise<Server>): Promise<Server> {
@@ -65,7 +65,7 @@ export const SERVERS: readonly ServerKind[] = [
   },
 ]
 
-function urlOf(scheme: string, { settings }: Started): string {
+export function urlOf(scheme: string, { settings }: Started): string {
   const { HOST = '', PORT = '', USER = '', PASSWORD = '', DATABASE = '' } = settings
   return `jdbc:${scheme}://${HOST}:${PORT}/${DATABASE}?user=${USER}&password=${PASSWORD}`
 }
