@@ -114,7 +114,7 @@ export class DocumentFormat {
 }
 
 const DAY_MS = 86_400_000n
-/** Sources encode infinity as an extreme 64-bit value, in any unit. */
+/** Infinity is about the largest 64-bit value in any unit. Servers reject the smallest, so that one is converted. */
 const INFINITY = 9.223372e18
 
 /** For each logical time type, the factor that converts its values to nanoseconds since the epoch. */
@@ -131,7 +131,7 @@ const NANOS: Readonly<Record<string, bigint>> = {
 function logicalJson(name: string, value: unknown, field: FieldMapping | undefined): unknown {
   const nanos = NANOS[name]
   if (nanos !== undefined && (typeof value === 'number' || typeof value === 'bigint'))
-    return field?.type?.startsWith('date') === true && Math.abs(Number(value)) < INFINITY
+    return field?.type?.startsWith('date') === true && value < INFINITY
       ? dateJson(BigInt(value) * nanos, name)
       : undefined
   if (name === DECIMAL && typeof value === 'string') return /^-?\d/.test(value) ? rawNumber(value) : value

@@ -104,8 +104,8 @@ function meaning(schema: Schema | null, value: unknown): unknown {
   if (value === null) return null
   if (schema?.type === 'array') return (value as unknown[]).map((item) => meaning(schema.values!, item))
   const unit = nanosPerUnit(schema)
-  // Infinity is an extreme 64-bit value in any unit.
-  if (unit !== undefined) return BigInt(value as number) * (Math.abs(Number(value)) > 9.2233e18 ? 1_000_000n : unit)
+  // Infinity is about the largest 64-bit value in any unit.
+  if (unit !== undefined) return BigInt(value as number) * (Number(value) > 9.2233e18 ? 1_000_000n : unit)
   if (Number.isFinite(value)) return toJson({ schema: null, value: new LongNumber((value as number).toString()) })
   if (schema?.name !== 'io.debezium.data.VariableScaleDecimal')
     return toJson({ schema: schema?.name === DECIMAL ? schema : null, value })
