@@ -27,7 +27,7 @@ export class SickRun implements ScenarioRun {
   private readonly faulty = new Set<number>()
   private readonly repairs: (() => void)[] = []
   private readonly distantNode: number | undefined
-  private hasDemoted = false
+  private isSecondScheduled = false
 
   constructor(plan: SickPlan, deps: ScenarioDeps) {
     this.plan = plan
@@ -67,6 +67,11 @@ export class SickRun implements ScenarioRun {
     const { driver, invariants } = this.deps
     driver.after(0, () => this.fail(victim, sickness))
     if (second !== null && second.afterMs !== null) {
+      // A link may flap so fast that its broker stays fenced, and so needs no demotion.
+      driver.after(HEALED_US - S, () => {
+        const isFenced = invariants.image.brokers.get(victim)?.fenced === true
+        if (sickness.kind === 'link-flaps' && isFenced) this.scheduleSecondFailure()
+      })
       const whyNot = () => (this.faulty.size > 1 ? null : `broker ${victim} is not demoted`)
       await driver.waitUntil('sick-is-demoted', whyNot, HEALED_US + second.afterMs * 1_000)
     } else {
@@ -159,7 +164,7 @@ export class SickRun implements ScenarioRun {
 
   private checkDemotions(): void {
     const { image } = this.deps.invariants
-    const { condition, second } = this.plan
+    const { condition } = this.plan
     const demoted = demotedBrokers(image)
     for (const { id, demotion } of demoted)
       assertInvariant(
@@ -170,10 +175,14 @@ export class SickRun implements ScenarioRun {
     // A node that is steadily slow misses no timeout, so only its demotion removes it from an ISR.
     if (typeof condition === 'object' && condition.healthyMs === undefined && this.faulty.size === 1)
       for (const { partition } of this.load.writers) checkFloor(image, partition, this.victim)
-    if (demoted.length === 0 || this.hasDemoted) return
-    this.hasDemoted = true
-    if (second !== null && second.afterMs !== null)
-      this.deps.driver.after(second.afterMs * 1_000, () => this.fail(this.load.nodeAt(second.position), second.fault))
+    if (demoted.length > 0) this.scheduleSecondFailure()
+  }
+
+  private scheduleSecondFailure(): void {
+    const { second } = this.plan
+    if (this.isSecondScheduled || second === null || second.afterMs === null) return
+    this.isSecondScheduled = true
+    this.deps.driver.after(second.afterMs * 1_000, () => this.fail(this.load.nodeAt(second.position), second.fault))
   }
 
   private checkLeadsNothing(): void {
