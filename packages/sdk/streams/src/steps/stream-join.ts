@@ -22,9 +22,13 @@ export interface StreamJoin extends Join {
 
 /** The match status of a stored record, kept in its `mark`. */
 const WAITING = 0
-const DONE = 1
 /** Marks a record that was emitted as unmatched. Such a record must not be matched afterwards. */
 const ALONE = 2
+/**
+ * Marks a record that was matched or late. Releases before 0.3 wrote 1 instead, but also for records that they emitted
+ * as unmatched. So only this mark proves that a record can still be matched after its join window has closed.
+ */
+const DONE = 3
 
 type SideName = 'left' | 'right'
 
@@ -113,11 +117,10 @@ export class StreamJoinOperator {
     let hasMissed = false
     const visit = (item: Item<unknown>): Item<unknown> | void => {
       if (item.time < oldest || item.time > to) return undefined
-      const isWaiting = item.mark === WAITING
-      const isOverdue = other.isOuter && isWaiting && item.time + other.afterMs < watermark
+      const isOverdue = other.isOuter && item.mark !== DONE && item.time + other.afterMs < watermark
       if (item.mark === ALONE || isOverdue) return void (hasMissed = true)
       matches.push(item)
-      return isWaiting ? { ...item, mark: DONE } : undefined
+      return item.mark === WAITING ? { ...item, mark: DONE } : undefined
     }
     for (let start = this.startOf(from); start <= to; start += this.spanMs) other.records.visit(row.key, start, visit)
     if (matches.length > 1) matches.sort((a, b) => a.time - b.time)

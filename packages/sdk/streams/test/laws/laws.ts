@@ -5,6 +5,7 @@ import { inspect } from 'node:util'
 import { type Description, describe } from '../../src/graph/describe.ts'
 import { bypassDetours } from '../../src/graph/detours.ts'
 import { type App, collect, streams } from '../../src/index.ts'
+import { chunkFormat } from '../../src/task/lists.ts'
 import { drawProgram } from './operators.ts'
 import type { Flow, InputTopic, Program, Value } from './program.ts'
 import { type Arrival, DAY_MS, drawInput, KEYS, LONG, type Result, Run, START } from './run.ts'
@@ -78,6 +79,19 @@ function* uncountedRecords(run: Run, { name, inputs, within }: Flow): Generator<
     yield `${name}: ${gone} records have expired without a partner, and ${withoutPartner} are counted`
 }
 
+/** Rewrites one side of a join as releases before 0.3 stored it: with mark 1 for matched and for closed records. */
+function markAsReleased({ worker }: Run, step: string, side: string, afterMs: number): void {
+  const [format, context] = [chunkFormat(text), { topic: step, part: 'value' } as const]
+  const watermark = Math.max(...worker['tasks'].flatMap(({ task }) => task['watermarks'].get(step)?.closed ?? []))
+  for (const [, { value }] of worker.entries(`${step}-${side}`)) {
+    const { items, last } = format.decode(value, context)
+    const marked = items.map((item) =>
+      item.mark > (item.time + afterMs < watermark ? 0 : 2) ? { ...item, mark: 1 } : item,
+    )
+    value.set(format.encode({ items: marked, last }, context))
+  }
+}
+
 function refersTo(buffers: ReadonlySet<ArrayBufferLike>, root: unknown): boolean {
   const reached = new Set([root])
   for (const value of reached)
@@ -132,6 +146,26 @@ export const LAWS: Readonly<Record<string, Law>> = {
       yield* lostMatches(run, flow)
       yield* uncountedRecords(run, flow)
     }
+  },
+
+  async *'a record that is emitted as unmatched is in no pair, even after an upgrade'(program) {
+    const { app, random } = program
+    const within = { before: random.pick([0, 2000, 9000]), after: random.pick([2000, 9000]) }
+    const [left, right] = [app.stream(...program.input('stream', text)), app.stream(...program.input('stream', text))]
+    const kind = random.pick(['left', 'outer'] as const)
+    left.join('probe', right, { within, kind }, (a, b) => ({ of: [a?.id ?? [], b?.id ?? []].flat() })).to('pairs')
+    const topics = program.topics.slice(-2)
+    const input = drawInput(program, { ...UNTIDY, length: 80 }).map((one) => ({ ...one, topic: random.pick(topics) }))
+    const run = new Run(program)
+    for (let at = 0; at < input.length; at += 10) {
+      await run.send(input.slice(at, at + 10))
+      markAsReleased(run, 'probe', 'left', within.after)
+      markAsReleased(run, 'probe', 'right', within.before)
+      run.worker.restart()
+    }
+    const results = (await run.finish([])).read('pairs').map(({ value }) => value?.of ?? [])
+    for (const id of results.filter(({ length }) => length === 1).flat())
+      if (results.filter((ids) => ids.includes(id)).length > 1) yield `${id} is unmatched, and has another result`
   },
 
   async *'an undecodable record harms only itself'(program) {
