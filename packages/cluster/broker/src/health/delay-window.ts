@@ -33,6 +33,11 @@ export class DelayWindow {
     return this.wasSlow && !this.isWaiting
   }
 
+  /** Whether a slow wait ended in the short window. */
+  wasSlowRecently(nowMs: number): boolean {
+    return this.waits.some((wait) => wait.endedMs > nowMs - HEALTH.shortWindowMs && lengthOf(wait) >= HEALTH.slowMs)
+  }
+
   /** The age of the current wait, or 0 if there is none. */
   waitingMs(nowMs: number): number {
     return nowMs - (this.beganMs ?? nowMs)

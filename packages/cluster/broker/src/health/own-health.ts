@@ -101,7 +101,8 @@ export class OwnHealth {
     if (ageMs < waits.waitingMs(nowMs) - SAME_CALL_MS)
       waits.end(wasPaused ? nowMs : lastMs + Math.min(seenMs, elapsedMs / 2))
     if (ageMs > 0) waits.begin(nowMs - ageMs)
-    else if (waits.needsSample) {
+    else if (!waits.isWaiting && waits.wasSlowRecently(nowMs)) {
+      // Sparse writes would miss the start of the next stall, which would then look shorter than it is.
       waits.begin(nowMs)
       directory.logs.probe()
     }

@@ -56,3 +56,12 @@ it('a wait that has not ended shows as a recent delay, and adds to earlier stall
   expect(window.delay(10_000).recentMs).toBe(5_000)
   expect(window.stalledMs(10_000, 1_000)).toBe(7_000)
 })
+
+it('remembers a slow wait for the short window, even after quick ones', () => {
+  const waits = new DelayWindow()
+  waits.begin(0)
+  waits.end(500)
+  waits.begin(600)
+  waits.end(620)
+  expect([3_400, 3_600].map((nowMs) => waits.wasSlowRecently(nowMs))).toEqual([true, false])
+})
