@@ -19,9 +19,16 @@ const REASONS = [
   /field name|object field|(failed to|cannot) parse|out of range|timestamp field|document timestamp|\b_id\b/i,
 ]
 
+/** These ingest processors also fail for valid documents while their model or database is unavailable. */
+const DEPENDENT_PROCESSORS = /inference|embedding|sparse_encoding|enrich|geoip|ip2geo|ip_location/
+
 /** Whether an error with the status 400 proves a fault of the document. The state of an index can cause it too. */
 export function isDocumentFault({ type, reason, header }: ServerError): boolean {
   // The header names the ingest processor that has rejected the document, unless that has called a missing pipeline.
-  if (header?.processor_type !== undefined) return !/non-existent pipeline/.test(reason)
-  return TYPES.test(type) || (type === 'illegal_argument_exception' && REASONS.some((known) => known.test(reason)))
+  if (header?.processor_type !== undefined && !DEPENDENT_PROCESSORS.test(JSON.stringify(header.processor_type)))
+    return !/non-existent pipeline/.test(reason)
+  if (type !== 'illegal_argument_exception') return TYPES.test(type)
+  // Brackets enclose the names of indices and pipelines, which can contain any word.
+  const wording = reason?.replaceAll(/\[[^\]]*\]/g, '[]') ?? ''
+  return REASONS.some((known) => known.test(wording))
 }

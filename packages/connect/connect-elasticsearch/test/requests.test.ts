@@ -186,6 +186,8 @@ it.each([
   ['item', 'document_parsing_exception', 'failed to parse field [n]', 1],
   ['item', 'illegal_argument_exception', 'mapper [n] cannot be changed from type [long] to [float]', 1],
   ['item', 'illegal_argument_exception', 'only write ops with an op_type of create are allowed in data streams', 0],
+  ['item', 'illegal_argument_exception', 'no write index is defined for alias [vectors]', 0],
+  ['item', 'illegal_argument_exception', 'pipeline with id [vectorize] does not exist', 0],
   ['item', 'validation_exception', 'this action would add [2] shards', 0],
   ['request', 'action_request_validation_exception', 'id is too long', 1],
   ['request', 'illegal_argument_exception', 'explicit index in bulk is not allowed', 0],
@@ -194,6 +196,18 @@ it.each([
   const error = type && { type, reason }
   const items = [{ index: { status: 400, error } }]
   const answers = [scope === 'item' ? { status: 200, body: { items } } : { status: 400, body: { error } }]
+  await using cluster = await FakeCluster.start(() => answers.pop() ?? null)
+  await using sink = await run({ 'connection.url': cluster.url })
+  await sink.put(records(1))
+  expect([sink.rejected.length, cluster.documents.size]).toEqual([skipped, 1 - skipped])
+})
+
+it.each([
+  ['fail', 1],
+  ['text_embedding', 0],
+])('after an unknown error of the ingest processor %s, skips %i records', async (processor, skipped) => {
+  const error = { type: 'status_exception', reason: 'not now', header: { processor_type: processor } }
+  const answers = [{ status: 200, body: { items: [{ index: { status: 400, error } }] } }]
   await using cluster = await FakeCluster.start(() => answers.pop() ?? null)
   await using sink = await run({ 'connection.url': cluster.url })
   await sink.put(records(1))
