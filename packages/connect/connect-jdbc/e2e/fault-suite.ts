@@ -46,6 +46,13 @@ export function describeFaults(database: TestDatabase, name: 'postgres' | 'mysql
       expect(await outcome('exhausted')).toEqual({ fails: true, skipped: 0 })
     })
 
+    it('is not proved by a sequence whose last value is taken', async () => {
+      const serial = isPostgres ? 'GENERATED ALWAYS AS IDENTITY (START 2147483647)' : 'AUTO_INCREMENT'
+      await database.query(`CREATE TABLE taken (id INTEGER, code INTEGER, n INTEGER, counter INTEGER ${serial} UNIQUE)`)
+      await database.query(`INSERT INTO taken (counter) VALUES (${isPostgres ? 'DEFAULT' : '2147483647'})`)
+      expect(await outcome('taken')).toEqual({ fails: true, skipped: 0 })
+    })
+
     it('is not proved by read-only transactions', async () => {
       const set = {
         postgres: 'SET TRANSACTION READ WRITE; ALTER ROLE CURRENT_USER SET default_transaction_read_only',

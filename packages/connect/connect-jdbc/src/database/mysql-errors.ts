@@ -5,7 +5,8 @@ export function classifyError(error: unknown): ErrorKind {
   if (number === null) return 'lost'
   if (CONFLICTS.has(number)) return 'conflict'
   if (CONNECTION_ERRORS.has(number)) return 'lost'
-  const { sqlState } = error as { readonly sqlState: string }
+  const { sqlState, message } = error as Error & { readonly sqlState: string }
+  if (EXHAUSTED_KEY.test(message)) return 'setup'
   const isRecordFault = RECORD_STATES.test(sqlState) ? !MISFILED_ERRORS.has(number) : RECORD_ERRORS.has(number)
   return isRecordFault ? 'refused' : 'setup'
 }
@@ -32,14 +33,16 @@ const CONNECTION_ERRORS = new Set([
 const RECORD_STATES = /^(22|23|44)/
 /** These errors have such a state, but affect every row: an exhausted auto-increment column and an ambiguous name. */
 const MISFILED_ERRORS = new Set([167, 1052])
+/** MySQL repeats the last value of an exhausted auto-increment column, so a duplicate of that value proves nothing. */
+const EXHAUSTED_KEY = /^Duplicate entry '(2147483647|4294967295)' for key/
 /** The faults of a record that have a general SQLSTATE. */
 const RECORD_ERRORS = new Set([
   // A value is missing, truncated, too large or invalid.
-  1364, 1423, 1265, 1118, 1301, 1366, 1411, 1525, 3643, 3854, 4078,
+  1364, 1423, 1265, 1118, 1301, 1366, 1411, 1525, 3548, 3643, 3854, 4078,
   // The column's character set cannot hold the text.
   1267, 1270, 1300, 1977, 3988,
   // A check constraint, a view, the partitioning, a functional index or a trigger's SIGNAL rejects the row.
-  3819, 1369, 1526, 3751, 1643, 1644,
+  3819, 1369, 1526, 1591, 3751, 3905, 3906, 1643, 1644,
   // A new field cannot become a column, because of its name, default or size.
   1059, 1060, 1166, 1067, 1101, 1074, 1117, 1425, 1426,
 ])
