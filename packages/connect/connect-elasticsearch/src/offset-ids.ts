@@ -1,4 +1,4 @@
-import { restoreCount, undeleteCount } from '@millrace/base'
+import { RESTORE_GAP, restoreCount, UNDELETE_GAP, undeleteCount } from '@millrace/base'
 import type { PartitionOrigin, SinkContext, SinkRecord, TopicDescription, TopicPartition } from '@millrace/connect'
 import type { Config } from './config.ts'
 import type { Indices, IndexMeta } from './indices.ts'
@@ -6,6 +6,8 @@ import type { Target } from './targets.ts'
 
 /** The `_meta` entry that maps each topic name to the ID of the first topic that had this name. */
 const TOPIC_IDS = 'topic_ids'
+/** The `_meta` entry that maps each topic ID to the lowest leader epoch whose records get a suffix for a restore. */
+const SUFFIX_EPOCHS = 'suffix_epochs'
 /** The `_meta` entry that lists, for each partition, the leader epochs in which offsets were reused. */
 const REUSED = 'reused_offsets'
 
@@ -27,10 +29,10 @@ export class OffsetIds {
   /** The partitions that were still being mirrored from another cluster when they were added to the `origins` cache. */
   private unpromoted: TopicPartition[] = []
   /**
-   * The first topic ID seen, keyed by index and topic name. This is a copy of the entry in the index's `_meta`. It is
-   * used to restore that entry if the index is recreated or another task overwrites `_meta`.
+   * Copies of the values in `topic_ids` and `suffix_epochs`, keyed by index, entry and topic. They are used to restore
+   * those entries if the index is recreated or another task overwrites `_meta`.
    */
-  private readonly firstIds = new Map<string, string>()
+  private readonly firstValues = new Map<string, unknown>()
   /** The epochs that this task has added to `reused_offsets`, for the same purpose. */
   private readonly reused = new WeakMap<TopicPartition, readonly number[]>()
 
@@ -70,9 +72,16 @@ export class OffsetIds {
     // and an index would overwrite what may be the last copy of the lost ones.
     const hasReuse =
       record.reusesOffset === true || this.reused.has(source) || this.indices.metaOf(target).some(listsReuse)
-    const suffix = restoreSuffix(target, topic, record) + (hasReuse ? await this.epochSuffix(target, own, record) : '')
+    // Restores that precede the entry add no suffix, because version 0.2 has stored their records without one.
+    const from = target.isStream
+      ? 0
+      : await this.firstValue(target, [SUFFIX_EPOCHS, own], lowestEpoch(topic) + UNDELETE_GAP)
+    // In an index, an older record keeps its ID. Data streams have released IDs that count all restores of the topic.
+    const epoch = (target.isStream ? undefined : record.leaderEpoch) ?? lowestEpoch(topic)
+    const restored = epoch < from ? '' : restoreSuffix(epoch)
+    const suffix = restored + (hasReuse ? await this.epochSuffix(target, own, record) : '')
     const id = `${source.topic}+${source.partition}+${offset}${suffix}`
-    const first = await this.firstId(target, source.topic, own)
+    const first = await this.firstValue(target, [TOPIC_IDS, source.topic], own)
     if (first === own) return id
     const origin = await this.fetchOrigin(source)
     const topicId = origin !== null && offset < origin.endOffset ? origin.id : own
@@ -89,9 +98,7 @@ export class OffsetIds {
     ]
     if (reusesOffset) this.reused.set(source, epochs)
     if (noted.some(({ length }) => length < epochs.length))
-      await this.indices.putMeta(target, (notes) => ({
-        [REUSED]: { ...Object.fromEntries(notes.flatMap((meta) => Object.entries(parseReused(meta)))), [key]: epochs },
-      }))
+      await this.indices.putMeta(target, (notes) => ({ [REUSED]: { ...collectEntry(notes, REUSED), [key]: epochs } }))
     const earlier = epochs.filter((epoch) => epoch <= leaderEpoch)
     return earlier.length === 0 ? '' : `+epoch${Math.max(...earlier)}`
   }
@@ -105,27 +112,30 @@ export class OffsetIds {
     return origin
   }
 
-  private async firstId(target: Target, topic: string, own: string): Promise<string> {
-    const key = `${target.name}/${topic}`
-    const noted = this.indices.metaOf(target).map((meta) => parseTopicIds(meta)[topic])
-    const first = noted.find((id) => typeof id === 'string') ?? this.firstIds.get(key) ?? own
-    this.firstIds.set(key, first)
-    // Write the topic ID to `_meta` again if any backing index lacks it. A data stream's new index starts without the
+  /** Returns the value that an entry of `_meta` has for a topic. If there is none, `own` becomes that value. */
+  private async firstValue<T>(target: Target, [entry, topic]: readonly [string, string], own: T): Promise<T> {
+    const key = `${target.name}/${entry}/${topic}`
+    const noted = this.indices.metaOf(target).map((meta) => parseEntry(meta, entry)[topic])
+    const first = (noted.find((value) => typeof value === typeof own) ?? this.firstValues.get(key) ?? own) as T
+    this.firstValues.set(key, first)
+    // Write the value to `_meta` again if any backing index lacks it. A data stream's new index starts without the
     // entry after a rollover, and the older indices that have it are eventually deleted.
-    if (noted.some((id) => id !== first))
-      await this.indices.putMeta(target, (notes) => ({ [TOPIC_IDS]: { ...collectTopicIds(notes), [topic]: first } }))
+    if (noted.some((value) => value !== first))
+      await this.indices.putMeta(target, (notes) => ({ [entry]: { ...collectEntry(notes, entry), [topic]: first } }))
     return first
   }
 }
 
-/**
- * Returns the suffix for restores and undeletes. In an index, it counts those before the record was written, so that an
- * older record keeps its ID. Data streams have released IDs that count all of them.
- */
-function restoreSuffix({ isStream }: Target, topic: TopicDescription, { leaderEpoch }: SinkRecord): string {
-  const written = isStream || leaderEpoch === undefined ? null : { partitions: [{ leaderEpoch }] }
-  const restores = written === null ? (topic.restores ?? 0) : restoreCount(written)
-  const undeletes = written === null ? (topic.undeletes ?? 0) : undeleteCount(written)
+/** Returns a lower bound on the leader epochs since the topic's last restore or undelete. */
+function lowestEpoch({ restores = 0, undeletes = 0 }: TopicDescription): number {
+  return restores * RESTORE_GAP + undeletes * UNDELETE_GAP
+}
+
+/** Returns the suffix for the restores and undeletes before a leader epoch. */
+function restoreSuffix(leaderEpoch: number): string {
+  const topic = { partitions: [{ leaderEpoch }] }
+  const restores = restoreCount(topic)
+  const undeletes = undeleteCount(topic)
   return (restores === 0 ? '' : `+restore${restores}`) + (undeletes === 0 ? '' : `+undelete${undeletes}`)
 }
 
@@ -137,10 +147,10 @@ function parseReused(note: IndexMeta[number]): Readonly<Record<string, readonly 
   return (note[REUSED] ?? {}) as Record<string, readonly number[]>
 }
 
-function parseTopicIds(note: IndexMeta[number]): Readonly<Record<string, string>> {
-  return (note[TOPIC_IDS] ?? {}) as Record<string, string>
+function parseEntry(note: IndexMeta[number], entry: string): Readonly<Record<string, unknown>> {
+  return (note[entry] ?? {}) as Record<string, unknown>
 }
 
-function collectTopicIds(notes: IndexMeta): Readonly<Record<string, string>> {
-  return Object.fromEntries(notes.flatMap((meta) => Object.entries(parseTopicIds(meta))))
+function collectEntry(notes: IndexMeta, entry: string): Readonly<Record<string, unknown>> {
+  return Object.fromEntries(notes.flatMap((meta) => Object.entries(parseEntry(meta, entry))))
 }

@@ -104,21 +104,27 @@ describe.each<{ index: string; settings: Properties }>([
   })
 })
 
+/** Starts a task after a number of restores, and stores a record for each leader epoch, from offset 0. */
+async function storeEpochs(restores: number, epochs: readonly number[]): Promise<void> {
+  const topics = { events: { id: 'first', partitions: 1, restores } }
+  const config = { 'connection.url': cluster.url, 'key.ignore': 'true' }
+  await using run = await runSink(elasticsearchSink, config, { topics })
+  const value = { schema: null, value: { text: 'a' } }
+  await run.put(epochs.map((leaderEpoch) => ({ topic: 'events', value, leaderEpoch })))
+}
+
 it('keeps the ID of a record from before a restore in an index', async () => {
-  const topics = { events: { id: 'first', partitions: 1, restores: 1 } }
-  await using run = await runSink(
-    elasticsearchSink,
-    { 'connection.url': cluster.url, 'key.ignore': 'true' },
-    { topics },
-  )
-  await run.put(
-    [3, 100_003].map((leaderEpoch) => ({
-      topic: 'events',
-      value: { schema: null, value: { text: 'a' } },
-      leaderEpoch,
-    })),
-  )
+  await storeEpochs(0, [3])
+  await storeEpochs(1, [3, 100_003])
   expect(stored()).toEqual(['events+0+0 a', 'events+0+1+restore1 a'])
+})
+
+it('keeps the IDs that version 0.2 has used in an index since a restore', async () => {
+  cluster.mappings.set('events', { _meta: { topic_ids: { events: 'first' } } })
+  cluster.documents.set('events/events+0+0', { version: 0, document: { text: 'a' } })
+  await storeEpochs(1, [100_003, 100_003])
+  await storeEpochs(2, [100_003, 200_003])
+  expect(stored()).toEqual(['events+0+0 a', 'events+0+1 a', 'events+0+1+restore2 a'])
 })
 
 it('replaces the keyed document of a record that an unclean election has lost', async () => {
