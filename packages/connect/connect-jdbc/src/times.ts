@@ -17,6 +17,8 @@ const INFINITY_DAYS = 2_146_033_979
 /** The latest time that a `Date` can represent. */
 const MAX_MS = 8.64e15
 const MAX_INT64 = 2n ** 63n - 1n
+/** The infinities of PostgreSQL's Java driver, which Debezium may write unchanged for any unit. */
+const JAVA_INFINITIES: readonly bigint[] = [9_223_372_036_825_200_000n, -9_223_372_036_832_400_000n]
 
 /** Converts a count of units since the epoch to an instant. `perMs` is the number of units per millisecond. */
 export function fromEpochUnits(units: number | bigint, perMs: 1 | 1_000 | 1_000_000): Instant {
@@ -26,7 +28,7 @@ export function fromEpochUnits(units: number | bigint, perMs: 1 | 1_000 | 1_000_
     return { ms, nanos: (units - ms * perMs) * (1_000_000 / perMs) }
   }
   const [all, per] = [BigInt(units), BigInt(perMs)]
-  if (all >= MAX_INT64 || all <= -MAX_INT64) return { ms: Number(all), nanos: 0 }
+  if (all >= MAX_INT64 || all <= -MAX_INT64 || JAVA_INFINITIES.includes(all)) return { ms: Number(all), nanos: 0 }
   const rest = ((all % per) + per) % per
   return { ms: Number((all - rest) / per), nanos: Number(rest) * (1_000_000 / perMs) }
 }

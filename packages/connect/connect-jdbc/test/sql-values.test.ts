@@ -43,3 +43,8 @@ it('reports a local time for a column with a time zone, unless local time is UTC
     toSql(null, column('instant'), { zone, report: () => reported.push(zone) })('2024-02-12T10:11:12')
   expect(reported).toEqual(['Europe/Berlin'])
 })
+
+it.each(['Timestamp', 'MicroTimestamp', 'NanoTimestamp'])("stores Java's infinity in a %s as infinity", (name) => {
+  const convert = toSql({ type: 'int64', name: `io.debezium.time.${name}` }, column('timestamp'), { zone: 'UTC' })
+  expect([9_223_372_036_825_200_000n, -9_223_372_036_832_400_000n].map(convert)).toEqual(['infinity', '-infinity'])
+})
