@@ -45,6 +45,22 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
     )
   })
 
+  it('makes only the fields from the outer side of a join optional', async () => {
+    await database.query(`CREATE TABLE carts (id INTEGER PRIMARY KEY); INSERT INTO carts VALUES (1), (2);
+      CREATE TABLE coupons (id INTEGER, code TEXT NOT NULL); INSERT INTO coupons VALUES (1, 'a')`)
+    await using run = await runSource(jdbcSource, {
+      'connection.url': database.url,
+      mode: 'bulk',
+      query: 'SELECT carts.id, code FROM carts LEFT JOIN coupons ON carts.id = coupons.id',
+      'topic.prefix': 'carts',
+    })
+    const fields = [
+      { name: 'id', schema: { type: 'int32' } },
+      { name: 'code', schema: { type: 'string', optional: true } },
+    ]
+    expect((await run.take(2)).map(({ value }) => value.schema?.fields)).toEqual([fields, fields])
+  })
+
   it('reads a null from a column that is declared NOT NULL', async () => {
     await database.query(`CREATE TABLE coded (code TEXT NOT NULL); CREATE TABLE lax () INHERITS (coded);
       ALTER TABLE lax ALTER code DROP NOT NULL; INSERT INTO lax VALUES (NULL)`)

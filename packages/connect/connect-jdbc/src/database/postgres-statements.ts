@@ -164,3 +164,48 @@ function quote(text: string): string {
 function hex(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('hex')
 }
+
+export interface TypeRow {
+  /**
+   * The type name without its length, for use in casts. A cast to `varchar(3)` would silently truncate a longer string,
+   * which the column should reject instead.
+   */
+  readonly type: string
+  readonly name: string
+  readonly modifier: string
+  /** The type modifier. For a domain, this is the modifier of its base type. */
+  readonly inner_modifier: string
+  readonly element_type: string | null
+  readonly element_name: string | null
+  readonly table_name: string | null
+  readonly required: 't' | 'f'
+  readonly automatic: 't' | 'f'
+  readonly computed: 't' | 'f'
+  readonly fixed: 't' | 'f'
+  readonly loose: 't' | 'f'
+  /** The version of the server, such as 180001. */
+  readonly version: string
+}
+
+/**
+ * Selects the column types. A domain is treated as its base type. Arrays of boxes and types such as `int2vector` are
+ * read as text, because their elements are not comma-separated.
+ */
+export const COLUMNS = `
+  SELECT format_type(t.oid, -1) AS type, coalesce(base.typname, t.typname) AS name,
+    modifier, CASE WHEN base.oid IS NULL THEN modifier ELSE t.typtypmod END AS inner_modifier,
+    format_type(element.oid, -1) AS element_type, element.typname AS element_name,
+    coalesce(attnotnull, false) AS required, (SELECT relname FROM pg_class r WHERE r.oid = relation) AS table_name,
+    coalesce(attidentity <> '' OR pg_get_expr(adbin, adrelid) LIKE 'nextval(%', false) AS automatic,
+    coalesce(to_jsonb(a) ->> 'attgenerated' <> '', false) AS computed, coalesce(attidentity = 'a', false) AS fixed,
+    coalesce(base.typname, t.typname) = 'citext' OR coalesce(to_jsonb(c) ->> 'collisdeterministic' = 'false', false) AS loose,
+    current_setting('server_version_num') AS version
+  FROM unnest($1::oid[], $2::int[], $3::oid[], $4::int[]) WITH ORDINALITY AS field (type, modifier, relation, number, place)
+  JOIN pg_type t ON t.oid = field.type
+  LEFT JOIN pg_type base ON base.oid = t.typbasetype
+  LEFT JOIN pg_type element ON element.oid = coalesce(base.typelem, t.typelem)
+    AND coalesce(base.typinput, t.typinput) = 'array_in'::regproc AND element.typdelim = ','
+  LEFT JOIN pg_attribute a ON attrelid = relation AND attnum = number
+  LEFT JOIN pg_collation c ON c.oid = attcollation
+  LEFT JOIN pg_attrdef ON adrelid = relation AND adnum = number
+  ORDER BY place`

@@ -25,12 +25,15 @@ import {
 } from './database.ts'
 import { classifyError } from './postgres-errors.ts'
 import { type OpenTransactions, POSTGRES_TRANSACTIONS } from './open-transactions.ts'
+import { nullableTables } from './outer-joins.ts'
 import {
   toColumnArrays,
   COLLATE_CLAUSE,
+  COLUMNS,
   CONSTRAINTS,
   plainText,
   suspectColumns,
+  type TypeRow,
   WIDEST,
   writeSql,
 } from './postgres-statements.ts'
@@ -84,12 +87,6 @@ const PIPELINE_DEPTH = 256
 /** How long closing a connection may wait for a statement. */
 const CLOSE_MS = 200
 
-/**
- * Matches outer joins and grouping sets. They return nulls for NOT NULL columns, but the server only says which table
- * column a result comes from.
- */
-const ADDS_NULLS = /\b(?:(?:left|right|full)\b(?!\s*\()|(?:rollup|cube|grouping)\b)/i
-
 class PostgresDatabase implements Database {
   // If a worker stalls, the timeout releases its locks, so that the task that takes over is not blocked.
   readonly begin = `BEGIN; SET LOCAL idle_in_transaction_session_timeout = '5min'`
@@ -136,10 +133,8 @@ class PostgresDatabase implements Database {
     await this.client.query(sql)
   }
 
-  async describe(selection: Selection): Promise<readonly Column[] | null> {
-    const columns = await this.readColumns(selection, 'read')
-    if (columns === null || isTable(selection) || !ADDS_NULLS.test(selection.query)) return columns
-    return columns.map((column) => ({ ...column, isOptional: true }))
+  describe(selection: Selection): Promise<readonly Column[] | null> {
+    return this.readColumns(selection, 'read')
   }
 
   private async readColumns(selection: Selection, use: Use): Promise<readonly Column[] | null> {
@@ -156,7 +151,11 @@ class PostgresDatabase implements Database {
       fields.map(({ tableID }) => tableID),
       fields.map(({ columnID }) => columnID),
     ])
-    return rows.map((row, at) => toColumn((fields[at] as FieldDef).name, row, use))
+    const isNullable = nullableTables(isTable(selection) ? '' : selection.query)
+    return rows.map((row, at) => ({
+      ...toColumn((fields[at] as FieldDef).name, row, use),
+      ...(row.table_name !== null && isNullable(row.table_name) && { isOptional: true }),
+    }))
   }
 
   async target(table: TableName): Promise<readonly Column[] | null> {
@@ -296,50 +295,6 @@ const TABLE_KINDS: Readonly<Record<string, readonly string[]>> = {
   'MATERIALIZED VIEW': ['m'],
   'FOREIGN TABLE': ['f'],
 }
-
-interface TypeRow {
-  /**
-   * The type name without its length, for use in casts. A cast to `varchar(3)` would silently truncate a longer string,
-   * which the column should reject instead.
-   */
-  readonly type: string
-  readonly name: string
-  readonly modifier: string
-  /** The type modifier. For a domain, this is the modifier of its base type. */
-  readonly inner_modifier: string
-  readonly element_type: string | null
-  readonly element_name: string | null
-  readonly required: 't' | 'f'
-  readonly automatic: 't' | 'f'
-  readonly computed: 't' | 'f'
-  readonly fixed: 't' | 'f'
-  readonly loose: 't' | 'f'
-  /** The version of the server, such as 180001. */
-  readonly version: string
-}
-
-/**
- * Selects the column types. A domain is treated as its base type. Arrays of boxes and types such as `int2vector` are
- * read as text, because their elements are not comma-separated.
- */
-const COLUMNS = `
-  SELECT format_type(t.oid, -1) AS type, coalesce(base.typname, t.typname) AS name,
-    modifier, CASE WHEN base.oid IS NULL THEN modifier ELSE t.typtypmod END AS inner_modifier,
-    format_type(element.oid, -1) AS element_type, element.typname AS element_name,
-    coalesce(attnotnull, false) AS required,
-    coalesce(attidentity <> '' OR pg_get_expr(adbin, adrelid) LIKE 'nextval(%', false) AS automatic,
-    coalesce(to_jsonb(a) ->> 'attgenerated' <> '', false) AS computed, coalesce(attidentity = 'a', false) AS fixed,
-    coalesce(base.typname, t.typname) = 'citext' OR coalesce(to_jsonb(c) ->> 'collisdeterministic' = 'false', false) AS loose,
-    current_setting('server_version_num') AS version
-  FROM unnest($1::oid[], $2::int[], $3::oid[], $4::int[]) WITH ORDINALITY AS field (type, modifier, relation, number, place)
-  JOIN pg_type t ON t.oid = field.type
-  LEFT JOIN pg_type base ON base.oid = t.typbasetype
-  LEFT JOIN pg_type element ON element.oid = coalesce(base.typelem, t.typelem)
-    AND coalesce(base.typinput, t.typinput) = 'array_in'::regproc AND element.typdelim = ','
-  LEFT JOIN pg_attribute a ON attrelid = relation AND attnum = number
-  LEFT JOIN pg_collation c ON c.oid = attcollation
-  LEFT JOIN pg_attrdef ON adrelid = relation AND adnum = number
-  ORDER BY place`
 
 const INTERVALS_WITH_INFINITY = 170_000
 
