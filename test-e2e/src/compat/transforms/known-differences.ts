@@ -196,6 +196,7 @@ const VALUES = [
       difference.path === 'value' &&
       keepsNull({ ...difference, java: (difference.java as { payload: unknown } | null)?.payload }, testCase),
   ),
+  known('microseconds are not milliseconds', /TimestampConverter/, otherTime(/SSS/, /:00\.123456Z/)),
   known('PM counts beside HH', /TimestampConverter/, otherTime(/HH:mm a/, /03:00 PM/)),
   known('the month and day count beside YYYY', /TimestampConverter/, otherTime(/YYYY-MM/, /"2024-/)),
   known('the calendar is Gregorian before 1582, too', /TimestampConverter/, otherTime(/^/, /"24-01-02/)),

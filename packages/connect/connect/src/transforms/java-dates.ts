@@ -92,6 +92,16 @@ const MONTH: DateField = {
   },
 }
 
+const MILLISECONDS: DateField = {
+  write: (date, length) => String(date.getUTCMilliseconds()).padStart(length, '0'),
+  expected: () => DIGITS,
+  read(text, found, length) {
+    // Java reads `.123456` as two minutes. Padded milliseconds and whole epoch times keep their meaning.
+    const isFraction = text.length <= 9 && (length <= 3 || Number(text) > 999)
+    found.ms = Number(isFraction ? text.slice(0, 3) : text)
+  },
+}
+
 const YEAR: DateField = {
   write: (date, length) =>
     length === 2
@@ -191,10 +201,7 @@ const FIELDS: Readonly<Record<string, DateField>> = {
     (date) => date.getUTCSeconds(),
     (value, found) => (found.second = value),
   ),
-  S: numeric(
-    (date) => date.getUTCMilliseconds(),
-    (value, found) => (found.ms = value),
-  ),
+  S: MILLISECONDS,
   a: {
     write: (date) => (date.getUTCHours() < 12 ? 'AM' : 'PM'),
     expected: () => '[AaPp][Mm]',
