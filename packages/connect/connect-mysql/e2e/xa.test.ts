@@ -90,6 +90,38 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('an XA transac
     }
   })
 
+  it('gives each row its own coordinates, which a restart does not change', async () => {
+    const run = await start()
+    const end = await prepare("'a'", insert(1, 2), insert(3, 4), insert(5))
+    await end('COMMIT')
+    await database.run('BEGIN', insert(6), insert(7), 'COMMIT')
+    const first = await run.take(3)
+    await run.commit()
+    await run.stop()
+    await using next = await source(run.offsets)
+    const records = [...first, ...(await next.take(4))]
+    const rows = records.map(({ value }) => (value.value as { source: { row: number } }).source.row)
+    expect(rows).toEqual([0, 1, 2, 3, 4, 0, 0])
+  })
+
+  it('is reported if a snapshot without locks has missed it', async ({ skip }) => {
+    skip(flavour === 'mariadb', 'MariaDB shows prepared transactions to every user, so the snapshot waits')
+    await (await start()).stop()
+    await database.empty('uncaptured')
+    await database.run('CREATE TABLE uncaptured.t (id int PRIMARY KEY)', insert(0))
+    const missed = await prepare("'a'", insert(1))
+    await using run = await database.source('xa', { ...database.reader, 'snapshot.locking.mode': 'none' })
+    expect(idsOf(await run.take(1))).toEqual([0])
+    const harmless = await prepare("'b'", 'INSERT INTO uncaptured.t VALUES (1)')
+    await harmless('COMMIT')
+    await database.run(insert(2))
+    await run.take(1)
+    await run.commit()
+    await missed('COMMIT')
+    expect(JSON.stringify(run.offsets)).not.toContain('stale_table')
+    await expect.poll(() => run.reports.statuses[0]).toMatch(/XA transactions.*: xa\.t/)
+  })
+
   it('is not lost in a failover, or by a release that ignores the XA fields of the offset', async () => {
     const run = await start()
     const end = await prepare("'a'", insert(1))

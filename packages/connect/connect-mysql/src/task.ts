@@ -258,6 +258,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
       start,
       includes: this.includes,
       reread: (from) => this.transactionsFrom(from, { hasGtids, serverId: null }),
+      onUnknownCommit: () => this.lastSnapshot?.onUnknownCommit(start),
     })
     const batches = prepared.defer(this.transactionsFrom(start, { hasGtids, serverId: config['database.server.id'] }))
     for await (const batch of withTicks(batches, () => rereads.waitMs ?? (chunks && chunkWaitMs(reader)))) {

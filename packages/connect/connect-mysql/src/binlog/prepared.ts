@@ -10,6 +10,8 @@ export interface PreparedOptions {
   readonly includes: (path: readonly [string, string]) => boolean
   /** Reads the binlog again, through `filterCommitted`. */
   readonly reread: (from: PreparedTransaction) => Batches
+  /** Called when a transaction commits that was prepared before `start`, and that `start` does not list. */
+  readonly onUnknownCommit: () => void
 }
 
 interface Held {
@@ -36,6 +38,8 @@ const OTHER: EventData = Object.freeze({ kind: 'other' })
 export class PreparedTransactions {
   private readonly options: PreparedOptions
   private readonly held = new Map<string, Held>()
+  /** The XIDs of the prepared transactions that have no captured rows. */
+  private readonly ignored = new Set<string>()
   private current: Held | null = null
   private bytes = 0
   private file: string
@@ -61,6 +65,7 @@ export class PreparedTransactions {
         const end = parseEnd(event.data)
         const held = end === null ? undefined : this.held.get(end.xid)
         if (end === null || held === undefined) {
+          if (end !== null) this.forget(end)
           ready.push(this.pass(event))
           continue
         }
@@ -77,6 +82,10 @@ export class PreparedTransactions {
       }
       yield ready
     }
+  }
+
+  private forget({ xid, isCommit }: { readonly xid: string; readonly isCommit: boolean }): void {
+    if (!this.ignored.delete(xid) && isCommit) this.options.onUnknownCommit()
   }
 
   private pass(event: BinlogEvent): BinlogEvent {
@@ -113,7 +122,10 @@ export class PreparedTransactions {
     const { xid } = held.from
     this.current = null
     if (held.isCaptured) this.held.set(xid, held)
-    else this.release(held)
+    else {
+      this.release(held)
+      this.ignored.add(xid)
+    }
     return { kind: 'commit', xa: { xid, isPrepared: held.isCaptured } }
   }
 

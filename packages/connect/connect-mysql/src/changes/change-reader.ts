@@ -50,6 +50,8 @@ interface RowContext {
   readonly header: EventHeader
   readonly table: CapturedTable
   readonly row: number
+  /** The number of rows in earlier events with the same header. */
+  readonly rowsBefore?: number
 }
 
 /** The streaming position, and the progress of a concurrent incremental snapshot. */
@@ -88,6 +90,11 @@ export class ChangeReader {
   private origin: Origin
   private items: SourceItem[] = []
   private taken: Reached
+  /**
+   * The transaction's first header, and how many rows have had the same one. All events of an XA transaction share the
+   * header of its commit, so `source.row` counts on across them to stay unique.
+   */
+  private begun: { readonly header: EventHeader; rows: number } | null = null
 
   constructor(deps: ReaderDeps, start: BinlogPosition) {
     const { 'gtid.source.includes': included, 'gtid.source.excludes': excluded } = deps.config
@@ -227,6 +234,7 @@ export class ChangeReader {
   private begin(header: EventHeader): void {
     const { cursor, deps } = this
     cursor.begin(header.end)
+    this.begun = { header, rows: 0 }
     const id = cursor.gtid ?? `file=${cursor.file},pos=${header.end - header.size}`
     const timestampMs = Math.floor(this.commitInfo.micros / 1000)
     const at = { sourcePartition: deps.partition, sourceOffset: this.offset }
@@ -321,10 +329,11 @@ export class ChangeReader {
     // With this setting, each record carries its position in the transaction. Rows that were delivered before a restart
     // must then still be counted.
     const isNumbered = deps.config['provide.transaction.metadata']
+    const shared = this.begun?.header === header ? this.begun : null
     let row = 0
-    if (known !== null && (skipped !== Infinity || isNumbered) && this.isFromIncludedServer()) {
+    if (known !== null && (skipped !== Infinity || isNumbered || shared !== null) && this.isFromIncludedServer()) {
       for (const change of readRows(event, known.reader)) {
-        const context = { header, table: known.table, row }
+        const context = { header, table: known.table, row, rowsBefore: shared?.rows ?? 0 }
         const rows = (): Rows | null => {
           const current = currentChange(change, known.rowEnd)
           return current && toRows(current, known.table)
@@ -335,6 +344,7 @@ export class ChangeReader {
         if (this.items.length >= BATCH) yield this.take()
       }
     }
+    if (shared !== null) shared.rows += row
     cursor.next(skipped === Infinity ? 0 : row)
   }
 
@@ -391,13 +401,13 @@ export class ChangeReader {
   }
 
   private toRecords(
-    { header, table, row }: RowContext,
+    { header, table, row, rowsBefore = 0 }: RowContext,
     rows: () => Rows | null,
     previousOffset = this.offset,
   ): readonly SourceRecord[] {
     const { events, partition } = this.deps
     const position = { sourcePartition: partition, sourceOffset: this.offset }
-    const source = this.buildSource(header, { path: table.path, snapshot: 'false', row })
+    const source = this.buildSource(header, { path: table.path, snapshot: 'false', row: rowsBefore + row })
     try {
       const changed = rows()
       if (changed === null) return []

@@ -11,7 +11,7 @@ const WARNINGS = {
   gap: 'changes are missing, and deleted rows may stay in the topic, because skipped.operations skips truncate events',
   missed: 'changes are missing, and the new snapshot does not read all rows; run millrace connector verify --repair',
   prepared:
-    'the snapshot lacks the changes of XA transactions that stayed prepared; run millrace connector verify --repair when they have ended',
+    'the snapshot may lack the changes of XA transactions that stayed prepared; run millrace connector verify --repair when they have ended',
   merged:
     'changes of a new table were skipped up to a snapshot of its rows, because their columns are unknown without binlog_row_metadata=FULL',
 }

@@ -67,6 +67,8 @@ export class Snapshot {
   private readonly marked = new MarkedRows<CapturedTable>()
   /** For each table, where the binlog ended when the snapshot finished reading that table. */
   private readonly ends = new Map<string, BinlogCoordinates>()
+  /** The tables that were read without locks, so that XA transactions on them may have been prepared unnoticed. */
+  private unlocked: readonly Path[] = []
 
   constructor(deps: SnapshotDeps) {
     this.deps = deps
@@ -99,10 +101,17 @@ export class Snapshot {
     if (this.hasGap) yield* this.truncations(tables, new Set(read))
     if (view.lacksPrepared && position === this.seen)
       for (const { path } of read) this.deps.warnings.add('prepared', path)
+    if (!view.hasLock) this.unlocked = read.map(({ path }) => path)
     if (withRows) yield* this.tables(database, read)
     if (context.config['snapshot.mode'] === 'initial_only') await this.failIfTablesMissed()
     yield [{ sourcePartition: partition, sourceOffset, endsTransaction: true }]
     context.log.info({ tables: tables.length, rows: this.marked.count, position: sourceOffset }, 'snapshot done')
+  }
+
+  /** Warns if an XA transaction was prepared before the snapshot's position, and has committed after it. */
+  onUnknownCommit(streamStart: BinlogPosition): void {
+    if (streamStart !== this.seen) return
+    for (const path of this.unlocked) this.deps.warnings.add('prepared', path)
   }
 
   /**

@@ -30,6 +30,8 @@ export interface View extends AsyncDisposable {
   readonly tables: readonly CurrentTable[]
   /** Whether XA transactions were still prepared, so that their rows are before the position but not in the view. */
   readonly lacksPrepared: boolean
+  /** Whether writes were blocked while the view was opened. */
+  readonly hasLock: boolean
 }
 
 /** The maximum number of attempts to open a view without locks while tables are being altered. */
@@ -61,7 +63,7 @@ export async function openView({ context, connect }: ViewDeps, options: ViewOpti
       if (lacksPrepared) context.log.warn({ prepared }, PREPARED)
       if (mode !== 'extended') await lock?.release()
       const kept = stack.move()
-      return { database, position, tables, lacksPrepared, [Symbol.asyncDispose]: () => kept.disposeAsync() }
+      return { database, position, tables, lacksPrepared, hasLock, [Symbol.asyncDispose]: () => kept.disposeAsync() }
     }
     await database.run('ROLLBACK')
     before = tables
