@@ -11,6 +11,7 @@ import { openServer, type ServerDatabase } from './servers.ts'
 
 const MODES = ['incrementing', 'timestamp', 'timestamp+incrementing']
 const INSERT = 'INSERT INTO orders (at) VALUES (DEFAULT)'
+const ELSEWHERE = 'INSERT INTO other VALUES (DEFAULT)'
 
 async function ids(run: SourceRun, count: number): Promise<readonly number[]> {
   return (await run.take(count)).map(({ value }) => Number((value.value as { readonly id: unknown }).id))
@@ -24,6 +25,10 @@ describe.skipIf(!HAS_SERVERS).each(['postgres', 'mysql', 'mariadb'] as const)('%
     for (const user of ['reader', 'blind'])
       await database.query(`CREATE USER ${user} ${isPostgres ? 'PASSWORD' : 'IDENTIFIED BY'} 'secret'`)
     if (!isPostgres) await database.query('GRANT PROCESS ON *.* TO reader')
+    await database.query('CREATE TABLE other (id SERIAL)')
+    if (!isPostgres) return
+    await database.query('ALTER SYSTEM SET max_prepared_transactions = 2')
+    await crash()
   })
   afterAll(() => database[Symbol.asyncDispose]())
   beforeEach(async () => {
@@ -36,6 +41,7 @@ describe.skipIf(!HAS_SERVERS).each(['postgres', 'mysql', 'mariadb'] as const)('%
   const settings = (mode: string, user: string | null = 'reader'): Properties => ({
     'connection.url': user === null ? database.url : database.url.replace(/user=.*/, `user=${user}&password=secret`),
     mode,
+    'table.whitelist': 'orders',
     'timestamp.column.name': 'at',
     'topic.prefix': 't-',
     'poll.interval.ms': '20',
@@ -45,6 +51,22 @@ describe.skipIf(!HAS_SERVERS).each(['postgres', 'mysql', 'mariadb'] as const)('%
     const session = new Session(parseAddress(validConfig(jdbcSource.config, settings('bulk', null))))
     onTestFinished(() => session.close())
     return session.open()
+  }
+
+  async function crash(): Promise<void> {
+    await database.server.kill()
+    await database.server.start()
+  }
+
+  /** Prepares a two-phase transaction, and returns the function that commits it. */
+  async function prepare(sql: string): Promise<() => Promise<unknown>> {
+    const session = await connect()
+    await session.execute(
+      isPostgres ? `BEGIN; ${sql}; PREPARE TRANSACTION 'a'` : `XA START 'a'; ${sql}; XA END 'a'; XA PREPARE 'a'`,
+    )
+    const commit = () => database.query(isPostgres ? "COMMIT PREPARED 'a'" : "XA COMMIT 'a'")
+    onTestFinished(async () => void (await commit().catch(() => undefined)))
+    return commit
   }
 
   it.each(MODES)('waits for an open transaction in the mode %s, also after a restart', async (mode) => {
@@ -74,6 +96,49 @@ describe.skipIf(!HAS_SERVERS).each(['postgres', 'mysql', 'mariadb'] as const)('%
     expect(await reading).toEqual([1, 2, 3, 4, 5, 6])
   })
 
+  it('waits for a prepared transaction that the server has recovered after a crash', async () => {
+    await using running = await runSource(jdbcSource, settings('timestamp'))
+    expect(await ids(running, 1)).toEqual([1])
+    await running.commit()
+    const commit = await prepare(INSERT)
+    await database.query(INSERT)
+    // The transaction must be older than the margin that is added to InnoDB's ages.
+    await sleep(isPostgres ? 200 : 3_000)
+    await crash()
+    await using restarted = await runSource(jdbcSource, settings('timestamp'), { offsets: running.offsets })
+    const runs = [running, restarted]
+    for (const run of runs) await expect.poll(() => run.reports.statuses[0]).toContain('a prepared transaction')
+    await sleep(2_000)
+    await commit()
+    await database.query(INSERT)
+    for (const run of runs) expect(await ids(run, 2)).toEqual([2, 3])
+  })
+
+  it('does not wait for a prepared transaction of other tables', async ({ skip }) => {
+    skip(!isPostgres, 'InnoDB does not show the tables of a transaction')
+    await prepare(ELSEWHERE)
+    await using run = await runSource(jdbcSource, settings('timestamp'))
+    expect(await ids(run, 1)).toEqual([1])
+  })
+
+  it.for([
+    ['incrementing', '0', ELSEWHERE, 'has not written to'],
+    ['timestamp', '1', ELSEWHERE, 'has not written to'],
+    ['timestamp', '0', ELSEWHERE, 'newer rows wait'],
+    ['timestamp', '1', INSERT, 'newer rows wait'],
+    ['incrementing', '0', "SELECT nextval('orders_id_seq')", 'newer rows wait'],
+  ] as const)('in the mode %s with delay %s, warns a minute after %s: %s', async ([mode, ms, sql, text], { skip }) => {
+    skip(!isPostgres, 'InnoDB does not show the tables of a transaction')
+    await (await connect()).execute(`BEGIN; ${sql}`)
+    await using run = await runSource(jdbcSource, { ...settings(mode), 'timestamp.delay.interval.ms': ms })
+    await expect.poll(() => run.reports.statuses[0]).toContain('; newer rows wait')
+    const { now } = Date
+    using _ = vi.spyOn(Date, 'now').mockImplementation(() => now() + 61_000)
+    await expect.poll(() => run.reports.statuses[0]).toMatch(new RegExp(`warning: .*${text}`))
+    const isWaiting = text === 'newer rows wait'
+    expect(await run.take(1, isWaiting ? 100 : undefined).catch(() => [])).toHaveLength(isWaiting ? 0 : 1)
+  })
+
   it('does not wait with open.transactions.wait=false', async () => {
     await (await connect()).execute(`BEGIN; ${INSERT}`)
     await database.query(INSERT)
@@ -90,7 +155,7 @@ describe.skipIf(!HAS_SERVERS).each(['postgres', 'mysql', 'mariadb'] as const)('%
     const { now } = Date
     using _ = vi.spyOn(Date, 'now').mockImplementation(() => now() + 61_000)
     expect(await ids(run, 2)).toEqual([1, 2])
-    expect(run.reports.statuses[0]).toMatch(/warning: .* has only read for over a minute/)
+    expect(run.reports.statuses[0]).toMatch(/warning: .* has not written to .* for over a minute/)
   })
 
   it('warns if the user cannot see transactions, and fails with strict guards', async ({ skip }) => {

@@ -6,21 +6,37 @@ export interface OpenTransaction {
   /** An upper bound of the transaction's age, or null if the user may not see it. */
   readonly ageMs: number | null
   readonly hasWritten: boolean
+  /** Whether the transaction has certainly not written to the polled table, or taken one of its numbers. */
+  readonly isElsewhere: boolean
+  /** Whether the transaction was prepared before the server restarted, so that its ID and its age prove nothing. */
+  readonly isRecovered: boolean
 }
 
 /** The open transactions, or the reason why the database does not show them. */
 export type OpenTransactions = readonly OpenTransaction[] | { readonly hiddenBecause: string }
 
+/** Whether a locked relation is a sequence that no other table owns. */
+const IS_POSSIBLE_SEQUENCE = `
+  EXISTS (SELECT FROM pg_sequence WHERE seqrelid = relation) AND NOT EXISTS (SELECT FROM pg_depend
+    WHERE classid = 'pg_class'::regclass AND objid = relation AND deptype IN ('a', 'i') AND refobjid NOT IN (TABLE parts))`
+
 /**
  * Selects `OpenTransactions` as JSON in PostgreSQL. Every user can read `pg_locks`, in which a transaction keeps its
  * virtual ID when it is prepared. Writes and `nextval` take a RowExclusiveLock. Vacuums and the cursors of other source
- * tasks are left out, because they write no rows.
+ * tasks are left out, because they write no rows. So are the prepared transactions of other tables.
+ *
+ * `$1` names the polled table. Every write counts for a view or a query, whose tables are unknown.
  */
 export const POSTGRES_TRANSACTIONS = `
-  WITH open AS (
+  WITH RECURSIVE parts AS (
+    SELECT oid FROM pg_class WHERE oid = to_regclass($1) AND relkind IN ('r', 'p')
+    UNION SELECT inhrelid FROM pg_inherits JOIN parts ON inhparent = parts.oid),
+  open AS (
     SELECT virtualtransaction AS id, coalesce('the transaction of pid ' || pid, 'a prepared transaction') AS name,
       ceil(extract(epoch FROM clock_timestamp() - min(xact_start)) * 1000) AS "ageMs",
-      bool_or(mode = 'RowExclusiveLock') AS "hasWritten"
+      bool_or(mode = 'RowExclusiveLock') AS "hasWritten", virtualtransaction LIKE '-1/%' AS "isRecovered", pid,
+      bool_or(mode = 'RowExclusiveLock' AND (NOT EXISTS (TABLE parts) OR relation IN (TABLE parts)
+        OR pid IS NOT NULL AND ${IS_POSSIBLE_SEQUENCE})) IS NOT TRUE AS "isElsewhere"
     FROM pg_locks LEFT JOIN pg_stat_activity USING (pid)
     WHERE coalesce(datid, database) = (SELECT oid FROM pg_database WHERE datname = current_database())
       AND mode <> 'SIReadLock' AND virtualtransaction NOT LIKE '%/0' AND coalesce(query, '') NOT LIKE '% millrace_rows%'
@@ -28,7 +44,7 @@ export const POSTGRES_TRANSACTIONS = `
       AND (datid IS NULL OR usesysid IS NOT NULL)
     GROUP BY virtualtransaction, pid)
   SELECT CASE WHEN pg_is_in_recovery() THEN json_build_object('hiddenBecause', 'the server is a standby')
-    ELSE (SELECT coalesce(json_agg(open), '[]') FROM open) END AS json`
+    ELSE (SELECT coalesce(json_agg(open), '[]') FROM open WHERE pid IS NOT NULL OR NOT "isElsewhere") END AS json`
 
 /** InnoDB shows a read-only transaction with an ID from this number up, or with none. */
 const FIRST_READ_ONLY_ID = 2 ** 48
@@ -45,7 +61,8 @@ export function parseInnodbStatus(status: string): OpenTransactions {
     if (id === undefined || Number(id) >= FIRST_READ_ONLY_ID) return []
     const thread = /^(?:MySQL|MariaDB) thread id (\d+)/m.exec(text)?.[1]
     const name = thread === undefined ? 'a prepared transaction' : `the transaction of connection ${thread}`
+    const isRecovered = /^.* recovered trx/.test(text)
     // The age is in whole seconds, and the first statement began shortly before the transaction.
-    return { id, name, ageMs: (Number(seconds) + 2) * 1000, hasWritten: true }
+    return { id, name, ageMs: (Number(seconds) + 2) * 1000, hasWritten: true, isElsewhere: false, isRecovered }
   })
 }

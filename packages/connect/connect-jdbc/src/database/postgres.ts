@@ -253,8 +253,9 @@ class PostgresDatabase implements Database {
     }
   }
 
-  async openTransactions(): Promise<OpenTransactions> {
-    const { rows } = await this.client.query<{ json: string }>(POSTGRES_TRANSACTIONS)
+  async openTransactions(selection: Selection): Promise<OpenTransactions> {
+    const table = isTable(selection) ? tableSql(this, selection) : null
+    const { rows } = await this.client.query<{ json: string }>(POSTGRES_TRANSACTIONS, [table])
     return JSON.parse(rows[0]?.json as string) as OpenTransactions
   }
 

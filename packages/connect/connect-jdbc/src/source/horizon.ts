@@ -1,13 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { hasStrictGuards, type SourceContext } from '@millrace/connect'
-import { type Database, SetupError } from '../database/database.ts'
+import { type Database, type Selection, SetupError } from '../database/database.ts'
 import type { OpenTransaction } from '../database/open-transactions.ts'
 import { isTimestampMode, type SourceConfig } from './source-config.ts'
 
 /** The pauses in which short transactions can end, so that they do not delay rows by a whole poll interval. */
 const PAUSES_MS = [5, 20]
-/** How long a transaction that has written nothing, such as a backup, delays rows without strict guards. */
-const MAX_READER_MS = 60_000
+/** How long a transaction delays rows before the status warns about it. */
+const LONG_MS = 60_000
 
 interface Known {
   /** The value below which the transaction has no rows, or null if that is unknown. */
@@ -25,13 +25,18 @@ interface Known {
 export class Horizon {
   /** What the task status says about open transactions, or null if they do not matter. */
   note: string | null = null
+  private readonly selection: Selection
   private readonly config: SourceConfig
   private readonly isStrict: boolean
   private readonly isTime: boolean
   private known = new Map<string, Known>()
   private previous: bigint | null = null
 
-  constructor({ config, properties }: Pick<SourceContext<SourceConfig>, 'config' | 'properties'>) {
+  constructor(
+    selection: Selection,
+    { config, properties }: Pick<SourceContext<SourceConfig>, 'config' | 'properties'>,
+  ) {
+    this.selection = selection
     this.config = config
     this.isStrict = hasStrictGuards(properties)
     this.isTime = isTimestampMode(config)
@@ -48,19 +53,31 @@ export class Horizon {
     this.known = new Map(open.map((one) => [one.id, this.known.get(one.id) ?? this.discover(one, current)]))
     this.previous = current
     let horizon: bigint | null = current
-    for (const { id, name, hasWritten } of open) {
+    for (const transaction of open) {
+      const { id, name } = transaction
       const { floor, sinceMs } = this.known.get(id) as Known
-      if (!hasWritten && !this.isStrict && Date.now() - sinceMs > MAX_READER_MS)
-        this.note ??= `warning: ${name} has only read for over a minute, and rows that it still writes can be missed. To wait for it, set strict.guards.enable=true`
+      const isLong = Date.now() - sinceMs > LONG_MS
+      if (isLong && this.mayPass(transaction))
+        this.note ??= `warning: ${name} has not written to a polled table for over a minute, and rows that it still writes there can be missed. To wait for it, set strict.guards.enable=true`
       else if (horizon !== null && (floor === null || floor < horizon)) {
         horizon = floor
-        this.note = `newer rows wait for ${name} to end`
+        this.note = `${isLong ? 'warning: ' : ''}newer rows wait for ${name} to end`
       }
     }
     return horizon
   }
 
-  private discover({ ageMs }: OpenTransaction, current: bigint): Known {
+  /**
+   * Whether polls go on despite a long transaction, such as a backup or a batch job on other tables. A writer's later
+   * rows get new numbers but its old `now()`, so the timestamp modes pass it only if a delay is set to cover them.
+   */
+  private mayPass({ hasWritten, isElsewhere }: OpenTransaction): boolean {
+    const isCovered = !this.isTime || this.config['timestamp.delay.interval.ms'] > 0
+    return !this.isStrict && (!hasWritten || (isElsewhere && isCovered))
+  }
+
+  private discover({ ageMs, isRecovered }: OpenTransaction, current: bigint): Known {
+    if (isRecovered) return { floor: null, sinceMs: Date.now() }
     const start = this.isTime && ageMs !== null ? current - BigInt(ageMs) : null
     return { floor: start ?? this.previous, sinceMs: Date.now() - (ageMs ?? 0) }
   }
@@ -78,7 +95,7 @@ export class Horizon {
   }
 
   private async list(database: Database): Promise<readonly OpenTransaction[]> {
-    const open = await database.openTransactions()
+    const open = await database.openTransactions(this.selection)
     // A transaction that has only read has taken no number, but PostgreSQL has already fixed its `now()`.
     if (!('hiddenBecause' in open)) return open.filter(({ hasWritten }) => hasWritten || this.isTime)
     if (this.isTime && this.config['timestamp.delay.interval.ms'] > 0) return []

@@ -70,7 +70,7 @@ export class TableReader {
     this.selection = selection
     this.config = context.config
     this.context = context
-    this.horizon = new Horizon(context)
+    this.horizon = new Horizon(selection, context)
     this.position = position
     this.mark(landmarks)
   }
@@ -198,7 +198,8 @@ export class TableReader {
   private follow({ goOn, landmarks }: Verdict, offsetColumns: OffsetColumns): void {
     this.mark(landmarks)
     // The numbers that the horizon has seen may be used again.
-    if (goOn !== 'position' && offsetColumns.times.length === 0) this.horizon = new Horizon(this.context)
+    if (goOn !== 'position' && offsetColumns.times.length === 0)
+      this.horizon = new Horizon(this.selection, this.context)
     if (goOn === 'landmark')
       this.position = positionAt(landmarks.last as Landmark, comparisonZone(offsetColumns, this.config))
     if (goOn === 'beginning') {
