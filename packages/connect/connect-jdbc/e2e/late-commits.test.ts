@@ -43,6 +43,7 @@ describe.skipIf(!HAS_SERVERS).each(['postgres', 'mysql', 'mariadb'] as const)('%
     mode,
     'table.whitelist': 'orders',
     'timestamp.column.name': 'at',
+    'timestamp.granularity': 'micros_iso_datetime_string',
     'topic.prefix': 't-',
     'poll.interval.ms': '20',
   })
