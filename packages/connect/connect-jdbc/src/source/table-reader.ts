@@ -16,32 +16,18 @@ import {
   RefusedError,
   type Selection,
   SetupError,
-  selectSql,
 } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
 import { dateTimeText, type Instant, parseDateTime, settledUntil } from '../times.ts'
 import { Horizon } from './horizon.ts'
-import { rowDigest, isSameRow, type Landmark, type Landmarks, landmarksOffset } from './landmarks.ts'
+import { type Landmark, type Landmarks, landmarksOffset } from './landmarks.ts'
 import { type OffsetColumns, findOffsetColumns, nullableProblem } from './offset-columns.ts'
 import { BEGINNING, toOffset, toSourcePartition, type Position, type Start } from './position.ts'
-import { type RowSchema, toInstant, rowSchema } from './row-schema.ts'
+import { type RowSchema, rowSchema } from './row-schema.ts'
 import { isTimestampMode, type SourceConfig } from './source-config.ts'
 import { checkTable, currentLandmarks, landmarksAfter, type RowFinder, type Verdict } from './table-check.ts'
+import { buildExpressions, comparisonZone, conditionsAfter, NO_ROWS, positionAt, type Row, rowFinder, toLandmark, toRow, type Version } from './table-queries.ts'
 
-/** A row, with its incrementing value and timestamp in the database's text format. */
-interface Row {
-  readonly values: readonly ReadValue[]
-  readonly number: string | null
-  readonly time: string | null
-}
-
-/** A table's structure at the time of one query. */
-interface Version {
-  readonly columns: readonly Column[]
-  readonly offsetColumns: OffsetColumns
-}
-
-const NO_ROWS = '1 = 0'
 const SLOW_LOOKUP_MS = 1_000
 /** After a slow landmark lookup, the next lookup waits this many times as long as the slow one took. */
 const SLOW_LOOKUP_BACKOFF_FACTOR = 50
@@ -219,38 +205,14 @@ export class TableReader {
     return found
   }
 
-  private finder(database: Database, { columns, offsetColumns }: Version): RowFinder {
-    const { number, time, order, select } = buildExpressions(database, this.selection, { columns, offsetColumns })
-    const find = async (rest: string, isWanted: (one: Landmark) => boolean = () => true): Promise<Landmark | null> => {
-      const landmark = (values: readonly ReadValue[]): Landmark =>
-        toLandmark(toRow(values, columns.length, offsetColumns), columns)
-      let found: Landmark | null = null
-      // Read all pages, because aborting a query would close a MySQL connection.
-      for await (const page of database.read({ sql: `${select} ${rest}`, columns, pageRows: 100 }))
-        found ??= page.map(landmark).find(isWanted) ?? null
-      return found
-    }
-    const text = (value: string | null): string | null => (value === null ? null : database.defaultSql(value, TEXT))
-    return {
-      edge: async (end, among, skipped = 0) => {
-        if (among === 'read' && this.position.number === null && this.position.time === null) return null
-        const unread = among === 'read' ? this.knownRows(number, time, offsetColumns) : []
-        const conditions = [
-          ...order.map((column) => `${column} IS NOT NULL`),
-          ...unread.map((condition) => `NOT (${condition})`),
-        ]
-        const sorted = order.map((column) => (end === 'last' ? `${column} DESC` : column))
-        return find(`WHERE ${conditions.join(' AND ')} ORDER BY ${sorted.join()} LIMIT 1 OFFSET ${skipped}`)
-      },
-      has: async (landmark) => {
-        const conditions = [
-          ...(number === null || landmark.number === null ? [] : [`${number} = ${landmark.number}`]),
-          ...(time === null || landmark.time === null ? [] : [`${time} = ${text(landmark.time)}`]),
-        ]
-        const isSame = ({ digest }: Landmark): boolean => isSameRow(digest, landmark.digest)
-        return (await find(`WHERE ${conditions.join(' AND ') || NO_ROWS}`, isSame)) !== null
-      },
-    }
+  private finder(database: Database, version: Version): RowFinder {
+    const hasRead = this.position.number !== null || this.position.time !== null
+    return rowFinder(database, this.selection, { ...version, unread: hasRead ? this.unread(database, version) : null })
+  }
+
+  private unread(database: Database, version: Version): readonly string[] {
+    const zone = comparisonZone(version.offsetColumns, this.config)
+    return conditionsAfter(this.position, buildExpressions(database, this.selection, version), zone)
   }
 
   /**
@@ -346,9 +308,9 @@ export class TableReader {
       await this.lookAhead(database, time, offsetColumns)
     const conditions = [
       ...(await (time === null
-        ? this.settledNumbers(database, number, offsetColumns)
+        ? this.settledNumbers(database, number, version)
         : this.settledTimes(database, time, offsetColumns))),
-      ...this.knownRows(number, time, offsetColumns),
+      ...this.unread(database, version),
     ]
     return [
       select,
@@ -362,10 +324,10 @@ export class TableReader {
   private async settledNumbers(
     database: Database,
     number: string | null,
-    offsetColumns: OffsetColumns,
+    version: Version,
   ): Promise<readonly string[]> {
     if (number === null || !this.config['open.transactions.wait']) return []
-    const [unread] = this.knownRows(number, null, offsetColumns)
+    const [unread] = this.unread(database, version)
     const sql = `SELECT MAX(${number}) AS millrace_0 FROM ${fromSql(database, this.selection)} WHERE ${unread}`
     let highest = this.position.number
     for await (const [row] of database.read({ sql, columns: [], pageRows: 2 }))
@@ -392,48 +354,4 @@ export class TableReader {
     const digits = Math.min(...offsetColumns.times.map(({ kind, scale = 6 }) => (kind === 'date' ? -9 : scale)))
     return [`${time} < '${text.slice(0, digits > 0 ? 20 + digits : 19 + Math.min(digits, 0))}'`]
   }
-
-  private knownRows(number: string | null, time: string | null, offsetColumns: OffsetColumns): readonly string[] {
-    const last = this.position
-    const after = last.time === null ? null : `'${dateTimeText(last.time, comparisonZone(offsetColumns, this.config))}'`
-    if (number !== null && last.number !== null && time !== null && after !== null)
-      return [`(${time} > ${after} OR (${time} = ${after} AND ${number} > ${last.number}))`]
-    if (time !== null) return after === null ? [] : [`${time} > ${after}`]
-    if (number === null) return []
-    return [last.number === null ? `${number} IS NOT NULL` : `${number} > ${last.number}`]
-  }
-}
-
-const TEXT: Column = { name: '', kind: 'text', type: 'text', isOptional: true, isAutomatic: false }
-
-/** Builds the SQL expressions for the offset columns, and a SELECT that returns them after the table's columns. */
-function buildExpressions(database: Database, selection: Selection, { columns, offsetColumns }: Version) {
-  const number = offsetColumns.number === null ? null : database.quote(offsetColumns.number.name)
-  const times = offsetColumns.times.map((column) => database.timeExpression(column))
-  const time = times.length > 1 ? `COALESCE(${times.join()})` : (times[0] ?? null)
-  const order = [time, number].flatMap((expression) => expression ?? [])
-  // The aliases must not shadow the columns that the conditions refer to.
-  const selected = [...columns.map((column) => selectSql(database, column)), ...order].map(
-    (expression, at) => `${expression} AS millrace_${at}`,
-  )
-  return { number, time, order, select: `SELECT ${selected.join()} FROM ${fromSql(database, selection)}` }
-}
-
-function positionAt({ number, time }: Pick<Row, 'number' | 'time'>, zone: string): Position {
-  return { number, time: time === null ? null : toInstant(time, zone) }
-}
-
-function toLandmark({ number, time, values }: Row, columns: readonly Column[]): Landmark {
-  return { number, time, digest: rowDigest(columns, values) }
-}
-
-function toRow(values: readonly ReadValue[], width: number, { number, times }: OffsetColumns): Row {
-  const more = values.slice(width) as readonly (string | null)[]
-  const time = times.length > 0 ? (more[0] ?? null) : null
-  return { values: values.slice(0, width), time, number: number === null ? null : (more.at(-1) ?? null) }
-}
-
-/** Returns the time zone for timestamp comparisons. It is UTC for columns that have a time zone. */
-function comparisonZone({ times: [first] }: OffsetColumns, config: SourceConfig): string {
-  return first?.kind === 'instant' ? 'UTC' : config['db.timezone']
 }
