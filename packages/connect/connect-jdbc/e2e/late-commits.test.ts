@@ -12,6 +12,7 @@ import { openServer, type ServerDatabase } from './servers.ts'
 const MODES = ['incrementing', 'timestamp', 'timestamp+incrementing']
 const INSERT = 'INSERT INTO orders (at) VALUES (DEFAULT)'
 const ELSEWHERE = 'INSERT INTO other VALUES (DEFAULT)'
+const PASSED = /warning: the source stopped waiting for the transaction of (pid|connection) \d+/
 
 async function ids(run: SourceRun, count: number): Promise<readonly number[]> {
   return (await run.take(count)).map(({ value }) => Number((value.value as { readonly id: unknown }).id))
@@ -122,22 +123,36 @@ describe.skipIf(!HAS_SERVERS).each(['postgres', 'mysql', 'mariadb'] as const)('%
     expect(await ids(run, 1)).toEqual([1])
   })
 
-  it.for([
-    ['incrementing', '0', ELSEWHERE, 'has not written to'],
-    ['timestamp', '1', ELSEWHERE, 'has not written to'],
-    ['timestamp', '0', ELSEWHERE, 'newer rows wait'],
-    ['timestamp', '1', INSERT, 'newer rows wait'],
-    ['incrementing', '0', "SELECT nextval('orders_id_seq')", 'newer rows wait'],
-  ] as const)('in the mode %s with delay %s, warns a minute after %s: %s', async ([mode, ms, sql, text], { skip }) => {
-    skip(!isPostgres, 'InnoDB does not show the tables of a transaction')
-    await (await connect()).execute(`BEGIN; ${sql}`)
-    await using run = await runSource(jdbcSource, { ...settings(mode), 'timestamp.delay.interval.ms': ms })
+  it.each(MODES)('waits for a minute in the mode %s, and longer only with strict guards', async (mode) => {
+    const long = await connect()
+    await long.execute(`BEGIN; ${ELSEWHERE}`)
+    await database.query(INSERT)
+    await using run = await runSource(jdbcSource, settings(mode))
+    await using strict = await runSource(jdbcSource, { ...settings(mode), 'strict.guards.enable': 'true' })
+    for (const one of [run, strict]) await expect.poll(() => one.reports.statuses[0]).toContain('; newer rows wait')
+    const { now } = Date
+    using _ = vi.spyOn(Date, 'now').mockImplementation(() => now() + 61_000)
+    expect(await ids(run, 2)).toEqual([1, 2])
+    await database.query(INSERT)
+    expect(await ids(run, 1)).toEqual([3])
+    await expect.poll(() => strict.reports.statuses[0]).toContain('warning: newer rows wait')
+    await expect(strict.take(2, 100)).rejects.toThrow(/only [01] of 2/)
+    await long.execute(`COMMIT; ${INSERT}`)
+    expect(await ids(run, 1)).toEqual([4])
+    expect(run.reports.statuses[0]).toMatch(PASSED)
+  })
+
+  it('does not wait for the same transaction again in another table', async () => {
+    await database.query('CREATE TABLE quiet (id SERIAL)')
+    await database.query('GRANT SELECT ON quiet TO reader')
+    await (await connect()).execute(`BEGIN; ${ELSEWHERE}`)
+    await using run = await runSource(jdbcSource, { ...settings('incrementing'), 'table.whitelist': 'orders,quiet' })
     await expect.poll(() => run.reports.statuses[0]).toContain('; newer rows wait')
     const { now } = Date
     using _ = vi.spyOn(Date, 'now').mockImplementation(() => now() + 61_000)
-    await expect.poll(() => run.reports.statuses[0]).toMatch(new RegExp(`warning: .*${text}`))
-    const isWaiting = text === 'newer rows wait'
-    expect(await run.take(1, isWaiting ? 100 : undefined).catch(() => [])).toHaveLength(isWaiting ? 0 : 1)
+    expect(await ids(run, 1)).toEqual([1])
+    await database.query('INSERT INTO quiet VALUES (7)')
+    expect(await run.take(1, 30_000)).toMatchObject([{ topic: 't-quiet' }])
   })
 
   it('does not wait with open.transactions.wait=false', async () => {
@@ -156,7 +171,7 @@ describe.skipIf(!HAS_SERVERS).each(['postgres', 'mysql', 'mariadb'] as const)('%
     const { now } = Date
     using _ = vi.spyOn(Date, 'now').mockImplementation(() => now() + 61_000)
     expect(await ids(run, 2)).toEqual([1, 2])
-    expect(run.reports.statuses[0]).toMatch(/warning: .* has not written to .* for over a minute/)
+    expect(run.reports.statuses[0]).toMatch(PASSED)
   })
 
   it('warns if the user cannot see transactions, and fails with strict guards', async ({ skip }) => {

@@ -6,19 +6,12 @@ export interface OpenTransaction {
   /** An upper bound of the transaction's age, or null if the user may not see it. */
   readonly ageMs: number | null
   readonly hasWritten: boolean
-  /** Whether the transaction has certainly not written to the polled table, or taken one of its numbers. */
-  readonly isElsewhere: boolean
   /** Whether the transaction was prepared before the server restarted, so that its ID and its age prove nothing. */
   readonly isRecovered: boolean
 }
 
 /** The open transactions, or the reason why the database does not show them. */
 export type OpenTransactions = readonly OpenTransaction[] | { readonly hiddenBecause: string }
-
-/** Whether a locked relation is a sequence that no other table owns. */
-const IS_POSSIBLE_SEQUENCE = `
-  EXISTS (SELECT FROM pg_sequence WHERE seqrelid = relation) AND NOT EXISTS (SELECT FROM pg_depend
-    WHERE classid = 'pg_class'::regclass AND objid = relation AND deptype IN ('a', 'i') AND refobjid NOT IN (TABLE parts))`
 
 /**
  * Selects `OpenTransactions` as JSON in PostgreSQL. Every user can read `pg_locks`, in which a transaction keeps its
@@ -35,8 +28,8 @@ export const POSTGRES_TRANSACTIONS = `
     SELECT virtualtransaction AS id, coalesce('the transaction of pid ' || pid, 'a prepared transaction') AS name,
       ceil(extract(epoch FROM clock_timestamp() - min(xact_start)) * 1000) AS "ageMs",
       bool_or(mode = 'RowExclusiveLock') AS "hasWritten", virtualtransaction LIKE '-1/%' AS "isRecovered", pid,
-      bool_or(mode = 'RowExclusiveLock' AND (NOT EXISTS (TABLE parts) OR relation IN (TABLE parts)
-        OR pid IS NOT NULL AND ${IS_POSSIBLE_SEQUENCE})) IS NOT TRUE AS "isElsewhere"
+      bool_or(mode = 'RowExclusiveLock' AND (NOT EXISTS (TABLE parts) OR relation IN (TABLE parts)))
+        IS NOT TRUE AS "isElsewhere"
     FROM pg_locks LEFT JOIN pg_stat_activity USING (pid)
     WHERE coalesce(datid, database) = (SELECT oid FROM pg_database WHERE datname = current_database())
       AND mode <> 'SIReadLock' AND virtualtransaction NOT LIKE '%/0' AND coalesce(query, '') NOT LIKE '% millrace_rows%'
@@ -63,6 +56,6 @@ export function parseInnodbStatus(status: string): OpenTransactions {
     const name = thread === undefined ? 'a prepared transaction' : `the transaction of connection ${thread}`
     const isRecovered = /^.* recovered trx/.test(text)
     // The age is in whole seconds, and the first statement began shortly before the transaction.
-    return { id, name, ageMs: (Number(seconds) + 2) * 1000, hasWritten: true, isElsewhere: false, isRecovered }
+    return { id, name, ageMs: (Number(seconds) + 2) * 1000, hasWritten: true, isRecovered }
   })
 }

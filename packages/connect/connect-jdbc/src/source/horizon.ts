@@ -3,16 +3,15 @@ import { hasStrictGuards, type SourceContext } from '@millrace/connect'
 import { type Database, type Selection, SetupError } from '../database/database.ts'
 import type { OpenTransaction } from '../database/open-transactions.ts'
 import { isTimestampMode, type SourceConfig } from './source-config.ts'
+import type { TransactionWaits, Wait } from './transaction-waits.ts'
 
-/** The pauses in which short transactions can end, so that they do not delay rows by a whole poll interval. */
-const PAUSES_MS = [5, 20]
-/** How long a transaction delays rows before the status warns about it. */
+/** How long a transaction may delay rows. With strict guards the wait goes on, and the status warns about it. */
 const LONG_MS = 60_000
 
 interface Known {
   /** The value below which the transaction has no rows, or null if that is unknown. */
   readonly floor: bigint | null
-  readonly sinceMs: number
+  readonly wait: Wait
 }
 
 /**
@@ -29,13 +28,16 @@ export class Horizon {
   private readonly config: SourceConfig
   private readonly isStrict: boolean
   private readonly isTime: boolean
+  private readonly waits: TransactionWaits
   private known = new Map<string, Known>()
   private previous: bigint | null = null
 
   constructor(
     selection: Selection,
     { config, properties }: Pick<SourceContext<SourceConfig>, 'config' | 'properties'>,
+    waits: TransactionWaits,
   ) {
+    this.waits = waits
     this.selection = selection
     this.config = config
     this.isStrict = hasStrictGuards(properties)
@@ -50,16 +52,17 @@ export class Horizon {
     if (!this.config['open.transactions.wait'] || (current === this.previous && this.known.size === 0)) return current
     this.note = null
     const open = await this.lasting(database)
+    this.waits.update(open)
     this.known = new Map(open.map((one) => [one.id, this.known.get(one.id) ?? this.discover(one, current)]))
     this.previous = current
+    const delay = BigInt(this.isTime ? this.config['timestamp.delay.interval.ms'] : 0)
     let horizon: bigint | null = current
-    for (const transaction of open) {
-      const { id, name } = transaction
-      const { floor, sinceMs } = this.known.get(id) as Known
-      const isLong = Date.now() - sinceMs > LONG_MS
-      if (isLong && this.mayPass(transaction))
-        this.note ??= `warning: ${name} has not written to a polled table for over a minute, and rows that it still writes there can be missed. To wait for it, set strict.guards.enable=true`
-      else if (horizon !== null && (floor === null || floor < horizon)) {
+    for (const { id, name } of open) {
+      const { floor, wait } = this.known.get(id) as Known
+      const isLong = Date.now() - wait.sinceMs > LONG_MS
+      if (isLong && !this.isStrict) {
+        if (floor === null || floor < current - delay) this.waits.reportPassed(wait, name)
+      } else if (horizon !== null && (floor === null || floor < horizon)) {
         horizon = floor
         this.note = `${isLong ? 'warning: ' : ''}newer rows wait for ${name} to end`
       }
@@ -67,26 +70,16 @@ export class Horizon {
     return horizon
   }
 
-  /**
-   * Whether polls go on despite a long transaction, such as a backup or a batch job on other tables. A writer's later
-   * rows get new numbers but its old `now()`, so the timestamp modes pass it only if a delay is set to cover them.
-   */
-  private mayPass({ hasWritten, isElsewhere }: OpenTransaction): boolean {
-    const isCovered = !this.isTime || this.config['timestamp.delay.interval.ms'] > 0
-    return !this.isStrict && (!hasWritten || (isElsewhere && isCovered))
-  }
-
-  private discover({ ageMs, isRecovered }: OpenTransaction, current: bigint): Known {
-    if (isRecovered) return { floor: null, sinceMs: Date.now() }
+  private discover({ id, ageMs, isRecovered }: OpenTransaction, current: bigint): Known {
     const start = this.isTime && ageMs !== null ? current - BigInt(ageMs) : null
-    return { floor: start ?? this.previous, sinceMs: Date.now() - (ageMs ?? 0) }
+    return { floor: isRecovered ? null : (start ?? this.previous), wait: this.waits.get(id) as Wait }
   }
 
   /** Returns the transactions that are open now, except new ones that end within a moment. */
   private async lasting(database: Database): Promise<readonly OpenTransaction[]> {
     let open = await this.list(database)
-    for (const ms of PAUSES_MS) {
-      if (open.every(({ id }) => this.known.has(id))) break
+    for (const ms of this.waits.pausesMs) {
+      if (open.every(({ id }) => this.waits.get(id) !== undefined)) break
       await sleep(ms)
       const left = new Set((await this.list(database)).map(({ id }) => id))
       open = open.filter(({ id }) => left.has(id))

@@ -26,6 +26,7 @@ import {
 } from './source-config.ts'
 import { selectTables, missingTables, tablesOfTask, taskTables } from './table-filter.ts'
 import { TableReader } from './table-reader.ts'
+import { TransactionWaits } from './transaction-waits.ts'
 
 /**
  * Reads tables of PostgreSQL, MySQL, MariaDB and SQLite by query. Its settings and offsets are those of Confluent's
@@ -86,9 +87,11 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
     const first = isFromNow ? await this.firstStart() : configuredStart(config)
     if (isFromNow && context.task === 0 && config.query === '')
       starts.push({ sourcePartition: FIRST_START, sourceOffset: toOffset(first) })
+    const waits = new TransactionWaits(context, selections.length)
     for (const selection of selections) {
       const committed = config.mode === 'bulk' ? null : await committedPosition(context, selection)
-      const reader = new TableReader(selection, context, committed ?? { position: first, landmarks: NO_LANDMARKS })
+      const start = committed ?? { position: first, landmarks: NO_LANDMARKS }
+      const reader = new TableReader(selection, context, { ...start, waits })
       schedule.push({ reader, dueMs: 0 })
       if (committed === null && isFromNow) starts.push(reader.start)
     }

@@ -39,7 +39,7 @@ export const SOURCE_KEYS = {
     type: 'BOOLEAN',
     default: true,
     group: 'Mode',
-    doc: 'Read a row only when no open transaction can still commit a row with an earlier timestamp or a lower number.',
+    doc: 'Read a row only when no open transaction can still commit a row with an earlier timestamp or a lower number. Without strict guards, the wait for a transaction ends after a minute.',
   },
   'validate.non.null': {
     type: 'BOOLEAN',

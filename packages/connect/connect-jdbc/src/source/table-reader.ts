@@ -27,6 +27,11 @@ import { type RowSchema, rowSchema } from './row-schema.ts'
 import { isTimestampMode, type SourceConfig } from './source-config.ts'
 import { checkTable, currentLandmarks, landmarksAfter, type RowFinder, type Verdict } from './table-check.ts'
 import { buildExpressions, comparisonZone, conditionsAfter, NO_ROWS, positionAt, type Row, rowFinder, toLandmark, toRow, type Version } from './table-queries.ts'
+import type { TransactionWaits } from './transaction-waits.ts'
+
+interface ReaderOptions extends Start {
+  readonly waits: TransactionWaits
+}
 
 const SLOW_LOOKUP_MS = 1_000
 /** After a slow landmark lookup, the next lookup waits this many times as long as the slow one took. */
@@ -40,6 +45,7 @@ export class TableReader {
   readonly selection: Selection
   private readonly config: SourceConfig
   private readonly context: SourceContext<SourceConfig>
+  private readonly waits: TransactionWaits
   private position: Position
   private landmarks!: Landmarks
   /** The landmarks in offset format, cached because many records share them. */
@@ -52,11 +58,12 @@ export class TableReader {
   private warning: string | null = null
   private horizon: Horizon
 
-  constructor(selection: Selection, context: SourceContext<SourceConfig>, { position, landmarks }: Start) {
+  constructor(selection: Selection, context: SourceContext<SourceConfig>, { position, landmarks, waits }: ReaderOptions) {
     this.selection = selection
     this.config = context.config
     this.context = context
-    this.horizon = new Horizon(selection, context)
+    this.horizon = new Horizon(selection, context, waits)
+    this.waits = waits
     this.position = position
     this.mark(landmarks)
   }
@@ -108,7 +115,7 @@ export class TableReader {
 
   /** What the task status says about rows that are delayed or can be missed. */
   get notes(): readonly string[] {
-    return [this.warning, this.horizon.note].filter((note) => note !== null)
+    return [this.waits.warning, this.warning, this.horizon.note].filter((note) => note !== null)
   }
 
   /**
@@ -185,7 +192,7 @@ export class TableReader {
     this.mark(landmarks)
     // The numbers that the horizon has seen may be used again.
     if (goOn !== 'position' && offsetColumns.times.length === 0)
-      this.horizon = new Horizon(this.selection, this.context)
+      this.horizon = new Horizon(this.selection, this.context, this.waits)
     if (goOn === 'landmark')
       this.position = positionAt(landmarks.last as Landmark, comparisonZone(offsetColumns, this.config))
     if (goOn === 'beginning') {
