@@ -45,20 +45,27 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
     )
   })
 
-  it('makes only the fields from the outer side of a join optional', async () => {
-    await database.query(`CREATE TABLE carts (id INTEGER PRIMARY KEY); INSERT INTO carts VALUES (1), (2);
-      CREATE TABLE coupons (id INTEGER, code TEXT NOT NULL); INSERT INTO coupons VALUES (1, 'a')`)
-    await using run = await runSource(jdbcSource, {
+  it.each(['bulk', 'incrementing'])('makes a joined field optional from its first null on, in the mode %s', async (mode) => {
+    await database.query(`DROP TABLE IF EXISTS carts, coupons;
+      CREATE TABLE carts (id INTEGER PRIMARY KEY); INSERT INTO carts VALUES (1), (2), (3);
+      CREATE TABLE coupons (id INTEGER, code TEXT NOT NULL); INSERT INTO coupons VALUES (1, 'a'), (3, 'c'), (4, 'd')`)
+    const config = {
       'connection.url': database.url,
-      mode: 'bulk',
-      query: 'SELECT carts.id, code FROM carts LEFT JOIN coupons ON carts.id = coupons.id',
+      mode,
+      'incrementing.column.name': 'id',
+      query: 'SELECT carts.id, code FROM carts LEFT JOIN coupons ON carts.id = coupons.id ORDER BY 1',
       'topic.prefix': 'carts',
-    })
-    const fields = [
-      { name: 'id', schema: { type: 'int32' } },
-      { name: 'code', schema: { type: 'string', optional: true } },
-    ]
-    expect((await run.take(2)).map(({ value }) => value.schema?.fields)).toEqual([fields, fields])
+    }
+    const id = { name: 'id', schema: { type: 'int32' } }
+    const required = [id, { name: 'code', schema: { type: 'string' } }]
+    const optional = [id, { name: 'code', schema: { type: 'string', optional: true } }]
+    const first = await runSource(jdbcSource, config)
+    expect((await first.take(3)).map(({ value }) => value.schema?.fields)).toEqual([required, optional, optional])
+    await first.commit()
+    await first.stop()
+    await database.query('INSERT INTO carts VALUES (4)')
+    await using second = await runSource(jdbcSource, config, { offsets: first.offsets })
+    expect((await second.take(1)).map(({ value }) => value.schema?.fields)).toEqual([optional])
   })
 
   it('reads a null from a column that is declared NOT NULL', async () => {

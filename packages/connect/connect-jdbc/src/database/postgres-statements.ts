@@ -177,7 +177,6 @@ export interface TypeRow {
   readonly inner_modifier: string
   readonly element_type: string | null
   readonly element_name: string | null
-  readonly table_name: string | null
   readonly required: 't' | 'f'
   readonly automatic: 't' | 'f'
   readonly computed: 't' | 'f'
@@ -195,7 +194,7 @@ export const COLUMNS = `
   SELECT format_type(t.oid, -1) AS type, coalesce(base.typname, t.typname) AS name,
     modifier, CASE WHEN base.oid IS NULL THEN modifier ELSE t.typtypmod END AS inner_modifier,
     format_type(element.oid, -1) AS element_type, element.typname AS element_name,
-    coalesce(attnotnull, false) AS required, (SELECT relname FROM pg_class r WHERE r.oid = relation) AS table_name,
+    coalesce(attnotnull, false) AS required,
     coalesce(attidentity <> '' OR pg_get_expr(adbin, adrelid) LIKE 'nextval(%', false) AS automatic,
     coalesce(to_jsonb(a) ->> 'attgenerated' <> '', false) AS computed, coalesce(attidentity = 'a', false) AS fixed,
     coalesce(base.typname, t.typname) = 'citext' OR coalesce(to_jsonb(c) ->> 'collisdeterministic' = 'false', false) AS loose,

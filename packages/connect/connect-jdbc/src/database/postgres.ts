@@ -25,7 +25,6 @@ import {
 } from './database.ts'
 import { classifyError } from './postgres-errors.ts'
 import { type OpenTransactions, POSTGRES_TRANSACTIONS } from './open-transactions.ts'
-import { nullableTables } from './outer-joins.ts'
 import {
   toColumnArrays,
   COLLATE_CLAUSE,
@@ -151,11 +150,7 @@ class PostgresDatabase implements Database {
       fields.map(({ tableID }) => tableID),
       fields.map(({ columnID }) => columnID),
     ])
-    const isNullable = nullableTables(isTable(selection) ? '' : selection.query)
-    return rows.map((row, at) => ({
-      ...toColumn((fields[at] as FieldDef).name, row, use),
-      ...(row.table_name !== null && isNullable(row.table_name) && { isOptional: true }),
-    }))
+    return rows.map((row, at) => toColumn((fields[at] as FieldDef).name, row, use))
   }
 
   async target(table: TableName): Promise<readonly Column[] | null> {

@@ -2,11 +2,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { MillraceError, VERSION } from '@millrace/base'
 import type { SourceConnector, SourceContext, SourcePosition, SourceRecord, SourceTask } from '@millrace/connect'
 import { parseAddress, authenticationProblems } from '../connection-config.ts'
-import type { Selection } from '../database/database.ts'
+import { isTable, type Selection } from '../database/database.ts'
 import { Session } from '../database/session.ts'
 import { type Instant, parseDateTime, settledUntil } from '../times.ts'
 import { NO_LANDMARKS } from './landmarks.ts'
 import { findOffsetColumns, nullableProblem } from './offset-columns.ts'
+import { OptionalColumns } from './optional-columns.ts'
 import {
   BEGINNING,
   checkPosition,
@@ -15,6 +16,7 @@ import {
   parsePosition,
   type Position,
   toOffset,
+  toSourcePartition,
 } from './position.ts'
 import {
   isIncrementingMode,
@@ -91,7 +93,9 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
     for (const selection of selections) {
       const committed = config.mode === 'bulk' ? null : await committedPosition(context, selection)
       const start = committed ?? { position: first, landmarks: NO_LANDMARKS }
-      const reader = new TableReader(selection, context, { ...start, waits })
+      const queryOffset = isTable(selection) ? null : await context.offset(toSourcePartition(selection, false))
+      const optional = new OptionalColumns(queryOffset)
+      const reader = new TableReader(selection, context, { ...start, waits, optional })
       schedule.push({ reader, dueMs: 0 })
       if (committed === null && isFromNow) starts.push(reader.start)
     }

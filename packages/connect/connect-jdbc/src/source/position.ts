@@ -3,6 +3,7 @@ import { isTable, type Selection } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
 import type { Instant } from '../times.ts'
 import { type Landmarks, parseLandmarks } from './landmarks.ts'
+import { OPTIONAL_COLUMNS } from './optional-columns.ts'
 import type { SourceConfig } from './source-config.ts'
 
 /** How far a table has been read: up to an incrementing value, a timestamp, or both. */
@@ -91,7 +92,7 @@ export async function committedPosition(
     const found = await offset(partition)
     // An empty offset means the start of the table. But ignore an empty offset whose partition has no `protocol`,
     // because it was written in `bulk` mode.
-    if (found !== null && (Object.keys(found).length > 0 || 'protocol' in partition))
+    if (found !== null && (Object.keys(found).some((key) => key !== OPTIONAL_COLUMNS) || 'protocol' in partition))
       return { position: parsePosition(found), landmarks: parseLandmarks(found) }
   }
   return null

@@ -17,6 +17,7 @@ import {
 } from '@millrace/connect'
 import type { Column, ReadArray, ReadValue } from '../database/database.ts'
 import { dateTimeText, type Instant, isRounded, parseDateTime, toEpochUnits } from '../times.ts'
+import type { OptionalColumns } from './optional-columns.ts'
 import type { SourceConfig } from './source-config.ts'
 
 /** Converts the rows of a table or query to record values. */
@@ -26,7 +27,24 @@ export type RowSchema = (row: readonly ReadValue[]) => Data
  * Creates the row converter for a table. `name` is the table name, and becomes the struct name. A row whose values do
  * not fit the usual schema gets a wider schema.
  */
-export function rowSchema(
+export function rowSchema(name: string | null, declared: readonly Column[], deps: RowSchemaDeps): RowSchema {
+  const { optional } = deps
+  const widen = (): readonly Column[] =>
+    declared.map((column) => (optional.has(column.name) ? { ...column, isOptional: true } : column))
+  let columns = widen()
+  let convert = withVariants(name, columns, deps)
+  return (row) => {
+    const nulls = columns.filter(({ isOptional }, at) => !isOptional && row[at] === null)
+    if (nulls.length > 0) {
+      for (const column of nulls) optional.add(column.name)
+      columns = widen()
+      convert = withVariants(name, columns, deps)
+    }
+    return convert(row)
+  }
+}
+
+function withVariants(
   name: string | null,
   columns: readonly Column[],
   { config, losses }: RowSchemaDeps,
@@ -50,6 +68,7 @@ export function rowSchema(
 interface RowSchemaDeps {
   readonly config: SourceConfig
   readonly losses: Losses
+  readonly optional: OptionalColumns
 }
 
 interface ReadField {
@@ -67,21 +86,10 @@ interface Variant {
 }
 
 function widerVariants(field: ReadField, at: number): readonly Variant[] {
-  const { column } = field
   const { larger } = field.conversion
-  const variants: Variant[] = []
-  if (larger !== undefined) {
-    const isNeeded = (value: ReadValue): boolean => value !== null && larger.isNeeded(String(value))
-    variants.push({ at, isNeeded, field: { ...field, conversion: larger.conversion } })
-  }
-  // NOT NULL is no guarantee for a foreign table, or while the constraint is not validated.
-  if (!column.isOptional)
-    variants.push({
-      at,
-      isNeeded: (value) => value === null,
-      field: { ...field, column: { ...column, isOptional: true } },
-    })
-  return variants
+  if (larger === undefined) return []
+  const isNeeded = (value: ReadValue): boolean => value !== null && larger.isNeeded(String(value))
+  return [{ at, isNeeded, field: { ...field, conversion: larger.conversion } }]
 }
 
 function buildStruct(name: string | null, fields: readonly ReadField[]): RowSchema {

@@ -22,6 +22,7 @@ import { dateTimeText, type Instant, parseDateTime, settledUntil } from '../time
 import { Horizon } from './horizon.ts'
 import { type Landmark, type Landmarks, landmarksOffset } from './landmarks.ts'
 import { type OffsetColumns, findOffsetColumns, nullableProblem } from './offset-columns.ts'
+import type { OptionalColumns } from './optional-columns.ts'
 import { BEGINNING, toOffset, toSourcePartition, type Position, type Start } from './position.ts'
 import { type RowSchema, rowSchema } from './row-schema.ts'
 import { isTimestampMode, type SourceConfig } from './source-config.ts'
@@ -31,6 +32,7 @@ import type { TransactionWaits } from './transaction-waits.ts'
 
 interface ReaderOptions extends Start {
   readonly waits: TransactionWaits
+  readonly optional: OptionalColumns
 }
 
 const SLOW_LOOKUP_MS = 1_000
@@ -46,6 +48,7 @@ export class TableReader {
   private readonly config: SourceConfig
   private readonly context: SourceContext<SourceConfig>
   private readonly waits: TransactionWaits
+  private readonly optional: OptionalColumns
   private position: Position
   private landmarks!: Landmarks
   /** The landmarks in offset format, cached because many records share them. */
@@ -58,12 +61,13 @@ export class TableReader {
   private warning: string | null = null
   private horizon: Horizon
 
-  constructor(selection: Selection, context: SourceContext<SourceConfig>, { position, landmarks, waits }: ReaderOptions) {
+  constructor(selection: Selection, context: SourceContext<SourceConfig>, { position, landmarks, waits, optional }: ReaderOptions) {
     this.selection = selection
     this.config = context.config
     this.context = context
     this.horizon = new Horizon(selection, context, waits)
     this.waits = waits
+    this.optional = optional
     this.position = position
     this.mark(landmarks)
   }
@@ -93,6 +97,7 @@ export class TableReader {
     const toData = rowSchema(isTable(selection) ? selection.name : null, columns, {
       config: this.config,
       losses: Losses.of(this.context),
+      optional: this.optional,
     })
     return this.records(pages, toData, { ...version, moved, database })
   }
@@ -126,7 +131,8 @@ export class TableReader {
   }
 
   private get offset(): SourceMap {
-    return { ...toOffset(this.position), ...this.landmarksOffset }
+    const optional = isTable(this.selection) ? {} : this.optional.offset
+    return this.config.mode === 'bulk' ? optional : { ...toOffset(this.position), ...this.landmarksOffset, ...optional }
   }
 
   /**
@@ -299,10 +305,11 @@ export class TableReader {
     const { mode, 'topic.prefix': prefix } = this.config
     const topic = isTable(this.selection) ? prefix + this.selection.name : prefix
     const sourcePartition = toSourcePartition(this.selection, mode === 'bulk')
-    const sourceOffset = mode === 'bulk' ? {} : this.offset
     try {
-      return { topic, value: toData(values), sourcePartition, sourceOffset }
+      const value = toData(values)
+      return { topic, value, sourcePartition, sourceOffset: this.offset }
     } catch (error) {
+      const sourceOffset = this.offset
       this.context.reject({ sourcePartition, sourceOffset }, error)
       return { sourcePartition, sourceOffset }
     }
