@@ -19,10 +19,18 @@ export async function replicaProblems(database: Database): Promise<readonly Conf
   const name = (await variable(database, 'log_replica_updates')) === null ? 'log_slave_updates' : 'log_replica_updates'
   if ((await variable(database, name)) !== 'OFF') return []
   const { isReplica, isRunning } = await replicaState(database)
-  if (!isReplica) return []
+  if (!isReplica) return galeraProblems(database, name)
   const isCertain = isRunning && (await variable(database, 'read_only')) !== 'OFF'
   const message = `The server is a replica with ${name}=OFF, so its binlog lacks the changes of its primary. Restart it with ${name}=ON and take a new snapshot, or connect to the primary.`
   return [{ key: 'database.hostname', message, severity: isCertain ? 'error' : 'warning' }]
+}
+
+/** A Galera node has no replica status. It gets only a warning, because it may be the node that takes all writes. */
+async function galeraProblems(database: Database, name: string): Promise<readonly ConfigProblem[]> {
+  const provider = (await variable(database, 'wsrep_provider')) || 'none'
+  if (provider === 'none' || (await variable(database, 'wsrep_on')) === 'OFF') return []
+  const message = `The server is a Galera node with ${name}=OFF, so its binlog lacks the changes that are made on other nodes. Restart it with ${name}=ON and take a new snapshot.`
+  return [{ key: 'database.hostname', message, severity: 'warning' }]
 }
 
 async function replicaState(database: Database): Promise<{ isReplica: boolean; isRunning: boolean }> {
