@@ -11,7 +11,7 @@ import { openServer, type ServerDatabase } from './servers.ts'
 
 const MODES = ['incrementing', 'timestamp', 'timestamp+incrementing']
 const INSERT = 'INSERT INTO orders (at) VALUES (DEFAULT)'
-const ELSEWHERE = 'INSERT INTO other VALUES (DEFAULT)'
+const ELSEWHERE = 'INSERT INTO other (note) VALUES (1)'
 const PASSED = /warning: the source stopped waiting for the transaction of (pid|connection) \d+/
 
 async function ids(run: SourceRun, count: number): Promise<readonly number[]> {
@@ -26,7 +26,7 @@ describe.skipIf(!HAS_SERVERS).each(['postgres', 'mysql', 'mariadb'] as const)('%
     for (const user of ['reader', 'blind'])
       await database.query(`CREATE USER ${user} ${isPostgres ? 'PASSWORD' : 'IDENTIFIED BY'} 'secret'`)
     if (!isPostgres) await database.query('GRANT PROCESS ON *.* TO reader')
-    await database.query('CREATE TABLE other (id SERIAL)')
+    await database.query('CREATE TABLE other (id SERIAL, note INTEGER)')
     if (!isPostgres) return
     await database.query('ALTER SYSTEM SET max_prepared_transactions = 2')
     await crash()

@@ -45,28 +45,31 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
     )
   })
 
-  it.each(['bulk', 'incrementing'])('makes a joined field optional from its first null on, in the mode %s', async (mode) => {
-    await database.query(`DROP TABLE IF EXISTS carts, coupons;
+  it.each(['bulk', 'incrementing'])(
+    'makes a joined field optional from its first null on, in the mode %s',
+    async (mode) => {
+      await database.query(`DROP TABLE IF EXISTS carts, coupons;
       CREATE TABLE carts (id INTEGER PRIMARY KEY); INSERT INTO carts VALUES (1), (2), (3);
       CREATE TABLE coupons (id INTEGER, code TEXT NOT NULL); INSERT INTO coupons VALUES (1, 'a'), (3, 'c'), (4, 'd')`)
-    const config = {
-      'connection.url': database.url,
-      mode,
-      'incrementing.column.name': 'id',
-      query: 'SELECT carts.id, code FROM carts LEFT JOIN coupons ON carts.id = coupons.id ORDER BY 1',
-      'topic.prefix': 'carts',
-    }
-    const id = { name: 'id', schema: { type: 'int32' } }
-    const required = [id, { name: 'code', schema: { type: 'string' } }]
-    const optional = [id, { name: 'code', schema: { type: 'string', optional: true } }]
-    const first = await runSource(jdbcSource, config)
-    expect((await first.take(3)).map(({ value }) => value.schema?.fields)).toEqual([required, optional, optional])
-    await first.commit()
-    await first.stop()
-    await database.query('INSERT INTO carts VALUES (4)')
-    await using second = await runSource(jdbcSource, config, { offsets: first.offsets })
-    expect((await second.take(1)).map(({ value }) => value.schema?.fields)).toEqual([optional])
-  })
+      const config = {
+        'connection.url': database.url,
+        mode,
+        'incrementing.column.name': 'id',
+        query: 'SELECT carts.id, code FROM carts LEFT JOIN coupons ON carts.id = coupons.id ORDER BY 1',
+        'topic.prefix': 'carts',
+      }
+      const id = { name: 'id', schema: { type: 'int32' } }
+      const required = [id, { name: 'code', schema: { type: 'string' } }]
+      const optional = [id, { name: 'code', schema: { type: 'string', optional: true } }]
+      const first = await runSource(jdbcSource, config)
+      expect((await first.take(3)).map(({ value }) => value.schema?.fields)).toEqual([required, optional, optional])
+      await first.commit()
+      await first.stop()
+      await database.query('INSERT INTO carts VALUES (4)')
+      await using second = await runSource(jdbcSource, config, { offsets: first.offsets })
+      expect((await second.take(1)).map(({ value }) => value.schema?.fields)).toEqual([optional])
+    },
+  )
 
   it('reads a null from a column that is declared NOT NULL', async () => {
     await database.query(`CREATE TABLE coded (code TEXT NOT NULL); CREATE TABLE lax () INHERITS (coded);

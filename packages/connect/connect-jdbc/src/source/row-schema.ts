@@ -44,11 +44,7 @@ export function rowSchema(name: string | null, declared: readonly Column[], deps
   }
 }
 
-function withVariants(
-  name: string | null,
-  columns: readonly Column[],
-  { config, losses }: RowSchemaDeps,
-): RowSchema {
+function withVariants(name: string | null, columns: readonly Column[], { config, losses }: RowSchemaDeps): RowSchema {
   const fields = columns.map((column): ReadField => {
     const qualifiedName = name === null ? column.name : `${name}.${column.name}`
     return { column, qualifiedName, conversion: conversion(column, config), report: losses.reporter(qualifiedName) }

@@ -57,7 +57,11 @@ export function comparisonZone({ times: [first] }: OffsetColumns, config: Source
 }
 
 /** Returns the conditions that select the rows after a position. */
-export function conditionsAfter(last: Position, { number, time }: { readonly number: string | null; readonly time: string | null }, zone: string): readonly string[] {
+export function conditionsAfter(
+  last: Position,
+  { number, time }: { readonly number: string | null; readonly time: string | null },
+  zone: string,
+): readonly string[] {
   const after = last.time === null ? null : `'${dateTimeText(last.time, zone)}'`
   if (number !== null && last.number !== null && time !== null && after !== null)
     return [`(${time} > ${after} OR (${time} = ${after} AND ${number} > ${last.number}))`]
@@ -67,7 +71,11 @@ export function conditionsAfter(last: Position, { number, time }: { readonly num
 }
 
 /** Looks up landmarks. `unread` selects the rows after the position, and is null at the beginning of the table. */
-export function rowFinder(database: Database, selection: Selection, { columns, offsetColumns, unread }: Version & { readonly unread: readonly string[] | null }): RowFinder {
+export function rowFinder(
+  database: Database,
+  selection: Selection,
+  { columns, offsetColumns, unread }: Version & { readonly unread: readonly string[] | null },
+): RowFinder {
   const { number, time, order, select } = buildExpressions(database, selection, { columns, offsetColumns })
   const find = async (rest: string, isWanted: (one: Landmark) => boolean = () => true): Promise<Landmark | null> => {
     const landmark = (values: readonly ReadValue[]): Landmark =>
@@ -100,4 +108,3 @@ export function rowFinder(database: Database, selection: Selection, { columns, o
     },
   }
 }
-

@@ -27,7 +27,18 @@ import { BEGINNING, toOffset, toSourcePartition, type Position, type Start } fro
 import { type RowSchema, rowSchema } from './row-schema.ts'
 import { isTimestampMode, type SourceConfig } from './source-config.ts'
 import { checkTable, currentLandmarks, landmarksAfter, type RowFinder, type Verdict } from './table-check.ts'
-import { buildExpressions, comparisonZone, conditionsAfter, NO_ROWS, positionAt, type Row, rowFinder, toLandmark, toRow, type Version } from './table-queries.ts'
+import {
+  buildExpressions,
+  comparisonZone,
+  conditionsAfter,
+  NO_ROWS,
+  positionAt,
+  type Row,
+  rowFinder,
+  toLandmark,
+  toRow,
+  type Version,
+} from './table-queries.ts'
 import type { TransactionWaits } from './transaction-waits.ts'
 
 interface ReaderOptions extends Start {
@@ -61,7 +72,11 @@ export class TableReader {
   private warning: string | null = null
   private horizon: Horizon
 
-  constructor(selection: Selection, context: SourceContext<SourceConfig>, { position, landmarks, waits, optional }: ReaderOptions) {
+  constructor(
+    selection: Selection,
+    context: SourceContext<SourceConfig>,
+    { position, landmarks, waits, optional }: ReaderOptions,
+  ) {
     this.selection = selection
     this.config = context.config
     this.context = context
