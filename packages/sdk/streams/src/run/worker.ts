@@ -76,7 +76,7 @@ export class Worker implements AsyncDisposable {
   private readonly monitor: HealthMonitor
   private readonly runners = new Map<string, TaskRunner>()
   /** The tasks that are still stopping. They are tracked here because the group does not wait for dropped tasks. */
-  private readonly stopping = new Set<Promise<void>>()
+  private readonly stopping = new Map<TaskRunner, Promise<void>>()
   private readonly assigned = Promise.withResolvers<void>()
   private readonly end = Promise.withResolvers<void>()
   private ended: Promise<void> = this.end.promise
@@ -228,7 +228,7 @@ export class Worker implements AsyncDisposable {
       memberData: () => members.data(),
       start: (tasks) => tasks.forEach((task) => this.start(task)),
       stop: async (tasks) => void (await Promise.all(tasks.map((task) => this.take(task, (runner) => runner.stop())))),
-      drop: (tasks) => tasks.forEach((task) => void this.take(task, (runner) => runner.drop())),
+      drop: (tasks) => this.drop(tasks),
       onAssigned: (all, { memberId }) => {
         if (all.length === 0 && members.isJoined && this.closing === null)
           settings.log.warn(
@@ -278,7 +278,7 @@ export class Worker implements AsyncDisposable {
     this.closing ??= Promise.all([this.group.close(), this.standbys.close()])
       .then(() => this.globals?.close())
       .then(() => this.copies.close())
-      .then(async () => void (await Promise.all([this.deps.release(), ...this.stopping])))
+      .then(async () => void (await Promise.all([this.deps.release(), ...this.stopping.values()])))
     return this.closing
   }
 
@@ -287,7 +287,9 @@ export class Worker implements AsyncDisposable {
    * callback resolves.
    */
   private restartTasks({ commit = true } = {}): Promise<unknown> {
-    return Promise.all([...Array.from(this.runners.values(), (runner) => runner.restart({ commit })), ...this.stopping])
+    if (!commit) this.dropStopping()
+    const restarts = Array.from(this.runners.values(), (runner) => runner.restart({ commit }))
+    return Promise.all([...restarts, ...this.stopping.values()])
   }
 
   /** Called when partitions were added to an input, or the cluster was restored from a backup. */
@@ -340,15 +342,28 @@ export class Worker implements AsyncDisposable {
     )
   }
 
+  /** Called when the worker has lost all its tasks, including those that it was already stopping. */
+  private drop(tasks: readonly WorkPart[]): void {
+    // A transactional task may still try its last commit, because its next owner fences it. Without transactions, a
+    // commit that is stuck in the network must be withdrawn, or it could overwrite the next owner's results.
+    if (this.deps.settings.guarantee === 'atLeastOnce') this.dropStopping()
+    for (const task of tasks) void this.take(task, (runner) => runner.drop())
+  }
+
+  /** Cancels the last commit of the tasks that are stopping. */
+  private dropStopping(): void {
+    for (const runner of this.stopping.keys()) void runner.drop()
+  }
+
   private async take(task: WorkPart, end: (runner: TaskRunner) => Promise<void>): Promise<void> {
     const name = taskName(task)
     const runner = this.runners.get(name)
     if (runner === undefined) return
     this.runners.delete(name)
     const ended = end(runner)
-    this.stopping.add(ended)
+    this.stopping.set(runner, ended)
     await ended
-    this.stopping.delete(ended)
+    this.stopping.delete(runner)
     // Release the state, unless the task has been started here again in the meantime.
     if (!this.runners.has(name)) this.copies.release(name, runner.changes)
   }
