@@ -53,6 +53,16 @@ export function describeFaults(database: TestDatabase, name: 'postgres' | 'mysql
       expect(await outcome('taken')).toEqual({ fails: true, skipped: 0 })
     })
 
+    it('is not proved by a missing table partition', async () => {
+      const first = isPostgres
+        ? '; CREATE TABLE outgrown_0 PARTITION OF outgrown FOR VALUES FROM (0) TO (1)'
+        : '(PARTITION outgrown_0 VALUES LESS THAN (1))'
+      await database.query(
+        `CREATE TABLE outgrown (id INTEGER, code INTEGER, n INTEGER) PARTITION BY RANGE (id) ${first}`,
+      )
+      expect(await outcome('outgrown')).toEqual({ fails: true, skipped: 0 })
+    })
+
     it('is not proved by read-only transactions', async () => {
       const set = {
         postgres: 'SET TRANSACTION READ WRITE; ALTER ROLE CURRENT_USER SET default_transaction_read_only',

@@ -41,8 +41,8 @@ const RECORD_ERRORS = new Set([
   1364, 1423, 1265, 1118, 1301, 1366, 1411, 1525, 3548, 3643, 3854, 4078,
   // The column's character set cannot hold the text.
   1267, 1270, 1300, 1977, 3988,
-  // A check constraint, a view, the partitioning, a functional index or a trigger's SIGNAL rejects the row.
-  3819, 1369, 1526, 1591, 3751, 3905, 3906, 1643, 1644,
+  // A check constraint, a view, a functional index or a trigger's SIGNAL rejects the row.
+  3819, 1369, 3751, 3905, 3906, 1643, 1644,
   // A new field cannot become a column, because of its name, default or size.
   1059, 1060, 1166, 1067, 1101, 1074, 1117, 1425, 1426,
 ])
