@@ -1,13 +1,6 @@
 import type { SinkRecord } from '@millrace/connect'
 import type { ParsedRecord } from './key-changes.ts'
-import {
-  digestOf,
-  GENERATION_LENGTH,
-  HASH_LENGTH,
-  hasDigest,
-  isUnlisted,
-  type RecentChanges,
-} from './recent-changes.ts'
+import { digestOf, GENERATION_LENGTH, HASH_LENGTH, hasDigest, isUpTo, type RecentChanges } from './recent-changes.ts'
 import { isBefore, type LogPosition } from './source-position.ts'
 
 /** The number of pages of a partition. A further page overwrites the oldest. */
@@ -43,21 +36,24 @@ export class ChangeHistory {
 
   /** Whether the digest of a change may have been overwritten, so that its absence proves nothing. */
   mayHaveExpired(position: LogPosition): boolean {
-    return (this.state.pages ?? 0) > MAX_PAGES && !this.isRecent(position)
+    return isUpTo(position, this.state.expired) && !this.isRecent(position)
   }
 
-  add({ record, left }: ParsedRecord, position: LogPosition): void {
+  /** Adds a change. `reached` is its position with the highest time of any change so far. */
+  add({ record, left }: ParsedRecord, position: LogPosition, reached: LogPosition): void {
     this.newer += digestOf(record, position) + (left === undefined ? '' : digestOf(left, position))
     if (this.newer.length < GENERATION_LENGTH) return
-    const { older, olderEnd, unlisted } = this.state
+    const { older, olderEnd, expiresNext, pages: before = 0 } = this.state
     const pages = this.archive(older)
-    this.state = { since: olderEnd, older: this.newer, olderEnd: position, newer: '', pages, unlisted }
+    this.state = { ...this.state, since: olderEnd, older: this.newer, olderEnd: position, newer: '', pages }
+    if (pages > before && before > 0 && before % (MAX_PAGES / 2) === 0)
+      this.state = { ...this.state, expired: expiresNext, expiresNext: reached }
     this.newer = ''
   }
 
   /** Whether the sink has received this change before. */
   async has(record: SinkRecord, position: LogPosition): Promise<boolean> {
-    if (!this.mayHaveExpired(position) && isUnlisted(this.state, position)) return true
+    if (!this.mayHaveExpired(position) && isUpTo(position, this.state.unlisted)) return true
     const digest = digestOf(record, position)
     const loaded = [this.found, this.newer, this.state.older, ...this.newPages.values()]
     if (loaded.some((digests) => hasDigest(digests, digest))) return true

@@ -70,6 +70,8 @@ export class Progress {
   private readonly reached = new WeakMap<TopicPartition, number>()
   /** The partitions whose late changes this task has reported. */
   private readonly warned = new WeakSet<TopicPartition>()
+  /** The partitions for which this task has reported that it skips changes older than the history. */
+  private readonly unproved = new WeakSet<TopicPartition>()
 
   constructor(table: TableName, session: Session, context: SinkContext<unknown>) {
     this.table = table
@@ -171,7 +173,7 @@ export class Progress {
         own.applied = withRecord(last, record, { skipsTombstone: event.operation === 'delete' })
       else {
         own.applied = withChange(last, record, found)
-        if (found !== null) own.history.add(step, found)
+        if (found !== null) own.history.add(step, found, own.applied.position ?? found)
         fresh.push(mayBeDuplicate(step, last, own.applied) ? { ...step, mayBeDuplicate: true } : step)
       }
     }
@@ -208,16 +210,30 @@ export class Progress {
     })
   }
 
-  /** Whether a change with an old log position is proved to have arrived before. */
+  /**
+   * Whether a change with an old log position has arrived before. Beyond the history, its position is the only
+   * evidence, which suffices without strict guards: applying a long replay could cascade deletes to newer rows.
+   */
   private async isRepeated(record: SinkRecord, position: LogPosition, history: ChangeHistory): Promise<boolean> {
+    const { source, offset } = record
+    const mayHaveExpired = history.mayHaveExpired(position)
+    // A search without a match reads all pages, which is too slow for each change of a long replay.
+    if (mayHaveExpired && this.unproved.has(source)) return true
     // Another consumer's dead letter was in the topic before, however long ago.
     if (isSentBack(record) || (await history.has(record, position))) return true
-    const { source, offset } = record
     const problem = `the change at offset ${offset} of ${source.topic} partition ${source.partition} precedes changes that are already stored`
-    if (history.mayHaveExpired(position) && hasStrictGuards(this.context.properties))
+    if (mayHaveExpired && hasStrictGuards(this.context.properties))
       throw new SetupError(
         `Cannot tell whether a record is a duplicate: ${problem}, and may be older than the history in ${plainName(this.table)}. To apply it, delete the connector's rows in that table. To skip it, alter the connector's offsets.`,
       )
+    if (mayHaveExpired) {
+      this.unproved.add(source)
+      this.context.log.warn({ ...source, offset }, 'skipping changes that are older than the history')
+      this.context.status(
+        `storing records; warning: ${problem}, and is too old to be checked. Such changes are skipped as duplicates. Run millrace connector verify`,
+      )
+      return true
+    }
     if (this.warned.has(source)) return false
     this.warned.add(source)
     this.context.log.warn({ ...source, offset }, 'applying a late change, and those that are repeated after it')

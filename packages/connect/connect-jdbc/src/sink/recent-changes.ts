@@ -21,6 +21,10 @@ export interface RecentChanges {
   readonly pages?: number
   /** The position up to which a version before 0.3 has applied the changes without keeping their digests. */
   readonly unlisted?: LogPosition | undefined
+  /** The position up to which the digests may have been overwritten. */
+  readonly expired?: LogPosition | undefined
+  /** The position that replaces `expired` when the next half of the pages is full. */
+  readonly expiresNext?: LogPosition | undefined
 }
 
 export const NO_CHANGES: RecentChanges = { since: null, older: '', olderEnd: null, newer: '', pages: 0 }
@@ -43,8 +47,8 @@ export function upgraded(recent: RecentChanges | undefined, position: LogPositio
   return { ...known, pages: 0, unlisted }
 }
 
-export function isUnlisted({ unlisted }: RecentChanges, position: LogPosition): boolean {
-  return unlisted !== undefined && (isBefore(position, unlisted) || isSamePosition(position, unlisted))
+export function isUpTo(position: LogPosition, end: LogPosition | undefined): boolean {
+  return end !== undefined && (isBefore(position, end) || isSamePosition(position, end))
 }
 
 /**

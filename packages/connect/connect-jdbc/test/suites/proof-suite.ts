@@ -126,14 +126,30 @@ export function describeProofs(open: () => Promise<TestDatabase>, seeds: number)
       expect(duplicates).toEqual([0, 0, 3, 0])
     })
 
-    it('cannot exist beyond the history, which stops a sink with strict guards', async () => {
-      await database.query(proofSql('expired'))
-      const records = inserts('expired', 600)
-      await store(inLog(records.slice(0, 300)))
-      await editCheckpoint(database, 'expired', (text) => text.replace('"pages":1', '"pages":1000'))
-      await store(inLog(records.slice(300), 300))
-      await expect(store(inLog(records, 600), { 'strict.guards.enable': 'true' })).rejects.toThrow('Cannot tell')
-      expect(await store(inLog(records, 600))).toBe(0)
+    /** Stores three parts of 300 records, as if 500 pages lay between them. The last overwrites the first's page. */
+    const outgrowHistory = async (table: string, records: readonly RecordToPut[]): Promise<void> => {
+      await database.query(proofSql(table))
+      for (const part of [0, 1, 2]) {
+        if (part > 0)
+          await editCheckpoint(database, table, (text) => text.replace(/"pages":\d+/, `"pages":${500 * part}`))
+        await store(inLog(records).slice(300 * part, 300 * (part + 1)))
+      }
+    }
+
+    it('cannot exist beyond the history, where a replay is skipped unless guards are strict', async () => {
+      const records = inserts('expired', 901)
+      await outgrowHistory('expired', records)
+      await expect(store(inLog(records, 900), { 'strict.guards.enable': 'true' })).rejects.toThrow('Cannot tell')
+      expect(await store(inLog(records, 900))).toBe(899)
+      expect((await rowsOf('expired')).size).toBe(901)
+    })
+
+    it.each(['false', 'true'])('is missing for a late change within a full history (strict: %s)', async (strict) => {
+      const table = `full_history_${strict}`
+      const records = inserts(table, 901)
+      await outgrowHistory(table, records.toSpliced(500, 1))
+      expect(await store(inLog(records.slice(400), 900), { 'strict.guards.enable': strict })).toBe(100)
+      expect((await rowsOf(table)).size).toBe(901)
     })
 
     it('needs a progress table, which strict guards insist on', async () => {
