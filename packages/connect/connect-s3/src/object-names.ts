@@ -19,6 +19,8 @@ interface Delimiters {
 
 /** The object metadata entry that identifies the topic of the records. */
 export const TOPIC_ID = 'topic-id'
+/** The object metadata entry that counts the topic's restores and undeletes. Versions before 0.3 do not write it. */
+export const RESTORES = 'topic-restores'
 /** The metadata key for the record offsets, used in S3 object metadata or inside the file. */
 export const OFFSETS = 'record-offsets'
 

@@ -38,3 +38,29 @@ it('keeps the objects with records that a restore or an undelete has lost', asyn
   const stored = server.keys.map((key) => server.text(key).trim())
   expect(stored.toSorted()).toEqual(states.map((state) => JSON.stringify(state)).toSorted())
 })
+
+it.each([
+  ['DefaultPartitioner', () => 'partition=0'],
+  ['FieldPartitioner', (offset: number) => `offset=${offset}`],
+])('keeps the names of version 0.2 until the next restore, with %s', async (partitioner, directory) => {
+  await using server = await S3Server.start()
+  const config = {
+    ...server.config,
+    'format.class': 'JsonFormat',
+    'flush.size': '1',
+    'partitioner.class': partitioner,
+    'partition.field.name': 'offset',
+  }
+  const store = async (offset: number, restores: number): Promise<void> => {
+    await using run = await runSink(s3Sink, config, { topics: { orders: { id: 'a', partitions: 1, restores } } })
+    await run.put([{ topic: 'orders', offset, value: { schema: null, value: { offset, restores } } }])
+  }
+  const keys = [0, 1, 2].map((offset) => `topics/orders/${directory(offset)}/orders+0+000000000${offset}.json`)
+  for (const key of keys.slice(0, 2)) server.put(key, 'released', { 'x-amz-meta-topic-id': 'a' })
+  for (const offset of [1, 2, 2, 1]) await store(offset, 1)
+  expect(server.keys).toEqual(keys)
+  const before = keys.map((key) => server.text(key))
+  for (const offset of [0, 1, 2, 0]) await store(offset, 2)
+  expect(keys.map((key) => server.text(key))).toEqual(before)
+  expect(server.keys).toHaveLength(6)
+})

@@ -2,7 +2,7 @@ import { type CompletedPart, PutObjectCommand, PutObjectTaggingCommand } from '@
 import type { Data } from '@millrace/connect'
 import { MAX_PARTS, MIN_PART_BYTES, MultipartUpload } from '@millrace/s3'
 import type { Encoder } from '../formats/format.ts'
-import { OFFSETS, TOPIC_ID } from '../object-names.ts'
+import { OFFSETS, RESTORES, TOPIC_ID } from '../object-names.ts'
 import { RecordOffsets } from '../record-offsets.ts'
 import type { AbortSignals, Uploads } from './uploads.ts'
 
@@ -27,6 +27,7 @@ export interface ObjectDeps {
   readonly signals: AbortSignals
   readonly settings: ObjectSettings
   readonly topicId: string
+  readonly restores: string
   /** Whether other objects are open at the same time, so that their records interleave with this object's. */
   readonly isBesideOthers: () => boolean
 }
@@ -188,8 +189,11 @@ export class ObjectWriter {
 
   /** The parameters of the request that creates the object. */
   private createParams(offsets: string | null) {
-    const { settings, topicId } = this.deps
-    return { ...settings.creation, Metadata: { [TOPIC_ID]: topicId, ...(offsets !== null && { [OFFSETS]: offsets }) } }
+    const { settings, topicId, restores } = this.deps
+    return {
+      ...settings.creation,
+      Metadata: { [TOPIC_ID]: topicId, [RESTORES]: restores, ...(offsets !== null && { [OFFSETS]: offsets }) },
+    }
   }
 
   private sendPart(bytes: number): void {

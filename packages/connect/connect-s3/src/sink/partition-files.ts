@@ -252,11 +252,11 @@ export class PartitionFiles {
     const { config, uploads, objects: settings } = this.deps
     const { 'topics.dir': root, 'directory.delim': slash, 'file.delim': plus } = config
     // Use the topic name from before the transformations, because they may route several topics to one directory.
-    const { topicId, mark } = this.archive ?? { topicId: '', mark: '' }
+    const { topicId, restores, mark } = this.archive ?? { topicId: '', restores: '', mark: '' }
     const width = config['filename.offset.zero.pad.width']
     const name = objectName({ ...this.source, offset, mark }, { plus, width })
     const directory = [...(root === '' ? [] : [root]), topic, path].join(slash)
-    const common = { uploads, signals: this.signals, settings, topicId }
+    const common = { uploads, signals: this.signals, settings, topicId, restores }
     const writers = parts.map(({ suffix, format, data }) => {
       const key = directory + slash + name + suffix + format.extension
       const encoder = format.encoder(data.schema)

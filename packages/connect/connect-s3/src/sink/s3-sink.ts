@@ -69,6 +69,7 @@ class S3SinkTask implements SinkTask<SinkConfig> {
    * truncation.
    */
   private taken = new WeakSet<SinkRecord>()
+  private readonly searches = new Map<string, Promise<boolean>>()
 
   start(context: SinkContext<SinkConfig>): void {
     const { config } = context
@@ -216,7 +217,7 @@ class S3SinkTask implements SinkTask<SinkConfig> {
     const { config, log, properties } = this.context
     const deps = { client: this.client as S3Client, config, log, isStrict: hasStrictGuards(properties) }
     const topic = await this.context.topic(record.source.topic)
-    files.archive = await findArchive(topic, { record, directory }, deps)
+    files.archive = await findArchive(topic, { record, directory }, { ...deps, searches: this.searches })
   }
 
   /**
