@@ -14,9 +14,12 @@ it('stores and commits the records that follow a truncation of the partition', a
   const commit = async (): Promise<number> => (committed = (await run.flush())[0]?.offset ?? committed)
   await run.put(records('old', [0, 1, 2, 3, 4, 5]))
   await expect.poll(commit).toBe(6)
+  server.intercept = (_, { pathname }) => (pathname.endsWith('02.json') ? 503 : null)
   let isTaken = false
   void run.put([...records('old', [6]), ...records('new', [2, 3, 4])]).then(() => (isTaken = true))
   await expect.poll(() => commit().then(() => isTaken)).toBe(true)
+  expect(await commit()).toBe(2)
+  server.intercept = () => null
   await expect.poll(commit).toBe(5)
   expect(server.keys.map((key) => server.text(key).replaceAll('"', '').trim().split('\n').join())).toEqual([
     'old 0,old 1,old 2',

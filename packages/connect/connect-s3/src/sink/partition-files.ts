@@ -152,6 +152,7 @@ export class PartitionFiles {
     this.end()
     if (!this.isCommitted) return false
     this.next = offset
+    this.storedUpTo = offset
     this.lastEnd = 0
     // The topic may have been undeleted, which changes the names of its objects.
     this.archive = null
