@@ -378,6 +378,7 @@ describe('the S3 sink', () => {
         signals: { retries: signal, requests: signal },
         settings: { bucket: 'test', partBytes: 5 << 20, tagsObjects: false, creation: {} },
         topicId: '',
+        restores: '0 0',
         isBesideOthers: () => false,
       })
       writer.prepare({ schema: null, value: 'x'.repeat(6 << 20) })(0)

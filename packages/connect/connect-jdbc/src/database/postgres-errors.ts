@@ -15,7 +15,7 @@ export function classifyError(error: unknown): ErrorKind {
  * constraint or check option, an exceeded size, a trigger's objection, and a field whose column name is taken.
  */
 const RECORD_STATES = /^(21|22|23|44|54|P0|42701)/
-/** The server reports that it is out of sequence values, transaction IDs or table partitions with one of those states. */
+/** The server reports a lack of sequence values, transaction IDs or table partitions with one of those states. */
 const EXHAUSTED_ROUTINES = /^(nextval_internal|GetNew|ExecFindPartition)/
 /** The source files of types that report an invalid value as a syntax error or an internal error. */
 const VALUE_PARSERS = /^(tsvector|tsquery|jsonpath|hstore_io|ltree_io|lwgeom)/
