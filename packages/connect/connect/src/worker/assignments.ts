@@ -58,7 +58,7 @@ export class Assignments {
   private group: WorkGroup
   private readonly own = new Map<string, OwnTask>()
   /** Tasks that were revoked and have not stopped yet. */
-  private readonly ending = new Map<string, Promise<void>>()
+  private readonly ending = new Map<string, OwnTask & { readonly ended: Promise<void> }>()
   private members: readonly (WorkGroupMember & MemberData)[] = []
   private memberId = ''
   private seen = 0
@@ -81,7 +81,7 @@ export class Assignments {
       countOf: (connector) => configs.get(connector)?.tasks.length ?? 0,
       start: (tasks) => this.take(tasks),
       stop: async (tasks) => void (await Promise.all(tasks.map((task) => this.revoke(task)))),
-      drop: (tasks) => tasks.forEach((task) => void this.revoke(task)),
+      drop: (tasks) => tasks.forEach((task) => this.drop(task)),
       memberData: () => JSON.stringify({ url, seen: this.seen } satisfies MemberData),
       onAssigned: (members, { memberId, generation }) => this.assigned(members, { memberId, generation }),
       onFailed: (error) => this.groupFailed(error),
@@ -169,10 +169,12 @@ export class Assignments {
     const { end: seen } = configs
     const stored = configs.names.flatMap((name) => configs.get(name) ?? [])
     const commits = new Map(stored.map(({ name, committedAt }) => [name, committedAt]))
-    const outdated = this.tasks.filter(
-      ({ connector, committedAt }) => committedAt !== null && commits.get(connector) !== committedAt,
-    )
-    await Promise.all(outdated.map((task) => this.stop(task)))
+    const isOutdated = ({ connector, committedAt }: OwnTask): boolean =>
+      committedAt !== null && commits.get(connector) !== committedAt
+    await Promise.all([
+      ...this.tasks.filter(isOutdated).map((task) => this.stop(task)),
+      ...[...this.ending.values()].filter(isOutdated).map(({ ended }) => ended),
+    ])
     this.seen = seen
     const summary = JSON.stringify([...commits])
     if (summary !== this.shared)
@@ -215,13 +217,19 @@ export class Assignments {
     this.reconcile()
   }
 
+  /** Stops a task that another worker may own by now. The task may be stopping already. */
+  private drop(task: WorkPart): void {
+    void this.revoke(task)
+    this.ending.get(taskKey(task))?.runner.withdrawWrites()
+  }
+
   private async revoke(task: WorkPart): Promise<void> {
     const key = taskKey(task)
     const own = this.own.get(key)
-    if (own === undefined) return this.ending.get(key)
+    if (own === undefined) return this.ending.get(key)?.ended
     this.own.delete(key)
     const ended = own.runner.stop()
-    this.ending.set(key, ended)
+    this.ending.set(key, { ...own, ended })
     await ended
     this.ending.delete(key)
     // Reconcile, because the task may have been assigned to this worker again while it was stopping.

@@ -42,7 +42,7 @@ export class SourceRun<Keys extends ConfigKeys> {
   /** Runs the task. `lastError` is the error that ended the previous run. */
   async run(connector: SourceConnector<Keys>, lastError: unknown): Promise<void> {
     const { client, config, offsets } = this.resources
-    const { stopController, mayWrite } = this.deps
+    const { stopController, mayWrite, lost } = this.deps
     if (isAccessError(lastError)) await this.checkSchema(lastError as Error)
     // If the task was reassigned while it was loading, stop before its producer fences the new owner.
     if (!mayWrite()) return
@@ -56,12 +56,13 @@ export class SourceRun<Keys extends ConfigKeys> {
     const close = (timeoutMs: number): Promise<unknown> =>
       Promise.all([producer, offsetProducer].map((writer) => writer.close({ timeoutMs })))
     const { signal } = stopController
-    // When the task is stopped, check whether it has been reassigned. If so, close its producers without flushing.
+    // When the task is stopped or lost, check whether it may still write. If not, close its producers without flushing.
     //
     // The check is deferred to a microtask because `mayWrite` has a side effect: it can remove tasks from this worker.
     // That is unsafe in the middle of a task restart, which is when the signal may fire.
-    const lost = (): void => queueMicrotask(() => void (mayWrite() || close(0)))
-    signal.addEventListener('abort', lost, { once: true })
+    const check = (): void => queueMicrotask(() => void (mayWrite() || close(0)))
+    signal.addEventListener('abort', check, { once: true })
+    lost.addEventListener('abort', check, { once: true })
     try {
       // Run an empty transaction before reading the offsets. This fences the previous task's producer, and ends any
       // transaction that it left open.
@@ -83,8 +84,8 @@ export class SourceRun<Keys extends ConfigKeys> {
       })
     } finally {
       stopController.abort()
-      signal.removeEventListener('abort', lost)
       await close(config['offset.flush.timeout.ms'])
+      lost.removeEventListener('abort', check)
     }
     if (this.failure !== null) throw this.failure.error
   }

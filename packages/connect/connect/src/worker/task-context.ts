@@ -46,6 +46,8 @@ export interface TaskRunDeps {
   readonly stopController: AbortController
   /** Returns false if another worker may own the task, for example after a process pause. */
   readonly mayWrite: () => boolean
+  /** Aborted when the worker loses the task, which can also happen while the task is stopping. */
+  readonly lost: AbortSignal
   readonly counts: TaskCounts
   readonly started: () => void
   readonly usedTopic: (topic: string) => void

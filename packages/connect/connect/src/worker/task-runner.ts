@@ -52,6 +52,7 @@ export class TaskRunner {
   /** How many times the task has failed since the worker started. */
   failures = 0
   private readonly deps: TaskRunnerDeps
+  private readonly lossController = new AbortController()
   private stored: Properties | null = null
   private isPaused = false
   /** Stops the current run. */
@@ -82,10 +83,10 @@ export class TaskRunner {
     this.begin(stored, before)
   }
 
-  /** Stops the current run and starts another one immediately. */
+  /** Stops the current run and starts another one immediately. Does nothing if the task is paused or stopping. */
   restart(): void {
     const { stored } = this
-    if (stored === null || this.isPaused) return
+    if (stored === null || this.current === null || this.isPaused) return
     const before = this.end().then(() => this.report('RESTARTING'))
     this.begin(stored, before)
   }
@@ -100,6 +101,11 @@ export class TaskRunner {
     await this.end()
     if (this.stored !== null) await this.report('UNASSIGNED', reporter)
     this.stored = null
+  }
+
+  /** Withdraws a lost task's writes in flight, so that they cannot arrive after those of its next owner. */
+  withdrawWrites(): void {
+    this.lossController.abort()
   }
 
   private end(): Promise<void> {
@@ -171,7 +177,8 @@ export class TaskRunner {
     }
     try {
       const { counts } = this
-      const run = { connector, task, stored, log, stopController, mayWrite, counts, started, usedTopic, report }
+      const lost = this.lossController.signal
+      const run = { connector, task, stored, log, stopController, mayWrite, lost, counts, started, usedTopic, report }
       await runTask(run, resources, lastError)
       return new Error('The task stopped unexpectedly.')
     } catch (error) {
