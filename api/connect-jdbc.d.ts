@@ -79,6 +79,7 @@ declare const SOURCE_KEYS: {
   readonly 'timestamp.column.name': { type: 'LIST'; doc: string };
   readonly 'timestamp.initial': { type: 'LONG'; doc: string };
   readonly 'timestamp.delay.interval.ms': { type: 'LONG'; doc: string };
+  readonly 'open.transactions.wait': { type: 'BOOLEAN'; doc: string };
   readonly 'validate.non.null': { type: 'BOOLEAN'; doc: string };
   readonly query: { type: 'STRING'; doc: string };
   readonly 'query.suffix': { type: 'STRING'; doc: string };

@@ -37,6 +37,7 @@ export type ConfigOf<Keys extends ConfigKeys> = {
 export interface ConfigProblem {
   readonly key: string;
   readonly message: string;
+  readonly severity?: 'error' | 'warning';
 }
 
 export type ConfigType = 'BOOLEAN' | 'STRING' | 'INT' | 'SHORT' | 'LONG' | 'DOUBLE' | 'LIST' | 'PASSWORD' | 'CLASS';
@@ -106,6 +107,7 @@ export interface OpenSourceTable {
   rows(): AsyncIterable<readonly SourceRow[]>;
   reread(locators: readonly string[] | null): Promise<void>;
   watch(): Promise<KeyWatch>;
+  confirm?(): Promise<void>;
 }
 
 export declare const OPTIONAL_STRING: Schema;
@@ -124,7 +126,7 @@ export interface PauseOptions {
 
 export type Properties = Readonly<Record<string, string>>;
 
-export interface RecordToPut {
+export interface RecordToPut extends Pick<SinkRecord, 'leaderEpoch' | 'reusesOffset'> {
   readonly topic: string;
   readonly value: Data;
   readonly key?: Data;
@@ -190,6 +192,7 @@ export interface SinkConnector<Keys extends ConfigKeys = ConfigKeys> extends Con
 }
 
 export interface SinkContext<Config> extends TaskContext<Config> {
+  readonly lastReset?: string | undefined;
   pause(partitions: readonly TopicPartition[]): void;
   resume(partitions: readonly TopicPartition[]): void;
   seek(position: SinkOffset): void;
@@ -213,6 +216,8 @@ export interface SinkRecord {
   readonly value: Data;
   readonly headers: readonly Header[];
   readonly source: TopicPartition;
+  readonly leaderEpoch?: number | undefined;
+  readonly reusesOffset?: boolean | undefined;
 }
 
 export interface SinkRun extends AsyncDisposable {
@@ -346,6 +351,7 @@ export interface TaskContext<Config> {
   readonly signal: AbortSignal;
   readonly bufferBytes: number;
   status(text: string): void;
+  warn?(text: string): void;
   gauge(name: string, value: number): void;
   requestTaskConfigs(): void;
 }

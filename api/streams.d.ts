@@ -74,6 +74,7 @@ export interface Description {
   readonly unsortedTopics?: readonly string[];
   readonly keyFormats?: Readonly<Record<string, string>>;
   readonly bypassed?: readonly string[];
+  readonly isUpgraded?: boolean;
   readonly parts: readonly SubTopologyDescription[];
   readonly globalTables: readonly string[];
   readonly internalTopics: readonly InternalTopic[];
