@@ -21,6 +21,8 @@ async function eachMessage({ message: { key, value, headers } }) {
 }
 
 if (bug === 'single' && process.env.MILLRACE_INSTANCE === '2') throw new Error('EADDRINUSE')
-void Promise.all([invoices.connect(), audit.connect(), consumer.subscribe({ topics: ['orders', 'refunds'], fromBeginning: bug !== 'latest' })]).then(
-  () => consumer.run({ eachMessage }),
-)
+void Promise.all([
+  invoices.connect(),
+  audit.connect(),
+  consumer.subscribe({ topics: ['orders', 'refunds'], fromBeginning: bug !== 'latest' }),
+]).then(() => consumer.run({ eachMessage }))
