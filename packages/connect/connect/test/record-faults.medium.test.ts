@@ -48,7 +48,7 @@ describe.each(['AvroConverter', 'JsonSchemaConverter', 'ProtobufConverter'])('a 
     const schema = { type: 'struct', name: 'Order', fields: [{ name: 'id', schema: STRING }] } as const
     const record = { topic: 'orders', value: { schema, value: { id: 'a' } }, sourcePartition: {}, sourceOffset: {} }
     const outcome = await Promise.resolve(conversion.convert(record)).catch(String)
-    expect(String(outcome)).toMatch(expected === 'skips' ? /^null$/ : /injected/)
+    expect(JSON.stringify(outcome)).toMatch(expected === 'skips' ? /^null$/ : /injected/)
     expect(counts.skipped).toBe(expected === 'skips' ? 1 : 0)
   })
 })

@@ -6,8 +6,14 @@ import { keyed, sinkWith, type TestDatabase } from './place.ts'
 
 const FIRST_SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 
+interface ChangeFields {
+  readonly id?: number
+  readonly n?: number | null
+  readonly ms?: number
+}
+
 /** The change at the log position `at`, which sets the column `n` of a row, or deletes the row if `n` is null. */
-function change(table: string, at: number, { id = at, n = at as number | null, ms = at } = {}): RecordToPut {
+function change(table: string, at: number, { id = at, n = at, ms = at }: ChangeFields = {}): RecordToPut {
   const source = { table, ts_ms: ms, txId: at, lsn: 10 * at + 1, sequence: `["${10 * at}","${10 * at + 1}"]` }
   const row = n === null ? { op: 'd', after: null } : { op: 'c', after: { id, code: id, n } }
   return keyed(table, id, { schema: null, value: { ...row, before: null, source } })

@@ -141,7 +141,10 @@ export class PreparedTransactions {
       const events: EventData[] = []
       for (const { data, prepares } of batch) {
         isWithin ||= prepares === from.xid
-        if (isWithin && data.kind === 'commit') return yield events
+        if (isWithin && data.kind === 'commit') {
+          yield events
+          return
+        }
         if (isWithin && isReplayed(data)) events.push(data)
         if (parseEnd(data)?.xid === from.xid)
           throw new MissingChanges(`The binlog lacks the rows of the XA transaction ${from.xid}.`)
