@@ -173,19 +173,19 @@ export function describeSource(open: () => Promise<TestDatabase>): void {
     })
 
     it('resumes where the Java connector has stopped', async () => {
-      await database.query(`CREATE TABLE taken (id INTEGER NOT NULL PRIMARY KEY, at ${database.timestamp} NOT NULL)`)
+      await database.query(`CREATE TABLE adopt (id INTEGER NOT NULL PRIMARY KEY, at ${database.timestamp} NOT NULL)`)
       await database.query(
-        `INSERT INTO taken VALUES (1, '2024-02-12 10:00:00.5'), (2, '2024-02-12 10:00:00.5'), (3, '2024-02-12 10:00:01')`,
+        `INSERT INTO adopt VALUES (1, '2024-02-12 10:00:00.5'), (2, '2024-02-12 10:00:00.5'), (3, '2024-02-12 10:00:01')`,
       )
       const ms = Date.UTC(2024, 1, 12, 10) + 500
       const sourceOffset = { incrementing: 1, timestamp: ms, timestamp_nanos: 500_000_000 }
-      const given = config('taken', {
+      const given = config('adopt', {
         mode: 'timestamp+incrementing',
         'timestamp.column.name': 'at',
         'incrementing.column.name': 'id',
       })
       await using run = await runSource(jdbcSource, given, {
-        offsets: [{ sourcePartition: { table: 'taken' }, sourceOffset }],
+        offsets: [{ sourcePartition: { table: 'adopt' }, sourceOffset }],
       })
       expect(valuesOf(await run.take(2), 'id')).toEqual([2, 3])
     })
