@@ -8,7 +8,7 @@ const GRACE_PERIOD_MS = 30_000
  * A program's options and their defaults. Use false for a flag, an array for a repeatable option, and null for no
  * default.
  */
-type Defaults = Readonly<Record<string, string | false | null | readonly string[]>>
+export type Defaults = Readonly<Record<string, string | false | null | readonly string[]>>
 type Value<D> = D extends false ? boolean : D extends null ? string | undefined : D extends string ? string : string[]
 
 export interface Program<D extends Defaults> {
@@ -20,6 +20,8 @@ export interface Program<D extends Defaults> {
   say(text: string): void
   /** The value of a numeric option. Throws unless it is an integer of at least `min`. */
   whole(name: keyof D & string, min: number): number
+  /** The names in a comma-separated option, or all known names without the option. Throws if a name is unknown. */
+  some<T extends string>(name: keyof D & string, known: readonly T[]): readonly T[]
 }
 
 /** Parses the command line options. --help prints `usage` and exits. */
@@ -42,6 +44,13 @@ export function program<const D extends Defaults>(usage: string, defaults: D): P
       const value = Number(values[name])
       if (Number.isInteger(value) && value >= min) return value
       throw new Error(`--${name} ${String(values[name])}: use an integer of at least ${min}`)
+    },
+    some(name, known) {
+      return (values[name]?.toString().split(',') ?? known).map((text) => {
+        const found = known.find((candidate) => candidate === text)
+        if (found === undefined) throw new Error(`--${name} ${text}: use some of ${known.join(', ')}`)
+        return found
+      })
     },
   }
 }
