@@ -2,7 +2,7 @@
 // - Every file that a page names, and every link between pages, must exist.
 // - A code block that names a file, as in ```ts packages/sdk/client/src/index.ts, must equal that file.
 // - A block marked ```ts part of FILE must be an excerpt of that file.
-// - The command, setting and ACL references and the .proto files must match what the code generates.
+// - The command, setting and ACL references, the .proto files and the WebAssembly must match their sources.
 //
 // `--write` updates the whole-file blocks and the generated files.
 import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs'
@@ -14,6 +14,7 @@ import { commandReference } from './references/commands.ts'
 import { withGenerated } from './references/markdown.ts'
 import { protoFiles } from './references/proto.ts'
 import { settingsReference } from './references/settings.ts'
+import { blockDecodersFile } from './references/wasm.ts'
 import { anchorOf } from './site/anchors.ts'
 import { ROOT, workspacePackages } from './workspace.ts'
 
@@ -93,7 +94,7 @@ for (const page of pages) {
 
 // A Helm chart can read only files in its own directory.
 const chartAlerts = ['deploy/helm/files/alerts.yaml', readFileSync(join(ROOT, 'deploy/alerts.yaml'), 'utf8')] as const
-for (const [file, text] of [...protoFiles(), ...benchmarkCharts(), chartAlerts])
+for (const [file, text] of [...protoFiles(), ...benchmarkCharts(), chartAlerts, await blockDecodersFile()])
   if (process.argv.includes('--write')) writeFileSync(join(ROOT, file), text)
   else if (readFileSync(join(ROOT, file), 'utf8') !== text)
     problems.push(`${file} is out of date; run node scripts/docs.ts --write`)

@@ -4,8 +4,12 @@ import { constants, zstdCompressSync } from 'node:zlib'
 import type { Codec } from '@millrace/base'
 import * as fc from 'fast-check'
 import { compressFrameSync } from 'lz4-napi'
-import { describe, expect, inject, it } from 'vitest'
+import { describe, expect, inject, it, onTestFinished, vi } from 'vitest'
+import { createArena } from '../src/compression/arena.ts'
+import { inflateLz4Into } from '../src/compression/lz4-into.ts'
+import { inflateSnappyInto } from '../src/compression/snappy-into.ts'
 import { xxhash32 } from '../src/compression/xxhash.ts'
+import { inflateGzipInto } from '../src/compression/zlib-context.ts'
 import { codec as batchCodec, compress, inflate, inflateBorrowed, recordsSection, splitBatches } from '../src/index.ts'
 
 const LIMIT = 1 << 20
@@ -96,6 +100,46 @@ describe.each(WRITERS)('%s in reused memory', (_, codec, write) => {
       { numRuns: 100 * inject('depth') },
     )
   })
+})
+
+describe.each(['lz4', 'snappy'] as const)('the WebAssembly decoder of %s', (codec) => {
+  it('repeats patterns of every length around the width of its copies', () => {
+    for (let period = 1; period <= 40; period++)
+      for (let length = 4; length <= 70; length++) {
+        const pattern = Uint8Array.from({ length: period }, (_, i) => length + i)
+        const bytes = Buffer.concat([Buffer.alloc(period + length, pattern), TEXT.subarray(0, 16)])
+        expect(isSame(inflateBorrowed(codec, compress(codec, bytes), LIMIT), bytes)).toBe(true)
+      }
+  })
+
+  it('fills the whole output without overwriting its input', () => {
+    const bytes = Buffer.alloc(4 << 20, TEXT)
+    expect(isSame(inflateBorrowed(codec, compress(codec, bytes), Infinity), bytes)).toBe(true)
+  })
+
+  it('agrees with `inflate` on damaged data of any shape', () => {
+    const value = fc.oneof(fc.nat(255), fc.constantFrom(0, 0x0f, 0xf0, 0xf4, 0xf8, 0xff))
+    fc.assert(
+      fc.property(content, fc.array(fc.tuple(fc.nat(), value), { minLength: 20 }), (bytes, changes) => {
+        const packed = compress(codec, bytes)
+        for (const [at, byte] of changes) {
+          const damaged = packed.with(at % packed.length, byte)
+          const borrowed = inflateBorrowed(codec, damaged, LIMIT)
+          expect(borrowed === null || isSame(borrowed, inflate(codec, damaged, LIMIT))).toBe(true)
+        }
+      }),
+      { numRuns: 50 * inject('depth') },
+    )
+  })
+})
+
+it('without WebAssembly, only lz4 and snappy are left to `inflate`', () => {
+  vi.stubGlobal('WebAssembly', undefined)
+  onTestFinished(() => void vi.unstubAllGlobals())
+  const arena = createArena()
+  expect(inflateLz4Into(compress('lz4', TEXT), arena, LIMIT)).toBeNull()
+  expect(inflateSnappyInto(compress('snappy', TEXT), arena, LIMIT)).toBeNull()
+  expect(inflateGzipInto(compress('gzip', TEXT), arena, LIMIT)).toBe(TEXT.length)
 })
 
 it('the batches that Kafka writes are decompressed in reused memory, with every codec', () => {

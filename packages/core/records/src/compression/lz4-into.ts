@@ -1,7 +1,6 @@
-// An LZ4 decoder that writes into the caller's memory, which the LZ4 library cannot do. It is about as fast as the
-// library, and avoids allocations and page faults.
+// Decodes LZ4 frames into reused memory, which the LZ4 library cannot do.
 import { type Arena, dataView, INPUT_AT } from './arena.ts'
-import { type Block, type Frame, parseFrame } from './lz4.ts'
+import { type Frame, parseFrame } from './lz4.ts'
 import { xxhash32 } from './xxhash.ts'
 
 const INDEPENDENT_BLOCKS = 0x20
@@ -17,6 +16,7 @@ const FAILED = -1
  * does not fit, returns null or throws `InvalidBatch`.
  */
 export function inflateLz4Into(bytes: Uint8Array, arena: Arena, maxBytes: number): number | null {
+  if (arena.decoders === null) return null
   const frame = parseFrame(bytes)
   const isLinked = (frame.flags & INDEPENDENT_BLOCKS) === 0
   arena.bytes.set(bytes, INPUT_AT)
@@ -25,10 +25,10 @@ export function inflateLz4Into(bytes: Uint8Array, arena: Arena, maxBytes: number
     const length = block.end - block.from
     const limit = Math.min(size + frame.blockBytes, maxBytes)
     if (length > frame.blockBytes || (block.stored && size + length > limit)) return null
-    if (block.stored) arena.literal(INPUT_AT + block.from, size, length)
+    if (block.stored) arena.bytes.copyWithin(size, INPUT_AT + block.from, INPUT_AT + block.end)
     const end = block.stored
       ? size + length
-      : decodeBlock(arena, block, { window: isLinked ? 0 : size, start: size, limit })
+      : arena.decoders.lz4(INPUT_AT + block.from, INPUT_AT + block.end, size, limit, isLinked ? 0 : size)
     // Reject an empty block, because some readers treat it as the end of the frame.
     if (end === FAILED || end === size) return null
     size = end
@@ -50,44 +50,4 @@ function isIntact(bytes: Uint8Array, { flags, blocks, end }: Frame, content: Uin
     (!has(BLOCK_CHECKSUMS) || blocks.every((block) => matches(bytes.subarray(block.from, block.end), block.end))) &&
     (!has(CONTENT_CHECKSUM) || matches(content, end))
   )
-}
-
-/**
- * The output range for decoding an LZ4 block, from `start` to `limit`. `window` is the lowest output position that a
- * match may copy from.
- */
-interface Target {
-  readonly window: number
-  readonly start: number
-  readonly limit: number
-}
-
-/**
- * Decodes a block, and returns the end of its output or `FAILED`. A block is a series of literals and matches, and ends
- * with literals.
- */
-function decodeBlock(arena: Arena, block: Block, target: Target): number {
-  // With `| 0` the compiler keeps all positions in integer registers.
-  const end = (INPUT_AT + block.end) | 0
-  const window = target.window | 0
-  const limit = target.limit | 0
-  let to = target.start | 0
-  for (let at = (INPUT_AT + block.from) | 0; at < end;) {
-    const token = arena.byte(at++)
-    let length = token >>> 4
-    if (length === 15) for (let more = 255; more === 255 && at < end; length += more) more = arena.byte(at++)
-    if (length > end - at || length > limit - to) return FAILED
-    arena.literal(at, to, length)
-    at += length
-    to += length
-    if (end - at < 2) return at === end ? to : FAILED
-    const from = to - arena.uint16(at)
-    at += 2
-    length = (token & 15) + 4
-    if (length === 19) for (let more = 255; more === 255 && at < end; length += more) more = arena.byte(at++)
-    if (from === to || from < window || length > limit - to) return FAILED
-    arena.match(from, to, length)
-    to += length
-  }
-  return FAILED
 }
