@@ -14,6 +14,7 @@ import {
   UpdateFeaturesApi,
 } from '@millrace/protocol'
 import type { CreateTopicsRequest } from '@millrace/protocol'
+import { PROTOCOL_VERSION } from '@millrace/rpc'
 import { describe, expect, test } from 'vitest'
 import { Cluster, uuidOf } from './cluster.ts'
 import type { FakeBroker } from './cluster.ts'
@@ -488,7 +489,9 @@ describe('a controller that loses leadership', () => {
 
 describe('preferred leaders', () => {
   test('are elected again after the interval, when they are in sync', () => {
-    const { cluster, brokers } = Cluster.led([1, 2], { 'leader.imbalance.check.interval.seconds': '3' })
+    const { cluster } = Cluster.led([], { 'leader.imbalance.check.interval.seconds': '3' })
+    const brokers = [1, 2].map((id) => cluster.broker(id).join({ version: PROTOCOL_VERSION }))
+    for (const broker of brokers) broker.heartbeat()
     const [one, two] = brokers as [FakeBroker, FakeBroker]
     two.createTopic('t', [[1, 2]])
     one.heartbeat({ wantFence: true })
