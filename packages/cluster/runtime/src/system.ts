@@ -10,6 +10,8 @@ export interface System {
    * no such flag on Windows. On both, libuv's `fdatasync` flushes the cache (with F_FULLFSYNC and FlushFileBuffers).
    */
   readonly syncsOnWrite: boolean
+  /** Whether a process can turn off the kernel's readahead for a file, and count the bytes it reads from devices. */
+  readonly controlsReadahead: boolean
   /** Whether a file or directory can be synced only through a descriptor that is open for writing. */
   readonly syncNeedsWriteAccess: boolean
   /**
@@ -51,6 +53,7 @@ export interface System {
 const LINUX: System = {
   name: 'linux',
   syncsOnWrite: true,
+  controlsReadahead: true,
   syncNeedsWriteAccess: false,
   noDirectorySync: [],
   openFilesBlockRenames: false,
@@ -61,11 +64,12 @@ const LINUX: System = {
   background: { detached: true, windowsHide: false },
 }
 
-const MACOS: System = { ...LINUX, name: 'macos', syncsOnWrite: false, ignoresCase: true, levelFlushesDrive: false }
+const MACOS: System = { ...LINUX, name: 'macos', syncsOnWrite: false, controlsReadahead: false, ignoresCase: true, levelFlushesDrive: false }
 
 const WINDOWS: System = {
   name: 'windows',
   syncsOnWrite: false,
+  controlsReadahead: false,
   syncNeedsWriteAccess: true,
   // EISDIR is libuv's name for ERROR_INVALID_FUNCTION.
   noDirectorySync: ['EISDIR', 'EINVAL', 'ENOTSUP', 'EPERM'],

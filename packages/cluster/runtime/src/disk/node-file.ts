@@ -5,6 +5,7 @@ import type { Done, File, OpenMode } from '@millrace/base'
 import { closedError, ioError } from '../io-error.ts'
 import type { System } from '../system.ts'
 import type { FileCalls } from './file-calls.ts'
+import { deviceReadBytes, disableReadahead } from './readahead.ts'
 
 /**
  * An open file. Appends and truncations only change the page cache, so they are made as synchronous system calls, which
@@ -99,6 +100,14 @@ export class NodeFile implements File {
     } catch (cause) {
       throw ioError(this.path, cause)
     }
+  }
+
+  disableReadahead(): boolean {
+    return this.system.controlsReadahead && this.closing === null && disableReadahead(this.fd)
+  }
+
+  deviceReadBytes(): number {
+    return this.system.controlsReadahead ? deviceReadBytes() : 0
   }
 
   truncateBlocking(size: number): void {

@@ -114,6 +114,8 @@ function killableFile(inner: File, gate: CallbackGate): File {
     writeAt: (at, parts, done) => inner.writeAt(at, parts, gate.done(done)),
     readBlocking: (at, into) => inner.readBlocking(at, into),
     read: (at, into, done) => inner.read(at, into, gate.done(done)),
+    disableReadahead: () => inner.disableReadahead?.() ?? false,
+    deviceReadBytes: () => inner.deviceReadBytes?.() ?? 0,
     truncateBlocking: (size) => inner.truncateBlocking(size),
     sync: (done) => inner.sync(gate.done(done)),
     close: (done) => inner.close(gate.done(done)),

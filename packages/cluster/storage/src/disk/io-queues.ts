@@ -20,7 +20,7 @@ const CLASSES = {
   /** Reads for followers and uploads, disk moves, and the cache of tiered storage. */
   copy: { weight: 2, threads: 4 },
   compaction: { weight: 1, threads: 2 },
-  /** Reads that the page cache is expected to serve. */
+  /** Reads that the page cache is expected to serve. They have a limit of their own, `IoWindow.cachedBytes`. */
   cached: { weight: 0, threads: 6 },
   /** File name and directory operations, and the small syncs that clients wait for. */
   metadata: { weight: 0, threads: 6 },
@@ -72,8 +72,10 @@ export class IoQueues<Request extends IoRequest> {
     calls: 0,
     bytes: 0,
   }))
+  readonly #cached = this.#queue('cached')
   /** The calls in flight, oldest first. */
   readonly #running: RunningCall<Request>[] = []
+  /** The bytes in flight of all classes that have a weight. */
   #bytes = 0
   /**
    * The peak number of bytes in flight since the last journal write began. This includes calls that started after the
@@ -105,8 +107,9 @@ export class IoQueues<Request extends IoRequest> {
   /** Caps `bytes` at what the class may have in flight. Hitting the cap signals that the window may need to grow. */
   fit(ioClass: IoClass, bytes: number): number {
     if (bytes < this.#minShare) return bytes
-    const share = this.#share(this.#queue(ioClass))
-    if (bytes > share) this.window.markLimiting()
+    const queue = this.#queue(ioClass)
+    const share = this.#share(queue)
+    if (bytes > share && queue.weight > 0) this.window.markLimiting()
     return Math.min(bytes, share)
   }
 
@@ -122,6 +125,10 @@ export class IoQueues<Request extends IoRequest> {
   ageUs(ioClass: IoClass, nowUs: number): number {
     for (const { request, beganUs } of this.#running) if (request.ioClass === ioClass) return nowUs - beganUs
     return 0
+  }
+
+  hasQueue(ioClass: IoClass): boolean {
+    return this.#queue(ioClass).waiting.length > 0
   }
 
   add(request: Request): void {
@@ -142,17 +149,17 @@ export class IoQueues<Request extends IoRequest> {
       if (queue.calls > 0 && (queue.calls === queue.threads || this.#sharedThreads === 0)) continue
       const request = queue.waiting[0] as Request
       // Charge small calls a minimum size, because a disk also limits operations per second.
-      const bytes = queue.weight === 0 ? 0 : Math.ceil(Math.max(request.bytes(), this.window.minBytes / 16))
+      const bytes = Math.ceil(Math.max(request.bytes(), this.window.minBytes / 16))
       // Start the call if at least half of its bytes fit into the class's share of the window. The slack is needed
       // because the share may have shrunk since the running calls were sized.
       if (queue.bytes > 0 && queue.bytes + bytes / 2 > this.#share(queue)) {
-        this.window.markLimiting()
+        if (queue.weight > 0) this.window.markLimiting()
         continue
       }
       queue.waiting.shift()
       if (queue.calls++ > 0) this.#sharedThreads--
       queue.bytes += bytes
-      this.#bytes += bytes
+      if (queue.weight > 0) this.#bytes += bytes
       this.#running.push({ request, beganUs: nowUs, bytes })
       this.#commitLoadBytes = Math.max(this.#bytes, request.ioClass === 'commit' ? 0 : this.#commitLoadBytes)
       return request
@@ -168,7 +175,8 @@ export class IoQueues<Request extends IoRequest> {
     const queue = this.#queue(request.ioClass)
     if (--queue.calls > 0) this.#sharedThreads++
     queue.bytes -= call.bytes
-    this.#bytes -= call.bytes
+    if (queue.weight > 0) this.#bytes -= call.bytes
+    if (queue === this.#cached) this.window.onCachedRead(nowUs - call.beganUs, call.bytes)
     if (request.ioClass === 'commit' && request.bytes() > 0)
       this.window.onCommit(nowUs - call.beganUs, this.#commitLoadBytes)
   }
@@ -178,8 +186,8 @@ export class IoQueues<Request extends IoRequest> {
     const { window } = this
     let commitAgeUs = 0
     let callAgeUs = 0
-    for (const { request, beganUs, bytes } of this.#running) {
-      if (bytes > 0) callAgeUs = Math.max(callAgeUs, nowUs - beganUs)
+    for (const { request, beganUs } of this.#running) {
+      if (CLASSES[request.ioClass].weight > 0) callAgeUs = Math.max(callAgeUs, nowUs - beganUs)
       if (request.ioClass === 'commit' && this.#isCommitUrgent && window.isLoaded(this.#commitLoadBytes))
         commitAgeUs = nowUs - beganUs
     }
@@ -197,7 +205,7 @@ export class IoQueues<Request extends IoRequest> {
    * weight, and may also use whatever the other classes leave idle.
    */
   #share(own: ClassQueue<Request>): number {
-    if (own.weight === 0) return Infinity
+    if (own.weight === 0) return own === this.#cached ? this.window.cachedBytes : Infinity
     let weights = 0
     for (const queue of this.#list) if (queue === own || queue.calls + queue.waiting.length > 0) weights += queue.weight
     const { bytes } = this.window

@@ -16,6 +16,10 @@ const GROWTH = 1.01
 const SHRINKAGE = 0.75
 /** The baseline commit latency (the floor) is a moving average over about this many commits. */
 const FLOOR_SAMPLES = 16
+/** The duration of a probe of the floor, and the least time between two probes, as multiples of the target latency. */
+const PROBE = { duration: 3, interval: 100 }
+/** Each byte that the page cache serves raises the limit on cached reads by this much. */
+const CACHED_GROWTH = 1 / 64
 
 /** A snapshot of the disk calls in flight. */
 export interface IoLoad {
@@ -42,9 +46,20 @@ export class IoWindow {
   #isLimiting = false
   #nextShrinkUs = -Infinity
   #nextGrowthUs = -Infinity
+  #probeEndUs: number | null = null
+  #nextProbeUs = -Infinity
+  #cachedBytes = LIMITS.ioWindowBytes
 
   get bytes(): number {
-    return this.#bytes
+    return this.#probeEndUs === null ? this.#bytes : this.minBytes / 4
+  }
+
+  /**
+   * The limit on the bytes in flight of reads that are expected to hit the page cache. It bounds what wrong predictions
+   * send to the disk.
+   */
+  get cachedBytes(): number {
+    return Math.floor(Math.max(this.#cachedBytes, this.#bytes))
   }
 
   /** The target latency for commits. A commit that takes longer is overdue. */
@@ -66,11 +81,17 @@ export class IoWindow {
     return bytes >= this.minBytes / 4
   }
 
+  onCachedRead(tookUs: number, bytes: number): void {
+    this.#cachedBytes =
+      tookUs > this.targetUs ? this.minBytes : Math.min(this.maxBytes, this.#cachedBytes + bytes * CACHED_GROWTH)
+  }
+
   /**
    * Updates the baseline latency from a commit that ran with `loadBytes` in flight. A single outlier raises it only a
    * little.
    */
   onCommit(tookUs: number, loadBytes: number): void {
+    if (this.#probeEndUs !== null && tookUs < this.#floorUs) this.#floorUs = (this.#floorUs + tookUs) / 2
     // Check the actual load as well as the window size. Just after the window shrinks to its minimum, larger calls may
     // still be in flight, and the delay that they cause must not raise the baseline latency.
     const isMinimal = this.#bytes === this.minBytes && loadBytes <= 1.5 * this.minBytes
@@ -93,13 +114,25 @@ export class IoWindow {
     // keep growing when journal writes are rare.
     if (callAgeUs > SLOW_CALL_FACTOR * targetUs)
       this.#nextGrowthUs = nowUs + HOLD_FACTOR * Math.min(callAgeUs, 2 * SLOW_CALL_FACTOR * targetUs)
+    if (this.#probeEndUs !== null && nowUs >= this.#probeEndUs) this.#probeEndUs = null
     if (nowUs >= this.#nextShrinkUs) {
       if (commitAgeUs > targetUs) {
         this.#bytes = Math.max(this.minBytes, this.#bytes * SHRINKAGE)
         this.#nextShrinkUs = nowUs + targetUs
+        this.#probeFloor(nowUs)
       } else if (this.#isLimiting && nowUs >= this.#nextGrowthUs)
         this.#bytes = Math.min(this.maxBytes, this.#bytes * GROWTH)
     }
     this.#isLimiting = false
+  }
+
+  /**
+   * Briefly drains the disk's queue if the floor is high, like ProbeRTT in TCP BBR. A floor that rose while the disk was
+   * slow would otherwise never fall under load, because the window itself keeps every commit slower than the floor.
+   */
+  #probeFloor(nowUs: number): void {
+    if (nowUs < this.#nextProbeUs || this.#floorUs < ALLOWED_DELAY_US) return
+    this.#probeEndUs = nowUs + PROBE.duration * this.targetUs
+    this.#nextProbeUs = nowUs + PROBE.interval * this.targetUs
   }
 }

@@ -1,12 +1,8 @@
 import { assert, type Done, type File } from '@millrace/base'
+import { FileReads } from './file-reads.ts'
 import { FileSyncs, type Writeback } from './file-syncs.ts'
 import type { IoClass } from './io-queues.ts'
 import type { IoScheduler } from './io-scheduler.ts'
-
-/** A read that returns within this time came from the page cache, or from a disk that is as fast. */
-const CACHED_READ_US = 1000
-/** How many recently read ranges are remembered per file. Each sequential reader needs one. */
-const CACHED_RANGES = 8
 
 export const NO_BYTES = (): number => 0
 
@@ -43,11 +39,8 @@ export class ScheduledFile implements File {
   readonly syncs: FileSyncs
   readonly #file: File
   readonly #view: ViewState
-  /**
-   * The ranges of recent reads that hit the page cache. A similar read that continues such a range will probably hit it
-   * too.
-   */
-  readonly #cached: { readonly from: number; readonly to: number }[] = []
+  /** Created by the first read, because most open files are only appended to. */
+  #reads: FileReads | null = null
   /**
    * The number of reads and writes that are queued or in flight. Closing the file waits for them, and for its syncs.
    */
@@ -94,7 +87,8 @@ export class ScheduledFile implements File {
   }
 
   readBlocking(at: number, into: Uint8Array): number {
-    return this.#responsive().readBlocking(at, into)
+    this.#responsive()
+    return this.#reader().readBlocking(at, into)
   }
 
   truncateBlocking(size: number): void {
@@ -119,7 +113,7 @@ export class ScheduledFile implements File {
   }
 
   get #isIdle(): boolean {
-    return this.#calls === 0 && this.syncs.isIdle
+    return this.#calls === 0 && this.syncs.isIdle && this.#reads?.isIdle !== false
   }
 
   #responsive(): File {
@@ -130,41 +124,11 @@ export class ScheduledFile implements File {
   #read(ioClass: IoClass, at: number, into: Uint8Array, done: Done<number>): void {
     for (const output of this.#view.outputs)
       if (output.isFull(ioClass)) return output.awaitWriteback(() => this.#read(ioClass, at, into, done))
-    const continued = this.#cached.findIndex(({ from, to }) => from <= at && at <= to && into.length <= 2 * (to - from))
-    if (continued >= 0) this.#cached.splice(continued, 1)
-    this.#readPieces(continued >= 0 ? 'cached' : ioClass, at, into, done)
+    this.#reader().read({ ioClass, at, into }, done)
   }
 
-  /**
-   * Reads in pieces. Each piece goes to the back of the queue, so that readers take turns, and is sized only when it
-   * starts.
-   */
-  #readPieces(ioClass: IoClass, at: number, into: Uint8Array, done: Done<number>): void {
-    const { io } = this.#view
-    const { clock } = io.world
-    let filled = 0
-    let tookUs = 0
-    // A piece is normally half of the class's share. Compaction has only one reader, so it uses the whole share.
-    const bytes = (): number => io.shares[ioClass === 'compaction' ? 'fit' : 'piece'](ioClass, into.length - filled)
-    const readPiece = (): void => {
-      let piece = into
-      const run = (ended: Done<number>): void => {
-        piece = into.subarray(filled, filled + bytes())
-        tookUs -= clock.monotonicUs()
-        this.#file.read(at + filled, piece, ended)
-      }
-      const wasRead: Done<number> = (error, count) => {
-        if (error !== null) return done(error, 0)
-        tookUs += clock.monotonicUs()
-        filled += count
-        if (count === piece.length && filled < into.length) return readPiece()
-        if (tookUs < CACHED_READ_US && this.#cached.push({ from: at, to: at + filled }) > CACHED_RANGES)
-          this.#cached.shift()
-        done(null, filled)
-      }
-      io.run({ ioClass, path: this.path, bytes, run, done: wasRead })
-    }
-    readPiece()
+  #reader(): FileReads {
+    return (this.#reads ??= new FileReads(this.#file, this.#view.io, () => this.#closeIfIdle()))
   }
 
   #keepOpen<T>(done: Done<T>): Done<T> {

@@ -164,6 +164,13 @@ export interface File {
   read(at: number, into: Uint8Array, done: Done<number>): void
   /** The synchronous version of `read`, for a few bytes that are needed immediately. Throws `IoError`. */
   readBlocking(at: number, into: Uint8Array): number
+  /** Asks the operating system to read no more of this file than is requested. Returns false if it cannot be asked. */
+  disableReadahead?(): boolean
+  /**
+   * Returns how many bytes the process has read from devices, for all files together. A read during which this count
+   * does not rise came from the page cache. It stays 0 where the system does not count.
+   */
+  deviceReadBytes?(): number
   /** Truncates the file. The change is not durable until `sync`. Throws `IoError`. */
   truncateBlocking(size: number): void
   /** Makes all earlier appends and truncations durable. After an error, every later sync fails too. */
