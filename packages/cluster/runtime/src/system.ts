@@ -64,7 +64,14 @@ const LINUX: System = {
   background: { detached: true, windowsHide: false },
 }
 
-const MACOS: System = { ...LINUX, name: 'macos', syncsOnWrite: false, controlsReadahead: false, ignoresCase: true, levelFlushesDrive: false }
+const MACOS: System = {
+  ...LINUX,
+  name: 'macos',
+  syncsOnWrite: false,
+  controlsReadahead: false,
+  ignoresCase: true,
+  levelFlushesDrive: false,
+}
 
 const WINDOWS: System = {
   name: 'windows',

@@ -5,7 +5,7 @@ import type { Done, File, OpenMode } from '@millrace/base'
 import { closedError, ioError } from '../io-error.ts'
 import type { System } from '../system.ts'
 import type { FileCalls } from './file-calls.ts'
-import { deviceReadBytes, disableReadahead } from './readahead.ts'
+import { advise, deviceReadBytes } from './page-cache.ts'
 
 /**
  * An open file. Appends and truncations only change the page cache, so they are made as synchronous system calls, which
@@ -103,7 +103,7 @@ export class NodeFile implements File {
   }
 
   disableReadahead(): boolean {
-    return this.system.controlsReadahead && this.closing === null && disableReadahead(this.fd)
+    return this.system.controlsReadahead && this.closing === null && advise(this.fd, 'random')
   }
 
   deviceReadBytes(): number {

@@ -5,6 +5,8 @@ import { CACHED_READ_US, type ReadOutcome, ReadStream } from './read-stream.ts'
 
 /** How many sequential readers are remembered per file. */
 const MAX_STREAMS = 16
+/** Readahead is skipped while this many calls of its class are queued, so that it cannot crowd out other readers. */
+const MAX_QUEUE_LENGTH = 64
 
 /** Readahead only fills the page cache, so all files read into this one buffer, whose contents are never used. */
 let discarded = new Uint8Array(0)
@@ -72,8 +74,8 @@ export class FileReads {
 
   #readAhead(stream: ReadStream, ioClass: IoClass): void {
     const at = stream.loadedTo
-    const bytes = Math.min(stream.readaheadBytes({ hasQueue: this.#io.shares.hasQueue(ioClass) }), this.#file.size - at)
-    if (bytes <= 0) return
+    const bytes = Math.min(stream.readaheadBytes, this.#file.size - at)
+    if (bytes <= 0 || this.#io.shares.queueLength(ioClass) >= MAX_QUEUE_LENGTH) return
     if (discarded.length < bytes) discarded = new Uint8Array(2 * bytes)
     this.#readingAhead.set(stream, null)
     this.#readPieces({ ioClass, at, into: discarded.subarray(0, bytes), expectsHit: false }, (error, outcome) => {
@@ -93,8 +95,8 @@ export class FileReads {
   #readPieces(read: FileRead & { readonly expectsHit: boolean }, done: Done<ReadOutcome>): void {
     const { at, into, expectsHit } = read
     const [file, io] = [this.#file, this.#io]
-    const deviceBytes = (): number => (expectsHit ? 0 : (file.deviceReadBytes?.() ?? 0))
-    let deviceBytesBefore = 0
+    const deviceTotal = (): number => (expectsHit ? 0 : (file.deviceReadBytes?.() ?? 0))
+    let deviceBytes = 0
     let begunBytes = 0
     let end = into.length
     let pieces = 0
@@ -104,12 +106,12 @@ export class FileReads {
     const queuePiece = (): void => {
       const ioClass = expectsHit && !isSlow ? 'cached' : read.ioClass
       const bytes = (): number => io.shares.piece(ioClass, into.length - begunBytes)
-      let [from, to, beganUs] = [0, 0, 0]
+      let [from, to, beganUs, totalBefore] = [0, 0, 0, 0]
       const run = (ended: Done<number>): void => {
         from = begunBytes
         to = begunBytes = from + bytes()
         this.#disableKernelReadahead(at + from)
-        if (from === 0) deviceBytesBefore = deviceBytes()
+        totalBefore = deviceTotal()
         beganUs = io.world.clock.monotonicUs()
         file.read(at + from, into.subarray(from, to), ended)
         if (hasMore() && at + to < file.size) queuePiece()
@@ -117,12 +119,13 @@ export class FileReads {
       const wasRead: Done<number> = (error, count) => {
         failure ??= error
         isSlow ||= io.world.clock.monotonicUs() - beganUs >= CACHED_READ_US
+        deviceBytes += Math.min(deviceTotal() - totalBefore, to - from)
         if (error === null && from + count < to) end = Math.min(end, from + count)
         // Even a failed read waits for all of its pieces, because the caller may reuse the buffer.
         if (--pieces > 0) return
         // The file can be longer than its `size` if it was appended to through another descriptor.
         if (hasMore()) queuePiece()
-        else done(failure, { bytes: end, isSlow, deviceBytes: deviceBytes() - deviceBytesBefore })
+        else done(failure, { bytes: end, isSlow, deviceBytes })
       }
       pieces++
       io.run({ ioClass, path: file.path, bytes, run, done: wasRead })

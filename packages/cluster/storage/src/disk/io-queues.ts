@@ -127,8 +127,8 @@ export class IoQueues<Request extends IoRequest> {
     return 0
   }
 
-  hasQueue(ioClass: IoClass): boolean {
-    return this.#queue(ioClass).waiting.length > 0
+  queueLength(ioClass: IoClass): number {
+    return this.#queue(ioClass).waiting.length
   }
 
   add(request: Request): void {
@@ -205,7 +205,8 @@ export class IoQueues<Request extends IoRequest> {
    * weight, and may also use whatever the other classes leave idle.
    */
   #share(own: ClassQueue<Request>): number {
-    if (own.weight === 0) return own === this.#cached ? this.window.cachedBytes : Infinity
+    if (own === this.#cached) return this.window.cachedBytes
+    if (own.weight === 0) return Infinity
     let weights = 0
     for (const queue of this.#list) if (queue === own || queue.calls + queue.waiting.length > 0) weights += queue.weight
     const { bytes } = this.window

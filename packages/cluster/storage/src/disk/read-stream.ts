@@ -8,7 +8,7 @@ export interface ReadOutcome {
   readonly bytes: number
   /** Whether a piece took longer than {@link CACHED_READ_US}. A busy CPU can cause this too. */
   readonly isSlow: boolean
-  /** How many bytes the whole process read from devices meanwhile, or 0 if that was not measured. */
+  /** How many of the bytes may have come from the device, or 0 if that was not measured. */
   readonly deviceBytes: number
 }
 
@@ -57,15 +57,14 @@ export class ReadStream {
   }
 
   /**
-   * Returns how many bytes to read ahead from `loadedTo`. Readahead merges small reads into fewer disk operations. For
-   * large reads it only keeps the disk busy between them, which is needless while other reads are queued.
+   * How many bytes to read ahead from `loadedTo`. Readahead keeps the disk busy while the reader processes what it has,
+   * and merges small reads into fewer disk operations. It is at most twice what the stream has read so far.
    */
-  readaheadBytes({ hasQueue }: { readonly hasQueue: boolean }): number {
+  get readaheadBytes(): number {
     const bytes = this.#to - this.#from
     if (this.#source !== 'device' || this.#from === this.#start || this.#loadedTo - this.#to >= bytes) return 0
-    const mergedBytes = LIMITS.ioWindowBytes / 2
-    if (bytes <= mergedBytes / 2) return Math.min(2 * (this.#to - this.#start), mergedBytes)
-    return hasQueue ? 0 : Math.min(bytes, 4 * LIMITS.ioWindowBytes)
+    const mergedBytes = Math.min(2 * (this.#to - this.#start), LIMITS.ioWindowBytes / 2)
+    return Math.min(Math.max(bytes, Math.floor(mergedBytes)), 4 * LIMITS.ioWindowBytes)
   }
 
   #learn({ bytes, isSlow, deviceBytes }: ReadOutcome): void {

@@ -107,6 +107,17 @@ describe('the I/O queues', () => {
     },
   )
 
+  it('forget the latency of a slow period, although the disk is never idle afterwards', () => {
+    const disk = new ModelDisk(1)
+    disk.speed.latencyUs = 30_000
+    disk.world.run(5 * SECOND)
+    for (let jobs = 0; jobs < 6; jobs++) disk.work('read', 4 * MIB)
+    disk.world.run(10 * SECOND)
+    disk.speed.latencyUs = 1000
+    disk.world.run(15 * SECOND)
+    expect(disk.measure().p99Us).toBeLessThan(12_000)
+  })
+
   it('give a class more of the disk as its debt grows', () => {
     const disk = new ModelDisk(1)
     for (const ioClass of ['read', 'read', 'compaction', 'compaction'] as const) disk.work(ioClass, 4 * MIB)
