@@ -1,34 +1,30 @@
-import { type ChildProcessWithoutNullStreams, spawn, spawnSync } from 'node:child_process'
-import { createHash } from 'node:crypto'
-import { existsSync, readFileSync } from 'node:fs'
+import { type ChildProcessByStdio, spawn, spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { setTimeout as sleep } from 'node:timers/promises'
-import { createDirectory } from '../../../../packages/cli/test/bundle.ts'
-import { SHORT_JVM } from '../../harness/cluster/node-program.ts'
+import type { Readable, Writable } from 'node:stream'
+import type { Load } from './loads.ts'
 
-const SOURCES = ['Clients.java', 'DelayProxy.java', 'Driver.java', 'ProbedKafka.java', 'Workers.java'].map((name) =>
-  join(import.meta.dirname, name),
-)
-/** How long after a command's timeout an unresponsive JVM is killed. */
-const GRACE_MS = 20_000
-const KEPT_ERROR_CHARACTERS = 500
+/** The time that the clients get to connect before a window, and to finish after it. */
+const GRACE_MS = 180_000
+/** Logging is off, because standard output carries the answers. */
+const JVM = ['-Dlog4j2.level=OFF', '-Xlog:disable', '-Xms1g', '-Xmx1g', '-XX:+UseParallelGC']
 
-/** The clients' results for one measurement window. */
-export interface WindowResult {
-  /** The number of completed records, transactions, commits or jobs. */
-  readonly done: number
+/** One window of a load. A window of 0 seconds only connects the clients. */
+interface Command {
+  readonly bootstrap: string
+  readonly topic: string
+  readonly load: Load
+  readonly rate: number
   readonly seconds: number
-  /** The total number of requests, from the clients' `request-total` metric. */
-  readonly requests: number
-  /** The bytes of the values, before compression. */
-  readonly producedBytes: number
-  /** The median latency, or 0 if the load measures no latencies. */
-  readonly medianMs: number
-  readonly p99Ms: number
 }
 
-export type Fields = Readonly<Record<string, string | number>>
+export interface Answer {
+  /** The number of completed records, transactions or commits. */
+  readonly done: number
+  readonly seconds: number
+  /** The timed operations: when each was due, from the start of the window, and how long it took. */
+  readonly samples: readonly (readonly [dueMs: number, latencyMs: number])[]
+}
 
 /** The directory with the jars of a version of Apache Kafka. The first call downloads them. */
 export function kafkaLibs(version: string): string {
@@ -38,78 +34,29 @@ export function kafkaLibs(version: string): string {
   return stdout.trim()
 }
 
-/**
- * Compiles the Java files of this directory if they have changed, and returns a class path with them and Kafka's jars.
- */
-export async function classPath(libs: string): Promise<string> {
-  const hash = createHash('sha256').update(libs)
-  for (const source of SOURCES) hash.update(readFileSync(source))
-  const directory = join(import.meta.dirname, '../../../../.cache', `versus-${hash.digest('hex').slice(0, 16)}`)
-  if (!existsSync(directory))
-    await createDirectory(directory, (fresh) => {
-      const options = [...SHORT_JVM.map((option) => `-J${option}`), '-nowarn', '-proc:none', '-cp', `${libs}/*`]
-      const { status, stderr, error } = spawnSync('javac', [...options, '-d', fresh, ...SOURCES], { encoding: 'utf8' })
-      if (status !== 0) throw new Error(`javac failed; it must be of Java 17 or newer: ${error?.message ?? stderr}`)
-    })
-  return `${directory}:${libs}/*`
-}
+/** The JVM that runs `Clients.java`, one command at a time. The first command starts it. */
+export class JavaClients implements Disposable {
+  readonly #libs: string
+  #child: ChildProcessByStdio<Writable, Readable, null> | undefined
+  #answers: AsyncIterator<string> | undefined
 
-interface Jvm {
-  readonly child: ChildProcessWithoutNullStreams
-  /** The callbacks of the pending commands, by ID. They receive null if the JVM exits. */
-  readonly pending: Map<string, (answer: string | null) => void>
-}
-
-/** The JVM that runs `Driver.java`. If the JVM exits, the next command restarts it. */
-export class JavaClients {
-  private readonly classes: string
-  private jvm: Jvm | null = null
-  private errors = ''
-  private commands = 0
-
-  constructor(classes: string) {
-    this.classes = classes
+  constructor(libs: string) {
+    this.#libs = libs
   }
 
-  /** Sends a command to the JVM. Throws if it fails or takes longer than `timeoutMs`. */
-  async run<T = void>(command: string, fields: Fields, timeoutMs: number): Promise<T> {
-    const { child, pending } = (this.jvm ??= this.start())
-    const id = `${++this.commands}`
-    const pairs = Object.entries({ ...fields, id, command, timeoutMs }).map(([key, value]) => `${key}=${value}`)
-    child.stdin.write(`${pairs.join('\t')}\n`)
-    const answered = new Promise<string | null>((resolve) => pending.set(id, resolve))
-    const answer = await Promise.race([answered, sleep(timeoutMs + GRACE_MS, null, { ref: false })])
-    pending.delete(id)
-    if (answer === null) {
-      if (this.jvm?.child === child) this.stop()
-      throw new Error(`the Java clients did not respond to ${command}: ${this.errors}`)
-    }
-    if (!answer.startsWith('ok ')) throw new Error(answer.replace(/^error /, ''))
-    return JSON.parse(answer.slice('ok '.length)) as T
+  async run(command: Command): Promise<Answer> {
+    const args = [...JVM, '-cp', `${this.#libs}/*`, join(import.meta.dirname, 'Clients.java')]
+    const child = (this.#child ??= spawn('java', args, { stdio: ['pipe', 'pipe', 'inherit'] }))
+    this.#answers ??= createInterface(child.stdout)[Symbol.asyncIterator]()
+    const deadline = setTimeout(() => child.kill('SIGKILL'), command.seconds * 1_000 + GRACE_MS)
+    child.stdin.write(`${JSON.stringify(command)}\n`)
+    const answer = await this.#answers.next()
+    clearTimeout(deadline)
+    if (answer.done === true) throw new Error(`the Java clients failed or timed out in "${command.load.title}"`)
+    return JSON.parse(answer.value) as Answer
   }
 
-  stop(): void {
-    this.jvm?.child.kill('SIGKILL')
-    this.jvm = null
-  }
-
-  private start(): Jvm {
-    // Keep logs off standard output, which carries the responses.
-    const quiet = ['-Dlog4j2.level=OFF', '-Xlog:disable', '-XX:+DisplayVMOutputToStderr']
-    const memory = ['-Xms1g', '-Xmx1g', '-XX:+UseParallelGC', '-XX:+ExitOnOutOfMemoryError']
-    const child = spawn('java', [...quiet, ...memory, '-cp', this.classes, 'Driver'])
-    const remember = (text: unknown): void => {
-      this.errors = `${this.errors}${String(text)}`.slice(-KEPT_ERROR_CHARACTERS)
-    }
-    child.on('error', remember).stdin.on('error', remember)
-    child.stderr.on('data', remember)
-    const pending: Jvm['pending'] = new Map()
-    createInterface(child.stdout)
-      .on('line', (line) => pending.get(line.slice(0, line.indexOf(' ')))?.(line.slice(line.indexOf(' ') + 1)))
-      .on('close', () => {
-        if (this.jvm?.child === child) this.stop()
-        for (const resolve of pending.values()) resolve(null)
-      })
-    return { child, pending }
+  [Symbol.dispose](): void {
+    this.#child?.kill('SIGKILL')
   }
 }

@@ -1,218 +1,147 @@
-// Runs Apache Kafka and Millrace in turn under the same loads.
-import { spawnSync } from 'node:child_process'
-import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
-import { releasedMain } from '../../harness/cluster/released-program.ts'
-import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
-import { Comparison } from './comparison.ts'
-import { classPath, JavaClients, kafkaLibs } from './java-clients.ts'
-import { Link, restartWithNetem } from './link.ts'
-import { LOADS } from './loads.ts'
-import { Clusters, type Tools } from './measured-cluster.ts'
-import { minSeconds, type Plan, splitByDeployment } from './plan.ts'
-import { tables } from './report.ts'
-import type { Result } from './results.ts'
-import { COLUMNS, DEPLOYMENTS, SYSTEMS } from './systems.ts'
-import { sum } from './usage.ts'
-import { waitForFile, warmUpUntilFile } from './warm-up.ts'
+// Compares Millrace with Apache Kafka or with another checkout, in alternating windows. Takes about 20 minutes. Needs
+// Linux, a JDK and Maven.
+import { cleanAtSignal } from '../../harness/program.ts'
+import { benchmark, type Recorder } from '../../harness/report/benchmark.ts'
+import { killNode, sickenNode } from './faults.ts'
+import { JavaClients, kafkaLibs } from './java-clients.ts'
+import { type Load, LOADS, PROBE } from './loads.ts'
+import { MeasuredCluster, type Window } from './measured-cluster.ts'
+import { kafkaProgram, millraceProgram, type System } from './systems.ts'
+import { StillColdError, Turns } from './turns.ts'
 
-const ROOT = join(import.meta.dirname, '../../../..')
-const USAGE = `npm run e2e -- versus [options]
+const NAMES = ['failover', 'sick', ...Object.keys(LOADS)]
+const DEFAULT_LOADS = 'failover,bulk,large,lz4,one-by-one,ramp,commits'
+const USAGE = `npm run bench -- versus [options]
 
-Measures Apache Kafka and Millrace with Kafka's Java clients, and prints tables in Markdown. Needs Linux, a JDK and Maven.
-For the latency beside other workloads on a cloud disk, see: npm run e2e -- versus neighbours --help
-
-  --deployments a,b   of production (TLS, SASL, racks, a round trip of 1 ms between nodes), plain; default plain
-  --loads a,b         of ${LOADS.map(({ name }) => name).join(', ')}; default all
-  --systems a,b       of Kafka, Millrace; default both
-  --kafka 4.4.0       the version of Kafka and its clients, which is downloaded once
-  --before REVISION   also measures this version of Millrace, in the first column
-  --flush a,b         the columns: default (only Millrace syncs), 'page cache' (neither does), durable (both do); default the first
-  --nodes 3           sizes of the clusters, such as 1,3
-  --seconds 4         the length of a window
-  --rounds 3          timed windows of each system in each load
-  --long-seconds 20   the length of a window of bulk, large and lz4; default --seconds, if that is given
-  --long-rounds N     their timed windows; default --rounds
-  --side-rounds N     fewer of them for the second and third column
-  --warm-up 900       maximum seconds that all loads together wait for the JIT compilers
-  --minutes N         ends the run in about this time: warm-ups get shorter, and then rounds are skipped
-  --wait-for FILE     warms Kafka up until this file exists; only then Millrace is built, and --minutes and --warm-up begin
-  --counts            also counts allocations, disk bytes and, if \`perf\` may use tracepoints, system calls
-  --failovers 0       how often a leader is killed in each system
-  --records 300000    the size of the backlog, in records of 1 KB or in jobs
-  --profile DIR       writes CPU profiles of Millrace's nodes, which then run from their source files
-  --save FILE         saves the results as JSON after each load; default .cache/versus.json
-  --from FILE         measures nothing, and reports the results in this file
-  --json              prints the results as JSON, and all else to standard error`
-
-// The `neighbours` benchmark parses its own options, and exits when it is done.
-if (process.argv[2] === 'neighbours') {
-  process.argv.splice(2, 1)
-  await import('./neighbours/main.ts')
-}
-
-const { values, say, whole } = program(USAGE, {
-  loads: null,
-  deployments: 'plain',
-  systems: 'Kafka,Millrace',
+  --loads a,b      of ${NAMES.join(', ')}
+                   (default: ${DEFAULT_LOADS})
+  --kafka 4.4.0    the version of Kafka and its clients, which is downloaded once
+  --no-kafka       runs no Kafka cluster
+  --before SOURCE  also measures an installed checkout or a commit of Millrace; its figures are never published
+  --seconds 5      the length of a window; a step of the ramp takes half of it
+  --rounds 3       the timed windows of each system in each load
+  --warm-up 300    the seconds that a load waits for Kafka's JIT compilers before it is skipped
+  --cold           counts cold windows too, for a quick trial`
+const bench = benchmark(USAGE, {
+  loads: DEFAULT_LOADS,
   kafka: '4.4.0',
+  'no-kafka': false,
   before: null,
-  flush: 'default',
-  nodes: '3',
-  seconds: null,
-  'long-seconds': null,
-  'long-rounds': null,
+  seconds: '5',
   rounds: '3',
-  'side-rounds': null,
-  'warm-up': '900',
-  minutes: null,
-  'wait-for': null,
-  counts: false,
-  failovers: '0',
-  records: '300000',
-  profile: null,
-  save: join(ROOT, '.cache', 'versus.json'),
-  from: null,
-  json: false,
+  'warm-up': '300',
+  cold: false,
 })
+const { values, say, whole } = bench
+const [names, seconds, rounds] = [bench.some('loads', NAMES), whole('seconds', 1), whole('rounds', 1)]
+const warmUpSeconds = values.cold ? null : whole('warm-up', 1)
+if (bench.isPublishing && (values.cold || values['no-kafka']))
+  throw new Error('--publish needs warm windows of Kafka: omit --cold and --no-kafka')
 
-/** Returns the items of `all` that a command line option selects, in their original order. */
-function chosen<T>(
-  option: 'loads' | 'systems' | 'flush' | 'deployments',
-  all: readonly T[],
-  nameOf: (one: T) => string,
-): readonly T[] {
-  const known = all.map(nameOf)
-  const names = values[option]?.split(',') ?? known
-  const unknown = names.find((name) => !known.includes(name))
-  if (unknown !== undefined) throw new Error(`--${option} ${unknown}: use some of ${known.join(', ')}`)
-  return all.filter((item) => names.includes(nameOf(item)))
+const libs = kafkaLibs(values.kafka)
+const systems: System[] = [{ name: 'Millrace', program: await millraceProgram() }]
+if (values.before !== undefined) systems.push({ name: 'before', program: await millraceProgram(values.before) })
+if (!values['no-kafka']) systems.push({ name: 'Kafka', program: kafkaProgram(values.kafka) })
+
+const throughput = comparison('kafka-throughput', 'Throughput')
+const cpu = comparison('kafka-cpu', 'CPU time per record or commit')
+const disk = comparison('kafka-disk', 'Bytes written per byte produced')
+const footprint = comparison('kafka-footprint', 'Measure')
+const sickness = comparison('kafka-sick-node', 'Seconds since the first pause')
+const ratios = bench.details('versus-ratios', 'Millrace as a multiple of')
+let running: AsyncDisposableStack | undefined
+cleanAtSignal(async () => running?.disposeAsync())
+
+function comparison(name: string, heading: string): Recorder {
+  const add = bench.record(name, heading, values['no-kafka'] ? [] : [`Apache Kafka ${values.kafka}`])
+  const addBefore = bench.details(`${name}-before`, heading)
+  return (row, system, ...figure) =>
+    (bench.isPublishing && system === 'before' ? addBefore : add)(row, system, ...figure)
 }
 
-function positive(option: string, text: string): number {
-  if (Number(text) > 0) return Number(text)
-  throw new Error(`--${option} ${text}: use a number above 0`)
+async function measureFailover(system: System, victim: number): Promise<void> {
+  await using cleanup = (running = new AsyncDisposableStack())
+  const cluster = await MeasuredCluster.prepare(system, cleanup.use(new JavaClients(libs)), cleanup)
+  const startMs = performance.now()
+  await cluster.processes.startAll()
+  footprint('Startup', system.name, (performance.now() - startMs) / 1_000, 's')
+  footprint('Write pause when a node is killed', system.name, await killNode(cluster, victim), 's')
 }
 
-function resolveCommit(revision: string): string {
-  const { status, stdout } = spawnSync('git', ['rev-parse', '--verify', `${revision}^{commit}`], { cwd: ROOT })
-  if (status !== 0) throw new Error(`--before ${revision}: this repository has no such commit`)
-  return String(stdout).trim()
-}
-
-function buildPlans(nodes: number): readonly Plan[] {
-  const present = chosen('systems', ['Kafka', 'Millrace'], (name) => name)
-  const plan = {
-    nodes,
-    systems: SYSTEMS.filter((name) => (name === 'before' ? values.before !== undefined : present.includes(name))),
-    columns: chosen('flush', COLUMNS, ({ name }) => name),
-    loads: chosen('loads', LOADS, ({ name }) => name),
-    seconds: positive('seconds', values.seconds ?? '4'),
-    longSeconds: positive('long-seconds', values['long-seconds'] ?? values.seconds ?? '20'),
-    longRounds: whole(values['long-rounds'] === undefined ? 'rounds' : 'long-rounds', 1),
-    hasCounts: values.counts,
-    rounds: whole('rounds', 1),
-    sideRounds: whole(values['side-rounds'] === undefined ? 'rounds' : 'side-rounds', 1),
-    failovers: whole('failovers', 0),
-    backlogRecords: whole('records', 1),
-    profiles: values.profile,
+async function startClusters(cleanup: AsyncDisposableStack, shared?: JavaClients): Promise<MeasuredCluster[]> {
+  const clusters: MeasuredCluster[] = []
+  for (const system of systems) {
+    say(`Starting ${system.name}`)
+    const cluster = await MeasuredCluster.prepare(system, shared ?? cleanup.use(new JavaClients(libs)), cleanup)
+    await cluster.processes.startAll()
+    clusters.push(cluster)
   }
-  return splitByDeployment(
-    plan,
-    chosen('deployments', DEPLOYMENTS, (name) => name),
-  )
+  return clusters
 }
 
-function progress(text: string): void {
-  const seconds = Math.round(performance.now() / 1_000)
-  process.stderr.write(`${Math.floor(seconds / 60)}:${`${seconds % 60}`.padStart(2, '0')} ${text}\n`)
+/** The load is so light that the systems run at the same time. */
+async function measureSickness(victim: number): Promise<void> {
+  await using cleanup = (running = new AsyncDisposableStack())
+  const clusters = await startClusters(cleanup)
+  await Promise.all(clusters.map((cluster) => cluster.window(PROBE, 2 * seconds)))
+  const timelines = await Promise.all(clusters.map((cluster) => sickenNode(cluster, victim)))
+  for (const [at, { name }] of clusters.entries())
+    for (const [second, latencyMs] of timelines[at] ?? []) sickness(`${second}`, name, latencyMs, 'ms')
 }
 
-async function prepareTools(plans: readonly Plan[]): Promise<Tools> {
-  const before = values.before === undefined ? undefined : resolveCommit(values.before)
-  // Download before entering the network namespace, which has no outside access.
-  const libs = kafkaLibs(values.kafka)
-  if (before !== undefined) await releasedMain(before)
-  const needsLink = plans.some(({ deployment }) => deployment === 'production')
-  if (needsLink) restartWithNetem()
-  const classes = await classPath(libs)
-  return {
-    kafkaVersion: values.kafka,
-    libs,
-    classes,
-    java: new JavaClients(classes),
-    link: needsLink ? await Link.open(classes) : undefined,
-    before,
-    isUnbundled: values.profile !== undefined,
-    backlogRecords: whole('records', 1),
+function recordRound(load: Load, windows: ReadonlyMap<string, Window>): void {
+  const own = windows.get('Millrace') as Window
+  for (const { name } of systems) {
+    const window = windows.get(name) as Window
+    throughput(load.title, name, window.perSecond, '/s')
+    cpu(load.title, name, window.cpuUs, 'µs')
+    if (load.rate === 0 && load.step.startsWith('send')) disk(load.title, name, window.amplification)
+    if (load === LOADS.bulk) footprint('Memory of three nodes under load', name, window.residentMb, 'MB')
+    if (window === own) continue
+    ratios(load.title, `${name}: speed`, own.perSecond / window.perSecond)
+    ratios(load.title, `${name}: CPU time`, own.cpuUs / window.cpuUs)
+    ratios(load.title, `${name}: p99`, own.p99Ms / window.p99Ms)
   }
 }
 
-/** Warms up until `file` exists, and returns the time at which it appeared. */
-async function warmUpAndWait(file: string, [first, ...later]: readonly Plan[], clusters: Clusters): Promise<number> {
-  const appeared = waitForFile(file)
-  if (first?.systems.includes('Kafka') === true) {
-    const kafka = await clusters.get('Kafka', { nodes: first.nodes, flush: 'page cache' })
-    await warmUpUntilFile(kafka, [first, ...later.filter(({ nodes }) => nodes === first.nodes)], {
-      file,
-      say: progress,
-    })
-  }
-  progress(`waiting for ${file}`)
-  return appeared
-}
-
-function save(results: readonly Result[]): void {
-  writeFileSync(`${values.save}.new`, `${JSON.stringify(results)}\n`)
-  renameSync(`${values.save}.new`, values.save)
-}
-
-async function measure(): Promise<readonly Result[]> {
-  const plans = values.nodes.split(',').flatMap((nodes) => buildPlans(positive('nodes', nodes)))
-  const warmUpSeconds = whole('warm-up', 0)
-  const allowedMs = values.minutes === undefined ? Infinity : positive('minutes', values.minutes) * 60_000
-  for (const directory of [dirname(values.save), values.profile ?? '.']) mkdirSync(directory, { recursive: true })
-  const tools = await prepareTools(plans)
-  progress(
-    `takes about ${(sum(plans.map(minSeconds)) / 60).toFixed(1)} minutes plus the warm-up; results go to ${values.save}`,
-  )
-
-  const clusters = new Clusters(tools)
-  const results: Result[] = []
-  const stop = async (): Promise<void> => {
-    tools.java.stop()
-    tools.link?.close()
-    await clusters.stop()
-  }
-  cleanAtSignal(stop)
-  try {
-    const file = values['wait-for']
-    const lastMs = (file === undefined ? 0 : await warmUpAndWait(file, plans, clusters)) + allowedMs
-    for (const [at, plan] of plans.entries()) {
-      if (plan.nodes !== (plans[at - 1] ?? plan).nodes) await clusters.stop()
-      const listener = { say: (text: string) => progress(`${plan.deployment}: ${text}`), save: () => save(results) }
-      const comparison = new Comparison(plan, { tools, clusters }, listener)
-      results.push(...comparison.results)
-      const share = minSeconds(plan) / sum(plans.slice(at).map(minSeconds))
-      const endMs = performance.now() + (lastMs - performance.now()) * share
-      await comparison.run({ warmUpSeconds: warmUpSeconds / plans.length, endMs })
-      save(results)
+async function compare(load: Load, clusters: readonly MeasuredCluster[]): Promise<void> {
+  const isRamp = load === LOADS.ramp
+  const turns = new Turns(load, isRamp ? seconds / 2 : seconds, warmUpSeconds)
+  // V8's compiler is not measured, so Millrace gets a warm-up of a fixed length.
+  for (const cluster of clusters) if (cluster.name !== 'Kafka') await cluster.window(load, 2 * seconds)
+  // Round 0 is not timed. The order alternates, so that a drift in the machine's speed favours no system.
+  for (let round = isRamp ? 1 : 0; round <= rounds; round++) {
+    say(`${load.title}: ${round === 0 ? 'warm-up' : `round ${round} of ${rounds}`}`)
+    const windows = new Map<string, Window>()
+    for (const cluster of round % 2 === 0 ? clusters.toReversed() : clusters) {
+      cluster.sync()
+      if (isRamp) throughput(load.title, cluster.name, await turns.highestRate(cluster), '/s')
+      else windows.set(cluster.name, await turns.warmWindow(cluster))
     }
-  } finally {
-    await stop()
+    if (round > 0 && !isRamp) recordRound(load, windows)
   }
-  return results
 }
 
-/** Returns true if every measurement succeeded. */
-async function main(): Promise<boolean> {
-  const results =
-    values.from === undefined ? await measure() : (JSON.parse(readFileSync(values.from, 'utf8')) as Result[])
-  say(tables(results))
-  await new Promise((written) => process.stdout.write(values.json ? `${JSON.stringify(results)}\n` : '', written))
-  return results
-    .flatMap((result) => [result, ...Object.values(result.loads)])
-    .every(({ failure }) => failure === undefined)
+/** Returns false if a load was skipped. */
+async function compareAll(loads: readonly Load[]): Promise<boolean> {
+  await using cleanup = (running = new AsyncDisposableStack())
+  const clusters = await startClusters(cleanup, cleanup.use(new JavaClients(libs)))
+  // The JIT compilers see all producers early, because a new branch would later invalidate their work.
+  for (const load of loads.filter(({ step, readers }) => step.startsWith('send') && readers === 0).toReversed())
+    for (const cluster of clusters) await cluster.window(load, 1)
+  let isComplete = true
+  for (const load of loads)
+    await compare(load, clusters).catch((error: unknown) => {
+      if (!(error instanceof StillColdError)) throw error
+      say(`Skipped "${load.title}". ${error.message}`)
+      isComplete = false
+    })
+  return isComplete
 }
 
-await exitWith(main())
+for (let round = 0; round < rounds; round++) {
+  if (names.includes('failover')) for (const system of systems) await measureFailover(system, (round % 3) + 1)
+  if (names.includes('sick')) await measureSickness((round % 3) + 1)
+}
+const loads = Object.entries(LOADS).flatMap(([name, load]) => (names.includes(name) ? [load] : []))
+await bench.finish(loads.length === 0 || (await compareAll(loads)))

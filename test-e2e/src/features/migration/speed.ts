@@ -6,7 +6,7 @@ import { type Client, createClient } from '@millrace/client'
 import { apacheKafka } from '../../harness/cluster/node-program.ts'
 import { cpuMs } from '../../harness/cluster/proc.ts'
 import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
-import { produce } from '../../bench/versus/load.ts'
+import { produce } from './load.ts'
 import { startClusters } from './clusters.ts'
 
 const TOPIC = 'orders'

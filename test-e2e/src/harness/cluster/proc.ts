@@ -1,8 +1,12 @@
 // Reads the resource usage of a process from Linux's `/proc`.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { sum } from '../report/statistics.ts'
 
 /** Whether `/proc` exists. */
 export const hasProc = existsSync('/proc/self/status')
+
+/** A JVM counts as warm while its JIT compilers use at most this share of its CPU time. */
+export const WARM_SHARE = 0.05
 
 /** Resident memory in bytes. */
 export function residentBytes(pid: number): number {
@@ -26,15 +30,20 @@ export function cpuMs(pid: number): number {
 
 /** The CPU time of the JIT compiler threads of a JVM, in milliseconds; 0 for other processes. */
 export function compilerCpuMs(pid: number): number {
-  let sum = 0
+  return sum([...compilerThreads(pid).values()])
+}
+
+/** The CPU time of each JIT compiler thread of a JVM in milliseconds, by thread ID. */
+export function compilerThreads(pid: number): ReadonlyMap<string, number> {
+  const threads = new Map<string, number>()
   for (const thread of readdirSync(`/proc/${pid}/task`))
     try {
       const stat = readFileSync(`/proc/${pid}/task/${thread}/stat`, 'utf8')
-      if (/\(C[12] Compiler/.test(stat)) sum += parseCpuMs(stat)
+      if (/\(C[12] Compiler/.test(stat)) threads.set(thread, parseCpuMs(stat))
     } catch {
       // The thread has ended since the listing.
     }
-  return sum
+  return threads
 }
 
 function parseCpuMs(stat: string): number {

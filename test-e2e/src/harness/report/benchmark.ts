@@ -19,8 +19,11 @@ Results are saved in .cache/bench as they arrive.`
 export type Recorder = (row: string, column: string, value: number, unit?: string) => void
 
 export interface Benchmark<D extends Defaults> extends Program<D> {
+  readonly isPublishing: boolean
   /** Begins the result NAME.json. A comparison lists the other systems, such as "Apache Kafka 4.4.0", in `others`. */
   record(name: string, heading: string, others?: readonly string[]): Recorder
+  /** Begins a result that is printed and saved, but never published. */
+  details(name: string, heading: string): Recorder
   /** Prints the results and exits. The exit code is 1 if `isOk` is false or a row could not be published. */
   finish(isOk?: boolean): Promise<never>
 }
@@ -30,34 +33,41 @@ export function benchmark<const D extends Defaults>(usage: string, defaults: D):
   const parsed = program<Defaults>(usage + OPTIONS, { ...defaults, json: false, publish: false })
   const [isJson, isPublishing] = [parsed.values['json'] === true, parsed.values['publish'] === true]
   const machine = `${availableParallelism()} cores of ${cpus()[0]?.model.replaceAll(/\(R\)| Processor/g, '')}`
-  const origin = { version: VERSION, commit: measuredCommit(ROOT), machine }
+  const origin = { version: VERSION, commit: measuredCommit(), machine }
   const results = new Map<string, Result>()
+  const published = new Set<string>()
+  const begin = (name: string, heading: string, others: readonly string[] = []): Recorder => {
+    const cells = new Map<string, { readonly values: readonly number[]; readonly figure: Figure }>()
+    return (row, column, value, unit = '') => {
+      if (!Number.isFinite(value)) return progress(`${row}, ${column}: nothing was measured`)
+      const key = `${row}\n${column}`
+      const values = [...(cells.get(key)?.values ?? []), value]
+      const spread = values.length > 1 && { spread: [Math.min(...values), Math.max(...values)] as const }
+      cells.set(key, {
+        values,
+        figure: { row, column, unit, value: median(values), rounds: values.length, ...spread },
+      })
+      const result = { ...origin, others, heading, figures: Array.from(cells.values(), ({ figure }) => figure) }
+      results.set(name, result)
+      save(join(ROOT, '.cache/bench'), name, result)
+      if (published.has(name)) publish(name, result)
+    }
+  }
   return {
     ...(parsed as Program<D>),
     say: progress,
-    record(name, heading, others = []) {
-      const cells = new Map<string, { readonly values: readonly number[]; readonly figure: Figure }>()
-      return (row, column, value, unit = '') => {
-        if (!Number.isFinite(value)) return progress(`${row}, ${column}: nothing was measured`)
-        const key = `${row}\n${column}`
-        const values = [...(cells.get(key)?.values ?? []), value]
-        const spread = values.length > 1 && { spread: [Math.min(...values), Math.max(...values)] as const }
-        cells.set(key, {
-          values,
-          figure: { row, column, unit, value: median(values), rounds: values.length, ...spread },
-        })
-        const result = { ...origin, others, heading, figures: Array.from(cells.values(), ({ figure }) => figure) }
-        results.set(name, result)
-        save(join(ROOT, '.cache/bench'), name, result)
-        if (isPublishing) publish(name, result)
-      }
+    isPublishing,
+    details: begin,
+    record(name, heading, others) {
+      if (isPublishing) published.add(name)
+      return begin(name, heading, others)
     },
     async finish(isOk = true) {
       const texts = [...results].map(([name, result]) =>
         isJson ? `${JSON.stringify({ name, ...result })}\n` : `${formatResult(result)}\n\n`,
       )
       await new Promise((written) => process.stdout.write(texts.join(''), written))
-      const refusals = isPublishing ? [...results].flatMap(([name, result]) => publish(name, result)) : []
+      const refusals = [...results].flatMap(([name, result]) => (published.has(name) ? publish(name, result) : []))
       for (const refusal of refusals) progress(`Not published: ${refusal}. Measure it again.`)
       process.exit(isOk && refusals.length === 0 ? 0 : 1)
     },
@@ -70,10 +80,10 @@ export function progress(text: string): void {
   process.stderr.write(`${Math.floor(seconds / 60)}:${`${seconds % 60}`.padStart(2, '0')} ${text}\n`)
 }
 
-/** Returns the last commit of a checkout that changed more than the manual, or null without a git history. */
-export function measuredCommit(checkout: string): string | null {
+/** Returns the last commit that changed more than the manual, or null without a git history. */
+function measuredCommit(): string | null {
   const git = (...args: string[]): string =>
-    String(spawnSync('git', [...args, '--', '.', ':!docs', ':!*.md'], { cwd: checkout }).stdout ?? '').trim()
+    String(spawnSync('git', [...args, '--', '.', ':!docs', ':!*.md'], { cwd: ROOT }).stdout ?? '').trim()
   const commit = git('log', '-1', '--format=%h')
   return commit === '' ? null : `${commit}${git('status', '--porcelain', '-uno') === '' ? '' : '-dirty'}`
 }

@@ -48,7 +48,7 @@ export function formatNumber(value: number): string {
 
 export function formatFigure({ value, unit, spread }: Figure): string {
   const [min, max] = spread?.map(formatNumber) ?? []
-  return `${formatNumber(value)}${/^\w/.test(unit) ? ' ' : ''}${unit}${min === max ? '' : ` (${min}–${max})`}`
+  return `${formatNumber(value)}${/^\p{L}/u.test(unit) ? ' ' : ''}${unit}${min === max ? '' : ` (${min}–${max})`}`
 }
 
 /** Returns a table in Markdown, followed by a line that says what was measured. */
