@@ -1,5 +1,5 @@
-// `npm run e2e -- NAME` runs the program in the directory NAME, or the test suite NAME. Without a name, the command
-// lists the programs, using the comment at the top of each `main.ts` as the description.
+// `npm run e2e -- NAME` runs the program in the directory NAME, or the test suite NAME, and `npm run bench -- NAME` a
+// benchmark. Without a name, each lists its programs, with the comment at the top of each file as the description.
 import { globSync, readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -8,22 +8,31 @@ import { pathToFileURL } from 'node:url'
 const GROUPS = {
   faults: 'correctness while processes, disks and networks fail',
   compat: 'compatibility with Apache Kafka, its ecosystem and other platforms',
-  bench: 'throughput, latency and resource use',
   features: 'complete features on real clusters',
 }
 const SUITES = ['processes', 'connectors', 'containers']
 const VITEST = '../../node_modules/vitest/vitest.mjs'
+/** The last two benchmarks are in their packages, because they need modules that are not exported. */
+const BENCHMARKS = ['bench/**/main.ts', '../../packages/*/*/bench/{large-log,constraints}.ts']
+
+function find(patterns: readonly string[]): string[] {
+  return globSync(patterns, { cwd: import.meta.dirname }).toSorted((a, b) => nameOf(a).localeCompare(nameOf(b)))
+}
+
+function nameOf(file: string): string {
+  return basename(file) === 'main.ts' ? basename(dirname(file)) : basename(file, '.ts')
+}
 
 function describe(file: string): string {
   const [head = ''] = /^(\/\/ .*\n)+/.exec(readFileSync(join(import.meta.dirname, file), 'utf8')) ?? []
   const [shows, needs] = head.replaceAll(/\n?\/\/ /g, ' ').split(' Takes ')
   const cost = needs === undefined ? '' : `${' '.repeat(22)}Takes ${needs.trim()}\n`
-  return `  ${basename(dirname(file)).padEnd(20)}${shows?.trim()}\n${cost}`
+  return `  ${nameOf(file).padEnd(20)}${shows?.trim()}\n${cost}`
 }
 
 function printUsage(): void {
   const sections = Object.entries(GROUPS).map(([group, title]) => {
-    const files = globSync(`${group}/*/main.ts`, { cwd: import.meta.dirname }).toSorted()
+    const files = find([`${group}/*/main.ts`])
     return `${group}: ${title}\n${files.map(describe).join('')}\n`
   })
   process.stdout.write(`npm run e2e -- NAME [options]     NAME --help prints the options
@@ -32,6 +41,7 @@ ${sections.join('')}harness: the clusters, clients and databases that these prog
 
 Test suites: processes [FILE], connectors [FILE], containers
 
+npm run bench     lists the benchmarks
 npm run setup     installs what they need: kcat, Apache Kafka, databases, a Docker engine
 KAFKA_LIBS        another directory with the jars of Apache Kafka
 TEST_SERVERS      another directory with a program for each server, see packages/verify/test-servers
@@ -45,12 +55,16 @@ async function run(file: string, args: readonly string[]): Promise<void> {
   await import(pathToFileURL(path).href)
 }
 
-const [name = '--help', ...options] = process.argv.slice(2)
-const program = globSync('*/*/main.ts', { cwd: import.meta.dirname }).find((file) => basename(dirname(file)) === name)
+const isBench = process.argv[2] === 'bench'
+const [name = '--help', ...options] = process.argv.slice(isBench ? 3 : 2)
+const programs = find(isBench ? BENCHMARKS : ['*/*/main.ts'])
+const program = programs.find((file) => nameOf(file) === name)
 if (SUITES.includes(name)) await run(VITEST, ['run', '--project', name, ...options])
 else if (program !== undefined) await run(program, options)
 else {
-  printUsage()
+  const usage = 'npm run bench -- NAME [--json] [--publish] [options]     NAME --help prints the options'
+  if (isBench) process.stdout.write(`${usage}\n\n${programs.map(describe).join('')}`)
+  else printUsage()
   if (!name.startsWith('-')) {
     process.stderr.write(`\nThere is no program "${name}".\n`)
     process.exitCode = 2

@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from 'vitest'
 import { HISTORY, MIB, sizesAt } from '../../src/bench/aged/contents.ts'
 import type { Usage } from '../../src/bench/aged/probed-node.ts'
-import { bytesRead, bytesReadOfWritten, tables } from '../../src/bench/aged/report.ts'
+import { bytesRead, bytesReadOfWritten, recordRun } from '../../src/bench/aged/report.ts'
 import { type AgedRun, type Phase, runAged } from '../../src/bench/aged/run.ts'
 import { CLI } from '../../src/harness/cluster/node-program.ts'
 
@@ -22,7 +22,9 @@ describe('a node with an aged log directory', () => {
   it('answers every request with what was written', () => {
     expect(run.steps.filter(({ failure }) => failure !== null)).toEqual([])
     expect(run.steps.at(-1)).toMatchObject({ phase: 'after its own stop', step: 'stop' })
-    expect(tables(new Map([['small', run]]))).toContain(`| failed steps | 0 of ${run.steps.length} |`)
+    const figures: unknown[] = []
+    recordRun((...figure) => void figures.push(figure), 'small', run)
+    expect(figures).toContainEqual(['Failed steps', 'small', 0])
   })
 
   it.each(['after a clean stop', 'after its own stop'] as const)('reads little at a start %s', (phase) => {

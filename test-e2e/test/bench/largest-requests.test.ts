@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { measureLargestRequests } from '../../src/bench/largest-requests/measure.ts'
 
 /**
- * The APIs that are slowest or whose responses can far exceed the request. `npm run e2e -- largest-requests` tests all
+ * The APIs that are slowest or whose responses can far exceed the request. `npm run bench -- largest-requests` tests all
  * APIs.
  */
 const APIS = ['Fetch', 'Metadata', 'OffsetFetch', 'DescribeGroups', 'CreateTopics', 'AlterUserScramCredentials']

@@ -1,15 +1,18 @@
 // Measures how long each operation blocks the event loop on a log with many segments, many leader epochs and offsets
 // above 2^32.
-//
-// Usage: node packages/cluster/storage/bench/large-log.ts [SEGMENTS] [retain|truncate|compact|delete]
 import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { encodeBatch } from '@millrace/records'
+import { benchmark } from '../../../../test-e2e/src/harness/report/benchmark.ts'
 import { encodeEpochs } from '../src/directory/checkpoint-text.ts'
 import { DEFAULT_LOG_CONFIG, type LogConfig, type OpenedLogs, type PartitionLog } from '../src/index.ts'
-import { awaitCall, benchDirectory, createLogs, openDirectory, SILENT, watchTurns } from './world.ts'
+import { awaitCall, benchDirectory, createLogs, openDirectory, SILENT } from './world.ts'
 
-const count = Number(process.argv[2] ?? 50_000)
+const USAGE = 'npm run bench -- large-log [--segments 50000] [--ending retain|truncate|compact|delete]'
+const options = benchmark(USAGE, { segments: '50000', ending: 'retain' })
+const [ending = 'retain'] = options.some('ending', ['retain', 'truncate', 'compact', 'delete'])
+const add = options.details('large-log', 'Operation')
+const count = options.whole('segments', 2)
 const FIRST = 2 ** 33
 const EPOCHS = 20_000
 const end = FIRST + count
@@ -50,6 +53,29 @@ const observer = {
 const directory = openDirectory(world, path, { observe: () => observer, stallTimeoutMs: 9000 })
 let log: PartitionLog
 
+/**
+ * Calls `run`, then records the wall time, this thread's total CPU time, and the CPU time of the longest event loop
+ * turn.
+ */
+async function watchTurns(what: string, run: () => unknown): Promise<void> {
+  const cpuMs = (): number => (process.threadCpuUsage().user + process.threadCpuUsage().system) / 1000
+  const [startMs, firstMs] = [performance.now(), cpuMs()]
+  let [lastMs, longestMs] = [firstMs, 0]
+  const sample = (): void => {
+    const nowMs = cpuMs()
+    longestMs = Math.max(longestMs, nowMs - lastMs)
+    lastMs = nowMs
+  }
+  const timer = setInterval(sample, 1)
+  await run()
+  sample()
+  clearInterval(timer)
+  options.say(`${what}: done`)
+  add(what, 'Time', performance.now() - startMs, 'ms')
+  add(what, 'CPU time', lastMs - firstMs, 'ms')
+  add(what, 'Longest turn', longestMs, 'ms')
+}
+
 async function until(isOver: () => boolean): Promise<void> {
   while (!isOver()) await sleep(50)
 }
@@ -85,7 +111,7 @@ await watchTurns('roll', () => {
 })
 await watchTurns('fetch', () => awaitCall((done) => log.read(FIRST + (count >> 1), 1 << 20, end, done)))
 await watchTurns('search by time', () => awaitCall((done) => log.offsetForTimestamp(count >> 2, done)))
-const ending = process.argv[3] ?? 'retain'
 await watchTurns(ending, () => ENDINGS[ending]?.())
 await watchTurns('close', () => awaitCall<void>((done) => directory.close(done)))
 bench.remove()
+await options.finish()

@@ -73,26 +73,3 @@ export function createLogs(
     ),
   )
 }
-
-/**
- * Calls `run`, then prints the wall time, this thread's total CPU time, and the CPU time of the longest event loop
- * turn.
- */
-export async function watchTurns(what: string, run: () => unknown): Promise<void> {
-  const cpuMs = (): number => (process.threadCpuUsage().user + process.threadCpuUsage().system) / 1000
-  const [startMs, firstMs] = [performance.now(), cpuMs()]
-  let [lastMs, longestMs] = [firstMs, 0]
-  const sample = (): void => {
-    const nowMs = cpuMs()
-    longestMs = Math.max(longestMs, nowMs - lastMs)
-    lastMs = nowMs
-  }
-  const timer = setInterval(sample, 1)
-  await run()
-  sample()
-  clearInterval(timer)
-  const [wall, cpu, longest] = [performance.now() - startMs, lastMs - firstMs, longestMs].map((ms) =>
-    ms.toFixed(0).padStart(7),
-  )
-  process.stdout.write(`${what.padEnd(32)} ${wall} ms ${cpu} ms CPU ${longest} ms longest turn\n`)
-}

@@ -4,22 +4,23 @@ import { join } from 'node:path'
 import { bundledMain } from '../../../../packages/cli/test/bundle.ts'
 import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { releasedMain } from '../../harness/cluster/released-program.ts'
-import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
+import { cleanAtSignal } from '../../harness/program.ts'
+import { benchmark } from '../../harness/report/benchmark.ts'
 import { sizesAt } from './contents.ts'
-import { describeStep, tables } from './report.ts'
-import { type AgedRun, runAged } from './run.ts'
+import { describeStep, recordRun } from './report.ts'
+import { runAged } from './run.ts'
 
-const USAGE = `npm run e2e -- aged [--percent 10 --percent 100] [--commit COMMIT] [--skip STEP] [--step-seconds 900] [--json]
+const USAGE = `npm run bench -- aged [--percent 10 --percent 100] [--commit COMMIT] [--skip STEP] [--step-seconds 900]
 Writes a log directory with 50,000 segments, 20,000 leader epochs, 2 million producers and aborted transactions, 20 million keys of a compacted topic, and
 offsets above 2^32. A node starts on it after a clean stop and after a kill, and its answers are compared with what was written.
   --percent        the share of that size; each one is a column of the tables
   --commit         runs the node of another version, from the history of the repository
-  --skip           skips a step of the table; "compaction" takes half of the time
+  --skip           skips a step; "compaction" takes half of the time
   --step-seconds   a step that takes longer counts as a hang
 The directory is in TMPDIR. On some disks the removal of its 200,000 files takes minutes.
 The exit code is 1 if a step has failed. With MILLRACE_KEEP set the files of the node remain.`
 
-const options = program(USAGE, { percent: ['10', '100'], commit: null, skip: [], 'step-seconds': '900', json: false })
+const options = benchmark(USAGE, { percent: ['10', '100'], commit: null, skip: [], 'step-seconds': '900' })
 const { values, say } = options
 
 async function run(): Promise<boolean> {
@@ -32,7 +33,8 @@ async function run(): Promise<boolean> {
     : releasedMain(values.commit))
   let cluster: ProcessCluster | undefined
   cleanAtSignal(async () => cluster?.stop())
-  const runs = new Map<string, AgedRun>()
+  const add = options[values.commit === undefined ? 'record' : 'details']('aged-node', 'Measure')
+  let isOk = true
   for (const percent of values.percent) {
     say(`writing a directory of ${percent} % of the full size`)
     const aged = await runAged({
@@ -43,10 +45,10 @@ async function run(): Promise<boolean> {
       prepared: (prepared) => (cluster = prepared),
       measured: (step) => say(`  ${describeStep(step)}`),
     })
-    runs.set(`${percent} %`, aged)
+    recordRun(add, `${percent}% of the size`, aged)
+    isOk &&= aged.steps.every(({ failure }) => failure === null)
   }
-  process.stdout.write(`${values.json ? JSON.stringify(Object.fromEntries(runs)) : `\n${tables(runs)}`}\n`)
-  return [...runs.values()].every(({ steps }) => steps.every(({ failure }) => failure === null))
+  return isOk
 }
 
-await exitWith(run())
+await options.finish(await run())

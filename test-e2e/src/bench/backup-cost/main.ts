@@ -3,12 +3,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '@millrace/client'
 import { TieredCluster } from '../../harness/cluster/tiered-cluster.ts'
-import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
-import { markdownTable } from '../../harness/report/markdown-table.ts'
+import { cleanAtSignal } from '../../harness/program.ts'
+import { benchmark } from '../../harness/report/benchmark.ts'
+import { percentile } from '../../harness/report/statistics.ts'
 import { measureRestore, SHORT_LEASE } from './restore-time.ts'
 
 const PARTS = ['latency', 'requests', 'restore']
-const USAGE = `npm run e2e -- backup-cost [options]
+const USAGE = `npm run bench -- backup-cost [options]
 
   --part NAME     ${PARTS.join(', ')}; may be repeated (default: all). The run for latency also counts the requests.
   --partitions N  of the cluster (default 10000)
@@ -16,9 +17,8 @@ const USAGE = `npm run e2e -- backup-cost [options]
   --rate N        writes of 1 kB with acks=all per second, beside a loop of transactions (default 500)
   --seconds N     with points; a quarter of that without them comes before and after it (default 120)
   --interval N    seconds between two points (default 60)
-  --megabytes N   to restore (default 5000); the run needs four times as much disk space
-  --json          print the result as JSON`
-const options = program(USAGE, {
+  --megabytes N   to restore (default 5000); the run needs four times as much disk space`
+const options = benchmark(USAGE, {
   partitions: '10000',
   written: '1000',
   rate: '500',
@@ -26,7 +26,6 @@ const options = program(USAGE, {
   interval: '60',
   megabytes: '5000',
   part: PARTS,
-  json: false,
 })
 const written = options.whole('written', 1)
 const partitions = options.whole('partitions', written)
@@ -87,20 +86,7 @@ async function load(client: Client, durationMs: number, into: Samples): Promise<
   await Promise.all([producer.close(), transactional.close()])
 }
 
-function summarize({ writes, transactions, requests, durationMs }: Samples): Record<string, number> {
-  const quantile = (samples: readonly number[], share: number): number =>
-    Number(samples.toSorted((a, b) => a - b)[Math.ceil(share * samples.length) - 1]?.toFixed(1))
-  return {
-    'acks=all p50 (ms)': quantile(writes, 0.5),
-    'acks=all p99 (ms)': quantile(writes, 0.99),
-    'acks=all maximum (ms)': quantile(writes, 1),
-    'Transaction p50 (ms)': quantile(transactions, 0.5),
-    'Transaction p99 (ms)': quantile(transactions, 0.99),
-    'Requests per hour': Math.round((requests * 3_600_000) / durationMs),
-  }
-}
-
-async function measureLoad(site: TieredCluster): Promise<object> {
+async function measureLoad(site: TieredCluster): Promise<void> {
   const { admin } = site.client
   options.say(`Creating ${partitions} partitions`)
   await admin.createTopic({ name: 'written', partitions: written })
@@ -124,11 +110,15 @@ async function measureLoad(site: TieredCluster): Promise<object> {
     if (phase === 'with' && (status?.ageMs ?? Infinity) > 2 * intervalMs)
       throw new Error(`points are overdue: ${status?.failure}`)
   }
-  const results = Object.fromEntries(phases.map((phase) => [phase, summarize(samples[phase])]))
-  const names = Object.keys(results['with'] ?? {})
-  const rows = names.map((name) => [name, ...Object.values(results).map((figures) => String(figures[name]))])
-  options.say(`\n${markdownTable(['Points', ...Object.keys(results)], rows)}\n`)
-  return results
+  const add = options.record('restore-points', 'Measure')
+  for (const phase of new Set(phases)) {
+    const { writes, transactions, requests, durationMs } = samples[phase]
+    const column = `${phase === 'with' ? 'With' : 'Without'} restore points`
+    add('Write latency, median', column, percentile(writes, 50), 'ms')
+    add('Write latency, p99', column, percentile(writes, 99), 'ms')
+    add('Transaction latency, p99', column, percentile(transactions, 99), 'ms')
+    add('S3 requests per hour, all brokers', column, (requests * 3_600_000) / durationMs)
+  }
 }
 
 async function onCluster<Result>(
@@ -142,18 +132,15 @@ async function onCluster<Result>(
   return result
 }
 
-async function main(): Promise<boolean> {
-  cleanAtSignal(async () => running?.cluster.stop())
-  const results = parts.some((part) => part !== 'restore') ? await onCluster([], measureLoad) : {}
-  const restore = parts.includes('restore')
-    ? await onCluster([SHORT_LEASE], (site) => measureRestore(site, restoredBytes, (text) => options.say(text)))
-    : undefined
-  if (restore !== undefined)
-    options.say(
-      `\nRestored ${restore.bytes / 1e6} MB in ${restore.restoreSeconds} s, including ${restore.takeoverSeconds} s for the lease. The backup took ${restore.backupSeconds} s.`,
-    )
-  if (options.values.json) process.stdout.write(`${JSON.stringify({ ...results, restore })}\n`)
-  return true
+cleanAtSignal(async () => running?.cluster.stop())
+if (parts.some((part) => part !== 'restore')) await onCluster([], measureLoad)
+if (parts.includes('restore')) {
+  const restore = await onCluster([SHORT_LEASE], (site) =>
+    measureRestore(site, restoredBytes, (text) => options.say(text)),
+  )
+  const add = options.record('restore', 'Step')
+  add('The first restore point, which uploads all records', 'Time', restore.backupSeconds, 's')
+  add('The restore, until three replicas are on disk and clients are admitted', 'Time', restore.restoreSeconds, 's')
+  add('Of that, the wait for the lease', 'Time', restore.takeoverSeconds, 's')
 }
-
-await exitWith(main())
+await options.finish()

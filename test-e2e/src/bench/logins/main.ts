@@ -6,17 +6,17 @@ import { connect as connectTcp, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect as connectTls, createSecureContext } from 'node:tls'
 import { fileURLToPath } from 'node:url'
-import { parseArgs } from 'node:util'
 import { encodeRequest, SaslAuthenticateApi, SaslHandshakeApi } from '@millrace/protocol'
 import { TestCa } from '@millrace/test-servers'
 import { ClusterView, waitFor } from '../../harness/cluster/cluster-view.ts'
-import { median } from '../../harness/cluster/members/pauses.ts'
+import { benchmark } from '../../harness/report/benchmark.ts'
+import { median } from '../../harness/report/statistics.ts'
 import { cpuMs, residentBytes } from '../../harness/cluster/proc.ts'
 import { type NodeProcess, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { addSaslListener } from '../../harness/cluster/secure-listeners.ts'
 import { Wire } from '../../harness/cluster/clients/wire.ts'
 
-const USAGE = `npm run e2e -- logins [--seconds 60] [--rate 1000] [--plaintext]
+const USAGE = `npm run bench -- logins [--seconds 60] [--rate 1000] [--plaintext]
 Sends invalid credentials to a cluster of its own, which it starts on this machine, over TLS or without.`
 const TOPIC = 'logins'
 const PAUSE_MS = 5
@@ -211,30 +211,27 @@ async function attempt({ port, seconds, rate, authority }: Attempts): Promise<Ou
 }
 
 async function main(): Promise<void> {
-  const { values } = parseArgs({
-    options: {
-      seconds: { type: 'string', default: '60' },
-      rate: { type: 'string', default: '1000' },
-      plaintext: { type: 'boolean', default: false },
-      attempts: { type: 'string' },
-      help: { type: 'boolean', default: false },
-    },
-  })
-  if (values.help) return void process.stdout.write(`${USAGE}\n`)
+  const bench = benchmark(USAGE, { seconds: '60', rate: '1000', plaintext: false, attempts: null })
+  const { values } = bench
   if (values.attempts !== undefined) {
     const outcomes = await attempt(JSON.parse(values.attempts) as Attempts)
     process.stdout.write(JSON.stringify(outcomes), () => process.exit(0))
     return
   }
   const options = { seconds: Number(values.seconds), rate: Number(values.rate), tls: !values.plaintext }
+  bench.say(`Measuring for ${options.seconds} s`)
   const { seconds, refused, closed, before, during, elsewhere, cpu, memory, lines, failures } =
     await measureFailedLogins(options)
-  const perSecond = Math.round((refused + closed) / seconds)
-  process.stdout
-    .write(`${perSecond} attempts a second for ${seconds.toFixed(0)} s, ${options.tls ? 'with' : 'without'} TLS: ${refused} authentication failures, ${closed} closed connections
-median of an acknowledged write: ${before.toFixed(2)} ms before, ${during.toFixed(2)} ms during (${(during / before).toFixed(2)} times)
-on a node without attempts: ${elsewhere.toFixed(2)} ms during (the other took ${(during / elsewhere).toFixed(2)} times as long)
-node: ${(100 * cpu).toFixed(0)} % of a processor; memory ${memory.join(', ')} MB; lines in its log: ${lines}; failed writes: ${failures.length}\n`)
+  const add = bench.details('logins', 'Measure')
+  add('Attempts', 'Result', (refused + closed) / seconds, '/s')
+  add('Median write latency before', 'Result', before, 'ms')
+  add('Median write latency meanwhile', 'Result', during, 'ms')
+  add('The same on another node', 'Result', elsewhere, 'ms')
+  add('CPU of the node', 'Result', 100 * cpu, '%')
+  add('Peak memory', 'Result', Math.max(...memory), 'MB')
+  add('Log lines', 'Result', lines)
+  add('Failed writes', 'Result', failures.length)
+  await bench.finish()
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) await main()

@@ -1,33 +1,31 @@
 // Measures the NEXMark queries with Millrace's streams and with Kafka Streams on the same cluster. All results are
 // checked against a plain reference implementation.
 // Takes some minutes. Needs Java and KAFKA_LIBS for the comparison.
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Client, createClient, json } from '@millrace/client'
 import { type NexmarkEvent, nexmarkEvents } from '../../../../packages/sdk/streams/test/nexmark/events.ts'
 import { QUERIES } from '../../../../packages/sdk/streams/test/nexmark/queries.ts'
+import { WARM_SHARE } from '../../harness/cluster/proc.ts'
 import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
-import { markdownTable } from '../../harness/report/markdown-table.ts'
 import { Application, killApplications } from './application.ts'
-import { CLOSING, measure, type Measurement } from './measure.ts'
-import { type Comparison, compare, formatCompilerShare, tableRows } from './report.ts'
+import { CLOSING, measure } from './measure.ts'
 import { kafkaStreams, MILLRACE_STREAMS, type System } from './systems.ts'
-import { cleanAtSignal, program } from '../../harness/program.ts'
+import { cleanAtSignal } from '../../harness/program.ts'
+import { benchmark } from '../../harness/report/benchmark.ts'
 
-const USAGE = `npm run e2e -- nexmark [--events 200000] [--queries q0,q5] [--rounds 3] [--warm-up 120] [--nodes 1] [--results file.json] [--json]
+const USAGE = `npm run bench -- nexmark [--events 200000] [--queries q0,q5] [--rounds 3] [--warm-up 120] [--nodes 1]
 
 Each query reads the events with one worker, exactly once. With Java and KAFKA_LIBS=<directory of Apache Kafka's jars> Kafka Streams does the same in turn.
 Each system runs all queries in one process. A query is repeated until the JVM's compilers use at most 5% of the CPU time, or for --warm-up seconds.
-With --results, the table has the rounds of all runs that used this file.`
-const { values, say } = program(USAGE, {
+A round in which the compilers were still busy does not count.`
+const options = benchmark(USAGE, {
   events: '200000',
   queries: Object.keys(QUERIES).join(),
   rounds: '3',
   'warm-up': '120',
   nodes: '1',
-  results: null,
-  json: false,
 })
+const { say, whole } = options
 const STEP_MS = 1
 const BATCH = 10_000
 const MINUTE_MS = 60_000
@@ -52,40 +50,11 @@ async function write(client: Client, events: readonly NexmarkEvent[]): Promise<v
     await producer.sendAll(events.slice(from, from + BATCH).map((value) => ({ topic: 'events', value })))
 }
 
-/** The contents of a --results file: rounds that were measured under the same conditions and so are comparable. */
-interface Results {
-  readonly events: string
-  readonly nodes: string
-  readonly measured: readonly Measurement[]
-}
-
-function earlierRounds(): readonly Measurement[] {
-  if (values.results === undefined || !existsSync(values.results)) return []
-  const { events, nodes, measured } = JSON.parse(readFileSync(values.results, 'utf8')) as Results
-  if (events === values.events && nodes === values.nodes) return measured
-  throw new Error(`${values.results} is of --events ${events} --nodes ${nodes}. Use the same, or another file.`)
-}
-
-function save(measured: readonly Measurement[]): void {
-  const { results, events, nodes } = values
-  if (results !== undefined) writeFileSync(results, JSON.stringify({ events, nodes, measured } satisfies Results))
-}
-
-/** Parses the numeric flags. */
-function numbers(): readonly [events: number, rounds: number, nodes: number, warmUpSeconds: number] {
-  const number = (flag: 'events' | 'rounds' | 'nodes' | 'warm-up'): number => {
-    if (/^[1-9]\d*$/.test(values[flag])) return Number(values[flag])
-    throw new Error(`--${flag} must be an integer, not ${values[flag]}`)
-  }
-  return [number('events'), number('rounds'), number('nodes'), number('warm-up')]
-}
-
-async function run(): Promise<Comparison[]> {
-  const [count, rounds, nodes, warmUpSeconds] = numbers()
-  const queries = values.queries.split(',')
-  const unknown = queries.find((query) => QUERIES[query] === undefined)
-  if (unknown !== undefined) throw new Error(`--queries ${unknown}: use some of ${Object.keys(QUERIES).join()}`)
-  const measured: Measurement[] = [...earlierRounds()]
+async function run(): Promise<boolean> {
+  const [count, rounds, nodes] = [whole('events', 1), whole('rounds', 1), whole('nodes', 1)]
+  const queries = options.some('queries', Object.keys(QUERIES))
+  const add = options.details('nexmark', 'Events per CPU second')
+  let isOk = true
   // Start in the past, because the closing events advance event time and brokers reject future timestamps.
   const start = Math.floor(Date.now() / DAY_MS - 1) * DAY_MS
   const events = nexmarkEvents({ count, start, stepMs: STEP_MS })
@@ -112,7 +81,7 @@ async function run(): Promise<Comparison[]> {
       (system) => new Application(system, join(cluster.directory, 'state'), cluster.bootstrap[0] ?? ''),
     )
     const deps = {
-      warmUpMs: warmUpSeconds * 1000,
+      warmUpMs: whole('warm-up', 1) * 1000,
       say,
       client,
       events,
@@ -122,24 +91,19 @@ async function run(): Promise<Comparison[]> {
     for (let round = 1; round <= rounds; round++)
       for (const query of queries)
         for (const application of applications) {
-          const one = await measure(deps, application, query)
-          const { eventsPerSecond, eventsPerCore, isRight } = one
-          const speed = `${Math.round(eventsPerSecond)} events/s, ${Math.round(eventsPerCore)} per core`
-          const compilers = one.system === 'Millrace' ? '' : `, compilers ${formatCompilerShare(one)}`
-          say(`round ${round} ${query} ${one.system}: ${speed}${compilers}${isRight ? '' : ', WRONG RESULTS'}`)
-          measured.push(one)
-          save(measured)
+          const { system, eventsPerCore, compilerShare, isRight } = await measure(deps, application, query)
+          say(
+            `round ${round} ${query} ${system}: ${Math.round(eventsPerCore)} per core${isRight ? '' : ', WRONG RESULTS'}`,
+          )
+          if (isRight && compilerShare <= WARM_SHARE) add(query, system, eventsPerCore)
+          isOk &&= isRight || system !== 'Millrace'
         }
   } finally {
     await killApplications()
     await client.close()
     await cluster.stop()
   }
-  return compare(measured)
+  return isOk
 }
 
-const comparisons = await run()
-const [head = [], ...rows] = tableRows(comparisons)
-say(markdownTable(head, rows))
-if (values.json) process.stdout.write(`${JSON.stringify(comparisons)}\n`)
-process.exitCode = comparisons.every(({ millrace }) => millrace.isRight) ? 0 : 1
+await options.finish(await run())

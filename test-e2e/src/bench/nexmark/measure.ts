@@ -4,14 +4,12 @@ import { type Client, json } from '@millrace/client'
 import { answersOf, type Result, resultsOf } from '../../../../packages/sdk/streams/test/nexmark/answers.ts'
 import type { NexmarkEvent } from '../../../../packages/sdk/streams/test/nexmark/events.ts'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
-import { compilerCpuMs, cpuMs, peakBytes } from '../../harness/cluster/proc.ts'
+import { compilerCpuMs, cpuMs, peakBytes, WARM_SHARE } from '../../harness/cluster/proc.ts'
 import type { Application } from './application.ts'
 import type { System } from './systems.ts'
 
 /** The fraction of events at the start of a pass that is not measured, because tasks are still starting. */
 const STARTUP = 0.2
-/** The JVM counts as warmed up when its JIT compilers use at most this fraction of its CPU time. */
-export const AT_REST = 0.05
 /** How long to wait for the results, which includes waiting for processing-time windows to close. */
 const RESULTS_TIMEOUT_MS = 60_000
 /** Results are compared once no new result has arrived for this long. */
@@ -61,7 +59,7 @@ export async function measure(deps: MeasureDeps, application: Application, query
     await client.admin.createTopic({ name: 'out', partitions: 1 })
     await application.start(name, query)
     const figures = await measurePass(deps, application, name)
-    const isWarm = pass > 1 && (figures.compilerShare <= AT_REST || performance.now() >= deadline)
+    const isWarm = pass > 1 && (figures.compilerShare <= WARM_SHARE || performance.now() >= deadline)
     const measured = isWarm ? { query, system, ...figures, isRight: await isRight(deps, query) } : null
     await application.stop()
     await cleanUp(client, name)

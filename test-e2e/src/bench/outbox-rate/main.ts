@@ -1,24 +1,23 @@
 // Measures how fast the outbox relay drains a backlog, 5 ms from PostgreSQL and 10 ms from three nodes. Takes a
 // minute, and needs PostgreSQL or Docker.
-import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Worker } from 'node:worker_threads'
 import { type Client, createClient } from '@millrace/client'
 import { freePorts } from '@millrace/testing'
 import { Pool } from 'pg'
 import { startDatabase } from '../../../../examples/shop/src/run/database.ts'
-import { startDistantCluster } from '../../../../packages/sdk/client/bench/live/cluster.ts'
-import { exitWith, program } from '../../harness/program.ts'
+import { startDelayProxy } from '../../harness/cluster/delay-proxy.ts'
+import { benchmark } from '../../harness/report/benchmark.ts'
+import { startDistantCluster } from './cluster.ts'
 
-const PROXY = new URL('../../../../packages/sdk/client/bench/live/delay-proxy.ts', import.meta.url)
 const WARM_UP_ROWS = 20_000
 /** Rows of 200 bytes, with 1,000 skewed keys. */
 const INSERT = `INSERT INTO outbox (topic, key, value)
   SELECT 'events', floor(1000 * random() ^ 3)::text::bytea, rpad(n::text, 200, md5(n::text))::bytea
   FROM generate_series(1, $1) n`
 
-const USAGE = 'npm run e2e -- outbox-rate [--rows 200000] [--json]'
-const { values, say, whole } = program(USAGE, { rows: '200000', json: false })
+const USAGE = 'npm run bench -- outbox-rate [--rows 200000]'
+const options = benchmark(USAGE, { rows: '200000' })
+const { say, whole } = options
 
 /** Resolves with the milliseconds from the commit of the rows until the table is empty. */
 async function drain(pool: Pool, rows: number): Promise<number> {
@@ -45,18 +44,18 @@ async function measure(client: Client, database: Pool): Promise<boolean> {
   let records = -WARM_UP_ROWS
   for await (const batch of client.consumer({ assign: [{ topic: 'events' }], until: 'end' }).batches())
     records += batch.length
-  say(`${rowsPerSecond} rows/s at ${roundTripMs} ms from the database; ${rows} rows became ${records} records`)
-  if (values.json) process.stdout.write(`${JSON.stringify({ rows, records, rowsPerSecond, roundTripMs })}\n`)
+  say(`${rows} rows became ${records} records`)
+  const add = options.record('outbox', 'Measure')
+  add('Rows published', 'Result', rowsPerSecond, '/s')
+  add('Round trip to the database', 'Result', roundTripMs, 'ms')
   return records === rows
 }
 
 async function main(): Promise<boolean> {
   await using stack = new AsyncDisposableStack()
   const url = new URL(stack.adopt(await startDatabase(), (server) => server.close()).url)
-  const [port] = await freePorts(1)
-  // Timers have whole milliseconds, so the delay is rounded up.
-  const workerData = { host: url.hostname, routes: [{ port, target: Number(url.port) }], oneWayMs: 3 }
-  await once(stack.use(new Worker(PROXY, { workerData })), 'message')
+  const [port = 0] = await freePorts(1)
+  stack.use(await startDelayProxy({ host: url.hostname, routes: [{ port, target: Number(url.port) }], oneWayMs: 3 }))
   url.port = String(port)
   const database = stack.adopt(new Pool({ connectionString: url.href }), (pool) => pool.end())
   // The proxy may end before the connections have closed.
@@ -65,4 +64,4 @@ async function main(): Promise<boolean> {
   return await measure(stack.use(createClient({ bootstrap: far })), database)
 }
 
-await exitWith(main())
+await options.finish(await main())

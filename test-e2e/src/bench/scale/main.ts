@@ -2,22 +2,23 @@
 // recover from nine faults.
 import { heapFlags } from '@millrace/cli'
 import { releasedCheckout } from '../../harness/cluster/released-program.ts'
-import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
+import { cleanAtSignal } from '../../harness/program.ts'
+import { benchmark } from '../../harness/report/benchmark.ts'
 import { inChild } from './children.ts'
 import type { ClusterOptions, Size } from './cluster.ts'
 import { type EventId, EVENTS, SCENES } from './jobs.ts'
 import { THIS_CHECKOUT } from './product.ts'
-import { describeEvent, describeFencing, type Results, sizeName, tables } from './report.ts'
+import { describeEvent, describeFencing, sizeName } from './report.ts'
 import { RACKS } from './stub-broker.ts'
 
 const IDS = (Object.keys(EVENTS) as EventId[]).toSorted()
-const USAGE = `npm run e2e -- scale [--size PARTITIONS/BROKERS]... [--event ID]... [--before REVISION] [--json]
+const USAGE = `npm run bench -- scale [--size PARTITIONS/BROKERS]... [--event ID]... [--before REVISION]
 Runs three production controllers with stub brokers in virtual time. A callback takes as long as the CPU time that it really used.
   --size               by default 10000/50, 200000/50 and 1000000/300
   --event              by default all:
-                         decisions  the table of what fencing, a takeover and the metadata cost
+                         decisions  what fencing, a takeover and the metadata cost
 ${IDS.map((id) => `${' '.repeat(25)}${id.padEnd(11)}${EVENTS[id]}`).join('\n')}
-  --before             adds another commit to the table of decisions
+  --before             also measures the decisions of another commit
   --megabits           the bandwidth of each node's link (1000)
   --latency-us         one way (250)
   --topic-partitions   the partitions of each topic (100)
@@ -26,7 +27,7 @@ ${IDS.map((id) => `${' '.repeat(25)}${id.padEnd(11)}${EVENTS[id]}`).join('\n')}
   --profile            writes a CPU profile of each simulated cluster into this directory
 The exit code is 1 if a bound was missed.`
 
-const options = program(USAGE, {
+const options = benchmark(USAGE, {
   size: ['10000/50', '200000/50', '1000000/300'],
   event: ['decisions', ...IDS],
   before: null,
@@ -36,9 +37,10 @@ const options = program(USAGE, {
   waves: '6',
   profile: null,
   'whole-collections': false,
-  json: false,
 })
 const { values, say } = options
+const add = options.record('scale', 'Partitions / brokers')
+const addCost = options.details('scale-costs', 'Cost')
 const nodeOptions = [
   ...heapFlags('server'),
   // Keep the young generation small with a size limit. `--semi-space-growth-factor=1` would not work, because V8
@@ -57,20 +59,21 @@ function parseSize(text: string): Size {
   throw new Error(`--size ${text}: use PARTITIONS/BROKERS, with ${2 * RACKS} to 10000 brokers and a partition for each`)
 }
 
-async function measureDecisions(cluster: ClusterOptions, results: Results): Promise<void> {
+async function measureDecisions(cluster: ClusterOptions): Promise<void> {
   const before = values.before === undefined ? [] : [[values.before, await releasedCheckout(values.before)] as const]
   for (const [revision, checkout] of [...before, ['this checkout', THIS_CHECKOUT] as const]) {
     say(`${sizeName(cluster)}: the cost of decisions in ${revision}`)
-    const { partitions, brokers } = cluster
     for await (const costs of inChild({ kind: 'decisions', checkout, ...cluster }, nodeOptions)) {
       say(`    one broker fenced: ${describeFencing(costs.oneFenced)}; a third: ${describeFencing(costs.thirdFenced)}`)
-      results.decisions.push({ partitions, brokers, revision, ...costs })
+      addCost(`takeoverMs in ${revision}`, sizeName(cluster), costs.takeoverMs)
+      if (checkout === THIS_CHECKOUT)
+        add('Memory for metadata in each node', sizeName(cluster), costs.imageBytes / 1e6, 'MB')
     }
   }
 }
 
-async function runEvents(cluster: ClusterOptions, results: Results): Promise<void> {
-  const events: Results['sizes'][number]['events'] = []
+async function runEvents(cluster: ClusterOptions): Promise<boolean> {
+  let isMet = true
   for (const fixture of SCENES) {
     const chosen = fixture.filter((id) => values.event.includes(id))
     if (chosen.length === 0) continue
@@ -84,11 +87,15 @@ async function runEvents(cluster: ClusterOptions, results: Results): Promise<voi
     }
     for await (const result of inChild({ kind: 'events', ...job }, nodeOptions)) {
       say(`    ${describeEvent(result)}`)
-      events.push(result)
+      const [event, size] = [EVENTS[result.event], sizeName(cluster)]
+      for (const { what, value, unit } of result.checks)
+        add(`${event}: ${what}`, size, value, unit === 'count' ? '' : unit)
+      for (const [name, value] of Object.entries(result.costs ?? {}))
+        if (typeof value === 'number') addCost(`${event}: ${name}`, size, value)
+      isMet &&= result.isMet
     }
   }
-  events.sort((a, b) => a.event.localeCompare(b.event))
-  if (events.length > 0) results.sizes.push({ partitions: cluster.partitions, brokers: cluster.brokers, events })
+  return isMet
 }
 
 async function run(): Promise<boolean> {
@@ -96,14 +103,13 @@ async function run(): Promise<boolean> {
   if (unknown !== undefined) throw new Error(`--event ${unknown}: use decisions or one of ${IDS.join(', ')}`)
   const link = { megabits: options.whole('megabits', 1), latencyUs: options.whole('latency-us', 0) }
   const topicPartitions = options.whole('topic-partitions', 1)
-  const results: Results = { link, decisions: [], sizes: [] }
   cleanAtSignal(async () => {})
   const common = { topicPartitions, link, controllers: 3, chargesCpu: true }
   const clusters = values.size.map((size) => ({ ...parseSize(size), ...common }))
-  if (values.event.includes('decisions')) for (const cluster of clusters) await measureDecisions(cluster, results)
-  for (const cluster of clusters) await runEvents(cluster, results)
-  process.stdout.write(`${values.json ? JSON.stringify(results) : `\n${tables(results)}`}\n`)
-  return results.sizes.every(({ events }) => events.every(({ isMet }) => isMet))
+  if (values.event.includes('decisions')) for (const cluster of clusters) await measureDecisions(cluster)
+  let isMet = true
+  for (const cluster of clusters) if (!(await runEvents(cluster))) isMet = false
+  return isMet
 }
 
-await exitWith(run())
+await options.finish(await run())

@@ -1,6 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type DelayingSystem, VALUE_BYTES } from './system.ts'
+import { percentile } from '../../harness/report/statistics.ts'
+import type { MillraceSystem } from './millrace.ts'
 
+const VALUE_BYTES = 100
 const DAY_MS = 86_400_000
 const FILL_CHUNK = 5_000
 const TICK_MS = 10
@@ -10,7 +12,7 @@ const DELAY_MS = 2_000
 const DRAIN_MS = 120_000
 
 /** Schedules records that are due in 1 to 30 days, so that they wait during the whole run. */
-export async function fill(system: DelayingSystem, count: number, progress: (done: number) => void): Promise<void> {
+export async function fill(system: MillraceSystem, count: number, progress: (done: number) => void): Promise<void> {
   const value = 'x'.repeat(VALUE_BYTES)
   let previous = Promise.resolve()
   for (let done = 0; done < count; done += FILL_CHUNK) {
@@ -51,7 +53,7 @@ let loads = 0
  * until the consumer receives it, so a slow scheduling call can add to it.
  */
 export async function measureLateness(
-  system: DelayingSystem,
+  system: MillraceSystem,
   { rate, warmUpSeconds, seconds, during }: Load,
 ): Promise<Lateness> {
   const [label, total] = [String(++loads), rate * (warmUpSeconds + seconds)]
@@ -81,11 +83,8 @@ export async function measureLateness(
   await Promise.all(pending)
   const isWaiting = (): boolean => received < total && Date.now() < dueMs(total) + DRAIN_MS
   while (isWaiting()) await sleep(100)
-  const measured = lateness
-    .slice(rate * warmUpSeconds)
-    .map((ms) => (Number.isNaN(ms) ? Infinity : ms))
-    .sort()
-  const at = (share: number): number => measured[Math.ceil(share * measured.length) - 1] as number
+  const measured = lateness.slice(rate * warmUpSeconds).map((ms) => (Number.isNaN(ms) ? Infinity : ms))
+  const at = (percent: number): number => percentile(measured, percent)
   const early = lateness.filter((ms) => ms < 0).length
-  return { rate, medianMs: at(0.5), p99Ms: at(0.99), maxMs: at(1), early, missing: total - received, duplicates }
+  return { rate, medianMs: at(50), p99Ms: at(99), maxMs: at(100), early, missing: total - received, duplicates }
 }

@@ -3,15 +3,13 @@ import { type Client, createClient, type Producer, text } from '@millrace/client
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import { residentBytes } from '../../harness/cluster/proc.ts'
 import { FEW_INTERNAL_PARTITIONS, type NodeProcess, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
-import type { DelayingSystem } from './system.ts'
 
 const TOPIC = 'reminders'
 const TIMEOUT_MS = 900_000
 
 /** A three-node cluster in which both the target topic and its schedule topic have three replicas. */
-export class MillraceSystem implements DelayingSystem {
-  readonly name = 'Millrace'
-  onDelivery: DelayingSystem['onDelivery'] = () => undefined
+export class MillraceSystem implements AsyncDisposable {
+  onDelivery: (value: string) => void = () => undefined
   private readonly cluster: ProcessCluster
   private readonly client: Client
   private readonly producer: Producer
@@ -31,7 +29,7 @@ export class MillraceSystem implements DelayingSystem {
     return system
   }
 
-  async schedule(records: Parameters<DelayingSystem['schedule']>[0]): Promise<void> {
+  async schedule(records: readonly { readonly value: string; readonly dueMs: number }[]): Promise<void> {
     await this.producer.sendAll(
       records.map(({ value, dueMs }) => {
         const key = `order-${this.scheduled++}`

@@ -5,24 +5,25 @@ import { sizeIn, sizeText } from '@millrace/base'
 import { hasKafka } from '../../harness/cluster/clients/kafka-tools.ts'
 import { hasKcat } from '../../harness/cluster/clients/writers.ts'
 import { TieredCluster } from '../../harness/cluster/tiered-cluster.ts'
-import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
+import { cleanAtSignal } from '../../harness/program.ts'
+import { benchmark } from '../../harness/report/benchmark.ts'
 import { measure } from './measure.ts'
-import { report } from './report.ts'
+import { recordResults } from './report.ts'
 
-const USAGE = `npm run e2e -- tiered [--bytes 5GB] [--local SIZE] [--cache 128MiB] [--rate 50MB] [--json]
+const USAGE = `npm run bench -- tiered [--bytes 5GB] [--local SIZE] [--cache 128MiB] [--rate 50MB]
 
 --local    what each broker retains of the topic; default: 200MB, or a tenth of --bytes if that is less
 --cache    each broker's cache on disk; a replay comes from the bucket only if this and the 64 MiB in memory are well below a third of --bytes
 --rate     the bytes that are written per second`
 /** Effectively disables restore points, which the `backup-cost` benchmark measures separately. */
 const NO_POINTS = 'backup.interval.ms=86400000'
-const { values, say } = program(USAGE, {
+const options = benchmark(USAGE, {
   bytes: '5GB',
   local: null,
   cache: '128MiB',
   rate: '50MB',
-  json: false,
 })
+const { values, say } = options
 
 function size(name: 'bytes' | 'local' | 'cache' | 'rate'): number {
   const bytes = sizeIn(values[name] ?? '')
@@ -38,14 +39,16 @@ async function main(): Promise<boolean> {
   await using site = await TieredCluster.start([`remote.log.cache.bytes=${size('cache')}`, NO_POINTS])
   cleanAtSignal(() => site.cluster.stop())
   const results = await measure(site, plan)
-  say(`\n${report(results)}`)
+  recordResults(results, options.record('tiered', 'Replay'), options.record('tiered-requests', 'Per GB'))
+  say(`The topic took at most ${sizeText(results.written.peakLocalBytes)} of a broker's disk.`)
   for (const { client, source, traffic } of results.replays)
     if (source === 'bucket' && traffic.bytes < bytes / 2)
       say(`Only ${sizeText(traffic.bytes)} were downloaded for ${client}. To measure the bucket, raise --bytes.`)
   const good = results.replays.every(({ isEqual }) => isEqual)
-  if (values.json) process.stdout.write(`${JSON.stringify({ good, ...results })}\n`)
+  for (const { client, source, isEqual } of results.replays)
+    if (!isEqual) say(`${client} read wrong records from the ${source}.`)
   site.hasFailed = !good
   return good
 }
 
-await exitWith(main())
+await options.finish(await main())

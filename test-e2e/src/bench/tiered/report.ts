@@ -1,5 +1,4 @@
-import { sizeText, speedText } from '@millrace/base'
-import { markdownTable } from '../../harness/report/markdown-table.ts'
+import type { Recorder } from '../../harness/report/benchmark.ts'
 
 /** The traffic between the brokers and the bucket. */
 export interface Traffic {
@@ -35,34 +34,17 @@ export interface Results {
   readonly replays: readonly ReplayResult[]
 }
 
-const nameOf = ({ client, source }: ReplayResult): string => `${client} from the ${source}`
-const speedOf = ({ bytes, seconds }: Transfer): number => bytes / seconds
-const msText = (ms: number): string => `${ms.toFixed(1)} ms`
-
-/** Formats the results as the tables shown in the manual. */
-export function report({ written, idle, replays }: Results): string {
-  const times = ({ medianMs, p99Ms, records }: Latency): string[] => [msText(medianMs), msText(p99Ms), String(records)]
-  const perGb = ({ bytes, traffic }: Transfer): string[] => [
-    ((1e9 * traffic.requests) / bytes).toFixed(0),
-    sizeText((1e9 * traffic.bytes) / bytes),
-  ]
-  const speeds = replays.map((replay) => [
-    nameOf(replay),
-    replay.isEqual ? 'equal' : 'DIFFERENT',
-    speedText(speedOf(replay)),
-    ...times(replay.latency),
-  ])
-  const reads = replays
-    .filter(({ source }) => source === 'bucket')
-    .map((replay) => [`Read by ${replay.client}`, ...perGb(replay)])
-  return [
-    `Wrote ${sizeText(written.bytes)} at ${speedText(speedOf(written))}, in segments of ${sizeText(written.segmentBytes)}.`,
-    `The topic took at most ${sizeText(written.peakLocalBytes)} of a broker's disk, and ${sizeText(written.finalLocalBytes)} in the end.`,
-    markdownTable(
-      ['Replay', 'Digests', 'Speed', 'Tail median', 'Tail p99', 'Samples'],
-      [['None', '', '', ...times(idle)], ...speeds],
-    ),
-    markdownTable(['Per GB', 'S3 requests', 'Transferred'], [['Written', ...perGb(written)], ...reads]),
-    `${written.deletes} of the ${written.traffic.requests} requests while writing were DELETEs.`,
-  ].join('\n\n')
+export function recordResults({ written, idle, replays }: Results, addReplay: Recorder, addTraffic: Recorder): void {
+  const addPerGb = (row: string, { bytes, traffic }: Transfer): void => {
+    addTraffic(row, 'S3 requests', (1e9 * traffic.requests) / bytes)
+    addTraffic(row, 'Transferred', traffic.bytes / bytes, 'GB')
+  }
+  addPerGb('Written', written)
+  addReplay('None', 'p99 latency', idle.p99Ms, 'ms')
+  for (const replay of replays) {
+    const row = `${replay.client}, from the ${replay.source}`
+    addReplay(row, 'p99 latency', replay.latency.p99Ms, 'ms')
+    addReplay(row, 'Speed', replay.bytes / replay.seconds / 1e6, 'MB/s')
+    if (replay.source === 'bucket') addPerGb(`Read by ${replay.client}`, replay)
+  }
 }

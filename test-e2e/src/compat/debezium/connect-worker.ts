@@ -122,7 +122,14 @@ async function kafkaConnect(directory: string): Promise<Program> {
   const { worker, plugins } = await javaLibraries()
   const logging = join(directory, 'log4j2.properties')
   writeFileSync(logging, LOGGING)
-  const options = ['-Xmx512m', `-Dlog4j2.configurationFile=${logging}`, '-cp', `${worker}/*`]
+  // The compiler threads stay alive, so that the benchmark can read their CPU time.
+  const options = [
+    '-Xmx512m',
+    '-XX:-UseDynamicNumberOfCompilerThreads',
+    `-Dlog4j2.configurationFile=${logging}`,
+    '-cp',
+    `${worker}/*`,
+  ]
   return {
     command: ['java', ...options, 'org.apache.kafka.connect.cli.ConnectDistributed'],
     settings: { 'plugin.path': plugins, 'plugin.discovery': 'service_load' },

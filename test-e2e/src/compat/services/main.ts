@@ -16,7 +16,7 @@ type Service = (typeof SERVICES)[number]
 
 const USAGE = `npm run e2e -- services [--client ${SERVICES.join('|')}] [--rate 50] [--json]
 
-Runs the service of test-e2e/src/compat/services with each client while orders are written. Prints figures for docs/reference/benchmarks/clients.md.`
+Runs the service of test-e2e/src/compat/services with each client while orders are written.`
 const { values, say } = program(USAGE, {
   client: [...SERVICES],
   rate: '50',

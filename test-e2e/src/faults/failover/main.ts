@@ -5,7 +5,7 @@ import { availableParallelism, loadavg } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { type Client, createClient } from '@millrace/client'
-import { median } from '../../harness/cluster/members/pauses.ts'
+import { median } from '../../harness/report/statistics.ts'
 import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { readBack } from '../../harness/cluster/clients/read-back.ts'
 import {

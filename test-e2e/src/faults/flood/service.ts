@@ -1,6 +1,6 @@
 import { type Client, createClient, json } from '@millrace/client'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
-import { percentile } from '../../harness/cluster/members/pauses.ts'
+import { percentile } from '../../harness/report/statistics.ts'
 
 export const SERVICE_TOPICS = ['orders', 'invoices'].map((name) => ({ name, partitions: 3 }))
 const ORDER_INTERVAL_MS = 50
@@ -65,7 +65,7 @@ export class Service {
       percentile(
         sent.map(({ latencyMs }) => latencyMs),
         99,
-      ),
+      ) || 0,
     )
   }
 

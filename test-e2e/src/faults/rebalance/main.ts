@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { seededRandom } from '../../harness/cluster/chance.ts'
 import { unloggedRebalances } from '../../harness/cluster/members/rebalance-lines.ts'
 import { MEMBER_CLIENTS } from '../../harness/cluster/members/member.ts'
-import { median } from '../../harness/cluster/members/pauses.ts'
+import { median } from '../../harness/report/statistics.ts'
 import { GroupScenario, type Outcome, outcomeLines } from '../../harness/cluster/members/group-scenario.ts'
 import {
   rebalanceLines,

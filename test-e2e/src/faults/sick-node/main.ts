@@ -1,15 +1,15 @@
 // Makes one of three real nodes slow or unreliable, and measures how soon clients stop noticing. Takes five minutes per
 // fault. Needs root on Linux, FUSE, python3, kcat and Apache Kafka's jars.
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { exitWith, program } from '../../harness/program.ts'
+import { benchmark } from '../../harness/report/benchmark.ts'
 import { CLIENTS, type LoadOptions } from './load.ts'
 import {
   type Combination,
   CONDITIONS,
   HARMLESS,
   OUTAGES,
+  recordResult,
   type Result,
   resultText,
   SICKNESSES,
@@ -18,7 +18,6 @@ import {
 import { Trial } from './trial.ts'
 
 const GROUPS: Readonly<Record<string, object>> = { sick: SICKNESSES, outages: OUTAGES, harmless: HARMLESS }
-const RESULTS = join(import.meta.dirname, '../../../../docs/reference/benchmarks/results/sick-node.json')
 const WARM_UP_MS = 10_000
 
 const USAGE = `npm run e2e -- sick-node [options]
@@ -36,11 +35,9 @@ ${Object.entries(GROUPS)
   --rate N         records per second of each client (default: 20)
   --parallel N     how many clusters run side by side (default: 1); not for full-load and hot-partition
   --set KEY=VALUE  a setting of all nodes; may be repeated
-  --keep DIR       keep the logs and disks of the nodes there
-  --save           update these combinations in the manual's results
-  --json           print a line of JSON per combination`
+  --keep DIR       keep the logs and disks of the nodes there`
 
-const options = program(USAGE, {
+const options = benchmark(USAGE, {
   faults: 'sick',
   victim: 'other',
   clients: 'all',
@@ -49,9 +46,8 @@ const options = program(USAGE, {
   parallel: '1',
   set: [],
   keep: null,
-  save: false,
-  json: false,
 })
+const add = options.record('sick-node', 'One of three nodes')
 const seconds = options.whole('seconds', 20)
 
 function chosen<Name extends string>(option: 'faults' | 'victim' | 'clients', known: Record<Name, unknown>): Name[] {
@@ -98,12 +94,6 @@ function isGood({ fault, node, demoted, clients }: Result): boolean {
   return ['millrace', 'end-to-end'].every((name) => (clients[name]?.timelyPercent ?? 100) >= required)
 }
 
-function save(result: Result): void {
-  const saved = existsSync(RESULTS) ? (JSON.parse(readFileSync(RESULTS, 'utf8')) as Result[]) : []
-  const byName = new Map([...saved, result].map((entry) => [nameOf(entry), entry]))
-  writeFileSync(RESULTS, `${JSON.stringify([...byName.values()], null, 2)}\n`)
-}
-
 async function main(): Promise<boolean> {
   const left = chosen('faults', CONDITIONS).flatMap((fault) =>
     chosen('victim', VICTIMS).map((victim) => ({ fault, victim })),
@@ -115,12 +105,11 @@ async function main(): Promise<boolean> {
   while (left.length > 0)
     for (const result of await runTogether(left.splice(0, options.whole('parallel', 1)), load)) {
       options.say(resultText(result))
-      if (options.values.json) process.stdout.write(`${JSON.stringify(result)}\n`)
-      if (options.values.save) save(result)
+      recordResult(add, result)
       if (!isGood(result)) missed.push(nameOf(result))
     }
   if (missed.length > 0) options.say(`\nmissed a requirement: ${missed.join(', ')}`)
   return missed.length === 0
 }
 
-await exitWith(main())
+await options.finish(await main())

@@ -1,4 +1,5 @@
 // Formats the results, for the terminal and for the manual.
+import type { Recorder } from '../../harness/report/benchmark.ts'
 import { markdownTable } from '../../harness/report/markdown-table.ts'
 
 export const SICKNESSES = {
@@ -71,36 +72,17 @@ export function resultText({ fault, victim, node, seconds, demoted, clients }: R
   return `\n${fault} for ${seconds} s on node ${node} (${victim}); demoted: ${who || 'nobody'}\n${markdownTable(head, rows)}`
 }
 
-/** Returns the manual's table, header first. The times are those of Millrace's producer. */
-export function tableRows(results: readonly Result[]): string[][] {
-  const rows = Object.entries(CONDITIONS).flatMap(([name, title]) =>
-    results
-      .filter(({ fault }) => fault === name)
-      .map(({ victim, clients, demoted, node }) => [
-        name in HARMLESS ? title : `${title} (${VICTIMS[victim]})`,
-        ...Object.keys(CLIENT_TITLES).map((client) => percent(clients[client]?.timelyPercent)),
-        time(clients['millrace']?.healMs),
-        time(clients['millrace']?.pauseMs),
-        String(Object.values(clients).reduce((sum, { lost }) => sum + lost, 0)),
-        [...new Set(demoted.map((entry) => (entry.node === node ? 'that node' : 'a peer')))].join(', ') || 'nobody',
-      ]),
+/** Records a row of the manual's table. The times are those of Millrace's producer. */
+export function recordResult(add: Recorder, { fault, victim, clients, demoted, seconds }: Result): void {
+  const row = fault in HARMLESS ? CONDITIONS[fault] : `${CONDITIONS[fault]} (${VICTIMS[victim]})`
+  for (const [name, title] of Object.entries(CLIENT_TITLES)) add(row, title, clients[name]?.timelyPercent ?? NaN, '%')
+  const { healMs = NaN, pauseMs = NaN } = clients['millrace'] ?? {}
+  add(row, 'Time to heal', healMs === null ? seconds : healMs / 1_000, 's')
+  add(row, 'Longest pause', pauseMs / 1_000, 's')
+  add(
+    row,
+    'Lost',
+    Object.values(clients).reduce((sum, { lost }) => sum + lost, 0),
   )
-  return [
-    ['One of three nodes', ...Object.values(CLIENT_TITLES), 'Time to heal', 'Longest pause', 'Lost', 'Demoted'],
-    ...rows,
-  ]
-}
-
-/** Returns the table of the manual's chart: each client's lowest share, whichever node was sick. */
-export function chartRows(results: readonly Result[]): string[][] {
-  const rows = Object.entries(SICKNESSES).map(([name, title]) => {
-    const lowest = Object.keys(CLIENT_TITLES).map((client) =>
-      results
-        .flatMap(({ fault, clients }) => (fault === name ? (clients[client]?.timelyPercent ?? []) : []))
-        .toSorted((a, b) => a - b)
-        .at(0),
-    )
-    return [title, ...lowest.map(percent)]
-  })
-  return [['', ...Object.values(CLIENT_TITLES)], ...rows]
+  add(row, 'Nodes demoted', new Set(demoted.map(({ node }) => node)).size)
 }

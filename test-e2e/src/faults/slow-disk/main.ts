@@ -1,6 +1,6 @@
 // Makes a leader's disk a hundred times slower for ten seconds, and reports the effect on clients. Takes a minute.
 // Needs root on Linux, and the cgroup v1 blkio controller.
-import { median } from '../../harness/cluster/members/pauses.ts'
+import { median } from '../../harness/report/statistics.ts'
 import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
 import { LEADER, type Observation, SlowLeader, whyNoSlowDisk } from './slow-leader.ts'
 

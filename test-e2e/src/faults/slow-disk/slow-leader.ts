@@ -7,7 +7,7 @@ import { Wire } from '../../harness/cluster/clients/wire.ts'
 import { compare, KafkaJsWriter, longestGap, progress } from '../../harness/cluster/clients/writers.ts'
 import { ClusterView } from '../../harness/cluster/cluster-view.ts'
 import { MountedDisk, whyNoDisk } from '../../harness/cluster/disk/mounted-disk.ts'
-import { median } from '../../harness/cluster/members/pauses.ts'
+import { median } from '../../harness/report/statistics.ts'
 import { type NodeProcess, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 
 const TOPIC = 'slow'

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createClient } from '@millrace/client'
-import { median } from '../../harness/cluster/members/pauses.ts'
+import { median } from '../../harness/report/statistics.ts'
 import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { ConsoleProcess } from './console-process.ts'
 import { PageClient } from './page-client.ts'

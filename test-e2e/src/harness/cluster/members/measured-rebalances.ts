@@ -1,6 +1,7 @@
 // Combines the logged rebalances of a group with the pauses of its members.
 import type { ProcessCluster } from '../process-cluster.ts'
-import { longestWithin, median, type Span } from './pauses.ts'
+import { median } from '../../report/statistics.ts'
+import { longestWithin, type Span } from './pauses.ts'
 import { causesText, type LoggedRebalance, readRebalances } from './rebalance-lines.ts'
 import type { GroupScenario } from './group-scenario.ts'
 
@@ -41,7 +42,7 @@ export function rebalanceLines(rebalances: readonly MeasuredRebalance[]): string
     rebalance.members,
     rebalance.moved ?? '?',
     rebalance.endedMs - rebalance.startedMs,
-    median(rebalance.pausesMs),
+    median(rebalance.pausesMs) || 0,
     worstPause(rebalance),
     rebalance.waitedMs,
   ])

@@ -43,14 +43,3 @@ export function longestWithin(pauses: readonly Pause[], { startedMs, endedMs }: 
     if (fromMs <= endedMs && toMs >= startedMs) longest = Math.max(longest, toMs - fromMs)
   return longest
 }
-
-/** Returns the median; 0 without values. */
-export function median(values: readonly number[]): number {
-  return percentile(values, 50)
-}
-
-/** Returns a percentile by the nearest-rank method; 0 without values. */
-export function percentile(values: readonly number[], percent: number): number {
-  const sorted = values.toSorted((a, b) => a - b)
-  return sorted[Math.max(0, Math.ceil((percent / 100) * sorted.length) - 1)] ?? 0
-}

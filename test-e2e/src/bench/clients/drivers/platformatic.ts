@@ -19,12 +19,12 @@ interface Platformatic {
   readonly Consumer: new (options: object) => { consume(options: object): Promise<EventEmitter> }
 }
 
-measure(async (load, { bootstrap, idempotent }) => {
+measure(async (load, { bootstrap }) => {
   const { Producer, Consumer } = (await load('@platformatic/kafka')) as Platformatic
   const options = { clientId: 'bench', bootstrapBrokers: [...bootstrap] }
   return {
     producer: async (topic, aim) => {
-      const producer = new Producer({ ...options, acks: -1, idempotent })
+      const producer = new Producer({ ...options, acks: -1, idempotent: true })
       const sendMany = (values: readonly Buffer[]): Promise<unknown> =>
         producer.send({ messages: values.map((value) => ({ topic, value })) })
       if (aim === 'latency') return { send: (value) => sendMany([value]), sendMany }
@@ -36,7 +36,6 @@ measure(async (load, { bootstrap, idempotent }) => {
         new Promise<void>((resolve) => stream.write({ topic, value, acknowledged: resolve } satisfies Sent))
       return { send, sendMany }
     },
-    read: null,
     readInGroup: async (topic, groupId, onRecord) => {
       const consumer = new Consumer({ ...options, groupId, autocommit: 1_000 })
       const stream = await consumer.consume({ topics: [topic], mode: 'earliest' })

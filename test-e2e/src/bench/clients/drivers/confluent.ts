@@ -14,7 +14,6 @@ interface Producer extends EventEmitter {
 
 interface Consumer extends EventEmitter {
   connect(): void
-  assign(partitions: readonly object[]): void
   subscribe(topics: readonly string[]): void
   consume(count: number, done: (error: Error | null, messages?: readonly { readonly value: Buffer }[]) => void): void
 }
@@ -29,7 +28,7 @@ interface Confluent {
 
 const READ_AT_ONCE = 1_000
 
-measure(async (load, { bootstrap, idempotent }) => {
+measure(async (load, { bootstrap }) => {
   const { Producer, KafkaConsumer } = ((await load('@confluentinc/kafka-javascript')) as { default: Confluent }).default
   const servers = { 'bootstrap.servers': bootstrap.join(',') }
 
@@ -54,7 +53,7 @@ measure(async (load, { bootstrap, idempotent }) => {
   return {
     producer: async (topic, aim) => {
       const lingerMs = aim === 'latency' ? 0 : 5
-      const options = { acks: -1, 'enable.idempotence': idempotent, 'linger.ms': lingerMs, dr_cb: true }
+      const options = { acks: -1, 'enable.idempotence': true, 'linger.ms': lingerMs, dr_cb: true }
       const producer = await connected(new Producer({ ...servers, ...options }))
       producer.on('delivery-report', (error: Error | null, { opaque }: Report) => opaque.acknowledged(error))
       producer.setPollInBackground(true)
@@ -68,12 +67,6 @@ measure(async (load, { bootstrap, idempotent }) => {
           for (const value of values) producer.produce(topic, null, value, null, Date.now(), { acknowledged })
         })
       return { send: (value) => sendMany([value]), sendMany }
-    },
-    read: async (topic, onRecord) => {
-      const options = { 'group.id': 'unused', 'enable.auto.commit': false }
-      const consumer = await connected(new KafkaConsumer({ ...servers, ...options }, {}))
-      consumer.assign([0, 1, 2].map((partition) => ({ topic, partition, offset: 0 })))
-      await readAll(consumer, onRecord)
     },
     readInGroup: async (topic, group, onRecord) => {
       const startsAt = { 'auto.offset.reset': 'earliest' }

@@ -1,15 +1,14 @@
-// The process that benchmarks one client. `measure` receives a job from `compare.ts`, runs it, and replies with a
-// sample. The other files in this directory are the drivers, one per client. Each follows its client's documented
+// The process that benchmarks one client. `measure` receives a job from `main.ts`, runs it, and replies with a
+// figure. The other files in this directory are the drivers, one per client. Each follows its client's documented
 // performance advice, but always uses acks=all.
-import { setTimeout as sleep } from 'node:timers/promises'
+import { median } from '../../../harness/report/statistics.ts'
 import { payload } from '../payload.ts'
 
-export type Task = 'start' | 'latency' | 'singles' | 'batches' | 'read' | 'read-group' | 'idle'
+export type Task = 'import' | 'latency' | 'singles' | 'batches' | 'read'
 
 export interface Job {
   readonly task: Task
   readonly bootstrap: readonly string[]
-  readonly idempotent: boolean
   readonly topic: string
   /** The size of a record's value. */
   readonly bytes: number
@@ -20,18 +19,8 @@ export interface Job {
   readonly installed: string
 }
 
-/** The measured quantities. Durations are in milliseconds, memory in bytes, and CPU time in seconds. */
-export type Metric =
-  | 'rate'
-  | 'cpuPerMillion'
-  | 'peakBytes'
-  | 'p50Ms'
-  | 'p99Ms'
-  | 'importMs'
-  | 'firstAckMs'
-  | 'cpuMsPerSecond'
-export type Sample = Partial<Record<Metric, number>>
-export type Answer = { readonly sample: Sample } | { readonly error: string }
+/** The value is in milliseconds, or in thousands of records per second. */
+export type Answer = { readonly value: number } | { readonly error: string }
 
 export interface BenchProducer {
   /** Resolves when the record is acknowledged. */
@@ -43,11 +32,7 @@ export interface BenchProducer {
 export interface BenchClient {
   /** Creates a producer tuned for `aim`. With `latency`, each record is awaited before the next is sent. */
   producer(topic: string, aim: 'latency' | 'throughput'): Promise<BenchProducer>
-  /**
-   * Reads a topic from its start without a group, and calls `onRecord` with the size of each value, until the process
-   * ends.
-   */
-  readonly read: ((topic: string, onRecord: (bytes: number) => void) => Promise<unknown>) | null
+  /** Reads a topic from its start, and calls `onRecord` with the size of each value, until the process ends. */
   readInGroup(topic: string, group: string, onRecord: (bytes: number) => void): Promise<unknown>
 }
 
@@ -59,26 +44,19 @@ const BATCHES_AT_ONCE = 8
 /** The maximum number of unacknowledged records when sending one record per call. */
 const WINDOW = 1_000
 const CLOCK_EVERY = 100
-/**
- * The wait before measuring an idle process. V8 shrinks its heap twice in the first 20 s, which would dominate the
- * result.
- */
-const IDLE_WARM_UP_MS = 25_000
-/** The length of the idle measurement, enough for several heartbeats and empty fetches. */
-const IDLE_MS = 10_000
 
 /**
  * Counts records until the time is up or the last record arrives. An initial warm-up for JIT compilation is excluded.
  */
 class Meter {
-  readonly over: Promise<Sample>
+  readonly over: Promise<number>
   ended = false
-  private resolve: (sample: Sample) => void = () => undefined
+  private resolve: (value: number) => void = () => undefined
   private readonly job: Job
   private count = 0
   private checkAt = 1
   private firstAt = 0
-  private from: { readonly at: number; readonly count: number; readonly cpu: NodeJS.CpuUsage } | null = null
+  private from: { readonly at: number; readonly count: number } | null = null
 
   constructor(job: Job) {
     this.job = job
@@ -97,24 +75,19 @@ class Meter {
     this.checkAt = records > 0 ? Math.min(this.count + CLOCK_EVERY, records) : this.count + CLOCK_EVERY
     if (this.from === null) {
       const isWarm = now - this.firstAt > seconds * 500 || (records > 0 && this.count >= records / 4)
-      if (isWarm) this.from = { at: now, count: this.count, cpu: process.cpuUsage() }
+      if (isWarm) this.from = { at: now, count: this.count }
     } else if (isLast || now - this.from.at >= seconds * 1_000) this.end(now, this.from)
   }
 
   private end(now: number, from: NonNullable<Meter['from']>): void {
-    const { user, system } = process.cpuUsage(from.cpu)
     const count = this.count - from.count
     this.ended = true
-    this.resolve({
-      rate: (count * 1_000) / (now - from.at),
-      cpuPerMillion: (user + system) / count,
-      peakBytes: process.resourceUsage().maxRSS * 1_024,
-    })
+    this.resolve(count / (now - from.at))
   }
 }
 
 /** Sends one record per call, with many calls in flight. */
-async function sendSingles(producer: BenchProducer, job: Job): Promise<Sample> {
+async function sendSingles(producer: BenchProducer, job: Job): Promise<number> {
   const meter = new Meter(job)
   const value = payload(job.bytes)
   let waiting = 0
@@ -133,7 +106,7 @@ async function sendSingles(producer: BenchProducer, job: Job): Promise<Sample> {
   return await Promise.race([meter.over, failed])
 }
 
-async function sendBatches(producer: BenchProducer, job: Job): Promise<Sample> {
+async function sendBatches(producer: BenchProducer, job: Job): Promise<number> {
   const meter = new Meter(job)
   const values = Array.from({ length: BATCH_RECORDS }, () => payload(job.bytes))
   const worker = async (): Promise<void> => {
@@ -147,7 +120,7 @@ async function sendBatches(producer: BenchProducer, job: Job): Promise<Sample> {
 }
 
 /** Sends records sequentially, awaiting each one. */
-async function sendAndWait(producer: BenchProducer, { bytes, seconds }: Job): Promise<Sample> {
+async function sendAndWait(producer: BenchProducer, { bytes, seconds }: Job): Promise<number> {
   const value = payload(bytes)
   const times: number[] = []
   const started = performance.now()
@@ -158,53 +131,26 @@ async function sendAndWait(producer: BenchProducer, { bytes, seconds }: Job): Pr
     if (now >= warmUntil) times.push(end - now)
     now = end
   }
-  times.sort((a, b) => a - b)
-  return { p50Ms: times[times.length >> 1] ?? 0, p99Ms: times[Math.floor(times.length * 0.99)] ?? 0 }
+  return median(times)
 }
 
-async function read(client: BenchClient, job: Job): Promise<Sample> {
+async function read(client: BenchClient, job: Job): Promise<number> {
   const meter = new Meter(job)
   const onRecord = (bytes: number): void => {
     if (bytes !== job.bytes) throw new Error(`read a value of ${bytes} bytes, and ${job.bytes} were written`)
     meter.add(1)
   }
-  if (job.task === 'read' && client.read === null) throw new Error('it reads in groups only')
-  const reading =
-    job.task === 'read' && client.read !== null
-      ? client.read(job.topic, onRecord)
-      : client.readInGroup(job.topic, `${job.topic}-${process.pid}`, onRecord)
+  const reading = client.readInGroup(job.topic, `${job.topic}-${process.pid}`, onRecord)
   // Watch only for a rejection, because some clients resolve as soon as reading has started.
   const failed = new Promise<never>((_, reject) => void reading.catch(reject))
   return await Promise.race([meter.over, failed])
 }
 
-/** Measures an idle producer and group member, after they have exchanged one record. */
-async function idle(client: BenchClient, { topic, bytes }: Job): Promise<Sample> {
-  const producer = await client.producer(topic, 'latency')
-  await producer.send(payload(bytes))
-  await new Promise((resolve, reject) => void client.readInGroup(topic, topic, resolve).catch(reject))
-  await sleep(IDLE_WARM_UP_MS)
-  const before = process.cpuUsage()
-  await sleep(IDLE_MS)
-  const { user, system } = process.cpuUsage(before)
-  return { cpuMsPerSecond: (user + system) / IDLE_MS }
-}
-
-async function start(open: () => Promise<BenchClient>, { topic, bytes }: Job): Promise<Sample> {
-  const value = payload(bytes)
-  const started = performance.now()
+async function run(open: () => Promise<BenchClient>, job: Job): Promise<number> {
+  const startMs = performance.now()
   const client = await open()
-  const importMs = performance.now() - started
-  const producer = await client.producer(topic, 'latency')
-  await producer.send(value)
-  return { importMs, firstAckMs: performance.now() - started, peakBytes: process.resourceUsage().maxRSS * 1_024 }
-}
-
-async function run(open: () => Promise<BenchClient>, job: Job): Promise<Sample> {
-  if (job.task === 'start') return await start(open, job)
-  const client = await open()
-  if (job.task === 'idle') return await idle(client, job)
-  if (job.task === 'read' || job.task === 'read-group') return await read(client, job)
+  if (job.task === 'import') return performance.now() - startMs
+  if (job.task === 'read') return await read(client, job)
   const producer = await client.producer(job.topic, job.task === 'latency' ? 'latency' : 'throughput')
   if (job.task === 'latency') return await sendAndWait(producer, job)
   return job.task === 'singles' ? await sendSingles(producer, job) : await sendBatches(producer, job)
@@ -219,7 +165,7 @@ export function measure(open: (load: Load, job: Job) => Promise<BenchClient>): v
       return await installed.load(name)
     }
     run(() => open(load, job), job).then(
-      (sample) => answer({ sample }),
+      (value) => answer({ value }),
       (error: unknown) => answer({ error: error instanceof Error ? error.message : String(error) }),
     )
   })

@@ -1,4 +1,4 @@
-// Shows that the memory of a worker does not grow with its state. Each key has a value and a timer.
+// Shows that the memory of a streams worker does not grow with its state. Each key has a value and a timer.
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { rmSync } from 'node:fs'
@@ -6,27 +6,20 @@ import { mkdtemp } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { parseArgs } from 'node:util'
 import { type Client, createClient, json } from '@millrace/client'
 import { count, streams } from '@millrace/streams'
-import { startNode } from '../../client/bench/node.ts'
+import { startNode } from '../../harness/cluster/dev-process.ts'
+import { benchmark } from '../../harness/report/benchmark.ts'
 
-const USAGE = `node packages/sdk/streams/bench/large-state.ts [--keys 10000000] [--heap 256] [--step 1000] [--json]
+const USAGE = `npm run bench -- large-state [--keys 10000000] [--heap 256] [--step 1000]
 
 One task creates the keys, starts again with them, and lets all of them expire. Each phase runs in a new process with a
 heap of --heap MB. The timers are --step milliseconds apart, or all at the same time with 0.
 `
 
-const { values: given } = parseArgs({
-  options: {
-    keys: { type: 'string', default: '10000000' },
-    heap: { type: 'string', default: '256' },
-    step: { type: 'string', default: '1000' },
-    json: { type: 'boolean', default: false },
-    help: { type: 'boolean', default: false },
-  },
-})
-const [KEYS, HEAP_MB, STEP_MS] = [Number(given.keys), Number(given.heap), Number(given.step)]
+const options = benchmark(USAGE, { keys: '10000000', heap: '256', step: '1000' })
+const add = options.record('large-state', 'Phase')
+const [KEYS, HEAP_MB, STEP_MS] = [options.whole('keys', 1), options.whole('heap', 1), options.whole('step', 0)]
 const TTL_MS = KEYS * STEP_MS + 86_400_000
 const BATCH = 10_000
 
@@ -42,13 +35,7 @@ interface Order extends Phase {
   readonly stateDir: string
 }
 
-interface Figures {
-  readonly phase: string
-  readonly startSeconds: number
-  readonly seconds: number
-  readonly peakHeapMegabytes: number
-  readonly peakRssMegabytes: number
-}
+type Figures = readonly (readonly [column: string, value: number, unit: string])[]
 
 async function work({ bootstrap, stateDir, ...phase }: Order): Promise<Figures> {
   const seen = { records: 0, expired: 0 }
@@ -70,17 +57,19 @@ async function work({ bootstrap, stateDir, ...phase }: Order): Promise<Figures> 
     heap = Math.max(heap, process.memoryUsage().heapUsed)
     if (polls % 100 === 0) process.stderr.write(`${phase.name}: ${seen.records} records, ${seen.expired} expired\n`)
   }
-  const memory = { peakHeapMegabytes: heap >> 20, peakRssMegabytes: process.resourceUsage().maxRSS >> 10 }
-  return { phase: phase.name, startSeconds, seconds: seconds(), ...memory }
+  return [
+    ['Running after', startSeconds, 's'],
+    ['Done after', seconds(), 's'],
+    ['Peak heap', heap >> 20, 'MB'],
+    ['Peak RSS', process.resourceUsage().maxRSS >> 10, 'MB'],
+  ]
 }
 
 async function runPhase(order: Order): Promise<void> {
   const child = fork(import.meta.filename, process.argv.slice(2), { execArgv: [`--max-old-space-size=${HEAP_MB}`] })
   process.once('exit', () => child.kill())
   child.once('message', (figures: Figures) => {
-    const { phase, startSeconds, seconds, peakHeapMegabytes: heap, peakRssMegabytes: rss } = figures
-    const line = `${phase}: running after ${startSeconds} s, done after ${seconds} s, heap ${heap} MB, RSS ${rss} MB`
-    process.stdout.write(`${given.json ? JSON.stringify(figures) : line}\n`)
+    for (const figure of figures) add(order.name, ...figure)
     child.disconnect()
   })
   child.send(order)
@@ -111,20 +100,16 @@ async function measure(): Promise<void> {
     await client.admin.createTopic({ name: 'events', partitions: 1 })
     const start = Date.now() - 3 * TTL_MS
     await write(client, KEYS, (key) => [key, start + key * STEP_MS])
-    await runPhase({ ...locations, name: `create ${KEYS} keys`, records: KEYS, expired: 0 })
+    await runPhase({ ...locations, name: 'Create the keys', records: KEYS, expired: 0 })
     const updates = Math.ceil(KEYS / 100)
     await write(client, updates, (index) => [100 * index, start + KEYS * STEP_MS])
-    await runPhase({ ...locations, name: 'restart and update 1% of them', records: updates, expired: 0 })
+    await runPhase({ ...locations, name: 'Restart and update 1% of them', records: updates, expired: 0 })
     await write(client, 1, () => [KEYS, Date.now()])
-    await runPhase({ ...locations, name: 'restart and fire all timers', records: 1, expired: KEYS })
+    await runPhase({ ...locations, name: 'Restart and fire all timers', records: 1, expired: KEYS })
   } finally {
     await node.stop()
   }
 }
 
 if (process.send !== undefined) process.send(await work(((await once(process, 'message')) as [Order])[0]))
-else if (!given.help && KEYS > 0 && HEAP_MB > 0 && STEP_MS >= 0) await measure()
-else {
-  process.stdout.write(USAGE)
-  process.exitCode = given.help ? 0 : 2
-}
+else await measure().then(() => options.finish())

@@ -1,13 +1,11 @@
-import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Worker } from 'node:worker_threads'
-import { freePort, ONLY_NODES } from '../../../../cli/test/dev-ports.ts'
-import { startDev } from '../node.ts'
-import type { ProxyOptions } from './delay-proxy.ts'
+import { freePort, ONLY_NODES } from '../../../../packages/cli/test/dev-ports.ts'
+import { startDelayProxy } from '../../harness/cluster/delay-proxy.ts'
+import { startDev } from '../../harness/cluster/dev-process.ts'
 
-export const ROUND_TRIP_MS = 10
+const ROUND_TRIP_MS = 10
 
 const HOST = '127.0.0.1'
 const NODES = 3
@@ -22,8 +20,6 @@ const FEW_INTERNAL_PARTITIONS = {
 }
 
 export interface DistantCluster extends AsyncDisposable {
-  /** The bootstrap addresses without added latency. */
-  readonly near: readonly string[]
   /** The bootstrap addresses of the proxies that add the simulated round-trip time. */
   readonly far: readonly string[]
 }
@@ -38,11 +34,10 @@ export async function startDistantCluster(): Promise<DistantCluster> {
   stack.defer(() => rmSync(directory, { recursive: true, force: true }))
   const [port, farPort, nearPort] = [await freePort(NODES), await freePort(NODES), await freePort(NODES)]
   const routes = Array.from({ length: NODES }, (_, at) => ({ port: farPort + at, target: port + at }))
-  const workerData: ProxyOptions = { host: HOST, routes, oneWayMs: ROUND_TRIP_MS / 2 }
-  await once(stack.use(new Worker(new URL('delay-proxy.ts', import.meta.url), { workerData })), 'message')
+  stack.use(await startDelayProxy({ host: HOST, routes, oneWayMs: ROUND_TRIP_MS / 2 }))
   const listeners = ['--port', `${port}`, '--advertise', `${HOST}:${farPort}`, '--advertise', `${HOST}:${nearPort}`]
   const args = ['--nodes', `${NODES}`, '--data', directory, ...listeners, ...ONLY_NODES]
   stack.defer((await startDev(args, FEW_INTERNAL_PARTITIONS)).stop)
   const addresses = (first: number): string[] => routes.map((_, at) => `${HOST}:${first + at}`)
-  return Object.assign(stack.move(), { near: addresses(nearPort), far: addresses(farPort) })
+  return Object.assign(stack.move(), { far: addresses(farPort) })
 }

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
-import { freePort } from '../../../cli/test/dev-ports.ts'
+import { freePort } from '../../../../packages/cli/test/dev-ports.ts'
 
 export interface BenchNode {
   readonly bootstrap: string
@@ -20,7 +20,7 @@ export async function startNode(directory?: string): Promise<BenchNode> {
 
 /** Runs `millrace dev` with these arguments and additional environment variables, and resolves when it is ready. */
 export async function startDev(args: readonly string[], env: NodeJS.ProcessEnv = {}): Promise<BenchNode> {
-  const main = fileURLToPath(new URL('../../../cli/src/main.js', import.meta.url))
+  const main = fileURLToPath(new URL('../../../../packages/cli/src/main.js', import.meta.url))
   const child = spawn(process.execPath, [main, 'dev', '--json', ...args], {
     env: { ...process.env, ...env },
     stdio: ['ignore', 'pipe', 'inherit'],

@@ -15,28 +15,23 @@ interface Kafkats {
   }
 }
 
-measure(async (load, { bootstrap, idempotent }) => {
+measure(async (load, { bootstrap }) => {
   const { KafkaClient } = (await load('@kafkats/client')) as Kafkats
   const client = new KafkaClient({ clientId: 'bench', brokers: [...bootstrap], logLevel: 'silent' })
-  const read = async (
-    topic: string,
-    onRecord: (bytes: number) => void,
-    target: { readonly groupId: string; readonly assignment?: readonly object[] },
-  ): Promise<void> => {
+  const readInGroup = async (topic: string, groupId: string, onRecord: (bytes: number) => void): Promise<void> => {
     await client.connect()
-    const { groupId, ...options } = target
     const consumer = client.consumer({ groupId, autoOffsetReset: 'earliest', maxRecords: 10_000 })
     const handle = async (messages: readonly Message[]): Promise<void> => {
       for (const { value } of messages) onRecord(value.length)
     }
-    await consumer.runBatch(topic, handle, { ...options, partitionConcurrency: 3 })
+    await consumer.runBatch(topic, handle, { partitionConcurrency: 3 })
   }
   return {
     producer: async (topic, aim) => {
       await client.connect()
       const producer = client.producer({
         acks: 'all',
-        idempotent,
+        idempotent: true,
         lingerMs: aim === 'latency' ? 0 : 5,
         maxBatchBytes: 65_536,
       })
@@ -49,10 +44,6 @@ measure(async (load, { bootstrap, idempotent }) => {
           ),
       }
     },
-    read: (topic, onRecord) => {
-      const assignment = [0, 1, 2].map((partition) => ({ topic, partition, offset: 0n }))
-      return read(topic, onRecord, { groupId: 'unused', assignment })
-    },
-    readInGroup: (topic, groupId, onRecord) => read(topic, onRecord, { groupId }),
+    readInGroup,
   }
 })

@@ -1,19 +1,17 @@
 import { execFile, spawn } from 'node:child_process'
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 
 export interface InstalledClient {
   readonly name: string
-  /** The name of the client's driver file in `clients/`, without the extension. */
+  /** The name of the client's driver file in `drivers/`, without the extension. */
   readonly driver: string
   readonly title: string
   readonly version: string
   /** A module that imports packages from the client's installation directory. */
   readonly module: string
-  readonly packages: number
-  readonly bytes: number
 }
 
 interface Source {
@@ -82,7 +80,6 @@ export async function install(name: string): Promise<InstalledClient> {
     title: source.title,
     version,
     module: pathToFileURL(module).href,
-    ...sizeOf(directory),
   }
 }
 
@@ -111,16 +108,4 @@ async function npmInstall(directory: string, spec: string, runsScripts: boolean)
   npm.stderr.on('data', (chunk: Buffer) => (said = (said + chunk.toString()).slice(-10_000)))
   const code = await new Promise((resolve, reject) => npm.once('error', reject).once('close', resolve))
   if (code !== 0) throw new Error(`npm could not install ${spec}: ${said.trim().split('\n').at(-1) ?? ''}`)
-}
-
-function sizeOf(directory: string): { readonly packages: number; readonly bytes: number } {
-  const modules = join(directory, 'node_modules')
-  const lock = JSON.parse(readFileSync(join(modules, '.package-lock.json'), 'utf8')) as { packages: object }
-  return { packages: Object.keys(lock.packages).length, bytes: directoryBytes(modules) }
-}
-
-function directoryBytes(directory: string): number {
-  return readdirSync(directory, { withFileTypes: true, recursive: true })
-    .filter((entry) => entry.isFile())
-    .reduce((sum, entry) => sum + statSync(join(entry.parentPath, entry.name)).size, 0)
 }

@@ -1,13 +1,13 @@
 import type kafkajs from 'kafkajs'
 import { measure } from './measure.ts'
 
-measure(async (load, { bootstrap, idempotent }) => {
+measure(async (load, { bootstrap }) => {
   const { Kafka, logLevel, Partitioners } = ((await load('kafkajs')) as { default: typeof kafkajs }).default
   const kafka = new Kafka({ brokers: [...bootstrap], logLevel: logLevel.NOTHING })
   return {
     producer: async (topic) => {
       const producer = kafka.producer({
-        idempotent,
+        idempotent: true,
         allowAutoTopicCreation: false,
         createPartitioner: Partitioners.DefaultPartitioner,
       })
@@ -17,7 +17,6 @@ measure(async (load, { bootstrap, idempotent }) => {
         sendMany: (values) => producer.send({ topic, acks: -1, messages: values.map((value) => ({ value })) }),
       }
     },
-    read: null,
     readInGroup: async (topic, groupId, onRecord) => {
       const consumer = kafka.consumer({ groupId })
       await consumer.connect()

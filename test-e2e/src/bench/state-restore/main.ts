@@ -1,22 +1,20 @@
-// Measures how long a worker takes to restore its state after losing its disk, with and without a snapshot.
-// `node packages/sdk/streams/bench/restore.ts --megabytes 100 --folder /tmp`
+// Measures how long a streams worker takes to restore its state after losing its disk, with and without a snapshot.
 import { randomBytes } from 'node:crypto'
 import { rmSync } from 'node:fs'
-import { mkdir, mkdtemp, readdir, rm, stat } from 'node:fs/promises'
+import { mkdtemp, readdir, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { parseArgs } from 'node:util'
 import { type Client, createClient } from '@millrace/client'
 import { type App, bytes, type RunOptions, type Stream, streams, type Worker } from '@millrace/streams'
-import { startNode } from '../../client/bench/node.ts'
+import { startNode } from '../../harness/cluster/dev-process.ts'
+import { benchmark } from '../../harness/report/benchmark.ts'
 
-const { values: given } = parseArgs({
-  options: { megabytes: { type: 'string', default: '100' }, folder: { type: 'string', default: tmpdir() } },
-})
+const bench = benchmark('npm run bench -- state-restore [--megabytes 100]', { megabytes: '100' })
+const { say } = bench
 const PARTITIONS = 4
 const VALUE_BYTES = 1000
-const RECORDS = Math.ceil((Number(given.megabytes) * 1e6) / VALUE_BYTES)
+const RECORDS = Math.ceil((bench.whole('megabytes', 1) * 1e6) / VALUE_BYTES)
 /**
  * The number of records that a worker processes in each of two phases: at the start, and after the snapshot. The
  * benchmark writes all other records directly to the changelog.
@@ -34,12 +32,6 @@ function latest(): App {
   const values = app.stream('values', { value: bytes }) as Stream<string, Uint8Array>
   values.toTable('by-key')
   return app
-}
-
-const startedAt = performance.now()
-
-function say(text: string): void {
-  process.stdout.write(`${((performance.now() - startedAt) / 1000).toFixed().padStart(4)} s  ${text}\n`)
 }
 
 const keyOf = (number: number): string => `key ${number}`
@@ -143,13 +135,13 @@ async function measure(directory: string, bootstrap: string): Promise<void> {
   const megabytes = (await sizeOf(stateDir)) / 1e6
   await rm(stateDir, { recursive: true })
   const short = await runWorker({ ...options, snapshots }, check)
-  say(`${megabytes.toFixed()} MB of state in ${PARTITIONS} tasks are back after the loss of the disk:`)
-  say(`with the whole changelog after ${whole.toFixed(1)} s`)
-  say(`with a snapshot and the last 1 % of the changelog after ${short.toFixed(1)} s`)
+  say(`${megabytes.toFixed()} MB of state in ${PARTITIONS} tasks are back after the loss of the disk`)
+  const add = bench.record('state-restore', 'Restored from')
+  add('A snapshot and the last 1% of the changelog', 'Time', short, 's')
+  add('The whole changelog', 'Time', whole, 's')
 }
 
-await mkdir(given.folder, { recursive: true })
-const directory = await mkdtemp(join(given.folder, 'millrace-restore-'))
+const directory = await mkdtemp(join(tmpdir(), 'millrace-restore-'))
 const node = await startNode(join(directory, 'broker'))
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1))
 process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
@@ -158,3 +150,4 @@ try {
 } finally {
   await node.stop()
 }
+await bench.finish()

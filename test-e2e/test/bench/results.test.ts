@@ -1,0 +1,60 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { VERSION } from '@millrace/base'
+import { beforeEach, describe, expect, it } from 'vitest'
+import { withResults } from '../../../scripts/references/benchmarks.ts'
+import { publish } from '../../src/harness/report/benchmark.ts'
+import type { Result } from '../../src/harness/report/result.ts'
+import { median, percentile } from '../../src/harness/report/statistics.ts'
+
+function comparison(row: string, rounds = 3): Result {
+  const figures = [
+    { row, column: 'Millrace', unit: 's', value: 2.123, rounds: 3, spread: [2, 3] },
+    { row, column: 'Kafka', unit: 's', value: 15, rounds },
+  ] as const
+  return { version: VERSION, commit: 'abc', machine: 'a laptop', others: ['Kafka 4'], heading: 'Measure', figures }
+}
+
+describe('published results', () => {
+  let directory: string
+  const shown = (name: string): string => withResults(`<!--results:${name}-->\n<!--/results-->`, directory)
+  const write = (name: string, result: Result): void =>
+    writeFileSync(join(directory, `${name}.json`), JSON.stringify(result))
+  beforeEach(() => {
+    directory = mkdtempSync(join(tmpdir(), 'millrace-results-'))
+    return () => rmSync(directory, { recursive: true })
+  })
+
+  it('shows a figure with its spread and its origin', () => {
+    publish('kafka-footprint', comparison('Startup'), directory)
+    expect(shown('headline')).toContain('| Startup | 2.12 s (2–3) | 15 s |')
+    expect(shown('headline')).toContain(`Millrace ${VERSION} (abc), Kafka 4; a laptop. Medians of 3 rounds`)
+  })
+
+  it('neither publishes nor shows a comparison with two rounds of one side', () => {
+    expect(publish('a', comparison('Startup', 2), directory)).toEqual(['"Startup" has fewer than 3 rounds of Kafka'])
+    expect(shown('a')).toContain('not been measured')
+    write('a', comparison('Startup', 2))
+    expect(() => shown('a')).toThrow('fewer than 3 rounds')
+  })
+
+  it('refuses a comparison or a headline from another release, and labels other old figures', () => {
+    const old = { ...comparison('Startup'), version: '0.1', commit: null }
+    write('a', old)
+    for (const name of ['kafka-footprint', 'b']) write(name, { ...old, others: [] })
+    for (const name of ['a', 'headline']) expect(() => shown(name)).toThrow('it measures Millrace 0.1')
+    expect(shown('b')).toContain('*Millrace 0.1; a laptop.')
+  })
+
+  it('keeps the rows of an earlier run only for the same commit', () => {
+    for (const row of ['First', 'Second']) publish('a', comparison(row), directory)
+    expect(shown('a')).toMatch(/First.*Second/s)
+    publish('a', { ...comparison('Second'), commit: 'def' }, directory)
+    expect(shown('a')).not.toContain('First')
+  })
+})
+
+it('takes percentiles by nearest rank', () => {
+  expect([median([10, 9, 100]), percentile([10, 9, 100], 99), median([])]).toEqual([10, 100, NaN])
+})
