@@ -1,21 +1,20 @@
 import { type ChildProcess, execFile, fork } from 'node:child_process'
 import { once } from 'node:events'
-import { appendFileSync, cpSync, existsSync, globSync, mkdirSync, writeFileSync } from 'node:fs'
+import { appendFileSync, cpSync, existsSync, globSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { createCa } from '@millrace/certificates'
 import { type Client, createClient } from '@millrace/client'
-import { freePorts } from '../../../../../packages/node/testing/src/ports.ts'
 import type { NodeProgram } from '../../../harness/cluster/node-program.ts'
 import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../../harness/cluster/process-cluster.ts'
-import { type DiskModel, mountModelDisk } from './model-disk.ts'
+import { mountModelDisk } from './model-disk.ts'
 import type { ProducerCommand } from './small-producer.ts'
 
 export const RECORD_BYTES = 1000
 /** The time limit for each step of a competing workload. */
-export const TIMEOUT_MS = 300_000
-/** The disk space needed: the topic, its compacted copy, the journal and the reserve that a node keeps free. */
-const DISK = { perTopicByte: 1.3, extraMebibytes: 1000 }
+const TIMEOUT_MS = 120_000
+/** The disk space for the journal, the small producer's topics and the reserve that a node keeps free. */
+const EXTRA_MEBIBYTES = 1000
 const LINES = [
   ...FEW_INTERNAL_PARTITIONS,
   'offsets.topic.replication.factor=1',
@@ -26,36 +25,35 @@ const LINES = [
 
 const run = promisify(execFile)
 
-/**
- * Additions to the test cluster that only some workloads need. `console` and `bucket` (for restore points) do not apply
- * to Kafka.
- */
-export type Feature = 'second node' | 'console' | 'bucket'
+export interface Shape {
+  readonly partitions: number
+  readonly records: number
+}
 
 export interface SiteOptions {
   readonly program: NodeProgram
   readonly lines: readonly string[]
-  readonly disk: DiskModel
-  readonly features: ReadonlySet<Feature | undefined>
+  /** The arguments of model-disk.sh after the size. */
+  readonly disk: readonly string[]
+  readonly nodes: number
+  /** The records of the largest topic, and the number of such topics that are kept. */
   readonly records: number
+  readonly topics: number
 }
 
 /** One system running on simulated disks, with the measured producer. Node 1 leads all topics. */
 export class Site {
-  readonly ca = createCa({ name: 'Benchmark' })
   readonly client: Client
-  readonly tlsPort: number
-  readonly consolePort: number
   private readonly cluster: ProcessCluster
   private readonly producer: ChildProcess
   private readonly producerEnded = new AbortController()
   private readonly directories: string[] = []
   private readonly input: string
+  private readonly filled = new Map<string, string>()
+  private topics = 0
 
-  private constructor(cluster: ProcessCluster, [tlsPort = 0, consolePort = 0]: readonly number[]) {
+  private constructor(cluster: ProcessCluster) {
     this.cluster = cluster
-    this.tlsPort = tlsPort
-    this.consolePort = consolePort
     this.input = join(cluster.directory, 'records')
     this.client = createClient({ bootstrap: cluster.bootstrap })
     this.producer = fork(join(import.meta.dirname, 'small-producer.ts'), cluster.bootstrap)
@@ -64,26 +62,24 @@ export class Site {
 
   /** Starts the system under test. Disposing of `cleanup` tears the system down, even if startup failed partway. */
   static async start(options: SiteOptions, cleanup: AsyncDisposableStack): Promise<Site> {
-    const { program, lines, disk, features, records } = options
+    const { program, lines, disk, nodes, records, topics } = options
     const disks = cleanup.use(new AsyncDisposableStack())
-    const cluster = await ProcessCluster.prepare(features.has('second node') ? 2 : 1, [...LINES, ...lines], program)
+    const cluster = await ProcessCluster.prepare(nodes, [...LINES, ...lines], program)
     cleanup.defer(() => cluster.stop())
-    const site = new Site(cluster, await freePorts(2))
+    const site = new Site(cluster)
     cleanup.defer(() => site.client.close({ timeoutMs: 0 }))
     cleanup.defer(() => void site.producer.kill())
     for (const { data, configFile } of cluster.nodes) {
-      const mebibytes = (records * RECORD_BYTES * DISK.perTopicByte) / 2 ** 20 + DISK.extraMebibytes
-      const directory = join(disks.use(await mountModelDisk(disk, mebibytes)).directory, 'data')
+      const bytes = records * RECORD_BYTES * (1.3 + (site.directories.length === 0 ? topics : 0))
+      const mounted = disks.use(await mountModelDisk([`${Math.ceil(bytes / 2 ** 20) + EXTRA_MEBIBYTES}`, ...disk]))
+      const directory = join(mounted.directory, 'data')
       // Kafka's log directory is already formatted, so copy it to the simulated disk.
       if (existsSync(data)) cpSync(data, directory, { recursive: true })
-      appendFileSync(configFile, `log.dirs=${directory}\n${features.has('bucket') ? site.bucketLines() : ''}`)
+      appendFileSync(configFile, `log.dirs=${directory}\n`)
       site.directories.push(directory)
     }
-    appendFileSync(cluster.node(1).configFile, site.tlsLines())
-    if (features.has('console'))
-      appendFileSync(cluster.node(1).configFile, `console.listener=127.0.0.1:${site.consolePort}\n`)
     writeRecords(site.input, records)
-    await cluster.startAll()
+    await Promise.all([cluster.startAll(), run('sync', [site.input])])
     return site
   }
 
@@ -95,10 +91,31 @@ export class Site {
     return latenciesMs
   }
 
-  /** Runs kcat on the one partition of a topic, and returns its output. */
-  async kcat(topic: string, ...args: readonly string[]): Promise<string> {
-    const all = ['-q', '-b', this.cluster.bootstrap.join(), '-t', topic, '-p', '0', ...args]
-    return (await run('kcat', all, { timeout: TIMEOUT_MS, killSignal: 'SIGKILL', maxBuffer: Infinity })).stdout
+  async createTopic({ partitions }: Shape): Promise<string> {
+    const name = `bulk${++this.topics}`
+    await this.client.admin.createTopic({ name, assignments: Array.from({ length: partitions }, () => [1]) })
+    await until(`the creation of ${name}`, () => this.segments(name).length === partitions)
+    return name
+  }
+
+  async deleteTopic(topic: string): Promise<void> {
+    await this.client.admin.deleteTopic(topic)
+    await until(`the deletion of ${topic}`, () => this.segments(topic).length === 0)
+  }
+
+  /** Returns a topic that is not in the page cache. Each shape is filled only once. */
+  async uncachedTopic(shape: Shape): Promise<string> {
+    const key = JSON.stringify(shape)
+    const topic = this.filled.get(key) ?? (await this.createTopic(shape))
+    if (!this.filled.has(key)) await this.load(topic, shape.records)
+    this.filled.set(key, topic)
+    await this.evict(topic)
+    return topic
+  }
+
+  async kcat(topic: string, ...args: readonly string[]): Promise<void> {
+    const all = ['-q', '-b', this.cluster.bootstrap.join(), '-t', topic, ...args]
+    await run('kcat', all, { timeout: TIMEOUT_MS, killSignal: 'SIGKILL' })
   }
 
   async load(topic: string, records: number): Promise<void> {
@@ -107,7 +124,7 @@ export class Site {
 
   /** Flushes all dirty pages, so that one workload's writeback does not affect the next. */
   async sync(): Promise<void> {
-    await run('sync', ['--file-system', this.input, ...this.directories])
+    await run('sync', ['--file-system', ...this.directories])
   }
 
   /** Drops the segments of a topic from the page cache. */
@@ -119,31 +136,13 @@ export class Site {
   }
 
   segments(topic: string): readonly string[] {
-    return globSync(this.directories.map((directory) => join(directory, `${topic}-0*`, '*.log')))
+    return globSync(this.directories.map((directory) => join(directory, `${topic}-*`, '*.log')))
   }
+}
 
-  private bucketLines(): string {
-    const bucket = join(this.cluster.directory, 'bucket')
-    mkdirSync(bucket, { recursive: true })
-    return `remote.log.storage.url=file://${bucket}\nlog.backup.enable=false\nbackup.interval.ms=86400000\n`
-  }
-
-  private tlsLines(): string {
-    const { port, peerPort } = this.cluster.node(1)
-    const { key, certificate } = this.ca.issue({ name: 'node', hosts: ['127.0.0.1'] })
-    const keystore = join(this.cluster.directory, 'node.pem')
-    writeFileSync(keystore, key + certificate)
-    const clients = `PLAINTEXT://127.0.0.1:${port},SSL://127.0.0.1:${this.tlsPort}`
-    return [
-      `listeners=${clients},CONTROLLER://127.0.0.1:${peerPort}`,
-      `advertised.listeners=${clients}`,
-      'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT',
-      'ssl.keystore.type=PEM',
-      `ssl.keystore.location=${keystore}`,
-      'ssl.client.auth=none',
-      '',
-    ].join('\n')
-  }
+export async function until(what: string, isDone: () => boolean | Promise<boolean>): Promise<void> {
+  for (const endMs = performance.now() + TIMEOUT_MS; !(await isDone()); await sleep(100))
+    if (performance.now() > endMs) throw new Error(`${what} did not finish within ${TIMEOUT_MS / 1000} s`)
 }
 
 /** Writes kcat input lines with a key and a JSON value. Every tenth record repeats the previous key. */
