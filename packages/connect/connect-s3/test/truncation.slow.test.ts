@@ -1,5 +1,6 @@
 // Tests new records that reuse offsets the sink has already seen. This happens after an unclean leader election, when
 // the worker resumes at the point where the log was truncated.
+import { RESTORE_GAP } from '@millrace/base'
 import { runSink } from '@millrace/connect'
 import { expect, it } from 'vitest'
 import { s3Sink } from '../src/index.ts'
@@ -66,4 +67,67 @@ it.each([
   for (const offset of [0, 1, 2, 0]) await store(offset, 2)
   expect(keys.map((key) => server.text(key))).toEqual(before)
   expect(server.keys).toHaveLength(6)
+})
+
+const SINGLE = { 'format.class': 'JsonFormat', 'flush.size': '1' }
+
+function written(leaderEpoch: number, offset: number, more: object = {}) {
+  return { topic: 'orders', offset, leaderEpoch, value: { schema: null, value: `${leaderEpoch}:${offset}` }, ...more }
+}
+
+function contents(server: S3Server): readonly string[] {
+  return server.keys.flatMap((key) => server.text(key).match(/\d+:\d+/g) ?? []).toSorted()
+}
+
+it.each([0, 1])('keeps what unclean elections have lost, across tasks and rewinds (%i restores)', async (restores) => {
+  await using server = await S3Server.start()
+  const reuse = { reusesOffset: true }
+  const lost = [written(0, 0), written(0, 1), written(0, 2), written(1, 1, reuse), written(2, 2)]
+  const kept = [written(0, 0), written(1, 1), written(3, 2)]
+  for (const record of [...lost, written(3, 2, reuse), written(3, 2, reuse), ...kept]) {
+    const topics = { orders: { id: 'a', partitions: 1, restores } }
+    await using run = await runSink(s3Sink, { ...server.config, ...SINGLE }, { topics })
+    await run.put([record])
+  }
+  expect(contents(server)).toEqual(['0:0', '0:1', '0:2', '1:1', '2:2', '3:2'])
+})
+
+it('publishes one uncommitted object at most after a truncation, also without permission to list', async () => {
+  await using server = await S3Server.start()
+  server.intercept = (method) => (method === 'GET' ? 403 : null)
+  {
+    await using run = await runSink(s3Sink, { ...server.config, ...SINGLE })
+    await run.put([0, 1, 2].map((offset) => written(0, offset)))
+    await expect.poll(async () => (await run.flush())[0]?.offset).toBe(3)
+    await run.put([0, 1, 2].map((offset) => written(1, offset, { reusesOffset: true })))
+  }
+  expect(contents(server)).toEqual(['0:0', '0:1', '0:2', '1:0'])
+})
+
+it('continues if its memory fills up in the batch with a truncation', async () => {
+  await using server = await S3Server.start()
+  await using run = await runSink(s3Sink, { ...server.config, ...SINGLE }, { bufferBytes: 10_000 })
+  for (const epoch of [0, 1]) {
+    let isTaken = false
+    const records = [0, 1, 2, 3, 4].map((offset) => written(epoch, offset, { reusesOffset: epoch > 0 }))
+    void run.put(records).then(() => (isTaken = true))
+    await expect.poll(() => run.flush().then(() => isTaken && contents(server).length)).toBe(5 + 5 * epoch)
+  }
+})
+
+it.each([
+  ['precedes the restore', 0, -1, 4],
+  ['is newer than the object at its offset', RESTORE_GAP, 1, 4],
+  ['may be in the object at its offset', RESTORE_GAP, -1, 2],
+])('decides about objects of version 0.2 by a first record that %s', async (_, epoch, hours, objects) => {
+  await using server = await S3Server.start()
+  for (const offset of [1, 2])
+    server.put(`topics/orders/partition=0/orders+0+000000000${offset}.json`, '0:0', { 'x-amz-meta-topic-id': 'a' })
+  const first = written(epoch, 1, { timestamp: Date.now() + hours * 3_600_000 })
+  for (const record of [first, first, written(RESTORE_GAP, 2)]) {
+    const topics = { orders: { id: 'a', partitions: 1, restores: 1 } }
+    await using run = await runSink(s3Sink, { ...server.config, ...SINGLE }, { topics })
+    await run.put([record])
+  }
+  expect(contents(server)).toHaveLength(objects)
 })

@@ -1,7 +1,18 @@
-import { HeadObjectCommand, paginateListObjectsV2, type S3Client } from '@aws-sdk/client-s3'
+import { HeadObjectCommand, paginateListObjectsV2 } from '@aws-sdk/client-s3'
+import { RESTORE_GAP, UNDELETE_GAP } from '@millrace/base'
 import type { Logger, SinkRecord, TopicDescription } from '@millrace/connect'
 import { isRetriable, isUnauthenticated, isUnsupported, describeError, type S3Error } from '@millrace/s3'
 import { topicIdMark, parseObjectName, namePrefix, RESTORES, TOPIC_ID } from '../object-names.ts'
+import {
+  type BucketDeps,
+  nextReleasedObjectMs,
+  readMarkers,
+  type Reuse,
+  reuseEpoch,
+  topicDirectory,
+  toReuse,
+  writeMarker,
+} from './reused-offsets.ts'
 import type { SinkConfig } from './sink-config.ts'
 
 /** Identifies a topic's objects, which may share a directory with those of an earlier topic of the same name. */
@@ -11,17 +22,20 @@ export interface Archive {
   readonly restores: string
   /** The name suffix that distinguishes a recreated or restored topic's objects. Empty for the original topic. */
   readonly mark: string
+  /** Where the partition has reused offsets. Each of these changes the suffix. */
+  readonly reuses: readonly Reuse[]
 }
 
-export interface ArchiveDeps {
-  readonly client: S3Client
-  readonly config: SinkConfig
+export interface ArchiveDeps extends BucketDeps {
   readonly log: Logger
   /** Whether to fail if the objects of an earlier topic cannot be searched. */
   readonly isStrict: boolean
   /** The task's results of `needsRestoreMark`, which the partitions of a topic share. */
-  readonly searches: Map<string, Promise<boolean>>
+  readonly searches: Map<string, Promise<boolean | null>>
 }
+
+/** How far the clock of a producer may be ahead of S3's. */
+const CLOCK_SKEW_MS = 60_000
 
 /** A partition's first record, and the directory in which the task stores it. */
 interface Start {
@@ -41,23 +55,57 @@ export async function findArchive(
   // A restored or undeleted topic reuses the offsets of lost records, whose objects may be their last copy.
   const isRestored = restores > 0 || undeletes > 0
   const counts = `${restores} ${undeletes}`
-  const archive = { topicId, restores: counts, mark: isRestored ? topicIdMark(`${topicId} ${counts}`) : '' }
-  const key = `${start.record.topic} ${topicId} ${counts}`
+  const { record } = start
+  const reuses = await readMarkers(topicId, record, deps).catch((error: unknown) => {
+    // The search below reports missing permissions. A sink that routes its topic may only lack them for the markers.
+    if (!isDeniedOrUnsupported(error as S3Error)) warnOrThrow(error, record, deps)
+    return []
+  })
+  const archive = { topicId, restores: counts, reuses, mark: isRestored ? topicIdMark(`${topicId} ${counts}`) : '' }
+  const key = `${record.topic} ${topicId} ${counts}`
   try {
     if (isRestored && !deps.searches.has(key)) deps.searches.set(key, needsRestoreMark(archive, start, deps))
-    if ((await deps.searches.get(key)) === true) return archive
-    return { ...archive, mark: await findMark(topicId, start, deps) }
+    const needsMark = await deps.searches.get(key)
+    if (needsMark === true) return archive
+    archive.mark = await findMark(topicId, start, deps)
+    if (!isRestored || reuseEpoch(reuses, record) >= 0) return archive
+    // Objects of version 0.2 do not count restores. One that lies ahead may have lost records if it is older than this
+    // record, or if the sink has not yet read past the restore.
+    const aheadMs = await nextReleasedObjectMs(record, { ...start, mark: archive.mark }, deps)
+    const isBehind =
+      needsMark === null && (record.leaderEpoch ?? Infinity) < restores * RESTORE_GAP + undeletes * UNDELETE_GAP
+    if (aheadMs === null || (!isBehind && record.timestamp < aheadMs + CLOCK_SKEW_MS)) return archive
   } catch (error) {
     deps.searches.delete(key)
-    if (isRetriable(error))
-      throw Object.assign(new Error(`S3 cannot be reached: ${describeError(error)}`), { retriable: true })
-    if (!isDeniedOrUnsupported(error as S3Error))
-      throw new Error(`S3 rejected a request: ${describeError(error)}`, { cause: error })
-    const fix = 'the sink needs s3:ListBucket and s3:GetObject to keep the objects of a recreated topic'
-    if (deps.isStrict) throw new Error(`S3 rejected a request: ${describeError(error)}; ${fix}`, { cause: error })
-    deps.log.warn({ topic: start.record.source.topic, error, fix }, 'cannot check for objects of an earlier topic')
+    warnOrThrow(error, record, deps)
     return archive
   }
+  return withReuse(archive, record, deps)
+}
+
+/** Changes the suffix from a record on, unless its leader epoch has already done so. */
+export async function withReuse(archive: Archive, record: SinkRecord, deps: ArchiveDeps): Promise<Archive> {
+  const reuse = toReuse(record)
+  if (reuseEpoch(archive.reuses, record) === reuse.epoch) return archive
+  await writeMarker(archive.topicId, record, deps).catch((error: unknown) => warnOrThrow(error, record, deps))
+  return { ...archive, reuses: [...archive.reuses, reuse] }
+}
+
+/** Returns the name suffix of an object that starts with this record. */
+export function objectMark({ topicId, restores, mark, reuses }: Archive, record: SinkRecord): string {
+  const epoch = reuseEpoch(reuses, record)
+  return epoch < 0 ? mark : topicIdMark(`${topicId} ${restores} ${epoch}`)
+}
+
+function warnOrThrow(error: unknown, { source }: SinkRecord, { isStrict, log }: ArchiveDeps): void {
+  if (isRetriable(error))
+    throw Object.assign(new Error(`S3 cannot be reached: ${describeError(error)}`), { retriable: true })
+  if (!isDeniedOrUnsupported(error as S3Error))
+    throw new Error(`S3 rejected a request: ${describeError(error)}`, { cause: error })
+  const fix =
+    "the sink needs s3:ListBucket and s3:GetObject, and s3:PutObject in the topic's directory, to keep the objects of a recreated or truncated topic"
+  if (isStrict) throw new Error(`S3 rejected a request: ${describeError(error)}; ${fix}`, { cause: error })
+  log.warn({ topic: source.topic, error, fix }, 'cannot check for objects of an earlier topic')
 }
 
 /**
@@ -73,16 +121,21 @@ function isDeniedOrUnsupported(error: S3Error): boolean {
  * objects in other subdirectories. That listing starts with the oldest subdirectories.
  */
 function searchPrefixes({ record: { source, topic }, directory }: Start, config: SinkConfig): readonly string[] {
-  const { 'topics.dir': root, 'directory.delim': slash, 'file.delim': plus } = config
-  const inTopic = (root === '' ? '' : root + slash) + topic + slash
+  const { 'directory.delim': slash, 'file.delim': plus } = config
+  const inTopic = topicDirectory(topic, config)
   return [inTopic + directory + slash + namePrefix(source, plus), inTopic]
 }
 
 /**
  * Whether an object shows that the topic's last restore or undelete came after the upgrade to 0.3. An earlier one adds
- * no suffix, because version 0.2 has stored the records after it without one, and they must be overwritten.
+ * no suffix, because version 0.2 has stored the records after it without one, and they must be overwritten. Resolves
+ * with null if no object tells.
  */
-async function needsRestoreMark(archive: Archive, start: Start, { client, config }: ArchiveDeps): Promise<boolean> {
+async function needsRestoreMark(
+  archive: Archive,
+  start: Start,
+  { client, config }: ArchiveDeps,
+): Promise<boolean | null> {
   const { 's3.bucket.name': Bucket } = config
   for (const Prefix of searchPrefixes(start, config))
     for await (const { Contents = [] } of paginateListObjectsV2({ client }, { Bucket, Prefix })) {
@@ -93,13 +146,15 @@ async function needsRestoreMark(archive: Archive, start: Start, { client, config
       if (found.some(({ mark }) => mark === archive.mark)) return true
       // Each suffix may belong to another topic of this name. Its newest object is the likeliest to have the entry.
       const newest = new Map(found.toSorted((a, b) => a.ms - b.ms).map(({ mark, Key }) => [mark, Key]))
-      for (const Key of newest.values()) {
+      for (const [mark, Key] of newest) {
         const { Metadata = {} } = await client.send(new HeadObjectCommand({ Bucket, Key }))
-        if (Metadata[TOPIC_ID] === archive.topicId && RESTORES in Metadata)
-          return Metadata[RESTORES] !== archive.restores
+        if (Metadata[TOPIC_ID] !== archive.topicId || !(RESTORES in Metadata)) continue
+        if (Metadata[RESTORES] !== archive.restores) return true
+        // Any other suffix is that of a reuse, which hides whether the restore has one.
+        if (mark === '' || mark === topicIdMark(archive.topicId)) return false
       }
     }
-  return false
+  return null
 }
 
 async function findMark(topicId: string, start: Start, { client, config }: ArchiveDeps): Promise<string> {

@@ -1,7 +1,7 @@
 import { type Data, isTombstone, type Schema, type SinkRecord, type TopicPartition } from '@millrace/connect'
 import { type Format, storedNull } from '../formats/format.ts'
 import { objectName } from '../object-names.ts'
-import type { Archive } from './archive.ts'
+import { type Archive, objectMark } from './archive.ts'
 import type { SinkConfig } from './sink-config.ts'
 import { ObjectWriter, type ObjectSettings } from './object-writer.ts'
 import type { Directory, Partitioner, TimestampExtractor } from './partitioner.ts'
@@ -153,6 +153,7 @@ export class PartitionFiles {
     if (!this.isCommitted) return false
     this.next = offset
     this.storedUpTo = offset
+    this.committedUpTo = 0
     this.lastEnd = 0
     // The topic may have been undeleted, which changes the names of its objects.
     this.archive = null
@@ -248,12 +249,14 @@ export class PartitionFiles {
   private begin(
     open: Generation,
     path: string,
-    { parts, record: { topic, offset } }: { readonly parts: readonly WrittenPart[]; readonly record: SinkRecord },
+    { parts, record }: { readonly parts: readonly WrittenPart[]; readonly record: SinkRecord },
   ): RecordObjects {
     const { config, uploads, objects: settings } = this.deps
     const { 'topics.dir': root, 'directory.delim': slash, 'file.delim': plus } = config
+    const { topic, offset } = record
+    const { topicId = '', restores = '' } = this.archive ?? {}
+    const mark = this.archive === null ? '' : objectMark(this.archive, record)
     // Use the topic name from before the transformations, because they may route several topics to one directory.
-    const { topicId, restores, mark } = this.archive ?? { topicId: '', restores: '', mark: '' }
     const width = config['filename.offset.zero.pad.width']
     const name = objectName({ ...this.source, offset, mark }, { plus, width })
     const directory = [...(root === '' ? [] : [root]), topic, path].join(slash)

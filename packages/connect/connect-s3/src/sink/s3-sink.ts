@@ -15,7 +15,7 @@ import {
 import { isRetriable, MIN_PART_BYTES, describeError, abortUpload, incompleteUploads } from '@millrace/s3'
 import { bucketProblems, s3Client } from '../connection.ts'
 import { formatLocation } from '../object-names.ts'
-import { findArchive } from './archive.ts'
+import { type ArchiveDeps, findArchive, withReuse } from './archive.ts'
 import { isCopy } from './copies.ts'
 import { createFormat, SINK_CONFIG, type SinkConfig } from './sink-config.ts'
 import { type FilesDeps, PartitionFiles } from './partition-files.ts'
@@ -69,7 +69,7 @@ class S3SinkTask implements SinkTask<SinkConfig> {
    * truncation.
    */
   private taken = new WeakSet<SinkRecord>()
-  private readonly searches = new Map<string, Promise<boolean>>()
+  private archiveDeps!: ArchiveDeps
 
   start(context: SinkContext<SinkConfig>): void {
     const { config } = context
@@ -97,6 +97,9 @@ class S3SinkTask implements SinkTask<SinkConfig> {
       objects: objectSettings(context),
       stored: () => context.requestCommit(),
     }
+    const { creation } = this.deps.objects
+    const isStrict = hasStrictGuards(context.properties)
+    this.archiveDeps = { client, config, creation, log: context.log, isStrict, searches: new Map() }
     context.status(`writing to ${location}`)
   }
 
@@ -125,9 +128,10 @@ class S3SinkTask implements SinkTask<SinkConfig> {
     for (const record of records) {
       const files = this.files.get(record.source)
       if (files === undefined || this.taken.has(record)) continue
-      if (record.offset < files.next) this.rewind(record, files)
+      if (record.offset < files.next) await this.rewind(record, files)
       if (!this.isCopy(record)) {
         if (files.archive === null) await this.find(record, files)
+        if (record.reusesOffset === true) await this.noteReuse(record, files)
         const problem = this.add(record, files)
         if (problem !== null) await this.context.reject(record, problem)
       }
@@ -174,10 +178,17 @@ class S3SinkTask implements SinkTask<SinkConfig> {
   }
 
   /** Handles a log truncation, after which new records reuse offsets that the sink has already seen. */
-  private rewind({ source, offset }: SinkRecord, files: PartitionFiles): void {
+  private async rewind(record: SinkRecord, files: PartitionFiles): Promise<void> {
+    const { source, offset } = record
+    // The marker comes first, because the commit that follows hides the truncation from the next task.
+    if (record.reusesOffset === true) await this.noteReuse(record, files)
     const fields = { ...source, from: files.next, to: offset }
     if (!files.rewind(offset)) throw retriable('the partition was truncated, and its older records are being stored')
     this.context.log.warn(fields, 'partition was truncated: objects may have records that the topic has lost')
+  }
+
+  private async noteReuse(record: SinkRecord, files: PartitionFiles): Promise<void> {
+    if (files.archive !== null) files.archive = await withReuse(files.archive, record, this.archiveDeps)
   }
 
   /** Whether the S3 source restored this record from this sink's directory. Storing it again would create a loop. */
@@ -214,10 +225,8 @@ class S3SinkTask implements SinkTask<SinkConfig> {
     } catch {
       return
     }
-    const { config, log, properties } = this.context
-    const deps = { client: this.client as S3Client, config, log, isStrict: hasStrictGuards(properties) }
     const topic = await this.context.topic(record.source.topic)
-    files.archive = await findArchive(topic, { record, directory }, { ...deps, searches: this.searches })
+    files.archive = await findArchive(topic, { record, directory }, this.archiveDeps)
   }
 
   /**

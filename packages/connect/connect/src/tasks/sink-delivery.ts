@@ -91,6 +91,7 @@ export class SinkDelivery<Config> {
     let hasFailed = false
     const failed = (error: Error, backoffMs: number): void => {
       hasFailed = true
+      this.forgetTruncatedCommits(items)
       this.context.status(`waiting ${Math.ceil(backoffMs / 1000)} s after an error: ${error.message}`)
     }
     const attempt = async (): Promise<void> => {
@@ -187,6 +188,18 @@ export class SinkDelivery<Config> {
       if (error instanceof LateError) return []
       throw error
     })
+  }
+
+  /**
+   * A `put` that fails after a truncation may wait for the commit of an offset that was committed before, for the lost
+   * records. That offset must be committed again.
+   */
+  private forgetTruncatedCommits(items: readonly SinkItem[]): void {
+    for (const [source, own] of Map.groupBy(items, (item) => item.source)) {
+      const progress = this.partitions.get(partitionKey(source))
+      if (progress?.source === source && own.some(({ next }, at) => next <= (own[at - 1] ?? progress).next))
+        progress.committed = 0
+    }
   }
 
   private taken({ record, source, next }: SinkItem): void {
