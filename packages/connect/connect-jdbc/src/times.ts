@@ -46,15 +46,18 @@ export function isRounded({ ms }: Instant): boolean {
 }
 
 /** Caches the most recently formatted date. Most times in a batch are from the same day, and `toISOString` is slow. */
-const lastDay = { days: Number.NaN, text: '' }
+const lastDay = { days: Number.NaN, date: '', era: '' }
 
 /** Formats an instant as a local time in `zone`, such as `2024-02-12 10:11:12.123456`. */
 export function dateTimeText({ ms, nanos }: Instant, zone = 'UTC'): string {
   if (Math.abs(ms) >= INFINITY_MS) return ms > 0 ? 'infinity' : '-infinity'
   const local = ms + offsetMs(zone, ms)
   const days = Math.floor(local / DAY_MS)
-  if (days !== lastDay.days) Object.assign(lastDay, { days, text: dateText(days) })
-  const [date, era = ''] = lastDay.text.split(' ')
+  if (days !== lastDay.days) {
+    const [date, era = ''] = dateText(days).split(' ')
+    Object.assign(lastDay, { days, date, era })
+  }
+  const { date, era } = lastDay
   return `${date} ${clockText(local - days * DAY_MS, nanos)}${era && ` ${era}`}`
 }
 
