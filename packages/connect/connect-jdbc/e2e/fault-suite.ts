@@ -35,6 +35,14 @@ export function describeFaults(database: TestDatabase, name: 'postgres' | 'mysql
       expect(await outcome('broken')).toEqual({ fails: true, skipped: 0 })
     })
 
+    it.each([
+      ['recursing', 'INSERT INTO recursing (id) VALUES (new.id + 10)'],
+      ['ambiguous', `${isPostgres ? '' : 'SET'} new.n = (SELECT 1 UNION SELECT 2)`],
+    ])('is not proved by a trigger that is %s', async (table, body) => {
+      await createWithTrigger(table, body)
+      expect(await outcome(table)).toEqual({ fails: true, skipped: 0 })
+    })
+
     it('is not proved by a sequence that has no more values', async () => {
       const serial = isPostgres ? 'GENERATED ALWAYS AS IDENTITY (START 32767)' : 'AUTO_INCREMENT'
       await database.query(

@@ -9,6 +9,16 @@ import { useServer } from './servers.ts'
 describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
   const database = useServer('postgres', 'CREATE EXTENSION citext')
 
+  it('skips no record because a sequence has outgrown its column', async () => {
+    await database.query('CREATE SEQUENCE wide_ids START 2147483648')
+    await database.query("CREATE TABLE narrow_ids (id integer DEFAULT nextval('wide_ids'), n integer)")
+    await using run = await runSink(jdbcSink, { 'connection.url': database.url })
+    const put = (value: object) => run.put([{ topic: 'narrow_ids', value: { schema: null, value } }])
+    await put({ id: 1, n: 2 ** 31 })
+    await expect(put({ n: 1 })).rejects.toThrow('out of range')
+    expect(run.rejected).toHaveLength(1)
+  })
+
   it('fails at a row that it cannot convert, or skips only that row', async () => {
     await database.query('CREATE TABLE unconvertible (id INTEGER PRIMARY KEY, amount NUMERIC(10))')
     await database.query(`INSERT INTO unconvertible VALUES (1, 1), (2, 'NaN'), (3, 3)`)

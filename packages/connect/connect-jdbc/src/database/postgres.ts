@@ -20,10 +20,11 @@ import {
   type TableName,
   tableSql,
   type WiderType,
+  SetupError,
   withoutRows,
   type Write,
 } from './database.ts'
-import { classifyError } from './postgres-errors.ts'
+import { classifyError, isTriggerBug } from './postgres-errors.ts'
 import { type OpenTransactions, POSTGRES_TRANSACTIONS } from './open-transactions.ts'
 import {
   toColumnArrays,
@@ -226,6 +227,7 @@ class PostgresDatabase implements Database {
     const { rowCount } = await this.client
       .query(writeSql(this, write), toColumnArrays(write))
       .catch((error: DatabaseError) => {
+        if (isTriggerBug(error)) throw new SetupError(`A trigger of ${write.table.name} is broken: ${error.message}`)
         explainValueError(error, suspectColumns(error, write))
         return withoutRows(error)
       })
