@@ -10,6 +10,14 @@ import { useServer } from './servers.ts'
 describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (name) => {
   const database = useServer(name)
 
+  it('notices that a float is rounded to the scale of its column', async () => {
+    await database.query('CREATE TABLE scaled_floats (f FLOAT(7,2), d DOUBLE(10,3))')
+    await using run = await runSink(jdbcSink, { 'connection.url': database.url, 'rounding.enabled': 'false' })
+    const rows = [{ f: Math.fround(19.99), d: 0.1 + 0.2 }, { f: 0 }, { f: 1.125 }, { d: 0.0001 }]
+    await run.put(rows.map((value) => ({ topic: 'scaled_floats', value: { schema: null, value } })))
+    expect(run.rejected.map(({ record }) => record.offset)).toEqual([2, 3])
+  })
+
   it('resumes reading after the server is killed in the middle of a response', async () => {
     await database.query('CREATE TABLE slow (id INTEGER PRIMARY KEY)')
     await database.query('INSERT INTO slow VALUES (1), (2)')

@@ -43,7 +43,7 @@ export interface Column {
   readonly hasInfinity?: true
   /** The number of bits for an integer, float or bit string, or the number of digits for a decimal. */
   readonly size?: number
-  /** The number of fractional digits of a decimal, or of the seconds in a time. */
+  /** The number of fractional digits of a decimal or of MySQL's `FLOAT(m,d)`, or of the seconds in a time. */
   readonly scale?: number
   /** The maximum length of a string, in characters. */
   readonly length?: number

@@ -15,8 +15,10 @@ export function targetColumn(column: Column, { Type: type, Collation: collation,
   const isText = column.kind === 'text' && /^(?:var)?char|text/i.test(type ?? '')
   const bits = SMALL_INTEGERS[column.type]
   const [, length] = /^varchar\((\d+)\)/i.exec(type ?? '') ?? []
+  const [, scale] = /^(?:float|double)\(\d+,(\d+)\)/i.exec(type ?? '') ?? []
   return {
     ...column,
+    ...(scale !== undefined && { scale: Number(scale) }),
     ...(length !== undefined && { length: Number(length) }),
     ...(bits !== undefined && { size: /unsigned/i.test(type ?? '') ? bits + 1 : bits }),
     ...(isText && { type: /^char/i.test(type ?? '') ? 'char' : 'text' }),

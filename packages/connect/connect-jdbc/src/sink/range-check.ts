@@ -31,7 +31,7 @@ export function createRangeCheck(schema: Schema | null, column: Column): RangeCh
     case 'decimal':
       return exactCheck(schema, column)
     case 'float':
-      return floatCheck(schema, column)
+      return column.scale === undefined ? floatCheck(schema, column) : scaledFloatCheck(schema, column, column.scale)
     case 'text':
       return column.length === undefined ? null : textCheck(column.length)
     case 'array':
@@ -111,6 +111,17 @@ function floatCheck(schema: Schema | null, { size = 64 }: Column): RangeCheck | 
     if (isFloat(value, size)) return null
     const mismatch = Number.isFinite(nearestFloat(value, size)) ? rounding : truncation
     return mismatch(size < 64 && isFloat(value, 64) ? { kind: 'float' } : null)
+  }
+}
+
+/** MySQL rounds a value to the scale of a `FLOAT(m,d)` or `DOUBLE(m,d)`. */
+function scaledFloatCheck(schema: Schema | null, column: Column, scale: number): RangeCheck {
+  const check = floatCheck(schema, column)
+  // A value that was read from such a column is only the binary approximation of its digits.
+  const tolerance = schema?.type === 'float32' || column.size === 32 ? 2 ** -23 : 1e-12
+  return (value) => {
+    const isRounded = Math.abs(Number(Number(value).toFixed(scale)) / Number(value) - 1) > tolerance
+    return check?.(value) ?? (isRounded ? rounding(null) : null)
   }
 }
 

@@ -1,3 +1,4 @@
+import { getOrInsert } from '@millrace/base'
 import { isUnavailable, Losses, type SinkContext, type SinkRecord, type TopicPartition } from '@millrace/connect'
 import {
   type Constraints,
@@ -73,6 +74,8 @@ export class RecordWriter {
   private readonly rounded: RoundedColumns
   /** The records already reported as rejected, so that a retry of their batch does not report them again. */
   private readonly rejected = new WeakSet<SinkRecord>()
+  /** The topics whose records this task has routed to each table. */
+  private readonly topics = new Map<TableName, Set<string>>()
   private duplicates = 0
 
   constructor(settings: SinkSettings, { session, context, progress }: WriterDeps) {
@@ -130,9 +133,10 @@ export class RecordWriter {
       try {
         const table = this.hasEffect(event) ? this.names.of(record, event.source) : null
         if (table === null) routed.push(step)
-        else if (event.operation !== 'truncate')
+        else if (event.operation !== 'truncate') {
           routed.push({ record, event, left, table, layout: this.layouts.of(record, event) })
-        else routed.push({ ...step, table: await this.tableToTruncate(table, record.source), layout: null })
+          if (this.settings.truncates) getOrInsert(this.topics, table, () => new Set()).add(record.source.topic)
+        } else routed.push({ ...step, table: await this.tableToTruncate(table, record.source), layout: null })
       } catch (error) {
         await this.rejectOrThrow(step, error)
       }
@@ -147,10 +151,19 @@ export class RecordWriter {
 
   private async tableToTruncate(table: TableName, { topic }: TopicPartition): Promise<TableName> {
     const { partitions } = await this.context.topic(topic)
-    if (partitions === 1) return table
-    throw new RefusedError(
-      `The table ${plainName(table)} cannot be truncated, because the topic ${topic} has ${partitions} partitions: which rows of the others came before the truncation is unknown. Use a topic with one partition, or set truncate.enabled=false and remove the former rows yourself.`,
-    )
+    if (partitions > 1)
+      throw new RefusedError(
+        `The table ${plainName(table)} cannot be truncated, because the topic ${topic} has ${partitions} partitions: which rows of the others came before the truncation is unknown. Use a topic with one partition, or set truncate.enabled=false and remove the former rows yourself.`,
+      )
+    const other = [...(this.topics.get(table) ?? [])].find((name) => name !== topic)
+    if (other === undefined) return table
+    const problem = `A truncate event in ${topic} also deletes the rows that ${other} has in the table ${plainName(table)}. Give each topic its own table, or set truncate.enabled=false.`
+    try {
+      Losses.of(this.context).reporter(plainName(table))(problem)
+    } catch (cause) {
+      throw new RefusedError(problem, { cause })
+    }
+    return table
   }
 
   private async attempt(database: Database, batch: Batch): Promise<void> {
