@@ -14,19 +14,21 @@ export function toSql(schema: Schema | null, column: Column, options: Conversion
   const geometry = geometryConversion(column)
   return (value) => {
     if (value === null || value === undefined) return null
-    if (column.kind === 'boolean') checkBoolean(value)
-    if (isUnavailable(value)) return undefined
+    if (typeof value !== 'number' && isUnavailable(value)) return undefined
+    if (typeof value !== 'object') return convert(value)
     if (isLongNumber(value))
       return /^(decimal|integer|text|json|other)$/.test(column.kind) ? value.text : convert(Number(value.text))
     return geometry !== null && isGeometry(value) ? geometry(value) : convert(value)
   }
 }
 
-function checkBoolean(value: unknown): void {
-  if ((typeof value === 'number' || typeof value === 'bigint') && Number(value) !== 0 && Number(value) !== 1)
+function toBoolean(value: unknown): SqlValue {
+  if (typeof value !== 'number' && typeof value !== 'bigint') return simple(value)
+  if (Number(value) !== 0 && Number(value) !== 1)
     throw new RefusedError(
       'A boolean column holds only 0 and 1. Widen it, or convert the field to a boolean with the Cast transformation.',
     )
+  return Number(value) === 1
 }
 
 function conversion(schema: Schema | null, column: Column, options: ConversionOptions): Convert {
@@ -45,7 +47,7 @@ function conversion(schema: Schema | null, column: Column, options: ConversionOp
     case 'array':
       return arrayConversion(schema, column, options)
     case 'boolean':
-      return (value) => (typeof value === 'number' || typeof value === 'bigint' ? Number(value) !== 0 : simple(value))
+      return toBoolean
     case 'json':
       // Assume that a string is already JSON text, which is how databases and Debezium deliver it.
       return (value) => (typeof value === 'string' ? value : json(value))
