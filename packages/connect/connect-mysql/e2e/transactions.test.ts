@@ -46,8 +46,8 @@ const ROLLED_BACK = {
 describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour) => {
   const database = useDatabase(flavour)
 
-  const rollbacks = onlyIf(flavour === 'mariadb', 'only MariaDB logs these rolled-back rows')
-  it.each(Object.entries(ROLLED_BACK))('leaves out what was rolled back: %s', rollbacks, async (_, statements) => {
+  it.for(Object.entries(ROLLED_BACK))('leaves out what was rolled back: %s', async ([name, statements], { skip }) => {
+    skip(flavour === 'mysql' && name.endsWith('without transactions'), 'MySQL with GTIDs rejects this transaction')
     await database.empty('rolled')
     await database.run(
       'CREATE TABLE rolled.orders (id int PRIMARY KEY) ENGINE=InnoDB',
@@ -79,7 +79,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(idsOf(await run.take(7))).toEqual([0, 1, 2, 3, 4, 12, 13])
   })
 
-  const loops = onlyIf(flavour === 'mariadb', 'only MariaDB has FOR loops outside stored programs')
+  const loops = onlyIf(flavour === 'mariadb', 'only MariaDB can generate savepoint names in a loop')
   it('delivers a transaction of very many statements and savepoints', loops, async () => {
     await database.empty('many')
     await database.run('CREATE TABLE many.t (id int PRIMARY KEY)', 'CREATE TABLE many.other (id int PRIMARY KEY)')
@@ -92,12 +92,13 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(idsOf(await run.take(2))).toEqual([1, 2])
   })
 
-  const sequences = onlyIf(flavour === 'mariadb', 'only MariaDB has the sequence tables that produce the rows')
-  it('lets the server wait for longer than its net_write_timeout', sequences, async () => {
+  it('lets the server wait for longer than its net_write_timeout', async () => {
     await database.empty('slow')
     await database.run('CREATE TABLE slow.t (id int PRIMARY KEY, note text)', 'SET GLOBAL net_write_timeout = 1')
     const sender = async (): Promise<Readonly<Record<string, unknown>> | undefined> =>
-      (await database.run("SELECT max(ID) AS id FROM information_schema.PROCESSLIST WHERE COMMAND = 'Binlog Dump'"))[0]
+      (
+        await database.run("SELECT max(ID) AS id FROM information_schema.PROCESSLIST WHERE COMMAND LIKE 'Binlog Dump%'")
+      )[0]
     await using run = await database.source('slow', { 'snapshot.mode': 'no_data' })
     await expect.poll(() => run.reports.statuses[0]).toMatch(/^reading changes/)
     await database.run('INSERT INTO slow.t VALUES (0, null)')
@@ -106,9 +107,9 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     const before = await sender()
     // Make the server block on its socket: the first transaction keeps the connector busy, and the second overflows the
     // connection's buffers.
-    const insert = (rows: string, bytes: number): string =>
-      `INSERT INTO t SELECT seq, repeat('x', ${bytes}) FROM ${rows}`
-    await database.run('USE slow', insert('seq_1_to_3000', 1), insert('seq_3001_to_3400', 60_000), 'DO sleep(3)')
+    const insert = (first: number, length: number, bytes: number): string =>
+      `INSERT INTO t VALUES ${Array.from({ length }, (_, at) => `(${first + at}, repeat('x', ${bytes}))`).join()}`
+    await database.run('USE slow', insert(1, 3_000, 1), insert(3_001, 400, 60_000), 'DO sleep(3)')
     expect(idsOf(await run.take(3_400)).at(-1)).toBe(3_400)
     expect(await sender()).toEqual(before)
   })
