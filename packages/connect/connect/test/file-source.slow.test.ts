@@ -43,6 +43,31 @@ it('follows a file that is rotated or truncated', async () => {
   expect(await take(run, 1)).toEqual(['short'])
 })
 
+it.each([
+  ['another file from its start', 'a longer line\n', 'a longer line'],
+  ['a copy of its file from the offset', 'first\nsecond\n', 'second'],
+])('reads %s after a restart', async (_, content, next) => {
+  writeFileSync(file, 'first\n')
+  const first = await runSource(fileSource, { file, topic: 'lines' })
+  await first.take(1)
+  await first.commit()
+  await first.stop()
+  renameSync(file, `${file}.1`)
+  writeFileSync(file, content)
+  await using run = await runSource(fileSource, { file, topic: 'lines' }, { offsets: first.offsets })
+  expect(await take(run, 1)).toEqual([next])
+  expect(run.reports.statuses[0]?.includes('after byte 6 of the former file')).toBe(next !== 'second')
+})
+
+it('follows a file that is truncated and outgrows the offset between two reads', async () => {
+  writeFileSync(file, 'first\n')
+  await using run = await runSource(fileSource, { file, topic: 'lines' })
+  await run.take(1)
+  writeFileSync(file, 'a longer line\n')
+  expect(await take(run, 1)).toEqual(['a longer line'])
+  expect(run.reports.statuses[0]).not.toContain('former file')
+})
+
 const ENCODINGS = {
   'UTF-8': (text: string) => Buffer.from(text),
   'UTF-16LE': (text: string) => Buffer.from(text, 'utf16le'),

@@ -79,7 +79,7 @@ async function send({
   }
 }
 
-const OWN_FIELDS = ['worker_id', 'version', 'trace', 'detail', 'last_modified']
+const OWN_FIELDS = ['worker_id', 'version', 'trace', 'detail', 'last_modified', 'fingerprint']
 /** Whether an entry is offset 0, which Kafka Connect commits even for a partition without records. */
 const isStart = (value: unknown): boolean =>
   (value as { offset?: { kafka_offset?: number } } | null)?.offset?.kafka_offset === 0

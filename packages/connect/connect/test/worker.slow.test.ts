@@ -76,7 +76,7 @@ describe('a worker', () => {
       await create(worker, `read-${at}`, { 'connector.class': 'file-source', file: from, topic: 'growing' })
     await expect
       .poll(() => Array.from({ length: 10 }, (_, at) => worker.offsets.get(`read-${at}`, { filename: from })))
-      .toEqual(Array.from({ length: 10 }, () => ({ position: 4 })))
+      .toEqual(Array.from({ length: 10 }, () => ({ position: 4, fingerprint: expect.stringMatching(/^4:/) as string })))
   })
 
   it('pauses, stops and resumes a connector, and reads again from an offset that was set', async () => {

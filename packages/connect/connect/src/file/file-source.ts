@@ -1,4 +1,5 @@
 import { VERSION } from '@millrace/base'
+import { hash } from 'node:crypto'
 import { type FileHandle, open, stat } from 'node:fs/promises'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import type { SourceConnector, SourceContext, SourceTask } from '../connector.ts'
@@ -28,6 +29,8 @@ const MAX_LINE_BYTES = 100 * 2 ** 20
  * recognized as part of the same line ending.
  */
 const LOOKBEHIND_BYTES = 2
+/** How many bytes at the start of a file identify it. Inode numbers do not: they are reused, and differ in a copy. */
+const FINGERPRINT_BYTES = 4096
 const NOT_UTF_8 = 'lines that are not in UTF-8 are read as Windows-1252'
 
 /**
@@ -54,6 +57,12 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
   private file: FileHandle | null = null
   /** The first bytes of the file. */
   private head = Buffer.alloc(0)
+  /** The length and hash of the file's start. Offsets of Kafka's connector and of earlier releases lack it. */
+  private fingerprint: string | null = null
+  /** Whether the open file no longer begins with the bytes that were read. */
+  private isRewritten = false
+  /** Whether a read has reached the end of the file, and no later read has left more behind. */
+  private isCaughtUp = false
   /** The buffered file content, starting at `bufferStart`. */
   private buffer = Buffer.alloc(0)
   /** Where the next line begins. */
@@ -72,6 +81,7 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
     this.context = context
     const offset = await context.offset({ filename: context.config.file })
     this.position = Number(offset?.['position'] ?? 0)
+    if (this.position > 0 && typeof offset?.['fingerprint'] === 'string') this.fingerprint = offset['fingerprint']
   }
 
   async poll(): Promise<readonly (SourceRecord | SourcePosition)[]> {
@@ -91,6 +101,7 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
   /** Whether the file was truncated, or replaced by another non-empty file, as after log rotation. */
   private async isReplaced(): Promise<boolean> {
     if (this.file === null) return false
+    if (this.isRewritten) return true
     const opened = await this.file.stat({ bigint: true })
     if (opened.isFile() && opened.size < this.readEnd) return true
     const named = await stat(this.context.config.file, { bigint: true }).catch(() => null)
@@ -102,7 +113,13 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
     const { file: filename } = this.context.config
     const fields = { file: filename, position: this.position, bytesWithoutNewline: this.readEnd - this.position }
     this.context.log.warn(fields, 'file was truncated or replaced, and is read from its start')
+    if (!this.isCaughtUp)
+      this.context.warn?.(
+        `${filename} was rotated or rewritten while the task was stopped or behind. Any lines after byte ${this.position} of the former file were not read: look for them in the rotated files.`,
+      )
     await this.file?.close()
+    this.fingerprint = null
+    this.isRewritten = false
     this.file = null
     this.buffer = Buffer.alloc(0)
     this.head = Buffer.alloc(0)
@@ -130,13 +147,26 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
     // Read larger chunks as a line gets longer. Each read copies the whole buffer, so many small reads would be slow.
     const size = Math.max(CHUNK_BYTES, length)
     const { bytesRead, buffer } = await this.file.read(Buffer.alloc(size), 0, size, end)
+    // The check follows the read, so that no bytes of a file that was rewritten in between are accepted.
+    this.isRewritten = !(await this.readHead(this.file))
+    if (this.isRewritten) return false
     this.buffer = Buffer.concat([this.buffer, buffer.subarray(0, bytesRead)])
-    if (this.head.length < HEAD_BYTES) {
-      const head = await this.file.read(Buffer.alloc(HEAD_BYTES), 0, HEAD_BYTES, 0)
-      this.head = head.buffer.subarray(0, head.bytesRead)
-    }
+    if (bytesRead > 0) this.isCaughtUp = bytesRead < size
     this.context.status(`reading ${path} at byte ${this.readEnd}${this.hasWindows1252 ? `; ${NOT_UTF_8}` : ''}`)
     return bytesRead > 0
+  }
+
+  /** Updates the fingerprint. Returns false if the file does not match the previous one. */
+  private async readHead(file: FileHandle): Promise<boolean> {
+    const { bytesRead, buffer } = await file.read(Buffer.alloc(FINGERPRINT_BYTES), 0, FINGERPRINT_BYTES, 0)
+    const head = buffer.subarray(0, bytesRead)
+    const known = this.fingerprint
+    // A writer without O_APPEND keeps its position after a truncation, and leaves a hole before it.
+    const isHole = bytesRead === FINGERPRINT_BYTES && head.every((byte) => byte === 0)
+    if (known !== null && !isHole && known !== fingerprint(head.subarray(0, Number.parseInt(known, 10)))) return false
+    if (this.head.length < HEAD_BYTES) this.head = head.subarray(0, HEAD_BYTES)
+    this.fingerprint = fingerprint(head)
+    return true
   }
 
   /** Converts the complete lines in the buffer to records. */
@@ -158,10 +188,14 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
         topic,
         value: { schema: STRING, value: line.text },
         sourcePartition: { filename },
-        sourceOffset: { position: this.position },
+        sourceOffset: { position: this.position, fingerprint: this.fingerprint },
       })
     }
     this.buffer = this.buffer.subarray(this.bufferStart - bufferStart)
     return records
   }
+}
+
+function fingerprint(head: Buffer): string {
+  return `${head.length}:${hash('sha256', head, 'base64url').slice(0, 16)}`
 }
