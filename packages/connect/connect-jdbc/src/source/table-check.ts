@@ -1,4 +1,4 @@
-import { type Landmark, type Landmarks, NO_LANDMARKS } from './landmarks.ts'
+import { isSameRow, type Landmark, type Landmarks, NO_LANDMARKS } from './landmarks.ts'
 
 /** Looks up rows by their incrementing and timestamp columns. */
 export interface RowFinder {
@@ -82,6 +82,21 @@ export async function checkTable(landmarks: Landmarks, checked: CheckContext): P
   const lowest = await rows.edge('first', 'all')
   const isRefilled = wholeOf(lowest) <= wholeOf(first) && (await firstUnchanged([first, ...earlier], rows)) === null
   return isRefilled ? fromStart : behind(highest)
+}
+
+/**
+ * Whether there are unread rows before the position: the table begins earlier than it did, or it begins at the same
+ * place and all landmarks have changed. An UPDATE of all rows looks the same, so this is no reason to read them again.
+ */
+export async function hasUnreadRows(known: Landmarks, current: Landmarks, rows: RowFinder): Promise<boolean> {
+  const [{ first, last, earlier }, now] = [known, current.first]
+  if (first === null || last === null || now === null || (first.time === null) !== (now.time === null)) return false
+  // Fractions of a second are ignored, because a migration can round them.
+  const place = (row: Landmark): string | bigint => row.time?.slice(0, 19) ?? wholeOf(row)
+  if (place(now) !== place(first)) return place(now) < place(first)
+  // In a table with only a few rows, ordinary updates change them all.
+  if (isSameRow(now.digest, first.digest) || current.earlier.length < 2) return false
+  return (await firstUnchanged([last, ...earlier, first], rows)) === null
 }
 
 async function firstUnchanged(landmarks: readonly Landmark[], rows: RowFinder): Promise<Landmark | null> {

@@ -26,7 +26,14 @@ import type { OptionalColumns } from './optional-columns.ts'
 import { BEGINNING, toOffset, toSourcePartition, type Position, type Start } from './position.ts'
 import { type RowSchema, rowSchema } from './row-schema.ts'
 import { isTimestampMode, type SourceConfig } from './source-config.ts'
-import { checkTable, currentLandmarks, landmarksAfter, type RowFinder, type Verdict } from './table-check.ts'
+import {
+  checkTable,
+  currentLandmarks,
+  hasUnreadRows,
+  landmarksAfter,
+  type RowFinder,
+  type Verdict,
+} from './table-check.ts'
 import {
   buildExpressions,
   comparisonZone,
@@ -182,7 +189,13 @@ export class TableReader {
     if (!hasLandmarks) return []
     const before = this.offset
     const isCounted = offsetColumns.times.length === 0
-    this.follow(await checkTable(this.landmarks, { identity, isCounted, rows, current }), offsetColumns)
+    const verdict = await checkTable(this.landmarks, { identity, isCounted, rows, current })
+    const wantsAll = isCounted || this.config['timestamp.initial'] === null
+    if (verdict.goOn !== 'beginning' && wantsAll && current && (await hasUnreadRows(this.landmarks, current, rows)))
+      this.context.warn?.(
+        `${this.name} has new or changed rows before its offset, which are not read. To read them, reset the table's offset.`,
+      )
+    this.follow(verdict, offsetColumns)
     return isDeepStrictEqual(before, this.offset) ? [] : [this.start]
   }
 

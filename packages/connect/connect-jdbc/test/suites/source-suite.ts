@@ -24,6 +24,32 @@ export function describeSource(open: () => Promise<TestDatabase>): void {
     records.map(({ value }) => (value.value as Record<string, unknown>)[name])
 
   describe('the source', () => {
+    it.for([
+      ['unread_refilled', ['DELETE FROM @', 'INSERT INTO @ SELECT id, 1 FROM @_copy'], true],
+      ['unread_backfilled', ['INSERT INTO @ VALUES (1, 0)'], true],
+      ['unread_swapped', ['INSERT INTO @_copy VALUES (1, 0)', 'DROP TABLE @', 'ALTER TABLE @_copy RENAME TO @'], true],
+      ['unread_pruned', ['DELETE FROM @ WHERE id < 15'], false],
+      ['unread_updated', ['UPDATE @ SET n = 1 WHERE id < 15'], false],
+    ] as const)('warns only if there are unread rows before its offset: %s', async ([table, statements, isWarned]) => {
+      for (const name of [table, `${table}_copy`]) {
+        await database.query(`CREATE TABLE ${name} (id INTEGER NOT NULL PRIMARY KEY, n INTEGER)`)
+        await database.query(
+          `INSERT INTO ${name} VALUES ${Array.from({ length: 30 }, (_, at) => `(${10 + at}, 0)`).join()}`,
+        )
+      }
+      const source = { 'connection.url': database.url, 'topic.prefix': '', 'poll.interval.ms': '20' }
+      const given = { ...source, 'table.whitelist': table, mode: 'incrementing', 'incrementing.column.name': 'id' }
+      const first = await runSource(jdbcSource, given)
+      await first.take(30)
+      await first.commit()
+      await first.stop()
+      for (const sql of [...statements, 'INSERT INTO @ VALUES (99, 0)'])
+        await database.query(sql.replaceAll('@', table))
+      await using run = await runSource(jdbcSource, given, { offsets: first.offsets })
+      expect(await run.take(1)).toMatchObject([{ sourceOffset: { incrementing: 99 } }])
+      expect(run.reports.statuses[0]?.includes('rows before its offset')).toBe(isWarned)
+    })
+
     it('reads rows with a greater number, and resumes after a restart', async () => {
       await database.query('CREATE TABLE counted (id BIGINT NOT NULL PRIMARY KEY, name VARCHAR(20))')
       await database.query(`INSERT INTO counted VALUES (-1, 'a'), (9007199254740993, 'b')`)
