@@ -57,6 +57,19 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(status).toMatch(/does not read all rows.*: shop\.t/)
   })
 
+  it('warns if ALTER TABLE changes values, and not for other migrations', async () => {
+    const changing = ['ADD n int DEFAULT 7', 'ADD n int NOT NULL', 'MODIFY price numeric(9,1)', 'MODIFY at date']
+    const harmless = ['ADD n int DEFAULT NULL', 'MODIFY price decimal(12,4), ADD KEY (at)', 'CHANGE id code bigint']
+    const clauses = [...changing, ...harmless]
+    await sql(...clauses.map((_, at) => `CREATE TABLE a${at} (id int PRIMARY KEY, price decimal(9,2), at datetime)`))
+    const { offsets } = await finish(await source({}), 'r1 r2 r3')
+    await sql(...clauses.map((clause, at) => `ALTER TABLE a${at} ${clause}`), 'INSERT INTO t VALUES (4)')
+    const altered = await finish(await source({}, offsets), 'c4')
+    await sql('INSERT INTO t VALUES (5)')
+    const { status } = await finish(await source({}, altered.offsets), 'c5')
+    expect(status).toMatch(/filled or rounded a column.*: shop.a0, shop.a1, shop.a2, shop.a3$/)
+  })
+
   it('warns about foreign keys whose changes the server does not log', async () => {
     await sql('CREATE TABLE child (id int PRIMARY KEY, FOREIGN KEY (id) REFERENCES t (id) ON DELETE CASCADE)')
     await finish(await source({}), 'r1')

@@ -259,6 +259,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
       includes: this.includes,
       reread: (from) => this.transactionsFrom(from, { hasGtids, serverId: null }),
       onUnknownCommit: () => this.lastSnapshot?.onUnknownCommit(start),
+      onOverflow: (path) => this.warnings.add('uncommitted', path),
     })
     const batches = prepared.defer(this.transactionsFrom(start, { hasGtids, serverId: config['database.server.id'] }))
     for await (const batch of withTicks(batches, () => rereads.waitMs ?? (chunks && chunkWaitMs(reader)))) {

@@ -12,6 +12,8 @@ export interface PreparedOptions {
   readonly reread: (from: PreparedTransaction) => Batches
   /** Called when a transaction commits that was prepared before `start`, and that `start` does not list. */
   readonly onUnknownCommit: () => void
+  /** Called for each captured table of a transaction that is not held, because the offset cannot list any more. */
+  readonly onOverflow: (path: readonly [string, string]) => void
 }
 
 interface Held {
@@ -26,6 +28,13 @@ interface Held {
 const MAX_BYTES = 16 << 20
 /** The estimated memory of an event, apart from its content. */
 const EVENT_BYTES = 1_000
+/**
+ * The limit for the list of prepared transactions in an offset, which must fit in a record. Further transactions are
+ * delivered at `XA PREPARE`. Failing instead would stop the task for good, because every restart reads the same events.
+ */
+const MAX_LIST_BYTES = 512 << 10
+/** The size of a list entry with the longest XID, apart from its file name and GTID set. */
+const ENTRY_BYTES = 350
 const OTHER: EventData = Object.freeze({ kind: 'other' })
 
 /**
@@ -38,9 +47,11 @@ const OTHER: EventData = Object.freeze({ kind: 'other' })
 export class PreparedTransactions {
   private readonly options: PreparedOptions
   private readonly held = new Map<string, Held>()
-  /** The XIDs of the prepared transactions that have no captured rows. */
+  /** The XIDs of the prepared transactions that have no captured rows, or whose rows were not held. */
   private readonly ignored = new Set<string>()
   private current: Held | null = null
+  /** Whether the current transaction is being prepared, but is not held. */
+  private isOverflow = false
   private bytes = 0
   private file: string
   /**
@@ -90,13 +101,19 @@ export class PreparedTransactions {
 
   private pass(event: BinlogEvent): BinlogEvent {
     const { header, data, prepares: xid } = event
-    const { gtid } = this.options.start
+    const { gtid, gtids } = this.options.start
     if (data.kind === 'rotate') this.file = data.file
-    else if (data.kind === 'commit') this.isResumed = false
+    else if (data.kind === 'commit') this.isResumed = this.isOverflow = false
     else if (data.kind === 'gtid' && gtid !== null) this.isResumed = data.gtid === gtid
     if (xid !== undefined && !this.isResumed) {
       const from = { xid, file: this.file, pos: header.end - header.size, gtids: null }
-      this.current = { from, events: [], bytes: 0, isCaptured: false }
+      this.isOverflow = this.held.size * (ENTRY_BYTES + this.file.length + (gtids?.length ?? 0)) > MAX_LIST_BYTES
+      if (this.isOverflow) this.ignored.add(xid)
+      else this.current = { from, events: [], bytes: 0, isCaptured: false }
+    }
+    if (this.isOverflow && data.kind === 'table') {
+      const { database, name } = data.read()
+      if (this.options.includes([database, name])) this.options.onOverflow([database, name])
     }
     return this.current === null ? event : { header, data: this.hold(this.current, data) }
   }

@@ -57,6 +57,7 @@ export class ReplacedTables {
     const { kind, path, hadTable } = change
     if (events.signals.has(path)) return
     if (kind === 'gone' || kind === 'created') rereads.cancel(path)
+    if (kind === 'altered' && change.hasNewValues) warnings.add('altered', path)
     if (kind === 'altered') yield* this.onAltered(change, cause)
     if (kind === 'gone' || kind === 'altered') return
     const isSkipped = context.config['skipped.operations'].includes('t')

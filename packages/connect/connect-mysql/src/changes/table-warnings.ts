@@ -12,6 +12,10 @@ const WARNINGS = {
   missed: 'changes are missing, and the new snapshot does not read all rows; run millrace connector verify --repair',
   prepared:
     'the snapshot may lack the changes of XA transactions that stayed prepared; run millrace connector verify --repair when they have ended',
+  altered:
+    'ALTER TABLE has filled or rounded a column, and the topic lacks these values for any earlier rows; run millrace connector verify --repair',
+  uncommitted:
+    'too many XA transactions were prepared at once, so rows were written before their commit; end those that XA RECOVER lists, and run millrace connector verify --repair',
   merged:
     'changes of a new table were skipped up to a snapshot of its rows, because their columns are unknown without binlog_row_metadata=FULL',
 }

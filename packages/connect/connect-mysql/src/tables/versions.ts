@@ -6,6 +6,7 @@ import type { TableMap } from '../binlog/table-map.ts'
 import { UnreadableChanges } from '../server/errors.ts'
 import { type Effect, computeEffects } from '../statements/effects.ts'
 import type { Path } from '../statements/alter-table.ts'
+import { changesValues } from '../statements/changed-values.ts'
 import type { Statement } from '../statements/statement.ts'
 import {
   SchemaHistory,
@@ -29,6 +30,8 @@ export interface TableChange extends Pick<Effect, 'kind' | 'path'> {
   readonly hadTable: boolean
   /** Whether the statement is being replayed after a restart. */
   readonly isRepeated: boolean
+  /** Set if the statement changes values in the table's rows. */
+  readonly hasNewValues?: true
   /** The table's structure after the statement. Null if the table is gone or its columns are unknown. */
   readonly shape: TableShape | null
 }
@@ -165,7 +168,9 @@ export class TableVersions {
       const isRepeated = this.history.of(path).some(({ since }) => isSameCoordinates(since, coordinates))
       const isKept = kind !== 'created' && kind !== 'moved'
       const hadTable = isKept || isCertain || (isSwap === true && (kind === 'moved' || last !== undefined))
-      return { kind, path, hadTable, isRepeated, shape: withColumns(this.expect(effect, shape, coordinates)) }
+      const hasNewValues = statement.kind === 'alter' && changesValues(last ?? UNKNOWN, statement.clauses)
+      const after = withColumns(this.expect(effect, shape, coordinates))
+      return { kind, path, hadTable, isRepeated, shape: after, ...(hasNewValues && { hasNewValues }) }
     })
   }
 
