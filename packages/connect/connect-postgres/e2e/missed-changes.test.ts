@@ -13,6 +13,31 @@ const TRUNCATIONS = { ...WHEN_NEEDED, 'skipped.operations': 'none' }
 const ITEMS = 'CREATE TABLE items (id integer PRIMARY KEY); INSERT INTO items VALUES (1), (2)'
 const REPLACE = `DROP TABLE items; ${ITEMS}; DELETE FROM items WHERE id = 1`
 const STALE = 'stay in the topic of public.items'
+const PARTITIONS = `PARTITION BY LIST (id);
+  CREATE TABLE @_1 PARTITION OF @ FOR VALUES IN (1, 2); CREATE TABLE @_2 PARTITION OF @ DEFAULT`
+/** The transactions of a migration, by the name of the table that `@` stands for. */
+const CHANGING = {
+  constant: ['ALTER TABLE @ ADD more integer DEFAULT 7'],
+  numbered: ['ALTER TABLE @ ADD more serial'],
+  converted: ['ALTER TABLE @ ALTER n TYPE integer USING n * 100', 'ALTER TABLE @ ADD more integer'],
+  bulk: ['ALTER TABLE @ SET UNLOGGED; INSERT INTO @ VALUES (3); ALTER TABLE @ SET LOGGED'],
+  parts_emptied: ['TRUNCATE @_1'],
+  parts_refilled: ['TRUNCATE @_1', 'INSERT INTO @ VALUES (1)', 'ANALYZE @'],
+  parts_unlogged: ['ALTER TABLE @_1 SET UNLOGGED'],
+  parts_hidden_emptied: ['TRUNCATE @_1'],
+  parts_hidden_converted: ['ALTER TABLE @ ADD more integer', 'ALTER TABLE @ ALTER more TYPE text USING n'],
+}
+const HARMLESS = {
+  extended: ['ALTER TABLE @ ADD more integer', 'ALTER TABLE @ ALTER more SET DEFAULT 1, ALTER n SET NOT NULL'],
+  vacuumed: ['VACUUM FULL @', 'UPDATE @ SET n = 0'],
+  clustered: ['CLUSTER @ USING @_pkey', 'REINDEX TABLE @'],
+  reloaded: ['TRUNCATE @; INSERT INTO @ VALUES (3)'],
+  revoked: ['REVOKE SELECT ON @ FROM reader', 'VACUUM FULL @'],
+  parts_vacuumed: ['VACUUM FULL @'],
+  parts_truncated: ['TRUNCATE @'],
+  parts_added: ['CREATE TABLE @_3 PARTITION OF @ FOR VALUES IN (3); INSERT INTO @ VALUES (3)'],
+  parts_hidden_vacuumed: ['VACUUM FULL @'],
+}
 
 describe.skipIf(!HAS_SERVERS)('a topic that misses changes', () => {
   let server: TestServer
@@ -111,6 +136,39 @@ describe.skipIf(!HAS_SERVERS)('a topic that misses changes', () => {
       await run.stop()
     },
   )
+
+  it.each(['runs', 'is stopped'])('is reported if DDL changes its rows while the task %s', async (state) => {
+    await using database = await open()
+    const { sql } = database
+    const migrations = Object.entries({ ...CHANGING, ...HARMLESS })
+    await sql.query('RESET ROLE; CREATE PUBLICATION dbz_publication FOR ALL TABLES WITH (publish_via_partition_root)')
+    for (const [name] of migrations) {
+      const setup = `CREATE TABLE @ (id integer PRIMARY KEY, n integer) ${name.startsWith('parts') ? PARTITIONS : ''};
+        ALTER TABLE @ ADD earlier integer DEFAULT 1; INSERT INTO @ VALUES (1, 1), (2, 2);
+        GRANT SELECT ON @ ${/^parts(?!_hidden)/.test(name) ? ', @_1, @_2' : ''} TO reader`
+      await sql.query(setup.replaceAll('@', name))
+    }
+    let run = await database.read(READER)
+    await run.take(2 + 2 * migrations.length)
+    const offsets = state === 'runs' ? null : await runUntil(run)
+    for (const [name, statements] of migrations)
+      for (const statement of statements) await sql.query(statement.replaceAll('@', name))
+    await sql.query('ALTER TABLE items ADD last integer DEFAULT 1')
+    if (offsets !== null) run = await database.read(READER, { offsets })
+    const marked = () => run.offsets.flatMap(({ sourcePartition }) => sourcePartition['stale_table'] ?? [])
+    await commitUntil(run, () => marked().includes('public.items'))
+    await runUntil(run, 'may lack changes')
+    expect(new Set(marked())).toEqual(new Set(['items', ...Object.keys(CHANGING)].map((name) => `public.${name}`)))
+  })
+
+  it('is reported if its table is included later, and the user manages the publication', async () => {
+    await using database = await open()
+    await database.sql.query('RESET ROLE; CREATE PUBLICATION dbz_publication FOR ALL TABLES')
+    const offsets = await runUntil(await database.read({ ...READER, 'table.exclude.list': 'public.items' }))
+    await database.sql.query(ITEMS.replaceAll('items', 'later'))
+    await using run = await database.read(READER, { offsets })
+    await expect.poll(() => run.reports.statuses[0]).toContain('the topic of public.items may lack changes')
+  })
 
   it('is reported until a repair', async () => {
     await using database = await open()

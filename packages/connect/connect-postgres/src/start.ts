@@ -31,6 +31,7 @@ import { beginWith, Snapshot } from './snapshot/snapshot.ts'
 import { capturedTables, hasTruncations, tableFilter } from './tables/table-filter.ts'
 import { type CurrentTable, currentTables } from './tables/current-tables.ts'
 import { publishedTables } from './tables/published-tables.ts'
+import { TableFiles } from './tables/table-files.ts'
 import { StoredKeys } from './tables/table-keys.ts'
 import type { TableWarnings } from './tables/table-warnings.ts'
 import { tableKey, TopicTables } from './tables/topic-tables.ts'
@@ -289,8 +290,8 @@ async function freshStart(
 }
 
 async function withoutRows(deps: FreshDeps, position: Position): Promise<Start> {
-  const { after } = await topicsAt(deps.sql, deps, () => false)
-  return { position: { ...position, tables: after }, snapshot: null, overlap: NO_OVERLAP }
+  const { after, files } = await topicsAt(deps.sql, deps, () => false)
+  return { position: { ...position, tables: after, files }, snapshot: null, overlap: NO_OVERLAP }
 }
 
 interface SnapshotTopics {
@@ -300,6 +301,7 @@ interface SnapshotTopics {
    */
   readonly during: string
   readonly after: string
+  readonly files: string
   /** The tables whose topics contain rows of an earlier table, or have missed deletes. */
   readonly replaced: readonly { readonly id: number; readonly name: string }[]
 }
@@ -329,7 +331,8 @@ async function topicsAt(
   const during = topics.text
   const read = replaced.filter(isRead)
   for (const table of read) topics.follow(table)
-  return { during, after: topics.text, replaced: read.map(({ id, path }) => ({ id, name: tableKey(path) })) }
+  const files = await TableFiles.textOf(sql, captured)
+  return { during, after: topics.text, files, replaced: read.map(({ id, path }) => ({ id, name: tableKey(path) })) }
 }
 
 function startAt({ server }: FreshDeps, committed: number): Position {
@@ -377,10 +380,10 @@ async function beginSnapshot(
   const sql = await connect(context, 'sql')
   try {
     await sql.query(beginWith(created.snapshot))
-    const { during, after, replaced } = await topicsAt(sql, deps, snapshotFilter(config, events))
+    const { during, after, files, replaced } = await topicsAt(sql, deps, snapshotFilter(config, events))
     if (!hasTruncations(config))
       for (const { name } of replaced) warnings[deps.hasGap ? 'missedDeletions' : 'replaced'](name)
-    const position = { ...start, tables: after }
+    const position = { ...start, tables: after, files }
     const offset = snapshotOffset({ ...start, tables: during })
     const truncated = [...newTables, ...replaced.map(({ id }) => id)]
     const about = { config, properties, events, partition, publications, position, offset, truncated, log, signal }

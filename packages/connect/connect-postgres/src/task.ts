@@ -229,7 +229,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     const earlier = await committingTransactions(sql)
     const items = await this.nextChanges(sql)
     if (events.signals.path !== null) this.chunks = new PostgresChunks({ context, events, publications, sql, earlier })
-    const start = { overlap, oldTables, transaction: position.transaction }
+    const start = { overlap, oldTables, startPosition: position }
     this.later = new AddedTables({ context, events, partition, publications, warnings, sql, log, ...start })
     return items
   }

@@ -113,9 +113,9 @@ export class ChangeReader {
 
   /** Called between transactions when the known tables have changed, so that the next offset includes the change. */
   noteTables(): void {
-    const tables = this.tables.topics.text
-    if (tables === this.position.tables) return
-    this.cursor.move({ tables })
+    const [tables, files] = [this.tables.topics.text, this.tables.files.text]
+    if (tables === this.position.tables && files === this.position.files) return
+    this.cursor.move({ tables, files })
     this.reportedLsn = -1
   }
 
@@ -313,7 +313,9 @@ export class ChangeReader {
   private truncate(lsn: number): void {
     for (const id of readTruncated(this.reader)) {
       const table = this.tables.of(id, this.commitLsn)
-      if (table !== null) this.attempt(() => this.change(table, { operation: 't', before: null, after: null }, lsn))
+      if (table === null) continue
+      this.tables.files.onTruncate(id)
+      this.attempt(() => this.change(table, { operation: 't', before: null, after: null }, lsn))
     }
   }
 
@@ -362,8 +364,9 @@ export class ChangeReader {
 
   private stateAt(commitInfo: CommitInfo | null): ChangeState {
     const { transaction = null, timeMicros = 0 } = commitInfo ?? {}
-    const { keys, topics } = this.tables
-    return { transaction, timeMicros, progress: this.snapshot.progress, keys: keys.text, tables: topics.text }
+    const { keys, topics, files } = this.tables
+    const { progress } = this.snapshot
+    return { transaction, timeMicros, progress, keys: keys.text, tables: topics.text, files: files.text }
   }
 
   /** Emits the held records, now that their transaction is known to continue. */

@@ -2,7 +2,9 @@ import type { SourceMap } from '@millrace/connect'
 import { toOffset, type Position } from '../replication/position.ts'
 
 /** The fields of a position other than its LSNs. */
-export type ChangeState = Required<Pick<Position, 'transaction' | 'timeMicros' | 'progress' | 'keys' | 'tables'>>
+export type ChangeState = Required<
+  Pick<Position, 'transaction' | 'timeMicros' | 'progress' | 'keys' | 'tables' | 'files'>
+>
 
 /**
  * Tracks the WAL position to resume from after a restart. The server can only resend whole transactions, so the cursor
@@ -39,11 +41,12 @@ export class LogCursor {
   }
 
   /** Advances to the next change, and returns the position after it. */
-  next(lsn: number, { transaction, timeMicros, progress, keys, tables }: ChangeState): Position {
+  next(lsn: number, { transaction, timeMicros, progress, keys, tables, files }: ChangeState): Position {
     this.countAtLsn = this.changeCount(lsn)
     this.lastLsn = lsn
     const { committed, identity } = this.position
-    return { committed, transaction, change: lsn, done: this.countAtLsn, identity, timeMicros, progress, keys, tables }
+    const done = this.countAtLsn
+    return { committed, transaction, change: lsn, done, identity, timeMicros, progress, keys, tables, files }
   }
 
   /**

@@ -3,6 +3,7 @@ import type { PostgresConfig } from '../config.ts'
 import type { Position } from '../replication/position.ts'
 import { RowReader, textReader } from '../replication/rows.ts'
 import { type EarlierKey, type LoggedTable, marksKey, type ReadableTable } from '../tables/catalog.ts'
+import { TableFiles } from '../tables/table-files.ts'
 import { hasTruncations } from '../tables/table-filter.ts'
 import { StoredKeys } from '../tables/table-keys.ts'
 import { tableKey, type NamedTable, TopicTables } from '../tables/topic-tables.ts'
@@ -63,6 +64,7 @@ interface Description {
 export class LoggedTables {
   readonly keys: StoredKeys
   readonly topics: TopicTables
+  readonly files: TableFiles
   readonly deferred: DeferredKeys
   /** The OID of the signaling table. */
   signals: number | null = null
@@ -72,10 +74,11 @@ export class LoggedTables {
   private readonly hasTruncations: boolean
   private readonly tables = new Map<number, Description>()
 
-  constructor(deps: LoggedTablesDeps, { keys = null, tables = null }: Position) {
+  constructor(deps: LoggedTablesDeps, { keys = null, tables = null, files = null }: Position) {
     this.deps = deps
     this.keys = new StoredKeys(keys)
     this.topics = new TopicTables(tables)
+    this.files = new TableFiles(files)
     this.deferred = new DeferredKeys(this.topics)
     this.hasTruncations = hasTruncations(deps.config)
   }

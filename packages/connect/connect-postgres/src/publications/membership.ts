@@ -34,9 +34,14 @@ export class Membership {
     const tables = rows
       .filter(({ id, isRecent }) => (known === null ? isRecent : !known.has(id)))
       .map(({ table }) => table)
-    const filled =
-      tables.length === 0 ? [] : (await sql.query<{ id: number }>(queryWithTimeout(WITH_ROWS, [tables]))).rows
+    const filled = await withRows(sql, tables)
     this.known = new Set(rows.map(({ id }) => id))
-    return new Set(filled.map(({ id }) => id))
+    return filled
   }
+}
+
+/** Returns the OIDs of the given tables that may have rows. */
+export async function withRows(sql: Client, tables: readonly number[]): Promise<ReadonlySet<number>> {
+  const rows = tables.length === 0 ? [] : (await sql.query<{ id: number }>(queryWithTimeout(WITH_ROWS, [tables]))).rows
+  return new Set(rows.map(({ id }) => id))
 }

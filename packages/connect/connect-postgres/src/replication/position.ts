@@ -39,17 +39,20 @@ export interface Position {
    * The serialized mapping of topics to tables (`TopicTables`). Absent in offsets from Debezium and earlier releases.
    */
   readonly tables?: string | null
+  /** The serialized `TableFiles`. Absent in offsets from Debezium and earlier releases. */
+  readonly files?: string | null
 }
 
 const KEYS = 'table_keys'
 const TABLES = 'table_ids'
+const FILES = 'table_files'
 
 /**
  * Converts a position to an offset in Debezium's format, and adds the database's identity. The count of processed
  * changes (`done`) is omitted between transactions, where it is 0.
  */
 export function toOffset(position: Position): SourceMap {
-  const { committed, transaction, change, done, identity, timeMicros, progress, keys, tables } = position
+  const { committed, transaction, change, done, identity, timeMicros, progress, keys, tables, files } = position
   // This runs for every change, so avoid copying objects.
   const offset: Record<string, SourceMap[string]> = {
     lsn_proc: change,
@@ -65,6 +68,7 @@ export function toOffset(position: Position): SourceMap {
   }
   if (keys !== undefined && keys !== null) offset[KEYS] = keys
   if (tables !== undefined && tables !== null) offset[TABLES] = tables
+  if (files !== undefined && files !== null) offset[FILES] = files
   for (const name in progress) offset[name] = progress[name] as SourceMap[string]
   return offset
 }
@@ -91,7 +95,7 @@ export function parsePosition(offset: SourceMap): Position {
   if (committed === null || change === null)
     throw new Error('An offset of this connector has the numeric fields lsn, lsn_proc and lsn_commit.')
   const { system_id: systemId, timeline } = offset
-  const keys = offset[KEYS]
+  const { [KEYS]: keys, [FILES]: files } = offset
   const tables = storedTables(offset)
   const isOwn = typeof systemId === 'string' && typeof timeline === 'number'
   return {
@@ -104,6 +108,7 @@ export function parsePosition(offset: SourceMap): Position {
     progress: progressFields(offset),
     ...(typeof keys === 'string' && { keys }),
     ...(tables !== null && { tables }),
+    ...(typeof files === 'string' && { files }),
   }
 }
 

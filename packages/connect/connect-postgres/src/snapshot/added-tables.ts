@@ -21,8 +21,6 @@ import { markLog, snapshotTable, type TableSnapshot } from './table-snapshot.ts'
 export interface AddedTablesDeps extends SearchDeps {
   readonly partition: SourceMap
   readonly overlap: Overlap
-  /** The OIDs of the tables that existed at the position where the task started. */
-  readonly oldTables: ReadonlySet<number>
 }
 
 /** A table whose snapshot has been opened. */
@@ -363,7 +361,8 @@ export class AddedTables {
    * arrive through the stream.
    */
   private async applySignals(reader: Client, table: UnreadTable['table']): Promise<void> {
-    const { events, log, transaction } = this.deps
+    const { events, log } = this.deps
+    const { transaction } = this.deps.startPosition
     const since = transaction === null ? 'false' : `age(xmin) <= age('${transaction}'::xid)`
     const { rows } = await reader.query<(string | null)[]>({
       text: `SELECT * FROM ${fromClause(table)} WHERE ${this.oldSignals === table.id ? since : 'true'}`,

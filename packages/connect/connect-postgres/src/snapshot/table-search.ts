@@ -3,16 +3,19 @@ import type { SourceContext } from '@millrace/connect'
 import { type Client, escapeIdentifier } from 'pg'
 import type { ChangeReader } from '../changes/change-reader.ts'
 import type { PostgresConfig } from '../config.ts'
-import { Membership } from '../publications/membership.ts'
+import { Membership, withRows } from '../publications/membership.ts'
 import type { OwnPublications, Placement, Publications } from '../publications/own-publications.ts'
+import type { Position } from '../replication/position.ts'
 import { queryWithTimeout } from '../server/connection.ts'
+import { isMissing } from '../server/errors.ts'
 import { unlessLocked } from '../server/locks.ts'
 import { capturedTables, hasTruncations } from '../tables/table-filter.ts'
 import { nonEmptyPartitions, type CurrentTable, currentTables } from '../tables/current-tables.ts'
 import { fromClause } from '../tables/published-tables.ts'
 import { runTableDdl } from '../tables/table-ddl.ts'
+import type { FileFindings } from '../tables/table-files.ts'
 import type { TableWarnings } from '../tables/table-warnings.ts'
-import { tableKey, type PartitionOptions, type TopicTables } from '../tables/topic-tables.ts'
+import { tableKey, type PartitionOptions, TopicTables } from '../tables/topic-tables.ts'
 import type { TableRequest } from './table-snapshot.ts'
 
 export interface SearchDeps {
@@ -22,8 +25,10 @@ export interface SearchDeps {
   readonly warnings: TableWarnings
   readonly sql: Client
   readonly log: ChangeReader
-  /** The ID of the last transaction at the position where streaming started, or null if it is unknown. */
-  readonly transaction: number | null
+  /** The position where streaming started. */
+  readonly startPosition: Position
+  /** The OIDs of the tables that existed at the position where the task started. */
+  readonly oldTables: ReadonlySet<number>
 }
 
 /** The state of the catalog at one point in time. */
@@ -34,6 +39,7 @@ export interface CatalogState {
   readonly options: PartitionOptions
   /** The tables that are missing from their intended publication, or whose rows are still unread. */
   readonly misplaced: readonly Placement[]
+  readonly files: FileFindings | null
 }
 
 /** A table whose rows are to be read. */
@@ -51,49 +57,71 @@ export class TableSearch {
   private readonly topics: TopicTables
   /** Null if the connector itself adds the tables to the publication. */
   private readonly membership: Membership | null
+  /** The topics at the start of streaming, until the first search has looked for newly included tables. */
+  private atStart: TopicTables | null
 
   constructor(deps: SearchDeps) {
     this.deps = deps
     this.topics = deps.log.tables.topics
     const { config } = deps.context
+    const { transaction, tables = null, files } = deps.startPosition
     const isUserManaged = deps.publications.own === null && config['publication.autocreate.mode'] !== 'filtered'
-    this.membership = isUserManaged ? new Membership(config['publication.name'], deps.transaction) : null
+    this.membership = isUserManaged ? new Membership(config['publication.name'], transaction) : null
+    // Only an offset with files lists all tables. The connector reads what it adds to its own publication.
+    const isChecked = typeof files === 'string' && transaction !== null && deps.publications.own === null
+    const wantsRows = config['snapshot.mode'] !== 'no_data' && config['snapshot.mode'] !== 'never'
+    this.atStart = isChecked && wantsRows ? new TopicTables(tables) : null
   }
 
-  /** Reads the catalog. Returns null if a lock prevents that. */
+  /** Reads the catalog. Returns null if a lock or a concurrent rename prevents that. */
   find(): Promise<CatalogState | null> {
-    const { context, events, publications, sql } = this.deps
+    const { context, events, log, publications, sql } = this.deps
     return unlessLocked(sql, async () => {
       const all = await currentTables(sql, context.config['slot.name'], publications.names)
       const tables = capturedTables(all, context.config, events)
       const filled = await nonEmptyPartitions(sql, this.topics.newPartitions(tables))
       const misplaced = (await publications.own?.misplaced(sql)) ?? []
+      const files = await log.tables.files.find(sql, tables)
       await this.warnOfAdded(tables)
-      return { all, tables, options: { filled, hasTruncations: hasTruncations(context.config) }, misplaced }
+      return { all, tables, options: { filled, hasTruncations: hasTruncations(context.config) }, misplaced, files }
+    }).catch((error: unknown) => {
+      if (isMissing(error)) return null
+      throw error
     })
   }
 
-  /** Warns about tables that the user has published with rows, unless they are read anyway as replacements. */
+  /** Warns about tables that the user has published or included with rows, unless they are read as replacements. */
   private async warnOfAdded(tables: readonly CurrentTable[]): Promise<void> {
-    const { sql, warnings } = this.deps
-    const added = await this.membership?.added(sql)
+    const { oldTables, sql, warnings } = this.deps
+    const unlisted = tables
+      .filter(
+        ({ id, path, isPublished }) => this.atStart?.has(tableKey(path)) === false && isPublished && oldTables.has(id),
+      )
+      .map(({ id }) => id)
+    const added = new Set([...(await withRows(sql, unlisted)), ...((await this.membership?.added(sql)) ?? [])])
+    this.atStart = null
     for (const { id, path, isMoved } of tables) {
-      if (added?.has(id) !== true) continue
+      if (!added.has(id)) continue
       const name = tableKey(path)
       if (isMoved || this.topics.needsSnapshot(name) || this.topics.hasOther(name, id)) continue
-      warnings.missedChanges(name, 'the table was added to the publication, or its row filter or column list changed')
+      warnings.missedChanges(name, 'the table is newly published or included, or its row filter or column list changed')
     }
   }
 
-  /** Whether the mapping of names to tables differs from the one that the change reader knows. */
-  hasChanges({ all, tables, options }: CatalogState): boolean {
-    return this.topics.differs(tables, options) || this.deps.log.tables.hasOldSchemas(all)
+  /** Whether the tables or their files differ from those that the change reader knows. */
+  hasChanges({ all, tables, options, files }: CatalogState): boolean {
+    return files !== null || this.topics.differs(tables, options) || this.deps.log.tables.hasOldSchemas(all)
   }
 
   /** Applies the result of a catalog search. Call this once streaming has reached the WAL position of that search. */
-  async apply({ all, tables, options }: CatalogState): Promise<void> {
+  async apply({ all, tables, options, files }: CatalogState): Promise<void> {
     const { log, warnings } = this.deps
     for (const name of this.topics.compare(tables, options)) warnings.lostPartition(name)
+    for (const { path } of files === null ? [] : log.tables.files.apply(files)) {
+      const name = tableKey(path)
+      if (this.topics.has(name) && !this.topics.needsSnapshot(name))
+        warnings.missedChanges(name, 'ALTER TABLE has filled or rewritten its rows, or a partition was truncated')
+    }
     await log.tables.renameSchemas(all)
     log.noteTables()
   }

@@ -49,8 +49,7 @@ export class TopicTables {
    */
   constructor(text: string | null) {
     this.written = text
-    const json = text === null || text.startsWith('{') ? text : inflateSync(Buffer.from(text, 'base64')).toString()
-    this.entries = new Map(Object.entries(JSON.parse(json ?? '{}') as Record<string, Entry>))
+    this.entries = new Map(Object.entries(unpackJson(text ?? '{}') as Record<string, Entry>))
     for (const [name, [first, id, ...partitions]] of this.entries) {
       if (first !== 0 || id === undefined) continue
       this.entries.set(name, [Number(id), ...partitions])
@@ -64,8 +63,7 @@ export class TopicTables {
   get text(): string {
     if (this.written !== null) return this.written
     const entries = Array.from(this.entries, ([name, entry]) => [name, this.isSuspect(name) ? [0, ...entry] : entry])
-    const json = JSON.stringify(Object.fromEntries(entries))
-    return (this.written = json.length > MAX_PLAIN ? deflateSync(json).toString('base64') : json)
+    return (this.written = packJson(Object.fromEntries(entries)))
   }
 
   has(name: string): boolean {
@@ -222,6 +220,16 @@ export interface PartitionOptions {
   readonly filled: ReadonlySet<Partition>
   /** Whether truncate events are enabled. They are the only way to remove a partition's rows from a topic. */
   readonly hasTruncations: boolean
+}
+
+/** Serializes an object for an offset field. */
+export function packJson(value: object): string {
+  const json = JSON.stringify(value)
+  return json.length > MAX_PLAIN ? deflateSync(json).toString('base64') : json
+}
+
+export function unpackJson(text: string): unknown {
+  return JSON.parse(text.startsWith('{') ? text : inflateSync(Buffer.from(text, 'base64')).toString())
 }
 
 /** The name of a table, such as `public.orders`. Quotes keep `"a.b".c` and `a."b.c"` apart. */
