@@ -73,7 +73,7 @@ export class AcceptedStream implements PeerStream {
   private takeStream(): Http2Stream | null {
     const stream = arrivingStream()
     const invalid = (code: status, details: string): void => this.closed('broken', details, code)
-    return stream !== null && takeMessages(stream, this.lane, { message: this.received, invalid }) ? stream : null
+    return stream !== null && takeMessages(stream, { message: this.received, invalid }) ? stream : null
   }
 
   private readonly received = (frame: Uint8Array): void => {

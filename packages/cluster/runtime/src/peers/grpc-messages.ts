@@ -1,19 +1,17 @@
 // gRPC message framing on an HTTP/2 stream: a one-byte compression flag, a four-byte length, and the content.
 import { status } from '@grpc/grpc-js'
-import { allocateMessage, concatInto } from '@millrace/base'
+import { allocateMessage, concatInto, copyUnlessInPlace } from '@millrace/base'
+import type { ChunkReceiver } from '../streams/socket-reads.ts'
 import { MAX_FRAME_BYTES } from './peer-service.ts'
 
 export const PREFIX_BYTES = 5
-
-function allocate(bytes: number): Uint8Array {
-  return allocateMessage(bytes, (size) => Buffer.allocUnsafe(size))
-}
+const EMPTY = new Uint8Array(0)
 
 /** Copies the parts of a frame into a message, which the caller may `recycle`. */
 export function encodeMessage(parts: readonly Uint8Array[]): Uint8Array {
   let length = 0
   for (const part of parts) length += part.length
-  const message = allocate(PREFIX_BYTES + length)
+  const message = allocateMessage(PREFIX_BYTES + length, (size) => Buffer.allocUnsafe(size))
   message[0] = 0
   for (let at = 1; at < PREFIX_BYTES; at++) message[at] = length >>> (32 - 8 * at)
   return concatInto(message, parts, PREFIX_BYTES)
@@ -27,27 +25,27 @@ export interface MessageReceiver {
   invalid(code: status, details: string): void
 }
 
-/**
- * Splits an uncompressed stream into messages. A message is copied only if it spans several chunks, and then only once.
- */
-export class MessageReader {
+/** Splits an uncompressed stream into messages, each in memory of its own. */
+export class MessageReader implements ChunkReceiver {
   private readonly receiver: MessageReceiver
   private prefixBytes = 0
   private length = 0
-  /**
-   * The chunks of the incomplete message. They are joined only at the end, so that a length prefix alone cannot make
-   * the node allocate memory.
-   */
-  private pieces: Buffer[] = []
-  private piecesBytes = 0
+  /** The buffer of the incomplete message, of which `filled` bytes have arrived. */
+  private partial: Uint8Array = EMPTY
+  private filled = 0
+  private receivedBytes = 0
   private failed = false
 
   constructor(receiver: MessageReceiver) {
     this.receiver = receiver
   }
 
-  /** Parses a chunk and takes ownership of it, so the caller must not reuse its memory. */
-  read(chunk: Buffer): void {
+  readTarget(): Uint8Array | null {
+    return this.filled < this.partial.length ? this.partial.subarray(this.filled) : null
+  }
+
+  receive(chunk: Uint8Array): void {
+    this.receivedBytes += chunk.length
     for (let at = 0; at < chunk.length && !this.failed;) {
       if (this.prefixBytes < PREFIX_BYTES) this.readPrefix(chunk[at++] as number)
       else at = this.readContent(chunk, at)
@@ -67,20 +65,26 @@ export class MessageReader {
   }
 
   /** Reads message content from the chunk, and returns the position of the first unread byte. */
-  private readContent(chunk: Buffer, at: number): number {
-    const piece = chunk.subarray(at, at + this.length - this.piecesBytes)
-    if (piece.length === this.length) this.deliver(piece)
-    else {
-      this.pieces.push(piece)
-      this.piecesBytes += piece.length
-      if (this.piecesBytes === this.length) this.deliver(concatInto(allocate(this.length), this.pieces))
-    }
-    return at + piece.length
+  private readContent(chunk: Uint8Array, at: number): number {
+    const count = Math.min(chunk.length - at, this.length - this.filled)
+    if (this.filled + count > this.partial.length) this.grow()
+    copyUnlessInPlace(count === chunk.length ? chunk : chunk.subarray(at, at + count), this.partial, this.filled)
+    this.filled += count
+    if (this.filled === this.length) this.deliver(this.partial)
+    return at + count
+  }
+
+  /** Allocates in proportion to what the peer has sent, so that a length prefix alone costs no memory. */
+  private grow(): void {
+    const bytes = Math.min(this.length, 4 * this.receivedBytes)
+    const larger = allocateMessage(bytes, (size) => Buffer.allocUnsafeSlow(size))
+    larger.set(this.partial)
+    this.partial = larger
   }
 
   private deliver(message: Uint8Array): void {
-    this.prefixBytes = this.length = this.piecesBytes = 0
-    this.pieces = []
+    this.prefixBytes = this.length = this.filled = 0
+    this.partial = EMPTY
     this.receiver.message(message)
   }
 

@@ -64,7 +64,7 @@ export class GrpcPeers implements Peers {
     const channel = this.channels.lease(to, lane)
     const attempted = (isAnswered: boolean): void =>
       isAnswered ? this.backoff.answered(to) : this.backoff.unanswered(to)
-    return new OpenedStream({ channel, lane, method: this.service[lane], attempted }, hello, handler)
+    return new OpenedStream({ channel, method: this.service[lane], attempted }, hello, handler)
   }
 
   probe(to: Address, done: (seen: ProbeResult) => void): void {

@@ -9,7 +9,7 @@
 import { subscribe } from 'node:diagnostics_channel'
 import type { Http2Session, Http2Stream, IncomingHttpHeaders } from 'node:http2'
 import { Metadata } from '@grpc/grpc-js'
-import { type Lane, recycle } from '@millrace/base'
+import { readHttp2Into } from '../streams/socket-reads.ts'
 import { MessageReader, type MessageReceiver } from './grpc-messages.ts'
 
 /** A request header that lets the opening node match an HTTP/2 stream to its gRPC call. The peer ignores it. */
@@ -64,34 +64,12 @@ export function arrivingStream(): Http2Stream | null {
  * Reads the stream's messages directly from now on, bypassing grpc-js. The switch is possible only while grpc-js is
  * still waiting for its first `data` event. Returns false, without changing anything, if the switch is not possible.
  */
-export function takeMessages(stream: Http2Stream, lane: Lane, receiver: MessageReceiver): boolean {
+export function takeMessages(stream: Http2Stream, receiver: MessageReceiver): boolean {
   if (stream.readableDidRead || stream.listenerCount('data') !== 1 || stream.listenerCount('readable') > 0) return false
-  const reader = new MessageReader(lane === 'replication' ? receiver : copyingReceiver(receiver))
   stream.removeAllListeners('data')
-  stream.on('data', (chunk: Buffer) => reader.read(chunk))
-  // If no earlier chunk is buffered, pass the chunk straight to the reader. A `data` event would cost an extra event
-  // loop callback.
-  const push = stream.push.bind(stream)
-  stream.push = (chunk: Buffer | null): boolean => {
-    if (chunk === null || stream.readableLength > 0 || stream.readableFlowing !== true) return push(chunk)
-    reader.read(chunk)
-    return true
-  }
+  readHttp2Into(stream, new MessageReader(receiver))
   stream.resume()
   return true
-}
-
-/**
- * Wraps a receiver so that it gets a copy of each message. Otherwise a message would be a view that keeps the whole
- * read buffer alive. Only replication messages are short-lived enough to skip the copy.
- */
-function copyingReceiver({ message, invalid }: MessageReceiver): MessageReceiver {
-  const deliverCopy = (bytes: Uint8Array): void => {
-    const copy = Buffer.from(bytes)
-    recycle(bytes)
-    message(copy)
-  }
-  return { message: deliverCopy, invalid }
 }
 
 function requested({ stream, headers }: Created): void {

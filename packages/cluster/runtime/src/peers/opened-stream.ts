@@ -1,7 +1,7 @@
 import type { Http2Stream } from 'node:http2'
 import { status } from '@grpc/grpc-js'
 import type { ClientDuplexStream, StatusObject } from '@grpc/grpc-js'
-import type { Lane, PeerHandler, PeerStream } from '@millrace/base'
+import type { PeerHandler, PeerStream } from '@millrace/base'
 import type { ChannelLease } from './channels.ts'
 import { FrameQueue } from './frame-queue.ts'
 import { type ExpectedStream, expectStream, takeMessages } from './http2-streams.ts'
@@ -15,7 +15,6 @@ const CLOSE_TIMEOUT_MS = 1000
 /** The channel and the gRPC method of a stream. */
 export interface StreamTarget {
   readonly channel: ChannelLease
-  readonly lane: Lane
   readonly method: FrameMethod
   /** Called when the peer has answered, or a new connection has been given up without an answer. */
   readonly attempted: (isAnswered: boolean) => void
@@ -35,12 +34,12 @@ export class OpenedStream implements PeerStream {
   private opened = false
   private isEnded = false
 
-  constructor({ channel, lane, method, attempted }: StreamTarget, hello: Uint8Array, handler: PeerHandler) {
+  constructor({ channel, method, attempted }: StreamTarget, hello: Uint8Array, handler: PeerHandler) {
     this.handler = handler
     this.channel = channel
     this.attempted = attempted
     const { path, requestSerialize, responseDeserialize } = method
-    this.expected = expectStream((stream) => this.takeStream(stream, lane))
+    this.expected = expectStream((stream) => this.takeStream(stream))
     const { metadata } = this.expected
     this.call = channel.client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize, metadata)
     this.queue = new FrameQueue(this.call, () => this.notify(() => handler.drained()))
@@ -74,11 +73,11 @@ export class OpenedStream implements PeerStream {
     setImmediate(() => this.handler.closed('local', reason))
   }
 
-  private takeStream(stream: Http2Stream, lane: Lane): void {
+  private takeStream(stream: Http2Stream): void {
     const limit = stream.session?.remoteSettings.maxConcurrentStreams
     if (limit !== undefined) this.channel.setStreamLimit(limit)
     const invalid = (code: status, details: string): void => this.fail(`${details} (${status[code]})`)
-    if (takeMessages(stream, lane, { message: this.received, invalid })) this.queue.useStream(stream)
+    if (takeMessages(stream, { message: this.received, invalid })) this.queue.useStream(stream)
   }
 
   private readonly received = (frame: Uint8Array): void => {

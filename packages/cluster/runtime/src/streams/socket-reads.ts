@@ -1,6 +1,10 @@
-import type { Socket } from 'node:net'
+import type { Http2Stream } from 'node:http2'
+import { Socket } from 'node:net'
+import type { Readable } from 'node:stream'
 
 const TLS_RECORD_BYTES = 16 * 1024
+/** An HTTP/2 stream's own buffer holds only small messages and the beginnings of others. */
+const HTTP2_BUFFER_BYTES = 2048
 
 /**
  * All plaintext sockets of this thread read into this buffer. Allocating a buffer per read would cost 0.1 to 0.2 s of
@@ -8,7 +12,7 @@ const TLS_RECORD_BYTES = 16 * 1024
  */
 const sharedBuffer = Buffer.allocUnsafeSlow(64 * 1024)
 
-/** Receives the bytes of a socket. */
+/** Receives the bytes of a socket or an HTTP/2 stream. */
 export interface ChunkReceiver {
   /** Receives a chunk, which is valid only during the call because the next read may overwrite it. */
   receive(chunk: Uint8Array): void
@@ -16,39 +20,52 @@ export interface ChunkReceiver {
   readTarget(): Uint8Array | null
 }
 
-/** The private properties in which Node keeps the option `onread`. */
-const ONREAD_SYMBOLS = ['kBuffer', 'kBufferCb', 'kBufferGen']
-
-interface SocketInternals {
-  readonly _handle?: { useUserBuffer?(buffer: Uint8Array): void } | null
+interface Handle {
+  useUserBuffer?(buffer: Uint8Array): void
 }
+
+/** The private properties in which Node keeps the option `onread`. */
+let onreadSymbols: readonly (symbol | undefined)[] | null = null
 
 /**
  * Passes the bytes of a connected socket to the receiver without allocating memory. Nothing is passed while the socket
  * is paused.
- *
- * This enables Node's `onread` option through private properties, because Node offers it only for outgoing connections.
- * If those internals change, all bytes arrive in `data` events instead.
  */
 export function readInto(socket: Socket, receiver: ChunkReceiver): void {
-  socket.on('data', (chunk: Buffer) => receiver.receive(chunk))
-  const handle = (socket as SocketInternals)._handle
-  const symbols = Object.getOwnPropertySymbols(socket)
-  const [buffer, callback, next] = ONREAD_SYMBOLS.map((name) => symbols.find(({ description }) => description === name))
-  if (handle?.useUserBuffer === undefined || !buffer || !callback || !next) return
   // A TLS socket needs its own buffer: any call on it can trigger decryption, even while another socket's receiver is
   // using the shared buffer.
-  const usual = 'encrypted' in socket ? Buffer.allocUnsafeSlow(TLS_RECORD_BYTES) : sharedBuffer
+  enableOnread(socket, 'encrypted' in socket ? Buffer.allocUnsafeSlow(TLS_RECORD_BYTES) : sharedBuffer, receiver)
+}
+
+/** Like {@link readInto}. Node can then free each read buffer at once, instead of leaving it to a garbage collection. */
+export function readHttp2Into(stream: Http2Stream, receiver: ChunkReceiver): void {
+  enableOnread(stream, Buffer.allocUnsafeSlow(HTTP2_BUFFER_BYTES), receiver)
+}
+
+/**
+ * Enables Node's `onread` option through private properties, because Node offers it only for outgoing sockets. If those
+ * internals change, all bytes arrive in `data` events instead.
+ */
+function enableOnread(stream: Readable, usual: Uint8Array, receiver: ChunkReceiver): void {
+  stream.on('data', (chunk: Buffer) => receiver.receive(chunk))
+  const handle = Reflect.get(stream, findSymbol(stream, 'kHandle') ?? '_handle') as Handle | null | undefined
+  onreadSymbols ??= ['kBuffer', 'kBufferCb', 'kBufferGen'].map((name) => findSymbol(new Socket(), name))
+  const [buffer, callback, next] = onreadSymbols
+  if (handle?.useUserBuffer === undefined || !buffer || !callback || !next) return
   const onRead = (bytes: number, into: Uint8Array): boolean => {
     const chunk = into.subarray(0, bytes)
-    // A TLS socket keeps decrypting data that it read before a pause. Queue those bytes in the socket, and queue later
-    // bytes behind them to keep the order.
-    if (socket.readableFlowing !== true || socket.readableLength > 0) return socket.push(Buffer.from(chunk))
+    // TLS and HTTP/2 keep delivering data that they read before a pause. Queue those bytes in the stream, and queue
+    // later bytes behind them to keep the order.
+    if (stream.readableFlowing !== true || stream.readableLength > 0) return stream.push(Buffer.from(chunk))
     receiver.receive(chunk)
     return true
   }
-  // Read directly into the receiver's buffer, unless the socket has queued bytes that must be delivered first.
-  const nextBuffer = (): Uint8Array => (socket.readableLength > 0 ? usual : (receiver.readTarget() ?? usual))
-  Object.assign(socket, { [buffer]: usual, [callback]: onRead, [next]: nextBuffer })
+  // Read directly into the receiver's buffer, unless the stream has queued bytes that must be delivered first.
+  const nextBuffer = (): Uint8Array => (stream.readableLength > 0 ? usual : (receiver.readTarget() ?? usual))
+  Object.assign(stream, { [buffer]: usual, [callback]: onRead, [next]: nextBuffer })
   handle.useUserBuffer(usual)
+}
+
+function findSymbol(owner: object, name: string): symbol | undefined {
+  return Object.getOwnPropertySymbols(owner).find(({ description }) => description === name)
 }

@@ -4,13 +4,13 @@ import { Draw, isRecyclable } from '@millrace/base'
 import { describe, expect, test } from 'vitest'
 import { MAX_FRAME_BYTES, SeededRandom } from '../../src/index.ts'
 import { FrameQueue, HIGH_WATER_BYTES } from '../../src/peers/frame-queue.ts'
-import { MessageReader } from '../../src/peers/grpc-messages.ts'
+import { encodeMessage, MessageReader } from '../../src/peers/grpc-messages.ts'
 
 /** Feeds the chunks to a reader, and returns its messages (in hex) and error statuses. */
 function readAll(chunks: readonly Buffer[]): string[] {
   const found: (Uint8Array | status)[] = []
   const reader = new MessageReader({ message: (bytes) => found.push(bytes), invalid: (code) => found.push(code) })
-  for (const chunk of chunks) reader.read(chunk)
+  for (const chunk of chunks) reader.receive(chunk)
   return found.map((result) => (typeof result === 'number' ? status[result] : Buffer.from(result).toString('hex')))
 }
 
@@ -42,8 +42,30 @@ describe('MessageReader', () => {
   test('joins a large message in memory that can be recycled', () => {
     const recyclable: boolean[] = []
     const reader = new MessageReader({ message: (bytes) => recyclable.push(isRecyclable(bytes)), invalid: () => {} })
-    for (const chunk of [hex('0000020000'), Buffer.alloc(0x10000), Buffer.alloc(0x10000)]) reader.read(chunk)
+    for (const chunk of [hex('0000020000'), Buffer.alloc(0x10000), Buffer.alloc(0x10000)]) reader.receive(chunk)
     expect(recyclable).toEqual([true])
+  })
+
+  test('keeps messages intact when the stream fills its read target, and overwrites its own buffer', () => {
+    const draw = new Draw(new SeededRandom(process.env['MILLRACE_SEED'] ?? 'targets'))
+    const sent = Array.from({ length: 50 }, (_, i) => Buffer.alloc(i === 0 ? 300_000 : draw.rate(1, 90_000), `${i}, `))
+    const bytes = Buffer.concat(sent.map((message) => encodeMessage([message])))
+    const found: Uint8Array[] = []
+    const reader = new MessageReader({ message: (message) => found.push(message), invalid: () => {} })
+    const own = Buffer.alloc(2048)
+    for (let at = 0; at < bytes.length;) {
+      const target = reader.readTarget() ?? own
+      const count = bytes.copy(target, 0, at, at + draw.rate(1, 16_384))
+      reader.receive(target.subarray(0, count))
+      at += count
+    }
+    expect(found.map((message, i) => sent[i]?.equals(message))).toEqual(sent.map(() => true))
+  })
+
+  test('allocates little for a large message that has only begun', () => {
+    const reader = new MessageReader({ message: () => {}, invalid: () => {} })
+    reader.receive(hex('0001000000 aa'))
+    expect(reader.readTarget()?.length).toBeLessThan(100)
   })
 
   test('accepts a message of the largest size', () => {

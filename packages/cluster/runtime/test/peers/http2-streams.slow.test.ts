@@ -8,8 +8,9 @@ import { Client, compressionAlgorithms, credentials, Server, ServerCredentials, 
 import type { ChannelOptions, ServerDuplexStream, StatusObject } from '@grpc/grpc-js'
 import { type Address, type Listener, type PeerHandler, type Peers, RateLimitedLog } from '@millrace/base'
 import { TestCa } from '@millrace/test-servers'
-import { afterAll, afterEach, describe, expect, test } from 'vitest'
+import { afterAll, afterEach, describe, expect, test, vi } from 'vitest'
 import { GrpcPeers, MemoryLogger, NodeTls, SeededRandom, SystemClock } from '../../src/index.ts'
+import { MessageReader } from '../../src/peers/grpc-messages.ts'
 import { awaitCall, untilReal } from '../contract/index.ts'
 import { store, tlsSettings } from '../tls/settings.ts'
 
@@ -175,10 +176,19 @@ test('a control lane frame does not retain the read buffer that it arrived in', 
   await untilReal(() => near.isOpen, 'the hello')
   for (let count = 0; count < 200; count++) stream.send(Buffer.alloc(1000, count))
   await untilReal(() => near.frames.length === 200, 'the frames')
-  // Check that the frames were copied. A copy comes from Node's buffer pool, so it is 8-byte aligned and its backing
-  // buffer is small.
-  for (const { byteOffset, buffer } of [...near.frames, ...far.frames])
-    expect([byteOffset % 8, buffer.byteLength <= Buffer.poolSize + 64]).toEqual([0, true])
+  for (const { buffer } of [...near.frames, ...far.frames]) expect(buffer.byteLength).toBe(1000)
+})
+
+test('Node copies the bytes of a large message directly into that message', async () => {
+  const receive = vi.spyOn(MessageReader.prototype, 'receive')
+  cleanUps.push(() => receive.mockRestore())
+  const { port } = await echoingNode(new GrpcPeers())
+  const near = new Recorder()
+  const stream = new GrpcPeers().open({ host: '127.0.0.1', port }, 'replication', HELLO, near)
+  cleanUps.push(() => stream.close('done'))
+  stream.send(Buffer.alloc(1_000_000))
+  await untilReal(() => near.frames.length === 1, 'the frame')
+  expect(receive.mock.calls.some(([chunk]) => chunk.buffer === near.frames[0]?.buffer)).toBe(true)
 })
 
 const hex = (text: string): Buffer => Buffer.from(text.replaceAll(' ', ''), 'hex')
