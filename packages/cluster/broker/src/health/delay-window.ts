@@ -114,7 +114,8 @@ function withoutWorstIncident(waits: readonly Wait[]): readonly Wait[] {
 
 function shares(waits: readonly Wait[], nowMs: number, windowMs: number): readonly Share[] {
   let coveredMs = nowMs - windowMs
-  return waits.map((wait) => {
+  const inside = waits.filter(({ endedMs }) => endedMs > coveredMs)
+  return inside.map((wait) => {
     const share = Math.max(0, wait.endedMs - Math.max(coveredMs, wait.beganMs)) / windowMs
     coveredMs = Math.max(coveredMs, wait.endedMs)
     return { lengthMs: Math.min(lengthOf(wait), HEALTH.longWindowMs), share }
