@@ -61,6 +61,11 @@ async function unlogged(table: string, ...statements: readonly string[]): Promis
   await run(publish('truncate'), ...statements, publish('insert, update, delete, truncate'))
 }
 
+/** Returns the rows of a VALUES clause for a range of numbers. */
+function series(first: number, last: number, value: (n: number) => string = String): string {
+  return Array.from({ length: last - first + 1 }, (_, at) => `(${value(first + at)})`).join()
+}
+
 function converters(name: string, more: Settings = {}): Settings {
   const own = Object.entries({ '': name, '.schema.registry.url': cluster.registry, ...more })
   return Object.fromEntries(
@@ -206,11 +211,10 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
     await deleteConnectors()
   })
 
-  const textKeys = onlyIf(isPostgres, 'only PostgreSQL has primary keys of the type text')
-  it('repairs rows whose keys together would not fit into an offset', textKeys, async () => {
-    await run('CREATE TABLE pages (url text PRIMARY KEY)')
+  it('repairs rows whose keys together would not fit into an offset', async () => {
+    await run(`CREATE TABLE pages (url ${isPostgres ? 'text' : 'varchar(1600) CHARACTER SET ascii'} PRIMARY KEY)`)
     const source = await fixture.capture('pages')
-    await unlogged('pages', "INSERT INTO pages SELECT repeat('u', 1500) || n FROM generate_series(1, 800) n")
+    await unlogged('pages', `INSERT INTO pages VALUES ${series(1, 800, (n) => `concat(repeat('u', 1500), ${n})`)}`)
     expect(findings(await verified(source, 'repair=true'))).toEqual([])
     await deleteConnectors()
   })
@@ -234,8 +238,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
     await deleteConnectors()
   })
 
-  const dialect = onlyIf(isPostgres, "its setup is in PostgreSQL's dialect")
-  it('follows an empty table without a topic, and then its rows in several partitions', dialect, async () => {
+  it('follows an empty table without a topic, and then its rows in several partitions', async () => {
     await run('CREATE TABLE spread (id int PRIMARY KEY)')
     const source = await fixture.capture('spread', {
       'skipped.operations': 'none',
@@ -243,18 +246,18 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
       'topic.creation.default.replication.factor': '1',
     })
     expect(findings(await verified(source))).toEqual([])
-    await run('INSERT INTO spread SELECT generate_series(1, 40)')
-    await run('TRUNCATE spread', 'INSERT INTO spread SELECT generate_series(20, 60)')
+    await run(`INSERT INTO spread VALUES ${series(1, 40)}`)
+    await run('TRUNCATE spread', `INSERT INTO spread VALUES ${series(20, 60)}`)
     expect(findings(await verified(source))).toEqual([])
     await deleteConnectors()
   })
 
-  describe('a sink whose table has a second unique index', dialect, () => {
+  describe('a sink whose table has a second unique index', () => {
     let sink: string
     const isEqual = () => expect.poll(async () => findings(await verified(sink, 'timeout=5'))).toEqual([])
     beforeAll(async () => {
       for (const table of ['users', 'users_copy'])
-        await run(`CREATE TABLE ${table} (id int PRIMARY KEY, mail text UNIQUE)`)
+        await run(`CREATE TABLE ${table} (id int PRIMARY KEY, mail varchar(9) UNIQUE)`)
       const source = await fixture.capture('users')
       await run("INSERT INTO users VALUES (1, 'a')", "UPDATE users SET mail = 'b'", "INSERT INTO users VALUES (2, 'a')")
       // Verifying also waits for the connector to catch up.
@@ -279,7 +282,9 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
     it('is repaired by an incremental snapshot of its source', async () => {
       await run('DELETE FROM users_copy WHERE id = 1')
       expect((await verified(sink)).advice).toEqual([expect.stringContaining('incremental snapshot')])
-      await run(`INSERT INTO signals VALUES ('users', 'execute-snapshot', '{"data-collections": ["public.users"]}')`)
+      await run(
+        `INSERT INTO signals VALUES ('users', 'execute-snapshot', '{"data-collections": ["${fixture.schema}.users"]}')`,
+      )
       await isEqual()
     })
 
@@ -293,12 +298,12 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
     })
   })
 
-  describe('the limits of verification', toast, () => {
+  describe('the limits of verification', () => {
     let source: string
     beforeAll(async () => {
       await run(
         'CREATE TABLE notes (id int PRIMARY KEY, price numeric(6, 2), body text)',
-        'ALTER TABLE notes ALTER body SET STORAGE EXTERNAL',
+        ...(isPostgres ? ['ALTER TABLE notes ALTER body SET STORAGE EXTERNAL'] : []),
         "INSERT INTO notes VALUES (1, 1.5, repeat('large ', 2000))",
       )
       source = await fixture.capture('notes')
@@ -307,13 +312,14 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
     it('takes an unchanged large value from the previous record, even while a transaction is open', async () => {
       await run('UPDATE notes SET price = 2.5')
       const other = await connect(name, fixture.server)
-      await other.query('BEGIN; INSERT INTO notes VALUES (9)')
+      await other.query('BEGIN')
+      await other.query('INSERT INTO notes (id) VALUES (9)')
       const report = await verified(source).finally(() => void other.close())
       expect(findings(report)).toEqual([])
     })
 
     it('reports a widened column without schemas until a repair has reread the rows', async () => {
-      await run('ALTER TABLE notes ALTER price TYPE numeric(9, 4)')
+      await run(`ALTER TABLE notes ${retype('price', 'numeric(9, 4)')}`)
       expect(findings(await verified(source))).toEqual(['price may have been widened after the last record'])
       expect(findings(await verified(source, 'repair=true'))).toEqual([])
     })
@@ -323,7 +329,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
       await expect
         .poll(() => worker.ask('GET', `/connectors/${source}/status`))
         .toMatchObject({ tasks: [{ state: 'PAUSED' }] })
-      await run('INSERT INTO notes VALUES (2)')
+      await run('INSERT INTO notes (id) VALUES (2)')
       const { code, stdout } = await fixture.verify([source])
       expect(stdout).toContain('1 key not verified: the connector is paused: {"id":2}')
       expect(code).toBe(3)
@@ -339,11 +345,13 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
     it('stops when the caller disconnects', async () => {
       const locker = await connect(name, fixture.server)
       onTestFinished(() => locker.close())
-      await locker.query('BEGIN; LOCK notes')
+      await locker.query(isPostgres ? 'BEGIN; LOCK notes' : 'LOCK TABLES notes WRITE')
+      const cancellations = (): number => worker.process.output().join().split('canceled').length
+      const before = cancellations()
       const leaving = new AbortController()
       await fetch(`${fixture.url}/connectors/${source}/verify`, { method: 'POST', signal: leaving.signal })
       leaving.abort()
-      await expect.poll(() => worker.process.output().join(), { timeout: 30_000 }).toContain('canceled')
+      await expect.poll(cancellations, { timeout: 30_000 }).toBeGreaterThan(before)
     })
 
     it('reports a table without a key, and deletions that a transformation drops', async () => {
@@ -362,36 +370,36 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
       const route = { transforms: 'one', 'transforms.one.type': 'RegexRouter', 'transforms.one.regex': '.*(east|west)' }
       for (const [id, table] of ['east', 'west'].entries()) {
         await run(`CREATE TABLE ${table} (id int PRIMARY KEY)`, `INSERT INTO ${table} VALUES (${id})`)
-        const shard = await fixture.capture(table, { ...route, 'transforms.one.replacement': 'shards' })
+        const shard = await fixture.capture(table, { ...route, 'transforms.one.replacement': `${name}_shards` })
         await expect
           .poll(() => worker.ask('GET', `/connectors/${shard}/topics`))
-          .toMatchObject({ [shard]: { topics: expect.arrayContaining(['shards']) } })
+          .toMatchObject({ [shard]: { topics: expect.arrayContaining([`${name}_shards`]) } })
       }
-      const report = await verified('postgres_east', 'repair=true')
-      expect((await recordsOf('shards')).map(({ key }) => Buffer.from(key ?? []).toString())).toEqual([
+      const report = await verified(`${name}_east`, 'repair=true')
+      expect((await recordsOf(`${name}_shards`)).map(({ key }) => Buffer.from(key ?? []).toString())).toEqual([
         '{"id":0}',
         '{"id":1}',
       ])
-      expect(findings(report)).toEqual(['it shares the topic shards with the connector postgres_west'])
+      expect(findings(report)).toEqual([`it shares the topic ${name}_shards with the connector ${name}_west`])
     })
 
     it('reports a topic shared with a keyless table, whose rows a repair must not remove', async () => {
       await run('CREATE TABLE north (id int PRIMARY KEY)', 'CREATE TABLE south (id int NOT NULL)')
       await run(
-        'ALTER TABLE south REPLICA IDENTITY FULL',
+        ...(isPostgres ? ['ALTER TABLE south REPLICA IDENTITY FULL'] : []),
         'INSERT INTO north VALUES (1)',
         'INSERT INTO south VALUES (2)',
       )
       const both = await fixture.capture('north', {
-        'table.include.list': 'public.north,public.south',
-        'message.key.columns': 'public.south:id',
+        'table.include.list': `${fixture.schema}.north,${fixture.schema}.south`,
+        'message.key.columns': `${fixture.schema}.south:id`,
         transforms: 'one',
         'transforms.one.type': 'RegexRouter',
         'transforms.one.regex': '.*(north|south)',
-        'transforms.one.replacement': 'regions',
+        'transforms.one.replacement': `${name}_regions`,
       })
       const { result } = await verified(both, 'repair=true')
-      expect(await recordsOf('regions')).toHaveLength(2)
+      expect(await recordsOf(`${name}_regions`)).toHaveLength(2)
       expect(result).toBe('incomplete')
     })
 
