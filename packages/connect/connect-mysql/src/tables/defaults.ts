@@ -100,7 +100,9 @@ function normalizeTime(text: string, precision: number): string | null {
   // Give up if rounding would matter: whether excess digits are rounded or truncated depends on the server and the
   // session.
   if (sign === undefined || Number(fraction[precision] ?? 0) >= 5) return null
-  return `${sign}${24 * Number(days) + Number(hours)}:${minutes}:${seconds}.${fraction.slice(0, precision)}`
+  const fields = [String(24 * Number(days) + Number(hours)), minutes, seconds]
+  const clock = sign + fields.map((field) => field.padStart(2, '0')).join(':')
+  return precision === 0 ? clock : `${clock}.${fraction.slice(0, precision).padEnd(precision, '0')}`
 }
 
 function findLabel(labels: readonly string[], text: string): string | null {
