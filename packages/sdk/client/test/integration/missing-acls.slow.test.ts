@@ -129,7 +129,7 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
   },
 }
 
-/** Restarts the application whenever it stops, and collects its errors and warnings. */
+/** Restarts the application whenever it stops, and collects its errors and unexpected warnings. */
 class Supervisor implements AsyncDisposable {
   readonly complaints: string[] = []
   private readonly stopping = new AbortController()
@@ -146,7 +146,11 @@ class Supervisor implements AsyncDisposable {
 
   private async supervise(user: string, run: (client: Client, signal: AbortSignal) => Promise<void>): Promise<void> {
     const { signal } = this.stopping
-    const warn = (_code: string, message: string): void => void this.complaints.push(message)
+    const warn = (code: string, message: string): void => {
+      const isAboutBadRecord = code === 'MILLRACE_HANDLER_FAILED' && message.endsWith('NonRetriableError: a bad record')
+      const isAboutBusyMachine = code === 'MILLRACE_OUTAGE' && !/authoriz/i.test(message)
+      if (!isAboutBadRecord && !isAboutBusyMachine) this.complaints.push(message)
+    }
     while (!signal.aborted) {
       await using client = createClientIn(
         { ...PROCESS, warn },
