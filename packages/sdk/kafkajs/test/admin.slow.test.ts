@@ -49,13 +49,27 @@ const ERROR_FIELDS = [
   'partition',
 ]
 
+/** The words that both libraries must have in the messages that they word differently. Others are compared whole. */
+const REWORDED = [
+  /^(Invalid topics array)/,
+  /^(Invalid configEntries for topic "\w+").*("\w+")/,
+  /^(Invalid ACL Filter array).*(principal)/,
+  /(group must have no running instances).* (\w+)$/,
+]
+
+function comparedWords(message: string): readonly string[] {
+  const match = REWORDED.map((pattern) => pattern.exec(message)).find((found) => found !== null)
+  return match?.slice(1) ?? [message]
+}
+
 /** Returns a call's result, or the fields of its error that applications check. */
 async function outcome(client: object, method: keyof Admin, args: readonly unknown[]): Promise<unknown> {
   try {
     return await (Reflect.get(client, method) as (...args: unknown[]) => Promise<unknown>)(...args)
   } catch (error) {
-    const isValidation = (error as Error).name === 'KafkaJSNonRetriableError'
-    return JSON.stringify(error, isValidation ? [...ERROR_FIELDS, 'message'] : ERROR_FIELDS)
+    const { name, message } = error as Error
+    const isValidation = name === 'KafkaJSNonRetriableError'
+    return [JSON.stringify(error, ERROR_FIELDS), ...(isValidation ? comparedWords(message) : [])]
   }
 }
 
