@@ -30,6 +30,8 @@ interface Task {
 }
 
 const FIRST_OWN_KEY = 10_000
+/** A profile begins with a walk over the test worker's large heap, which blocks the node for long on a busy machine. */
+const LONG_TIMEOUTS = { requestTimeoutMs: 240_000, retryTimeoutMs: 240_000 }
 const restore = (action: keyof typeof RESTORE, ...calls: Task['calls']): Task => ({
   apis: [RestoreClusterApi],
   action,
@@ -147,9 +149,10 @@ it.each([...documented()])('"%s" needs exactly %j, and names no hidden topic', a
     for (const call of calls) await expect(call(client.admin, site.url)).rejects.toThrow(/authoriz/i)
   }
   const results = async (admin: Admin) => JSON.stringify(await Promise.all(calls.map((call) => call(admin, site.url))))
-  await using client = createClient(cluster.login('exact').connection)
+  await using client = createClient({ ...cluster.login('exact').connection, ...LONG_TIMEOUTS })
+  await using administrator = createClient({ ...cluster.connection, ...LONG_TIMEOUTS })
   expect(await results(client.admin)).not.toContain('layoffs')
-  expect(listsTopics && (await results(cluster.client.admin)).includes('layoffs')).toBe(listsTopics)
+  expect(listsTopics && (await results(administrator.admin)).includes('layoffs')).toBe(listsTopics)
 })
 
 it('a failing backup names only the topics that the user may describe', async () => {
