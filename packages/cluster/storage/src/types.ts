@@ -248,6 +248,11 @@ export interface PartitionLog extends CompactedLog {
   append(batches: readonly Uint8Array[], nowMs: number, writeThrough?: boolean): void
   /** Writes all earlier appends to the page cache, as `writeThrough` does. Throws `IoError`. */
   writeBuffered(): void
+  /**
+   * Drops older appends from the page cache, which leaves it to logs that are read. Call this after each append to a
+   * log that no consumer reads. It does nothing if the log is compacted, because compaction reads all appends.
+   */
+  evictOldPages(): void
   /** Begins a leader epoch at the log's end. A new leader calls this before its first append. */
   beginEpoch(epoch: number): void
   /**

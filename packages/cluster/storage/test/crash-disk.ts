@@ -104,6 +104,7 @@ export class CrashDisk implements Disk {
   /** As on Windows, an open file cannot be replaced, and its folder cannot be renamed. */
   openFilesBlockRenames = false
   readonly handles = new Set<{ readonly node: Node }>()
+  readonly evicted: { from: number; to: number }[] = []
   free = 2 ** 40
   opened = 0
   reads = 0
@@ -506,6 +507,13 @@ class SimFile implements File {
       }
       this.node.durable = content
     })
+  }
+
+  evict(from: number, to: number): void {
+    const { durable, content } = this.node
+    if (to > content.length || !durable.subarray(from, to).equals(content.subarray(from, to)))
+      throw new Error(`unsynced bytes of ${this.path} are evicted`)
+    this.disk.evicted.push({ from, to })
   }
 
   close(done: Done<void>): void {

@@ -10,6 +10,7 @@ export function largeAppendsFor(seed: number): Disposable {
     largeAppendBytes: [1, 700, 1200, 1200, 2000][seed % 5]!,
     largeAppendCheckpointBytes: seed % 7 === 0 ? 4096 : 1 << 28,
     ioWindowBytes: seed % 3 === 0 ? 1 << 20 : 4096,
+    followerCachedBytes: 512,
     journalGroupEntries: seed % 4 === 0 ? 2 : 1024,
   })
 }

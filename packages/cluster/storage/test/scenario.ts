@@ -192,6 +192,7 @@ export class Scenario {
     const writeThrough = this.random.chance(30) && this.epoch > this.copiedEpoch
     const lent = batches.map((batch) => new Uint8Array(batch))
     if (!this.tried(() => this.log.append(lent, nowMs, writeThrough))) return
+    this.log.evictOldPages()
     for (const batch of lent) batch.fill(0xdd)
     if (this.log.inspection.segments.length > count) this.checkRoll({ base, size }, batches)
     // Appending a batch that begins below the log start replaces the log's segments. Earlier `LogEvents.durable` calls

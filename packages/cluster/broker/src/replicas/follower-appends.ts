@@ -13,7 +13,7 @@ import type { ReplicaState } from './replica-state.ts'
 
 type Append = TypeOf<typeof AppendMessage>
 
-export interface FollowerReplica extends Pick<ReplicaState, 'topic' | 'partition' | 'log' | 'machine'> {
+export interface FollowerReplica extends Pick<ReplicaState, 'topic' | 'partition' | 'log' | 'machine' | 'settings'> {
   readonly outOfService: ErrorCode
   step(input: PartitionInput): void
 }
@@ -183,6 +183,7 @@ export class FollowerAppends {
       // the leader.
       if (!this.log.tryAppend(batches, deps.world.clock.wallMs())) return
       assert(replica.log.endOffset === staged.endOffset, 'the log does not end with the replicated batches')
+      if (!replica.settings.hasFollowerFetching) replica.log.evictOldPages()
       deps.counters.followerAppends++
       deps.counters.followerBytes += bytes
       this.staged = rest

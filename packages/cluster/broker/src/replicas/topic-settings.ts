@@ -26,6 +26,8 @@ export interface TopicSettings {
   readonly config: TopicConfig
   readonly log: LogConfig
   readonly logAppendTime: boolean
+  /** Whether `replica.selector.class` sends consumers to followers. */
+  readonly hasFollowerFetching: boolean
   /** The source of a mirror topic, which clients cannot write to. Null for a regular topic. */
   readonly mirror: MirrorSource | null
   /** Whether a restore is writing the topic's logs, which blocks all other writes. */
@@ -70,6 +72,7 @@ export function topicSettings(image: ClusterImage, topic: string, properties: Pr
     closure: topicClosure(image, topic),
     writeRefusal: writeRefusal(image, topic),
     logAppendTime: config.messageTimestampType === 'LogAppendTime',
+    hasFollowerFetching: properties.get('replica.selector.class')?.includes('RackAware') === true,
     throttledLeaders: ThrottledReplicas.of(configs, 'leader'),
     throttledFollowers: ThrottledReplicas.of(configs, 'follower'),
     log: {

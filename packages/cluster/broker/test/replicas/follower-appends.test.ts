@@ -1,6 +1,6 @@
 import type { PartitionInput } from '@millrace/replication'
 import { setBaseOffset, setLeaderEpoch } from '@millrace/records'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import {
   FollowerAppends,
   type FollowerReplica,
@@ -25,12 +25,13 @@ function message(baseOffset: number, batches: readonly Uint8Array[], highWaterma
 }
 
 /** A replica whose log has the records 0 to 9. */
-function follower() {
+function follower(settings = { hasFollowerFetching: false }) {
   const steps: PartitionInput[] = []
   const writes: (readonly Uint8Array[])[] = []
-  const log = { logStart: 0, endOffset: 10 }
+  const log = { logStart: 0, endOffset: 10, evictOldPages: vi.fn<() => void>() }
   const replica = {
     log,
+    settings,
     outOfService: 0,
     machine: { mayWrite: () => true },
     step: (input: PartitionInput) => steps.push(input),
@@ -52,10 +53,17 @@ function follower() {
     deps as unknown as FollowerAppendsDeps,
     guardedLog as unknown as GuardedLog,
   )
-  return { appends, steps, writes, guardedLog, pending: () => pending }
+  return { appends, log, steps, writes, guardedLog, pending: () => pending }
 }
 
 describe('the batches that a follower gets in one turn', () => {
+  it.each([true, false])('stay in the page cache only with follower fetching: %s', (hasFollowerFetching) => {
+    const { appends, log } = follower({ hasFollowerFetching })
+    appends.stage(SESSION, message(10, [at(10, 4)]))
+    appends.write()
+    expect(log.evictOldPages).toHaveBeenCalledTimes(hasFollowerFetching ? 0 : 1)
+  })
+
   it('are written at once, with the newest watermark', () => {
     const { appends, steps, writes, pending } = follower()
     expect(appends.stage(SESSION, message(10, [at(10, 4)], 3))).toBeNull()

@@ -133,6 +133,10 @@ export class NodeFile implements File {
     })
   }
 
+  evict(from: number, to: number): void {
+    if (this.closing === null && from < to) advise(this.fd, 'dontNeed', { at: from, bytes: to - from })
+  }
+
   close(done: Done<void>): void {
     if (this.closing !== null) return void setImmediate(() => done(closedError(this.path)))
     this.closing = done

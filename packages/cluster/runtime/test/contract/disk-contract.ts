@@ -31,6 +31,15 @@ const APPENDING: Readonly<Record<string, (env: DiskEnv) => Promise<void>>> = {
     assert.equal(file.size, 11)
     assert.equal(await content(env, file), 'onetwothree')
   },
+  'evicting pages leaves the content as it is, and the file open': async (env) => {
+    const file = await open(env, 'a', 'create')
+    const text = 'page'.repeat(4096)
+    file.appendBlocking([bytes(text)])
+    await awaitCall<void>(env, (done) => file.sync(done))
+    file.evict?.(0, text.length)
+    file.appendBlocking([bytes('more')])
+    assert.equal(await content(env, file), `${text}more`)
+  },
   'an append of more parts than one system call takes writes them all': async (env) => {
     const file = await open(env, 'a', 'create')
     const parts = Array.from({ length: 3000 }, (_, at) => bytes(String(at % 10)))

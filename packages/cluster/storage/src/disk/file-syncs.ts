@@ -32,6 +32,8 @@ export class FileSyncs {
    * longer timeout.
    */
   #inheritedBytes: number
+  /** The bytes that the running sync is writing. After a failure, no byte is known to be on disk. */
+  #syncingBytes = 0
   #failure: IoError | null = null
   #timer: Timer | null = null
   /** The sync that is queued or running. */
@@ -52,6 +54,11 @@ export class FileSyncs {
 
   get dirtyBytes(): number {
     return this.#dirtyBytes
+  }
+
+  /** An upper bound on the bytes at the end of the file that are not on disk. */
+  get unsyncedBytes(): number {
+    return this.#dirtyBytes + this.#syncingBytes + this.#inheritedBytes
   }
 
   get isIdle(): boolean {
@@ -141,6 +148,7 @@ export class FileSyncs {
 
   #begin(ended: Done<void>): void {
     this.#isRunning = true
+    this.#syncingBytes = this.unsyncedBytes
     this.#dirtyBytes = this.#inheritedBytes = 0
     if (this.#failure === null) this.#file.sync(ended)
     else this.#io.world.timers.after(0, () => ended(this.#failure))
@@ -151,6 +159,7 @@ export class FileSyncs {
   #finish(error: IoError | null, covered: number): void {
     this.#call = null
     this.#isRunning = false
+    this.#syncingBytes = error === null ? 0 : Infinity
     if (error !== null) {
       this.#failure ??= error
       // Reset the dirty byte count, or writeback would retry forever. Starting a sync normally resets the count, but

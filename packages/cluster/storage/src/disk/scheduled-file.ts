@@ -4,6 +4,12 @@ import { FileSyncs, type Writeback } from './file-syncs.ts'
 import type { IoClass } from './io-queues.ts'
 import type { IoScheduler } from './io-scheduler.ts'
 
+/**
+ * Pages are evicted in aligned steps of this fraction of the bytes that are kept, because the kernel skips a large page
+ * that is only partly in the range.
+ */
+const EVICTION_STEP = 1 / 4
+
 export const NO_BYTES = (): number => 0
 
 /** Assigns an I/O class to each type of disk call, for one kind of work. */
@@ -45,6 +51,8 @@ export class ScheduledFile implements File {
    * The number of reads and writes that are queued or in flight. Closing the file waits for them, and for its syncs.
    */
   #calls = 0
+  /** The position at which the last eviction ended. */
+  #evictedEnd = 0
   readonly #closing: Done<void>[] = []
 
   constructor(file: File, view: ViewState) {
@@ -97,6 +105,18 @@ export class ScheduledFile implements File {
 
   sync(done: Done<void>): void {
     this.syncs.sync(this.#view.policy.syncs(this.path), done)
+  }
+
+  /**
+   * Drops synced pages from the page cache as they fall `keptBytes` behind the end of a growing file. One call drops at
+   * most `keptBytes`, so that it is short. The start of the file stays, because its header is read synchronously.
+   */
+  evictBehind(keptBytes: number): void {
+    const step = Math.ceil(keptBytes * EVICTION_STEP)
+    const to = Math.floor((this.size - Math.max(keptBytes, this.syncs.unsyncedBytes)) / step) * step
+    const from = Math.max(this.#evictedEnd, to - keptBytes, step)
+    this.#evictedEnd = to
+    if (from < to && !this.#view.io.watchdog.stalled) this.#file.evict?.(from, to)
   }
 
   close(done: Done<void>): void {

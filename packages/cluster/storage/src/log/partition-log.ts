@@ -12,6 +12,7 @@ import type {
 } from '../types.ts'
 import { QUARANTINED } from '../disk/file-names.ts'
 import { inOrder } from '../disk/flow.ts'
+import { scheduled } from '../disk/scheduled-file.ts'
 import type { RollParams, Segment } from '../segment/segment.ts'
 import { CorruptLogError } from '../segment/segment-file.ts'
 import { type Chunk, splitForSlabs, UNPOOLED_MEMORY } from '../segment/tail-cache.ts'
@@ -257,6 +258,12 @@ export class SegmentedLog extends LogState implements PartitionLog {
   writeBuffered(): void {
     this.checkWritable()
     this.store.writeBuffered()
+  }
+
+  evictOldPages(): void {
+    const file = this.deps.files.peek(this.active)
+    if (file !== null && !this.config.cleanupPolicy.includes('compact'))
+      scheduled(file).evictBehind(LIMITS.followerCachedBytes)
   }
 
   read(from: number, maxBytes: number, below: number, done: Done<LogSlice>, memory?: ReadMemory): LogSlice | null {

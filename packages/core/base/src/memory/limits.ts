@@ -25,6 +25,11 @@ export const LIMIT_TABLE = {
   // Storage: caches and reads.
   /** The size of a log directory's cache of recent appends. */
   tailCacheBytes: limit(32 * MIB, 512),
+  /**
+   * How much of the end of a follower's log stays in the page cache. It covers what a truncation normally reads: the
+   * replication window, and the batches since the last producer snapshot.
+   */
+  followerCachedBytes: limit(16 * MIB, 64),
   /** The size of a log directory's cache of segment indexes. */
   indexCacheBytes: limit(16 * MIB, 64),
   /**

@@ -175,6 +175,11 @@ export interface File {
   truncateBlocking(size: number): void
   /** Makes all earlier appends and truncations durable. After an error, every later sync fails too. */
   sync(done: Done<void>): void
+  /**
+   * Drops the bytes between two positions from the page cache. This is only a hint, which never fails or changes the
+   * content. The bytes must be synced, or the call could wait for the device.
+   */
+  evict?(from: number, to: number): void
   close(done: Done<void>): void
   /**
    * Closes the file synchronously, ignoring errors. Do not use it on a file with unsynced writes, because closing may

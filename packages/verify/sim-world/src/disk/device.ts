@@ -47,6 +47,12 @@ export class Device {
     return this.request(unsent.length * PAGE_BYTES)
   }
 
+  /** Drops the whole pages between two positions from the cache. */
+  dropPages(content: FileContent, from: number, to: number): void {
+    for (let index = Math.ceil(from / PAGE_BYTES); (index + 1) * PAGE_BYTES <= to; index++)
+      this.cached.delete(content.id * MAX_FILE_PAGES + index)
+  }
+
   dropCache(): void {
     this.cached.clear()
   }

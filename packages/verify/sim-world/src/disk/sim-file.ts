@@ -120,6 +120,10 @@ export class SimFile implements File {
     this.machine.begin(this.caller, this.ending(done), this.syncCall())
   }
 
+  evict(from: number, to: number): void {
+    this.machine.deviceOf(this.path)?.dropPages(this.content, from, to)
+  }
+
   private syncCall(): Call<void> {
     const { content, machine } = this
     const capture = content.capture()
