@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
-import { freePort } from '../../../../packages/cli/test/dev-ports.ts'
+import { freePort, ONLY_NODES } from '../../../../packages/cli/test/dev-ports.ts'
 
 export interface BenchNode {
   readonly bootstrap: string
@@ -15,7 +15,7 @@ export interface BenchNode {
  */
 export async function startNode(directory?: string): Promise<BenchNode> {
   const data = directory === undefined ? [] : ['--data', directory]
-  return await startDev(['--port', String(await freePort()), ...data])
+  return await startDev(['--port', String(await freePort()), ...data, ...ONLY_NODES])
 }
 
 /** Runs `millrace dev` with these arguments and additional environment variables, and resolves when it is ready. */
