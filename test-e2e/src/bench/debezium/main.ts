@@ -1,4 +1,4 @@
-// Measures how fast Debezium and Millrace's connector read a backlog of changes. Takes five minutes. Needs Linux, a JDK
+// Measures how fast Debezium and Millrace's connector read a backlog of changes. Takes many minutes. Needs Linux, a JDK
 // and Maven.
 import { readFileSync } from 'node:fs'
 import { type Client, createClient } from '@millrace/client'

@@ -1,4 +1,4 @@
-// Measures how fast the outbox relay drains a backlog, 5 ms from PostgreSQL and 10 ms from three nodes. Takes a
+// Measures how fast the outbox relay drains a backlog, 6 ms from PostgreSQL and 10 ms from three nodes. Takes a
 // minute, and needs PostgreSQL or Docker.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, createClient } from '@millrace/client'

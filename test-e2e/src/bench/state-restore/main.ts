@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, createClient } from '@millrace/client'
 import { type App, bytes, type RunOptions, type Stream, streams, type Worker } from '@millrace/streams'
+import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import { startNode } from '../../harness/cluster/dev-process.ts'
 import { benchmark } from '../../harness/report/benchmark.ts'
 
@@ -20,6 +21,7 @@ const RECORDS = Math.ceil((bench.whole('megabytes', 1) * 1e6) / VALUE_BYTES)
  * benchmark writes all other records directly to the changelog.
  */
 const PROCESSED = Math.ceil(RECORDS / 100)
+const TIMEOUT_MS = 300_000
 const AT_ONCE = 2000
 /** The number of keys that are looked up after each restore. */
 const CHECKED = 100
@@ -129,8 +131,9 @@ async function measure(directory: string, bootstrap: string): Promise<void> {
     while (events.snapshots < PARTITIONS) await sleep(20)
     say(`snapshots made; each task stood still for ${events.longestPauseMs} ms at most`)
     await write(client, 'values', [RECORDS, RECORDS + PROCESSED])
+    // The lag stays 0 until the worker has fetched the new records.
+    await waitFor('the last key', TIMEOUT_MS, () => check(worker), 200)
     await caughtUp(worker)
-    await check(worker)
   })
   const megabytes = (await sizeOf(stateDir)) / 1e6
   await rm(stateDir, { recursive: true })
