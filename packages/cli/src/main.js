@@ -19,7 +19,8 @@ keepAfterHangup()
 const { heapFlags, preloadedBuiltins } = await import('./heap-flags.ts')
 for (const name of preloadedBuiltins(process.argv[2])) process.getBuiltinModule(name)
 for (const flag of heapFlags(process.argv[2])) setFlagsFromString(flag)
-if (process.argv[2] === '--service-process') (await import('./thread-priorities.ts')).lowerServicePriority()
+if (['server', '--service-process'].includes(process.argv[2] ?? ''))
+  (await import('./thread-priorities.ts')).setThreadPriorities(process.argv[2] === 'server' ? 'node' : 'services')
 
 // The build replaces `MILLRACE_COMMIT` with a string, so the commit is looked up only when running from source.
 if (typeof MILLRACE_COMMIT === 'undefined')

@@ -12,18 +12,15 @@ const HELPER_NICENESS = 8
 const SERVICE_NICENESS = 5
 
 /**
- * Lowers the priority of the service process. With few cores, a console search could otherwise delay the broker by tens
- * of milliseconds.
- *
- * The broker's own helper threads keep their priority. Its event loop waits for them, even in a minor GC, so it would
- * stall whenever they were starved of CPU time.
+ * Gives the broker's event loop priority over background threads. With few cores, a console search or a full GC could
+ * otherwise delay it by tens of milliseconds.
  *
  * This works only on Linux, which has per-thread priorities. V8's helper threads are found only on Node versions that
  * name their threads.
  */
-export function lowerServicePriority(): void {
+export function setThreadPriorities(role: 'node' | 'services'): void {
   try {
-    const base = getPriority() + SERVICE_NICENESS
+    const base = getPriority() + (role === 'services' ? SERVICE_NICENESS : 0)
     for (const id of readdirSync('/proc/self/task')) {
       const isHelper = readFileSync(`/proc/self/task/${id}/comm`, 'utf8').includes('V8Worker')
       setPriority(Number(id), Math.min(base + (isHelper ? HELPER_NICENESS : 0), constants.priority.PRIORITY_LOW))

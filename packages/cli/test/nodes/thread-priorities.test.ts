@@ -13,9 +13,9 @@ const PROGRAM = `
 const hasNamedThreads = process.platform === 'linux' && Number.parseInt(process.versions.node) >= 24
 
 it.runIf(hasNamedThreads).each([
-  ['server', 0, 0],
-  ['--service-process', 5, 13],
-])("%s raises its niceness by %i, and that of V8's helper threads by %i", (command, ofMain, ofHelpers) => {
+  ['server', 0],
+  ['--service-process', 5],
+])("%s raises its niceness by %i, and that of V8's helper threads by 8 more", (command, raise) => {
   const preload = `--import=data:text/javascript,${encodeURIComponent(PROGRAM)}`
   const main = `${import.meta.dirname}/../../src/main.js`
   const output = execFileSync(process.execPath, [preload, main, command, '--help'], { encoding: 'utf8' })
@@ -26,6 +26,6 @@ it.runIf(hasNamedThreads).each([
   const niceness = (isHelper: boolean): Set<number> =>
     new Set(threads.filter(([name]) => name.includes('V8Worker') === isHelper).map(([, value]) => value))
   expect([niceness(true), niceness(false)]).toEqual(
-    [ofHelpers, ofMain].map((raise) => new Set([Math.min(initial + raise, 19)])),
+    [8, 0].map((more) => new Set([Math.min(initial + raise + more, 19)])),
   )
 })
