@@ -12,13 +12,13 @@ const CLASSES = {
   /** The syncs of large appends. */
   append: { weight: 4, threads: 8 },
   /** Reads for consumers. */
-  read: { weight: 4, threads: 6 },
+  read: { weight: 4, threads: 6, isRead: true },
   /** Early syncs of segments whose records are already in the journal. */
   writeback: { weight: 4, threads: 4 },
   /** The syncs of checkpoints and of full segments, and the removal of single files that a job waits for. */
   checkpoint: { weight: 2, threads: 3 },
   /** Reads for followers and uploads, disk moves, and the cache of tiered storage. */
-  copy: { weight: 2, threads: 4 },
+  copy: { weight: 2, threads: 4, isRead: true },
   compaction: { weight: 1, threads: 2 },
   /** Reads that the page cache is expected to serve. They have a limit of their own, `IoWindow.cachedBytes`. */
   cached: { weight: 0, threads: 6 },
@@ -46,6 +46,8 @@ export interface IoRequest {
 
 interface ClassQueue<Request> {
   readonly threads: number
+  /** Whether `IoWindow.readBytes` applies. */
+  readonly isRead: boolean
   readonly waiting: Request[]
   weight: number
   calls: number
@@ -67,6 +69,7 @@ interface RunningCall<Request> {
 export class IoQueues<Request extends IoRequest> {
   readonly window = new IoWindow()
   readonly #list = IO_CLASSES.map((name): ClassQueue<Request> => ({
+    isRead: false,
     ...CLASSES[name],
     waiting: [],
     calls: 0,
@@ -146,6 +149,7 @@ export class IoQueues<Request extends IoRequest> {
   next(nowUs: number): Request | null {
     for (const queue of this.#list) {
       if (queue.waiting.length === 0) continue
+      if (queue.isRead) this.window.markReading(nowUs)
       if (queue.calls > 0 && (queue.calls === queue.threads || this.#sharedThreads === 0)) continue
       const request = queue.waiting[0] as Request
       // Charge small calls a minimum size, because a disk also limits operations per second.
@@ -178,7 +182,7 @@ export class IoQueues<Request extends IoRequest> {
     if (queue.weight > 0) this.#bytes -= call.bytes
     if (queue === this.#cached) this.window.onCachedRead(nowUs - call.beganUs, call.bytes)
     if (request.ioClass === 'commit' && request.bytes() > 0)
-      this.window.onCommit(nowUs - call.beganUs, this.#commitLoadBytes)
+      this.window.onCommit(nowUs - call.beganUs, this.#commitLoadBytes, nowUs)
   }
 
   /** Adjusts the window based on the calls still running at `nowUs`. Returns the delay until the next adjustment. */
@@ -210,6 +214,7 @@ export class IoQueues<Request extends IoRequest> {
     let weights = 0
     for (const queue of this.#list) if (queue === own || queue.calls + queue.waiting.length > 0) weights += queue.weight
     const { bytes } = this.window
-    return Math.floor(Math.max((bytes * own.weight) / weights, bytes - (this.#bytes - own.bytes), this.#minShare))
+    const share = Math.max((bytes * own.weight) / weights, bytes - (this.#bytes - own.bytes), this.#minShare)
+    return Math.min(Math.floor(share), own.isRead ? this.window.readBytes : Infinity)
   }
 }

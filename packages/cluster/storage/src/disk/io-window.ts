@@ -20,6 +20,8 @@ const FLOOR_SAMPLES = 16
 const PROBE = { duration: 3, interval: 100 }
 /** Each byte that the page cache serves raises the limit on cached reads by this much. */
 const CACHED_GROWTH = 1 / 64
+/** After this long without a read, the limit on reads starts over, like TCP's window on an idle connection. */
+const READ_IDLE_US = 1_000_000
 
 /** A snapshot of the disk calls in flight. */
 export interface IoLoad {
@@ -48,6 +50,8 @@ export class IoWindow {
   #nextGrowthUs = -Infinity
   #probeEndUs: number | null = null
   #nextProbeUs = -Infinity
+  #readBytes = LIMITS.ioWindowBytes
+  #lastReadUs = -Infinity
   #cachedBytes = LIMITS.ioWindowBytes
 
   get bytes(): number {
@@ -55,11 +59,19 @@ export class IoWindow {
   }
 
   /**
+   * The most that consumers, or copies, may have in flight. A replay fills any limit at once, so it must not inherit a
+   * window that grew under other work.
+   */
+  get readBytes(): number {
+    return Math.floor(this.#readBytes)
+  }
+
+  /**
    * The limit on the bytes in flight of reads that are expected to hit the page cache. It bounds what wrong predictions
    * send to the disk.
    */
   get cachedBytes(): number {
-    return Math.floor(Math.max(this.#cachedBytes, this.#bytes))
+    return Math.floor(Math.max(this.#cachedBytes, this.#readBytes))
   }
 
   /** The target latency for commits. A commit that takes longer is overdue. */
@@ -81,6 +93,12 @@ export class IoWindow {
     return bytes >= this.minBytes / 4
   }
 
+  /** Call this whenever a read is about to begin or has to wait. */
+  markReading(nowUs: number): void {
+    if (!this.#isReading(nowUs)) this.#readBytes = this.minBytes
+    this.#lastReadUs = nowUs
+  }
+
   onCachedRead(tookUs: number, bytes: number): void {
     this.#cachedBytes =
       tookUs > this.targetUs ? this.minBytes : Math.min(this.maxBytes, this.#cachedBytes + bytes * CACHED_GROWTH)
@@ -90,7 +108,7 @@ export class IoWindow {
    * Updates the baseline latency from a commit that ran with `loadBytes` in flight. A single outlier raises it only a
    * little.
    */
-  onCommit(tookUs: number, loadBytes: number): void {
+  onCommit(tookUs: number, loadBytes: number, nowUs: number): void {
     if (this.#probeEndUs !== null && tookUs < this.#floorUs) this.#floorUs = (this.#floorUs + tookUs) / 2
     // Check the actual load as well as the window size. Just after the window shrinks to its minimum, larger calls may
     // still be in flight, and the delay that they cause must not raise the baseline latency.
@@ -101,7 +119,9 @@ export class IoWindow {
     // latency is at least 2.5 times the baseline, so such writes then no longer count as overdue.
     const sampleUs = isDisturbed ? Math.max(this.#floorUs, tookUs / 2) : tookUs
     const samples = Math.min(++this.#floorSamples, FLOOR_SAMPLES)
-    this.#floorUs += (Math.min(sampleUs, this.targetUs) - this.#floorUs) / samples
+    // Between its reads, a replay delays commits by keeping the process busy, so such samples count much less.
+    const isSuspect = !isDisturbed && tookUs > this.#floorUs && samples === FLOOR_SAMPLES && this.#isReading(nowUs)
+    this.#floorUs += (Math.min(sampleUs, this.targetUs) - this.#floorUs) / (isSuspect ? 8 * samples : samples)
   }
 
   /**
@@ -118,16 +138,23 @@ export class IoWindow {
     if (nowUs >= this.#nextShrinkUs) {
       if (commitAgeUs > targetUs) {
         this.#bytes = Math.max(this.minBytes, this.#bytes * SHRINKAGE)
+        this.#readBytes = Math.max(this.minBytes, this.#readBytes * SHRINKAGE)
         this.#nextShrinkUs = nowUs + targetUs
         this.#probeFloor(nowUs)
-      } else if (this.#isLimiting && nowUs >= this.#nextGrowthUs)
+      } else if (this.#isLimiting && nowUs >= this.#nextGrowthUs) {
         this.#bytes = Math.min(this.maxBytes, this.#bytes * GROWTH)
+        if (nowUs - this.#lastReadUs < 2 * targetUs) this.#readBytes = Math.min(this.#bytes, this.#readBytes * GROWTH)
+      }
     }
     this.#isLimiting = false
   }
 
+  #isReading(nowUs: number): boolean {
+    return nowUs - this.#lastReadUs < READ_IDLE_US
+  }
+
   /**
-   * Briefly drains the disk's queue if the floor is high, like ProbeRTT in TCP BBR. A floor that rose while the disk was
+   * Briefly drains the disk's queue if the floor is high, like BBR's ProbeRTT. A floor that rose while the disk was
    * slow would otherwise never fall under load, because the window itself keeps every commit slower than the floor.
    */
   #probeFloor(nowUs: number): void {

@@ -118,6 +118,15 @@ describe('the I/O queues', () => {
     expect(disk.measure().p99Us).toBeLessThan(12_000)
   })
 
+  it('do not let a replay begin with a window that grew under other work', () => {
+    const disk = new ModelDisk(1)
+    disk.speed = { bytesPerUs: 3000, latencyUs: 100 }
+    disk.work('append', 4 * MIB)
+    disk.measure()
+    expect(disk.queues.window.bytes).toBeGreaterThan(4 * MIB)
+    expect([disk.queues.fit('read', 8 * MIB), disk.queues.fit('copy', 8 * MIB)]).toEqual([MIB / 2, MIB / 2])
+  })
+
   it('give a class more of the disk as its debt grows', () => {
     const disk = new ModelDisk(1)
     for (const ioClass of ['read', 'read', 'compaction', 'compaction'] as const) disk.work(ioClass, 4 * MIB)
