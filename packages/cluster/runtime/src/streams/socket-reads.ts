@@ -26,6 +26,17 @@ interface Handle {
 
 /** The private properties in which Node keeps the option `onread`. */
 let onreadSymbols: readonly (symbol | undefined)[] | null = null
+/** Points the stream that was read last back to its usual buffer. */
+let resetLastStream: (() => void) | null = null
+
+/**
+ * If an exception escapes from a read's callback or the ticks after it, Node's native side keeps the previous buffer.
+ * In a process that survives, such as a test runner, the next read would overwrite a delivered message or freed memory.
+ */
+function onUncaughtException(): void {
+  resetLastStream?.()
+  resetLastStream = null
+}
 
 /**
  * Passes the bytes of a connected socket to the receiver without allocating memory. Nothing is passed while the socket
@@ -49,10 +60,20 @@ export function readHttp2Into(stream: Http2Stream, receiver: ChunkReceiver): voi
 function enableOnread(stream: Readable, usual: Uint8Array, receiver: ChunkReceiver): void {
   stream.on('data', (chunk: Buffer) => receiver.receive(chunk))
   const handle = Reflect.get(stream, findSymbol(stream, 'kHandle') ?? '_handle') as Handle | null | undefined
+  if (onreadSymbols === null) process.on('uncaughtExceptionMonitor', onUncaughtException)
   onreadSymbols ??= ['kBuffer', 'kBufferCb', 'kBufferGen'].map((name) => findSymbol(new Socket(), name))
   const [buffer, callback, next] = onreadSymbols
   if (handle?.useUserBuffer === undefined || !buffer || !callback || !next) return
+  const reset = (): void => {
+    if (stream.destroyed) return
+    Reflect.set(stream, buffer, usual)
+    handle.useUserBuffer?.(usual)
+  }
+  stream.once('close', () => {
+    if (resetLastStream === reset) resetLastStream = null
+  })
   const onRead = (bytes: number, into: Uint8Array): boolean => {
+    resetLastStream = reset
     const chunk = into.subarray(0, bytes)
     // TLS and HTTP/2 keep delivering data that they read before a pause. Queue those bytes in the stream, and queue
     // later bytes behind them to keep the order.
@@ -62,8 +83,8 @@ function enableOnread(stream: Readable, usual: Uint8Array, receiver: ChunkReceiv
   }
   // Read directly into the receiver's buffer, unless the stream has queued bytes that must be delivered first.
   const nextBuffer = (): Uint8Array => (stream.readableLength > 0 ? usual : (receiver.readTarget() ?? usual))
-  Object.assign(stream, { [buffer]: usual, [callback]: onRead, [next]: nextBuffer })
-  handle.useUserBuffer(usual)
+  Object.assign(stream, { [callback]: onRead, [next]: nextBuffer })
+  reset()
 }
 
 function findSymbol(owner: object, name: string): symbol | undefined {
