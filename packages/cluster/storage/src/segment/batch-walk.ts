@@ -150,21 +150,26 @@ class BatchWalk {
 
 /** Reads batch headers synchronously. Use it only for the few batches after an index entry. Throws `IoError`. */
 export function walkHeadersBlocking(file: File, from: number, to: number, visit: VisitBatch): WalkEnd {
-  const buffer = new Uint8Array(Math.min(LIMITS.headerChunkBytes, Math.max(to - from, 0)))
+  let buffer = new Uint8Array(0)
   let position = from
   let begin = from
   let filled = 0
+  let size = 0
   while (position < to) {
     const needed = Math.min(SMALL_BATCH_BYTES, to - position)
     if (position + needed > begin + filled) {
+      // Nothing reads ahead for a blocking read, so the reads of a long scan grow, unless it skips large batches.
+      const grown = size < LIMITS.headerChunkBytes ? Math.min(2 * filled, LIMITS.segmentChunkBytes) : 0
+      const wanted = Math.min(Math.max(grown, LIMITS.headerChunkBytes), to - position)
+      if (buffer.length < wanted) buffer = new Uint8Array(wanted)
       begin = position
-      filled = readSegmentBlocking(file, begin, buffer.subarray(0, Math.min(buffer.length, to - begin)))
+      filled = readSegmentBlocking(file, begin, buffer.subarray(0, wanted))
       if (filled < needed) throw new UnreadableError(file.path, begin + filled, null)
     }
     const at = position - begin
     const problem = headerProblem(buffer.subarray(0, filled), at, to - position)
     if (problem !== null) return { position, why: 'damage', detail: problem }
-    const size = batchBytes(buffer, at)
+    size = batchBytes(buffer, at)
     if (!visit(buffer, at, position, size)) return { position, why: 'stopped', detail: '' }
     position += size
   }

@@ -53,7 +53,7 @@ export const LIMIT_TABLE = {
   wastedReadBytes: limit(64 * KIB, 1),
   /** The read size for checking, copying or salvaging a segment. */
   segmentChunkBytes: limit(MIB, 512),
-  /** The size of the blocking reads that search for a batch. */
+  /** The initial size of the blocking reads that search for a batch. */
   headerChunkBytes: limit(64 * KIB, 512),
   /**
    * How many index entries are buffered before they are written. At the default index interval, they cover 4 MiB of
