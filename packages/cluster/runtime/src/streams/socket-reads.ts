@@ -48,7 +48,7 @@ export function readInto(socket: Socket, receiver: ChunkReceiver): void {
   enableOnread(socket, 'encrypted' in socket ? Buffer.allocUnsafeSlow(TLS_RECORD_BYTES) : sharedBuffer, receiver)
 }
 
-/** Like {@link readInto}. Node can then free each read buffer at once, instead of leaving it to a garbage collection. */
+/** Like {@link readInto}. Node can then free each read buffer at once, without a garbage collection. */
 export function readHttp2Into(stream: Http2Stream, receiver: ChunkReceiver): void {
   enableOnread(stream, Buffer.allocUnsafeSlow(HTTP2_BUFFER_BYTES), receiver)
 }
