@@ -1,8 +1,9 @@
-import type { Http2Stream } from 'node:http2'
 import { status } from '@grpc/grpc-js'
 import type { ServerDuplexStream } from '@grpc/grpc-js'
 import type { AcceptPeer, Lane, PeerHandler, PeerStream } from '@millrace/base'
-import { FrameQueue } from './frame-queue.ts'
+import type { DedicatedConnection } from './dedicated/dedicated-connection.ts'
+import { FrameQueue, type MessageSink } from './frame-queue.ts'
+import { MessageReader, type MessageReceiver } from './grpc-messages.ts'
 import { arrivingStream, takeMessages } from './http2-streams.ts'
 import { runCallback } from './run-callback.ts'
 
@@ -12,6 +13,7 @@ const HELLO_TIMEOUT_MS = 5000
 interface Arrival {
   readonly lane: Lane
   readonly usesReserve: boolean
+  readonly dedicated: DedicatedConnection | null
 }
 
 /** The accepting node's end of a stream. */
@@ -21,8 +23,8 @@ export class AcceptedStream implements PeerStream {
   private readonly lane: Lane
   private readonly accept: AcceptPeer
   private readonly queue: FrameQueue
-  /** The call's HTTP/2 stream, if its messages bypass grpc-js. */
-  private readonly stream: Http2Stream | null
+  /** Where messages go if they bypass grpc-js. */
+  private readonly stream: MessageSink | null
   private readonly timeout: NodeJS.Timeout
   private handler: PeerHandler | null = null
   private isEnded = false
@@ -30,7 +32,11 @@ export class AcceptedStream implements PeerStream {
   private early: Uint8Array[] | null = []
   private earlyBytes = 0
 
-  constructor(call: ServerDuplexStream<Uint8Array, Uint8Array>, { lane, usesReserve }: Arrival, accept: AcceptPeer) {
+  constructor(
+    call: ServerDuplexStream<Uint8Array, Uint8Array>,
+    { lane, usesReserve, dedicated }: Arrival,
+    accept: AcceptPeer,
+  ) {
     this.usesReserve = usesReserve
     this.call = call
     this.lane = lane
@@ -40,11 +46,16 @@ export class AcceptedStream implements PeerStream {
       () => this.end(status.DEADLINE_EXCEEDED, `no hello within ${HELLO_TIMEOUT_MS} ms`),
       HELLO_TIMEOUT_MS,
     )
-    this.stream = this.takeStream()
+    const receiver: MessageReceiver = {
+      message: this.received,
+      invalid: (code, details) => this.closed('broken', details, code),
+    }
+    this.stream = dedicated ?? takeArrivingStream(receiver)
     call.on('data', this.received)
     call.on('end', () => setImmediate(() => this.halfClosed()))
     call.on('cancelled', () => this.closed('broken', 'the connection to the peer broke'))
     call.on('error', (error) => this.closed('broken', error.message))
+    dedicated?.read(new MessageReader(receiver))
   }
 
   get queuedBytes(): number {
@@ -68,12 +79,6 @@ export class AcceptedStream implements PeerStream {
     if (this.isEnded) return
     this.end(status.OK, reason)
     setImmediate(() => this.handler?.closed('local', reason))
-  }
-
-  private takeStream(): Http2Stream | null {
-    const stream = arrivingStream()
-    const invalid = (code: status, details: string): void => this.closed('broken', details, code)
-    return stream !== null && takeMessages(stream, { message: this.received, invalid }) ? stream : null
   }
 
   private readonly received = (frame: Uint8Array): void => {
@@ -119,11 +124,16 @@ export class AcceptedStream implements PeerStream {
     if (this.isEnded) return
     this.isEnded = true
     clearTimeout(this.timeout)
-    this.call.emit('error', { code, details: details.toWellFormed() })
+    this.queue.end(() => this.call.emit('error', { code, details: details.toWellFormed() }))
   }
 
   private notify(callback: (handler: PeerHandler) => void): void {
     const { handler } = this
     if (!this.isEnded && handler !== null) runCallback(() => callback(handler))
   }
+}
+
+function takeArrivingStream(receiver: MessageReceiver): MessageSink | null {
+  const stream = arrivingStream()
+  return stream !== null && takeMessages(stream, receiver) ? stream : null
 }

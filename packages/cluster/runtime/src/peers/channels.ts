@@ -1,16 +1,22 @@
-import { Client, credentials } from '@grpc/grpc-js'
+import type { Socket } from 'node:net'
+import { type ChannelCredentials, Client, credentials } from '@grpc/grpc-js'
 import { type Address, formatAddress, getOrInsert, type Lane } from '@millrace/base'
 import type { PeerSecurity } from '../tls/peer-security.ts'
+import { CLIENT_WINDOW_BYTES, DedicatedConnection } from './dedicated/dedicated-connection.ts'
 import { CHANNEL_OPTIONS, MAX_STREAMS } from './peer-service.ts'
 
 /** Nodes of every release accept this many streams on one connection. */
 const MIN_STREAMS = 16
+
+type Connected = (connection: DedicatedConnection) => void
 
 /** One stream's use of a gRPC channel. */
 export interface ChannelLease {
   readonly client: Client
   /** Whether the channel was created for this stream. */
   readonly isNew: boolean
+  /** Sets the callback for each connection of the channel. It is null unless the connections are dedicated. */
+  readonly onDedicated: ((connected: Connected) => void) | null
   /** Records how many streams the peer accepts on one connection. */
   setStreamLimit(streams: number): void
   /** Keeps new streams off the channel. After a failure, gRPC's own reconnect backoff would delay them. */
@@ -41,12 +47,18 @@ export class Channels {
   lease(to: Address, lane: Lane): ChannelLease {
     const pool = lane === 'bulk' ? getOrInsert(this.shared, formatAddress(to), emptyPool) : emptyPool()
     const available = [...pool.channels].find(({ streams }) => streams < pool.streamLimit)
-    const channel = available ?? { client: this.connect(to), streams: 0 }
+    const isDedicated = lane === 'replication'
+    let connected: Connected | null = null
+    const channel = available ?? {
+      client: this.connect(to, isDedicated ? (connection) => connected?.(connection) : null),
+      streams: 0,
+    }
     pool.channels.add(channel)
     channel.streams++
     return {
       client: channel.client,
       isNew: available === undefined,
+      onDedicated: isDedicated ? (callback) => void (connected = callback) : null,
       setStreamLimit: (streams) => void (pool.streamLimit = Math.min(streams, MAX_STREAMS)),
       retire: () => void pool.channels.delete(channel),
       release: () => {
@@ -57,11 +69,33 @@ export class Channels {
     }
   }
 
-  private connect(to: Address): Client {
+  private connect(to: Address, connected: Connected | null): Client {
     const security = this.security?.channelTo(to)
     const options = { ...CHANNEL_OPTIONS, ...security?.options }
-    return new Client(`dns:${formatAddress(to)}`, security?.credentials ?? credentials.createInsecure(), options)
+    const usual = security?.credentials ?? credentials.createInsecure()
+    const target = `dns:${formatAddress(to)}`
+    if (connected === null) return new Client(target, usual, options)
+    const window = { 'grpc-node.flow_control_window': CLIENT_WINDOW_BYTES }
+    return new Client(target, dedicating(usual, connected), { ...options, ...window })
   }
+}
+
+/** Returns credentials that put a dedicated connection between grpc-js and each socket, after its TLS handshake. */
+function dedicating(inner: ChannelCredentials, connected: Connected): ChannelCredentials {
+  const outer = Object.create(inner) as ChannelCredentials
+  outer._createSecureConnector = (...args) => {
+    const connector = inner._createSecureConnector(...args)
+    const connect = connector.connect.bind(connector)
+    connector.connect = async (tcp) => {
+      const { socket, secure } = await connect(tcp)
+      const connection = new DedicatedConnection(socket, 'client')
+      connected(connection)
+      // grpc-js only passes this socket to Node's HTTP/2, which accepts any duplex stream.
+      return { socket: connection.control as Socket, secure }
+    }
+    return connector
+  }
+  return outer
 }
 
 function emptyPool(): Pool {

@@ -1,4 +1,3 @@
-import type { Writable } from 'node:stream'
 import { assert, recycle } from '@millrace/base'
 import { encodeMessage, PREFIX_BYTES } from './grpc-messages.ts'
 import { MAX_FRAME_BYTES } from './peer-service.ts'
@@ -17,6 +16,15 @@ export interface FrameSink {
   write(frame: Uint8Array, written: () => void): boolean
 }
 
+/** Takes encoded messages past grpc-js: the call's HTTP/2 stream, or its dedicated connection. */
+export interface MessageSink {
+  readonly writable: boolean
+  readonly destroyed: boolean
+  /** Called before the first write, with the size of all messages that went through grpc-js. */
+  takeOver?(sentBytes: number): void
+  write(message: Uint8Array, written: (error?: Error | null) => void): void
+}
+
 /** Counts the frames that a stream has accepted and not written to the network yet. */
 export class FrameQueue {
   queuedBytes = 0
@@ -27,8 +35,10 @@ export class FrameQueue {
   private head = 0
   private full = false
   /** The call's HTTP/2 stream, and whether frames are now written directly to it. */
-  private stream: Writable | null = null
+  private stream: MessageSink | null = null
   private isDirect = false
+  private indirectBytes = 0
+  private emptied: (() => void) | null = null
 
   constructor(call: FrameSink, drained: () => void) {
     this.call = call
@@ -39,7 +49,7 @@ export class FrameQueue {
    * Switches to writing directly to the call's HTTP/2 stream. To keep the order, the switch waits until grpc-js has no
    * frames queued. Call this only after the first frame was sent.
    */
-  useStream(stream: Writable): void {
+  useStream(stream: MessageSink): void {
     this.stream = stream
   }
 
@@ -48,6 +58,7 @@ export class FrameQueue {
     const stream = this.directStream()
     if (stream !== null) return this.writeDirectly(stream, [frame])
     this.count(frame.length)
+    this.indirectBytes += PREFIX_BYTES + frame.length
     this.call.write(frame, this.written)
     return !this.full
   }
@@ -58,12 +69,21 @@ export class FrameQueue {
     return stream === null ? this.send(Buffer.concat(parts)) : this.writeDirectly(stream, parts)
   }
 
-  private directStream(): Writable | null {
-    this.isDirect ||= this.stream !== null && this.lengths.length === 0
+  /** Calls `endCall` once the end of the call cannot overtake a queued frame. Nothing may be sent afterwards. */
+  end(endCall: () => void): void {
+    if (this.isDirect && this.lengths.length > 0) this.emptied = endCall
+    else endCall()
+  }
+
+  private directStream(): MessageSink | null {
+    if (!this.isDirect && this.stream !== null && this.lengths.length === 0) {
+      this.isDirect = true
+      this.stream.takeOver?.(this.indirectBytes)
+    }
     return this.isDirect ? this.stream : null
   }
 
-  private writeDirectly(stream: Writable, parts: readonly Uint8Array[]): boolean {
+  private writeDirectly(stream: MessageSink, parts: readonly Uint8Array[]): boolean {
     // Drop the frame if grpc-js has closed the stream. No error is needed, because grpc-js is about to report that the
     // call has ended.
     if (!stream.writable) return false
@@ -90,6 +110,7 @@ export class FrameQueue {
     if (this.head === this.lengths.length) {
       this.lengths = []
       this.head = 0
+      this.emptied?.()
     }
     if (!this.full || this.queuedBytes > LOW_WATER_BYTES) return
     this.full = false

@@ -4,8 +4,8 @@
 // grpc-js does not expose its HTTP/2 streams, so we get them from Node's diagnostics channels. If that fails, or if
 // grpc-js uses a stream in an unexpected way, all messages go through grpc-js as usual.
 //
-// The bypass saves up to 15% of the CPU time per GB. Writing the HTTP/2 frames ourselves would also save one copy per
-// follower and about a tenth of a record's round-trip time, but would add a third transport to maintain and secure.
+// The bypass saves up to 15% of the CPU time per GB. Replication between current nodes uses a
+// `DedicatedConnection` instead.
 import { subscribe } from 'node:diagnostics_channel'
 import type { Http2Session, Http2Stream, IncomingHttpHeaders } from 'node:http2'
 import { Metadata } from '@grpc/grpc-js'

@@ -3,7 +3,9 @@ import { status } from '@grpc/grpc-js'
 import type { ClientDuplexStream, StatusObject } from '@grpc/grpc-js'
 import type { PeerHandler, PeerStream } from '@millrace/base'
 import type { ChannelLease } from './channels.ts'
+import type { DedicatedConnection } from './dedicated/dedicated-connection.ts'
 import { FrameQueue } from './frame-queue.ts'
+import { MessageReader } from './grpc-messages.ts'
 import { type ExpectedStream, expectStream, takeMessages } from './http2-streams.ts'
 import type { FrameMethod } from './peer-service.ts'
 import { runCallback } from './run-callback.ts'
@@ -41,6 +43,7 @@ export class OpenedStream implements PeerStream {
     const { path, requestSerialize, responseDeserialize } = method
     this.expected = expectStream((stream) => this.takeStream(stream))
     const { metadata } = this.expected
+    channel.onDedicated?.((connection) => this.takeConnection(connection))
     this.call = channel.client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize, metadata)
     this.queue = new FrameQueue(this.call, () => this.notify(() => handler.drained()))
     this.call.on('data', this.received)
@@ -67,18 +70,29 @@ export class OpenedStream implements PeerStream {
     this.isEnded = true
     clearTimeout(this.timeout)
     if (this.opened) {
-      this.call.end()
+      this.queue.end(() => this.call.end())
       this.timeout = setTimeout(() => this.call.cancel(), CLOSE_TIMEOUT_MS)
     } else this.call.cancel()
     setImmediate(() => this.handler.closed('local', reason))
   }
 
+  /** A channel may connect to several addresses of a host. The connection that answers is the one with the call. */
+  private takeConnection(connection: DedicatedConnection): void {
+    const message = (frame: Uint8Array): void => {
+      this.queue.useStream(connection)
+      this.received(frame)
+    }
+    connection.read(new MessageReader({ message, invalid: this.invalid }))
+  }
+
   private takeStream(stream: Http2Stream): void {
+    if (this.channel.onDedicated !== null) return
     const limit = stream.session?.remoteSettings.maxConcurrentStreams
     if (limit !== undefined) this.channel.setStreamLimit(limit)
-    const invalid = (code: status, details: string): void => this.fail(`${details} (${status[code]})`)
-    if (takeMessages(stream, { message: this.received, invalid })) this.queue.useStream(stream)
+    if (takeMessages(stream, { message: this.received, invalid: this.invalid })) this.queue.useStream(stream)
   }
+
+  private readonly invalid = (code: status, details: string): void => this.fail(`${details} (${status[code]})`)
 
   private readonly received = (frame: Uint8Array): void => {
     if (this.isEnded || this.problem !== null) return

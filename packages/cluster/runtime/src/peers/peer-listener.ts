@@ -1,7 +1,7 @@
 import { createServer } from 'node:net'
 import type { AddressInfo, Server as NetServer, Socket } from 'node:net'
 import { Server, ServerCredentials, status } from '@grpc/grpc-js'
-import type { ServerDuplexStream } from '@grpc/grpc-js'
+import type { ConnectionInjector, ServerDuplexStream } from '@grpc/grpc-js'
 import {
   type AcceptPeer,
   type Address,
@@ -14,6 +14,7 @@ import {
 import { ioError } from '../io-error.ts'
 import type { PeerSecurity } from '../tls/peer-security.ts'
 import { AcceptedStream } from './accepted-stream.ts'
+import { DEDICATED_PREFACE, DedicatedConnection } from './dedicated/dedicated-connection.ts'
 import { SERVER_OPTIONS } from './peer-service.ts'
 import type { peerService } from './peer-service.ts'
 
@@ -26,8 +27,6 @@ const MAX_CONNECTIONS = 2048
 const UNRESERVED_CONNECTIONS = 1536
 /** A connection without a stream is closed after this time. */
 const IDLE_TIMEOUT_MS = 10_000
-/** The first byte of every HTTP/2 connection. Neither a Kafka request nor TLS begins with it. */
-const HTTP2_FIRST_BYTE = 'P'.charCodeAt(0)
 
 const NOT_A_NODE =
   'closed a connection that does not come from a node: this port is only for nodes; clients and tools must connect to a Kafka listener (--bootstrap-server, not --bootstrap-controller)'
@@ -41,6 +40,7 @@ interface Connection {
   readonly idle: NodeJS.Timeout
   isReserved: boolean
   streams: number
+  dedicated: DedicatedConnection | null
 }
 
 /**
@@ -48,7 +48,10 @@ interface Connection {
  * class can handle a port in use, a lack of file descriptors and connections that send nothing.
  */
 export class PeerListener {
-  private readonly grpc = new Server(SERVER_OPTIONS)
+  private readonly service: ReturnType<typeof peerService>
+  private readonly accept: AcceptPeer
+  /** The gRPC server of all connections that are not dedicated. */
+  private readonly shared: ConnectionInjector
   private readonly sockets: NetServer
   private readonly log: RateLimitedLog | null
   /** The connections by remote `host:port`, with their number of streams. */
@@ -60,19 +63,11 @@ export class PeerListener {
     { log, security }: { readonly log: RateLimitedLog | null; readonly security: PeerSecurity | null },
   ) {
     this.log = log
-    const method = (lane: Lane) => (call: FrameCall) => this.accepted(call, lane, accept)
-    const methods = { control: method('control'), replication: method('replication'), bulk: method('bulk') }
-    this.grpc.addService(service, methods)
-    const injector = this.grpc.createConnectionInjector(ServerCredentials.createInsecure())
-    const unencrypted = (socket: Socket): void => {
-      this.connected(socket)
-      this.checkFirstByte(socket, () => injector.injectConnection(socket))
-    }
-    const fromNode = (socket: Socket): void => {
-      this.connected(socket)
-      injector.injectConnection(socket)
-    }
-    this.sockets = security === null ? createServer({ noDelay: true }, unencrypted) : security.createServer(fromNode)
+    this.service = service
+    this.accept = accept
+    this.shared = this.grpcServer((call) => this.connections.get(call.getPeer()))
+    const connected = (socket: Socket): void => this.readPreface(this.track(socket))
+    this.sockets = security === null ? createServer({ noDelay: true }, connected) : security.createServer(connected)
     this.sockets.maxConnections = MAX_CONNECTIONS
   }
 
@@ -94,44 +89,64 @@ export class PeerListener {
     setImmediate(() => done(null))
   }
 
-  private connected(socket: Socket): void {
+  private grpcServer(connectionOf: (call: FrameCall) => Connection | undefined): ConnectionInjector {
+    const server = new Server(SERVER_OPTIONS)
+    const method = (lane: Lane) => (call: FrameCall) => this.accepted(call, lane, connectionOf(call))
+    const methods = { control: method('control'), replication: method('replication'), bulk: method('bulk') }
+    server.addService(this.service, methods)
+    return server.createConnectionInjector(ServerCredentials.createInsecure())
+  }
+
+  private track(socket: Socket): Connection {
     const name = `${socket.remoteAddress}:${socket.remotePort}`
     const idle = setTimeout(() => connection.streams === 0 && socket.destroy(), IDLE_TIMEOUT_MS)
     const isReserved = this.connections.size >= UNRESERVED_CONNECTIONS
-    const connection: Connection = { socket, idle, isReserved, streams: 0 }
+    const connection: Connection = { socket, idle, isReserved, streams: 0, dedicated: null }
     this.connections.set(name, connection)
     socket.on('error', () => {})
     socket.on('close', () => {
       clearTimeout(idle)
       this.connections.delete(name)
     })
+    return connection
+  }
+
+  /** Reads until the first bytes show what kind of connection this is. */
+  private readPreface(connection: Connection): void {
+    const { socket } = connection
+    let first = Buffer.alloc(0)
+    const listen = (): void => {
+      const chunk = socket.read() as Buffer | null
+      if (chunk === null) return
+      first = Buffer.concat([first, chunk])
+      const differsAt = DEDICATED_PREFACE.findIndex((byte, at) => first[at] !== byte)
+      if (differsAt === first.length) return listen()
+      socket.removeListener('readable', listen)
+      // Neither a Kafka request nor TLS begins like HTTP/2.
+      if (differsAt === 0) return this.refuse(socket)
+      socket.unshift(differsAt < 0 ? first.subarray(DEDICATED_PREFACE.length) : first)
+      if (differsAt > 0) return this.shared.injectConnection(socket)
+      connection.dedicated = new DedicatedConnection(socket, 'server')
+      // The connection gets a server of its own, because grpc-js cannot name the peer of a stream that is no socket.
+      this.grpcServer(() => connection).injectConnection(connection.dedicated.control)
+    }
+    socket.on('readable', listen)
   }
 
   /**
    * Closes a connection that does not speak HTTP/2, such as a Kafka client on the wrong port, and logs which address to
    * use. Nothing is sent to the client, because it could misread the bytes as a Kafka response.
    */
-  private checkFirstByte(socket: Socket, asNode: () => void): void {
-    const listen = (): void => {
-      const first = socket.read() as Buffer | null
-      if (first === null) return
-      socket.removeListener('readable', listen)
-      if (first[0] === HTTP2_FIRST_BYTE) {
-        socket.unshift(first)
-        return asNode()
-      }
-      const { remoteAddress, remotePort, localPort } = socket
-      this.log?.warn('not a node', { remote: `${remoteAddress}:${remotePort}`, port: localPort }, NOT_A_NODE)
-      socket.destroy()
-    }
-    socket.on('readable', listen)
+  private refuse(socket: Socket): void {
+    const { remoteAddress, remotePort, localPort } = socket
+    this.log?.warn('not a node', { remote: `${remoteAddress}:${remotePort}`, port: localPort }, NOT_A_NODE)
+    socket.destroy()
   }
 
-  private accepted(call: FrameCall, lane: Lane, accept: AcceptPeer): void {
+  private accepted(call: FrameCall, lane: Lane, connection: Connection | undefined): void {
     // A shared connection can outlive the listener.
     if (!this.sockets.listening)
       return void call.emit('error', { code: status.UNAVAILABLE, details: 'the node has stopped listening' })
-    const connection = this.connections.get(call.getPeer())
     if (connection !== undefined) connection.streams++
     call.once('close', () => {
       // The next stream of a shared connection may already be on its way.
@@ -140,6 +155,6 @@ export class PeerListener {
     if (connection !== undefined && this.connections.size <= UNRESERVED_CONNECTIONS) connection.isReserved = false
     const usesReserve = connection?.isReserved === true
     if (usesReserve) this.log?.warn('crowded', { connections: this.connections.size }, CROWDED)
-    void new AcceptedStream(call, { lane, usesReserve }, accept)
+    void new AcceptedStream(call, { lane, usesReserve, dedicated: connection?.dedicated ?? null }, this.accept)
   }
 }
