@@ -1,8 +1,9 @@
-import { type Clock, LIMITS, type Logger, trackRetained, type Timer, type Timers } from '@millrace/base'
+import { type Clock, LIMITS, type Logger, trackRetained, type Timers } from '@millrace/base'
 import type { LogSlice } from '@millrace/storage'
 import type { OutgoingFrame } from './leader-frame.ts'
 import type { LogDirectory } from '../directories/log-directory.ts'
 import type { BrokerCounters } from '../metrics.ts'
+import { Linger } from './linger.ts'
 import type { SendSession } from './send-session.ts'
 
 /** Catch-up traffic may use at most half of the flow control window, so that in-sync replicas do not fall behind. */
@@ -14,7 +15,7 @@ const catchUpWindowBytes = (): number => LIMITS.replicationWindowBytes / 2
 const catchUpFloorBytes = (): number => LIMITS.replicationWindowBytes / 4
 /**
  * How many bytes one partition may send before the next partition gets its turn. A frame with at most this many bytes
- * of new batches also counts as small for `LINGER_US`.
+ * of new batches also counts as small for `Linger`.
  */
 const partitionShareBytes = (): number => Math.floor(LIMITS.replicationFrameBytes / 4)
 /**
@@ -33,12 +34,6 @@ const RESERVE_FACTOR = 1.5
 /** Catch-up batches get priority after being left out of this many frames, so that a busy link cannot starve them. */
 const MAX_SKIPPED_FRAMES = 3
 const READ_RETRY_US = 1_000_000
-/**
- * After sending a small frame, we hold back new batches until that frame is acknowledged, but at most this long. The
- * batches then share one frame, which saves CPU time. Sending them sooner would not help, because the follower must
- * finish its previous write first.
- */
-const LINGER_US = 1_000
 /** A throttled session is rechecked at least this often, because its rate may change. */
 const MAX_THROTTLE_US = 100_000
 
@@ -78,13 +73,11 @@ export class SendQueue {
   private catchUpInFlight = 0
   /** The number of consecutive frames that had no room for catch-up batches. */
   private skippedFrames = 0
-  /** When we last sent a frame with newly appended batches. `sentBytes` is the size of those batches. */
-  private sentUs = -LINGER_US
-  private sentBytes = 0
-  private lingerTimer: Timer | null = null
+  private readonly linger: Linger
 
   constructor(deps: SendQueueDeps) {
     this.deps = deps
+    this.linger = new Linger(deps, () => this.wakeIfWaiting())
     // A completed read keeps its buffer until the flow control window has room. Each directory can have twice
     // `maxReads()` such buffers: one set from when the window filled, and another from when its reserve
     // (`RESERVE_FACTOR`) filled.
@@ -107,9 +100,10 @@ export class SendQueue {
   }
 
   acked(session: SendSession, durableEnd: number): void {
-    const before = this.inFlight
-    session.acked(durableEnd, this.release)
-    if (this.inFlight < before) this.wakeIfWaiting()
+    const sentUs = session.acked(durableEnd, this.release)
+    if (sentUs === null) return
+    this.linger.onAck(this.deps.clock.monotonicUs() - sentUs)
+    this.wakeIfWaiting()
   }
 
   end(session: SendSession): void {
@@ -126,30 +120,21 @@ export class SendQueue {
     if (!this.shouldLinger()) {
       const { remainingBytes } = frame
       const isFull = this.fillTails(frame)
-      if (frame.remainingBytes < remainingBytes) {
-        this.sentBytes = remainingBytes - frame.remainingBytes
-        this.sentUs = this.deps.clock.monotonicUs()
-      }
+      const bytes = remainingBytes - frame.remainingBytes
+      if (bytes > 0) this.linger.onSent(isFull ? 'full' : bytes > partitionShareBytes() ? 'medium' : 'small')
       if (isFull) return
     }
     this.fillCatchUp(frame)
   }
 
   stop(): void {
-    this.lingerTimer?.cancel()
-    this.lingerTimer = null
+    this.linger.stop()
   }
 
-  /** Whether newly appended batches should wait for the previous frame's acknowledgement. */
   private shouldLinger(): boolean {
-    if (this.tails.length === 0 || this.inFlight === 0 || this.sentBytes > partitionShareBytes()) return false
-    const leftUs = this.sentUs + LINGER_US - this.deps.clock.monotonicUs()
-    if (leftUs <= 0) return false
-    this.lingerTimer ??= this.deps.timers.after(leftUs, () => {
-      this.lingerTimer = null
-      if (this.tails.length > 0) this.deps.wake()
-    })
-    return true
+    return (
+      this.tails.length > 0 && this.inFlight > 0 && this.linger.shouldWait(!this.tails.some(({ isIdle }) => isIdle))
+    )
   }
 
   /** Adds newly appended batches from the tail cache. Returns whether the frame is full. */
@@ -306,7 +291,7 @@ export class SendQueue {
       slice.bytes,
     )
     session.next = slice.nextOffset
-    session.record(slice.nextOffset, slice.bytes, catchUp)
+    session.record(slice.nextOffset, slice.bytes, catchUp, this.deps.clock.monotonicUs())
     this.hold(slice.bytes, catchUp)
     if (this.deps.throttle.sent(session, slice.bytes)) this.deps.counters.throttledBytes += slice.bytes
     if (catchUp) this.deps.counters.catchUpBytes += slice.bytes

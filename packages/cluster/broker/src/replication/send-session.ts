@@ -5,6 +5,7 @@ interface Sent {
   readonly endOffset: number
   readonly bytes: number
   readonly catchUp: boolean
+  readonly atUs: number
 }
 
 /** The stream that a session belongs to. */
@@ -61,8 +62,8 @@ export class SendSession implements FollowerSender {
   }
 
   /** Records that batches up to `endOffset` were sent. */
-  record(endOffset: number, bytes: number, catchUp: boolean): void {
-    this.sent.push({ endOffset, bytes, catchUp })
+  record(endOffset: number, bytes: number, catchUp: boolean, atUs: number): void {
+    this.sent.push({ endOffset, bytes, catchUp, atUs })
   }
 
   /** Whether this ack repeats the previous one, as an idle follower's periodic acks do. */
@@ -73,11 +74,13 @@ export class SendSession implements FollowerSender {
     return isSame
   }
 
-  /** Calls `release` for everything that the follower has on disk now. */
-  acked(durableEnd: number, release: (bytes: number, catchUp: boolean) => void): void {
+  /** Calls `release` for everything that the follower has on disk now. Returns when the oldest of that was sent. */
+  acked(durableEnd: number, release: (bytes: number, catchUp: boolean) => void): number | null {
+    let sentUs: number | null = null
     for (let sent = this.sent[this.head]; sent !== undefined; sent = this.sent[this.head]) {
       if (sent.endOffset > durableEnd) break
       this.head++
+      sentUs ??= sent.atUs
       release(sent.bytes, sent.catchUp)
     }
     if (this.head === this.sent.length) {
@@ -87,6 +90,7 @@ export class SendSession implements FollowerSender {
       this.sent = this.sent.slice(this.head)
       this.head = 0
     }
+    return sentUs
   }
 
   end(release: (bytes: number, catchUp: boolean) => void): void {

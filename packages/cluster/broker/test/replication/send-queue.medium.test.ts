@@ -217,6 +217,44 @@ describe('what a follower gets', () => {
     expect(drain().frames.length).toBe(1)
   })
 
+  /** Returns a queue whose acknowledgments have taken these times, and whose first partition awaits another. */
+  function afterAcks(latenciesUs: readonly number[]) {
+    const { queue, session, drain, time } = sending()
+    const partitions = [new Partition(), new Partition()]
+    const sessions = partitions.map((partition, at) => session(partition, at + 1))
+    const append = (at: number): number => {
+      partitions[at]?.append(1, 1000)
+      queue.add(sessions[at] as SendSession)
+      return drain().frames.length
+    }
+    for (const [at, tookUs] of latenciesUs.entries()) {
+      expect(append(0)).toBe(1)
+      time.nowUs += tookUs
+      queue.acked(sessions[0] as SendSession, at + 1)
+    }
+    append(0)
+    time.nowUs += 1_000
+    return { append, time }
+  }
+  const SLOW_ACKS = Array.from({ length: 30 }, () => 50_000)
+
+  it('lingers for at most 20 ms while the follower has a queue', () => {
+    const { append, time } = afterAcks([1_000, ...SLOW_ACKS])
+    time.nowUs += 18_999
+    expect(append(0)).toBe(0)
+    time.nowUs += 1
+    expect(append(0)).toBe(1)
+  })
+
+  it('does not make an idle partition wait for a busy one', () => {
+    const { append } = afterAcks([1_000, ...SLOW_ACKS])
+    expect([append(0), append(1)]).toEqual([0, 1])
+  })
+
+  it('does not mistake a distant follower for one with a queue', () => {
+    expect(afterAcks(SLOW_ACKS).append(0)).toBe(1)
+  })
+
   it('does not linger after a large frame', () => {
     const { queue, session, drain } = sending()
     const partition = new Partition()
