@@ -13,7 +13,8 @@ import { Shop, SHOP_TABLES } from '../test/suites/shop.ts'
 
 const USAGE = 'npm run bench -- constraints [--database postgres|mysql|mariadb] [--rows 60000]'
 const options = benchmark(USAGE, { database: 'postgres', rows: '60000' })
-const [name = 'postgres'] = options.some('database', ['postgres', 'mysql', 'mariadb'])
+const DATABASES = ['postgres', 'mysql', 'mariadb'] as const
+const [name = 'postgres'] = options.some('database', DATABASES)
 const rows = options.whole('rows', 1)
 
 async function checkRows(database: Database, shop: Shop): Promise<void> {
