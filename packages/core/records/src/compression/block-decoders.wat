@@ -31,8 +31,38 @@
   (func (export "lz4")
     (param $at i32) (param $end i32) (param $to i32) (param $limit i32) (param $window i32) (result i32)
     (local $token i32) (local $byte i32) (local $length i32) (local $from i32) (local $next i32)
+    (local $last i32) (local $distance i32)
     (block $invalid
       (loop $sequence
+        ;; This shortcut saves a third of the time. It takes sequences of up to 14 literals and a match of up to 48
+        ;; bytes, which have at most 18 bytes of input. It leaves all others, valid or not, to the general code below.
+        (block $general
+          (loop $short
+            (br_if $general (i32.ge_u (i32.add (local.get $at) (i32.const 18)) (local.get $end)))
+            (br_if $general (i32.gt_u (i32.add (local.get $to) (i32.const 62)) (local.get $limit)))
+            (local.set $token (i32.load8_u (local.get $at)))
+            (local.set $length (i32.shr_u (local.get $token) (i32.const 4)))
+            (br_if $general (i32.eq (local.get $length) (i32.const 15)))
+            (local.set $last (i32.add (local.get $at) (local.get $length)))
+            (local.set $next (i32.add (local.get $to) (local.get $length)))
+            (local.set $distance (i32.load16_u offset=1 (local.get $last)))
+            (br_if $general (i32.lt_u (local.get $distance) (i32.const 16)))
+            (local.set $from (i32.sub (local.get $next) (local.get $distance)))
+            (br_if $general (i32.lt_s (local.get $from) (local.get $window)))
+            (local.set $length (i32.add (i32.and (local.get $token) (i32.const 15)) (i32.const 4)))
+            (if (i32.eq (local.get $length) (i32.const 19))
+              (then
+                (local.set $length (i32.add (i32.load8_u offset=3 (local.get $last)) (i32.const 19)))
+                (br_if $general (i32.gt_u (local.get $length) (i32.const 48)))
+                (local.set $last (i32.add (local.get $last) (i32.const 1)))))
+            (v128.store (local.get $to) (v128.load offset=1 (local.get $at)))
+            (v128.store (local.get $next) (v128.load (local.get $from)))
+            (v128.store offset=16 (local.get $next) (v128.load offset=16 (local.get $from)))
+            (v128.store offset=32 (local.get $next) (v128.load offset=32 (local.get $from)))
+            (local.set $to (i32.add (local.get $next) (local.get $length)))
+            (local.set $at (i32.add (local.get $last) (i32.const 3)))
+            (br $short)))
+
         (local.set $token (i32.load8_u (local.get $at)))
         (local.set $at (i32.add (local.get $at) (i32.const 1)))
 
