@@ -12,11 +12,11 @@ import type { LogSync } from './sync.ts'
 
 /**
  * Reduces the snapshot rate of logs under bulk load, where creating and removing snapshot files would cost several
- * percent of throughput. A log is under bulk load if large appends make snapshots fall due less than `intervalUs`
- * apart. It then takes only one in every `intervals` snapshots. This affects only a few logs at a time, because a disk
- * lacks the bandwidth to bulk-load more.
+ * percent of throughput. A log is under bulk load if appends of at least `appendBytes` make snapshots fall due less
+ * than `intervalUs` apart. It then takes only one in every `intervals` snapshots. This affects only a few logs at a
+ * time, because a disk lacks the bandwidth to bulk-load more.
  */
-const BULK = { intervalUs: 1_000_000, intervals: 4 }
+const BULK = { appendBytes: 8 * 1024, intervalUs: 1_000_000, intervals: 4 }
 
 /** A log whose changes must be reported to its observer. `snapshots` is null until recovery is complete. */
 export type ObservedLog = LogState & { readonly snapshots: ProducerSnapshots | null }
@@ -130,7 +130,9 @@ export class ProducerSnapshots {
     if (this.isDue) return this.take(endOffset)
     if (active.size < interval || active.size % interval >= bytes) return
     const nowUs = this.log.deps.world.clock.monotonicUs()
-    const isBulk = bytes >= LIMITS.largeAppendBytes && nowUs - this.intervalBeganUs < BULK.intervalUs
+    // The simulator lowers `largeAppendBytes`, and thus reaches this path with its small batches.
+    const minBytes = Math.min(BULK.appendBytes, LIMITS.largeAppendBytes)
+    const isBulk = bytes >= minBytes && nowUs - this.intervalBeganUs < BULK.intervalUs
     this.intervalBeganUs = nowUs
     if (!isBulk || active.size % (interval * BULK.intervals) < bytes) this.take(endOffset)
   }

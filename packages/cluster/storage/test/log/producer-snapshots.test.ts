@@ -68,16 +68,16 @@ describe('producer snapshots', () => {
   })
 
   it.each([
-    { what: 'fast large', largeAppendBytes: 900, pauseUs: 100_000, offsets: [2, 8, 16] },
-    { what: 'slow large', largeAppendBytes: 900, pauseUs: 600_000, offsets: [2, 4, 6, 8, 10, 12, 14, 16, 18] },
-    { what: 'fast small', largeAppendBytes: 2000, pauseUs: 100_000, offsets: [2, 4, 6, 8, 10, 12, 14, 16, 18] },
-  ])('are written at $offsets by $what appends', ({ largeAppendBytes, pauseUs, offsets }) => {
-    const producerSnapshotIntervalBytes = 2 * batchAt({ at: 0, bytes: 900 }).length
-    using _ = overrideLimits({ largeAppendBytes, producerSnapshotIntervalBytes })
+    { what: 'fast large', bytes: 9000, pauseUs: 100_000, offsets: [2, 8, 16] },
+    { what: 'slow large', bytes: 9000, pauseUs: 600_000, offsets: [2, 4, 6, 8, 10, 12, 14, 16, 18] },
+    { what: 'fast small', bytes: 900, pauseUs: 100_000, offsets: [2, 4, 6, 8, 10, 12, 14, 16, 18] },
+  ])('are written at $offsets by $what appends', ({ bytes, pauseUs, offsets }) => {
+    const producerSnapshotIntervalBytes = 2 * batchAt({ at: 0, bytes }).length
+    using _ = overrideLimits({ producerSnapshotIntervalBytes })
     const opened = withLog()
     opened.log.configure({ ...SMALL, segmentBytes: 1 << 20 })
     for (let i = 0; i < 19; i++) {
-      append(opened.log, 1)
+      opened.log.append([batchAt({ at: i, bytes })], opened.world.clock.wallMs())
       opened.world.run(pauseUs)
     }
     expect(names(opened)).toEqual(offsets.map(nameOf))
