@@ -47,7 +47,7 @@ export class Linger {
 
   /**
    * Whether new batches should wait, in which case `expired` is called in time. `areAllBusy` means that each of their
-   * partitions has unacknowledged batches. Other partitions never wait for the queue of a busy one.
+   * partitions has an unacknowledged large append. Other partitions never wait for the queue of a busy one.
    */
   shouldWait(areAllBusy: boolean): boolean {
     if (this.#sentSize === 'full') return false

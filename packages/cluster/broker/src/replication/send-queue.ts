@@ -133,7 +133,9 @@ export class SendQueue {
 
   private shouldLinger(): boolean {
     return (
-      this.tails.length > 0 && this.inFlight > 0 && this.linger.shouldWait(!this.tails.some(({ isIdle }) => isIdle))
+      this.tails.length > 0 &&
+      this.inFlight > 0 &&
+      this.linger.shouldWait(this.tails.every(({ awaitsLargeAppend }) => awaitsLargeAppend))
     )
   }
 

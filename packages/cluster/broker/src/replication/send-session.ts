@@ -1,3 +1,4 @@
+import { LIMITS } from '@millrace/base'
 import type { LogSlice } from '@millrace/storage'
 import type { BrokerReplica, FollowerSender } from '../replicas/replica.ts'
 
@@ -59,6 +60,11 @@ export class SendSession implements FollowerSender {
   /** Whether the follower has acknowledged everything that was sent. */
   get isIdle(): boolean {
     return this.head === this.sent.length
+  }
+
+  /** Whether the last send is unacknowledged, and so large that the follower syncs its segment for it. */
+  get awaitsLargeAppend(): boolean {
+    return (this.sent.at(-1)?.bytes ?? 0) >= LIMITS.largeAppendBytes
   }
 
   /** Records that batches up to `endOffset` were sent. */

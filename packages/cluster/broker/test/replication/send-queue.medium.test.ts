@@ -218,12 +218,12 @@ describe('what a follower gets', () => {
   })
 
   /** Returns a queue whose acknowledgments have taken these times, and whose first partition awaits another. */
-  function afterAcks(latenciesUs: readonly number[]) {
+  function afterAcks(latenciesUs: readonly number[], bytes = 100_000) {
     const { queue, session, drain, time } = sending()
     const partitions = [new Partition(), new Partition()]
     const sessions = partitions.map((partition, at) => session(partition, at + 1))
     const append = (at: number): number => {
-      partitions[at]?.append(1, 1000)
+      partitions[at]?.append(1, bytes)
       queue.add(sessions[at] as SendSession)
       return drain().frames.length
     }
@@ -249,6 +249,10 @@ describe('what a follower gets', () => {
   it('does not make an idle partition wait for a busy one', () => {
     const { append } = afterAcks([1_000, ...SLOW_ACKS])
     expect([append(0), append(1)]).toEqual([0, 1])
+  })
+
+  it('lingers only briefly after a small append, which needs no fsync of its own', () => {
+    expect(afterAcks([1_000, ...SLOW_ACKS], 1000).append(0)).toBe(1)
   })
 
   it('does not mistake a distant follower for one with a queue', () => {
