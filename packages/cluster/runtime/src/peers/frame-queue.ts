@@ -1,5 +1,5 @@
-import { assert, recycle } from '@millrace/base'
-import { encodeMessage, PREFIX_BYTES } from './grpc-messages.ts'
+import { assert } from '@millrace/base'
+import { encodePieces, PREFIX_BYTES, totalLength } from './grpc-messages.ts'
 import { MAX_FRAME_BYTES } from './peer-service.ts'
 
 /**
@@ -22,7 +22,7 @@ export interface MessageSink {
   readonly destroyed: boolean
   /** Called before the first write, with the size of all messages that went through grpc-js. */
   takeOver?(sentBytes: number): void
-  write(message: Uint8Array, written: (error?: Error | null) => void): void
+  write(bytes: Uint8Array, written?: (error?: Error | null) => void): void
 }
 
 /** Counts the frames that a stream has accepted and not written to the network yet. */
@@ -63,7 +63,7 @@ export class FrameQueue {
     return !this.full
   }
 
-  /** Like `send`, for a frame in several parts. The caller may reuse their memory as soon as this returns. */
+  /** Like `send`, for a frame in several parts. They are copied or borrowed before this returns. */
   sendParts(parts: readonly Uint8Array[]): boolean {
     const stream = this.directStream()
     return stream === null ? this.send(Buffer.concat(parts)) : this.writeDirectly(stream, parts)
@@ -87,14 +87,15 @@ export class FrameQueue {
     // Drop the frame if grpc-js has closed the stream. No error is needed, because grpc-js is about to report that the
     // call has ended.
     if (!stream.writable) return false
-    const message = encodeMessage(parts)
-    this.count(message.length - PREFIX_BYTES)
-    stream.write(message, (error) => {
-      // Recycle the buffer only after a successful write. If the stream broke, the write is reported as cancelled, but
-      // the socket may still be reading from the buffer.
-      if (!error && !stream.destroyed) recycle(message)
+    this.count(totalLength(parts))
+    const pieces = encodePieces(parts)
+    const written = (error?: Error | null): void => {
+      // Free the memory only after a successful write. If the stream broke, the write is reported as cancelled, but the
+      // socket may still be reading from it.
+      if (!error && !stream.destroyed) for (const { release } of pieces) release()
       this.written()
-    })
+    }
+    for (const piece of pieces) stream.write(piece.bytes, piece === pieces.at(-1) ? written : undefined)
     return !this.full
   }
 

@@ -1,20 +1,59 @@
 // gRPC message framing on an HTTP/2 stream: a one-byte compression flag, a four-byte length, and the content.
 import { status } from '@grpc/grpc-js'
-import { allocateMessage, concatInto, copyUnlessInPlace } from '@millrace/base'
+import { allocateMessage, borrow, concatInto, copyUnlessInPlace, recycle } from '@millrace/base'
 import type { ChunkReceiver } from '../streams/socket-reads.ts'
 import { MAX_FRAME_BYTES } from './peer-service.ts'
 
 export const PREFIX_BYTES = 5
+/** Copying a smaller part is cheaper than writing it separately. */
+const MIN_BORROWED_BYTES = 16 * 1024
 const EMPTY = new Uint8Array(0)
 
-/** Copies the parts of a frame into a message, which the caller may `recycle`. */
-export function encodeMessage(parts: readonly Uint8Array[]): Uint8Array {
-  let length = 0
-  for (const part of parts) length += part.length
-  const message = allocateMessage(PREFIX_BYTES + length, (size) => Buffer.allocUnsafe(size))
+/** Copies the first parts of a frame of `length` bytes into a message, which the caller may `recycle`. */
+export function encodeMessage(parts: readonly Uint8Array[], length: number = totalLength(parts)): Uint8Array {
+  const message = copyParts(parts, PREFIX_BYTES)
   message[0] = 0
   for (let at = 1; at < PREFIX_BYTES; at++) message[at] = length >>> (32 - 8 * at)
-  return concatInto(message, parts, PREFIX_BYTES)
+  return message
+}
+
+/** Some bytes of a message, and the function that frees their memory once they are written. */
+export interface MessagePiece {
+  readonly bytes: Uint8Array
+  readonly release: () => void
+}
+
+/** Like {@link encodeMessage}, but large parts are borrowed if possible. Only the parts between them are copied. */
+export function encodePieces(parts: readonly Uint8Array[]): MessagePiece[] {
+  const pieces: MessagePiece[] = []
+  let from = 0
+  const copyUpTo = (to: number): void => {
+    if (from === to && from > 0) return
+    const run = parts.slice(from, to)
+    const bytes = from === 0 ? encodeMessage(run, totalLength(parts)) : copyParts(run, 0)
+    pieces.push({ bytes, release: () => recycle(bytes) })
+  }
+  for (let at = 0; at < parts.length; at++) {
+    const bytes = parts[at] as Uint8Array
+    const release = bytes.length < MIN_BORROWED_BYTES ? null : borrow(bytes)
+    if (release === null) continue
+    copyUpTo(at)
+    pieces.push({ bytes, release })
+    from = at + 1
+  }
+  copyUpTo(parts.length)
+  return pieces
+}
+
+export function totalLength(parts: readonly Uint8Array[]): number {
+  let length = 0
+  for (const part of parts) length += part.length
+  return length
+}
+
+function copyParts(parts: readonly Uint8Array[], at: number): Uint8Array {
+  const memory = allocateMessage(at + totalLength(parts), (size) => Buffer.allocUnsafe(size))
+  return concatInto(memory, parts, at)
 }
 
 /** Receives the messages of a stream. */

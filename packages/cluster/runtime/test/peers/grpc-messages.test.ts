@@ -1,6 +1,6 @@
 import { Writable } from 'node:stream'
 import { status } from '@grpc/grpc-js'
-import { Draw, isRecyclable } from '@millrace/base'
+import { allowLoans, Draw, isRecyclable } from '@millrace/base'
 import { describe, expect, test } from 'vitest'
 import { MAX_FRAME_BYTES, SeededRandom } from '../../src/index.ts'
 import { FrameQueue, HIGH_WATER_BYTES } from '../../src/peers/frame-queue.ts'
@@ -138,6 +138,24 @@ describe('FrameQueue', () => {
       expect(send().bytes?.buffer === first.bytes?.buffer).toBe(outcome === 'written')
     },
   )
+
+  test.each(['b', 'bb', 'sb', 'bs', 'sbsobs', 'o', ''])('borrows large parts until they are written: "%s"', (kinds) => {
+    const cache = Buffer.alloc(2 ** 20, 'cached bytes')
+    const loans = allowLoans(cache.buffer)
+    // A part is big or small and cached, or has other memory.
+    const parts = Array.from(kinds, (kind, at) =>
+      kind === 'o' ? Buffer.alloc(70_000, at) : cache.subarray(at, kind === 'b' ? 70_000 : 60_000),
+    )
+    const { queue, stream, sent, writeOne } = slowQueue()
+    queue.useStream(stream)
+    queue.sendParts(parts)
+    while (stream.writableLength > 0) {
+      expect(loans.count).toBe(kinds.split('b').length - 1)
+      writeOne()
+    }
+    expect([loans.count, queue.queuedBytes]).toEqual([0, 0])
+    expect(sent.join('').replaceAll(/stream |drained/g, '')).toBe(Buffer.from(encodeMessage(parts)).toString('hex'))
+  })
 
   test('writes nothing to an HTTP/2 stream that has ended', () => {
     const { queue, stream } = slowQueue()

@@ -90,7 +90,10 @@ test.each(SEEDS)('the writer sends exactly what the changing windows allow, in o
       const message = randomBytes(random, sent.length === 25 ? 2_500_000 : bytes)
       const index = sent.push(message) - 1
       model.waiting += message.length
-      writer.write(message, () => written.push(index))
+      const cut = random.below(message.length + 1)
+      writer.add(message.subarray(0, cut))
+      writer.add(message.subarray(cut), () => written.push(index))
+      writer.flush()
     } else {
       model.stream += bytes - model.initial
       model.initial = bytes

@@ -1,4 +1,4 @@
-import { concatInto, trackRetained } from '@millrace/base'
+import { allowLoans, concatInto, type Loans, trackRetained } from '@millrace/base'
 import { BATCH_HEADER_BYTES, baseOffset, batchBytes, isGap, nextOffset } from '@millrace/records'
 import type { LogSlice, ReadMemory } from '../types.ts'
 
@@ -44,7 +44,7 @@ export interface Slab {
    * Counts the readers that have borrowed the slab's bytes. Borrowing, unlike pinning, does not keep the slab in the
    * cache. The counter is a separate object, so that holding it does not keep the bytes alive.
    */
-  readonly loans: { count: number }
+  readonly loans: Loans
 }
 
 /** The copy of one append, contiguous in a slab. */
@@ -178,7 +178,8 @@ export class TailCache {
 
   private allocate(bytes: number): Slab {
     this.allocated += bytes
-    return { bytes: Buffer.allocUnsafeSlow(bytes), used: 0, refCount: 0, loans: { count: 0 } }
+    const memory = Buffer.allocUnsafeSlow(bytes)
+    return { bytes: memory, used: 0, refCount: 0, loans: allowLoans(memory.buffer) }
   }
 
   /** Evicts the oldest append. Returns false if the cache is empty. */
@@ -288,7 +289,7 @@ export class LogTail {
 
   /**
    * Like `read`, but returns views of the cache without protecting them from being overwritten. They are valid only
-   * until the next append to any log.
+   * until the next append to any log, unless they are passed to `borrow`.
    */
   peek(from: number, maxBytes: number, below: number): LogSlice | null {
     this.lastReadSequence = this.cache.appends

@@ -243,8 +243,8 @@ export interface PeerStream {
    */
   send(frame: Uint8Array): boolean
   /**
-   * Like `send`, for a frame in several parts. The parts are copied before the call returns, so the caller can reuse
-   * them.
+   * Like `send`, for a frame in several parts. The parts are copied or borrowed (see `borrow`) before the call returns,
+   * so the caller need not keep them valid.
    */
   sendParts(parts: readonly Uint8Array[]): boolean
   readonly queuedBytes: number

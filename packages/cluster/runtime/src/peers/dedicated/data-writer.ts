@@ -18,7 +18,8 @@ export type Written = (error?: Error | null) => void
 /** Writes the messages of a connection's only stream as DATA frames, within the peer's flow control windows. */
 export class DataWriter {
   readonly #socket: Writable
-  readonly #waiting: { rest: Uint8Array; readonly written: Written }[] = []
+  readonly #waiting: { rest: Uint8Array; readonly written: Written | undefined }[] = []
+  #waitingBytes = 0
   #frameBytes = DEFAULT_FRAME_BYTES
   #initialWindowBytes = DEFAULT_WINDOW_BYTES
   /** The sums of the peer's window updates. */
@@ -28,9 +29,9 @@ export class DataWriter {
 
   constructor(socket: Writable) {
     this.#socket = socket
-    socket.on('drain', () => this.#flush())
+    socket.on('drain', () => this.flush())
     socket.on('close', () => {
-      for (const { written } of this.#waiting.splice(0)) written(new Error('the connection is closed'))
+      for (const { written } of this.#waiting.splice(0)) written?.(new Error('the connection is closed'))
     })
   }
 
@@ -46,15 +47,16 @@ export class DataWriter {
     this.#sentBytes += bytes
   }
 
-  write(message: Uint8Array, written: Written): void {
-    this.#waiting.push({ rest: message, written })
-    this.#flush()
+  /** Queues bytes for the next `flush`. */
+  add(bytes: Uint8Array, written?: Written): void {
+    this.#waiting.push({ rest: bytes, written })
+    this.#waitingBytes += bytes.length
   }
 
   onWindowUpdate(streamId: number, increment: number): void {
     if (streamId === STREAM_ID) this.#streamUpdates += increment
     else this.#connectionUpdates += increment
-    this.#flush()
+    this.flush()
   }
 
   onSettings(frame: Buffer): void {
@@ -63,27 +65,36 @@ export class DataWriter {
       if (id === SETTING.initialWindowSize) this.#initialWindowBytes = value
       if (id === SETTING.maxFrameSize) this.#frameBytes = Math.min(Math.max(value, DEFAULT_FRAME_BYTES), MAX_DATA_BYTES)
     }
-    this.#flush()
+    this.flush()
   }
 
-  #flush(): void {
+  /** Writes what the windows allow now. The rest follows by itself. */
+  flush(): void {
     const socket = this.#socket
     const allowedBytes = Math.min(this.allowedBytes(0), this.allowedBytes(STREAM_ID))
     socket.cork()
-    for (let next = this.#waiting[0]; next !== undefined; next = this.#waiting[0]) {
-      const { rest, written } = next
-      const length = Math.min(rest.length, this.#frameBytes, allowedBytes - this.#sentBytes)
-      if (length <= 0 || !socket.writable || socket.writableLength >= MAX_DATA_BYTES) break
-      this.#sentBytes += length
-      socket.write(encodeHeader({ length, type: FRAME.data, flags: 0, streamId: STREAM_ID }))
-      if (length === rest.length) {
-        this.#waiting.shift()
-        socket.write(rest, written)
-      } else {
-        next.rest = rest.subarray(length)
-        socket.write(rest.subarray(0, length))
-      }
+    while (socket.writable && socket.writableLength < MAX_DATA_BYTES) {
+      const length = Math.min(this.#waitingBytes, this.#frameBytes, allowedBytes - this.#sentBytes)
+      if (length <= 0) break
+      this.#writeFrame(length)
     }
     socket.uncork()
+  }
+
+  #writeFrame(length: number): void {
+    const socket = this.#socket
+    this.#sentBytes += length
+    this.#waitingBytes -= length
+    socket.write(encodeHeader({ length, type: FRAME.data, flags: 0, streamId: STREAM_ID }))
+    let left = length
+    let next = this.#waiting[0]
+    for (; next !== undefined && next.rest.length <= left; next = this.#waiting[0]) {
+      this.#waiting.shift()
+      left -= next.rest.length
+      socket.write(next.rest, next.written)
+    }
+    if (next === undefined || left === 0) return
+    socket.write(next.rest.subarray(0, left))
+    next.rest = next.rest.subarray(left)
   }
 }

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
+import { setImmediate } from 'node:timers'
 import { type ChunkReceiver, readInto } from '../../streams/socket-reads.ts'
 import type { MessageSink } from '../frame-queue.ts'
 import { DataWriter, MAX_DATA_BYTES, type Written } from './data-writer.ts'
@@ -30,14 +31,14 @@ export const DEDICATED_PREFACE: Buffer = Buffer.concat([
   ]),
 ])
 /** A larger window would make pings and small appends wait longer on a saturated link. */
-export const CLIENT_WINDOW_BYTES = 1024 * 1024
+export const CLIENT_WINDOW_BYTES = 2 * 1024 * 1024
 /** A connection is closed if this much is queued in either direction, as when a peer pings without reading. */
 const MAX_QUEUED_BYTES = 3 * MAX_DATA_BYTES
 
 /**
  * An HTTP/2 connection with a single stream, whose DATA frames and flow control bypass Node's HTTP/2. Node cuts data
- * into frames of 16 KiB, makes a callback for each, and sends them a turn later. It still handles all other frames,
- * which pass through `control`.
+ * into frames of 16 KiB and makes a callback for each. It still handles all other frames, which pass through
+ * `control`.
  */
 export class DedicatedConnection implements MessageSink {
   /** The stream that grpc-js gets instead of the socket. */
@@ -56,6 +57,7 @@ export class DedicatedConnection implements MessageSink {
   #prefaceBytes: number
   /** Whether the settings of a client's preface are unacknowledged. Node did not send them, and expects no ack. */
   #expectsAck: boolean
+  #isFlushScheduled = false
 
   /** A server must already have read {@link DEDICATED_PREFACE} from the socket. */
   constructor(socket: Socket, role: 'client' | 'server') {
@@ -107,11 +109,22 @@ export class DedicatedConnection implements MessageSink {
     this.#writer.addSent(sentBytes)
   }
 
-  write(message: Uint8Array, written: Written): void {
+  /**
+   * Sends the bytes in the next turn. The node thus starts its own journal write first, and the messages of two turns
+   * can share a system call.
+   */
+  write(bytes: Uint8Array, written?: Written): void {
+    this.#writer.add(bytes, written)
+    if (!this.#isFlushScheduled) setImmediate(this.#flush)
+    this.#isFlushScheduled = true
+  }
+
+  readonly #flush = (): void => {
+    this.#isFlushScheduled = false
     this.#socket.cork()
     // A window update that shares a packet with a message saves both nodes a system call.
     this.#updateWindows(1 / 8)
-    this.#writer.write(message, written)
+    this.#writer.flush()
     this.#socket.uncork()
   }
 
