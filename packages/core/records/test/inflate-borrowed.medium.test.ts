@@ -5,7 +5,7 @@ import type { Codec } from '@millrace/base'
 import * as fc from 'fast-check'
 import { compressFrameSync } from 'lz4-napi'
 import { describe, expect, inject, it, onTestFinished, vi } from 'vitest'
-import { createArena } from '../src/compression/arena.ts'
+import { createArena, INPUT_AT } from '../src/compression/arena.ts'
 import { inflateLz4Into } from '../src/compression/lz4-into.ts'
 import { inflateSnappyInto } from '../src/compression/snappy-into.ts'
 import { xxhash32 } from '../src/compression/xxhash.ts'
@@ -200,4 +200,37 @@ describe('an LZ4 frame in reused memory', () => {
     expect(size([0x60, 0x40], [0], ONE_BYTE)).toBeUndefined()
     expect(size([0x60, 0x40], [...ONE_BYTE, 1, 0])).toBeUndefined()
   })
+})
+
+it('the LZ4 decoder is exact on both sides of each limit of its shortcut', () => {
+  const { bytes, decoders } = createArena()
+  const [STALE, WINDOW, HISTORY] = [0xee, 8, 50]
+  const counting = (from: number, length: number): number[] => Array.from({ length }, (_, i) => from + i)
+  const extension = (length: number): number[] => (length < 15 ? [] : [length - 15])
+  const literalRun = (values: number[], match: number): number[] =>
+    [(Math.min(values.length, 15) << 4) | Math.min(match, 15)].concat(extension(values.length), values)
+  /** Decodes a block that is linked to `HISTORY` bytes, between the bytes of an earlier batch. */
+  const decode = (block: number[], limit: number): string | null => {
+    bytes.fill(STALE, 0, 256).set(counting(0, HISTORY), WINDOW)
+    bytes.set(block, INPUT_AT)
+    const end = decoders?.lz4(INPUT_AT, INPUT_AT + block.length, WINDOW + HISTORY, WINDOW + limit, WINDOW)
+    if (bytes.subarray(WINDOW + limit + 32, 256).some((byte) => byte !== STALE)) return 'overrun'
+    return end === -1 ? null : bytes.subarray(WINDOW, end).join()
+  }
+  for (const literals of [0, 1, 13, 14, 15, 16])
+    for (const length of [4, 16, 17, 18, 19, 32, 33, 48, 49])
+      for (const distance of [0, 1, 15, 16, 17, 31, 32, 47, 48, HISTORY + literals, HISTORY + literals + 1]) {
+        const sequence = [...literalRun(counting(HISTORY, literals), length - 4), distance, 0, ...extension(length - 4)]
+        const matched = counting(0, HISTORY + literals)
+        const isValid = distance > 0 && distance <= matched.length
+        for (let i = 0; i < length; i++) matched.push(matched.at(-distance) ?? 0)
+        for (const last of [[], counting(100, 20)]) {
+          const block = [...sequence, ...literalRun(last, 0)]
+          const output = [...matched, ...last]
+          const expected = isValid ? output.join() : null
+          const results = [200, output.length, output.length - 1, HISTORY].map((limit) => decode(block, limit))
+          results.push(decode(sequence, 200), decode(block.slice(0, -1), 200))
+          expect(results, `block ${block.join()}`).toEqual([expected, expected, null, null, null, null])
+        }
+      }
 })
