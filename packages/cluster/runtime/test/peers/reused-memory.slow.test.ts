@@ -4,8 +4,8 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import type { Http2Stream } from 'node:http2'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
-import { Draw, RateLimitedLog, recycle } from '@millrace/base'
-import type { AcceptPeer, Lane, Listener, PeerHandler, Peers, PeerStream } from '@millrace/base'
+import { allowLoans, Draw, RateLimitedLog, recycle } from '@millrace/base'
+import type { AcceptPeer, Lane, Listener, Loans, PeerHandler, Peers, PeerStream } from '@millrace/base'
 import { TestCa } from '@millrace/test-servers'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { GrpcPeers, MemoryLogger, NodeTls, SeededRandom, SystemClock } from '../../src/index.ts'
@@ -35,6 +35,7 @@ class End implements PeerHandler {
   isClosed = false
   private readonly id: number
   private readonly kept = new Map<number, Uint8Array>()
+  private readonly lent = new Map<Buffer, Loans>()
   private sent = 0
 
   constructor(id: number) {
@@ -50,11 +51,17 @@ class End implements PeerHandler {
   }
 
   drained(): void {
+    this.overwriteReturned()
     for (let hasRoom = true; hasRoom && this.sent < FRAMES;) {
       const frame = frameOf(this.id, this.sent++)
-      hasRoom = this.stream?.sendParts([frame]) ?? false
-      frame.fill(0)
+      this.lent.set(frame, this.sent % 2 === 0 ? allowLoans(frame.buffer) : { count: 0 })
+      hasRoom = this.stream?.sendParts([frame.subarray(0, -3), frame.subarray(-3)]) ?? false
+      this.overwriteReturned()
     }
+  }
+
+  private overwriteReturned(): void {
+    for (const [frame, { count }] of this.lent) if (count === 0) this.lent.delete(frame.fill(0))
   }
 
   frame(bytes: Uint8Array): void {
@@ -78,7 +85,7 @@ async function slowProxy(port: number, draw: Draw, limitBytes: number): Promise<
       bytes += chunk.length
       if (bytes > limitBytes) from.resetAndDestroy()
       else to.write(chunk)
-      if (!draw.chance(0.2)) return
+      if (!draw.chance(20)) return
       from.pause()
       setTimeout(() => from.resume(), 5)
     })

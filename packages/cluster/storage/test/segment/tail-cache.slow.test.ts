@@ -1,6 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
+import { borrow, Draw } from '@millrace/base'
 import { describe, expect, inject, it } from 'vitest'
 import { LogTail, TailCache } from '../../src/segment/tail-cache.ts'
 import { batchAt, createLog, offsetsOf, openDirectory, readAll, readLog, SMALL } from '../log-fixture.ts'
@@ -193,6 +194,36 @@ describe('the tail cache', () => {
       expect(cache.allocatedBytes).toBeLessThanOrEqual(50_000)
     }
     expect(found).toBeGreaterThan(1250 * DEPTH)
+  })
+
+  it.each([1, 2, 3])('never changes a borrowed view, whatever happens to its log (seed %i)', (seed) => {
+    const draw = new Draw(new SimWorld(seed).random)
+    const cache = new TailCache(8000)
+    const logs = [0, 1].map(() => ({ tail: new LogTail(cache), end: 0 }))
+    const loans = new Set<{ view: Uint8Array; copy: Buffer; release: () => void }>()
+    let returned = 0
+    for (let step = 0; step < 1000 * DEPTH; step++) {
+      const log = draw.pick(logs)
+      const { tail, end: from } = log
+      log.end += draw.pick([1, 1, 2, 3])
+      tail.add(batches(from, log.end - from, draw.pick([150, 230, 400, 900])), from, log.end)
+      for (const view of tail.peek(from, 1 << 20, log.end)?.parts ?? []) {
+        const release = draw.chance(50) ? borrow(view) : null
+        if (release !== null) loans.add({ view, copy: Buffer.from(view), release })
+      }
+      if (draw.chance(20)) log.end = draw.pick([from, log.end - 1])
+      tail.truncate(log.end)
+      if (draw.chance(3)) tail.evictBelow(from)
+      if (draw.chance(3)) tail.clear()
+      expect([...loans].filter(({ view, copy }) => !copy.equals(view)).length, `step ${step}`).toBe(0)
+      expect(cache.allocatedBytes).toBeLessThanOrEqual(8000)
+      for (const loan of [...loans].filter(() => draw.chance(5))) {
+        loan.release()
+        loans.delete(loan)
+        returned++
+      }
+    }
+    expect(returned).toBeGreaterThan(400 * DEPTH)
   })
 
   it('returns copies that later appends do not change', () => {
