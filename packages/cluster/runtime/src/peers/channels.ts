@@ -2,7 +2,7 @@ import type { Socket } from 'node:net'
 import { type ChannelCredentials, Client, credentials } from '@grpc/grpc-js'
 import { type Address, formatAddress, getOrInsert, type Lane } from '@millrace/base'
 import type { PeerSecurity } from '../tls/peer-security.ts'
-import { CLIENT_WINDOW_BYTES, DedicatedConnection } from './dedicated/dedicated-connection.ts'
+import { DedicatedConnection } from './dedicated/dedicated-connection.ts'
 import { CHANNEL_OPTIONS, MAX_STREAMS } from './peer-service.ts'
 
 /** Nodes of every release accept this many streams on one connection. */
@@ -74,9 +74,7 @@ export class Channels {
     const options = { ...CHANNEL_OPTIONS, ...security?.options }
     const usual = security?.credentials ?? credentials.createInsecure()
     const target = `dns:${formatAddress(to)}`
-    if (connected === null) return new Client(target, usual, options)
-    const window = { 'grpc-node.flow_control_window': CLIENT_WINDOW_BYTES }
-    return new Client(target, dedicating(usual, connected), { ...options, ...window })
+    return new Client(target, connected === null ? usual : dedicating(usual, connected), options)
   }
 }
 

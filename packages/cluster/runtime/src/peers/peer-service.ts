@@ -23,7 +23,7 @@ export const MAX_STREAMS = 128
  *
  * At 512 KB, the window does not limit throughput for round trips of up to 1 ms.
  */
-const OPENER_WINDOW_BYTES = 512 * 1024
+export const OPENER_WINDOW_BYTES = 512 * 1024
 
 /** The gRPC options shared by both ends of a stream between nodes. */
 const COMMON_OPTIONS: ChannelOptions = {

@@ -3,6 +3,7 @@ import { Duplex } from 'node:stream'
 import { setImmediate } from 'node:timers'
 import { type ChunkReceiver, readInto } from '../../streams/socket-reads.ts'
 import type { MessageSink } from '../frame-queue.ts'
+import { OPENER_WINDOW_BYTES } from '../peer-service.ts'
 import { DataWriter, MAX_DATA_BYTES, type Written } from './data-writer.ts'
 import {
   DEFAULT_WINDOW_BYTES,
@@ -18,6 +19,7 @@ import {
   STREAM_ID,
   UINT31,
 } from './http2-frames.ts'
+import { ReceiveWindow } from './receive-window.ts'
 
 const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
 /** With this private setting, a client promises to open only one stream. Other servers, and proxies, ignore it. */
@@ -31,7 +33,7 @@ export const DEDICATED_PREFACE: Buffer = Buffer.concat([
   ]),
 ])
 /** A larger window would make pings and small appends wait longer on a saturated link. */
-export const CLIENT_WINDOW_BYTES = 2 * 1024 * 1024
+const MAX_CLIENT_WINDOW_BYTES = 2 * 1024 * 1024
 /** A connection is closed if this much is queued in either direction, as when a peer pings without reading. */
 const MAX_QUEUED_BYTES = 3 * MAX_DATA_BYTES
 
@@ -45,12 +47,10 @@ export class DedicatedConnection implements MessageSink {
   readonly control: Duplex
   readonly #socket: Socket
   readonly #writer: DataWriter
-  readonly #windowBytes: number
+  readonly #window: ReceiveWindow
   #receiver: ChunkReceiver | null = null
   /** The data that has arrived before the receiver. */
   #early = Buffer.alloc(0)
-  /** The received bytes for which the peer has not had a window update. */
-  #owedBytes = 0
   /** How many bytes Node's HTTP/2 sent before the first `write`. */
   #indirectBytes = Infinity
   /** The rest of Node's own preface, which a client drops from its output. */
@@ -64,7 +64,9 @@ export class DedicatedConnection implements MessageSink {
     const isClient = role === 'client'
     this.#socket = socket
     this.#writer = new DataWriter(socket)
-    this.#windowBytes = isClient ? CLIENT_WINDOW_BYTES : DEFAULT_WINDOW_BYTES
+    this.#window = isClient
+      ? new ReceiveWindow(OPENER_WINDOW_BYTES, MAX_CLIENT_WINDOW_BYTES)
+      : new ReceiveWindow(DEFAULT_WINDOW_BYTES, DEFAULT_WINDOW_BYTES)
     this.#prefaceBytes = isClient ? PREFACE.length : 0
     this.#expectsAck = isClient
     this.control = linkedDuplex(socket, (frames) => this.#writeControl(frames))
@@ -129,23 +131,23 @@ export class DedicatedConnection implements MessageSink {
   }
 
   #onData(piece: Uint8Array): void {
+    this.#window.measure(piece.length, performance.now())
     if (this.#receiver !== null) this.#receiver.receive(piece)
     else if (this.#early.length > DEFAULT_WINDOW_BYTES) this.#fail('data without a call')
     else this.#early = Buffer.concat([this.#early, piece])
   }
 
   #onDataEnded(header: FrameHeader): void {
-    this.#owedBytes += header.length
+    this.#window.consume(header.length)
     this.#updateWindows(1 / 2)
     if ((header.flags & FLAG.endStream) !== 0)
       this.#forward(encodeHeader({ ...header, length: 0, flags: FLAG.endStream }))
   }
 
-  /** Returns the received bytes to the peer's windows, if they are at least this share of a window. */
+  /** Refills the peer's windows, if at least this share of them is used. */
   #updateWindows(share: number): void {
-    const bytes = this.#owedBytes
-    if (bytes < share * this.#windowBytes) return
-    this.#owedBytes = 0
+    const bytes = this.#window.refill(share)
+    if (bytes === 0) return
     this.#send(Buffer.concat([encodeWindowUpdate(0, bytes), encodeWindowUpdate(STREAM_ID, bytes)]))
   }
 
