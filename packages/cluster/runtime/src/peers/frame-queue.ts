@@ -22,6 +22,7 @@ export interface MessageSink {
   readonly destroyed: boolean
   /** Called before the first write, with the size of all messages that went through grpc-js. */
   takeOver?(sentBytes: number): void
+  /** Takes a piece of a message. Only the last piece has a callback. */
   write(bytes: Uint8Array, written?: (error?: Error | null) => void): void
 }
 

@@ -34,6 +34,7 @@ export const DEDICATED_PREFACE: Buffer = Buffer.concat([
 ])
 /** A larger window would make pings and small appends wait longer on a saturated link. */
 const MAX_CLIENT_WINDOW_BYTES = 2 * 1024 * 1024
+const SMALL_MESSAGE_BYTES = 8 * 1024
 /** A connection is closed if this much is queued in either direction, as when a peer pings without reading. */
 const MAX_QUEUED_BYTES = 3 * MAX_DATA_BYTES
 
@@ -112,13 +113,15 @@ export class DedicatedConnection implements MessageSink {
   }
 
   /**
-   * Sends the bytes in the next turn. The node thus starts its own journal write first, and the messages of two turns
-   * can share a system call.
+   * Sends a small message at once, for the lowest latency. Others wait for the next turn: the node thus starts its own
+   * journal write first, and the messages of two turns can share a system call.
    */
   write(bytes: Uint8Array, written?: Written): void {
     this.#writer.add(bytes, written)
-    if (!this.#isFlushScheduled) setImmediate(this.#flush)
+    if (this.#isFlushScheduled) return
+    if (written !== undefined && bytes.length < SMALL_MESSAGE_BYTES) return this.#flush()
     this.#isFlushScheduled = true
+    setImmediate(this.#flush)
   }
 
   readonly #flush = (): void => {
