@@ -3,6 +3,7 @@ import type { ClusterImage } from '@millrace/metadata'
 import { AlterDemotionApi } from '@millrace/protocol'
 import { SeededRandom } from '@millrace/runtime'
 import type { AdminRequest } from '../../workload/administrator.ts'
+import { demotedBrokers } from '../../invariants/demotion-checks.ts'
 import type { Plan } from '../plan/plan.ts'
 
 const S = 1_000_000
@@ -21,7 +22,7 @@ export function withDemotions(plan: Plan): Plan {
 /** Returns the request of `millrace cluster demote` or `promote`, which the operator repeats until it takes effect. */
 export function demotionRequest({ demotions = [] }: Plan, image: ClusterImage, nowUs: number): AdminRequest | null {
   const wanted = demotions.filter(({ fromUs, toUs }) => fromUs <= nowUs && nowUs < toUs).map(({ node }) => node)
-  const actual = [...image.brokers.values()].filter(({ demotion }) => demotion?.cause === 'manual').map(({ id }) => id)
+  const actual = demotedBrokers(image).flatMap(({ id, demotion }) => (demotion?.cause === 'manual' ? id : []))
   const id = actual.find((node) => !wanted.includes(node)) ?? wanted.find((node) => !actual.includes(node))
   if (id === undefined) return null
   const request = { brokerIds: [id], demoted: wanted.includes(id) }
