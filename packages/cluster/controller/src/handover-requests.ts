@@ -24,10 +24,18 @@ export interface HandoverRequestsDeps {
  */
 type Finished = (postponed: readonly RequestedHandover[] | null, index: number) => void
 
+interface RunningHandover {
+  readonly handover: RequestedHandover
+  readonly startedUs: number
+  sentUs: number
+  /** The index of the metadata in which the handover had not happened yet. */
+  checkedIndex: number
+}
+
 interface Election {
   readonly handovers: readonly RequestedHandover[]
   readonly finished: Finished
-  readonly running: Set<{ readonly handover: RequestedHandover; readonly startedUs: number; sentUs: number }>
+  readonly running: Set<RunningHandover>
   readonly postponed: RequestedHandover[]
   started: number
   timer: Timer | null
@@ -64,17 +72,21 @@ export class HandoverRequests {
     this.collectResults(election, nowUs)
     const next = handovers.slice(election.started, election.started + WINDOW - running.size)
     election.started += next.length
-    for (const handover of next) running.add({ handover, startedUs: nowUs, sentUs: -Infinity })
+    for (const handover of next) running.add({ handover, startedUs: nowUs, sentUs: -Infinity, checkedIndex: -1 })
     if (running.size === 0) return this.finish(election)
     this.sendDue(election, nowUs)
     election.timer = world.timers.after(CHECK_US, () => this.advance(election))
   }
 
   private collectResults({ running, postponed }: Election, nowUs: number): void {
+    const { image, index } = this.deps.committed
     for (const request of running) {
+      const hasTime = nowUs - request.startedUs < DEADLINE_US
+      if (hasTime && request.checkedIndex === index) continue
+      request.checkedIndex = index
       const { topicId, partition, leaderEpoch, successor } = request.handover
-      const current = this.deps.committed.image.partition(topicId, partition)
-      if (current?.leaderEpoch === leaderEpoch && nowUs - request.startedUs < DEADLINE_US) continue
+      const current = image.partition(topicId, partition)
+      if (hasTime && current?.leaderEpoch === leaderEpoch) continue
       running.delete(request)
       if (current?.leader !== successor) postponed.push(request.handover)
     }
