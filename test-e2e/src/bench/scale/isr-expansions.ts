@@ -1,5 +1,5 @@
 import { LIMITS, type Uuid } from '@millrace/base'
-import type { ClusterImage, PartitionImage } from '@millrace/metadata'
+import type { ClusterImage, PartitionImage, RequestedHandover } from '@millrace/metadata'
 import type { AlterPartitionItem } from '@millrace/rpc'
 
 type Name = Pick<PartitionImage, 'topicId' | 'partition'>
@@ -49,9 +49,17 @@ export class IsrExpansions {
     return items
   }
 
-  #itemOf(state: PartitionImage): AlterPartitionItem {
+  /** Returns the items with which a leader offers these partitions to their successors. */
+  offers(handovers: readonly RequestedHandover[]): AlterPartitionItem[] {
+    return handovers.flatMap(({ topicId, partition, leaderEpoch, successor }) => {
+      const state = this.#image.partition(topicId, partition)
+      return state?.leaderEpoch === leaderEpoch ? { ...this.#itemOf(state, []), successor } : []
+    })
+  }
+
+  #itemOf(state: PartitionImage, joining = this.#joining(state)): AlterPartitionItem {
     const { topicId, partition, leaderEpoch, partitionEpoch } = state
-    const isr = [...state.isr, ...this.#joining(state)].map((brokerId) => ({
+    const isr = [...state.isr, ...joining].map((brokerId) => ({
       brokerId,
       brokerEpoch: this.#image.brokers.get(brokerId)?.epoch ?? -1,
     }))

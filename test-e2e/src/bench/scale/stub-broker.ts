@@ -232,6 +232,7 @@ export class StubBroker {
       for (const us of loadCost.lastUs) this.#work(us, null)
       this.#work(0, frame.index)
     } else if (frame.kind === 'alterReply') this.host.process.after(ALTER_AGAIN_US, () => this.#alterAgain())
+    else if (frame.kind === 'handOver') this.#handOver(frame)
     else if (frame.kind === 'forwardReply') {
       this.#replies.push(frame)
       this.#respond()
@@ -275,9 +276,18 @@ export class StubBroker {
    * would not know about those expansions yet.
    */
   #expandIsrs(): void {
-    const { expansions, network } = this.#deps
-    if (this.isAltering || !this.isServing || this.#backlog.length > 0 || !expansions.has(this.id)) return
-    const items = (this.#altering = network.simulation.free(() => expansions.take(this.id)))
+    const { expansions } = this.#deps
+    if (this.#backlog.length === 0 && expansions.has(this.id)) this.#alter(() => expansions.take(this.id))
+  }
+
+  /** Hands over at once, because the logs are empty. The controller repeats a request that a busy broker ignores. */
+  #handOver({ handovers }: Frame<'handOver'>): void {
+    this.#alter(() => this.#deps.expansions.offers(handovers))
+  }
+
+  #alter(takeItems: () => readonly AlterPartitionItem[]): void {
+    if (this.isAltering || !this.isServing) return
+    const items = (this.#altering = this.#deps.network.simulation.free(takeItems))
     if (items.length > 0 && !this.#session?.send({ kind: 'alterPartitions', brokerEpoch: this.epoch, items }))
       this.#endAlteration()
   }
