@@ -23,7 +23,7 @@ export function watchHealth(...parts: readonly { health(): Health }[]): void {
     const reasons = problems.map(({ reason }) => reason).join('; ')
     if (problems.some(({ live }) => !live)) throw new Error(`The service is not live: ${reasons}`)
     const isReady = problems.length === 0
-    if (isReady !== wasReady) console.log(isReady ? 'The service is ready.' : `The service is not ready: ${reasons}`)
+    if (isReady !== wasReady) console.warn(isReady ? 'The service is ready.' : `The service is not ready: ${reasons}`)
     wasReady = isReady
   }, 5_000).unref()
 }
