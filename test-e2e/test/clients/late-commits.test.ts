@@ -93,7 +93,8 @@ it.each(['consumer', 'classic'] as const)('a late start offset does not undo a t
   await using consumer = client.consumer({ protocol, from: 'latest', group: topic, topics: [topic] })
   const running = consumer.runInTransactions(client.producer({ transactionalId: topic }), () => undefined)
   const start = await holding
-  await consumer.positionsKnown()
+  // Both start offsets must be known before the records are written.
+  await expect.poll(() => consumer.uncommitted, POLL).toHaveLength(2)
   await client.producer().sendAll([0, 1].map((partition) => ({ topic, partition, value: null })))
   start.timeOut()
   await expect.poll(committed, POLL).toEqual([1, 1])
