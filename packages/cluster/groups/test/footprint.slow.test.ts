@@ -53,16 +53,24 @@ const FLOODS: Readonly<Record<string, (at: number) => GroupRequest>> = {
   'pending offsets': pending,
 }
 
-test.each(Object.entries(FLOODS))('%s are claimed, and their estimate is close to the heap', (_, request) => {
+function flood(request: (at: number) => GroupRequest) {
   const shard = newShard()
   shard.loaded(NOW_MS)
-  const before = heapBytes()
   let claimed = 0
   for (let at = 0; at < COUNT; at++) {
     claimed += shard.claim(request(at))?.bytes ?? 0
     shard.handle(request(at), NOW_MS)
   }
-  const realBytes = heapBytes() - before
+  return { shard, claimed, heapAfter: heapBytes() }
+}
+
+test.each(Object.entries(FLOODS))('%s are claimed, and their estimate is close to the heap', (_, request) => {
+  const before = heapBytes()
+  const floods = [flood(request), flood(request), flood(request)] as const
+  // The median counts, because any collection may also free what earlier test files have left in this process.
+  const growths = floods.map(({ heapAfter }, at) => heapAfter - (floods[at - 1]?.heapAfter ?? before))
+  const realBytes = growths.toSorted((a, b) => a - b)[1] as number
+  const { shard, claimed } = floods[0]
   expect(shard.stateBytes).toBeGreaterThan(0.8 * (realBytes - NOISE_BYTES))
   expect(shard.stateBytes).toBeLessThan(2.5 * (realBytes + NOISE_BYTES))
   expect(claimed).toBeGreaterThan(shard.stateBytes / 2)
