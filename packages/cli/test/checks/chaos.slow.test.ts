@@ -55,10 +55,10 @@ describe('millrace chaos', () => {
         '--out',
         join(directory, 'denied'),
       ])
-      expect(stderr).toMatch(
-        new RegExp(`millrace acl add --user chaos --${missing.resourceType} \\S+ --allow ${missing.operation}`),
-      )
-      expect(code).toBe(missing.operation === 'delete' ? 0 : 1)
+      const isCluster = missing.resourceType === 'cluster'
+      const resource = isCluster ? '--cluster' : `--${missing.resourceType} \\S+`
+      expect(stderr).toMatch(new RegExp(`millrace acl add --user chaos ${resource} --allow ${missing.operation}`))
+      expect(code).toBe(missing.operation === 'delete' || isCluster ? 0 : 1)
     },
   )
 })

@@ -110,6 +110,8 @@ async function run(
         deletesAll: bootstrap !== undefined,
         onClientError: (trouble) => {
           log.write(`${JSON.stringify(trouble)}\n`)
+          if (trouble.client === 'health')
+            printError(`A demoted broker will count as out of sync in this run: ${trouble.message}\n`)
           if (trouble.client === 'cleanup')
             printError(`The topics and groups of this run were not all deleted: ${trouble.message}\n`)
         },

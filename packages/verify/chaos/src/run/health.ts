@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type Client, type ConnectionOptions, createClient } from '@millrace/client'
+import { type Client, type ConnectionOptions, createClient, findAuthorizationError } from '@millrace/client'
 
 const POLL_INTERVAL_MS = 250
 const CALL_MS = 5_000
@@ -22,6 +22,8 @@ export interface HealthOptions {
    * is no option, because that takes twice as long after each fault.
    */
   readonly promotes?: boolean
+  /** Called once if the login may not see demotions. The checks go on, because older logins lack that ACL. */
+  readonly onDenied?: (error: Error) => void
 }
 
 /** Checks a cluster's health from a client's point of view. */
@@ -30,9 +32,10 @@ export class Health implements AsyncDisposable {
   private readonly brokers: number
   private readonly prefix: string
   private readonly promotes: boolean
+  private onDenied: HealthOptions['onDenied']
 
   /** Only internal topics and topics that start with `prefix` are checked. */
-  constructor({ bootstrap, connection = {}, brokers, prefix, promotes = false }: HealthOptions) {
+  constructor({ bootstrap, connection = {}, brokers, prefix, promotes = false, onDenied }: HealthOptions) {
     this.client = createClient({
       ...connection,
       bootstrap,
@@ -43,6 +46,7 @@ export class Health implements AsyncDisposable {
     this.brokers = brokers
     this.prefix = prefix
     this.promotes = promotes
+    this.onDenied = onDenied
   }
 
   /**
@@ -86,8 +90,16 @@ export class Health implements AsyncDisposable {
 
   /** Returns the demoted brokers that are no longer slow, and keep up. Without the ACL to ask, there are none. */
   private async recoveredBrokers(): Promise<readonly number[]> {
-    const health = await this.client.admin.health.describe({ timeoutMs: CALL_MS }).catch(() => null)
+    const health = await this.client.admin.health.describe({ timeoutMs: CALL_MS }).catch(this.reportDenial)
     const brokers = health?.brokers.filter(({ isRunning, suspect }) => isRunning && !suspect) ?? []
     return brokers.filter(({ demotion }) => (demotion?.lagMs ?? Infinity) <= MAX_LAG_MS).map(({ id }) => id)
+  }
+
+  private readonly reportDenial = (error: unknown): null => {
+    const denial = findAuthorizationError(error)
+    if (denial === null) return null
+    this.onDenied?.(denial)
+    this.onDenied = undefined
+    return null
   }
 }

@@ -104,6 +104,7 @@ class ChaosRun {
       brokers: nodes.length,
       prefix,
       promotes: environment.name !== 'own',
+      onDenied: ({ message }) => clients.onClientError?.({ client: 'health', atUs: this.nowUs(), message }),
     })
     this.runner = new FaultRunner({
       environment,
