@@ -25,7 +25,7 @@ export function apiVersions(
   const features = hasFeatures && isValid ? FEATURES : []
   // Advertise DebugNode and the later APIs only to Millrace's client. Other clients would list them as unknown.
   const isOwnClient = exchange.connection.software === 'millrace'
-  exchange.respond({
+  deps.redirector.completeHandshake(exchange, {
     errorCode: isValid ? ErrorCode.NONE : ErrorCode.INVALID_REQUEST,
     apiKeys: isValid ? deps.apiVersions.filter(({ apiKey }) => isOwnClient || apiKey < DebugNodeApi.key) : [],
     throttleTimeMs: 0,

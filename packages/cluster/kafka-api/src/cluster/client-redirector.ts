@@ -7,6 +7,7 @@ import {
   DescribeConfigsApi,
   DescribeLogDirsApi,
   DescribeQuorumApi,
+  FindCoordinatorApi,
   HeartbeatApi,
   JoinGroupApi,
   ListGroupsApi,
@@ -33,6 +34,12 @@ const ATTEMPT_US = 1_000_000
  */
 const MAX_GRACE = 64
 const GRACE_GROWTH = 4
+/**
+ * How long a client cannot complete a new connection after its coordinator lookup was redirected. librdkafka reconnects
+ * at once, repeats the lookup every second, and tries another broker only if it has no connection at that moment. It
+ * may have two connections to this broker, so the time covers two more lookups.
+ */
+const HOLD_US = 2_500_000
 const FORGET_US = 60_000_000
 const MAX_CLIENTS = 10_000
 /** The highest correlation id that a client uses for its first request. */
@@ -67,6 +74,7 @@ interface ClientState {
   attemptUs: number
   seenUs: number
   servedUntilUs: number
+  heldUntilUs: number
   /** The length of the next grace period, in session timeouts. */
   nextGrace: number
   /**
@@ -137,10 +145,22 @@ export class ClientRedirector {
     state.isServed = this.serves(state)
     if (state.isServed) return true
     if (MEMBER_APIS.has(key) && state.firstId !== null) state.firstId = exchange.correlationId
+    if (key === FindCoordinatorApi.key) state.client.heldUntilUs = this.nowUs + HOLD_US
     // With acks=0, kafkajs does not notice that its connection was closed. It does notice a failure to connect, so stop
     // listening for a moment.
     if (key === ProduceApi.key && state.firstId === null && state.client.attempts > 1) this.port.pause()
     return MEMBER_APIS.has(key)
+  }
+
+  /** Responds to ApiVersions, with a delay if the client reconnects instead of asking another broker. */
+  completeHandshake<Response>(exchange: Exchange<Response>, response: Response): void {
+    const { connection, correlationId } = exchange
+    const state = this.isolation === 'none' ? undefined : this.states.get(connection)
+    const mayBeStuck = state !== undefined && correlationId > FIRST_ID && connection.software !== 'millrace'
+    const delayUs = mayBeStuck && !this.serves(state) ? state.client.heldUntilUs - this.nowUs : 0
+    if (delayUs <= 0) return exchange.respond(response)
+    const timer = this.broker.world.timers.after(delayUs, () => exchange.respond(response))
+    exchange.onDisconnect = () => timer.cancel()
   }
 
   /** Whether a request that was admitted must fail with NOT_COORDINATOR. */
@@ -209,6 +229,7 @@ export class ClientRedirector {
       attemptUs: Number.NEGATIVE_INFINITY,
       seenUs: this.nowUs,
       servedUntilUs: 0,
+      heldUntilUs: 0,
       nextGrace: 1,
       continuesIds: false,
     }))

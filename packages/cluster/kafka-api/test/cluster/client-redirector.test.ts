@@ -4,6 +4,7 @@ import {
   DescribeLogDirsApi,
   encodeRequest,
   FetchApi,
+  FindCoordinatorApi,
   HeartbeatApi,
   JoinGroupApi,
   MetadataApi,
@@ -76,6 +77,27 @@ describe('an isolated broker', () => {
     expect(served(visits(10))).not.toContain(true)
     broker.failures.isolation = 'none'
     expect(served(visits(1))).toEqual([true])
+  })
+
+  test('delays the handshake of a client that reconnects after a coordinator lookup, and of no other', () => {
+    const { world, connect } = isolated('certain')
+    const greet = (clientId: string, requests: number) => {
+      const client = connect()
+      client.clientId = clientId
+      for (let sent = 0; sent < requests; sent++) client.send(ApiVersionsApi, 0, SOFTWARE)
+      return client
+    }
+    const first = greet('consumer', 1)
+    first.send(FindCoordinatorApi, 2, { key: 'g', keyType: 0, coordinatorKeys: [] })
+    world.time.turn()
+    expect(first.end.closedByServer).toBe(true)
+    // Only the first request has the correlation id of a new process.
+    const again = greet('consumer', 2)
+    expect([again.receive().length, greet('other', 2).receive().length]).toEqual([1, 2])
+    world.time.pass(2_100)
+    expect(again.receive()).toEqual([])
+    world.time.pass(500)
+    expect(again.receive()).toHaveLength(1)
   })
 
   test('closes its port briefly when a producer that never sent ApiVersions keeps writing', () => {
