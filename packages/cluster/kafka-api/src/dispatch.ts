@@ -35,7 +35,7 @@ export function dispatch(connection: Connection, frame: Uint8Array, deps: Handle
     throw new DecodeError(`${api.name} version ${apiVersion} is not supported; use ${min} to ${max}`)
   if (decoded.refusal !== null && !hasError(api, apiVersion)) throw decoded.refusal
   const exchange = new Exchange(connection, decoded, frame)
-  if (!deps.redirector.admits(exchange) || waitsForRestore(exchange, deps)) return connection.close()
+  if (!deps.redirector.admits(exchange) || waitsForRestore(exchange, deps)) return refuse(connection, exchange, deps)
   deps.clientQuotas?.received(exchange, frame.length)
   connection.add(exchange)
   const isCounted = exchange.usage?.begin() === true
@@ -45,6 +45,16 @@ export function dispatch(connection: Connection, frame: Uint8Array, deps: Handle
   // know, and this response tells them which versions we support.
   else exchange.respondParts(encodeUnsupportedApiVersions(correlationId))
   if (isCounted) exchange.usage?.end()
+}
+
+/**
+ * Closes the connection instead of serving a request. The responses that are ready go out first, because they may name
+ * the other brokers.
+ */
+function refuse(connection: Connection, exchange: Exchange, { broker }: HandlerDeps): void {
+  connection.add(exchange)
+  exchange.hold()
+  broker.world.timers.endOfTurn(() => connection.close())
 }
 
 /** Serves a request, or its authorized part. This is the only place where client requests are authorized. */

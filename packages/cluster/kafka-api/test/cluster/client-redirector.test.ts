@@ -21,6 +21,7 @@ const ALL_TOPICS = {
 }
 
 const HEARTBEAT = { groupId: 'g', generationId: 1, memberId: 'm', groupInstanceId: null }
+const LOOKUP = { key: 'g', keyType: 0, coordinatorKeys: [] }
 const SOFTWARE = { clientSoftwareName: '', clientSoftwareVersion: '' }
 
 function isolated(isolation: 'possible' | 'certain', isForNodes = false) {
@@ -64,6 +65,14 @@ describe('an isolated broker', () => {
     expect([client.receive(), client.end.closedByServer]).toEqual([[], true])
   })
 
+  test('responds to that request even if the next one arrives with it', () => {
+    const client = isolated('certain').connect()
+    client.send(MetadataApi, 9, ALL_TOPICS)
+    client.send(FindCoordinatorApi, 2, LOOKUP)
+    client.send(ApiVersionsApi, 0, SOFTWARE)
+    expect([client.receive().length, client.end.closedByServer]).toEqual([1, true])
+  })
+
   test('tells members that it is not their coordinator', () => {
     const { broker, connect } = isolated('possible')
     const ask = vi.fn(() => () => {})
@@ -88,7 +97,7 @@ describe('an isolated broker', () => {
       return client
     }
     const first = greet('consumer', 1)
-    first.send(FindCoordinatorApi, 2, { key: 'g', keyType: 0, coordinatorKeys: [] })
+    first.send(FindCoordinatorApi, 2, LOOKUP)
     world.time.turn()
     expect(first.end.closedByServer).toBe(true)
     // Only the first request has the correlation id of a new process.
