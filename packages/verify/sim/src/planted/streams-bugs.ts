@@ -81,7 +81,7 @@ export const STREAMS_BUGS: readonly PlantedBug[] = [
   shownBy('undelete-repartition', 'a worker re-creates a deleted repartition topic', [
     `${RUN}/topics.ts`,
     'await checkNotDeleted(client, stored, missing)',
-    'void missing',
+    'await createTopics(client, missing.splice(0))',
   ]),
   shownBy('undelete-global', 'a global table keeps its offsets in an undeleted topic', [
     GLOBAL,
