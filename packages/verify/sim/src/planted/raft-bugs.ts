@@ -1,4 +1,4 @@
-import { bug, type PlantedBug } from './bug.ts'
+import { bug, type PlantedBug, rare } from './bug.ts'
 
 /** Bugs in the Raft implementation. */
 export const RAFT_BUGS: readonly PlantedBug[] = [
@@ -12,11 +12,14 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
     'if (send.after === 0) this.#deps.send',
     'if (send.after >= 0) this.#deps.send',
   ]),
-  bug('a failed write of the log counts as done', [
-    'cluster/controller/src/quorum/raft-driver.ts',
-    'if (error !== null) return this.#deps.failed(error)\n      const free',
-    'const free',
-  ]),
+  rare(
+    'failed-syncs',
+    bug('a failed write of the log counts as done', [
+      'cluster/controller/src/quorum/raft-driver.ts',
+      'if (error !== null) return this.#deps.failed(error)\n      const free',
+      'const free',
+    ]),
+  ),
   bug('an entry of an earlier term is committed by counting', [
     'cluster/raft/src/leader.ts',
     'if (reached > node.knownCommit && log.term(reached) === node.term)',
