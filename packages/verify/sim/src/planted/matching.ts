@@ -73,10 +73,11 @@ function leastRenamed(matches: readonly Match[]): readonly Match[] {
 
 /**
  * Finds the token sequences that match the pattern, allowing up to half of the pattern's identifiers to have been
- * renamed. A match that implies a renamed member is rejected if the file still uses the member's old name.
+ * renamed. An identifier was not renamed if the file still uses its old name: such a match is other code of the same
+ * shape.
  */
 function matchesIn(file: string, source: readonly Token[], pattern: readonly Token[]): Match[] {
-  const isUsedMember = (name: string): boolean => name.includes('.') && source.some(({ key }) => key === name)
+  const isUsed = (name: string): boolean => source.some(({ key }) => key === name)
   const matches: Match[] = []
   for (let at = 0; at + pattern.length <= source.length; at++) {
     if (!pattern.every(({ isName, key }, i) => (isName ? source[at + i]?.isName : source[at + i]?.key === key)))
@@ -85,7 +86,7 @@ function matchesIn(file: string, source: readonly Token[], pattern: readonly Tok
     const names = pairNames(pattern, tokens)
     if (names === null) continue
     const renamed = [...names].flatMap(([name, { key }]) => (bare(name) === bare(key) ? [] : [name]))
-    if (renamed.length <= names.size / 2 && !renamed.some(isUsedMember))
+    if (renamed.length <= names.size / 2 && !renamed.some(isUsed))
       matches.push({ file, tokens, names, renames: renamed.length })
   }
   return matches

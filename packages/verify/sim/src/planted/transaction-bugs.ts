@@ -12,14 +12,14 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     'if (replica.producers.size >= 0) return done(ErrorCode.NONE)',
   ]),
   bug('a transaction stays open without a deadline', [
-    'cluster/transactions/src/coordinator/transaction-shard.ts',
+    'cluster/transactions/src/coordinator/transaction-table.ts',
     'if (transaction.isOpen) this.open.add(transaction)',
     'if (transaction.isEnding) this.open.add(transaction)',
   ]),
   bug('aborted transactions are forgotten at a restart', [
     'cluster/transactions/src/producer-snapshot.ts',
-    'for (let at = abortedAt; at < bytes.length; at += ABORTED_BYTES)',
-    'for (let at = abortedAt; at < abortedAt; at += ABORTED_BYTES)',
+    '{ from: abortedAt, below: source.bytes.length, entryBytes: ABORTED_BYTES }',
+    '{ from: abortedAt, below: abortedAt, entryBytes: ABORTED_BYTES }',
   ]),
   rare(
     'offsets',

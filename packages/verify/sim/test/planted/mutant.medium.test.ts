@@ -57,6 +57,7 @@ describe('a patch', () => {
     ['one name for two', 'f(a, b)', ['f(a, a)']],
     ['mostly other names', 'f(a, b)', ['f(c, d)']],
     ['another member', 'log.sync()', ['log.close(); log.sync(1)']],
+    ['another variable', 'at += size', ['at += step; visit(size)']],
     ['a short lookalike in another file', 'f(a)', ['', 'f(b)']],
   ] as const)('does not match %s', (_, find, files) => {
     expect(() => mutate(find, '', files)).toThrow('neither a.ts nor its package has code like')
