@@ -1,6 +1,7 @@
 // Plants bugs into real nodes, one after the other. `millrace chaos` must find each of them.
 // Takes three minutes for each bug at most.
 import { createEnvironment, type Mix, type PlannedFault, runChaos } from '@millrace/chaos'
+import { type Client, createClient } from '@millrace/client'
 import { MAIN } from '../../harness/cluster/node-program.ts'
 import { HOST_BUGS, PLANTED_BUGS } from '../../../../packages/verify/sim/src/planted/bugs.ts'
 import { BUG_VARIABLE, PLANT_ARGUMENTS } from '../../../../packages/verify/sim/src/planted/edits.ts'
@@ -25,8 +26,10 @@ const NODES = [1, 2, 3] as const
 interface Provoked {
   /** The bug's name in packages/verify/sim/src/planted. */
   readonly bug: string
+  /** The size of the cluster. Default: 3. */
+  readonly nodes?: number
   /** Returns a repeating sequence of the faults that trigger the bug. */
-  readonly mixes: () => Iterable<Mix>
+  readonly mixes: (client: Client) => AsyncIterable<Mix>
 }
 
 const BUGS: readonly Provoked[] = [
@@ -57,20 +60,20 @@ const BUGS: readonly Provoked[] = [
   },
   {
     // This bug needs two failovers. The first leader acknowledges records, and dies before its followers learn the new
-    // high watermark. One follower takes over, and the other wrongly truncates those records. The second leader then
-    // dies before resending the records, so the truncated follower becomes the leader. Delayed packets make this timing
-    // likely.
+    // high watermark. One follower takes over, and the other wrongly truncates those records. The link between them is cut,
+    // so the records are not resent before the second leader dies and the truncated follower becomes the leader. Two more
+    // nodes keep the quorum available.
     bug: 'a follower cuts its log at the watermark',
-    mixes: () =>
-      again((fault, round) => {
-        const [first = 1, second = 2] = [NODES[round % 3], NODES[(round + 1 + (round % 2)) % 3]]
-        const cut = NODES.filter((node) => node !== first).map((to) => ({ from: first, to }))
-        const betweenMs = [1_800, 2_300][Math.floor(round / 2) % 2] ?? 0
+    nodes: 5,
+    mixes: (client) =>
+      again(async (fault, round) => {
+        const [first = 1, second = 2, third = 3] = await electionOrder(client, round)
+        const cut = [first, second].map((from) => ({ from, to: third }))
         return [
-          fault('slow-links', [], { fromMs: 0, forMs: 3 * S + betweenMs, network: { delayMs: 500 } }),
-          fault('cut-one-way', [], { fromMs: 2_500, forMs: 1 * S, network: { cut } }),
-          fault('kill', [first], { fromMs: 3 * S, forMs: betweenMs + S / 2 }),
-          fault('kill', [second], { fromMs: 3 * S + betweenMs, forMs: 6 * S }),
+          fault('slow-links', [], { fromMs: 0, forMs: 2_600, network: { delayMs: 100 } }),
+          fault('cut-one-way', [], { fromMs: 2 * S, forMs: 5 * S, network: { cut } }),
+          fault('kill', [first], { fromMs: 2_800, forMs: 5 * S }),
+          fault('kill', [second], { fromMs: 6 * S, forMs: 3 * S }),
         ]
       }),
   },
@@ -85,12 +88,23 @@ type Times = Omit<PlannedFault, 'kind' | 'nodes'>
 type Fault = (kind: PlannedFault['kind'], nodes: readonly number[], times: Times) => PlannedFault
 
 /** Repeats the faults whenever all replicas are back in sync. */
-function* again(faultsOf: (fault: Fault, round: number) => readonly PlannedFault[]): Generator<Mix, never> {
+async function* again(
+  faultsOf: (fault: Fault, round: number) => PlannedFault[] | Promise<PlannedFault[]>,
+): AsyncGenerator<Mix, never> {
   for (let round = 0; ; round++) {
-    const faults = faultsOf((kind, nodes, times) => ({ kind, nodes, ...times }), round)
+    const faults = await faultsOf((kind, nodes, times) => ({ kind, nodes, ...times }), round)
     const lengthMs = Math.max(...faults.map(({ fromMs, forMs }) => fromMs + forMs)) + 2 * S
     yield { faults, lengthMs, needsSync: true }
   }
+}
+
+/** Returns the replicas of a partition that is written with acks=all, leader first. Each round has another partition. */
+async function electionOrder({ admin }: Client, round: number): Promise<readonly number[]> {
+  const partitions = (await admin.listTopics()).find(({ name }) => name === 'chaos-writes')?.partitions ?? []
+  const partition = partitions[round % partitions.length]
+  if (partition === undefined) throw new Error('the chaos run has not created the topic chaos-writes')
+  const { leader, replicas } = partition
+  return replicas.toSorted((a, b) => Number(b === leader) - Number(a === leader))
 }
 
 const { values } = program(USAGE, {
@@ -120,19 +134,24 @@ async function main(): Promise<number> {
  * Plants a bug, and runs the cluster under the faults that provoke it until clients see a violation. Returns the
  * violated invariants.
  */
-async function run({ bug, mixes }: Provoked): Promise<{ readonly found: readonly string[]; readonly faults: number }> {
+async function run({
+  bug,
+  nodes,
+  mixes,
+}: Provoked): Promise<{ readonly found: readonly string[]; readonly faults: number }> {
   const [mutant] = createMutants([...PLANTED_BUGS, ...HOST_BUGS].filter(({ name }) => name === bug))
   if (mutant === undefined) throw new Error(`there is no planted bug "${bug}"`)
   const planted = values.healthy ? [] : ['env', `${BUG_VARIABLE}=${JSON.stringify(mutant.edits)}`]
   const program = [...planted, process.execPath, ...PLANT_ARGUMENTS, MAIN]
-  const environment = await createEnvironment({ nodes: NODES.length, program })
+  const environment = await createEnvironment({ nodes: nodes ?? NODES.length, program })
   try {
+    await using client = createClient({ bootstrap: environment.bootstrap })
     const minutes = Number(values.minutes)
     const { violations, faults } = await runChaos({
       environment,
       minutes,
       seed: 1,
-      mixes: mixes(),
+      mixes: mixes(client),
       untilViolation: true,
       version: 'planted',
     })

@@ -24,7 +24,7 @@ export interface ChaosOptions {
   /** A longer time to recover is a violation. Default: no limit. */
   readonly maxRecoveryMs?: number | undefined
   /** An explicit fault schedule, to use instead of the seeded schedule. */
-  readonly mixes?: Iterable<Mix>
+  readonly mixes?: Iterable<Mix> | AsyncIterable<Mix>
   /**
    * Whether to stop injecting faults as soon as the clients have seen a violation. Use this only for short runs,
    * because the whole history is checked repeatedly.
@@ -194,7 +194,7 @@ class ChaosRun {
     const { signal } = this.ending
     const timer = setTimeout(() => this.ending.abort(), minutes * 60_000)
     const nodes = environment.nodes.map(({ id }) => id)
-    for (const mix of mixes ?? schedule({ seed, nodes, kinds: this.possible })) {
+    for await (const mix of mixes ?? schedule({ seed, nodes, kinds: this.possible })) {
       if (signal.aborted) break
       // No fault is active between two phases of the schedule, so the cluster must recover here. If it does not, stop
       // injecting faults, because further faults would hide the cause.
