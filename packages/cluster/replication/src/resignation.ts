@@ -22,7 +22,8 @@ const MAX_TICK_US = RECONNECT_US / 4
  * in the ISR, which keeps leadership from bouncing back and forth.
  *
  * The offer is postponed while too few followers are alive to take over. It is cancelled if the leader accepts acks=0
- * or acks=1 records during that time, because resigning would lose them.
+ * or acks=1 records during that time, because resigning would lose them. Connected followers only postpone it: they can
+ * leave the ISR for their lag before the leader notices that their connections are dead.
  */
 export class Resignation {
   private readonly replica: ReplicaContext
@@ -58,10 +59,11 @@ export class Resignation {
     const passedUs = Math.min(clock.nowUs - this.lastUs, MAX_TICK_US)
     this.lastUs = clock.nowUs
     const reached = followers.filter(({ connected }) => connected)
-    const unreached = followers.filter(({ connected, brokerId }) => !connected && brokers.get(brokerId)?.eligible)
+    const alive = followers.filter(({ brokerId }) => brokers.get(brokerId)?.eligible)
+    const unreached = alive.filter(({ connected }) => !connected)
     if (reached.length + 1 >= minInsyncReplicas || unreached.length < minInsyncReplicas) {
       this.waitedUs = 0
-      if (log.endOffset > this.shrunkAt) this.cancel()
+      if (alive.length < minInsyncReplicas && log.endOffset > this.shrunkAt) this.cancel()
       return null
     }
     this.waitedUs += passedUs

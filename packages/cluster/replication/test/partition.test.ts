@@ -691,6 +691,15 @@ describe('a leader that has lost both followers', () => {
     machine.step(metadata(state))
     expect(offers(machine)).toHaveLength(expected)
   })
+
+  it('offers them the partition although it took records before it noticed a dead connection', () => {
+    const machine = isolated(2)
+    machine.step(followOf(2, 7))
+    machine.step({ kind: 'appended', endOffset: 1, generation: 0 })
+    machine.step({ kind: 'tick', nowUs: 0 })
+    machine.step({ kind: 'peerClosed', peer: 2 })
+    expect(offers(machine)).toEqual([{ tick: 8, to: [2, 3] }])
+  })
 })
 
 describe('a change of the ISR', () => {
