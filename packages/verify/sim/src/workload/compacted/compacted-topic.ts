@@ -158,7 +158,8 @@ export class CompactedTopic extends TransactionalRole {
     if (found === null) return client.view.invalidate()
     checkCompacted(found, leader, Math.min(cleanedEnd, cluster.cleanedEnd(leader)))
     const last = new Map<string, FoundValue>(found.map((record) => [record.key, record]))
-    const problem = cluster.isWhole() ? values.problem(last) : null
+    const compacted = { from: cleanedEnd, below: cluster.cleanedEnd(leader) }
+    const problem = cluster.isWhole() ? values.problem(last, compacted) : null
     if (problem !== null) throw new Violation('wrong-last-value', `in the log of broker ${leader}, ${problem}`)
   }
 }

@@ -47,12 +47,18 @@ export class LatestValues {
     for (const record of records) this.of(record.key).unsure.delete(record)
   }
 
-  /** Checks the latest values found by a full read of the log. Returns a description of the problem, or null. */
-  problem(found: ReadonlyMap<string, FoundValue>): string | null {
+  /**
+   * Checks the latest values found by a full read of the log. Returns a description of the problem, or null.
+   *
+   * `compacted` has the offsets that were first compacted during the read. As in Kafka, a read that outlasts
+   * `delete.retention.ms` can see a value and miss its tombstone there. The next read must not see the value.
+   */
+  problem(found: ReadonlyMap<string, FoundValue>, compacted = { from: 0, below: 0 }): string | null {
     for (const [key, { last, unsure }] of this.keys) {
       const { value, offset } = found.get(key) ?? { value: null, offset: -1 }
       if (value === (last?.value ?? null) || [...unsure].some((record) => record.value === value)) continue
       if (value === null && (last?.offset ?? 0) < this.deletable) continue
+      if (last?.value === null && last.offset >= compacted.from && last.offset < compacted.below) continue
       const where = offset < 0 ? 'is missing' : `is ${value} at offset ${offset}`
       return `the last value of ${key} ${where}, but ${last?.value ?? 'its deletion'} was acknowledged later, at offset ${last?.offset}`
     }

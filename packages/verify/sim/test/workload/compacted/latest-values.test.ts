@@ -35,6 +35,14 @@ describe('the last value of a key', () => {
     expect(latest.problem(found('old'))).not.toBe(null)
   })
 
+  it('may outlive its tombstone only in the read during which that was compacted', () => {
+    const latest = written('old', null)
+    expect(latest.problem(found('old'), { from: 1, below: 2 })).toBe(null)
+    expect(latest.problem(found('old'), { from: 0, below: 1 })).not.toBe(null)
+    expect(latest.problem(found('old'), { from: 2, below: 3 })).not.toBe(null)
+    expect(written('old', 'new').problem(found('old'), { from: 1, below: 2 })).not.toBe(null)
+  })
+
   it('may be gone where records were deleted, but no older one comes back', () => {
     const latest = written('old', 'new')
     latest.deletable = 2
