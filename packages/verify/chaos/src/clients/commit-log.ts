@@ -8,8 +8,12 @@ const CHANNEL: keyof DiagnosticsChannels = 'millrace:client:commit'
 interface Committing {
   readonly context: ClientContext
   readonly group: string
-  readonly invokedUs: number
+  /** When the member's pending `commit` call began, or null between calls. */
+  invokedUs: number | null
 }
+
+/** Runs `commit`, and records the commits that the member sends meanwhile. */
+export type RecordCommit = (commit: () => Promise<void>) => Promise<void>
 
 /**
  * Records the offset commits of group members in the history. The client publishes each commit on a diagnostics
@@ -22,9 +26,16 @@ export class CommitLog implements Disposable {
     subscribe(CHANNEL, this.published)
   }
 
-  /** Runs `commit`, and attributes the commits that it sends to this member. */
-  async follow(context: ClientContext, group: string, commit: () => Promise<void>): Promise<void> {
-    await this.committing.run({ context, group, invokedUs: context.recorder.nowUs() }, commit)
+  /**
+   * Runs a member. The async context must cover the consumer's whole life: a commit that waits for an offset renewal is
+   * sent in the context of that renewal, not of its caller.
+   */
+  follow(context: ClientContext, group: string, member: (record: RecordCommit) => Promise<void>): Promise<void> {
+    const committing: Committing = { context, group, invokedUs: null }
+    return this.committing.run(committing, member, (commit: () => Promise<void>) => {
+      committing.invokedUs = context.recorder.nowUs()
+      return commit().finally(() => (committing.invokedUs = null))
+    })
   }
 
   [Symbol.dispose](): void {
@@ -33,7 +44,7 @@ export class CommitLog implements Disposable {
 
   private readonly published = (message: unknown): void => {
     const committing = this.committing.getStore()
-    if (committing === undefined) return
+    if (committing === undefined || committing.invokedUs === null) return
     const { context, group, invokedUs } = committing
     const { recorder, names, name: client } = context
     const { offsets, error } = message as CommitEvent

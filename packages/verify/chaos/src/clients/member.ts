@@ -1,5 +1,5 @@
 import type { RebalanceEvent } from '@millrace/client'
-import type { CommitLog } from './commit-log.ts'
+import type { CommitLog, RecordCommit } from './commit-log.ts'
 import type { ReadRanges } from './read-ranges.ts'
 import { recordPolls, take } from './reader.ts'
 import { CLOSE, type ClientContext, untilStopped } from './client-context.ts'
@@ -21,7 +21,9 @@ export async function join(context: ClientContext, style: MemberOptions): Promis
   await untilStopped(context, async () => {
     const client = context.connect()
     try {
-      await readAsMember(context, { ...style, ranges, client })
+      await style.commits.follow(context, style.group, (record) =>
+        readAsMember(context, { ...style, ranges, client, record }),
+      )
     } finally {
       await client.close(CLOSE)
     }
@@ -32,11 +34,12 @@ export async function join(context: ClientContext, style: MemberOptions): Promis
 interface Membership extends MemberOptions {
   readonly ranges: ReadRanges
   readonly client: ReturnType<ClientContext['connect']>
+  readonly record: RecordCommit
 }
 
 async function readAsMember(
   context: ClientContext,
-  { group, protocol, commits, ranges, client }: Membership,
+  { group, protocol, ranges, client, record }: Membership,
 ): Promise<void> {
   const { names, draw, recorder } = context
   const consumer = client.consumer({
@@ -56,9 +59,7 @@ async function readAsMember(
     committedUs = recorder.nowUs()
     // A commit can fail because the member was removed from the group. Just record the error, since the member rejoins
     // automatically.
-    await commits
-      .follow(context, group, () => consumer.commit())
-      .catch((error: unknown) => recorder.reportError(context.name, error))
+    await record(() => consumer.commit()).catch((error: unknown) => recorder.reportError(context.name, error))
   }
 }
 
