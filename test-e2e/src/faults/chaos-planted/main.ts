@@ -60,9 +60,9 @@ const BUGS: readonly Provoked[] = [
   },
   {
     // This bug needs two failovers. The first leader acknowledges records, and dies before its followers learn the new
-    // high watermark. One follower takes over, and the other wrongly truncates those records. The link between them is cut,
-    // so the records are not resent before the second leader dies and the truncated follower becomes the leader. Two more
-    // nodes keep the quorum available.
+    // high watermark. One follower takes over, and the other wrongly truncates those records. The link between them is
+    // cut, so the records are not resent before the second leader dies and the truncated follower becomes the leader.
+    // Two more nodes keep the quorum available.
     bug: 'a follower cuts its log at the watermark',
     nodes: 5,
     mixes: (client) =>
@@ -98,7 +98,7 @@ async function* again(
   }
 }
 
-/** Returns the replicas of a partition that is written with acks=all, leader first. Each round has another partition. */
+/** Returns the replicas of a partition that is written with acks=all, leader first. Rounds use different ones. */
 async function electionOrder({ admin }: Client, round: number): Promise<readonly number[]> {
   const partitions = (await admin.listTopics()).find(({ name }) => name === 'chaos-writes')?.partitions ?? []
   const partition = partitions[round % partitions.length]
