@@ -1,8 +1,9 @@
 // Tests tables that replace another under the same name. The topic must get a truncate event followed by the new rows.
 import type { SourceRecord, SourceRun, SourceRunOptions } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { changeOf } from '../../cdc/test/records.ts'
+import { TableSearch } from '../src/snapshot/table-search.ts'
 import { commitUntil, createDatabase, type Database, skipAhead, startServer } from './databases.ts'
 
 let server: TestServer
@@ -128,6 +129,22 @@ describe.skipIf(!HAS_SERVERS)('a topic gets a truncation and the rows of the tab
     await using second = await restarted(first, database, 'ALTER TABLE shop.copy RENAME TO orders', settings)
     expect(await take(second, 2)).toBe('r2 r3')
     expect(second.reports.statuses.join()).not.toContain('warning')
+  })
+
+  it.each(MODES.slice(3))('whose rename the slot has passed before the search, with %s', async (_, mode) => {
+    await using database = await createDatabase(server, `${ORDERS}; ${COPY}; ALTER TABLE shop.orders RENAME TO other`)
+    const settings = { ...mode, 'table.include.list': 'shop.o.*' }
+    const isPassed = `SELECT FROM pg_replication_slots, pg_type t
+      WHERE slot_name = current_database() AND typname = 'orders' AND age(catalog_xmin) < age(t.xmin)`
+    await using first = await started(database, settings)
+    using blockedSearch = vi.spyOn(TableSearch.prototype, 'find').mockResolvedValue(null)
+    await using second = await restarted(first, database, 'ALTER TABLE shop.copy RENAME TO orders', settings)
+    await commitUntil(second, async () => {
+      await database.sql.query('CHECKPOINT')
+      return (await database.sql.query(isPassed)).rowCount === 1
+    })
+    blockedSearch.mockRestore()
+    expect(await take(second, 2)).toBe('r2 r3')
   })
 
   it('also if the connector is stopped after each record', async () => {

@@ -29,7 +29,7 @@ import { batchBytes } from './server/copy-reader.ts'
 import { LostConnection } from './server/errors.ts'
 import { beginWith, Snapshot } from './snapshot/snapshot.ts'
 import { capturedTables, hasTruncations, tableFilter } from './tables/table-filter.ts'
-import { type CurrentTable, currentTables } from './tables/current-tables.ts'
+import { type CurrentTable, currentTables, slotHorizon } from './tables/current-tables.ts'
 import { publishedTables } from './tables/published-tables.ts'
 import { TableFiles } from './tables/table-files.ts'
 import { StoredKeys } from './tables/table-keys.ts'
@@ -316,7 +316,8 @@ async function topicsAt(
   isRead: (table: CurrentTable) => boolean,
 ): Promise<SnapshotTopics> {
   const { config } = context
-  const captured = capturedTables(await currentTables(sql, config['slot.name'], publications.names), config, events)
+  const horizon = await slotHorizon(sql, config['slot.name'])
+  const captured = capturedTables(await currentTables(sql, horizon, publications.names), config, events)
   const published = captured.filter(({ isPublished }) => isPublished)
   const topics = new TopicTables(tables)
   topics.compare(published, { filled: new Set(), hasTruncations: true })

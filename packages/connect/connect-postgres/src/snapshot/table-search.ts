@@ -10,7 +10,13 @@ import { queryWithTimeout } from '../server/connection.ts'
 import { isMissing } from '../server/errors.ts'
 import { unlessLocked } from '../server/locks.ts'
 import { capturedTables, hasTruncations } from '../tables/table-filter.ts'
-import { nonEmptyPartitions, type CurrentTable, currentTables } from '../tables/current-tables.ts'
+import {
+  nonEmptyPartitions,
+  type CurrentTable,
+  currentTables,
+  type Horizon,
+  slotHorizon,
+} from '../tables/current-tables.ts'
 import { fromClause } from '../tables/published-tables.ts'
 import { runTableDdl } from '../tables/table-ddl.ts'
 import type { FileFindings } from '../tables/table-files.ts'
@@ -29,6 +35,8 @@ export interface SearchDeps {
   readonly startPosition: Position
   /** The OIDs of the tables that existed at the position where the task started. */
   readonly oldTables: ReadonlySet<number>
+  /** Moves the task's horizon, unless `next` is null, and returns it. */
+  readonly advanceHorizon: (next: Horizon) => Horizon
 }
 
 /** The state of the catalog at one point in time. */
@@ -59,6 +67,8 @@ export class TableSearch {
   private readonly membership: Membership | null
   /** The topics at the start of streaming, until the first search has looked for newly included tables. */
   private atStart: TopicTables | null
+  /** The slot's horizon before the last complete search, whose result is applied before the next search begins. */
+  private searched: Horizon = null
 
   constructor(deps: SearchDeps) {
     this.deps = deps
@@ -75,14 +85,16 @@ export class TableSearch {
 
   /** Reads the catalog. Returns null if a lock or a concurrent rename prevents that. */
   find(): Promise<CatalogState | null> {
-    const { context, events, log, publications, sql } = this.deps
+    const { advanceHorizon, context, events, log, publications, sql } = this.deps
     return unlessLocked(sql, async () => {
-      const all = await currentTables(sql, context.config['slot.name'], publications.names)
+      const horizon = await slotHorizon(sql, context.config['slot.name'])
+      const all = await currentTables(sql, advanceHorizon(this.searched), publications.names)
       const tables = capturedTables(all, context.config, events)
       const filled = await nonEmptyPartitions(sql, this.topics.newPartitions(tables))
       const misplaced = (await publications.own?.misplaced(sql)) ?? []
       const files = await log.tables.files.find(sql, tables)
       await this.warnOfAdded(tables)
+      this.searched = horizon
       return { all, tables, options: { filled, hasTruncations: hasTruncations(context.config) }, misplaced, files }
     }).catch((error: unknown) => {
       if (isMissing(error)) return null

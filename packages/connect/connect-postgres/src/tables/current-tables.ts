@@ -34,11 +34,13 @@ const PARTITIONS = (id: string): string => `WITH RECURSIVE tree (id, attached) A
   WHERE leaf.relispartition AND leaf.relkind = 'r' ORDER BY id`
 
 /**
- * An SQL condition that is true if a catalog row may have been written after the slot's position. `$1` is the slot
- * name.
+ * The oldest transaction whose DDL counts as recent, or null if none does. It is the slot's `catalog_xmin` from before
+ * the last catalog search, because the slot can pass a rename that no search has seen yet.
  */
-const IS_RECENT = (row: string): string =>
-  `age(${row}.xmin) BETWEEN 0 AND (SELECT age(catalog_xmin) FROM pg_replication_slots WHERE slot_name = $1)`
+export type Horizon = string | null
+
+/** An SQL condition that is true if a catalog row was written since the horizon `$1`. */
+const IS_RECENT = (row: string): string => `age(${row}.xmin) BETWEEN 0 AND age($1::text::xid)`
 
 /**
  * Joins the `pg_attribute` row of one of the table's system columns. That row is never updated, so its `xmin` and
@@ -72,13 +74,19 @@ const TABLES = `
     CASE relkind WHEN 'p' THEN ARRAY(${PARTITIONS('c.oid')}) ELSE '{}' END AS partitions
   ${FROM} WHERE relkind IN ('r', 'p') AND ${IS_USER_TABLE} ORDER BY nspname, relname`
 
+/** The horizon at the slot's current position. */
+export async function slotHorizon(sql: Client, slot: string): Promise<Horizon> {
+  const text = 'SELECT catalog_xmin::text AS horizon FROM pg_replication_slots WHERE slot_name = $1'
+  return (await sql.query<{ horizon: Horizon }>(queryWithTimeout(text, [slot]))).rows[0]?.horizon ?? null
+}
+
 /** All tables of the database. */
 export async function currentTables(
   sql: Client,
-  slot: string,
+  horizon: Horizon,
   publications: readonly string[],
 ): Promise<readonly CurrentTable[]> {
-  return (await sql.query<CurrentTable>(queryWithTimeout(TABLES, [slot, publications]))).rows
+  return (await sql.query<CurrentTable>(queryWithTimeout(TABLES, [horizon, publications]))).rows
 }
 
 /**
@@ -95,11 +103,11 @@ export async function tablesBefore(sql: Client, transaction: number | null): Pro
 /** Whether a table was recently renamed or moved to `path`. */
 export async function wasMovedTo(
   sql: Client,
-  slot: string,
+  horizon: Horizon,
   { id, path }: Pick<CurrentTable, 'id' | 'path'>,
 ): Promise<boolean> {
   const text = `SELECT 1 ${FROM} WHERE c.oid = $2 AND nspname = $3 AND relname = $4 AND ${IS_MOVED}`
-  return (await sql.query(queryWithTimeout(text, [slot, id, ...path]))).rowCount === 1
+  return (await sql.query(queryWithTimeout(text, [horizon, id, ...path]))).rowCount === 1
 }
 
 /** Returns the given partitions that were attached from standalone tables and are not empty. */
