@@ -44,7 +44,7 @@ it('a sink that starts after an unclean election gets the new records, and one a
   cluster.kill(4)
   await cluster.start(5)
   await send('new 1', 'new 2', 'new 3')
-  await ask(worker, 'PUT', '/connectors/copy/resume')
+  expect(await ask(worker, 'PUT', '/connectors/copy/resume')).toMatchObject({ status: 202 })
   await expect.poll(() => seen.at(-1)?.value.value, POLL).toBe('new 3')
   expect(seen.slice(3)).toMatchObject([
     { offset: 1, reusesOffset: true },

@@ -74,6 +74,11 @@ export class ClassicProtocolMember implements Membership {
   private readonly heartbeatMs: number
   private topics: readonly string[]
   private memberId = ''
+  /**
+   * An ID that this member has given up, but the group still knows. That happens when a new coordinator lacks the last
+   * generation. The member must leave under this ID, or the next rebalance waits for its session to expire.
+   */
+  private formerId = ''
   private generation = NO_GENERATION
   private rejoinNeeded = true
   /** True from the end of a join until the next rebalance begins. */
@@ -155,11 +160,16 @@ export class ClassicProtocolMember implements Membership {
     this.onIdReleased = null
   }
 
+  private async releaseFormerId(): Promise<void> {
+    await this.sendLeave('the coordinator rejected the generation of the member', this.deps.signal)
+    this.formerId = ''
+  }
+
   private async sendLeave(reason: string, signal: AbortSignal): Promise<void> {
+    const memberId = this.memberId || this.formerId
     // A static member does not leave, so that it keeps its partitions until its session expires.
-    if (this.memberId === '' || this.settings.instanceId !== null) return
+    if (memberId === '' || this.settings.instanceId !== null) return
     const { group: groupId } = this.settings
-    const { memberId } = this
     const members = [{ memberId, groupInstanceId: null, reason }]
     const request = (version: number): LeaveGroupRequest =>
       version < 3 ? { groupId, memberId, members: [] } : { groupId, memberId: '', members }
@@ -188,7 +198,8 @@ export class ClassicProtocolMember implements Membership {
     const { signal, reconciler } = this.deps
     while (!signal.aborted) {
       try {
-        if (this.deps.mayJoin?.() === false) await this.stayOut()
+        if (this.formerId !== '') await this.releaseFormerId()
+        else if (this.deps.mayJoin?.() === false) await this.stayOut()
         else if (this.onIdReleased !== null && reconciler.owned.length === 0) await this.releaseId()
         else if (this.rejoinNeeded) await this.join()
         else await this.heartbeat()
@@ -317,6 +328,7 @@ export class ClassicProtocolMember implements Membership {
   /** Rejoins and returns true if the response's error requires a rejoin. Throws for any other error. */
   private rejoinOnError(response: ErrorFields): boolean {
     const { errorCode } = response
+    if (errorCode === ErrorCode.ILLEGAL_GENERATION) this.formerId = this.memberId
     if (reactionTo(errorCode) === 'join') this.fenced()
     else if (REJOIN_ERRORS.has(errorCode)) this.rejoinNeeded = true
     else checkResponse(response, `group ${this.settings.group}`)

@@ -51,6 +51,25 @@ const NO_MEMBER = {
 }
 
 describe('a member of a classic group', () => {
+  it('leaves under its former ID before it rejoins, if a new coordinator lacks its generation', async () => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    const group = ClassicGroup.on(cluster)
+    const consumer = member(cluster)
+    const running = consumer.run(() => undefined)
+    await expect.poll(() => cluster.count(HeartbeatApi)).toBeGreaterThan(0)
+    const before = cluster.seen.length
+    group.generation--
+    const requests = (): unknown[] =>
+      cluster.seen.slice(before).filter(({ api }) => api === LeaveGroupApi.name || api === JoinGroupApi.name)
+    await expect.poll(requests).toContainEqual(expect.objectContaining({ api: JoinGroupApi.name }))
+    expect(requests().slice(0, 2)).toMatchObject([
+      { api: LeaveGroupApi.name, request: { members: [{ memberId: 'only' }] } },
+      { api: JoinGroupApi.name, request: { memberId: '' } },
+    ])
+    await consumer.close()
+    await running
+  })
+
   it('leaves the group if it is closed while waiting for its member ID', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     const { promise: closed, resolve: close } = Promise.withResolvers<void>()
