@@ -131,21 +131,32 @@ describe.skipIf(!HAS_SERVERS)('a topic gets a truncation and the rows of the tab
     expect(second.reports.statuses.join()).not.toContain('warning')
   })
 
-  it.each(MODES.slice(3))('whose rename the slot has passed before the search, with %s', async (_, mode) => {
-    await using database = await createDatabase(server, `${ORDERS}; ${COPY}; ALTER TABLE shop.orders RENAME TO other`)
-    const settings = { ...mode, 'table.include.list': 'shop.o.*' }
-    const isPassed = `SELECT FROM pg_replication_slots, pg_type t
+  it.each(MODES.slice(3))(
+    'whose rename the slot has passed before a restart and a search, with %s',
+    async (_, mode) => {
+      await using database = await createDatabase(server, `${ORDERS}; ${COPY}; ALTER TABLE shop.orders RENAME TO other`)
+      const settings = { ...mode, 'table.include.list': 'shop.o.*' }
+      const isPassed = `SELECT FROM pg_replication_slots, pg_type t
       WHERE slot_name = current_database() AND typname = 'orders' AND age(catalog_xmin) < age(t.xmin)`
-    await using first = await started(database, settings)
-    using blockedSearch = vi.spyOn(TableSearch.prototype, 'find').mockResolvedValue(null)
-    await using second = await restarted(first, database, 'ALTER TABLE shop.copy RENAME TO orders', settings)
-    await commitUntil(second, async () => {
-      await database.sql.query('CHECKPOINT')
-      return (await database.sql.query(isPassed)).rowCount === 1
-    })
-    blockedSearch.mockRestore()
-    expect(await take(second, 2)).toBe('r2 r3')
-  })
+      await using first = await started(database, settings)
+      using blockedSearch = vi.spyOn(TableSearch.prototype, 'find').mockResolvedValue(null)
+      await using second = await restarted(first, database, 'ALTER TABLE shop.copy RENAME TO orders', settings)
+      await commitUntil(second, async () => {
+        await database.sql.query('CHECKPOINT')
+        return (await database.sql.query(isPassed)).rowCount === 1
+      })
+      await using third = await restarted(second, database, 'CHECKPOINT', settings)
+      blockedSearch.mockRestore()
+      expect(await take(third, 2)).toBe('r2 r3')
+      const horizon = (): number => Number(third.offsets[0]?.sourceOffset['table_horizon'])
+      const before = horizon()
+      await commitUntil(third, async () => {
+        skipAhead(60_000)
+        await database.sql.query('CHECKPOINT')
+        return horizon() > before
+      })
+    },
+  )
 
   it('also if the connector is stopped after each record', async () => {
     await using database = await createDatabase(server, `${ORDERS}; ${COPY}`)

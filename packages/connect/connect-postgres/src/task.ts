@@ -22,7 +22,7 @@ import type { Snapshot } from './snapshot/snapshot.ts'
 import { slotLostError, prepareStart } from './start.ts'
 import { readableTable } from './tables/catalog.ts'
 import { missingTables, nameLister, tableFilter } from './tables/table-filter.ts'
-import { type Horizon, slotHorizon, tablesBefore, wasMovedTo } from './tables/current-tables.ts'
+import { slotHorizon, tablesBefore, wasMovedTo } from './tables/current-tables.ts'
 import { publishedTables } from './tables/published-tables.ts'
 import { setIdentities } from './tables/identity-autoset.ts'
 import { TableWarnings } from './tables/table-warnings.ts'
@@ -67,8 +67,6 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
    * snapshot.
    */
   private oldTables: ReadonlySet<number> | null = null
-  /** The horizon survives reconnects, so that a search sees every rename. */
-  private horizon: Horizon = null
   private overlap: Overlap = NO_OVERLAP
   private lastIdleMs = 0
   /**
@@ -145,7 +143,6 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
 
   private recordGap(sourceOffset: SourceMap): readonly SourceItem[] {
     this.position = null
-    this.horizon = null
     this.isGapPending = true
     this.context.status('changes are missing: a new snapshot begins after the next offset commit')
     return [{ sourcePartition: this.partition, sourceOffset, endsTransaction: true }]
@@ -221,10 +218,10 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
    * this waits until the slot is free.
    */
   private async startStreaming(): Promise<readonly SourceItem[]> {
-    const { context, events, oldTables, overlap, partition, position, publications, warnings } = this
-    if (position === null || oldTables === null) throw new Error('There is no WAL position to start streaming from.')
+    const { context, events, oldTables, overlap, partition, position: last, publications, warnings } = this
+    if (last === null || oldTables === null) throw new Error('There is no WAL position to start streaming from.')
     const sql = this.sql as Client
-    this.horizon ??= await slotHorizon(sql, context.config['slot.name'])
+    const position = { ...last, horizon: last.horizon ?? (await slotHorizon(sql, context.config['slot.name'])) }
     this.replication = await this.openSlot(sql, position)
     if (this.replication === null) return []
     const log = this.changeReader(position)
@@ -233,8 +230,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     const earlier = await committingTransactions(sql)
     const items = await this.nextChanges(sql)
     if (events.signals.path !== null) this.chunks = new PostgresChunks({ context, events, publications, sql, earlier })
-    const advanceHorizon = (next: Horizon): Horizon => (this.horizon = next ?? this.horizon)
-    const start = { overlap, oldTables, advanceHorizon, startPosition: position }
+    const start = { overlap, oldTables, startPosition: position }
     this.later = new AddedTables({ context, events, partition, publications, warnings, sql, log, ...start })
     return items
   }
@@ -278,7 +274,8 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
       if (transaction !== null) await untilVisible(this.sql as Client, transaction, table.id)
       return readableTable(this.sql as Client, config, table, earlier)
     }
-    const wasMoved: ReaderDeps['wasMoved'] = (table) => wasMovedTo(this.sql as Client, this.horizon, table)
+    const wasMoved: ReaderDeps['wasMoved'] = (table) =>
+      wasMovedTo(this.sql as Client, this.log?.position.horizon ?? null, table)
     const includes = tableFilter(config, events)
     const tables = async (): Promise<readonly string[]> => {
       const published = await publishedTables(this.sql as Client, this.publications)

@@ -21,7 +21,7 @@ const POSITION = {
 it("an offset stores the position under Debezium's field names", () => {
   expect(toOffset(POSITION)).toMatchObject({ lsn: 90, lsn_proc: 90, lsn_commit: 100, lsn_events_processed: 2, txId: 7 })
   expect(parsePosition(toOffset(POSITION))).toEqual(POSITION)
-  const between = { ...POSITION, done: 0 }
+  const between = { ...POSITION, done: 0, horizon: 6 }
   expect(parsePosition(toOffset(between))).toEqual(between)
   const reading = {
     ...POSITION,

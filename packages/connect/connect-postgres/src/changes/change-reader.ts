@@ -24,7 +24,7 @@ import {
 import { type ChangeState, LogCursor } from './cursor.ts'
 import { type KnownTable, LoggedTables, type LoggedTablesDeps } from './logged-tables.ts'
 import { LogicalMessages } from './logical-messages.ts'
-import { toOffset, type Position } from '../replication/position.ts'
+import { type Horizon, toOffset, type Position } from '../replication/position.ts'
 import { readRowChange, type RowChange } from './row-change.ts'
 import { type CommitInfo, toCommitInfo, SourceInfo } from './source-info.ts'
 
@@ -117,6 +117,11 @@ export class ChangeReader {
     if (tables === this.position.tables && files === this.position.files) return
     this.cursor.move({ tables, files })
     this.reportedLsn = -1
+  }
+
+  /** Sets the horizon of the next offsets. Call this only between transactions. */
+  noteHorizon(horizon: Horizon): void {
+    this.cursor.move({ horizon })
   }
 
   /**

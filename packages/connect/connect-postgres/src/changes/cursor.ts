@@ -44,9 +44,9 @@ export class LogCursor {
   next(lsn: number, { transaction, timeMicros, progress, keys, tables, files }: ChangeState): Position {
     this.countAtLsn = this.changeCount(lsn)
     this.lastLsn = lsn
-    const { committed, identity } = this.position
+    const { committed, identity, horizon = null } = this.position
     const done = this.countAtLsn
-    return { committed, transaction, change: lsn, done, identity, timeMicros, progress, keys, tables, files }
+    return { committed, transaction, change: lsn, done, identity, timeMicros, progress, keys, tables, files, horizon }
   }
 
   /**

@@ -41,11 +41,20 @@ export interface Position {
   readonly tables?: string | null
   /** The serialized `TableFiles`. Absent in offsets from Debezium and earlier releases. */
   readonly files?: string | null
+  /** Absent until streaming starts, and in offsets from Debezium and earlier releases. */
+  readonly horizon?: Horizon
 }
+
+/**
+ * The oldest transaction whose DDL counts as recent, or null if none does. It is the slot's `catalog_xmin` from before
+ * the last catalog search. Offsets store it, because the slot can pass a rename that no search has seen yet.
+ */
+export type Horizon = number | null
 
 const KEYS = 'table_keys'
 const TABLES = 'table_ids'
 const FILES = 'table_files'
+const HORIZON = 'table_horizon'
 
 /**
  * Converts a position to an offset in Debezium's format, and adds the database's identity. The count of processed
@@ -69,6 +78,7 @@ export function toOffset(position: Position): SourceMap {
   if (keys !== undefined && keys !== null) offset[KEYS] = keys
   if (tables !== undefined && tables !== null) offset[TABLES] = tables
   if (files !== undefined && files !== null) offset[FILES] = files
+  if (typeof position.horizon === 'number') offset[HORIZON] = position.horizon
   for (const name in progress) offset[name] = progress[name] as SourceMap[string]
   return offset
 }
@@ -95,7 +105,7 @@ export function parsePosition(offset: SourceMap): Position {
   if (committed === null || change === null)
     throw new Error('An offset of this connector has the numeric fields lsn, lsn_proc and lsn_commit.')
   const { system_id: systemId, timeline } = offset
-  const { [KEYS]: keys, [FILES]: files } = offset
+  const { [KEYS]: keys, [FILES]: files, [HORIZON]: horizon } = offset
   const tables = storedTables(offset)
   const isOwn = typeof systemId === 'string' && typeof timeline === 'number'
   return {
@@ -109,6 +119,7 @@ export function parsePosition(offset: SourceMap): Position {
     ...(typeof keys === 'string' && { keys }),
     ...(tables !== null && { tables }),
     ...(typeof files === 'string' && { files }),
+    ...(typeof horizon === 'number' && { horizon }),
   }
 }
 

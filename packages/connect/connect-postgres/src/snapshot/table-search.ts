@@ -5,18 +5,12 @@ import type { ChangeReader } from '../changes/change-reader.ts'
 import type { PostgresConfig } from '../config.ts'
 import { Membership, withRows } from '../publications/membership.ts'
 import type { OwnPublications, Placement, Publications } from '../publications/own-publications.ts'
-import type { Position } from '../replication/position.ts'
+import type { Horizon, Position } from '../replication/position.ts'
 import { queryWithTimeout } from '../server/connection.ts'
 import { isMissing } from '../server/errors.ts'
 import { unlessLocked } from '../server/locks.ts'
 import { capturedTables, hasTruncations } from '../tables/table-filter.ts'
-import {
-  nonEmptyPartitions,
-  type CurrentTable,
-  currentTables,
-  type Horizon,
-  slotHorizon,
-} from '../tables/current-tables.ts'
+import { nonEmptyPartitions, type CurrentTable, currentTables, slotHorizon } from '../tables/current-tables.ts'
 import { fromClause } from '../tables/published-tables.ts'
 import { runTableDdl } from '../tables/table-ddl.ts'
 import type { FileFindings } from '../tables/table-files.ts'
@@ -35,8 +29,6 @@ export interface SearchDeps {
   readonly startPosition: Position
   /** The OIDs of the tables that existed at the position where the task started. */
   readonly oldTables: ReadonlySet<number>
-  /** Moves the task's horizon, unless `next` is null, and returns it. */
-  readonly advanceHorizon: (next: Horizon) => Horizon
 }
 
 /** The state of the catalog at one point in time. */
@@ -68,13 +60,14 @@ export class TableSearch {
   /** The topics at the start of streaming, until the first search has looked for newly included tables. */
   private atStart: TopicTables | null
   /** The slot's horizon before the last complete search, whose result is applied before the next search begins. */
-  private searched: Horizon = null
+  private searched: Horizon
 
   constructor(deps: SearchDeps) {
     this.deps = deps
     this.topics = deps.log.tables.topics
     const { config } = deps.context
-    const { transaction, tables = null, files } = deps.startPosition
+    const { transaction, tables = null, files, horizon = null } = deps.startPosition
+    this.searched = horizon
     const isUserManaged = deps.publications.own === null && config['publication.autocreate.mode'] !== 'filtered'
     this.membership = isUserManaged ? new Membership(config['publication.name'], transaction) : null
     // Only an offset with files lists all tables. The connector reads what it adds to its own publication.
@@ -85,10 +78,11 @@ export class TableSearch {
 
   /** Reads the catalog. Returns null if a lock or a concurrent rename prevents that. */
   find(): Promise<CatalogState | null> {
-    const { advanceHorizon, context, events, log, publications, sql } = this.deps
+    const { context, events, log, publications, sql } = this.deps
+    log.noteHorizon(this.searched)
     return unlessLocked(sql, async () => {
       const horizon = await slotHorizon(sql, context.config['slot.name'])
-      const all = await currentTables(sql, advanceHorizon(this.searched), publications.names)
+      const all = await currentTables(sql, this.searched, publications.names)
       const tables = capturedTables(all, context.config, events)
       const filled = await nonEmptyPartitions(sql, this.topics.newPartitions(tables))
       const misplaced = (await publications.own?.misplaced(sql)) ?? []

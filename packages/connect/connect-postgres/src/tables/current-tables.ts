@@ -1,4 +1,5 @@
 import type { Client } from 'pg'
+import type { Horizon } from '../replication/position.ts'
 import { queryWithTimeout } from '../server/connection.ts'
 import { IS_USER_TABLE } from './catalog.ts'
 import { HAS_IDENTITY } from './replica-identity.ts'
@@ -32,12 +33,6 @@ const PARTITIONS = (id: string): string => `WITH RECURSIVE tree (id, attached) A
     UNION SELECT inhrelid, attached || '.' || pg_inherits.xmin::text FROM pg_inherits JOIN tree ON inhparent = id)
   SELECT id || '.' || attached AS partition FROM tree JOIN pg_class leaf ON leaf.oid = id
   WHERE leaf.relispartition AND leaf.relkind = 'r' ORDER BY id`
-
-/**
- * The oldest transaction whose DDL counts as recent, or null if none does. It is the slot's `catalog_xmin` from before
- * the last catalog search, because the slot can pass a rename that no search has seen yet.
- */
-export type Horizon = string | null
 
 /** An SQL condition that is true if a catalog row was written since the horizon `$1`. */
 const IS_RECENT = (row: string): string => `age(${row}.xmin) BETWEEN 0 AND age($1::text::xid)`
@@ -76,7 +71,7 @@ const TABLES = `
 
 /** The horizon at the slot's current position. */
 export async function slotHorizon(sql: Client, slot: string): Promise<Horizon> {
-  const text = 'SELECT catalog_xmin::text AS horizon FROM pg_replication_slots WHERE slot_name = $1'
+  const text = 'SELECT catalog_xmin::text::float8 AS horizon FROM pg_replication_slots WHERE slot_name = $1'
   return (await sql.query<{ horizon: Horizon }>(queryWithTimeout(text, [slot]))).rows[0]?.horizon ?? null
 }
 
