@@ -1,19 +1,22 @@
 // Floods nodes that have little memory with producers, groups and other state, beside a well-behaved service. Takes
-// seven minutes. Needs root on Linux.
+// about three minutes per cluster. Needs root on Linux.
 import { whyNoMemoryCgroup } from '../../harness/cluster/memory-cgroup.ts'
 import { LAST_RELEASE, releasedProgram } from '../../harness/cluster/released-program.ts'
 import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
 import { markdownTable } from '../../harness/report/markdown-table.ts'
-import { FLOOD_KINDS } from './floods.ts'
-import { failures, type Report, Trial } from './trial.ts'
+import { FLOOD_KINDS, type FloodKind } from './floods.ts'
+import { failures, latencyFailures, type Report, slowdown, Trial } from './trial.ts'
 
-const USAGE = `npm run e2e -- flood [--kinds LIST] [--seconds 300] [--released] [--json]
+const USAGE = `npm run e2e -- flood [--kinds LIST] [--alone] [--seconds N] [--released] [--json]
 
-Each node runs in a memory cgroup. In the middle of the flood, one is killed and the service restarts. The run fails if
-a node crashes, or if the service gets an error, or loses or duplicates a record.
+Each node runs in a memory cgroup. The service's p99 is measured without a flood, while the budgets fill, and while the
+flood is refused. Then a node is killed and the service restarts. The run fails if a node crashes, or if the service
+gets an error, or loses or duplicates a record. A single flood also fails if it raises the p99 more than tenfold before
+the kill, so run it on an idle machine.
 
-  --kinds LIST      the floods that run together (default: ${FLOOD_KINDS.join()})
-  --seconds N       how long they last
+  --kinds LIST      the floods (default: ${FLOOD_KINDS.join()})
+  --alone           runs each flood on a cluster of its own, instead of all together
+  --seconds N       how long they last, with the kill in the middle (default: the kill follows 15 s of refusals)
   --speed PERCENT   scales their rates (default: 100)
   --nodes N         the number of nodes (default: 3)
   --memory MIB      the limit of each node (default: 512)
@@ -23,7 +26,8 @@ a node crashes, or if the service gets an error, or loses or duplicates a record
 const MIB = 2 ** 20
 const options = program(USAGE, {
   kinds: FLOOD_KINDS.join(),
-  seconds: '300',
+  alone: false,
+  seconds: '',
   speed: '100',
   nodes: '3',
   memory: '512',
@@ -31,6 +35,7 @@ const options = program(USAGE, {
   released: false,
   json: false,
 })
+let running: Trial | null = null
 
 function format({ service, p99Ms, floods, nodes, findings }: Report): string {
   const list = (figures: object): string =>
@@ -56,6 +61,42 @@ function format({ service, p99Ms, floods, nodes, findings }: Report): string {
   ].join('\n\n')
 }
 
+function summarize(reports: readonly Report[]): string {
+  const phases = ['quiet', 'filling', 'refused', 'after the kill'] as const
+  const rows = reports.map((report) =>
+    [
+      report.floods.map(({ kind }) => kind).join(', '),
+      report.refusedAfterSeconds,
+      ...phases.map((phase) => report.p99Ms[phase]),
+      slowdown(report).toFixed(1),
+      report.connectMs,
+      Math.round(Math.max(...report.nodes.map(({ peakBytes }) => peakBytes)) / MIB),
+    ].map((cell) => String(cell ?? '–')),
+  )
+  const latencies = phases.map((phase) => `p99 ms ${phase}`)
+  return markdownTable(['flood', 'refused after s', ...latencies, 'slowdown', 'slowest connect ms', 'peak MiB'], rows)
+}
+
+async function runTrial(kinds: readonly FloodKind[]): Promise<Report> {
+  const { values } = options
+  const trial = await Trial.prepare({
+    kinds,
+    seconds: values.seconds === '' ? null : options.whole('seconds', 1),
+    speed: options.whole('speed', 1) / 100,
+    nodes: options.whole('nodes', 1),
+    memoryBytes: options.whole('memory', 128) * MIB,
+    properties: values.set,
+    say: (text) => options.say(text),
+  })
+  running = trial
+  try {
+    return await (values.released ? trial.runAfter(await releasedProgram(LAST_RELEASE)) : trial.run())
+  } finally {
+    running = null
+    await trial.stop()
+  }
+}
+
 async function main(): Promise<boolean> {
   const { values } = options
   const missing = whyNoMemoryCgroup()
@@ -63,24 +104,19 @@ async function main(): Promise<boolean> {
   const names = values.kinds.split(',')
   const kinds = FLOOD_KINDS.filter((kind) => names.includes(kind))
   if (kinds.length !== names.length) throw new Error(`--kinds ${values.kinds}: choose from ${FLOOD_KINDS.join()}`)
-  const trial = await Trial.prepare({
-    kinds,
-    seconds: options.whole('seconds', 1),
-    speed: options.whole('speed', 1) / 100,
-    nodes: options.whole('nodes', 1),
-    memoryBytes: options.whole('memory', 128) * MIB,
-    properties: values.set,
-    say: (text) => options.say(text),
-  })
-  cleanAtSignal(() => trial.stop())
-  try {
-    const report = await (values.released ? trial.runAfter(await releasedProgram(LAST_RELEASE)) : trial.run())
-    process.stdout.write(`${values.json ? JSON.stringify(report) : format(report)}\n`)
-    for (const failure of failures(report)) options.say(`FAILED: ${failure}`)
-    return failures(report).length === 0
-  } finally {
-    await trial.stop()
+  cleanAtSignal(async () => running?.stop())
+  const reports: Report[] = []
+  const missed: string[] = []
+  for (const together of values.alone ? kinds.map((kind) => [kind]) : [kinds]) {
+    const report = await runTrial(together)
+    reports.push(report)
+    process.stdout.write(values.json ? `${JSON.stringify(report)}\n` : `${format(report)}\n\n`)
+    const slow = together.length === 1 && !values.released ? latencyFailures(report) : []
+    missed.push(...[...failures(report), ...slow].map((failure) => `${together.join()}: ${failure}`))
   }
+  if (!values.json && !values.released) process.stdout.write(`${summarize(reports)}\n`)
+  for (const failure of missed) options.say(`FAILED: ${failure}`)
+  return missed.length === 0
 }
 
 await exitWith(main())

@@ -6,6 +6,7 @@ import { runProgram } from '../../../conformance/core/install.ts'
 import { MemoryCgroup } from '../../harness/cluster/memory-cgroup.ts'
 import { CLI, MILLRACE, type NodeProgram } from '../../harness/cluster/node-program.ts'
 import { type NodeProcess, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { ConnectionProbe } from './connection-probe.ts'
 import { Flood, FLOODED_TOPIC, type FloodKind } from './floods.ts'
 import { Service, SERVICE_TOPICS, type Verdict } from './service.ts'
 
@@ -13,10 +14,22 @@ const DOCTOR_INTERVAL_MS = 10_000
 const MAX_NAMING_SECONDS = 180
 const SETTLE_MS = 40_000
 const PROGRESS_INTERVAL_MS = 15_000
+const BUDGET_INTERVAL_MS = 2_000
+/** Unless a trial has a fixed length, each phase lasts this long, except for the filling of the budgets. */
+const PHASE_MS = 15_000
+/** The other nodes need this long to load the state of a killed one, which is when they use the most memory. */
+const MIN_DOWN_MS = 5_000
+const MAX_FILLING_SECONDS = 400
+const RELEASE_FLOOD_SECONDS = 300
+/** A flood may raise the service's 99th percentile by this factor. */
+const MAX_SLOWDOWN = 10
+
+type Phase = 'quiet' | 'filling' | 'refused' | 'after the kill' | 'after pruning'
 
 export interface TrialOptions {
   readonly kinds: readonly FloodKind[]
-  readonly seconds: number
+  /** How long the floods last, or null if that depends on when the nodes begin to refuse them. */
+  readonly seconds: number | null
   /** A factor for the rates of the floods. */
   readonly speed: number
   readonly nodes: number
@@ -28,7 +41,11 @@ export interface TrialOptions {
 export interface Report {
   readonly service: Verdict
   /** The service's 99th percentile in each phase. */
-  readonly p99Ms: Readonly<Record<string, number>>
+  readonly p99Ms: Readonly<Partial<Record<Phase, number>>>
+  /** When a node first refused a flood, if one did so before the kill. */
+  readonly refusedAfterSeconds?: number
+  /** The longest time that a new connection took to get a response, between the start of the floods and the kill. */
+  readonly connectMs?: number
   readonly floods: readonly {
     readonly kind: FloodKind
     readonly outcomes: Readonly<Record<string, number>>
@@ -46,7 +63,7 @@ export interface Report {
   readonly findings: readonly CheckResult[]
 }
 
-/** Returns the requirements that a trial has missed. Latency depends on the machine, so it is only reported. */
+/** Returns the requirements that a trial has missed, apart from latency, which needs an idle machine. */
 export function failures({ service, nodes }: Report): readonly string[] {
   return [
     ...nodes.filter(({ oomKills }) => oomKills > 0).map(({ id }) => `node ${id} ran out of memory`),
@@ -54,6 +71,21 @@ export function failures({ service, nodes }: Report): readonly string[] {
     ...(service.lost > 0 ? [`${service.lost} orders have no invoice`] : []),
     ...(service.duplicated > 0 ? [`${service.duplicated} invoices are duplicates`] : []),
     ...service.errors,
+  ]
+}
+
+/** Returns the factor by which the floods have raised the service's 99th percentile while all nodes were running. */
+export function slowdown({ p99Ms: { quiet = NaN, filling = 0, refused = 0 } }: Report): number {
+  return Math.max(filling, refused) / quiet
+}
+
+/** Returns the requirements on latency that a trial has missed. */
+export function latencyFailures(report: Report): readonly string[] {
+  const factor = slowdown(report)
+  return [
+    ...(factor <= MAX_SLOWDOWN ? [] : [`the service's p99 rose to ${factor.toFixed(1)} times its quiet value`]),
+    ...(report.connectMs === Infinity ? ['a new connection got no response'] : []),
+    ...(report.refusedAfterSeconds === undefined ? ['no budget was full before the kill: raise --seconds'] : []),
   ]
 }
 
@@ -79,33 +111,33 @@ export class Trial {
     return new Trial(await ProcessCluster.prepare(options.nodes, options.properties), options)
   }
 
-  /** Floods the cluster. In the middle, a node is killed and comes back, and the service restarts twice. */
+  /** Measures the service alone, beside floods that are admitted, beside floods that are refused, and in a failover. */
   async run(): Promise<Report> {
-    const { service, options } = this
-    const pass = async (share: number): Promise<number> => {
-      await sleep(share * options.seconds * 1000)
-      return performance.now()
-    }
+    const { service } = this
+    const halfMs = this.options.seconds === null ? null : this.options.seconds * 500
+    const phaseMs = halfMs === null ? PHASE_MS : halfMs / 5
     this.confine()
     await this.start()
-    const warmMs = await pass(0.05)
-    const floodMs = await pass(0.1)
+    const warmMs = await pass(phaseMs)
+    const floodMs = await pass(phaseMs)
     const stopFloods = this.flood()
     const watching = this.awaitNames()
-    const killMs = await pass(0.5)
-    const victim = this.cluster.node(1)
-    options.say('Killing node 1')
-    if (!victim.running) this.crashed.add(victim)
-    await victim.kill()
-    await pass(0.05)
-    await Promise.all([service.restart('billing-1'), pass(0.05).then(() => victim.start())])
-    await pass(0.2)
-    options.say('Restarting the service with a new transactional ID')
-    await service.restart('billing-2')
-    const endMs = await pass(0.2)
+    const probe = new ConnectionProbe(this.cluster.nodes)
+    const refusedMs = await this.awaitRefusal(floodMs + (halfMs ?? MAX_FILLING_SECONDS * 1000))
+    const measuredMs = await pass(halfMs === null ? PHASE_MS : floodMs + halfMs - performance.now())
+    // The orders and connections that are under way must not be charged with the failover.
+    const [connectMs] = await Promise.all([probe.stop(), service.catchUp()])
+    const endMs = await this.failOver(halfMs ?? PHASE_MS)
     await Promise.all([service.catchUp(), watching])
     await stopFloods()
-    return this.report({ before: [warmMs, floodMs], during: [floodMs, killMs], 'after the kill': [killMs, endMs] })
+    const report = await this.report({
+      quiet: [warmMs, floodMs],
+      filling: [floodMs, refusedMs ?? measuredMs],
+      ...(refusedMs !== null && { refused: [refusedMs, measuredMs] }),
+      'after the kill': [measuredMs, endMs],
+    })
+    if (refusedMs === null) return { ...report, connectMs }
+    return { ...report, connectMs, refusedAfterSeconds: Math.round((refusedMs - floodMs) / 1000) }
   }
 
   /** Floods a release without a memory limit, kills it, and opens its directories with this version and the limit. */
@@ -115,7 +147,7 @@ export class Trial {
     await this.start()
     await service.stop()
     const stopFloods = this.flood()
-    await sleep(options.seconds * 1000)
+    await sleep((options.seconds ?? RELEASE_FLOOD_SECONDS) * 1000)
     await stopFloods()
     options.say('Opening the flooded directories')
     await Promise.all(cluster.nodes.map((node) => node.kill()))
@@ -151,6 +183,31 @@ export class Trial {
     )
     await this.service.restart('billing-1')
     await this.service.catchUp()
+  }
+
+  /** Returns when a node was first seen to refuse a claim, or null if none has done so by the deadline. */
+  private async awaitRefusal(deadlineMs: number): Promise<number | null> {
+    while ((await pass(BUDGET_INTERVAL_MS)) < deadlineMs) {
+      const budgets = await Promise.all(this.cluster.nodes.map((node) => budgetsOf(node).catch(() => [])))
+      if (budgets.flat().some(({ rejected }) => rejected > 0)) return performance.now()
+    }
+    return null
+  }
+
+  /** Kills a node and starts it again, while the service restarts twice. Returns the time at the end. */
+  private async failOver(lengthMs: number): Promise<number> {
+    const { service, options } = this
+    const victim = this.cluster.node(1)
+    options.say('Killing node 1')
+    if (!victim.running) this.crashed.add(victim)
+    await victim.kill()
+    await pass(0.1 * lengthMs)
+    const returning = pass(Math.max(0.1 * lengthMs, MIN_DOWN_MS)).then(() => victim.start())
+    await Promise.all([service.restart('billing-1'), returning])
+    await pass(0.4 * lengthMs)
+    options.say('Restarting the service with a new transactional ID')
+    await service.restart('billing-2')
+    return pass(0.4 * lengthMs)
   }
 
   /** Follows the runbook for coordinator partitions that do not fit. */
@@ -199,7 +256,7 @@ export class Trial {
     return lines.map((line) => JSON.parse(line) as CheckResult).filter(({ check }) => check === 'budgets')
   }
 
-  private async report(phases: Readonly<Record<string, readonly [number, number]>>): Promise<Report> {
+  private async report(phases: Partial<Record<Phase, readonly [number, number]>>): Promise<Report> {
     const service = await this.service.judge()
     const findings = await this.doctor()
     const nodes = Array.from(this.cgroups, async ([node, { peakBytes, oomKills }]) => {
@@ -214,6 +271,12 @@ export class Trial {
     const p99Ms = Object.fromEntries(Object.entries(phases).map(([name, span]) => [name, this.service.p99Ms(...span)]))
     return { service, p99Ms, floods, nodes: await Promise.all(nodes), findings }
   }
+}
+
+/** Waits, and returns the time afterwards. */
+async function pass(ms: number): Promise<number> {
+  await sleep(Math.max(0, ms))
+  return performance.now()
 }
 
 function outcomesOf({ outcomes }: Flood): Record<string, number> {
