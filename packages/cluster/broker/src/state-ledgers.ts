@@ -103,6 +103,7 @@ export class StateLedgers {
     const entry = this.kinds.get(kind)
     const { nowMs } = this
     if (entry === undefined || entry.ledger.admit(claim, nowMs)) return true
+    claim.owner.refused?.()
     if (nowMs - entry.warnedMs < WARNING_INTERVAL_MS) return false
     entry.warnedMs = nowMs
     const { usedBytes, budgetBytes, rejected, top } = entry.ledger.report(nowMs)

@@ -17,6 +17,7 @@ import type { LeaderResponses } from './cluster/leader-responses.ts'
 import type { ClientRedirector } from './cluster/client-redirector.ts'
 import type { SortedTopics } from './cluster/sorted-topics.ts'
 import type { Exchange } from './connections/exchange.ts'
+import type { RequestScheduler } from './connections/request-scheduler.ts'
 import type { ResponseBudget } from './connections/response-budget.ts'
 import type { MetadataRefresh } from '@millrace/broker'
 import type { TopicCreation } from './controller/topic-creation.ts'
@@ -85,6 +86,7 @@ export interface Debug {
 export interface SharedDeps extends FetchResources {
   readonly clientQuotas: ClientQuotas | null
   readonly connectionQuotas: ConnectionQuotas | null
+  readonly scheduler: RequestScheduler
   readonly traffic: Traffic
   readonly activity: RecentActivity
   readonly shareSessions: ShareSessionCache

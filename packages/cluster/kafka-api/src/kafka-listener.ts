@@ -23,12 +23,14 @@ import { Connection, type ConnectionHost } from './connections/connection.ts'
 import type { Exchange } from './connections/exchange.ts'
 import type { ConnectionLimits } from './connections/pending-requests.ts'
 import { type BudgetWaiter, RequestBudget } from './connections/request-budget.ts'
+import type { RequestScheduler } from './connections/request-scheduler.ts'
 import { ResponseBudget } from './connections/response-budget.ts'
 import { SaslSession } from './connections/sasl-session.ts'
 import { TopicCreation } from './controller/topic-creation.ts'
 import { dispatch } from './dispatch.ts'
 import { PartitionWatches } from './fetch/partition-watches.ts'
 import type { HandlerDeps, SharedDeps } from './handler-deps.ts'
+import { RefusalDelays } from './quotas/refusal-delays.ts'
 import { EffectiveSettings } from './settings/effective-settings.ts'
 import { TimingWheel } from './timing-wheel.ts'
 
@@ -72,6 +74,8 @@ export class ServingListener implements KafkaListener, ConnectionHost {
   readonly log: RateLimitedLog
   readonly wheel: TimingWheel
   readonly isForNodes: boolean
+  readonly scheduler: RequestScheduler
+  readonly refusalDelays: RefusalDelays
   private readonly config: BrokerListenerConfig
   private readonly handlerDeps: HandlerDeps
   private readonly security: ListenerSecurity
@@ -87,6 +91,8 @@ export class ServingListener implements KafkaListener, ConnectionHost {
     this.world = world
     this.config = config
     this.isForNodes = clients === 'nodes'
+    this.scheduler = shared.scheduler
+    this.refusalDelays = new RefusalDelays(world.clock)
     this.security = security
     this.port = new PausablePort(world, security.streams)
     this.limits = connectionLimits(broker)
@@ -128,6 +134,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
       buffers: shared.buffers,
       fetchSessions: shared.fetchSessions,
       shareSessions: shared.shareSessions,
+      scheduler: shared.scheduler,
       traffic: shared.traffic,
       activity: shared.activity,
       changes: shared.changes,
@@ -203,6 +210,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
    */
   private connect(stream: ByteStream): Connection {
     const connection = new Connection(stream, this)
+    this.scheduler.connectionAccepted()
     this.admit(connection)
     const { authenticator, authenticationFailures } = this.security
     if (authenticator !== null)
@@ -239,6 +247,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
     }
     this.handlerDeps.redirector.sweep(this.connections)
     this.handlerDeps.buffers.trim()
+    this.refusalDelays.removeIdle()
     this.handlerDeps.activity.sample()
     if (this.requestBudget.hasTooManyWaiting) this.closeWaiting(now - LONG_WAIT_US)
     this.closeSilent(this.requestBudget.silent())

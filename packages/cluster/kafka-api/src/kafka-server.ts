@@ -4,6 +4,7 @@ import { brokerConfigValue } from '@millrace/settings'
 import { type ListenerSecurity, withoutSecurity } from './authentication/listener-security.ts'
 import { ChangeObserver } from './changes/change-observer.ts'
 import type { ChangeRecord } from './changes/types.ts'
+import { RequestScheduler } from './connections/request-scheduler.ts'
 import { BufferPool } from './fetch/buffer-pool.ts'
 import { FetchSessionCache, sessionSlots } from './fetch/fetch-session-cache.ts'
 import { type KafkaListener, type ListenerDeps, ServingListener } from './kafka-listener.ts'
@@ -58,6 +59,7 @@ export class KafkaServer {
       shareSessions,
       clientQuotas,
       connectionQuotas,
+      scheduler: new RequestScheduler(broker.world),
       traffic,
       activity: this.activity,
       changes,

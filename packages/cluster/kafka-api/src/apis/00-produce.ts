@@ -154,7 +154,7 @@ class PendingProduce extends Deadline {
    * clients served in between. The records are written even if the client disconnects meanwhile.
    */
   private validate(validator: BatchValidator, from: number): void {
-    const { clock, timers } = this.deps.broker.world
+    const { clock } = this.deps.broker.world
     const { connection } = this.exchange
     const endUs = clock.monotonicUs() + SLICE_US
     const later: Defer = (finish) =>
@@ -162,8 +162,7 @@ class PendingProduce extends Deadline {
         if (!finish()) this.validated()
       })
     for (let at = from; at < this.partitions.length; at++) {
-      if (at > from && clock.monotonicUs() > endUs)
-        return void timers.after(0, () => connection.guard(() => this.validate(validator, at)))
+      if (at > from && clock.monotonicUs() > endUs) return connection.continueLater(() => this.validate(validator, at))
       const partition = this.partitions[at] as ProducePartition
       const found = this.findReplica(partition)
       if (typeof found === 'number') partition.fail(found, this.describeError(partition, found))

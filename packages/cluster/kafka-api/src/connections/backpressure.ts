@@ -10,11 +10,11 @@ import type { BudgetWaiter } from './request-budget.ts'
  * | reason | applies while | ended by | duration limited by |
  * |---|---|---|---|
  * | `unread` | the send buffer is full | a client read or disconnect | `connections.max.idle.ms`, the response budget |
- * | `quota` | the client is throttled | a timer, or a disconnect | {@link MAX_MUTE_MS} |
+ * | `quota` | the client is throttled or refused | a timer, or a disconnect | {@link MAX_MUTE_MS} |
  * | `pending` | too many requests or responses are pending | a written response | the oldest request's timeout |
  * | `memory` | the request budget is exhausted | freed memory, or permission to exceed it | the queue ahead |
  * | `order` | the last request must not be overtaken | its handler, or its completion | that request's timeout |
- * | `turn` | other clients are served | a timer | one turn of the event loop |
+ * | `turn` | other clients are served | `RequestScheduler` | the queue ahead |
  */
 export type PauseReason = 'unread' | 'quota' | 'pending' | 'memory' | 'order' | 'turn'
 
@@ -22,6 +22,7 @@ export type PauseReason = 'unread' | 'quota' | 'pending' | 'memory' | 'order' | 
 interface PausableConnection extends BudgetWaiter {
   /** Makes the connection check again whether it can proceed, because a reason to pause may have ended. */
   advanceSoon(): void
+  continueLater(run: () => void): void
 }
 
 /**
@@ -63,7 +64,11 @@ export class Backpressure extends Deadline {
    * other pause reasons may last until this very fetch finishes, so waiting for them could deadlock.
    */
   get blocksFetches(): boolean {
-    return !this.hasClient || this.pending.isBlocked || this.isWaiting
+    return !this.hasClient || this.pending.isBlocked || this.isMuted
+  }
+
+  get isMuted(): boolean {
+    return this.isWaiting
   }
 
   /**
@@ -74,7 +79,7 @@ export class Backpressure extends Deadline {
     const { wheel, world } = this.resources
     const forMs = Math.min(ms, MAX_MUTE_MS)
     const untilUs = world.clock.monotonicUs() + forMs * 1000
-    if (!this.hasClient || (this.isWaiting && untilUs <= this.mutedUntilUs)) return
+    if (!this.hasClient || (this.isMuted && untilUs <= this.mutedUntilUs)) return
     this.mutedUntilUs = untilUs
     wheel.add(this, forMs)
   }
@@ -83,12 +88,12 @@ export class Backpressure extends Deadline {
     this.connection.advanceSoon()
   }
 
-  /** Lets other clients be served before the next request. */
-  yieldTurn(): void {
+  /** Lets other clients be served before the next request, and then calls `resume`. */
+  yieldTurn(resume: () => void): void {
     this.isYielding = true
-    this.resources.world.timers.after(0, () => {
+    this.connection.continueLater(() => {
       this.isYielding = false
-      this.connection.advanceSoon()
+      resume()
     })
   }
 
@@ -107,7 +112,7 @@ export class Backpressure extends Deadline {
     if (pending.isBlocked) return 'unread'
     // Also pause if the last request has exceeded a quota but is still unfinished. The connection is not muted yet in
     // that case, because the throttle time starts only when the response is sent.
-    if (this.isWaiting || (this.hasClient && (pending.unfinishedLast?.throttleTimeMs ?? 0) > 0)) return 'quota'
+    if (this.isMuted || (this.hasClient && (pending.unfinishedLast?.throttleTimeMs ?? 0) > 0)) return 'quota'
     return pending.isFull ? 'pending' : null
   }
 

@@ -3,9 +3,10 @@ import { principalText } from '@millrace/security'
 import type { Exchange } from './exchange.ts'
 
 /** Names the client of a request for the state budgets. Returns null for a node's own services, which are exempt. */
-export function budgetedClient({ clientId, connection }: Pick<Exchange, 'clientId' | 'connection'>): StateOwner | null {
-  const { isFromNode, caller } = connection
-  return isFromNode
-    ? null
-    : { principal: principalText(caller.principal), clientId: clientId ?? '', address: caller.host }
+export function budgetedClient(exchange: Exchange): StateOwner | null {
+  const { clientId, connection } = exchange
+  if (connection.isFromNode) return null
+  const { principal, host } = connection.caller
+  const refused = (): void => connection.delayRefused(exchange)
+  return { principal: principalText(principal), clientId: clientId ?? '', address: host, refused }
 }

@@ -1,15 +1,16 @@
 import { BrokenInvariant, LIMITS, remoteAddress, type ByteHandler, type ByteStream } from '@millrace/base'
 import { ANONYMOUS, type Caller } from '@millrace/security'
 import type { ClientUsage } from '../quotas/client-usage.ts'
+import type { RefusalDelays } from '../quotas/refusal-delays.ts'
 import type { ClientTraffic } from '../traffic/counts.ts'
 import { type PauseReason, Backpressure } from './backpressure.ts'
 import type { Exchange, ClientConnection } from './exchange.ts'
 import { FrameAssembler, InvalidFrameLength } from './frames.ts'
 import { PendingRequests, type ListenerResources } from './pending-requests.ts'
 import type { BudgetWaiter } from './request-budget.ts'
+import type { RequestScheduler } from './request-scheduler.ts'
 import { ReadProgress } from './response-budget.ts'
 import type { SaslSession } from './sasl-session.ts'
-import { SLICE_US } from './time-slicing.ts'
 
 /** When response memory is exhausted, a client that has not read its responses for this long is disconnected. */
 const STALLED_US = 10_000_000
@@ -22,6 +23,8 @@ const MAX_DRAINING_CHECKS = 300
 export interface ConnectionHost extends ListenerResources {
   /** Whether this listener serves the nodes' own internal clients. */
   readonly isForNodes: boolean
+  readonly scheduler: RequestScheduler
+  readonly refusalDelays: RefusalDelays
   /**
    * Called when the connection is open, after any TLS handshake. `certificateSubject` is from the client's certificate.
    */
@@ -75,10 +78,16 @@ export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
    * that process pauses are excluded.
    */
   private headerChecks = 0
+  /** The client ID of the latest request. */
+  private clientId: string | null = null
   private paused = false
   private advanceScheduled = false
   private drainingChecks = 0
   private readonly onEndOfTurn = (): void => this.advance()
+  private readonly onOwnTurn = (): void => {
+    this.startRequests()
+    this.endIfDrained()
+  }
 
   constructor(stream: ByteStream, host: ConnectionHost) {
     this.stream = stream
@@ -93,6 +102,10 @@ export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
 
   get heldBytes(): number {
     return this.frameBytes + this.pending.chargedBytes
+  }
+
+  get clientKey(): string {
+    return `${this.caller.host} ${this.caller.principal.name} ${this.clientId}`
   }
 
   get isFromNode(): boolean {
@@ -215,6 +228,7 @@ export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
    * once.
    */
   add(exchange: Exchange): void {
+    this.clientId = exchange.clientId
     this.pending.add(exchange)
   }
 
@@ -233,6 +247,16 @@ export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
   /** Prevents new requests from starting for `ms` milliseconds. */
   muteFor(ms: number): void {
     this.backpressure.muteFor(ms)
+  }
+
+  delayRefused(exchange: Exchange): void {
+    if (exchange.isRefused || exchange.finished) return
+    exchange.isRefused = true
+    this.muteFor(this.host.refusalDelays.add(this.caller))
+  }
+
+  continueLater(run: () => void): void {
+    this.host.scheduler.enqueue(this, () => this.guard(run))
   }
 
   advanceSoon(): void {
@@ -268,7 +292,8 @@ export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
     const { pending } = this
     if (this.state === 'ended') return
     if (this.state === 'draining') pending.drop('waiting')
-    else if (!pending.isBlocked && pending.write(this.stream)) this.lastActiveUs = this.host.world.clock.monotonicUs()
+    else if (!pending.isBlocked && pending.write(this.stream, this.backpressure))
+      this.lastActiveUs = this.host.world.clock.monotonicUs()
     this.recount()
     this.startNextFetch()
     this.startRequests()
@@ -298,17 +323,16 @@ export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
   }
 
   private startCompleteFrames(): void {
-    let startUs: number | null = null
+    const { scheduler, world } = this.host
     while (this.frames.hasBufferedBytes && this.backpressure.find() === null) {
-      const nowUs = this.host.world.clock.monotonicUs()
-      startUs ??= nowUs
-      // Yield to other clients, because one client can pipeline a thousand slow requests.
-      if (nowUs - startUs > SLICE_US) return this.backpressure.yieldTurn()
+      if (!scheduler.hasTime) return this.backpressure.yieldTurn(this.onOwnTurn)
       const frame = this.frames.next()
       if (frame === null) return
-      this.lastActiveUs = nowUs
+      const startUs = world.clock.monotonicUs()
+      this.lastActiveUs = startUs
       this.headerChecks = 0
       this.host.accept(this, frame)
+      scheduler.charge(this, world.clock.monotonicUs() - startUs)
       // The request has started to wait. Waiting requests have a separate memory limit, so schedule an `advance` to
       // count the request against that limit.
       if (this.pending.unfinishedLast?.isWorking === false) this.advanceSoon()

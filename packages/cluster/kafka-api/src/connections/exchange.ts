@@ -79,6 +79,10 @@ export interface ClientConnection {
   readonly hasPendingRequests: boolean
   /** Runs code on behalf of this client. An error closes this connection and affects no other. */
   guard(run: () => void): void
+  /** Runs the next part of a long task as `guard` does, after the other waiting clients have been served. */
+  continueLater(run: () => void): void
+  /** Delays the response and the later requests, because a state budget has refused this request. */
+  delayRefused(exchange: Exchange): void
   /**
    * Handles an error thrown while serving a request. Malformed input is logged as a warning, and anything else as a
    * bug.
@@ -125,6 +129,8 @@ export class Exchange<Response = unknown> {
   isWorking = false
   /** If true, later requests on the connection do not start until this request finishes. */
   isHolding = false
+  /** Whether a state budget has refused the request. Its response then waits while the connection is muted. */
+  isRefused = false
   /** The encoded response; null until there is one, and for a request without a response. */
   parts: readonly Uint8Array[] | null = null
   responseBytes = 0

@@ -1,7 +1,7 @@
 import type { World } from '@millrace/base'
 import type { Exchange } from './exchange.ts'
 
-/** How long one client may keep the others waiting. */
+/** How long one request may keep other clients waiting. */
 export const SLICE_US = 10_000
 
 interface Work<T> {
@@ -18,19 +18,19 @@ interface Work<T> {
 export function forEachSliced<T>(
   exchange: Pick<Exchange, 'finished' | 'onResponse' | 'connection'>,
   { items, take, done }: Work<T>,
-  { clock, timers }: Pick<World, 'clock' | 'timers'>,
+  { clock }: Pick<World, 'clock'>,
 ): void {
   let at = 0
   const turn = (): void => {
     const endUs = clock.monotonicUs() + SLICE_US
     while (at < items.length) {
       take(items[at] as T, at)
-      if (++at < items.length && clock.monotonicUs() > endUs) return void timers.after(0, later)
+      if (++at < items.length && clock.monotonicUs() > endUs) return exchange.connection.continueLater(later)
     }
     done()
   }
   const later = (): void => {
-    if (!exchange.finished || exchange.onResponse !== null) exchange.connection.guard(turn)
+    if (!exchange.finished || exchange.onResponse !== null) turn()
   }
   turn()
 }

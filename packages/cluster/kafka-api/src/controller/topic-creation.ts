@@ -83,7 +83,7 @@ export class TopicCreation {
    * Starts creating the topics, skipping any that are already being created. It does not wait: clients see the result
    * in the metadata.
    */
-  create(names: readonly string[], exchange: Pick<Exchange, 'clientId' | 'connection' | 'api'>): void {
+  create(names: readonly string[], exchange: Exchange): void {
     const { clientId, connection } = exchange
     const created = names.filter((name) => this.begin(name, exchange))
     if (created.length === 0) return
@@ -109,7 +109,7 @@ export class TopicCreation {
   }
 
   /** Marks a topic as being created, unless it has to wait for other topics or for room in a memory budget. */
-  private begin(name: string, exchange: Pick<Exchange, 'clientId' | 'connection'>): boolean {
+  private begin(name: string, exchange: Exchange): boolean {
     const { inProgress } = this
     if (inProgress.has(name) || inProgress.size >= MAX_TOPICS) return false
     const { ledgers, image } = this.broker

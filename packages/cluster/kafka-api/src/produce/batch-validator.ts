@@ -36,7 +36,7 @@ export interface ProduceInfo {
   readonly version: number
   readonly transactionalId: string | null
   readonly nowMs: number
-  readonly sender: Pick<Exchange, 'clientId' | 'connection'>
+  readonly sender: Exchange
 }
 
 /** The first version of Produce that supports zstd. */

@@ -103,7 +103,7 @@ describe('Produce', () => {
       client.end.send(Buffer.concat([1, 2].map(() => client.frame(ProduceApi as never, 9, request(-1) as never))))
       expect(appended()).toEqual(of(0))
       expect(
-        connect().ask(ApiVersionsApi, 3, { clientSoftwareName: 'a', clientSoftwareVersion: '1' }, 0).errorCode,
+        connect().ask(ApiVersionsApi, 3, { clientSoftwareName: 'a', clientSoftwareVersion: '1' }, 5).errorCode,
       ).toBe(0)
       expect(appended()).toEqual(of(0))
       world.time.pass(200)

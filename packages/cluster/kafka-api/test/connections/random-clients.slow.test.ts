@@ -185,6 +185,20 @@ function runHealed({ world, groups, listener }: GroupHarness, clients: readonly 
   return joined
 }
 
+/** Makes some requests use up a turn, and has a state budget refuse some joins. */
+function disturbRequests({ world, listener, groups }: GroupHarness, draw: Draw): void {
+  const serving = listener as ServingListener
+  const [accept, submit] = [serving.accept.bind(serving), groups.submit.bind(groups)]
+  serving.accept = (connection, frame) => {
+    world.time.sleep(draw.pick([0, 0, 1, 5]))
+    accept(connection, frame)
+  }
+  groups.submit = (call) => {
+    if (draw.chance(50)) call.client?.refused?.()
+    return submit(call)
+  }
+}
+
 test.each(SEEDS)(
   'whole requests are carried out once and in order, and open connections are answered: seed %i',
   (seed) => {
@@ -192,6 +206,7 @@ test.each(SEEDS)(
     const draw = new Draw(new SeededRandom(`random clients ${seed}`))
     const of = groupHarness({ properties: { 'queued.max.request.bytes': draw.pick(['50000', '300000', '5000000']) } })
     of.broker.image.limit({ clientId: 'limited' }, { producer_byte_rate: 20_000, consumer_byte_rate: 20_000 })
+    disturbRequests(of, new Draw(new SeededRandom(`disturbances ${seed}`)))
     const clients = Array.from(
       { length: 12 },
       (_, at) => new Client(of, draw, `c${at}`, draw.pick(['limited', 'free'])),

@@ -6,10 +6,12 @@ export interface StateOwner {
   readonly clientId: string
   /** The client's IP address. */
   readonly address: string
+  /** Makes the client wait after a refusal. It refers to the request, so a ledger must not keep it. */
+  readonly refused?: () => void
 }
 
 /** A client that creates much state. If its client ID varies, `clientId` is a pattern that ends with `*`. */
-export interface StateCreator extends StateOwner {
+export interface StateCreator extends Omit<StateOwner, 'refused'> {
   /** The pattern of most names that it claimed, such as `checkout-*`, or `*` if none clearly prevails. */
   readonly names: string
   /** The number of its claims that were admitted. */
@@ -103,7 +105,7 @@ export class HeavyHitters<Entry extends { readonly bytes: DecayingSum }> {
 class Activity {
   readonly bytes = new DecayingSum(MEMORY_MS)
   readonly claims = new DecayingSum(RATE_MS)
-  readonly owner: { -readonly [Field in keyof StateOwner]: string }
+  readonly owner: { -readonly [Field in keyof StateOwner]: StateOwner[Field] }
   readonly sinceMs: number
   created = 0
   private names = ''
