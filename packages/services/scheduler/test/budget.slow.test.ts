@@ -61,6 +61,7 @@ test('a small schedule accepts records while others exceed the budget', async ()
 
 test("a cancellation does not overtake a new producer's record that the budget refuses", async () => {
   await createSchedule('large', 1000)
+  const { count } = report()
   using limit = limitState(undefined, { schedules: 1000 })
   for (let attempt = 0; attempt < 3; attempt++) {
     expect(await produce('large', 0, Buffer.from('x'))).toBe(ErrorCode.NOT_ENOUGH_REPLICAS)
@@ -68,7 +69,9 @@ test("a cancellation does not overtake a new producer's record that the budget r
   }
   limit[Symbol.dispose]()
   expect(await produce('large', 0, Buffer.from('x'))).toBe(ErrorCode.NONE)
+  await expect.poll(() => report().count, WAIT).toBe(count + 1)
   expect(await produce('large', 1, null)).toBe(ErrorCode.NONE)
+  await expect.poll(() => report().count, WAIT).toBe(count)
 })
 
 test('records in an open transaction count against the budget', async () => {
