@@ -89,8 +89,8 @@ function membershipGrowth(registry: GroupRegistry, group: Group | null, request:
 }
 
 function joinGrowth(group: Group | null, request: JoinGroup): number {
-  const { memberId, protocols } = request
-  const bytes = protocolBytes(protocols)
+  const memberId = request.memberId || (staticMemberId(group, request.groupInstanceId) ?? '')
+  const bytes = protocolBytes(request.protocols)
   if (memberId === '') return bareMemberBytes(request) + bytes
   if (group?.type === 'consumer') {
     const before = group.replayed.members.get(memberId)?.metadata.classic?.protocols
@@ -102,11 +102,19 @@ function joinGrowth(group: Group | null, request: JoinGroup): number {
 }
 
 function heartbeatGrowth(group: Group | null, request: ConsumerHeartbeat | ShareHeartbeat): number {
-  const { memberId, memberEpoch, topicNames } = request
+  const { memberEpoch, topicNames } = request
+  const memberId = ('instanceId' in request ? staticMemberId(group, request.instanceId) : null) ?? request.memberId
   const member = group === null || group.type === 'classic' ? undefined : group.replayed.members.get(memberId)
   if (member === undefined) return memberEpoch === 0 ? bareMemberBytes(request) + namesBytes(topicNames ?? []) : 0
   if (topicNames === null || memberEpoch < 0) return 0
   return namesBytes(topicNames) - namesBytes(('metadata' in member ? member.metadata : member).topicNames)
+}
+
+/** Returns the member that a static member replaces when it joins. */
+function staticMemberId(group: Group | null, instanceId: string | null): string | null {
+  if (instanceId === null || group === null || group.type === 'share') return null
+  if (group.type === 'classic') return group.members.staticMemberId(instanceId)
+  return group.replayed.staticMembers.get(instanceId) ?? null
 }
 
 function namesBytes(names: readonly string[]): number {
