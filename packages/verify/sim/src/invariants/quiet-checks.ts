@@ -45,13 +45,20 @@ export function checkQuiet(model: PartitionModel, limited: boolean): void {
 
 /** Checks that a replica has the same producer state as its leader, ignoring batches below either log start. */
 function checkProducers(watch: ReplicaWatch, leader: ReplicaWatch): void {
-  // Each broker evicts by itself. The `floods` scenario checks that this doubles no retry.
-  if (
-    [watch, leader].some(({ replica: { log } }) => log.observer instanceof ReplicaProducers && log.observer.hasEvicted)
-  )
-    return
   const start = Math.max(watch.mirror.logStart, leader.mirror.logStart)
-  const [known, leaders] = [watch, leader].map(({ replica }) => producersFrom(replica.log.observer?.snapshot(), start))
+  const states = [watch, leader].map(({ replica: { log } }) => ({
+    batches: batchesFrom(log.observer?.snapshot(), start),
+    hasEvicted: log.observer instanceof ReplicaProducers && log.observer.hasEvicted,
+  }))
+  // Each broker evicts by itself, and knows only the later batches of a producer that has returned since.
+  const evicters = states.filter(({ hasEvicted }) => hasEvicted)
+  const isRetained = ({ producerId, lastOffset }: KnownBatch): boolean =>
+    evicters.every(({ batches }) =>
+      batches.some((own) => own.producerId === producerId && own.lastOffset <= lastOffset),
+    )
+  const [known, leaders] = states.map(({ batches }) =>
+    batches.flatMap((batch) => (isRetained(batch) ? batch.text : [])).join(', '),
+  )
   assertInvariant(
     known === leaders,
     'ProducersFollowLog',
@@ -89,20 +96,23 @@ function checkEpochCache({ replica, mirror, name }: ReplicaWatch): void {
   }
 }
 
-/** Describes the producer state of a replica: the batches at or above `start`, in the order of the log. */
-function producersFrom(snapshot: Uint8Array | undefined, start: number): string {
-  if (snapshot === undefined) return ''
+interface KnownBatch {
+  readonly producerId: bigint
+  readonly lastOffset: number
+  readonly text: string
+}
+
+/** Returns the batches in a replica's producer state that are at or above `start`, in the order of the log. */
+function batchesFrom(snapshot: Uint8Array | undefined, start: number): readonly KnownBatch[] {
+  if (snapshot === undefined) return []
   const view = new DataView(snapshot.buffer, snapshot.byteOffset, snapshot.byteLength)
-  const entries: { readonly lastOffset: number; readonly text: string }[] = []
+  const entries: KnownBatch[] = []
   const end = HEADER_BYTES + view.getInt32(COUNT_AT) * ENTRY_BYTES
   for (let at = HEADER_BYTES; at < end; at += ENTRY_BYTES) {
     const lastOffset = Number(view.getBigInt64(at + 14))
     if (lastOffset - view.getInt32(at + 22) < start) continue
     const text = `producer ${view.getBigInt64(at)} epoch ${view.getInt16(at + 8)} sequence ${view.getInt32(at + 10)} at offset ${lastOffset}`
-    entries.push({ lastOffset, text })
+    entries.push({ producerId: view.getBigInt64(at), lastOffset, text })
   }
-  return entries
-    .sort((a, b) => a.lastOffset - b.lastOffset)
-    .map(({ text }) => text)
-    .join(', ')
+  return entries.sort((a, b) => a.lastOffset - b.lastOffset)
 }

@@ -18,6 +18,8 @@ const ROUNDS = 4
 const FLOOD_INTERVAL_US = 25_000
 const MAX_IN_FLIGHT = 100
 const REQUEST_TIMEOUT_MS = 60_000
+/** Existing groups may grow beyond their budget, and the pauses for aborts only begin there. */
+const MAX_SHARES: Partial<Record<StateKind, number>> = { groups: 1.3125, abortedTransactions: 1.3125 }
 
 /**
  * Gives the nodes small budgets, and lets a careless client create state of random kinds while nodes fail. In each
@@ -100,11 +102,7 @@ export class FloodsRun implements ScenarioRun {
 
   private checkBounded({ id }: SimNode, { kind, usedBytes, budgetBytes, rejected }: StateReport): void {
     if (rejected > 0) this.paths[`full budget: ${kind}`] = 1
-    // Aborts are slowed down, but have no hard limit.
-    if (kind === 'abortedTransactions') return
-    // A new coordinator has a reserve of a quarter of the budget on top of the groups that it has loaded.
-    const overdraft = kind === 'groups' ? ROUNDS / 4 : 0
-    const limitBytes = budgetBytes * (kind === 'producers' && this.phase === 'shrunk' ? 2 : 1 + overdraft)
+    const limitBytes = budgetBytes * (kind === 'producers' && this.phase === 'shrunk' ? 2 : (MAX_SHARES[kind] ?? 1))
     const detail = (): string => `${hostOf(id)} holds ${usedBytes} bytes of ${kind}, with a budget of ${budgetBytes}`
     assertInvariant(usedBytes <= limitBytes, 'state-is-bounded', detail)
   }
