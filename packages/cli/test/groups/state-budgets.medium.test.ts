@@ -101,17 +101,18 @@ it('a node starts with more groups than it can load, and serves the others once 
 
 it('a flood of automatically created topics stops, while another topic is still created', async () => {
   using _ = limitState(undefined, { topics: 1_000_000 })
+  await using careless = createClient({ ...cluster.connection, clientId: 'careless' })
   const { admin } = cluster.client
-  const request = (names: readonly string[]): Promise<unknown> => {
+  const request = (names: readonly string[], sender = careless.admin): Promise<unknown> => {
     const topics = names.map((name) => ({ name, topicId: ZERO_UUID }))
     const operations = { includeClusterAuthorizedOperations: false, includeTopicAuthorizedOperations: false }
-    return admin['calls'].run({}, (call) =>
+    return sender['calls'].run({}, (call) =>
       call.sendToAny(MetadataApi, { topics, allowAutoTopicCreation: true, ...operations }),
     )
   }
   const flood = Array.from({ length: 500 }, (_name, at) => `reply-${at}`)
   await expect.poll(() => request(flood).then(() => report('topics')?.rejected), WAIT).toBeGreaterThan(1000)
-  await expect.poll(() => request(['orders']).then(() => admin.describeTopic('orders')), WAIT).toBeDefined()
+  await expect.poll(() => request(['orders'], admin).then(() => admin.describeTopic('orders')), WAIT).toBeDefined()
   expect(report('topics')?.usedBytes).toBeLessThan(600_000)
 })
 

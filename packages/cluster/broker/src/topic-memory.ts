@@ -17,6 +17,7 @@ export function topicBytes(counts: Readonly<Record<'topics' | 'partitions' | 're
 export function topicMemory(image: FollowedImage, slots: ReplicaSlots): StateHolder {
   return {
     usedBytes: () => topicBytes({ topics: image.topics.size, partitions: image.partitionCount, replicas: slots.size }),
+    heldBytes: (name) => (image.topicByName(name) === null ? 0 : Infinity),
     count: () => image.topics.size,
   }
 }

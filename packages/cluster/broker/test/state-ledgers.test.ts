@@ -35,6 +35,15 @@ test.each([0, 1e6])('what is admitted over many restarts loads again when other 
   expect(used).toBeLessThan(ledgers.loadableBytes('groups'))
 })
 
+test('a loaded group gains a member above the budget, whatever the other kinds use', () => {
+  const clock = { monotonicUs: () => 0, wallMs: () => 0 }
+  const ledgers = new StateLedgers({ log: new MemoryLogger(), clock, stateBudgets: { groups: 1e6, total: 2e6 } })
+  ledgers.track('topics', { usedBytes: () => 2e6, count: () => 0 })
+  ledgers.track('groups', { usedBytes: () => 1.1e6, inheritedBytes: () => 1.1e6, count: () => 0 })
+  const owner = { principal: 'User:a', clientId: 'mailer', address: '::1' }
+  expect(ledgers.admit('groups', { owner, name: 'mail', bytes: 1600, isGrowth: true })).toBe(true)
+})
+
 test('floods of all kinds stay within the total budget, and leave room for another client', () => {
   using _ = limitState(1e7)
   const ledgers = new StateLedgers({ log: new MemoryLogger(), clock: { monotonicUs: () => 0, wallMs: () => 0 } })

@@ -1,4 +1,4 @@
-import { getOrInsert, type Random } from '@millrace/base'
+import { getOrInsert, type Random, sum } from '@millrace/base'
 import { describeClassicMembers } from './classic/description.ts'
 import { ClassicGroup } from './classic/group.ts'
 import { ConsumerGroup } from './consumer/group.ts'
@@ -48,6 +48,13 @@ export class GroupRegistry {
 
   get stateBytes(): number {
     return this.bytes + this.pending.bytes
+  }
+
+  heldBytes(groupId: string): number {
+    const parts = [this.footprints.get(groupId), this.offsets.get(groupId)]
+    // Pending offsets are not measured by group, so their total is the bound.
+    const bytes = groupBytes(this.get(groupId)) + (this.pending.hasGroup(groupId) ? this.pending.bytes : 0)
+    return bytes + sum(parts.map((part) => (part === undefined ? 0 : part.bytes + part.vacatedBytes)))
   }
 
   vacatedBytes(groupId: string): number {

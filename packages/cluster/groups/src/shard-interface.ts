@@ -69,6 +69,8 @@ export interface GroupShard extends CoordinatorMachine<GroupRequest> {
   readonly size: number
   /** Estimates the memory that a request would add, or returns null if it adds none. */
   claim(request: GroupRequest): Omit<StateClaim, 'owner'> | null
+  /** Returns the memory of a group, including what it may take again without a claim. */
+  heldBytes(groupId: string): number
   loaded(nowMs: number, wallMs?: number): GroupDecision
   handle(request: GroupRequest, nowMs: number, wallMs?: number): GroupDecision
   /** Times out sessions and rebalances, removes expired offsets, and reacts to changed topics. */

@@ -119,6 +119,10 @@ class Shard implements GroupShard {
     return out
   }
 
+  heldBytes(groupId: string): number {
+    return this.registry.heldBytes(groupId)
+  }
+
   claim(request: GroupRequest): Omit<StateClaim, 'owner'> | null {
     return claimOf(this.registry, request)
   }

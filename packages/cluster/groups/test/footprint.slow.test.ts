@@ -76,6 +76,18 @@ test.each(Object.entries(FLOODS))('%s are claimed, and their estimate is close t
   expect(claimed).toBeGreaterThan(shard.stateBytes / 2)
 })
 
+test.each<[string, (instanceId: string, memberId: string) => GroupRequest]>([
+  ['classic', (groupInstanceId) => ({ ...join('g'), groupInstanceId })],
+  ['consumer', (instanceId, memberId) => ({ ...beat('g', memberId), instanceId })],
+])('a static member of a %s group claims nothing when it replaces itself', (_, request) => {
+  const shard = newShard()
+  shard.loaded(NOW_MS)
+  shard.handle(request('pod-0', 'a'), NOW_MS)
+  expect(shard.claim(request('pod-0', 'b'))).toBeNull()
+  expect(shard.claim(request('pod-1', 'b'))).toMatchObject({ isGrowth: true })
+  expect([shard.heldBytes('g'), shard.heldBytes('other')]).toEqual([shard.stateBytes, 0])
+})
+
 test('a running application claims nothing, even when it restarts, and a deleted group leaves nothing', () => {
   const shard = newShard()
   shard.loaded(NOW_MS)

@@ -84,10 +84,11 @@ export class ProducerStates {
   private recentFrom = 0
   /** When producers were last read from disk. Their timestamps may be wrong, so early expiry counts from this time. */
   private loadedMs = -Infinity
-  private evicted: EvictedProducers | null = null
+  private evicted: EvictedProducers | null
 
-  /** Starts without producers; the log begins at `startOffset`. */
-  constructor(startOffset = 0) {
+  /** Starts without producers; the log begins at `startOffset`. What a `replaced` state has evicted stays refused. */
+  constructor(startOffset = 0, replaced: ProducerStates | null = null) {
+    this.evicted = replaced?.evicted ?? null
     this.undoLog = new UndoLog(startOffset)
     this.changesFrom = startOffset
   }
@@ -167,9 +168,14 @@ export class ProducerStates {
     return result
   }
 
-  /** Returns the refusal for a client's batch that may be the retry of an evicted producer, or else null. */
-  checkEvicted({ producerId, maxTimestamp }: AppendedBatch): ProducerCheckResult | null {
-    return this.evicted === null || this.hasProducer(producerId) ? null : this.evicted.check(producerId, maxTimestamp)
+  /**
+   * Returns the refusal for a client's batch that may be the retry of an evicted producer, or else null. `timestamp` is
+   * the one that the batch would have in the log, or -1 if that is unknown.
+   */
+  checkEvicted({ producerId, transactional }: ProducerBatch, timestamp: number): ProducerCheckResult | null {
+    // A transactional batch is retried only while its transaction is open, and such a producer is never evicted.
+    if (this.evicted === null || transactional || this.hasProducer(producerId)) return null
+    return this.evicted.check(producerId, timestamp)
   }
 
   /** Whether the producer has any state, even if only from a marker or a staged batch. */

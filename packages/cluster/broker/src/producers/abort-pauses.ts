@@ -23,7 +23,7 @@ export class AbortPauses {
   aborted(producerId: number): void {
     const { resumesUs } = this
     const excess = this.usedShare() - 1
-    // A refusal makes the producer abort again, which must not extend its pause.
+    // A refusal makes the producer abort what it has written so far, which must not extend its pause.
     if (excess <= 0 || this.isPaused(producerId)) return
     if (resumesUs.size >= MAX_PRODUCERS) resumesUs.clear()
     const intervalUs = Math.min(INTERVAL_US.max, INTERVAL_US.first * 2 ** Math.floor(excess / DOUBLING_SHARE))

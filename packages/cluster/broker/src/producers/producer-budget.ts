@@ -9,8 +9,6 @@ import { ABORTED_BYTES, PRODUCER_BYTES, ProducerMemory } from './producer-memory
 
 /** Idle producers expire early above this share of the soft limit, which is before anybody is delayed. */
 const EARLY_EXPIRY_SHARE = 0.75
-/** Below this share of the budget, a producer that was admitted to one partition may write to any number of others. */
-const SPREAD_SHARE = 0.7
 const MAX_RECENT = 10_000
 
 const REFUSAL =
@@ -22,6 +20,8 @@ const ENDED =
 
 /** The producer state of the partition that a batch is sent to. */
 export interface PartitionProducers {
+  /** The number of the replica in `ProducerMemory`. */
+  readonly id: number
   isKnown(producerId: number): boolean
   /** Records a delayed batch, so that the producer's later batches cannot overtake it. */
   delayed(batch: Uint8Array): void
@@ -60,13 +60,13 @@ export class ProducerBudget {
   constructor(world: Pick<World, 'clock' | 'timers' | 'log'>, ledgers: StateLedgers) {
     const log = new RateLimitedLog(world.log, world.clock)
     const memory = new ProducerMemory({
-      budgetBytes: () => this.shareBytes(1),
-      softBytes: () => this.shareBytes(STATE_SOFT_SHARE),
+      budgetBytes: () => ledgers.budgetBytes('producers'),
+      softBytes: () => STATE_SOFT_SHARE * ledgers.budgetBytes('producers'),
       markerWritten: (marker) => this.delayed.markerWritten(marker),
       evicted: (count) =>
         log.warn(
           'evicted',
-          { count, budgetBytes: this.shareBytes(1) },
+          { count, budgetBytes: ledgers.budgetBytes('producers') },
           'the logs have more producers than fit in memory, so the least active are evicted and their retries are refused: make clients reuse their producers, or add memory',
         ),
     })
@@ -77,11 +77,16 @@ export class ProducerBudget {
     this.pauses = new AbortPauses(world.clock, () => abortedBytes() / ledgers.budgetBytes('abortedTransactions'))
     ledgers.track('producers', {
       usedBytes: () => memory.producers * PRODUCER_BYTES,
-      chargedBytes: () => memory.chargedBytes,
+      countedBytes: () => memory.countedBytes,
+      heldBytes: (name) => {
+        const [producer = -1, replica = -1] = name.split('/').map(Number)
+        return memory.replica(replica)?.isKnown(producer) === true ? PRODUCER_BYTES : 0
+      },
       count: () => memory.producers,
     })
     ledgers.track('abortedTransactions', {
       usedBytes: abortedBytes,
+      heldBytes: (replica) => (memory.replica(Number(replica))?.abortedCount ?? 0) * ABORTED_BYTES,
       count: () => memory.aborted,
     })
   }
@@ -98,15 +103,15 @@ export class ProducerBudget {
   /** Appends the batch now, or a copy of it later, or fails it with a retriable error. */
   admit(batch: Uint8Array, claiming: ClaimingBatch): void {
     const id = producerId(batch, 0)
-    if (this.hasRefused && this.memory.chargedBytes + PRODUCER_BYTES <= this.ledgers.softLimitBytes('producers')) {
+    if (this.hasRefused && (this.memory.producers + 1) * PRODUCER_BYTES <= this.ledgers.softLimitBytes('producers')) {
       // There is room again, and the batches that are waiting come first.
       this.hasRefused = false
       this.delayed.poll()
     }
-    const abort = { owner: claiming.owner, name: String(id), bytes: ABORTED_BYTES }
-    const hasAborted = this.memory.takeAbort(id)
-    if (hasAborted) this.pauses.aborted(id)
-    const isSlowed = hasAborted && !this.ledgers.admit('abortedTransactions', abort)
+    const abortedIn = this.memory.takeAbort(id)
+    const abort = { owner: claiming.owner, name: String(abortedIn), bytes: ABORTED_BYTES }
+    if (abortedIn !== undefined) this.pauses.aborted(id)
+    const isSlowed = abortedIn !== undefined && !this.ledgers.admit('abortedTransactions', abort)
     if (!isSlowed && !this.delayed.has(id) && this.claim(id, claiming, { isRetry: false })) claiming.append(batch)
     // The batch is copied, because the buffer of its request may be much larger, and is recycled.
     else this.delay(new Uint8Array(batch), claiming)
@@ -156,21 +161,11 @@ export class ProducerBudget {
   private claim(id: number, { producers, owner }: ClaimingBatch, { isRetry }: { readonly isRetry: boolean }): boolean {
     if (this.pauses.isPaused(id)) return false
     if (producers.isKnown(id)) return true
-    const isPart = this.recent.has(id) && this.memory.chargedBytes < this.shareBytes(SPREAD_SHARE)
-    const isAdmitted = this.ledgers.admit('producers', {
-      owner,
-      name: String(id),
-      bytes: PRODUCER_BYTES,
-      isRetry,
-      isPart,
-    })
+    const claim = { owner, name: `${id}/${producers.id}`, bytes: PRODUCER_BYTES, isRetry, isPart: this.recent.has(id) }
+    const isAdmitted = this.ledgers.admit('producers', claim)
     if (this.recent.size >= MAX_RECENT) this.recent.clear()
     if (isAdmitted) this.recent.add(id)
     else this.hasRefused = true
     return isAdmitted
-  }
-
-  private shareBytes(share: number): number {
-    return share * this.ledgers.budgetBytes('producers')
   }
 }

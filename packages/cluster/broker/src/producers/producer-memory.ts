@@ -10,10 +10,17 @@ const MAX_ABORTERS = 10_000
 
 /** The producer state of one replica. */
 export interface EvictableProducers {
+  /** The number that `register` has returned. */
+  readonly id: number
   readonly size: number
+  readonly abortedCount: number
+  isKnown(producerId: number): boolean
   /** Evicts some producers, reports the new size to `resized`, and returns their number. */
   evict(): number
 }
+
+/** Where new producers come from: through admission, from a leader or a coordinator, or from this broker's disk. */
+export type ProducerSource = 'client' | 'log' | 'disk'
 
 export interface ProducerMemoryDeps {
   budgetBytes(): number
@@ -35,11 +42,15 @@ export class ProducerMemory {
   #aborted = 0
   /** The number of producers that replication and loading have added above the soft limit. */
   private excess = 0
+  /** The part of `excess` that was read from disk. */
+  private loaded = 0
+  private nextId = 0
   private readonly deps: ProducerMemoryDeps
-  private readonly replicas = new Set<EvictableProducers>()
+  private readonly replicas = new Map<number, EvictableProducers>()
   /** The replicas to evict from next. */
   private largest: EvictableProducers[] = []
-  private readonly aborters = new Set<number>()
+  /** The replica of the last abort of each producer that has not been charged for it. */
+  private readonly aborters = new Map<number, number>()
 
   constructor(deps: ProducerMemoryDeps) {
     this.deps = deps
@@ -54,28 +65,38 @@ export class ProducerMemory {
   }
 
   /**
-   * The bytes that count for admission. State that this broker could not refuse does not use up the reserve. Otherwise
-   * no application could start a producer on a broker that has loaded or copied a flood.
+   * The bytes that count for admission. State that this broker could not refuse does not use up the reserve. What it
+   * has read from disk makes the shares smaller, though, because a restart renews them.
    */
-  get chargedBytes(): number {
-    return (this.#producers - this.excess) * PRODUCER_BYTES
+  get countedBytes(): { readonly share: number; readonly cap: number } {
+    const cap = (this.#producers - this.excess) * PRODUCER_BYTES
+    return { share: cap + this.loaded * PRODUCER_BYTES, cap }
   }
 
-  /** Records a change in the number of a replica's producers. */
-  resized(replica: EvictableProducers, change: number, source: 'client' | 'log'): void {
-    const roomBytes = this.deps.softBytes() - this.chargedBytes
+  /** Starts counting a replica, and returns a number that identifies it on this broker. */
+  register(replica: EvictableProducers): number {
+    this.replicas.set(this.nextId, replica)
+    return this.nextId++
+  }
+
+  replica(id: number): EvictableProducers | undefined {
+    return this.replicas.get(id)
+  }
+
+  /** Records a change in the number of producers. */
+  resized(change: number, source: ProducerSource): void {
+    const room = Math.max(0, Math.ceil((this.deps.softBytes() - this.countedBytes.cap) / PRODUCER_BYTES))
+    const excess = source === 'client' ? 0 : Math.max(0, change - room)
     this.#producers += change
-    if (replica.size === 0) this.replicas.delete(replica)
-    else this.replicas.add(replica)
-    if (change < 0) this.excess = Math.max(0, this.excess + change)
-    else if (source === 'log') this.excess += Math.max(0, change - Math.max(0, Math.ceil(roomBytes / PRODUCER_BYTES)))
+    this.excess = Math.max(0, this.excess + (change < 0 ? change : excess))
+    this.loaded = Math.min(this.excess, this.loaded + (source === 'disk' ? excess : 0))
     if (change > 0) this.enforceCeiling(change)
   }
 
   /** Stops counting a replica whose log is closed. */
   closed(replica: EvictableProducers, producers: number): void {
-    this.resized(replica, -producers, 'log')
-    this.replicas.delete(replica)
+    this.resized(-producers, 'log')
+    this.replicas.delete(replica.id)
     this.largest = []
   }
 
@@ -88,18 +109,20 @@ export class ProducerMemory {
   }
 
   /** Records an abort on a leader. A marker names no client, so the sender of the producer's next batch is charged. */
-  abortedBy(producerId: number): void {
+  abortedBy(producerId: number, replicaId: number): void {
     if (this.aborters.size >= MAX_ABORTERS) this.aborters.clear()
-    this.aborters.add(producerId)
+    this.aborters.set(producerId, replicaId)
   }
 
   hasAborted(producerId: number): boolean {
     return this.aborters.has(producerId)
   }
 
-  /** Returns whether the producer has aborted a transaction since the last call. */
-  takeAbort(producerId: number): boolean {
-    return this.aborters.delete(producerId)
+  /** Returns the replica in which the producer has aborted a transaction since the last call, if there is one. */
+  takeAbort(producerId: number): number | undefined {
+    const replicaId = this.aborters.get(producerId)
+    this.aborters.delete(producerId)
+    return replicaId
   }
 
   /** The attempts are limited to the number of added producers, because open transactions can make them all fail. */
@@ -113,7 +136,7 @@ export class ProducerMemory {
   }
 
   private findLargest(): EvictableProducers[] {
-    const replicas = [...this.replicas]
+    const replicas = [...this.replicas.values()]
     const maxSize = replicas.reduce((max, { size }) => Math.max(max, size), 0)
     return replicas.filter(({ size }) => size >= maxSize / 2)
   }

@@ -94,7 +94,7 @@ export class LeaderAppends implements ProducedBatches {
       if (message === null) return deps.responses.fail(callback, error)
       return deps.responses.reject({ callback, error, message, logStart: replica.logStart })
     }
-    const verdict = replica.producers.check(batch, origin)
+    const verdict = replica.producers.check(batch, origin, replica.settings)
     if (verdict.outcome !== 'accepted') return this.respondWithoutWrite(verdict, batch, acks, callback)
     queue.stage(batch, acks, acks === requestedAcks ? callback : withUnknownOutcome(callback))
     if (queue.stagedCount === 1) deps.pending.addWriter(this)

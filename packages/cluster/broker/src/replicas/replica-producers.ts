@@ -8,6 +8,7 @@ import {
   crc32c,
   InvalidBatch,
   isControl,
+  isLogAppendTime,
   isTransactional,
   lastOffsetDelta,
   maxTimestamp,
@@ -32,7 +33,7 @@ import {
   type ProducerView,
   type SnapshotSource,
 } from '@millrace/transactions'
-import type { ProducerMemory } from '../producers/producer-memory.ts'
+import type { ProducerMemory, ProducerSource } from '../producers/producer-memory.ts'
 
 /**
  * Tracks a partition's idempotent producers and their sequence numbers. The log keeps this state current, including
@@ -40,6 +41,7 @@ import type { ProducerMemory } from '../producers/producer-memory.ts'
  */
 export class ReplicaProducers implements BatchObserver, LargeState {
   readonly large: LargeState = this
+  readonly id: number
   private states = new ProducerStates()
   private first = new UnknownProducers()
   private readonly unreplicated = new UnreplicatedTransactions()
@@ -48,6 +50,8 @@ export class ReplicaProducers implements BatchObserver, LargeState {
    * high watermark reaches this offset, we must therefore assume that their markers may be uncommitted.
    */
   private loadedAt = -1
+  /** Whether the log may have the broker's timestamps instead of those that the clients have sent. */
+  private hasAppendTimes = false
   private expiry: Steps<number> | null = null
   private memory: ProducerMemory | null
   /** The numbers that were last reported to `memory`. */
@@ -69,13 +73,16 @@ export class ReplicaProducers implements BatchObserver, LargeState {
 
   constructor(memory: ProducerMemory | null = null) {
     this.memory = memory
+    this.id = memory?.register(this) ?? -1
   }
 
   // Used by the leader.
 
-  check(batch: Uint8Array, origin: BatchOrigin): ProducerCheckResult {
+  check(batch: Uint8Array, origin: BatchOrigin, topic?: { readonly logAppendTime: boolean }): ProducerCheckResult {
+    this.hasAppendTimes ||= topic?.logAppendTime === true
     const header = this.read(batch, 0)
-    const refusal = origin === 'coordinator' ? null : this.states.checkEvicted(header)
+    const timestamp = this.hasAppendTimes ? -1 : header.maxTimestamp
+    const refusal = origin === 'coordinator' ? null : this.states.checkEvicted(header, timestamp)
     const verdict = refusal ?? this.states.check(header, origin, this.first)
     this.arrived(header)
     return verdict
@@ -213,19 +220,19 @@ export class ReplicaProducers implements BatchObserver, LargeState {
   }
 
   /** Reports the size of the state to the broker's count, which may evict producers from any replica. */
-  private recount(source: 'client' | 'log' = 'log'): void {
+  private recount(source: ProducerSource = 'log'): void {
     const { size, abortedCount } = this.states
     const change = size - this.countedProducers
     this.memory?.abortedResized(abortedCount - this.countedAborted)
     this.countedProducers = size
     this.countedAborted = abortedCount
-    if (change !== 0) this.memory?.resized(this, change, source)
+    if (change !== 0) this.memory?.resized(change, source)
   }
 
   private *recounting<T>(steps: Steps<T>): Steps<T> {
     for (;;) {
       const step = steps.next()
-      this.recount()
+      this.recount('disk')
       if (step.done === true) return step.value
       yield
     }
@@ -241,6 +248,10 @@ export class ReplicaProducers implements BatchObserver, LargeState {
 
   get hasEvicted(): boolean {
     return this.states.hasEvicted
+  }
+
+  get abortedCount(): number {
+    return this.states.abortedCount
   }
 
   get size(): number {
@@ -273,7 +284,7 @@ export class ReplicaProducers implements BatchObserver, LargeState {
   }
 
   private reset(endOffset: number): void {
-    this.states = new ProducerStates(endOffset)
+    this.states = new ProducerStates(endOffset, this.states)
     this.first = new UnknownProducers()
     this.unreplicated.clear()
     this.loadedAt = -1
@@ -291,7 +302,8 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     if (producerId(bytes, at) === -1) return
     this.endsTransaction(bytes, at)
     this.states.replay(this.read(bytes, at))
-    this.recount()
+    this.hasAppendTimes ||= isLogAppendTime(bytes, at)
+    this.recount('disk')
   }
 
   appended(bytes: Uint8Array, at: number): void {
@@ -302,7 +314,9 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     this.states.appended(header)
     this.first.written(header.producerId)
     if (header.control) this.memory?.markerWritten(this, header)
-    if (isLeader && header.aborts) this.memory?.abortedBy(header.producerId)
+    this.hasAppendTimes ||= isLogAppendTime(bytes, at)
+    // The abort of a transaction without records in this partition leaves no state.
+    if (isLeader && this.abortedCount > this.countedAborted) this.memory?.abortedBy(header.producerId, this.id)
     // Markers and the records of coordinators have no sequence numbers, and do not pass admission.
     this.recount(isLeader && header.baseSequence >= 0 ? 'client' : 'log')
   }

@@ -12,6 +12,8 @@ const MINUTE_MS = 60_000
 
 interface Sent {
   readonly clientId?: string
+  readonly broker?: number
+  readonly topic?: string
   readonly partition?: number
   readonly baseSequence?: number
   readonly timestamp?: number
@@ -40,7 +42,7 @@ afterEach(() => limit[Symbol.dispose]())
 
 async function start(assignments = [[1]]): Promise<void> {
   const settings = { ...SETTINGS, heartbeatMs: 2000, sessionTimeoutMs: 9000, replicaLagTimeMaxMs: 30_000 }
-  cluster = new VirtualCluster('producer budget', assignments[0]!.length, new Map(), settings)
+  cluster = new VirtualCluster('producer budget', Math.max(...assignments.flat()), new Map(), settings)
   await cluster.topic('t', assignments)
 }
 
@@ -51,11 +53,11 @@ async function restart(how: 'stop' | 'kill'): Promise<void> {
 }
 
 function submit(producerId: number, sent: Sent = {}): Result {
-  const { clientId = 'shop', partition = 0, timestamp = 1000, bytes = 1, ...numbers } = sent
+  const { clientId = 'shop', broker = 1, topic = 't', partition = 0, timestamp = 1000, bytes = 1, ...numbers } = sent
   const records = [{ timestamp, key: null, value: new Uint8Array(bytes) }]
   const batch = encodeBatch(records, { producerId, producerEpoch: 0, baseSequence: 0, ...numbers })
-  const { producers, produced } = cluster.named(1, 't', partition)
-  const { producerBudget } = cluster.broker(1).context
+  const { producers, produced } = cluster.named(broker, topic, partition)
+  const { producerBudget } = cluster.broker(broker).context
   const result: Result = {}
   const callback: AppendCallback = (error, offset, ...rest) =>
     void Object.assign(result, { error, offset, message: rest[2] })
@@ -87,7 +89,7 @@ it('a flood is refused and named, while other clients start producers and keep t
   await start(Array.from({ length: 20 }, () => [1, 2]))
   await send(1)
   await flood(300)
-  expect(report()).toMatchObject({ count: 85, top: [{ clientId: 'checkout' }, { clientId: 'shop' }] })
+  expect(report()).toMatchObject({ count: 96, top: [{ clientId: 'checkout' }, { clientId: 'shop' }] })
   expect(report(2).count).toBe(report().count)
   const refused = submit(2000, careless)
   for (let partition = 0; partition < 20; partition++) expect((await send(2, { partition })).error).toBe(NONE)
@@ -165,6 +167,44 @@ it.each(['stop', 'kill'] as const)(
   },
 )
 
+it('after an eviction, a retry is not doubled with LogAppendTime, and a new transaction begins', async () => {
+  await start()
+  cluster.controller.createTopic('stamped', [[1]], { 'message.timestamp.type': 'LogAppendTime' })
+  await cluster.pass(1000)
+  const early = { topic: 'stamped', timestamp: cluster.broker(1).context.world.clock.wallMs() + MINUTE_MS }
+  for (let id = 1; id <= 50; id++) await send(id, early)
+  using _ = roomFor(20)
+  await restart('stop')
+  expect((await send(1, early)).error).toBe(REQUEST_TIMED_OUT)
+  expect(await send(2, { topic: 'stamped', transactional: true })).toMatchObject({ error: NONE, offset: 50 })
+})
+
+it('the producers of a moved partition take nothing from the share of an application', async () => {
+  await start([[1], [2]])
+  {
+    using _ = roomFor(1e6)
+    for (let id = 1000; id < 1300; id++) await send(id, { broker: 2, partition: 1 })
+  }
+  const partitions = [{ topic: 't', partition: 1, replicas: [2, 1] }]
+  cluster.controller.decide({ kind: 'alterReassignments', partitions, mayChangeFactor: true })
+  await cluster.pass(10_000)
+  expect(report().count).toBe(300)
+  for (let id = 1; id <= 16; id++) expect((await send(id)).error).toBe(NONE)
+  expect((await send(17)).error).toBe(NOT_ENOUGH_REPLICAS)
+})
+
+it('a client gets its share back when its own producers are gone', async () => {
+  await start()
+  await cluster.topic('other', [[1]])
+  await flood(85)
+  for (let id = 1; id <= 16; id++) await send(id, { topic: 'other' })
+  await cluster.pass(MINUTE_MS / 4)
+  expect((await send(17)).error).toBe(NOT_ENOUGH_REPLICAS)
+  cluster.controller.deleteTopic('other')
+  await cluster.pass(3000)
+  expect((await send(17)).error).toBe(NONE)
+})
+
 it('a client that aborts too much is slowed down, but not refused within the budget', async () => {
   using _ = limitState(undefined, { abortedTransactions: 1280 })
   await start()
@@ -221,6 +261,8 @@ it('beyond the budget for aborts, a producer that keeps aborting is paused, and 
     message: expect.stringContaining('abort'),
   })
   expect([await abort(2, 0), await abort(2, 1)]).toMatchObject([{ error: NONE }, { error: NONE }])
-  await cluster.pass(15 * MINUTE_MS)
-  expect((await abort(1, sequence)).error).toBe(NONE)
+  // The abort that follows a refusal adds no state, and must not start the next pause.
+  let minutes = 0
+  for (; minutes < 20 && (await abort(1, sequence)).error !== NONE; minutes++) await cluster.pass(MINUTE_MS)
+  expect(minutes).toBeLessThanOrEqual(11)
 })

@@ -1,41 +1,39 @@
+import { detachedText } from './detached.ts'
 import type { StateKind } from './state-budgets.ts'
-import {
-  DecayingSum,
-  HeavyHitters,
-  MAX_NAME_LENGTH,
-  MEMORY_MS,
-  namePattern,
-  RATE_MS,
-  SeenNames,
-  type StateCreator,
-  StateCreators,
-  type StateOwner,
-} from './state-creators.ts'
+import { DecayingSum, RATE_MS, type StateCreator, type StateOwner } from './state-creators.ts'
+import { type AccountPath, StateShares } from './state-shares.ts'
 
 /** The soft limit as a share of the budget. It is below a half, because a failover can double a broker's state. */
 export const STATE_SOFT_SHARE = 0.4
-/** An account of weight 1 may take this share of the free reserve, and at least this many claims. */
-const ALLOWANCE_SHARE = 1 / 64
-const ALLOWANCE_CLAIMS = 4
-/** A single claim may take this share of the free reserve. */
-const CLAIM_SHARE = 1 / 4
-
-/** This share of the budget remains as a reserve on top of inherited state, and for the growth of existing items. */
-const OVERDRAFT_SHARE = 1 / 4
-/** Existing items may grow by this share of the budget beyond the limit for new ones, so that members can join. */
+/**
+ * How much a client may add in each tier of the reserve, for new items and for the growth of existing ones. All figures
+ * are shares of the budget. They shrink because owners are not stored, so a flood gets a new share after each restart.
+ */
+const TIERS = [
+  { upTo: 0.6, share: 0.08, growthShare: 0.1 },
+  { upTo: 0.8, share: 0.02, growthShare: 0.04 },
+  { upTo: 1, share: 0.005, growthShare: 0.02 },
+  { upTo: Infinity, share: 0.002, growthShare: 0.01 },
+] as const
+/** Loaded state raises the cap by up to this share of the budget. Existing items may grow by a further share. */
+const LOADED_SHARE = 1 / 4
 const GROWTH_SHARE = 1 / 16
+/** Admitted state may take this long to appear in its holder. */
+const CREATION_MS = 10_000
+/** Below the soft limit, further items get no owner. Above it, the reserve bounds their number. */
+const MAX_ITEMS = 2 ** 18
 
 /** A request for memory. */
 export interface StateClaim {
   readonly owner: StateOwner
-  /** The group ID, transactional ID, topic name or producer ID. A retry must have the same name. */
+  /** The name by which the holder knows the item, such as a group ID. */
   readonly name: string
   readonly bytes: number
   /** Whether the claim adds to an existing item. It may exceed the budget, so that applications can restart. */
   readonly isGrowth?: boolean
   /** Whether the broker is repeating a claim that it has delayed. Another refusal is then not counted. */
   readonly isRetry?: boolean
-  /** Whether the claim completes an admitted item. Its bytes are charged, but only a full budget refuses it. */
+  /** Whether the claim completes an admitted item. It may use the whole share of its address. */
   readonly isPart?: boolean
 }
 
@@ -51,8 +49,10 @@ export interface UnloadedPartition {
 export interface StateHolder {
   /** This is called for each claim, so it must be cheap. */
   usedBytes(): number
-  /** The part of `usedBytes` that counts for admission, if the holder bounds the rest by itself. */
-  chargedBytes?(): number
+  /** An upper bound of an item's size, or 0 if it is gone. Without this method, items stay with their owners. */
+  heldBytes?(name: string): number
+  /** The parts of `usedBytes` that set the size of a share and count toward the cap, if the holder bounds the rest. */
+  countedBytes?(): { readonly share: number; readonly cap: number }
   count(): number
   /** The part of the state that was loaded, at a start or a failover. */
   inheritedBytes?(): number
@@ -82,26 +82,28 @@ export interface StateReport {
   readonly unloadedPartitions: readonly UnloadedPartition[]
 }
 
-/** What a set of similar clients has taken from the reserve. */
-class Account {
-  readonly bytes = new DecayingSum(MEMORY_MS)
-  readonly claims = new DecayingSum(MEMORY_MS)
-  refusedNames: SeenNames | null = null
+/** The part of an item that one client has added. */
+interface Charge {
+  readonly path: AccountPath
+  readonly atMs: number
+  bytes: number
 }
 
 /**
- * Decides whether a client may create more state of one kind, and knows who creates the most. It evicts nothing.
- *
- * Below the soft limit, every claim is admitted. The rest of the budget is a reserve, of which each client may take a
- * small share of what is still free. So a flood stops soon after the soft limit, and a slow leak stops before it has
- * displaced anybody who needs less. The rule does not ask who owns the existing state, so it holds after a failover.
+ * Decides whether a client may create more state of one kind, and records who has created it. It evicts nothing.
+ * Below the soft limit, every claim is admitted. From there to the cap, each client may grow by its share.
  */
 export class StateLedger {
   private readonly kind: StateKind
   private readonly holder: StateHolder
   private readonly limits: StateLimits
-  private readonly accounts = new HeavyHitters<Account>()
-  private readonly creators = new StateCreators()
+  private readonly shares = new StateShares()
+  /** The charges of each item, newest first. */
+  private readonly items = new Map<string, Charge[]>()
+  private cursor = this.items.entries()
+  private sweptMs = 0
+  /** The index in `TIERS` at the last claim, or -1 below the soft limit. */
+  private tier = -1
   private readonly admittedBytes = new DecayingSum(RATE_MS)
   private readonly netGrowthBytes = new DecayingSum(RATE_MS)
   private lastUsedBytes = 0
@@ -116,15 +118,23 @@ export class StateLedger {
   /** Records a claim, and returns whether the state may be created. */
   admit(claim: StateClaim, nowMs: number): boolean {
     const { owner, name, bytes } = claim
-    const heldBytes = this.measure(nowMs)
-    const usedBytes = this.holder.chargedBytes?.() ?? heldBytes
-    const isAdmitted =
-      usedBytes + bytes <= this.limits.softLimitBytes() ||
-      this.takeFromReserve(claim, this.freeBytes(claim, usedBytes), nowMs)
-    if (isAdmitted) this.admittedBytes.add(bytes, nowMs)
-    else if (claim.isRetry === true) return false
+    const usedBytes = this.measure(nowMs)
+    const isReserve = usedBytes + bytes > this.limits.softLimitBytes()
+    const counted = this.holder.countedBytes?.() ?? { share: usedBytes, cap: usedBytes }
+    const tier = isReserve
+      ? TIERS.findIndex(({ upTo }) => counted.share <= upTo * Math.max(1, this.limits.budgetBytes()))
+      : -1
+    // The smaller share applies only from here on. Otherwise a failover would put clients over it.
+    if (tier > this.tier) this.shares.renew()
+    this.tier = tier
+    this.sweep(nowMs)
+    const path = this.shares.find(owner)
+    const isAdmitted = !isReserve || this.fitsReserve(claim, path, counted.cap)
+    if (!isAdmitted && claim.isRetry === true) return false
+    for (const activity of claim.isPart === true ? [] : this.shares.activities(path, owner, nowMs))
+      activity.record({ clientId: owner.clientId, name, bytes, isAdmitted }, nowMs)
+    if (isAdmitted) this.charge(claim, path, nowMs)
     else this.rejected++
-    if (claim.isPart !== true) this.creators.record(owner, { name, bytes, isAdmitted }, nowMs)
     return isAdmitted
   }
 
@@ -141,7 +151,7 @@ export class StateLedger {
       count: this.holder.count(),
       rejected: this.rejected,
       fullInMs: grownBytes < 1 ? null : Math.round((Math.max(0, budgetBytes - usedBytes) / grownBytes) * RATE_MS),
-      top: this.creators.top(nowMs),
+      top: this.shares.top(nowMs),
       unloadedPartitions: this.holder.unloadedPartitions?.() ?? [],
     }
   }
@@ -149,7 +159,7 @@ export class StateLedger {
   /** Returns how much stored state may be loaded: all that can be admitted, and a margin for unclaimed growth. */
   loadableBytes(): number {
     const budgetBytes = this.limits.budgetBytes()
-    return Math.max(this.limits.capacityBytes(), budgetBytes * (1 + OVERDRAFT_SHARE)) + 2 * GROWTH_SHARE * budgetBytes
+    return Math.max(this.limits.capacityBytes(), budgetBytes * (1 + LOADED_SHARE)) + 2 * GROWTH_SHARE * budgetBytes
   }
 
   private measure(nowMs: number): number {
@@ -159,56 +169,56 @@ export class StateLedger {
     return usedBytes
   }
 
-  private freeBytes({ isGrowth = false }: StateClaim, usedBytes: number): number {
+  private fitsReserve({ bytes, isGrowth, isPart }: StateClaim, path: AccountPath, usedBytes: number): boolean {
     const budgetBytes = this.limits.budgetBytes()
-    const inheritedBytes = this.holder.inheritedBytes?.() ?? 0
-    const baseBytes = isGrowth ? usedBytes : inheritedBytes
-    const growthBytes = budgetBytes * GROWTH_SHARE
-    const guaranteedBytes = budgetBytes * (1 + OVERDRAFT_SHARE)
+    const capBytes = isGrowth === true ? this.capBytes(budgetBytes) + GROWTH_SHARE * budgetBytes : this.capBytes(0)
+    if (bytes > (capBytes - usedBytes) / 4) return false
+    const { share, growthShare } = TIERS[this.tier]!
+    // The shares sink with the soft limit.
+    const shareBytes = ((isGrowth === true ? growthShare : share) * this.limits.softLimitBytes()) / STATE_SOFT_SHARE
+    if (isPart === true && this.shares.allows(path.slice(0, -1), bytes, shareBytes)) return true
+    return this.shares.allows(path, bytes, shareBytes)
+  }
+
+  private capBytes(minLoadedBytes: number): number {
+    const budgetBytes = this.limits.budgetBytes()
+    const loadedBytes = Math.max(minLoadedBytes, this.holder.inheritedBytes?.() ?? 0)
     // Other kinds may take their memory back before the next start. Only state that already needs it may use more.
-    const maxBytes = inheritedBytes > guaranteedBytes + growthBytes ? Infinity : guaranteedBytes
-    const ceilingBytes = Math.min(this.limits.capacityBytes(), maxBytes) + (isGrowth ? growthBytes : 0)
-    const overdraftEnd = Math.min(baseBytes + budgetBytes * OVERDRAFT_SHARE, ceilingBytes)
-    return Math.max(budgetBytes, overdraftEnd) - usedBytes
+    return loadedBytes > (1 + LOADED_SHARE + GROWTH_SHARE) * budgetBytes
+      ? Math.min(this.limits.capacityBytes(), loadedBytes + LOADED_SHARE * budgetBytes)
+      : budgetBytes + Math.min(loadedBytes, LOADED_SHARE * budgetBytes)
   }
 
-  private takeFromReserve(claim: StateClaim, freeBytes: number, nowMs: number): boolean {
-    if (claim.bytes > freeBytes * CLAIM_SHARE) return false
-    const keys = accountKeys(claim)
-    for (const [key, weight] of claim.isPart === true ? [] : keys) {
-      const account = this.accounts.get(key)
-      if (account === undefined || account.claims.at(nowMs) < weight * ALLOWANCE_CLAIMS) continue
-      if (account.bytes.at(nowMs) < weight * ALLOWANCE_SHARE * freeBytes) continue
-      if (claim.isRetry === true) return false
-      // A client that retries its names regains its allowance over time. One that keeps inventing names does not.
-      account.refusedNames ??= new SeenNames()
-      if (account.refusedNames.add(claim.name)) for (const sum of [account.bytes, account.claims]) sum.hold(nowMs)
-      return false
-    }
-    for (const [key] of keys) {
-      const account = this.accounts.get(key) ?? this.accounts.add(key, new Account(), nowMs)
-      account.bytes.add(claim.bytes, nowMs)
-      if (claim.isPart !== true) account.claims.add(1, nowMs)
-    }
-    return true
+  private charge({ name, bytes }: StateClaim, path: AccountPath, nowMs: number): void {
+    this.admittedBytes.add(bytes, nowMs)
+    if (bytes <= 0 || (this.tier < 0 && this.items.size >= MAX_ITEMS)) return
+    // An earlier attempt may have created nothing, and its retry must not count twice.
+    const charges = this.items.has(name) ? this.settle(name) : []
+    const own = { path, atMs: nowMs, bytes: bytes + (charges.find((charge) => charge.path === path)?.bytes ?? 0) }
+    this.items.set(detachedText(name), [own].concat(charges.filter((charge) => charge.path !== path)))
+    this.shares.add(path, bytes)
   }
-}
 
-/**
- * Returns the accounts that a claim is charged to. A wider account has a larger allowance, so a flood is stopped by the
- * narrowest one that covers it, and its neighbours with the same address or client ID are not affected.
- */
-function accountKeys({ owner, name }: StateClaim): readonly (readonly [key: string, weight: number])[] {
-  const { principal, address, clientId } = owner
-  const host = `${principal}\na${address}`
-  const clients = `\nc${namePattern(clientId)}`
-  const names = `\nn${namePattern(name)}`
-  return [
-    [`${host}\ni${clientId.slice(0, MAX_NAME_LENGTH)}${names}`, 1],
-    [host + clients + names, 2],
-    [host + clients, 6],
-    [host + names, 8],
-    [host, 16],
-    [principal + clients + names, 16],
-  ]
+  /** Settles two items per claim and four per millisecond. */
+  private sweep(nowMs: number): void {
+    if (this.holder.heldBytes === undefined) return
+    let visits = Math.min(256, this.items.size, 2 + 4 * (nowMs - this.sweptMs))
+    for (this.sweptMs = nowMs; visits >= 1; visits--) {
+      const [name, charges] = this.cursor.next().value ?? (this.cursor = this.items.entries()).next().value!
+      if (nowMs - charges[0]!.atMs >= CREATION_MS && this.settle(name).length === 0) this.items.delete(name)
+    }
+  }
+
+  /** Credits an item's owners with what the holder no longer has, oldest first, and returns the remaining charges. */
+  private settle(name: string): readonly Charge[] {
+    const charges = this.items.get(name)!
+    let leftBytes = Math.ceil(this.holder.heldBytes?.(name) ?? Infinity)
+    for (const charge of charges) {
+      if (charge.bytes > leftBytes) this.shares.add(charge.path, leftBytes - charge.bytes)
+      charge.bytes = Math.min(charge.bytes, leftBytes)
+      leftBytes -= charge.bytes
+    }
+    while (charges.at(-1)?.bytes === 0) charges.pop()
+    return charges
+  }
 }

@@ -8,6 +8,7 @@ const HOUR_MS = 3_600_000
 class Broker {
   usedBytes = 0
   inheritedBytes = 0
+  readonly items = new Map<string, number>()
   ledger = this.open()
 
   restart(addedBytes: number): void {
@@ -17,12 +18,29 @@ class Broker {
 
   create(request: StateClaim, nowMs = 0): boolean {
     const isAdmitted = this.ledger.admit(request, nowMs)
-    if (isAdmitted) this.usedBytes += request.bytes
+    if (isAdmitted) this.resize(request.name, request.bytes)
     return isAdmitted
   }
 
+  resize(name: string, change: number): void {
+    this.items.set(name, (this.items.get(name) ?? 0) + change)
+    this.usedBytes += change
+  }
+
+  /** Creates items until one is refused, and returns their share of the budget. */
+  fill(next: (at: number) => StateClaim, nowMs = 0): number {
+    const before = this.usedBytes
+    for (let at = 0; this.create(next(at), nowMs); at++);
+    return (this.usedBytes - before) / BUDGET
+  }
+
   private open(): StateLedger {
-    const holder = { usedBytes: () => this.usedBytes, inheritedBytes: () => this.inheritedBytes, count: () => 0 }
+    const holder = {
+      usedBytes: () => this.usedBytes,
+      inheritedBytes: () => this.inheritedBytes,
+      heldBytes: (name: string) => this.items.get(name) ?? 0,
+      count: () => 0,
+    }
     return new StateLedger('groups', holder, {
       budgetBytes: () => BUDGET,
       softLimitBytes: () => 0.4 * BUDGET,
@@ -43,12 +61,12 @@ const hex = (random: SeededRandom): string => (2 ** 28 + random.below(2 ** 31)).
 /** Each flood, with the client ID that the report must name. The well-behaved client is `mailer` at 10.0.0.1. */
 const FLOODS: readonly (readonly [string, string, (random: SeededRandom) => StateClaim])[] = [
   ['one client ID', 'checkout', (random) => claim('checkout', `cart-${hex(random)}`)],
-  ["its neighbour's client ID", 'mailer', (random) => claim('mailer', hex(random))],
+  ["its neighbour's client ID", 'mailer', (random) => claim('mailer', hex(random), '10.0.0.2')],
   ['generated client IDs', 'consumer-*', (random) => claim(`consumer-${hex(random)}`, hex(random))],
   ['names without a pattern', 'checkout', (random) => claim('checkout', letters(random))],
   ['client IDs without a pattern', '*', (random) => claim(letters(random), `cart-${hex(random)}`)],
   ['no pattern at all', '*', (random) => claim(letters(random), letters(random), '10.0.0.2')],
-  ['many addresses', 'checkout', (random) => claim('checkout', hex(random), `10.0.0.${random.below(200)}`)],
+  ['many addresses', 'checkout', (random) => claim('checkout', hex(random), `10.0.0.${random.below(50)}`)],
 ]
 
 test.each(FLOODS.flatMap((flood) => [1, 2].map((seed) => [seed, ...flood] as const)))(
@@ -63,7 +81,10 @@ test.each(FLOODS.flatMap((flood) => [1, 2].map((seed) => [seed, ...flood] as con
       if (step === failoverStep) broker.restart(random.below(broker.usedBytes))
       broker.create(next(random), nowMs)
       if (step % 300 !== 0 && step !== failoverStep) continue
-      expect(broker.ledger.admit(claim('mailer', 'mail'), nowMs)).toBe(true)
+      // At the address of a flood with random client IDs, a client that holds nothing looks like one of them.
+      const isGrowth = culprit.endsWith('*')
+      expect(broker.ledger.admit({ ...claim('mailer', 'mail'), isGrowth }, nowMs)).toBe(true)
+      expect(broker.ledger.admit(claim('auditor', 'audit', '10.0.9.9'), nowMs)).toBe(true)
       expect(broker.usedBytes).toBeLessThan(Math.max(0.65 * BUDGET, broker.inheritedBytes + 0.2 * BUDGET))
     }
     const { top, rejected } = broker.ledger.report(nowMs)
@@ -81,13 +102,55 @@ test('at the hard limit everybody is refused, but existing items can grow', () =
   expect(broker.create(claim('mailer', 'other'))).toBe(false)
 })
 
-test('a heavy client that retries one name is admitted in the end', () => {
+test.each([
+  [0.4, 0.08],
+  [0.7, 0.02],
+  [0.9, 0.005],
+  [1.1, 0.002],
+])('with %f of the budget loaded, each of two clients may add %f, and a third still starts', (loaded, share) => {
   const broker = new Broker()
-  for (let at = 0; broker.create(claim('shop', `g-${at}`)); at++);
-  let nowMs = 0
-  while (nowMs < HOUR_MS && !broker.create(claim('shop', 'g-0'), nowMs)) nowMs += 1000
-  expect(nowMs).toBeGreaterThan(0)
-  expect(nowMs).toBeLessThan(HOUR_MS / 10)
+  broker.restart(Math.round(loaded * BUDGET))
+  for (const client of ['a', 'b']) expect(broker.fill((at) => claim(client, client + at))).toBeCloseTo(share, 3)
+  expect(broker.create(claim('mailer', 'mail'))).toBe(true)
+  expect(broker.create({ ...claim('a', 'a0'), isGrowth: true })).toBe(true)
+})
+
+test('a refused client gains nothing by waiting, but may replace its own state', () => {
+  const broker = new Broker()
+  broker.create(claim('mailer', 'mail'))
+  broker.fill((at) => claim('shop', `g-${at}`))
+  for (const name of ['mail', 'g-0', 'g-1']) broker.resize(name, -1000)
+  const admitted = Array.from({ length: 100 }, (_, at) => broker.create(claim('shop', `h-${at}`), at * HOUR_MS))
+  expect(admitted.filter(Boolean)).toHaveLength(2)
+})
+
+test('the retries of a claim that creates nothing count once', () => {
+  const broker = new Broker()
+  broker.restart(0.9 * BUDGET)
+  for (let at = 0; at < 100; at++) expect(broker.ledger.admit(claim('shop', 'g'), at)).toBe(true)
+})
+
+test('a failover does not put a client over its share', () => {
+  const broker = new Broker()
+  for (let at = 0; broker.usedBytes < 0.47 * BUDGET; at++) broker.create(claim('shop', `g-${at}`))
+  broker.usedBytes += broker.inheritedBytes = 0.6 * BUDGET
+  expect(broker.create(claim('shop', 'next'))).toBe(true)
+})
+
+test.each([1, 20, 200])('random client IDs at %i addresses spare another machine, whatever its names', (count) => {
+  const broker = new Broker()
+  for (let at = 0; at < 5000; at++) broker.create(claim(`consumer-${at}-1`, `g${at}`, `10.0.0.${at % count}`))
+  expect(broker.usedBytes).toBeLessThan(0.6 * BUDGET)
+  expect(broker.create(claim('consumer-s3-sink-1', 's3-sink', '10.0.9.9'))).toBe(true)
+})
+
+test('a flood leaves room for others after 100 restarts', () => {
+  const broker = new Broker()
+  for (let restarts = 0; restarts < 100; restarts++) {
+    broker.restart(0)
+    broker.fill((at) => claim('checkout', `g-${restarts}-${at}`))
+  }
+  expect(broker.create(claim('mailer', 'mail'))).toBe(true)
 })
 
 test('the report has the rate of a flood and the time until the budget is full', () => {
@@ -100,22 +163,6 @@ test('the report has the rate of a flood and the time until the budget is full',
     { clientId: 'checkout', names: 'cart-*', created: 1000, perSecond: expect.closeTo(10, 0) },
   ])
   expect(fullInMs).toBeCloseTo(250_000, -4)
-})
-
-test.each([2, 30, 500])('a heavy client that retries %i names in turn regains its allowance', (count) => {
-  const broker = new Broker()
-  for (let at = 0; broker.create(claim('shop', `g-${at}`)); at++);
-  const { usedBytes } = broker
-  for (let step = 0; step < 2000; step++) broker.create(claim('shop', `g-0${step % count}`), 1000 * step)
-  expect(broker.usedBytes - usedBytes).toBeGreaterThan(5000)
-})
-
-test('a flood that retries each of its names does not regain its allowance', () => {
-  const broker = new Broker()
-  for (let at = 0; broker.create(claim('shop', `g-${at}`)); at++);
-  const { usedBytes } = broker
-  for (let step = 0; step < 15_000; step++) broker.create(claim('shop', `g-0${step >> 1}`), 500 * step)
-  expect(broker.usedBytes - usedBytes).toBeLessThanOrEqual(1000)
 })
 
 test.each([

@@ -17,6 +17,7 @@ const CEILING_HEAP_SHARE = 3 / 4
 export class ScheduleMemory implements StateHolder {
   private readonly clock: Clock
   private readonly ledgers: StateLedgers
+  private readonly image: Broker['context']['image']
   private readonly replicas: Broker['context']['replicas']
   private readonly running: ReadonlyMap<string, TopicScheduler>
   /** The largest admitted size of each schedule. Only growth is claimed, so a steady flow of records costs nothing. */
@@ -25,11 +26,22 @@ export class ScheduleMemory implements StateHolder {
   private readonly expectedEnds = new WeakMap<TopicScheduler, { offset: number; readonly untilUs: number }>()
   /** An upper bound of the records in all indexes, which saves counting them for each batch. */
   private maxIndexed = 0
-  private counted = { atUs: -Infinity, records: 0, unread: 0, dispatchers: 0 }
+  private counted = {
+    atUs: -Infinity,
+    records: 0,
+    unread: 0,
+    dispatchers: 0,
+    byTarget: new Map<string, TopicScheduler>(),
+  }
 
-  constructor(clock: Clock, { ledgers, replicas }: Broker['context'], running: ReadonlyMap<string, TopicScheduler>) {
+  constructor(
+    clock: Clock,
+    { ledgers, image, replicas }: Broker['context'],
+    running: ReadonlyMap<string, TopicScheduler>,
+  ) {
     this.clock = clock
     this.ledgers = ledgers
+    this.image = image
     this.replicas = replicas
     this.running = running
     ledgers.track('schedules', this)
@@ -38,6 +50,13 @@ export class ScheduleMemory implements StateHolder {
   usedBytes(): number {
     const { records, unread, dispatchers } = this.recount()
     return this.running.size * SCHEDULER_BYTES + dispatchers * DISPATCHER_BYTES + (records + unread) * RECORD_BYTES
+  }
+
+  /** Records are claimed under the name of their target, and a new schedule topic under its own. */
+  heldBytes(name: string): number {
+    const schedule = this.recount().byTarget.get(name)
+    if (schedule === undefined) return this.image.topicByName(name) === null ? 0 : SCHEDULER_BYTES
+    return Math.max(schedule.size, this.peaks.get(schedule) ?? 0) * RECORD_BYTES
   }
 
   count(): number {
@@ -98,6 +117,7 @@ export class ScheduleMemory implements StateHolder {
     const schedules = [...this.running.values()]
     const dispatchers = schedules.filter(({ hasDispatcher }) => hasDispatcher).length
     const unread = sum(schedules.map((schedule) => this.unread(schedule)))
-    return (this.counted = { atUs, records: sum(schedules.map(({ size }) => size)), unread, dispatchers })
+    const byTarget = new Map(schedules.map((schedule) => [schedule.target, schedule]))
+    return (this.counted = { atUs, records: sum(schedules.map(({ size }) => size)), unread, dispatchers, byTarget })
   }
 }

@@ -35,6 +35,7 @@ export const GROUP_BUDGET: CoordinatorBudget<GroupRequest, GroupShard> = {
   error: ErrorCode.GROUP_MAX_SIZE_REACHED,
   pruning: GROUP_PRUNING,
   usedBytes: (machine) => machine.stateBytes,
+  heldBytes: (machine, groupId) => machine.heldBytes(groupId),
   count: (machine) => machine.size,
   claim: (machine, request) => machine.claim(request),
 }

@@ -8,6 +8,8 @@ export interface CoordinatorBudget<Request, Machine> {
   /** Without a way to prune, a shard loads whatever its log holds. */
   readonly pruning?: Pruning<Machine>
   usedBytes(machine: Machine): number
+  /** Returns the size of an ID that was claimed, or 0 if it is gone. */
+  heldBytes?(machine: Machine, id: string): number
   count(machine: Machine): number
   /** Returns the memory that the request would add, or null if it adds none. */
   claim(machine: Machine, request: Request): Omit<StateClaim, 'owner'> | null

@@ -144,6 +144,10 @@ export class CoordinatorRuntime<Request, Machine extends CoordinatorMachine<Requ
     const usedBytes = (): number => this.total((machine) => budget.usedBytes(machine))
     ledgers.track(budget.kind, {
       usedBytes,
+      heldBytes: (id) => {
+        const machine = this.byPartition.get(this.partitionOf(id))?.machine ?? null
+        return machine === null ? 0 : (budget.heldBytes?.(machine, id) ?? 0)
+      },
       count: () => this.total((machine) => budget.count(machine)),
       inheritedBytes: () => this.total((machine, loadedBytes) => Math.min(loadedBytes, budget.usedBytes(machine))),
       unloadedPartitions: () =>

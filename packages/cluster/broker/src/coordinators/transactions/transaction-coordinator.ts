@@ -59,6 +59,7 @@ const ID_BUDGET: CoordinatorBudget<TransactionRequest, TransactionShard> = {
     remove: (machine, ...removal) => machine.remove(...removal),
   },
   usedBytes: (machine) => machine.stateBytes,
+  heldBytes: (machine, id) => (machine.transaction(id) === null ? 0 : transactionalIdBytes(id)),
   count: (machine) => machine.size,
   claim: (machine, { kind, transactionalId: name }) =>
     kind === 'initProducer' && machine.transaction(name) === null ? { name, bytes: transactionalIdBytes(name) } : null,
