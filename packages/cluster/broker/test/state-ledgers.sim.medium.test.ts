@@ -79,7 +79,7 @@ class Broker {
     this.ledgers.track(kind, {
       usedBytes: () => memory.producers * ITEM_BYTES,
       count: () => memory.producers,
-      heldBytes: (name) => (partitions.keys().some(({ items }) => items.has(name)) ? ITEM_BYTES : 0),
+      heldBytes: (name) => ([...partitions.keys()].some(({ items }) => items.has(name)) ? ITEM_BYTES : 0),
       ...(kind === 'producers' ? { countedBytes: () => memory.countedBytes } : { inheritedBytes }),
     })
   }

@@ -6,8 +6,8 @@ import { Activity, MAX_NAME_LENGTH, type StateCreator, type StateOwner } from '.
  * beyond `maxSiblings` count as one, so that random names gain nothing.
  */
 const LEVELS = [
-  { field: 'principal', shares: 2, claims: 64, maxSiblings: 1024 },
-  { field: 'address', shares: 2, claims: 32, maxSiblings: 2048 },
+  { field: 'principal', shares: 2, claims: 128, maxSiblings: 1024 },
+  { field: 'address', shares: 2, claims: 64, maxSiblings: 2048 },
   { field: 'clientId', shares: 1, claims: 4, maxSiblings: 256 },
 ] as const
 const MAX_PER_LEVEL = 4096

@@ -30,6 +30,7 @@ export class FakeShard implements GroupShard {
   readonly stateBytes = 0
   readonly size = 0
   readonly claim = (): null => null
+  readonly heldBytes = (): number => 0
   /** The deleted partitions, formatted as `<topic>/<first partition>`. */
   readonly gone: string[] = []
   parked: CoordinatorResponse[] = []
