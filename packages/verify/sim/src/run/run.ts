@@ -6,6 +6,9 @@ import { INPUT_TOPIC } from '../workload/groups/offset-committer.ts'
 import { FLOODED_TOPIC } from '../workload/state-client.ts'
 import { FloodsRun } from './scenarios/floods-run.ts'
 import { BusyDisksRun } from './scenarios/busy-disks-run.ts'
+import { withoutAutomation } from './scenarios/comparison-plan.ts'
+import { ComparisonRun, Harm } from './scenarios/comparison-run.ts'
+import type { ComparisonPlan } from './plan/degraded.ts'
 import { drawPlan } from './plan/draw-plan.ts'
 import { KeepUpRun } from './scenarios/keep-up-run.ts'
 import { OffsetsRun } from './scenarios/offsets-run.ts'
@@ -37,8 +40,24 @@ export function runSeed(seed: number, scenario?: ScenarioName): Promise<RunRepor
  */
 export async function runPlan(plan: Plan, options: RunOptions = {}): Promise<RunReport> {
   using _ = overrideLimits(tableValues(plan.limits))
+  if (plan.comparison !== undefined) return await compare(plan, plan.comparison, options)
   const simulation = await simulationOf(plan)
   return await simulation.run(options.traceLines ?? 0)
+}
+
+/** Runs a plan without the automation and then with it. The report has the trace of the last run. */
+async function compare(plan: Plan, comparison: ComparisonPlan, { traceLines = 0 }: RunOptions): Promise<RunReport> {
+  const run = (variant: Plan, harms: { harm: Harm; baseline?: Harm }): Promise<RunReport> =>
+    new Simulation(
+      variant,
+      async () => undefined,
+      (_, deps) => new ComparisonRun(comparison, deps, harms),
+    ).run(traceLines)
+  const baseline = new Harm()
+  const off = await run(withoutAutomation(plan), { harm: baseline })
+  if (off.violation !== null) return off
+  const on = await run(plan, { harm: new Harm(), baseline })
+  return { ...on, events: off.events + on.events, realMs: off.realMs + on.realMs }
 }
 
 async function simulationOf(plan: Plan): Promise<Simulation> {

@@ -48,9 +48,11 @@ export function injectSickness(deps: SicknessDeps, id: number, sickness: Sicknes
   }
 }
 
-function beginEpisode({ cluster, network }: SicknessDeps, id: number, { kind, delayMs }: Sickness): () => void {
+function beginEpisode({ cluster, network }: SicknessDeps, id: number, sickness: Sickness): () => void {
+  const { kind, delayMs, sparesClients = false } = sickness
   const { storage, host } = cluster.node(id).machine
-  const peers = [...cluster.nodes.map(({ machine }) => machine.host).filter((other) => other !== host), WRITER_HOST]
+  const peers = cluster.nodes.map(({ machine }) => machine.host).filter((other) => other !== host)
+  if (!sparesClients) peers.push(WRITER_HOST)
   const delayUs = delayMs * 1_000
   switch (kind) {
     case 'slow-disk':
@@ -59,6 +61,9 @@ function beginEpisode({ cluster, network }: SicknessDeps, id: number, { kind, de
       return () => storage.setPersistentFault(null)
     case 'pauses':
       cluster.pause(id, delayUs)
+      return () => undefined
+    case 'power-cuts':
+      cluster.powerCut(id, delayUs)
       return () => undefined
     case 'slow-link':
       for (const peer of peers) network.addRoundTrip(host, peer, delayUs)

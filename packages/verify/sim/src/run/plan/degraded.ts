@@ -1,14 +1,16 @@
-// The plans of the scenarios in which one node is degraded: `sick` and `maintenance`.
+// The plans of the scenarios in which one node is degraded: `sick`, `comparison` and `maintenance`.
 import type { SteadyTopic } from '../../workload/steady-writer.ts'
 
 export const SICKNESSES = ['slow-disk', 'disk-stalls', 'pauses', 'slow-link', 'link-flaps'] as const
 
 export interface Sickness {
-  readonly kind: (typeof SICKNESSES)[number]
+  readonly kind: (typeof SICKNESSES)[number] | 'power-cuts'
   /** The added latency, or the length of each stall, pause or outage. */
   readonly delayMs: number
   /** The time between two episodes. If absent, the sickness has no breaks. */
   readonly healthyMs?: number
+  /** Whether a network fault affects only the links between nodes. */
+  readonly sparesClients?: boolean
 }
 
 export interface DegradedPlan {
@@ -34,6 +36,13 @@ export interface SickPlan extends DegradedPlan {
   readonly second: SecondFailure | null
   /** Whether the run waits for the end of the probation, which triples its length. If not, an operator ends it. */
   readonly awaitsReadmission: boolean
+}
+
+export interface ComparisonPlan extends DegradedPlan {
+  readonly sickness: Sickness
+  readonly forMs: number
+  /** The time from the end of the sickness to its return, or null if it does not return. */
+  readonly relapseAfterMs: number | null
 }
 
 export const DEGRADATIONS = ['stopped', 'killed', 'slow', 'stalled-disk', 'stalled-metadata-disk', 'behind'] as const

@@ -11,7 +11,7 @@ import type { SchedulesPlan } from '../../workload/schedules/plan.ts'
 import type { ServicesPlan } from '../../workload/services/plan.ts'
 import type { StreamsPlan } from '../../workload/streams/plan.ts'
 import type { Action } from './action.ts'
-import type { MaintenancePlan, SickPlan } from './degraded.ts'
+import type { ComparisonPlan, MaintenancePlan, SickPlan } from './degraded.ts'
 
 /** Faults of a whole node. They hit either the active controller or another broker. */
 export const NODE_FAULTS = [
@@ -211,6 +211,8 @@ export interface Plan {
   readonly busyDisks?: BusyDisksPlan
   /** A node that is sick, or only looks so. */
   readonly sick?: SickPlan
+  /** A fault that runs twice: without and with demotion and fast fencing. */
+  readonly comparison?: ComparisonPlan
   /** An operator who works on a degraded cluster. */
   readonly maintenance?: MaintenancePlan
   /** A share group workload. */

@@ -23,6 +23,7 @@ import { withSchedules } from '../scenarios/schedules-plan.ts'
 import { withServices } from '../scenarios/services-plan.ts'
 import { withStreams } from '../scenarios/streams-plan.ts'
 import { withTierHandovers, withTiers } from '../scenarios/tiered-plan.ts'
+import { withComparison } from '../scenarios/comparison-plan.ts'
 import { withFinalization } from '../operations/finalization.ts'
 
 type Variation = (plan: Plan) => Plan
@@ -89,6 +90,7 @@ const SCENARIO_VARIATIONS: Partial<Record<ScenarioName, Variation>> = {
   'restored-backups': (plan) => withRestores(withTopics(plan, { replicas: 3, minInSync: 2 })),
   'busy-disks': withBusyDisks,
   sick: withSickNode,
+  comparison: withComparison,
   maintenance: withMaintenance,
   'held-back': (plan) => ({ ...withoutFaultsAndClients(plan), holdsBack: true }),
   floods: (plan) => ({

@@ -99,7 +99,7 @@ export function withMaintenance({ seed }: Plan): Plan {
 }
 
 /** Draws three to five nodes with the default timeouts. Their files are small, which saves CPU time. */
-function drawCluster(draw: Draw, seed: number): Plan {
+export function drawCluster(draw: Draw, seed: number): Plan {
   const count = draw.pick([3, 3, 3, 3, 4, 5])
   const voters = draw.pick([3, count])
   const racks = draw.pick([0, 0, 2, 3])

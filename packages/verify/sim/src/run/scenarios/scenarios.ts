@@ -324,6 +324,7 @@ const SCENARIOS = {
   'lasting-fault': none,
   'busy-disks': none,
   sick: none,
+  comparison: none,
   maintenance: none,
   'held-back': none,
   offsets: none,

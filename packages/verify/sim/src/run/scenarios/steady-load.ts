@@ -15,6 +15,8 @@ import type { ScenarioDeps } from './scenario-run.ts'
 /** The topics and writers of a run with a degraded node, and the checks of their progress and their records. */
 export class SteadyLoad {
   readonly writers: SteadyWriter[] = []
+  /** The ID of the degraded node, once `start` has chosen it. */
+  degraded = -1
   private readonly deps: ScenarioDeps
   private readonly machines: Machines
   private order: readonly number[] = []
@@ -34,7 +36,7 @@ export class SteadyLoad {
     return { acked: sum(this.writers.map(({ acknowledgements }) => acknowledgements.length)) }
   }
 
-  /** Returns the ID of the node at a position of the plan. The degraded node has position 0. */
+  /** Returns the ID of the broker at a position of the plan. A degraded broker has position 0. */
   nodeAt(position: number): number {
     return this.order[position % this.order.length] as number
   }
@@ -46,7 +48,9 @@ export class SteadyLoad {
     const active = activeController(cluster.nodes)
     const candidates = cluster.nodes.filter(({ running }) => (running?.controller === active) === isController)
     const first = degraded ?? new Draw(random.fork('degraded')).pick(candidates).id
-    this.order = [first, ...cluster.nodes.map(({ id }) => id).filter((id) => id !== first)]
+    const ids = [first, ...cluster.nodes.map(({ id }) => id).filter((id) => id !== first)]
+    this.degraded = first
+    this.order = ids.filter((id) => invariants.image.brokers.has(id))
     const newTopics = topics.map(({ name, positions, minInSync }) => ({
       name,
       assignments: [positions.map((position) => this.nodeAt(position))],
@@ -99,8 +103,11 @@ export class SteadyLoad {
     for (const writer of this.writers) writer.stop()
   }
 
-  /** Checks that each acknowledged record is at its offset. `mayBeLost` exempts only records with acks=1. */
-  async checkRecords(mayBeLost: (ack: Acknowledgement) => boolean = () => false): Promise<void> {
+  /**
+   * Checks that each acknowledged record is at its offset. `mayBeLost` exempts only records with acks=1. Returns the
+   * exempt records that are lost.
+   */
+  async checkRecords(mayBeLost: (ack: Acknowledgement) => boolean = () => false): Promise<Acknowledgement[]> {
     this.stop()
     // The consumer stops at the end that it sees first, so no acknowledgement may follow its start.
     await this.deps.driver.waitUntil('liveness', () => {
@@ -115,16 +122,16 @@ export class SteadyLoad {
       for await (const { value, offset } of client.consumer({ assign, until: 'end' }))
         read.add(`${decodeValue(value)}@${offset}`)
     })
-    for (const { topic, acknowledgements } of this.writers) {
-      const lost = acknowledgements.filter(
-        (ack) => !read.has(`${ack.name}@${ack.offset}`) && !(topic.acks === 1 && mayBeLost(ack)),
-      )
+    return this.writers.flatMap(({ topic, acknowledgements }) => {
+      const missing = acknowledgements.filter(({ name, offset }) => !read.has(`${name}@${offset}`))
+      const lost = missing.filter((ack) => !(topic.acks === 1 && mayBeLost(ack)))
       assertInvariant(
         lost.length === 0,
         'acked-is-kept',
         () => `${lost.length} records with acks=${topic.acks} are lost; the first is ${JSON.stringify(lost[0])}`,
       )
-    }
+      return missing
+    })
   }
 }
 

@@ -89,6 +89,7 @@ export function describePlan(plan: Plan): string {
     ...(plan.services === undefined ? [] : [`services ${JSON.stringify(plan.services)}`]),
     ...(plan.schedules === undefined ? [] : [`schedules ${JSON.stringify(plan.schedules)}`, describeClocks(plan)]),
     ...(plan.streams === undefined ? [] : [`streams ${JSON.stringify(plan.streams)}`]),
+    ...(plan.comparison === undefined ? [] : [`comparison ${JSON.stringify(plan.comparison)}`]),
     ...(plan.sick === undefined ? [] : [`sick ${JSON.stringify(plan.sick)}`]),
     ...(plan.maintenance === undefined ? [] : [`maintenance ${JSON.stringify(plan.maintenance)}`]),
     ...(plan.demotions === undefined ? [] : [`manual demotions ${JSON.stringify(plan.demotions)}`]),
