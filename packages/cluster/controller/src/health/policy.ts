@@ -40,7 +40,7 @@ interface Durations {
 /** Turns verdicts into demotions and readmissions. It is pure: time passes only through `step`. */
 export class DemotionPolicy {
   private durations = new Map<string, Durations>()
-  /** The delay that caused the last demotion, or 0 if another controller decided on it. */
+  /** The delay that caused the last demotion. For another controller's demotion, it is the first that was reported. */
   private demotedDelayMs = 0
   private backoffMs = 0
   private failures = 0
@@ -135,6 +135,8 @@ export class DemotionPolicy {
         demotion: { ...demotion, stage: 'readmitted', sinceMs: situation.wallMs },
       }
 
+    const ownMs = Math.max(0, ...own.map(({ delayMs }) => delayMs))
+    if (ownMs >= HEALTH.slowMs) this.demotedDelayMs ||= ownMs
     const limitMs = Math.max(HEALTH.slowMs, this.demotedDelayMs / 2)
     const isStillSlow = others.some(({ delayMs }) => delayMs >= limitMs)
     durations.unhelpfulMs = isStillSlow ? durations.unhelpfulMs + elapsedMs : 0

@@ -64,6 +64,16 @@ describe('a demoted node', () => {
     expect(cluster.demotion(1)).toMatchObject({ stage: 'demoted', probationMs: 30_000 })
   })
 
+  it('stays demoted beside a disk that is far less slow, although another controller judges that', async () => {
+    const cluster = await loaded()
+    const { controller, standbys } = cluster
+    cluster.slowDisk(controller, 1_000)
+    await cluster.pass(15_000)
+    cluster.slowDisk(standbys[0], 200)
+    await cluster.pass(75_000)
+    expect(cluster.demotion(controller)?.stage).toBe('demoted')
+  })
+
   it('is found quickly if its slow disk also blocks its process', async () => {
     const cluster = await new SickCluster().start()
     const [sick] = cluster.standbys
