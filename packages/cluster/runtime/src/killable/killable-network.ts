@@ -97,6 +97,6 @@ export function killablePeers(inner: Peers, gate: CallbackGate): Peers {
       inner.listen(at, accepted, gate.done(done))
     },
     open: (to, lane, hello, handler) => inner.open(to, lane, hello, inside(handler)),
-    probe: (to, done) => inner.probe(to, (seen) => gate.run(() => done(seen))()),
+    probe: (to, done, options) => inner.probe(to, (seen) => gate.run(() => done(seen))(), options),
   }
 }

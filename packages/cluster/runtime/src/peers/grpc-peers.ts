@@ -67,12 +67,13 @@ export class GrpcPeers implements Peers {
     return new OpenedStream({ channel, method: this.service[lane], attempted }, hello, handler)
   }
 
-  probe(to: Address, done: (seen: ProbeResult) => void): void {
+  probe(to: Address, done: (seen: ProbeResult) => void, { awaitsClose = false } = {}): void {
     if (addressProblem(to) !== null) return void setImmediate(done, 'unknown')
     if (this.backoff.isWaitingFor(to)) return void setImmediate(done, 'alive')
     this.dial(to, (seen, socket) => {
-      socket?.destroy()
       if (seen === 'alive') this.backoff.unanswered(to)
+      if (socket !== null && awaitsClose) return awaitClose(socket, done)
+      socket?.destroy()
       done(seen)
     })
   }
@@ -101,6 +102,19 @@ export class GrpcPeers implements Peers {
     // Other errors wait for the timeout, so that repeated probes cannot all fail within one brief fault.
     socket.on('error', (error) => void (isRefusal(error) && report('refused')))
   }
+}
+
+/** A node leaves an idle connection open, whether it runs or is paused. */
+function awaitClose(socket: Socket, done: (seen: ProbeResult) => void): void {
+  let seen: ProbeResult = 'refused'
+  const timeout = setTimeout(() => {
+    seen = 'alive'
+    socket.destroy()
+  }, PROBE_TIMEOUT_MS)
+  socket.resume().once('close', () => {
+    clearTimeout(timeout)
+    done(seen)
+  })
 }
 
 /** A stream that could not be opened. */

@@ -1,6 +1,6 @@
 import dns from 'node:dns'
 import { once } from 'node:events'
-import { type AddressInfo, createServer } from 'node:net'
+import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { afterEach, expect, it, vi } from 'vitest'
 import { GrpcPeers } from '../../src/peers/grpc-peers.ts'
 
@@ -36,4 +36,14 @@ it.each<[string, (answer: Answer) => unknown]>([
   expect(await probe()).toBe('alive')
   resolveWith(resolver)
   expect(await probe()).toBe('alive')
+})
+
+it.each<[string, string, (socket: Socket) => unknown]>([
+  ['refused', 'closes the connection', (socket) => socket.destroy()],
+  ['alive', 'keeps the connection open', (socket) => socket.resume()],
+])('a probe that awaits the close reports "%s" if a proxy %s', async (expected, _, accept) => {
+  await using server = createServer(accept).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const address = { host: '127.0.0.1', port: (server.address() as AddressInfo).port }
+  expect(await new Promise((resolve) => new GrpcPeers().probe(address, resolve, { awaitsClose: true }))).toBe(expected)
 })

@@ -221,9 +221,14 @@ export interface Peers {
   open(to: Address, lane: Lane, hello: Uint8Array, handler: PeerHandler): PeerStream
   /**
    * Tries to connect once: `alive` if the connection was accepted, `refused` if nothing listens at the address, else
-   * `unknown`.
+   * `unknown`. A proxy accepts connections for a dead process too, and then closes them. With `awaitsClose`, the probe
+   * waits briefly for that, and reports it as `refused`.
    */
-  probe(to: Address, done: (seen: 'refused' | 'alive' | 'unknown') => void): void
+  probe(
+    to: Address,
+    done: (seen: 'refused' | 'alive' | 'unknown') => void,
+    options?: { readonly awaitsClose: boolean },
+  ): void
 }
 
 export interface Accepted {
