@@ -114,6 +114,7 @@ function simulations(seed: number): readonly Search[] {
     scenario('consumers', ['sim', 'client'], 60),
     scenario('keep-up', ['sim', 'client', 'keep-up'], 60),
     scenario('sick', ['sim', 'controller', 'broker'], 60),
+    scenario('comparison', ['sim', 'controller', 'broker'], 60),
     scenario('maintenance', ['sim', 'controller', 'replication', 'operations'], 60),
     scenario('busy-disks', ['sim', 'storage'], 60),
     scenario('tiered', ['sim', 'tiering'], 60),

@@ -24,6 +24,7 @@ const RUNS: readonly (Omit<ManyOptions, 'seconds'> & { readonly first: number })
   { scenario: 'disks', first: 1, count: 17 },
   { scenario: 'busy-disks', first: 1, count: 10 },
   { scenario: 'sick', first: 1, count: 21 },
+  { scenario: 'comparison', first: 1, count: 32 },
   { scenario: 'maintenance', first: 1, count: 24 },
   { scenario: 'clocks', first: 1, count: 12 },
   { scenario: 'operators', first: 1, count: 12 },

@@ -339,7 +339,8 @@ class BrokerNode implements Broker, BrokerInspection {
     if (this.phase === 'stopped') return { refused: 'this broker is shutting down' }
     if (typeof hello.relayTo === 'number')
       return acceptRelay({ world: this.context.world, membership: this.membership }, hello, lane, stream)
-    if (hello.purpose === 'requests') return this.requests.accept(hello, stream)
+    if (hello.purpose === 'requests')
+      return this.requests.accept(hello, stream, () => this.health.recordArrival(hello.nodeId))
     if (['kafka', 'kafkaUser', 'console'].includes(hello.purpose)) return this.nodeStreams.accept(hello, stream)
     return hello.purpose === 'offsets' ? this.lags.accept(hello, stream) : this.streams.accept(hello, lane, stream)
   }

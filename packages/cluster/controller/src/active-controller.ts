@@ -97,6 +97,7 @@ export class ActiveController {
     this.liveness = new Liveness(world, deps.liveness, {
       image: machine.image,
       isUnreachable: (brokerId) => this.health.isUnreachable(brokerId),
+      confirm: (done) => quorum.confirm(done),
       fence: (brokerId, brokerEpoch, reason) => this.fence(brokerId, brokerEpoch, reason),
       closeSession: (brokerId, reason) => this.sessions.close(brokerId, reason),
       // Defer to the end of the turn, so that the dead brokers are fenced first.

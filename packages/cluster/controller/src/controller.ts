@@ -1,6 +1,6 @@
 import { assert, ErrorCode } from '@millrace/base'
 import type { Accepted, Done, Lane, PeerHandler, PeerStream, Refusal, Steps, Uuid, World } from '@millrace/base'
-import type { Properties } from '@millrace/settings'
+import { hasFastFencing, type Properties } from '@millrace/settings'
 import {
   applyCost,
   type ClusterImage,
@@ -258,7 +258,7 @@ class ControllerNode implements Controller, QuorumListener {
 
   private livenessConfig(): LivenessConfig {
     const { sessionTimeoutMs, graceMs = 300, takeoverMs = 1000 } = this.config
-    const failsFast = !this.config.properties.has('broker.session.timeout.ms')
+    const failsFast = hasFastFencing(this.config.properties)
     return { sessionTimeoutMs, graceMs, takeoverMs, failsFast }
   }
 

@@ -15,8 +15,10 @@ export interface LivenessConfig {
 export interface LivenessActions {
   /** The latest metadata, including entries that are not committed yet. */
   readonly image: ClusterImage
-  /** Whether another broker reports that this one has stopped answering and accepts no connections. */
+  /** Whether another broker reports that nothing arrives from this one. */
   isUnreachable(brokerId: number): boolean
+  /** Calls `done` after a round trip to a majority of the voters. */
+  confirm(done: () => void): void
   /** Fences a broker, because this incarnation is dead or unreachable. */
   fence(brokerId: number, brokerEpoch: number, reason: string): void
   /** Closes the connection of a broker whose session has timed out. */
@@ -46,6 +48,8 @@ interface BrokerLiveness {
   lostUs: number
   /** The number of consecutive probes that have timed out since the broker's last message. */
   timeouts: number
+  /** The number of messages that have arrived. */
+  messages: number
   probing: boolean
   grace: Timer | null
 }
@@ -65,11 +69,14 @@ const LOST_US = HEALTH.lostBrokerMs * 1000
 const PENDING_INPUT_US = 10_000
 
 /**
- * Decides which brokers are alive. Fencing is always safe, and a broker is fenced if:
+ * Decides which brokers are alive. A broker is fenced if:
  *
  * - its address refuses connections (the process is dead),
  * - probes keep timing out, and it is disconnected or another broker cannot reach it either (the machine is gone), or
  * - it has been silent for a whole session timeout.
+ *
+ * A probe's timeout counts only if nothing arrived from the broker meanwhile, and most voters did respond. Otherwise
+ * the link is only slow, or the fault is this node's own.
  *
  * A broken connection alone is not enough, because the broker may reconnect. It is probed in the meantime.
  *
@@ -159,6 +166,7 @@ export class Liveness {
       old.silentUs = 0
       old.lostUs = 0
       old.timeouts = 0
+      old.messages++
       old.grace = null
     } else this.brokers.set(brokerId, newLiveness(incarnationId, true))
     this.accountFor(brokerId)
@@ -169,6 +177,7 @@ export class Liveness {
     if (broker === undefined) return
     broker.silentUs = 0
     broker.timeouts = 0
+    broker.messages++
   }
 
   /** Called when a broker incarnation's connection closes without being replaced. */
@@ -257,13 +266,17 @@ export class Liveness {
     if (broker === undefined || broker.probing || address === undefined) return
     if (broker.connected && !this.isReported(id)) return
     broker.probing = true
-    this.world.peers.probe(address, (seen) => {
+    const { messages } = broker
+    let hearsQuorum = false
+    this.actions.confirm(() => (hearsQuorum = true))
+    const probed = (seen: 'refused' | 'alive' | 'unknown'): void => {
       broker.probing = false
       if (this.stopped || this.brokers.get(id) !== broker) return
-      if (seen === 'alive') broker.lostUs = 0
-      broker.timeouts = seen === 'unknown' ? broker.timeouts + 1 : 0
+      const isSilent = seen === 'unknown' && hearsQuorum && broker.messages === messages
+      if (!isSilent) broker.lostUs = 0
+      broker.timeouts = isSilent ? broker.timeouts + 1 : 0
       const isReported = seen === 'unknown' && this.isReported(id)
-      const isLost = !broker.connected && (seen === 'refused' || (seen === 'unknown' && broker.lostUs >= LOST_US))
+      const isLost = !broker.connected && (seen === 'refused' || broker.lostUs >= LOST_US)
       // A missing connection counts as one timeout.
       const hasVanished = isReported && broker.timeouts + Number(!broker.connected) >= HEALTH.probeTimeouts
       if (!isLost && !hasVanished) return isReported ? this.probe(id) : undefined
@@ -271,7 +284,8 @@ export class Liveness {
       broker.grace?.cancel()
       const how = seen === 'refused' ? 'nothing listens' : 'nothing responds'
       this.declareDead(id, broker, `${how} at ${formatAddress(address)}`)
-    })
+    }
+    this.world.peers.probe(address, probed, { awaitsClose: true })
   }
 
   private isReported(id: number): boolean {
@@ -293,5 +307,5 @@ export class Liveness {
 }
 
 function newLiveness(incarnationId: string, connected: boolean): BrokerLiveness {
-  return { incarnationId, connected, silentUs: 0, lostUs: 0, timeouts: 0, probing: false, grace: null }
+  return { incarnationId, connected, silentUs: 0, lostUs: 0, timeouts: 0, messages: 0, probing: false, grace: null }
 }

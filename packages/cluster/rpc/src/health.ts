@@ -16,7 +16,7 @@ export const PeerEvidence = proto('PeerEvidence', {
   brokerEpoch: field(2, uint64),
   pings: field(3, Delay),
   acks: field(4, Delay),
-  /** Whether the broker has stopped answering pings, and a connection attempt has timed out. */
+  /** Whether nothing arrived from the broker during a whole probe, while the sender heard most machines. */
   isUnreachable: field(5, bool),
 })
 export type PeerEvidence = TypeOf<typeof PeerEvidence>

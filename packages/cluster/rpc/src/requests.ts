@@ -25,3 +25,6 @@ export const BrokerResponse = proto('BrokerResponse', {
   body: field(2, bytes),
 })
 export type BrokerResponse = TypeOf<typeof BrokerResponse>
+
+/** The API key of a ping. No such API exists, so brokers of all releases answer at once with an empty response. */
+export const PING_API_KEY = -1

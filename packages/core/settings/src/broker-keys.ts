@@ -69,6 +69,11 @@ const OWN: Readonly<Record<string, Declared>> = {
     'true',
     'Enables automatic leader balancing: leadership returns to the preferred replica of a partition once it is in sync.',
   ],
+  'broker.fast.fencing.enable': [
+    boolean,
+    null,
+    'Enables the failover from a vanished machine after about 2 seconds, instead of at the end of its session. Defaults to true, unless broker.session.timeout.ms is set explicitly. Use the same value on all nodes.',
+  ],
   'broker.heartbeat.interval.ms': [
     int({ min: 1 }),
     '2000',
@@ -83,7 +88,7 @@ const OWN: Readonly<Record<string, Declared>> = {
   'broker.session.timeout.ms': [
     int({ min: 1 }),
     '9000',
-    'The broker session timeout. A broker that sends no heartbeat for this long loses leadership of its partitions. A broker whose process has exited loses it immediately. Unless this setting is given explicitly, an unreachable machine loses it after about 2 seconds.',
+    'The broker session timeout. A broker that sends no heartbeat for this long loses leadership of its partitions. A broker whose process has exited loses it immediately. For a vanished machine, see broker.fast.fencing.enable.',
   ],
   'connections.max.idle.ms': [
     long(),

@@ -86,6 +86,12 @@ export function brokerConfigValue(properties: Properties, name: string): string 
   return key === undefined ? value.trim() : writtenValue(key, value)
 }
 
+/** Whether a vanished machine is given up before its session ends. An explicit session timeout changes the default. */
+export function hasFastFencing(properties: Properties): boolean {
+  const value = brokerConfigValue(properties, 'broker.fast.fencing.enable')
+  return value === '' ? !properties.has('broker.session.timeout.ms') : parseBoolean(value)
+}
+
 /** Whether guards refuse a risky action instead of warning. `properties` must combine dynamic and static settings. */
 export function hasStrictGuards(properties: Properties): boolean {
   return parseBoolean(brokerConfigValue(properties, STRICT_GUARDS))

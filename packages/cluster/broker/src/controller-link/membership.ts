@@ -50,6 +50,8 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   brokerEpoch = -1
   /** Whether a controller is connected and all controllers support moves between log directories. */
   assignsDirectories = false
+  /** Whether this broker was cut off, and has yet to learn whether it still leads its partitions. */
+  mayBeFenced = false
   private readonly world: World
   private readonly config: BrokerConfig
   private readonly session: ControllerSession
@@ -170,6 +172,11 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
    */
   get followedIndex(): number {
     return this.loader.index
+  }
+
+  /** The time at which the last heartbeat was sent whose response and metadata have been processed. */
+  get confirmedUs(): number {
+    return this.session.confirmedUs
   }
 
   get fenced(): boolean {

@@ -1,7 +1,7 @@
 import { formatAddress, HEALTH, RateLimitedLog } from '@millrace/base'
 import { avoidsLeadership, type BrokerImage, isDemoted, machineOf } from '@millrace/metadata'
 import type { Delay, HealthEvidence } from '@millrace/rpc'
-import { brokerConfigValue, parseBoolean } from '@millrace/settings'
+import { brokerConfigValue, hasFastFencing, parseBoolean } from '@millrace/settings'
 import { findPeerAddress } from '../controller-link/listener-names.ts'
 import type { Membership } from '../controller-link/membership.ts'
 import type { LogDirectory } from '../directories/log-directory.ts'
@@ -12,6 +12,7 @@ import { BrokerReplica } from '../replicas/replica.ts'
 import { OwnHealth } from './own-health.ts'
 import { PeerHealth } from './peer-health.ts'
 import { Pinger, type PingerDeps } from './pinger.ts'
+import { type Reception, SelfSuspicion } from './self-suspicion.ts'
 
 /** How often idle replicas are checked for missing acks. Busy replicas are checked at each tick. */
 const FULL_SCAN_MS = 1_000
@@ -40,8 +41,10 @@ export class HealthMonitor {
   private links = new Map<string, Pinger>()
   private neighbours: ReadonlySet<number> = new Set()
   private readonly pinged = new Set<PeerHealth>()
-  /** Whether an unreachable peer may be given up before its session ends. An explicit session timeout forbids it. */
+  /** Whether an unreachable peer may be given up before its session ends. */
   private readonly failsFast: boolean
+  private readonly suspicion: SelfSuspicion
+  private machine = ''
   private scannedMs = 0
   private reportedMs = 0
 
@@ -51,12 +54,16 @@ export class HealthMonitor {
     this.deps = deps
     this.log = new RateLimitedLog(env.world.log, env.world.clock)
     this.own = new OwnHealth(env, directories, ticks.intervalUs / 1000)
-    this.failsFast = !env.config.properties.has('broker.session.timeout.ms')
+    this.failsFast = hasFastFencing(env.config.properties)
+    this.suspicion = new SelfSuspicion(env.config.sessionTimeoutMs)
     this.pingerDeps = {
       world: env.world,
       nowMs: () => this.own.runningMs(),
       hello: () => membership.hello(),
-      reachabilityChanged: () => membership.reportHealth(),
+      reachabilityChanged: () => {
+        this.checkOwnLink()
+        membership.reportHealth()
+      },
     }
   }
 
@@ -71,28 +78,37 @@ export class HealthMonitor {
     }
     const before = this.links
     this.links = new Map()
-    for (const broker of image.brokers.values()) if (broker.id !== nodeId) this.track(broker, before)
+    for (const broker of image.brokers.values()) {
+      if (broker.id === nodeId) this.machine = machineOf(broker)
+      else this.track(broker, before)
+    }
     this.neighbours = neighboursOf(nodeId, image.brokers)
   }
 
   /** Called at each of the broker's ticks, once it has finished starting. */
   tick(): void {
     const { membership } = this.deps
+    this.checkOwnLink()
     if (this.peers.size === 0) return this.own.suspend()
     this.own.tick()
     if (avoidsLeadership(membership.image.brokers.get(this.env.config.nodeId))) this.own.probeDisks()
     const nowMs = this.own.runningMs()
+    // One overdue ping hastens the others, so that the loss of this broker's own link shows before a peer is blamed.
+    const isAlert = [...this.pinged].some(
+      ({ pinger, isFenced }) => !isFenced && pinger.waits.waitingMs(nowMs) >= HEALTH.slowMs,
+    )
     for (const peer of this.peers.values()) {
       peer.checkAck(nowMs)
-      this.ping(peer, nowMs)
+      this.ping(peer, nowMs, isAlert ? HEALTH.busyPingMs : HEALTH.idlePingMs)
       this.checkFollower(peer, nowMs)
     }
     this.awaitAcks(nowMs)
     const controller = this.peers.get(membership.controllerId)
-    if (controller?.isUnreachable === true && controller.pinger.hasAnswered) membership.controllerUnreachable()
+    if (controller?.isUnreachable === true && controller.pinger.hasAnswered && this.mayBlamePeers)
+      membership.controllerUnreachable()
     if (nowMs - this.reportedMs < HEALTH.reportMs) return
     this.reportedMs = nowMs
-    if (this.hasNews()) membership.reportHealth()
+    if (this.hasNews() || membership.mayBeFenced) membership.reportHealth()
   }
 
   end(): void {
@@ -102,13 +118,46 @@ export class HealthMonitor {
   /** Called after a message from a follower has been processed. */
   recordContact(brokerId: number): void {
     this.peers.get(brokerId)?.recordContact(this.own.runningMs())
+    this.recordArrival(brokerId)
+  }
+
+  /** Called when a message arrives directly from another broker. */
+  recordArrival(brokerId: number): void {
+    this.peers.get(brokerId)?.pinger.recordArrival()
   }
 
   evidence(): HealthEvidence {
     const nowMs = this.own.runningMs()
-    const peers = [...this.pinged].filter(({ pinger }) => pinger.hasAnswered).map((peer) => peer.evidence(nowMs))
+    const seen = [...this.pinged].filter(({ pinger }) => pinger.hasAnswered).map((peer) => peer.evidence(nowMs))
+    const peers = this.mayBlamePeers ? seen : seen.map((peer) => ({ ...peer, isUnreachable: false }))
     const isExemptInFile = !parseBoolean(brokerConfigValue(this.env.config.properties, 'auto.demotion.enable'))
     return { ...this.own.evidence(), peers, isExemptInFile }
+  }
+
+  private get mayBlamePeers(): boolean {
+    return this.suspicion.mayBlamePeers(this.env.world.clock.monotonicUs())
+  }
+
+  private checkOwnLink(): void {
+    const { membership } = this.deps
+    const nowUs = this.env.world.clock.monotonicUs()
+    if (this.suspicion.update(this.reception(), nowUs))
+      this.log.warn('own link', {}, 'nothing arrives from most other machines: check the network of this broker')
+    membership.mayBeFenced = this.failsFast && this.suspicion.mayBeFenced(nowUs, membership.confirmedUs)
+  }
+
+  /** A peer that is not pinged owes no message, so it counts only while it is heard. */
+  private reception(): Reception {
+    const nowMs = this.own.runningMs()
+    const heard = new Set([this.machine])
+    const silent = new Set<string>()
+    for (const peer of this.peers.values()) {
+      const { pinger, machine, isFenced } = peer
+      if (isFenced) continue
+      if (pinger.timeouts > 0) silent.add(machine)
+      else if (this.pinged.has(peer) || nowMs - pinger.arrivedMs < HEALTH.outageMs) heard.add(machine)
+    }
+    return { heard, silent }
   }
 
   /** Whether a delay is long enough to affect the controller's judgement, so that it cannot wait for a heartbeat. */
@@ -130,20 +179,24 @@ export class HealthMonitor {
       this.peers.set(id, new PeerHealth(id, epoch, new Pinger(this.pingerDeps, address, link?.baselineMs ?? limitMs)))
     }
     const peer = this.peers.get(id)
-    if (peer !== undefined) peer.isDemoted = isDemoted(broker)
+    if (peer !== undefined) {
+      peer.isDemoted = isDemoted(broker)
+      peer.isFenced = fenced
+      peer.machine = machineOf(broker)
+    }
     const pinger = peer?.pinger ?? link
     if (pinger !== undefined) this.links.set(formatAddress(address), pinger)
   }
 
   /** Pings the neighbours, the active controller, and a limited number of followers whose acks are late. */
-  private ping(peer: PeerHealth, nowMs: number): void {
+  private ping(peer: PeerHealth, nowMs: number, idleMs: number): void {
     const isNeighbour = this.neighbours.has(peer.brokerId)
     const isLate = this.pinged.has(peer)
       ? !isNeighbour && peer.acks.stalledMs(nowMs, HEALTH.slowMs) > 0
       : this.pinged.size < HEALTH.maxPingedPeers && peer.acks.waitingMs(nowMs) >= HEALTH.slowMs
     if (!isNeighbour && !isLate && peer.brokerId !== this.deps.membership.controllerId) return this.stopPinging(peer)
     this.pinged.add(peer)
-    peer.pinger.tick(nowMs, (isNeighbour || isLate) && this.own.isBusy ? HEALTH.busyPingMs : HEALTH.idlePingMs)
+    peer.pinger.tick(nowMs, (isNeighbour || isLate) && this.own.isBusy ? HEALTH.busyPingMs : idleMs)
   }
 
   private stopPinging(peer: PeerHealth): void {
@@ -184,7 +237,7 @@ export class HealthMonitor {
     const limitMs = this.env.config.sessionTimeoutMs * HEALTH.silentFollowerSessions
     const silentMs = peer.silentMs(nowMs)
     if (silentMs >= limitMs) return `has acknowledged nothing for ${limitMs} ms`
-    if (silentMs < HEALTH.outageMs) return null
+    if (silentMs < HEALTH.outageMs || !this.mayBlamePeers) return null
     if (this.failsFast && peer.isUnreachable) return 'is unreachable'
     return peer.outagesMs(nowMs) >= limitMs ? `has not responded for a total of ${limitMs} ms` : null
   }

@@ -18,6 +18,8 @@ export class PeerHealth {
   readonly acks = new DelayWindow()
   /** Whether the peer is demoted. Its acks are then timed outside the ISRs too, to see whether it keeps up. */
   isDemoted = false
+  isFenced = false
+  machine = ''
   private awaited: AwaitedAck | null = null
   private contactMs = 0
 
@@ -27,7 +29,7 @@ export class PeerHealth {
     this.pinger = pinger
   }
 
-  /** Whether the peer's machine has vanished, or the link to it is cut. */
+  /** Whether nothing arrives from the peer: its machine has vanished, or a link is cut at either end. */
   get isUnreachable(): boolean {
     return this.pinger.timeouts >= HEALTH.probeTimeouts
   }

@@ -1,22 +1,24 @@
 import { type Address, HEALTH, type PeerStream, type World } from '@millrace/base'
-import { BrokerRequest, Hello } from '@millrace/rpc'
+import { BrokerRequest, BrokerResponse, Hello, PING_API_KEY, RpcDecodeError } from '@millrace/rpc'
 import { DelayWindow } from './delay-window.ts'
 
-/** A request for an API that does not exist. Brokers of all releases answer it at once with an empty response. */
-const PING: BrokerRequest = { requestId: 0, apiKey: -1, apiVersion: 0, body: new Uint8Array(0), topics: [] }
+const PING: BrokerRequest = { requestId: 0, apiKey: PING_API_KEY, apiVersion: 0, body: new Uint8Array(0), topics: [] }
+/** A ping that follows an overdue one. It is not timed. */
+const EXTRA_PING: BrokerRequest = { ...PING, requestId: 1 }
 
 export interface PingerDeps {
   readonly world: World
   /** Returns the time on a clock that stops while this process is paused. */
   nowMs(): number
   hello(): Hello
-  /** Called when probes begin or cease to time out. */
+  /** Called when the peer falls silent, or is heard again. */
   reachabilityChanged(): void
 }
 
 /**
- * Times the round trips to one peer, with one ping in flight. While a ping is overdue, it also probes the peer's port:
- * a paused process accepts connections, but a vanished machine does not.
+ * Times the round trips to one peer, one at a time. While a ping is overdue, it also probes the peer's port:
+ * a paused process accepts connections, but a vanished machine does not. Extra pings accompany the probes, so that
+ * messages keep arriving at both ends of a link that is only slow.
  */
 export class Pinger {
   readonly waits = new DelayWindow()
@@ -24,12 +26,17 @@ export class Pinger {
   baselineMs: number
   /** Whether the peer has ever answered. Until then, its silence proves nothing. */
   hasAnswered = false
-  /** The number of consecutive probes that have timed out since the last answer. */
+  /** The number of probes that have begun and timed out since anything last arrived from the peer's machine. */
   timeouts = 0
+  /** When anything last arrived from the peer's machine. */
+  arrivedMs = -Infinity
   private readonly deps: PingerDeps
   private readonly address: Address
   private stream: PeerStream | null = null
   private sentUs = 0
+  private extraMs = -Infinity
+  /** The number of consecutive probes that have timed out in this wait, whether or not other messages arrived. */
+  private failedProbes = 0
   private attemptedMs = -Infinity
   /** The age of the current wait at which the next probe is due. */
   private probeAfterMs: number = HEALTH.probeAfterMs
@@ -51,7 +58,16 @@ export class Pinger {
     } else if (waits.needsSample || (!waits.isWaiting && idleMs >= intervalMs)) {
       this.beginWait()
       this.send()
+    } else if (this.hasAnswered && this.probeAfterMs === Infinity && nowMs - this.extraMs >= HEALTH.busyPingMs) {
+      this.extraMs = nowMs
+      this.stream.send(BrokerRequest.encode(EXTRA_PING))
     }
+  }
+
+  /** Called when anything arrives directly from the peer's machine. */
+  recordArrival(): void {
+    this.arrivedMs = this.deps.nowMs()
+    this.setTimeouts(0)
   }
 
   /** Closes the stream. The next `tick` opens it again. */
@@ -72,7 +88,7 @@ export class Pinger {
     const hello = Hello.encode({ ...this.deps.hello(), purpose: 'requests' })
     const stream: PeerStream = this.deps.world.peers.open(this.address, 'control', hello, {
       opened: () => void (this.stream === stream && this.send()),
-      frame: () => void (this.stream === stream && this.answered()),
+      frame: (bytes) => void (this.stream === stream && this.received(bytes)),
       drained: () => {},
       closed: (why) => {
         if (this.stream !== stream) return
@@ -95,6 +111,16 @@ export class Pinger {
     this.stream?.send(BrokerRequest.encode(PING))
   }
 
+  private received(bytes: Uint8Array): void {
+    try {
+      if (BrokerResponse.decode(bytes).requestId === PING.requestId) this.answered()
+    } catch (error) {
+      if (!(error instanceof RpcDecodeError)) throw error
+      this.disconnect()
+    }
+    this.recordArrival()
+  }
+
   private answered(): void {
     this.baselineMs = Math.min(this.baselineMs, (this.deps.world.clock.monotonicUs() - this.sentUs) / 1000)
     if (this.hasAnswered) this.waits.end(this.deps.nowMs())
@@ -105,22 +131,25 @@ export class Pinger {
 
   private endRound(): void {
     this.round++
+    this.failedProbes = 0
     this.probeAfterMs = HEALTH.probeAfterMs
     this.setTimeouts(0)
   }
 
   private probe(): void {
-    const { round } = this
+    const { round, arrivedMs } = this
     this.probeAfterMs = Infinity
     this.deps.world.peers.probe(this.address, (seen) => {
       if (round !== this.round) return
       const waitingMs = this.waits.waitingMs(this.deps.nowMs())
       // The link is back. A new connection works at once, while the old one waits for TCP to retransmit.
-      if (seen === 'alive' && this.timeouts >= HEALTH.probeTimeouts) this.connect()
+      if (seen === 'alive' && this.failedProbes >= HEALTH.probeTimeouts) this.connect()
+      this.failedProbes = seen === 'unknown' ? this.failedProbes + 1 : 0
       // Probes of a paused process become rarer, because they fill its accept queue.
       const isUrgent = seen === 'unknown' && waitingMs < HEALTH.longWindowMs
       this.probeAfterMs = isUrgent ? waitingMs : 2 * waitingMs
-      this.setTimeouts(seen === 'unknown' ? this.timeouts + 1 : 0)
+      if (seen !== 'unknown') this.recordArrival()
+      else if (this.arrivedMs === arrivedMs) this.setTimeouts(this.timeouts + 1)
     })
   }
 

@@ -30,6 +30,7 @@ export interface LeaderAppendsDeps {
   readonly acknowledged: AcknowledgedRecords
   readonly responses: AppendResponses
   readonly pending: PendingReplicas
+  readonly membership: { readonly mayBeFenced: boolean }
 }
 
 /**
@@ -107,9 +108,12 @@ export class LeaderAppends implements ProducedBatches {
    *
    * We keep acks=1 while an ISR expansion is pending. If no controller is available to confirm the expansion, the high
    * watermark could be stuck.
+   *
+   * A broker that may have been fenced also waits for its followers, because a new leader would discard the record.
    */
   private effectiveAcks(acks: 0 | 1 | -1): 0 | 1 | -1 {
     const { machine } = this.replica
+    if (acks === 1 && this.deps.membership.mayBeFenced) return -1
     return acks === 1 && machine.isr.length === 1 && !machine.isrPending && machine.enoughReplicas ? -1 : acks
   }
 

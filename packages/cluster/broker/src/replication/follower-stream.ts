@@ -33,6 +33,7 @@ type MessageOf<K extends PartitionMessage['kind']> = Extract<PartitionMessage, {
 export type ToLeader = MessageOf<'follow' | 'unfollow' | 'ack'>
 
 export interface FollowerStreamDeps {
+  readonly health: { recordArrival(brokerId: number): void }
   readonly world: World
   readonly membership: Membership
   /** Returns this broker's replicas that follow the given leader. */
@@ -202,6 +203,7 @@ export class FollowerStream {
       if (!(error instanceof RpcDecodeError)) throw error
       return this.protocolViolated(error)
     }
+    this.deps.health.recordArrival(this.leaderId)
     for (const refused of frame.refused) this.deliver({ kind: 'refused', ...refused })
     for (const diverging of frame.diverging) this.deliver({ kind: 'diverging', ...diverging })
     for (const { producers, ...accepted } of frame.accepted) {

@@ -13,7 +13,7 @@ import { ReplicationThrottle } from './replication-throttle.ts'
 interface ReplicationStreamsDeps {
   readonly membership: Membership
   readonly slots: ReplicaSlots
-  readonly health: LeaderStreamDeps['health']
+  readonly health: LeaderStreamDeps['health'] & FollowerStreamDeps['health']
 }
 
 interface LeaderEntry {
@@ -49,6 +49,7 @@ export class ReplicationStreams {
     this.followerDeps = {
       world,
       membership,
+      health: deps.health,
       followersOf: (leaderId) => this.followersOf(leaderId),
       schedule: (stream) => {
         this.pendingToLeaders.push(stream)

@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, sum } from '@millrace/base'
 import type { ClusterImage, Demotion, PartitionImage } from '@millrace/metadata'
 import { encodeBatch } from '@millrace/records'
 import { MemoryLogger, SeededRandom } from '@millrace/runtime'
@@ -135,6 +135,21 @@ export class SickCluster {
     const resources = [{ resourceType: 4, resourceName, configs: [{ name, configOperation: 0, value }] }]
     const { key, request } = IncrementalAlterConfigsApi
     this.forward(key, 1, encodeToBytes(request, 1, { resources, validateOnly: false }))
+  }
+
+  /** Offers each broker a record with acks=1 for the partition that prefers it, as a client with old metadata does. */
+  writeWithAcksOne(): void {
+    for (const id of this.ids)
+      this.inProcess(id, ({ broker }) => {
+        const replica = broker?.context.replicas.find(TOPIC, id - 1)
+        const batch = encodeBatch([{ timestamp: this.machine(id).clock.wallMs(), key: null, value: null }])
+        if (typeof replica === 'object') replica.produced.append(batch, 1, () => {})
+      })
+  }
+
+  /** The number of acknowledged records that former leaders have discarded. */
+  get lostRecords(): number {
+    return sum([...this.nodes.values()].map(({ broker }) => broker?.status().counters.lostAcknowledgedRecords ?? 0))
   }
 
   stopLoad(): void {

@@ -7,7 +7,7 @@ import {
   type World,
 } from '@millrace/base'
 import type { Api } from '@millrace/protocol'
-import { BrokerRequest, BrokerResponse, Hello, RpcDecodeError } from '@millrace/rpc'
+import { BrokerRequest, BrokerResponse, Hello, PING_API_KEY, RpcDecodeError } from '@millrace/rpc'
 import { decode, DecodeError, encodeToBytes } from '@millrace/codec'
 import { findPeerAddress } from '../../controller-link/listener-names.ts'
 import type { Membership } from '../../controller-link/membership.ts'
@@ -116,7 +116,8 @@ export class BrokerRequests {
     }
   }
 
-  accept(hello: Hello, stream: PeerStream): Accepted | Refusal {
+  /** `pinged` is called for each ping. Unlike other requests, a ping never comes through a relay. */
+  accept(hello: Hello, stream: PeerStream, pinged?: () => void): Accepted | Refusal {
     const own = this.membership.replicationHello()
     if (own === null) return { refused: 'this broker is not registered yet' }
     if (hello.clusterId !== own.clusterId) return { refused: `another cluster: ${hello.clusterId}` }
@@ -129,6 +130,7 @@ export class BrokerRequests {
           const respond = (reply: Uint8Array): void => {
             if (isOpen) stream.send(BrokerResponse.encode({ requestId, body: reply }))
           }
+          if (apiKey === PING_API_KEY) pinged?.()
           const serve = this.handlers.get(apiKey)
           const hasTopicIdMismatch = topics.some(({ name, id }) => (this.findTopicId(name) ?? id) !== id)
           if (serve === undefined || !this.admit(hello, requestId) || hasTopicIdMismatch) respond(NOTHING)

@@ -30,7 +30,7 @@ export function withComparison({ seed }: Plan): Plan {
 
 /** Returns the same plan with demotion and fast fencing turned off. */
 export function withoutAutomation(plan: Plan): Plan {
-  const { properties } = plan
+  const { 'broker.fast.fencing.enable': _, ...properties } = plan.properties
   return {
     ...plan,
     properties: { 'broker.session.timeout.ms': '9000', ...properties, 'auto.demotion.enable': 'false' },
@@ -43,14 +43,20 @@ function drawFault(draw: Draw, kind: Sickness['kind']): Sickness {
   return { ...fault, healthyMs: logUniform(draw, kind === 'power-cuts' ? 3_000 : 100, 10_000) }
 }
 
+/** A session outlasts four heartbeats and two election timeouts. Shorter ones end in any controller failover. */
 function drawTimeouts(draw: Draw): Plan['properties'] {
   if (draw.chance(30)) return {}
   const electionMs = logUniform(draw, 300, 10_000)
   const heartbeatMs = logUniform(draw, 200, 2_000)
+  const minSessionMs = Math.max(2_000, 4 * heartbeatMs, 2 * electionMs)
   return {
     'controller.quorum.election.timeout.ms': String(electionMs),
     'broker.heartbeat.interval.ms': String(heartbeatMs),
     'replica.lag.time.max.ms': String(logUniform(draw, 3_000, 30_000)),
+    ...((minSessionMs > 9_000 || draw.chance(50)) && {
+      'broker.session.timeout.ms': String(logUniform(draw, minSessionMs, 30_000)),
+      'broker.fast.fencing.enable': 'true',
+    }),
   }
 }
 
