@@ -2,7 +2,7 @@ import { type PlantedBug, bug } from './bug.ts'
 import { CLIENT_BUGS } from './client-bugs.ts'
 import { CONSUMER_BUGS } from './consumer-bugs.ts'
 import { CONTROLLER_BUGS } from './controller-bugs.ts'
-import { MAINTENANCE_BUGS, SICK_BUGS } from './degraded-bugs.ts'
+import { COMPARISON_BUGS, MAINTENANCE_BUGS, SICK_BUGS } from './degraded-bugs.ts'
 import { FETCH_SESSION_BUGS } from './fetch-session-bugs.ts'
 import { GROUP_BUGS } from './group-bugs.ts'
 import { IDENTITY_BUGS } from './identity-bugs.ts'
@@ -49,6 +49,7 @@ export const BUG_GROUPS: ReadonlyMap<string, readonly PlantedBug[]> = new Map([
   ['moves', MOVE_BUGS],
   ['resilience', RESILIENCE_BUGS],
   ['sick', SICK_BUGS],
+  ['comparison', COMPARISON_BUGS],
   ['maintenance', MAINTENANCE_BUGS],
   ['limits', LIMIT_BUGS],
 ])

@@ -2,6 +2,8 @@ import { bug, type PlantedBug, rare } from './bug.ts'
 
 const FLOOR = 'cluster/metadata/src/partitions/isr-floor.ts'
 const POLICY = 'cluster/controller/src/health/policy.ts'
+const LIVENESS = 'cluster/controller/src/liveness.ts'
+const SUSPICION = 'cluster/broker/src/health/self-suspicion.ts'
 const LEADER = 'cluster/replication/src/leader.ts'
 
 /** Bugs in the detection, demotion and readmission of a sick broker. */
@@ -49,6 +51,34 @@ export const SICK_BUGS: readonly PlantedBug[] = [
   rare(
     ['sick', '"awaitsReadmission":true'],
     bug('a probation never ends', [POLICY, "{ ...next, stage: 'readmitted' }", 'next']),
+  ),
+]
+
+/** Bugs that make a fault worse than it is without the automation. */
+export const COMPARISON_BUGS: readonly PlantedBug[] = [
+  rare(
+    ['comparison', 'link-flaps'],
+    bug(
+      'a controller that is cut off blames its peers',
+      [LIVENESS, 'let hearsQuorum = false', 'let hearsQuorum = true'],
+      [SUSPICION, '!this.isCutOff && nowUs - this.lastUs >= HEALTH.outageMs * 1000', 'true'],
+    ),
+  ),
+  rare(
+    ['comparison', 'slow-link'],
+    bug(
+      'a slow link counts as silence',
+      ['cluster/broker/src/health/peer-health.ts', 'pinger.timeouts > 0', 'pinger.waits.wasSlow'],
+      [LIVENESS, 'hearsQuorum && broker.messages === messages', 'true'],
+    ),
+  ),
+  rare(
+    ['comparison', 'link-flaps'],
+    bug('a leader that is cut off keeps acknowledging acks=1 records', [
+      SUSPICION,
+      'confirmedUs <= this.lastUs',
+      'false',
+    ]),
   ),
 ]
 

@@ -4,7 +4,7 @@ import { demotedBrokers } from '../../invariants/demotion-checks.ts'
 import type { Acknowledgement, SteadyWriter } from '../../workload/steady-writer.ts'
 import { injectSickness } from '../faults/sickness.ts'
 import { hostOf } from '../plan/action.ts'
-import type { ComparisonPlan } from '../plan/degraded.ts'
+import type { ComparisonPlan, Sickness } from '../plan/degraded.ts'
 import type { ScenarioDeps, ScenarioRun } from './scenario-run.ts'
 import { disableAutoDemotion, SteadyLoad } from './steady-load.ts'
 
@@ -13,6 +13,12 @@ const S = 1_000_000
 const DOWN_US = 2 * S
 /** The automation may add this much downtime to a partition each time the fault begins. */
 const MARGIN_US = 3 * S
+/** After a silence of this length, a broker may suspect itself. */
+const CUT_OFF_MS = 500
+/** After a silence of this length, a machine may be taken for vanished. */
+const VANISHED_MS = 1_250
+/** A leader must notice within this time that it is cut off. */
+const UNAWARE_US = 1.25 * S
 
 /** The harm that a fault has done in one run. */
 export class Harm {
@@ -30,6 +36,9 @@ export class ComparisonRun implements ScenarioRun {
   private readonly load: SteadyLoad
   private readonly harm: Harm
   private readonly baseline: Harm | undefined
+  /** How often the faulty broker has been fenced. */
+  private fencings = 0
+  private isFenced = false
 
   constructor(plan: ComparisonPlan, deps: ScenarioDeps, { harm, baseline }: { harm: Harm; baseline?: Harm }) {
     this.plan = plan
@@ -62,7 +71,11 @@ export class ComparisonRun implements ScenarioRun {
     if (baseline !== undefined) await load.command((_, process) => disableAutoDemotion(process.client().admin))
     harm.lost.push(...(await load.checkRecords(() => true)))
     if (baseline === undefined) return
-    const problems = this.compare(baseline)
+    const problems = [
+      ...this.compareFencing(baseline),
+      ...this.compareLoss(baseline),
+      ...this.compareDowntime(baseline),
+    ]
     assertInvariant(problems.length === 0, 'automation-does-no-harm', () => problems.join('; '))
   }
 
@@ -76,33 +89,54 @@ export class ComparisonRun implements ScenarioRun {
 
   private recordDecisions(): void {
     const { image } = this.deps.invariants
-    for (const { id, fenced } of image.brokers.values()) {
-      if (fenced && id === this.load.degraded) this.paths['faulty broker fenced'] = 1
-      else if (fenced) this.harm.fenced.add(id)
-    }
+    const isFenced = image.brokers.get(this.load.degraded)?.fenced === true
+    if (isFenced && !this.isFenced) this.paths['faulty broker fenced'] = ++this.fencings
+    this.isFenced = isFenced
+    for (const { id, fenced } of image.brokers.values())
+      if (fenced && id !== this.load.degraded) this.harm.fenced.add(id)
     for (const { id } of demotedBrokers(image)) {
       assertInvariant(id === this.load.degraded, 'no-false-demotion', () => `broker ${id} is healthy, but was demoted`)
       this.paths['faulty broker demoted'] = 1
     }
   }
 
-  private compare(baseline: Harm): string[] {
-    const { fenced, lost, downtimeUs } = this.harm
-    const problems: string[] = []
-    if (fenced.size > baseline.fenced.size)
-      problems.push(`the healthy brokers [${[...fenced].join()}] were fenced, against [${[...baseline.fenced].join()}]`)
-    if (lost.length > baseline.lost.length)
-      problems.push(
-        `${lost.length} records with acks=1 were lost, against ${baseline.lost.length}, such as ${JSON.stringify(lost.at(-1))}`,
-      )
-    const marginUs = MARGIN_US * (this.plan.relapseAfterMs === null ? 1 : 2)
-    for (const [topic, us] of downtimeUs) {
-      const baselineUs = baseline.downtimeUs.get(topic) ?? 0
-      if (us > baselineUs + marginUs)
-        problems.push(`${topic} was down for ${(us / S).toFixed(1)} s, against ${(baselineUs / S).toFixed(1)} s`)
-    }
-    return problems
+  private compareFencing(baseline: Harm): string[] {
+    const [on, off] = [[...this.harm.fenced], [...baseline.fenced]]
+    return on.length > off.length ? [`the healthy brokers [${on.join()}] were fenced, against [${off.join()}]`] : []
   }
+
+  /** No failover from a silent leader can save the records that it acknowledged before it noticed the silence. */
+  private compareLoss(baseline: Harm): string[] {
+    const { lost } = this.harm
+    const failovers = silenceMs(this.plan.sickness) >= VANISHED_MS ? this.fencings : 0
+    const perFailover = Math.ceil(UNAWARE_US / (this.plan.topics[0]?.intervalUs ?? S))
+    const unavoidable = lost.filter(({ broker }) => broker === this.load.degraded).slice(0, failovers * perFailover)
+    if (lost.length - unavoidable.length <= baseline.lost.length) return []
+    const last = JSON.stringify(lost.at(-1))
+    return [`${lost.length} records with acks=1 were lost, against ${baseline.lost.length}, such as ${last}`]
+  }
+
+  private compareDowntime(baseline: Harm): string[] {
+    const { load, plan, harm } = this
+    const marginUs = MARGIN_US * (plan.relapseAfterMs === null ? 1 : 2)
+    const isCutOff = silenceMs(plan.sickness) >= CUT_OFF_MS && load.nodeAt(0) === load.degraded
+    return plan.topics.flatMap(({ name, positions }) => {
+      const us = harm.downtimeUs.get(name) ?? 0
+      // A leader that is cut off treats acks=1 as acks=all, so it may be as slow as the slowest writer was.
+      const baselineUs =
+        isCutOff && positions[0] === 0
+          ? Math.max(...baseline.downtimeUs.values())
+          : (baseline.downtimeUs.get(name) ?? 0)
+      if (us <= baselineUs + marginUs) return []
+      return `${name} was down for ${(us / S).toFixed(1)} s, against ${(baselineUs / S).toFixed(1)} s`
+    })
+  }
+}
+
+/** How long nothing leaves the machine when the fault begins. */
+function silenceMs({ kind, delayMs }: Sickness): number {
+  if (kind === 'slow-link') return delayMs / 2
+  return kind === 'link-flaps' || kind === 'power-cuts' ? delayMs : 0
 }
 
 function downtimeOf({ writes, topic }: SteadyWriter, nowUs: number): number {
