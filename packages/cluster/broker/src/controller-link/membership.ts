@@ -11,6 +11,7 @@ import {
 import { brokerConfigValue, storageLocation } from '@millrace/settings'
 import type { TrustedClock } from '../clock/trusted-clock.ts'
 import type { BrokerEnv } from '../env.ts'
+import type { FencingRisk } from '../health/self-suspicion.ts'
 import type { BrokerConfig, ControllerLink, ForwardRequest } from '../types.ts'
 import { AlterPartitionRequests } from './alter-partition-requests.ts'
 import { BrokerFailures } from './broker-failures.ts'
@@ -51,7 +52,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   /** Whether a controller is connected and all controllers support moves between log directories. */
   assignsDirectories = false
   /** Whether this broker was cut off, and has yet to learn whether it still leads its partitions. */
-  mayBeFenced = false
+  fencingRisk: FencingRisk = 'none'
   private readonly world: World
   private readonly config: BrokerConfig
   private readonly session: ControllerSession

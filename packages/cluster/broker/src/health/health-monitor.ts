@@ -108,7 +108,7 @@ export class HealthMonitor {
       membership.controllerUnreachable()
     if (nowMs - this.reportedMs < HEALTH.reportMs) return
     this.reportedMs = nowMs
-    if (this.hasNews() || membership.mayBeFenced) membership.reportHealth()
+    if (this.hasNews() || membership.fencingRisk !== 'none') membership.reportHealth()
   }
 
   end(): void {
@@ -143,7 +143,7 @@ export class HealthMonitor {
     const nowUs = this.env.world.clock.monotonicUs()
     if (this.suspicion.update(this.reception(), nowUs))
       this.log.warn('own link', {}, 'nothing arrives from most other machines: check the network of this broker')
-    membership.mayBeFenced = this.failsFast && this.suspicion.mayBeFenced(nowUs, membership.confirmedUs)
+    if (this.failsFast) membership.fencingRisk = this.suspicion.fencingRisk(nowUs, membership.confirmedUs)
   }
 
   /** A peer that is not pinged owes no message, so it counts only while it is heard. */
@@ -157,7 +157,8 @@ export class HealthMonitor {
       if (pinger.timeouts > 0) silent.add(machine)
       else if (this.pinged.has(peer) || nowMs - pinger.arrivedMs < HEALTH.outageMs) heard.add(machine)
     }
-    return { heard, silent }
+    const controller = this.peers.get(this.deps.membership.controllerId)
+    return { heard, silent, isControllerSilent: (controller?.pinger.timeouts ?? 0) > 0 }
   }
 
   /** Whether a delay is long enough to affect the controller's judgement, so that it cannot wait for a heartbeat. */

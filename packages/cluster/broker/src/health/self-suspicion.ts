@@ -4,7 +4,16 @@ import { HEALTH } from '@millrace/base'
 export interface Reception {
   readonly heard: ReadonlySet<string>
   readonly silent: ReadonlySet<string>
+  readonly isControllerSilent: boolean
 }
+
+/**
+ * Whether a broker may have been fenced as vanished, without knowing it.
+ *
+ * - `likely`: it has lost at least half of the machines.
+ * - `possible`: it has lost the active controller's machine, which may just as well have vanished itself.
+ */
+export type FencingRisk = 'none' | 'possible' | 'likely'
 
 /**
  * Decides whether this broker is the one that is cut off. If most machines fall silent together, the fault is more
@@ -12,34 +21,52 @@ export interface Reception {
  */
 export class SelfSuspicion {
   private readonly sessionUs: number
-  private isCutOff = false
-  private beganUs = -Infinity
-  private lastUs = -Infinity
+  private readonly mostSilent = new Episode()
+  private readonly halfSilent = new Episode()
+  private readonly controllerSilent = new Episode()
 
   constructor(sessionTimeoutMs: number) {
     this.sessionUs = sessionTimeoutMs * 1000
   }
 
   /** Returns true if a suspicion begins. */
-  update({ heard, silent }: Reception, nowUs: number): boolean {
-    const wasCutOff = this.isCutOff
-    this.isCutOff = [...silent].filter((machine) => !heard.has(machine)).length > heard.size
-    if (!this.isCutOff) return false
-    this.lastUs = nowUs
-    if (!wasCutOff) this.beganUs = nowUs
-    return !wasCutOff
+  update({ heard, silent, isControllerSilent }: Reception, nowUs: number): boolean {
+    const count = [...silent].filter((machine) => !heard.has(machine)).length
+    this.controllerSilent.update(isControllerSilent, nowUs)
+    // In a tie, the controller decides which half is fenced.
+    this.halfSilent.update(count >= heard.size, nowUs)
+    return this.mostSilent.update(count > heard.size, nowUs)
   }
 
   /** Whether a peer's silence is evidence against it. When a link returns, the peers are not all heard at once. */
   mayBlamePeers(nowUs: number): boolean {
-    return !this.isCutOff && nowUs - this.lastUs >= HEALTH.outageMs * 1000
+    return !this.mostSilent.isOpen && nowUs - this.mostSilent.lastUs >= HEALTH.outageMs * 1000
   }
 
   /**
-   * Whether this broker may have been fenced early without knowing it. `confirmedUs` is the time at which its last
-   * confirmed heartbeat was sent. After a session, `IsolationDetector` decides what happens to clients.
+   * A risk lasts until the controller confirms a later heartbeat, which was sent at `confirmedUs`. After a session,
+   * `IsolationDetector` decides what happens to clients.
    */
-  mayBeFenced(nowUs: number, confirmedUs: number): boolean {
-    return confirmedUs <= this.lastUs && nowUs - this.beganUs < this.sessionUs
+  fencingRisk(nowUs: number, confirmedUs: number): FencingRisk {
+    const isUnresolved = ({ beganUs, lastUs }: Episode): boolean =>
+      confirmedUs <= lastUs && nowUs - beganUs < this.sessionUs
+    if (isUnresolved(this.halfSilent)) return 'likely'
+    return isUnresolved(this.controllerSilent) ? 'possible' : 'none'
+  }
+}
+
+/** The last period in which a condition held. */
+class Episode {
+  isOpen = false
+  beganUs = -Infinity
+  lastUs = -Infinity
+
+  /** Returns true if a period begins. */
+  update(holds: boolean, nowUs: number): boolean {
+    const begins = holds && !this.isOpen
+    this.isOpen = holds
+    if (begins) this.beganUs = nowUs
+    if (holds) this.lastUs = nowUs
+    return begins
   }
 }

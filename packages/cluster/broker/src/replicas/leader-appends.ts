@@ -4,6 +4,7 @@ import { isControl } from '@millrace/records'
 import type { PartitionInput } from '@millrace/replication'
 import type { FlushMode } from '@millrace/storage'
 import type { AcknowledgedRecords } from '../directories/acknowledged-records.ts'
+import type { FencingRisk } from '../health/self-suspicion.ts'
 import type { BrokerCounters } from '../metrics.ts'
 import type { PendingReplicas } from '../turn.ts'
 import type { ProducedBatches } from '../types.ts'
@@ -30,7 +31,7 @@ export interface LeaderAppendsDeps {
   readonly acknowledged: AcknowledgedRecords
   readonly responses: AppendResponses
   readonly pending: PendingReplicas
-  readonly membership: { readonly mayBeFenced: boolean }
+  readonly membership: { readonly fencingRisk: FencingRisk }
 }
 
 /**
@@ -109,12 +110,18 @@ export class LeaderAppends implements ProducedBatches {
    * We keep acks=1 while an ISR expansion is pending. If no controller is available to confirm the expansion, the high
    * watermark could be stuck.
    *
-   * A broker that may have been fenced also waits for its followers, because a new leader would discard the record.
+   * A leader that may have been replaced also waits for its followers, because a new leader would discard the record.
    */
   private effectiveAcks(acks: 0 | 1 | -1): 0 | 1 | -1 {
     const { machine } = this.replica
-    if (acks === 1 && this.deps.membership.mayBeFenced) return -1
+    if (acks === 1 && this.mayBeReplaced) return -1
     return acks === 1 && machine.isr.length === 1 && !machine.isrPending && machine.enoughReplicas ? -1 : acks
+  }
+
+  /** Followers leave a leader as soon as they learn that it was fenced. */
+  private get mayBeReplaced(): boolean {
+    const { fencingRisk } = this.deps.membership
+    return fencingRisk === 'likely' || (fencingRisk === 'possible' && this.replica.machine.followers.length === 0)
   }
 
   /** Responds to an idempotent producer's batch that is a duplicate or out of sequence. */

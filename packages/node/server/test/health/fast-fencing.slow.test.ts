@@ -42,15 +42,18 @@ it('a controller that is cut off for less than its election timeout fences nobod
   expect(standbys.map((id) => cluster.partition(id - 1).leaderEpoch)).toEqual([0, 0])
 })
 
-it('a leader that is cut off stops acknowledging acks=1 records within a second', async () => {
+it.each([
+  ['all nodes', 22],
+  ['the controller', 42],
+])('a leader that is cut off from %s soon stops acknowledging acks=1 records', async (peers, maxLost) => {
   const cluster = await loaded()
   const [leader] = cluster.standbys
-  cluster.links('cut', leader)
+  cluster.links('cut', leader, peers === 'all nodes' ? undefined : [cluster.controller])
   expect(await fencedWithin(cluster, 6_000)).toEqual([leader])
   cluster.links('heal', leader)
   await fencedWithin(cluster, 6_000)
   // The count includes the unacknowledged records of the steady producer, which lie between the others.
-  expect(cluster.lostRecords).toBeLessThanOrEqual(22)
+  expect(cluster.lostRecords).toBeLessThanOrEqual(maxLost)
 })
 
 it('three neighbours among nine nodes are fenced quickly if they vanish together', async () => {

@@ -61,7 +61,7 @@ export const COMPARISON_BUGS: readonly PlantedBug[] = [
     bug(
       'a controller that is cut off blames its peers',
       [LIVENESS, 'let hearsQuorum = false', 'let hearsQuorum = true'],
-      [SUSPICION, '!this.isCutOff && nowUs - this.lastUs >= HEALTH.outageMs * 1000', 'true'],
+      [SUSPICION, 'count > heard.size', 'false'],
     ),
   ),
   rare(
@@ -74,11 +74,7 @@ export const COMPARISON_BUGS: readonly PlantedBug[] = [
   ),
   rare(
     ['comparison', 'link-flaps'],
-    bug('a leader that is cut off keeps acknowledging acks=1 records', [
-      SUSPICION,
-      'confirmedUs <= this.lastUs',
-      'false',
-    ]),
+    bug('a leader that is cut off keeps acknowledging acks=1 records', [SUSPICION, 'confirmedUs <= lastUs', 'false']),
   ),
 ]
 
