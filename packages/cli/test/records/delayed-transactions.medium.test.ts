@@ -6,7 +6,7 @@ import { createTestCluster } from '@millrace/testing'
 import { afterAll, expect, it } from 'vitest'
 import { withMaxVersion } from '../../../sdk/client/src/cluster/api-versions.ts'
 
-const { NONE, INVALID_TXN_STATE } = ErrorCode
+const { NONE, NOT_ENOUGH_REPLICAS } = ErrorCode
 const WAIT = { timeout: 30_000, interval: 5 }
 
 const cluster = await createTestCluster({ nodes: 1, properties: { 'transaction.state.log.num.partitions': '1' } })
@@ -55,7 +55,7 @@ async function startProducer(transactionalId: string) {
   return { begin: () => expect.poll(begin, WAIT).toBe(NONE), send, end }
 }
 
-it('a delayed batch of an aborted transaction is not committed with the next one', async () => {
+it('a refused batch of an aborted transaction is not committed with the next one', async () => {
   await admin.createTopic({ name: 't', partitions: 1 })
   const producer = await startProducer('shop')
   using _ = limitState(undefined, { producers: 200 })
@@ -68,5 +68,5 @@ it('a delayed batch of an aborted transaction is not committed with the next one
   expect(await producer.send('committed')).toBe(NONE)
   await producer.end(true)
   expect(await cluster.records('t', { count: 1 })).toMatchObject([{ value: 'committed' }])
-  expect(error).toBe(INVALID_TXN_STATE)
+  expect(error).toBe(NOT_ENOUGH_REPLICAS)
 })

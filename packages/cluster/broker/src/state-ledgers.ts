@@ -19,7 +19,7 @@ const JOINT_SOFT_SHARE = 0.6
 const MIN_SOFT_SHARE = 0.1
 
 const WARNINGS: Readonly<Record<StateKind, string>> = {
-  producers: 'new producers are delayed to stay within their memory budget: make the top client reuse one producer',
+  producers: 'new producers are refused to stay within their memory budget: make the top client reuse one producer',
   abortedTransactions:
     'producers are slowed after an abort, because aborted transactions exceed their memory budget: make the top client abort less often or shorten the retention of its topics',
   groups:

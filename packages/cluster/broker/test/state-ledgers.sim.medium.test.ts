@@ -67,7 +67,6 @@ class Broker {
     budgetBytes: () => BUDGET_BYTES,
     softBytes: () => 0.4 * BUDGET_BYTES,
     evicted: () => {},
-    markerWritten: () => {},
   })
 
   constructor(kind: StateKind, hour: () => number) {

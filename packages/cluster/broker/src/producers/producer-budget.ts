@@ -1,13 +1,12 @@
 import { ErrorCode, RateLimitedLog, STATE_SOFT_SHARE, type StateOwner, type World } from '@millrace/base'
-import { producerEpoch, producerId } from '@millrace/records'
+import { producerId } from '@millrace/records'
 import { MIN_IDLE_MS } from '@millrace/transactions'
 import type { AppendCallback } from '../replicas/produce-queue.ts'
 import type { StateLedgers } from '../state-ledgers.ts'
 import { AbortPauses } from './abort-pauses.ts'
-import { DelayedBatches } from './delayed-batches.ts'
 import { ABORTED_BYTES, PRODUCER_BYTES, ProducerMemory } from './producer-memory.ts'
 
-/** Idle producers expire early above this share of the soft limit, which is before anybody is delayed. */
+/** Idle producers expire early above this share of the soft limit, which is before anybody is refused. */
 const EARLY_EXPIRY_SHARE = 0.75
 const MAX_RECENT = 10_000
 
@@ -15,15 +14,13 @@ const REFUSAL =
   "new producers of this client are refused to stay within the broker's memory budget for producers: reuse one producer instead of creating many, and run millrace doctor to see which client creates the most"
 const PAUSED =
   "this producer is paused, because it aborts often and the broker's memory budget for aborted transactions is full: abort less often, shorten the retention of the topics, or add memory"
-const ENDED =
-  'the transaction ended while a memory budget delayed this batch, so it was not written: wait for all sends before ending a transaction'
 
 /** The producer state of the partition that a batch is sent to. */
 export interface PartitionProducers {
   /** The number of the replica in `ProducerMemory`. */
   readonly id: number
   isKnown(producerId: number): boolean
-  /** Records a delayed batch, so that the producer's later batches cannot overtake it. */
+  /** Records a batch that its client must send again, so that the producer's later batches cannot overtake it. */
   delayed(batch: Uint8Array): void
 }
 
@@ -31,18 +28,14 @@ export interface PartitionProducers {
 export interface ClaimingBatch {
   readonly producers: PartitionProducers
   readonly owner: StateOwner
-  /** Whether the producer's next transaction has the same epoch, as it does before KIP-890. */
-  readonly keepsEpoch?: boolean
   /** Receives the error if the batch is refused. */
   readonly callback: AppendCallback
   append(batch: Uint8Array): void
-  /** Called before a delayed batch is appended or refused. */
-  delayEnded?(): void
 }
 
 /**
  * Keeps a broker's producer state within its budget. First idle producers expire sooner. Then the first batches of new
- * producers are delayed, if their client creates many. A known producer needs no admission, and can always retry.
+ * producers are refused, if their client has used up its share. A known producer needs no admission.
  *
  * Aborted transactions are needed as long as their records exist. A client that aborts too many is slowed down and
  * then paused, because a hard limit would last until retention deletes those records.
@@ -50,19 +43,16 @@ export interface ClaimingBatch {
 export class ProducerBudget {
   readonly memory: ProducerMemory
   private readonly ledgers: StateLedgers
-  private readonly delayed: DelayedBatches
   private readonly pauses: AbortPauses
   /** The producers that were recently admitted to a partition. */
   private readonly recent = new Set<number>()
-  private hasRefused = false
   private idleMs = Infinity
 
-  constructor(world: Pick<World, 'clock' | 'timers' | 'log'>, ledgers: StateLedgers) {
+  constructor(world: Pick<World, 'clock' | 'log'>, ledgers: StateLedgers) {
     const log = new RateLimitedLog(world.log, world.clock)
     const memory = new ProducerMemory({
       budgetBytes: () => ledgers.budgetBytes('producers'),
       softBytes: () => STATE_SOFT_SHARE * ledgers.budgetBytes('producers'),
-      markerWritten: (marker) => this.delayed.markerWritten(marker),
       evicted: (count) =>
         log.warn(
           'evicted',
@@ -72,7 +62,6 @@ export class ProducerBudget {
     })
     this.memory = memory
     this.ledgers = ledgers
-    this.delayed = new DelayedBatches(world)
     const abortedBytes = (): number => memory.aborted * ABORTED_BYTES
     this.pauses = new AbortPauses(world.clock, () => abortedBytes() / ledgers.budgetBytes('abortedTransactions'))
     ledgers.track('producers', {
@@ -94,27 +83,25 @@ export class ProducerBudget {
   /** Whether a client's batch must be passed to `admit` instead of being appended directly. */
   needsAdmission(batch: Uint8Array, producers: PartitionProducers): boolean {
     const id = producerId(batch, 0)
-    return (
-      id >= 0 &&
-      (!producers.isKnown(id) || this.delayed.has(id) || this.memory.hasAborted(id) || this.pauses.isPaused(id))
-    )
+    return id >= 0 && (!producers.isKnown(id) || this.memory.hasAborted(id) || this.pauses.isPaused(id))
   }
 
-  /** Appends the batch now, or a copy of it later, or fails it with a retriable error. */
+  /** Appends the batch, or fails it with a retriable error. After a refused claim, the client's connection waits. */
   admit(batch: Uint8Array, claiming: ClaimingBatch): void {
+    const { producers, owner, callback } = claiming
     const id = producerId(batch, 0)
-    if (this.hasRefused && (this.memory.producers + 1) * PRODUCER_BYTES <= this.ledgers.softLimitBytes('producers')) {
-      // There is room again, and the batches that are waiting come first.
-      this.hasRefused = false
-      this.delayed.poll()
-    }
     const abortedIn = this.memory.takeAbort(id)
-    const abort = { owner: claiming.owner, name: String(abortedIn), bytes: ABORTED_BYTES }
-    if (abortedIn !== undefined) this.pauses.aborted(id)
-    const isSlowed = abortedIn !== undefined && !this.ledgers.admit('abortedTransactions', abort)
-    if (!isSlowed && !this.delayed.has(id) && this.claim(id, claiming, { isRetry: false })) claiming.append(batch)
-    // The batch is copied, because the buffer of its request may be much larger, and is recycled.
-    else this.delay(new Uint8Array(batch), claiming)
+    if (abortedIn !== undefined) {
+      this.pauses.aborted(id)
+      // The abort has already happened, so a refusal only slows its client down.
+      this.ledgers.admit('abortedTransactions', { owner, name: String(abortedIn), bytes: ABORTED_BYTES })
+    }
+    const isPaused = this.pauses.isPaused(id)
+    if (isPaused) owner.refused?.()
+    else if (producers.isKnown(id) || this.claim(id, claiming)) return claiming.append(batch)
+    producers.delayed(batch)
+    // All clients retry NOT_ENOUGH_REPLICAS, and know that the batch was not written.
+    callback(ErrorCode.NOT_ENOUGH_REPLICAS, -1, -1, -1, isPaused ? PAUSED : REFUSAL)
   }
 
   /**
@@ -128,44 +115,11 @@ export class ProducerBudget {
     return isShort ? this.idleMs : Infinity
   }
 
-  private delay(batch: Uint8Array, claiming: ClaimingBatch): void {
-    const id = producerId(batch, 0)
-    const { producers, callback, keepsEpoch = false } = claiming
-    // A batch that outlasts its transaction would pass as part of the next one, and be committed with it.
-    let hasEnded = false
-    producers.delayed(batch)
-    this.delayed.add({
-      producerId: id,
-      bytes: batch.length,
-      markerWritten: (marker) => {
-        hasEnded ||= keepsEpoch && marker.producers === producers && marker.producerEpoch === producerEpoch(batch, 0)
-      },
-      tryAppend: () => {
-        if (!hasEnded && !this.claim(id, claiming, { isRetry: true })) return false
-        claiming.delayEnded?.()
-        if (hasEnded) callback(ErrorCode.INVALID_TXN_STATE, -1, -1, -1, ENDED)
-        else claiming.append(batch)
-        return true
-      },
-      expire: () => {
-        claiming.delayEnded?.()
-        if (this.pauses.isPaused(id)) return callback(ErrorCode.NOT_ENOUGH_REPLICAS, -1, -1, -1, PAUSED)
-        // Any other known producer is refused only if its batch would overtake earlier ones.
-        if (producers.isKnown(id) && !this.delayed.has(id)) return claiming.append(batch)
-        // All clients retry NOT_ENOUGH_REPLICAS, and know that the batch was not written.
-        callback(ErrorCode.NOT_ENOUGH_REPLICAS, -1, -1, -1, REFUSAL)
-      },
-    })
-  }
-
-  private claim(id: number, { producers, owner }: ClaimingBatch, { isRetry }: { readonly isRetry: boolean }): boolean {
-    if (this.pauses.isPaused(id)) return false
-    if (producers.isKnown(id)) return true
-    const claim = { owner, name: `${id}/${producers.id}`, bytes: PRODUCER_BYTES, isRetry, isPart: this.recent.has(id) }
+  private claim(id: number, { producers, owner }: ClaimingBatch): boolean {
+    const claim = { owner, name: `${id}/${producers.id}`, bytes: PRODUCER_BYTES, isPart: this.recent.has(id) }
     const isAdmitted = this.ledgers.admit('producers', claim)
     if (this.recent.size >= MAX_RECENT) this.recent.clear()
     if (isAdmitted) this.recent.add(id)
-    else this.hasRefused = true
     return isAdmitted
   }
 }

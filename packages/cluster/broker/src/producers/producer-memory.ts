@@ -1,5 +1,3 @@
-import type { WrittenMarker } from './delayed-batches.ts'
-
 /** The memory of one producer in one partition: 200 bytes of state, and its entry while a snapshot is written. */
 export const PRODUCER_BYTES = 256
 /** The memory of one aborted transaction in one partition: 32 bytes, and the same while a snapshot is written. */
@@ -27,7 +25,6 @@ export interface ProducerMemoryDeps {
   /** Returns the size above which the rest of the budget is reserved for clients that create few producers. */
   softBytes(): number
   evicted(count: number): void
-  markerWritten(marker: WrittenMarker): void
 }
 
 /**
@@ -102,10 +99,6 @@ export class ProducerMemory {
 
   abortedResized(change: number): void {
     this.#aborted += change
-  }
-
-  markerWritten(producers: object, { producerId, producerEpoch }: Omit<WrittenMarker, 'producers'>): void {
-    this.deps.markerWritten({ producers, producerId, producerEpoch })
   }
 
   /** Records an abort on a leader. A marker names no client, so the sender of the producer's next batch is charged. */

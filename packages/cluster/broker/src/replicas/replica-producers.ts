@@ -313,7 +313,6 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     const isLeader = this.states.hasStaged(header.producerId)
     this.states.appended(header)
     this.first.written(header.producerId)
-    if (header.control) this.memory?.markerWritten(this, header)
     this.hasAppendTimes ||= isLogAppendTime(bytes, at)
     // The abort of a transaction without records in this partition leaves no state.
     if (isLeader && this.abortedCount > this.countedAborted) this.memory?.abortedBy(header.producerId, this.id)

@@ -18,13 +18,13 @@ interface Sent {
   readonly baseSequence?: number
   readonly timestamp?: number
   readonly transactional?: boolean
-  readonly bytes?: number
 }
 
 /** The fields are set when the response arrives. */
 interface Result {
   error?: ErrorCode
   offset?: number
+  isDelayed?: true
   message?: string | undefined
 }
 
@@ -53,8 +53,8 @@ async function restart(how: 'stop' | 'kill'): Promise<void> {
 }
 
 function submit(producerId: number, sent: Sent = {}): Result {
-  const { clientId = 'shop', broker = 1, topic = 't', partition = 0, timestamp = 1000, bytes = 1, ...numbers } = sent
-  const records = [{ timestamp, key: null, value: new Uint8Array(bytes) }]
+  const { clientId = 'shop', broker = 1, topic = 't', partition = 0, timestamp = 1000, ...numbers } = sent
+  const records = [{ timestamp, key: null, value: new Uint8Array(1) }]
   const batch = encodeBatch(records, { producerId, producerEpoch: 0, baseSequence: 0, ...numbers })
   const { producers, produced } = cluster.named(broker, topic, partition)
   const { producerBudget } = cluster.broker(broker).context
@@ -62,7 +62,7 @@ function submit(producerId: number, sent: Sent = {}): Result {
   const callback: AppendCallback = (error, offset, ...rest) =>
     void Object.assign(result, { error, offset, message: rest[2] })
   const append = (admitted: Uint8Array): void => produced.append(admitted, -1, callback)
-  const owner = { principal: 'User:a', address: '10.0.0.1', clientId }
+  const owner = { principal: 'User:a', address: '10.0.0.1', clientId, refused: () => (result.isDelayed = true) }
   if (producerBudget.needsAdmission(batch, producers))
     producerBudget.admit(batch, { producers, owner, callback, append })
   else append(batch)
@@ -94,24 +94,10 @@ it('a flood is refused and named, while other clients start producers and keep t
   const refused = submit(2000, careless)
   for (let partition = 0; partition < 20; partition++) expect((await send(2, { partition })).error).toBe(NONE)
   expect(await send(1)).toMatchObject({ error: NONE, offset: 0 })
-  expect(refused).toEqual({})
-  await cluster.pass(3000)
   expect(refused).toMatchObject({ error: NOT_ENOUGH_REPLICAS, message: expect.stringContaining('reuse one producer') })
   cluster.controller.deleteTopic('t')
   await cluster.pass(3000)
   expect([report(1).count, report(2).count]).toEqual([0, 0])
-})
-
-it('delayed batches are written in order once there is room, and only a few megabytes of them wait', async () => {
-  await start()
-  await flood(100)
-  const first = cluster.named(1, 't').log.endOffset
-  const large = { ...careless, bytes: 1_000_000 }
-  const results = [submit(1, large), submit(2, large), submit(1, { ...large, baseSequence: 1 }), submit(3, large)]
-  expect(submit(4, large).error).toBe(NOT_ENOUGH_REPLICAS)
-  using _ = roomFor(1000)
-  results.push(await send(5, careless))
-  expect(results.map(({ offset }) => offset! - first)).toEqual([0, 1, 2, 3, 4])
 })
 
 it('a second batch does not overtake a first one that is refused again and again', async () => {
@@ -213,7 +199,7 @@ it('a client that aborts too much is slowed down, but not refused within the bud
   for (let baseSequence = 0; baseSequence < 20; baseSequence++) {
     const { produced } = cluster.named(1, 't')
     const result = submit(1, { transactional: true, baseSequence })
-    isDelayed.push(!produced.hasStaged)
+    isDelayed.push(result.isDelayed === true)
     expect(await cluster.until(() => result.error === NONE)).toBe(true)
     await cluster.answer((done) => produced.append(encodeMarker({ ...marker, type: 'abort' }), -1, done, 'coordinator'))
   }
@@ -254,7 +240,10 @@ it('beyond the budget for aborts, a producer that keeps aborting is paused, and 
     return result
   }
   let sequence = 0
-  for (let attempt = 0; attempt < 60; attempt++) if ((await abort(1, sequence)).error === NONE) sequence++
+  for (let attempt = 0; attempt < 60; attempt++) {
+    await cluster.pass(2000)
+    if ((await abort(1, sequence)).error === NONE) sequence++
+  }
   expect(report(1, 'abortedTransactions').count).toBeLessThan(32)
   expect(await abort(1, sequence)).toMatchObject({
     error: NOT_ENOUGH_REPLICAS,

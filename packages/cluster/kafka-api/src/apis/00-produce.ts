@@ -288,14 +288,7 @@ class PendingProduce extends Deadline {
     const producers = replica.produced.knownProducers
     const owner = producerBudget.needsAdmission(batch, producers) ? budgetedClient(this.exchange) : null
     if (owner === null) return this.submit(replica, batch, callback)
-    const append = (admitted: Uint8Array): void =>
-      this.exchange.connection.guard(() => this.submit(replica, admitted, callback))
-    const delayEnded = (): void => {
-      this.exchange.startUs = this.deps.broker.world.clock.monotonicUs()
-      this.times.restart(this.exchange.startUs)
-    }
-    const keepsEpoch = this.exchange.version < BUMPS_EPOCH_SINCE
-    producerBudget.admit(batch, { producers, owner, keepsEpoch, callback, append, delayEnded })
+    producerBudget.admit(batch, { producers, owner, callback, append: () => this.submit(replica, batch, callback) })
   }
 
   private submit(replica: Replica, batch: Uint8Array, callback: AppendCallback): void {

@@ -22,11 +22,6 @@ export class WriteTimes implements AppendProgress {
     this.beganUs = this.submittedUs = nowUs
   }
 
-  /** Leaves out the time so far, which was a deliberate delay, and says nothing about the disks or the followers. */
-  restart(nowUs: number): void {
-    this.beganUs = this.submittedUs = nowUs
-  }
-
   /**
    * Computes the phase durations. The leader's disk and the followers work in parallel, so only the time after the disk
    * write is attributed to the followers.

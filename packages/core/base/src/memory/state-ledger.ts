@@ -31,8 +31,6 @@ export interface StateClaim {
   readonly bytes: number
   /** Whether the claim adds to an existing item. It may exceed the budget, so that applications can restart. */
   readonly isGrowth?: boolean
-  /** Whether the broker is repeating a claim that it has delayed. Another refusal is then not counted. */
-  readonly isRetry?: boolean
   /** Whether the claim completes an admitted item. It may use the whole share of its address. */
   readonly isPart?: boolean
 }
@@ -130,7 +128,6 @@ export class StateLedger {
     this.sweep(nowMs)
     const path = this.shares.find(owner)
     const isAdmitted = !isReserve || this.fitsReserve(claim, path, counted.cap)
-    if (!isAdmitted && claim.isRetry === true) return false
     for (const activity of claim.isPart === true ? [] : this.shares.activities(path, owner, nowMs))
       activity.record({ clientId: owner.clientId, name, bytes, isAdmitted }, nowMs)
     if (isAdmitted) this.charge(claim, path, nowMs)
