@@ -79,7 +79,7 @@ describe('a broker whose disk hangs', () => {
     expect(cluster.named(2, 'new').directory.directoryId).toBe(controller.partition('new').directories[1])
   })
 
-  it('returns at once if a partition cannot accept writes without it, and in 10 s after a relapse', async () => {
+  it('returns at once if a partition cannot accept writes without it, also after a relapse', async () => {
     const cluster = await started('needed', [1, 2])
     cluster.controller.createTopic('both', [[1, 2]], { 'min.insync.replicas': '2' })
     await cluster.pass(1_000)
@@ -90,8 +90,6 @@ describe('a broker whose disk hangs', () => {
       await cluster.pass(500)
       cluster.setPersistentFault(2, null)
       await cluster.pass(2_000)
-      expect(cluster.controller.image.brokers.get(2)?.fullDirectories).toHaveLength(stalls === 0 ? 0 : 1)
-      await cluster.pass(10_000)
       expect(cluster.controller.image.brokers.get(2)?.fullDirectories).toEqual([])
       await cluster.until(() => cluster.controller.partition('both').isr.length === 2)
       await cluster.pass(100)

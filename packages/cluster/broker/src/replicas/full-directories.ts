@@ -23,8 +23,6 @@ interface Probation {
   /** The time until which the directory is reported as full. */
   readonly untilUs: number
   readonly lengthUs: number
-  /** The part of the probation that applies even if a partition needs the directory. Only a relapse has one. */
-  readonly minUs: number
 }
 
 export interface FullDirectoriesDeps {
@@ -83,7 +81,7 @@ export class FullDirectories {
     const now = world.clock.monotonicUs()
     for (const directory of directories.list) {
       if (directory.unwritableReason !== null) this.extendProbation(directory, now)
-      else this.shortenIfNeeded(directory, now)
+      else this.endProbationIfNeeded(directory, now)
       if (directory.unwritableReason !== directory.lastUnwritableReason && directory.failure === null)
         this.notifyReplicas(directory)
     }
@@ -94,25 +92,23 @@ export class FullDirectories {
 
   private extendProbation(directory: LogDirectory, now: number): void {
     const last = this.probations.get(directory)
-    let terms = { lengthUs: PROBATION_US, minUs: 0 }
-    if (last !== undefined && now < last.untilUs) terms = last
-    else if (last !== undefined && now - last.untilUs < MAX_PROBATION_US) {
-      const lengthUs = directory.stalled ? Math.min(MAX_PROBATION_US, last.lengthUs * 2) : PROBATION_US
-      terms = { lengthUs, minUs: PROBATION_US }
-    }
-    this.probations.set(directory, { ...terms, untilUs: now + terms.lengthUs })
+    let lengthUs = PROBATION_US
+    if (last !== undefined && now < last.untilUs) lengthUs = last.lengthUs
+    else if (last !== undefined && directory.stalled && now - last.untilUs < MAX_PROBATION_US)
+      lengthUs = Math.min(MAX_PROBATION_US, last.lengthUs * 2)
+    this.probations.set(directory, { untilUs: now + lengthUs, lengthUs })
   }
 
   /**
-   * Cuts a probation back to its minimum if a partition needs its replica in this directory. That is the case if the
-   * replica is outside the ISR, and the ISR is too small to accept writes.
+   * Ends a probation if a partition needs its replica in this directory. That is the case if the replica is outside the
+   * ISR, and the ISR is too small to accept writes.
    */
-  private shortenIfNeeded(directory: LogDirectory, now: number): void {
-    const { untilUs = 0, lengthUs = 0, minUs = 0 } = this.probations.get(directory) ?? {}
-    if (now >= untilUs || now < untilUs - lengthUs + minUs) return
+  private endProbationIfNeeded(directory: LogDirectory, now: number): void {
+    const { untilUs = 0, lengthUs = 0 } = this.probations.get(directory) ?? {}
+    if (now >= untilUs) return
     for (const replica of this.deps.slots.all())
       if (replica.directory === directory && this.isNeeded(replica))
-        return void this.probations.set(directory, { untilUs: now, lengthUs, minUs })
+        return void this.probations.set(directory, { untilUs: now, lengthUs })
   }
 
   private isNeeded({ image, machine }: BrokerReplica): boolean {
