@@ -6,6 +6,8 @@ import { connect } from 'node:tls'
 import type { Files } from './release.ts'
 
 const TIMEOUT_MS = 10_000
+/** A client's first bytes, which end with an empty SETTINGS frame (RFC 9113, section 3.4). A node waits for them. */
+const HTTP2_PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0'
 
 /** The response of `/needed-nodes`. */
 export interface NeededNodes {
@@ -74,6 +76,7 @@ export function acceptsPeer(address: { host: string; port: number }, pem: string
   const socket = connect({ ...address, ...UNVERIFIED, key: pem, cert: pem, ALPNProtocols: ['h2'] })
   return new Promise<boolean | null>((resolve) => {
     socket.once('connect', () => socket.prependOnceListener('close', () => resolve(false)))
+    socket.once('secureConnect', () => socket.write(HTTP2_PREFACE))
     socket.once('data', () => resolve(true))
     socket.once('close', () => resolve(null))
     socket.setTimeout(TIMEOUT_MS, () => resolve(null))
