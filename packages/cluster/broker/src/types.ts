@@ -137,6 +137,8 @@ export interface InSyncFollower {
 
 /** Chooses the replica that serves a fetch (KIP-392). */
 export interface ReplicaSelector {
+  /** Whether consumers should not read from a follower on this broker. */
+  avoids(brokerId: number): boolean
   /** Returns the broker id of a follower, or -1 for the leader. */
   choose(followers: readonly InSyncFollower[]): number
 }

@@ -247,6 +247,7 @@ describe('a consumer that reads from a follower', () => {
     await cluster.broker(1).produce('t', ['a', 'b'])
     let offered: readonly number[] = []
     const selector = {
+      avoids: () => false,
       choose(followers: readonly InSyncFollower[]): number {
         offered = followers.map(({ brokerId }) => brokerId).sort((a, b) => a - b)
         return followers[0]?.brokerId ?? -1
@@ -264,16 +265,15 @@ describe('a consumer that reads from a follower', () => {
       leader.fetchState(0, { ...LIMITS, selector })
       expect(offered).toEqual([2])
     })
-    // A follower serves the fetch itself, without the selector.
-    expect(
-      cluster
-        .broker(2)
-        .replica('t')
-        .fetchState(0, { ...LIMITS, leaderOnly: false, selector }),
-    ).toMatchObject({
-      error: NONE,
-      preferredReplica: -1,
-    })
+    // A follower serves the fetch itself, unless the selector avoids it.
+    const follower = cluster.broker(2).replica('t')
+    for (const [isAvoided, preferredReplica] of [
+      [false, -1],
+      [true, 1],
+    ] as const) {
+      const limits = { ...LIMITS, leaderOnly: false, selector: { ...selector, avoids: () => isAvoided } }
+      expect(follower.fetchState(0, limits)).toMatchObject({ error: NONE, preferredReplica })
+    }
   })
 })
 

@@ -361,8 +361,8 @@ function withAborted({ producers }: ReplicaState, offset: number, slice: LogSlic
  * Returns the preferred read replica, or -1 for this replica. A leader lets the selector pick among the followers that
  * have the offset.
  *
- * A follower redirects reads of remote records to the leader. It cannot return an error instead, because kafkajs would
- * rejoin its group and fetch from the same follower again.
+ * A follower redirects reads of remote records to the leader, and all reads if the selector avoids it. It cannot return
+ * an error instead, because kafkajs would rejoin its group and fetch from the same follower again.
  */
 function preferredReadReplica(
   replica: ReplicaState,
@@ -370,8 +370,10 @@ function preferredReadReplica(
   { selector = null, hasRack = false }: ReadLimits,
 ): number {
   const { machine, settings, image } = replica
-  if (machine.role !== 'leader')
-    return hasRack && settings.config.remoteStorageEnable && offset < localStart(replica) ? image.leader : -1
+  if (machine.role !== 'leader') {
+    const isRemoteRead = hasRack && settings.config.remoteStorageEnable && offset < localStart(replica)
+    return isRemoteRead || selector?.avoids(machine.brokerId) === true ? image.leader : -1
+  }
   if (selector === null || isRemote(replica, offset)) return -1
   return selector.choose(
     machine.followers.filter(

@@ -1,4 +1,5 @@
 import type { InSyncFollower, ReplicaSelector } from '@millrace/broker'
+import { isDemoted } from '@millrace/metadata'
 import { findEndpoint } from '../cluster/endpoints.ts'
 import type { HandlerDeps } from '../handler-deps.ts'
 
@@ -10,8 +11,9 @@ const RACK_AWARE = 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
  */
 export function selectorFor(deps: HandlerDeps, rack: string): ReplicaSelector | null {
   if (rack === '' || deps.settings.broker('replica.selector.class') !== RACK_AWARE) return null
-  // If the leader is in the consumer's rack, there is no need to look for a follower.
-  return rack === deps.broker.config.rack ? null : new RackSelector(deps, rack)
+  const { config, image } = deps.broker
+  // A healthy broker in the consumer's rack need not look for another replica.
+  return rack === config.rack && !isDemoted(image.brokers.get(config.nodeId)) ? null : new RackSelector(deps, rack)
 }
 
 /**
@@ -30,11 +32,15 @@ class RackSelector implements ReplicaSelector {
   choose(followers: readonly InSyncFollower[]): number {
     let best: InSyncFollower | null = null
     for (const follower of followers) {
-      if (!this.isInRack(follower.brokerId)) continue
+      if (!this.isInRack(follower.brokerId) || this.avoids(follower.brokerId)) continue
       const ahead = best === null ? 1 : follower.durableEnd - best.durableEnd || follower.brokerId - best.brokerId
       if (ahead > 0) best = follower
     }
     return best?.brokerId ?? -1
+  }
+
+  avoids(brokerId: number): boolean {
+    return isDemoted(this.deps.broker.image.brokers.get(brokerId))
   }
 
   private isInRack(brokerId: number): boolean {

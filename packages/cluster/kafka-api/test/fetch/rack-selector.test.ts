@@ -39,6 +39,16 @@ describe('Fetch from a consumer with a rack', () => {
     expect(ask('near', { version: 17 }).preferredReadReplica).toBe(3)
   })
 
+  test.each([
+    ['demoted', -1],
+    ['probation', 2],
+  ] as const)('with a follower at the stage %s names replica %d', (stage, expected) => {
+    const { broker, replica, ask } = racks()
+    broker.image.addBroker(2, { rack: 'near', demotion: { stage, cause: 'disk', sinceMs: 0, probationMs: 0 } })
+    replica.inSync = [{ brokerId: 2, durableEnd: 3, logStart: 0 }]
+    expect(ask('near').preferredReadReplica).toBe(expected)
+  })
+
   test('is served by the leader when it has the same rack, or no in-sync follower has', () => {
     const { broker, replica, at, ask } = racks()
     replica.inSync = [at(2, 3)]
