@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
 import { connectTo, jsonLines, run, start } from '../command.ts'
@@ -74,6 +75,49 @@ it('counts a demoted broker only while it replicates', async () => {
   for (const id of ['1', '3']) expect((await canStop(id, '--wait', '--timeout', '30s')).code).toBe(0)
   await cluster.stop(3)
   expect(await canStop('1')).toMatchObject({ code: 1, stdout: expect.stringContaining('orders-0') })
+})
+
+it('does not count a replica that is still being copied to a demoted broker', async () => {
+  await using cluster = await createTestCluster({ nodes: 5 })
+  const { admin } = cluster.client
+  await createTopic(cluster, 'orders', [1, 2, 5])
+  await admin.alterTopicConfigs('orders', { 'leader.replication.throttled.replicas': '*' })
+  for (let at = 0; at < 30; at++) await cluster.send('orders', [{ value: randomBytes(150_000).toString('hex') }])
+  await admin.configs.alter([{ type: 'broker', name: '1', changes: { 'leader.replication.throttled.rate': '1000' } }])
+  await cluster.stop(5)
+  await admin.reassign('orders', [{ partition: 0, replicas: [1, 2, 4] }])
+  await admin.health.demote([4])
+  expect(await canStopOn(cluster)('2')).toMatchObject({ code: 1, stdout: expect.stringContaining('orders-0') })
+  expect(await admin.reassignments()).toMatchObject([{ adding: [4] }])
+})
+
+it('agrees with /readyz of the leader, the follower and the restarted demoted node', async () => {
+  await using cluster = await createTestCluster({ nodes: 4, http: true })
+  const { admin } = cluster.client
+  const { leaderId } = await admin.quorum.describe()
+  const [leader, follower, demoted] = [1, 2, 3, 4].filter((id) => id !== leaderId) as [number, number, number]
+  const readyz = async (id: number) => (await fetch(`${cluster.http[id - 1]}/readyz`)).text()
+  const objections = async (id: number) => [
+    (await canStopOn(cluster)(String(id))).stdout.includes('orders-0'),
+    (await readyz(id)).includes('too few in-sync replicas'),
+  ]
+  const expectObjections = async (objects: boolean) => {
+    for (const id of [leader, follower]) await expect.poll(() => objections(id), POLL).toEqual([objects, objects])
+  }
+  await createTopic(cluster, 'orders', [leader, follower, demoted])
+  await admin.health.demote([demoted])
+  await expectObjections(false)
+
+  cluster.cut(leader, demoted)
+  await cluster.send('orders', [{ value: 'missing on the demoted broker' }])
+  await expectObjections(true)
+  await cluster.stop(demoted)
+  await cluster.start(demoted)
+  await expect.poll(() => readyz(demoted), POLL).toContain('catching-up')
+
+  cluster.heal()
+  await expectObjections(false)
+  await expect.poll(() => readyz(demoted), POLL).toContain('"ready":true')
 })
 
 it('refuses while ACLs hide a topic, without naming it', async () => {

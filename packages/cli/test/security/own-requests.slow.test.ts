@@ -15,7 +15,6 @@ import type { TestCluster, TestClusterOptions } from '@millrace/testing'
 import { expect, it, vi } from 'vitest'
 import { TIERED_API_TABLE } from '../../../cluster/kafka-api/src/api-table.ts'
 import { RESTORE } from '../../../sdk/client/src/admin/restore.ts'
-import { checkResponse } from '../../../sdk/client/src/cluster/check-response.ts'
 import { RARE_POINTS, Site } from '../restore-site.ts'
 
 type Acl = NonNullable<TestClusterOptions['acls']>[number]
@@ -39,9 +38,6 @@ const restore = (action: keyof typeof RESTORE, ...calls: Task['calls']): Task =>
 })
 
 const backupsOf = (cluster: TestCluster) => cluster.node(1).broker?.backups ?? expect.unreachable()
-/** Sends a request that the client itself sends only while a broker is demoted. */
-const readLag = (admin: Admin) =>
-  admin['calls'].run({}, async (call) => checkResponse(await call.sendToAny(DescribeDemotedLagApi, {}), 'lag'))
 
 const TASKS: Readonly<Record<string, Task>> = {
   'See the status of backups': { apis: [], calls: [(admin) => admin.backupStatus()] },
@@ -73,7 +69,7 @@ const TASKS: Readonly<Record<string, Task>> = {
   },
   'See slow and demoted brokers': {
     apis: [DescribeBrokerHealthApi, DescribeDemotedLagApi],
-    calls: [({ health }) => health.describe(), readLag],
+    calls: [({ health }) => health.describe(), ({ health }) => health.standbys([1])],
   },
   'Demote or promote a broker': { apis: [AlterDemotionApi], calls: [({ health }) => health.promote([1])] },
   'Prune groups or transactional IDs': {

@@ -46,12 +46,13 @@ import { type BrokerTiering, createTiering, computeRemoteSizes } from './tiering
 import { topicMemory } from './topic-memory.ts'
 import { Turn } from './turn.ts'
 import type { BrokerConfig, BrokerContext } from './types.ts'
-import { demotedFollowers } from './replicas/demoted-followers.ts'
+import { demotedFollowers, StandbyQueries } from './replicas/demoted-followers.ts'
 
 /** The broker role of one node. */
 export interface Broker {
   /** The broker state that the Kafka API handlers use. */
   readonly context: BrokerContext
+  readonly standbys: StandbyQueries
   /**
    * Recovers the logs, registers with the controller and starts following the metadata. Calls `done` once the broker
    * serves clients.
@@ -118,6 +119,7 @@ class BrokerNode implements Broker, BrokerInspection {
   readonly requests: BrokerRequests
   readonly tiering: BrokerTiering | null
   readonly backups: Backups | null
+  readonly standbys: StandbyQueries
   readonly counters = brokerCounters()
   private readonly slots = new ReplicaSlots()
   private readonly turn: Turn
@@ -162,6 +164,7 @@ class BrokerNode implements Broker, BrokerInspection {
     this.health = health
     const streams = (this.streams = new ReplicationStreams(env, { membership, slots, health }))
     const requests = (this.requests = new BrokerRequests(world, membership, config.nodeId))
+    this.standbys = new StandbyQueries(env, { image, slots, requests })
     this.nodeStreams = new NodeStreams(world, membership)
     this.ignoredSettings = new IgnoredSettings(image, world.log, config.properties)
 

@@ -479,4 +479,6 @@ export interface DemotedFollower {
   readonly replicas: number
   /** The largest lag among those replicas. */
   readonly lagMs: number
+  /** The partitions in which it can take over. */
+  readonly standbyOf: readonly { readonly topicId: Uuid; readonly partition: number }[]
 }

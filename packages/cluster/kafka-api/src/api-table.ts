@@ -274,7 +274,7 @@ export const API_TABLE: readonly ServedApi[] = [
   served(DebugNodeApi, [0, 0], debugNodeAccess, debugNode),
   forwarded(DescribeBrokerHealthApi, [0, 0], onCluster(Operation.DESCRIBE, brokerHealthError), brokerHealthError),
   forwarded(AlterDemotionApi, [0, 0], onCluster(Operation.ALTER, alterDemotionError), alterDemotionError),
-  served(DescribeDemotedLagApi, [0, 0], describeDemotedLagAccess, describeDemotedLag),
+  served(DescribeDemotedLagApi, [0, 1], describeDemotedLagAccess, describeDemotedLag),
   served(PruneStateApi, [0, 0], pruneStateAccess, pruneState),
 ]
 

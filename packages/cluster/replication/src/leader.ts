@@ -1,3 +1,4 @@
+import { MAX_STANDBY_LAG_MS } from '@millrace/base'
 import { CatchUp } from './catch-up.ts'
 import { Followers } from './followers.ts'
 import { Handover } from './handover.ts'
@@ -90,6 +91,19 @@ export class Leader {
     const follower = this.followers.get(id)
     if (follower === undefined || follower.durableEnd >= this.replica.log.endOffset) return 0
     return this.replica.clock.nowUs - Math.max(follower.caughtUpUs, follower.lastCaughtUpUs, this.electedUs)
+  }
+
+  /**
+   * Whether a demoted follower can take over. This one rule decides both whether another broker may stop, and whether
+   * the high watermark waits for the follower when the ISR needs it.
+   */
+  isStandby(id: number): boolean {
+    const { brokers, clock, lagTimeMaxUs } = this.replica
+    const follower = this.followers.get(id)
+    if (follower === undefined || brokers.get(id)?.isDemoted !== true || !this.isReplicating(follower)) return false
+    // The lag of a slow follower doubles between two acks, which must not end a join that has begun.
+    const maxLagUs = Math.min(MAX_STANDBY_LAG_MS * 1000, lagTimeMaxUs / 2) * (follower.joining ? 2 : 1)
+    return clock.nowUs - this.logEnds.exceededUs(follower.durableEnd) <= maxLagUs
   }
 
   get acksOnePolicy(): AcksOnePolicy {
@@ -308,7 +322,8 @@ export class Leader {
     const { clock, lagTimeMaxUs } = this.replica
     for (const follower of this.followers.all)
       follower.joining =
-        this.mayJoinIsr(follower) && clock.nowUs - follower.caughtUpUs <= lagTimeMaxUs / JOINING_FRACTION
+        this.mayJoinIsr(follower) &&
+        (clock.nowUs - follower.caughtUpUs <= lagTimeMaxUs / JOINING_FRACTION || this.isStandby(follower.brokerId))
     this.advanceHighWatermark()
     this.maybeExpandIsr()
     this.maybeHandOver()
@@ -339,8 +354,14 @@ export class Leader {
   }
 
   private mayJoinIsr(follower: FollowerState): boolean {
-    if (follower.inMaximalIsr || !follower.connected || follower.durableEnd === -1) return false
+    if (follower.inMaximalIsr) return false
     if (this.isSpared(follower)) return false
+    return this.isReplicating(follower)
+  }
+
+  /** Whether a follower acknowledges records, and the controller is expected to accept it as an ISR member. */
+  private isReplicating(follower: FollowerState): boolean {
+    if (!follower.connected || follower.durableEnd === -1) return false
     const broker = this.replica.brokers.get(follower.brokerId)
     if (broker === undefined || !broker.eligible || broker.epoch !== follower.brokerEpoch) return false
     return follower.joinBackoff.retryAtUs <= this.replica.clock.nowUs

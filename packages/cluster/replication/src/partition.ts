@@ -118,6 +118,10 @@ class Partition implements PartitionMachine, PartitionInspection, ReplicaContext
     return this.leader?.followerLagUs(id) ?? 0
   }
 
+  isStandby(id: number): boolean {
+    return this.leader?.isStandby(id) ?? false
+  }
+
   get epochStart(): number {
     return this.leader?.epochStart ?? -1
   }

@@ -66,6 +66,8 @@ export interface BrokerState {
   readonly eligible: boolean
   /** Whether the broker is demoted or on probation, and so should not lead. */
   readonly avoidsLeadership?: boolean
+  /** Whether the broker is demoted, and so joins only the ISRs that need it. */
+  readonly isDemoted?: boolean
 }
 
 export interface ReplicaIdentity {
@@ -392,6 +394,8 @@ export interface PartitionView {
   readonly enoughReplicas: boolean
   /** Leader: the time since a follower last had the whole log, counted from the election at the earliest. */
   followerLagUs(id: number): number
+  /** Leader: whether a demoted follower can rejoin the ISR as soon as it is needed. */
+  isStandby(id: number): boolean
   /** Leader: the offset at which its epoch begins; -1 in other roles. */
   readonly epochStart: number
   /**

@@ -22,10 +22,27 @@ export function isHealthyVoter(
 }
 
 /**
- * A demoted broker keeps up if none of its replicas is further behind than this. It must be below `HEALTH.stuckAckMs`,
- * or a broker that was just demoted for a hung disk would count.
+ * A demoted replica can take over only if it is at most this far behind. It must be below `HEALTH.stuckAckMs`, or a
+ * broker that was just demoted for a hung disk would count.
  */
 export const MAX_STANDBY_LAG_MS = 5_000
+
+/** A demoted replica outside the ISR that, according to its leader, can rejoin as soon as the ISR needs it. */
+export interface Standby {
+  readonly topicId: string
+  readonly partition: number
+  readonly broker: number
+}
+
+/** Returns the brokers that have a standby of a partition. */
+export type StandbyLookup = (partition: Omit<Standby, 'broker'>) => readonly number[]
+
+/** Indexes standbys by their partition. */
+export function standbyLookup(standbys: readonly Standby[]): StandbyLookup {
+  const key = ({ topicId, partition }: Omit<Standby, 'broker'>): string => `${topicId} ${partition}`
+  const byPartition = Map.groupBy(standbys, key)
+  return (partition) => byPartition.get(key(partition))?.map(({ broker }) => broker) ?? []
+}
 
 /** The replication state of a partition. */
 export interface ReplicatedPartition {
@@ -36,7 +53,7 @@ export interface ReplicatedPartition {
   /** The replicas that a reassignment is adding. */
   readonly adding?: readonly number[]
   readonly isr: readonly number[]
-  /** The replicas of demoted brokers that keep up. A controlled shutdown first brings them back into the ISR. */
+  /** The brokers with a {@link Standby}. A controlled shutdown first brings them back into the ISR. */
   readonly standby?: readonly number[]
   /** The topic's `min.insync.replicas`. */
   readonly minInSync: number

@@ -205,5 +205,6 @@ export {
   DescribeBrokerHealthResponse,
   DescribeDemotedLagApi,
   DescribeDemotedLagResponse,
+  standbysIn,
 } from './messages/broker-health.ts'
 export { PruneStateApi, PruneStateRequest, PruneStateResponse } from './messages/prune-state.ts'

@@ -1,9 +1,10 @@
 // Reads the evidence for `canStop` from a cluster. It uses Kafka's requests, so it also works with older nodes.
 import {
   machineKey,
-  MAX_STANDBY_LAG_MS,
   partitionName,
   type ReplicatedPartition,
+  type StandbyLookup,
+  standbyLookup,
   type StopEvidence,
   toChunks,
 } from '@millrace/base'
@@ -132,33 +133,34 @@ function unknownReplicas(id: number, logDirs: readonly LogDir[], visible: Readon
 }
 
 async function readPartitions(admin: Admin, topics: readonly TopicMetadata[]): Promise<readonly ReplicatedPartition[]> {
-  const [minimums, moves, standby] = await Promise.all([
+  const [minimums, moves, standbysOf] = await Promise.all([
     readMinInSync(admin, topics),
     admin.reassignments(),
-    readStandby(admin),
+    readStandbys(admin, topics),
   ])
   const adding = new Map(moves.map((move) => [partitionName(move), move.adding]))
-  return topics.flatMap(({ name: topic, partitions }) =>
+  return topics.flatMap(({ name: topic, topicId, partitions }) =>
     partitions
       .filter(({ leader }) => leader >= 0)
-      .map(({ partition, replicas, isr, offlineReplicas }) => ({
+      .map(({ partition, replicas, isr }) => ({
         topic,
         partition,
         replicas,
         isr,
-        standby: standby.filter((id) => !offlineReplicas.includes(id)),
+        standby: standbysOf({ topicId, partition }),
         adding: adding.get(partitionName({ topic, partition })) ?? [],
         minInSync: minimums.get(topic) as number,
       })),
   )
 }
 
-/** Returns the demoted brokers that keep up with their leaders. */
-async function readStandby(admin: Admin): Promise<readonly number[]> {
-  const { brokers = [] } = (await admin.health.describe()) ?? {}
-  return brokers
-    .filter(({ demotion }) => demotion?.stage === 'demoted' && (demotion.lagMs ?? Infinity) <= MAX_STANDBY_LAG_MS)
-    .map(({ id }) => id)
+/** Asks the leaders of the under-replicated partitions which demoted replicas can take over. */
+async function readStandbys(admin: Admin, topics: readonly TopicMetadata[]): Promise<StandbyLookup> {
+  const leaders = topics
+    .flatMap(({ partitions }) => partitions)
+    .filter(({ leader, replicas, isr }) => leader >= 0 && isr.length < replicas.length)
+    .map(({ leader }) => leader)
+  return standbyLookup(await admin.health.standbys([...new Set(leaders)]))
 }
 
 async function readMinInSync(admin: Admin, topics: readonly TopicMetadata[]): Promise<ReadonlyMap<string, number>> {

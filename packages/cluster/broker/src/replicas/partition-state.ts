@@ -3,6 +3,7 @@ import {
   avoidsLeadership,
   type BrokerImage,
   type ClusterImage,
+  isDemoted,
   isElectedUncleanly,
   neededInSync,
   type PartitionImage,
@@ -85,7 +86,12 @@ export class BrokerStates {
 
 function toBrokerState(broker: BrokerImage): BrokerState {
   const { epoch, fenced, shuttingDown } = broker
-  return { epoch, eligible: !fenced && !shuttingDown, avoidsLeadership: avoidsLeadership(broker) }
+  return {
+    epoch,
+    eligible: !fenced && !shuttingDown,
+    avoidsLeadership: avoidsLeadership(broker),
+    isDemoted: isDemoted(broker),
+  }
 }
 
 /**

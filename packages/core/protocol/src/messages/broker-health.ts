@@ -1,11 +1,12 @@
 // Millrace-specific APIs that Kafka does not have. Brokers advertise them in ApiVersions only to Millrace's client.
+import type { Standby } from '@millrace/base'
 import { array, bool, float64, int16, int32, message, nullableString, nullableStruct } from '@millrace/codec'
-import { string, struct, type TypeOf } from '@millrace/codec'
+import { ignorable, since, string, struct, type TypeOf, uuid } from '@millrace/codec'
 import { api } from '../api.ts'
 
 const HEALTH = { key: 29_030, versions: [0, 0], flexible: 0 } as const
 const DEMOTE = { key: 29_031, versions: [0, 0], flexible: 0 } as const
-const LAG = { key: 29_032, versions: [0, 0], flexible: 0 } as const
+const LAG = { key: 29_032, versions: [0, 1], flexible: 0 } as const
 const ERROR = { errorCode: int16, errorMessage: nullableString }
 
 /** The demotions, and the active controller's judgement of each registered broker. */
@@ -60,9 +61,25 @@ export const AlterDemotionApi = api(AlterDemotionRequest, AlterDemotionResponse)
 export const DescribeDemotedLagResponse = message({
   ...LAG,
   name: 'DescribeDemotedLagResponse',
-  fields: { ...ERROR, followers: array(struct({ id: int32, replicas: int32, lagMs: float64 })) },
+  fields: {
+    ...ERROR,
+    followers: array(
+      struct({
+        id: int32,
+        replicas: int32,
+        lagMs: float64,
+        /** The partitions in which the follower can take over. */
+        standbyOf: ignorable(since(1, array(struct({ topicId: uuid, partition: int32 })), Object.freeze([]))),
+      }),
+    ),
+  },
 })
 export type DescribeDemotedLagResponse = TypeOf<typeof DescribeDemotedLagResponse>
+
+/** Lists the standbys that a leader has reported. */
+export function standbysIn({ followers }: DescribeDemotedLagResponse): readonly Standby[] {
+  return followers.flatMap(({ id, standbyOf }) => standbyOf.map((partition) => ({ ...partition, broker: id })))
+}
 
 /** Asks a broker how far the demoted followers of the partitions that it leads are behind. */
 export const DescribeDemotedLagApi = api(

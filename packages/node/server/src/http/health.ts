@@ -1,3 +1,4 @@
+import type { StandbyLookup } from '@millrace/base'
 import type { BrokerStatus } from '@millrace/broker'
 import type { Controller } from '@millrace/controller'
 import {
@@ -106,9 +107,17 @@ export class Health {
     this.nodeId = nodeId
   }
 
-  readiness(status: BrokerStatus, image: ClusterImage): Readiness {
+  /**
+   * How long a readiness check may wait for the partition leaders. A node that is ready must respond within the default
+   * timeout of a Kubernetes probe, but one that is catching up may be behind a slow link.
+   */
+  get leaderTimeoutMs(): number {
+    return this.hasCaughtUp ? 500 : 5_000
+  }
+
+  readiness(status: BrokerStatus, image: ClusterImage, standbysOf: StandbyLookup = () => []): Readiness {
     const outOfService = notServing(status)
-    const missing = outOfService === null ? this.missingReplicas(image) : NONE_MISSING
+    const missing = outOfService === null ? this.missingReplicas(image, standbysOf) : NONE_MISSING
     const disks = status.directories.flatMap(diskProblem)
     const takesNoRecords = disks.length > 0 && disks.length === status.directories.length
     const staysReachable = (): boolean =>
@@ -152,7 +161,7 @@ export class Health {
   }
 
   /** The replicas that have not been in sync since the start of the node. */
-  private missingReplicas(image: ClusterImage): MissingReplicas {
+  private missingReplicas(image: ClusterImage, standbysOf: StandbyLookup): MissingReplicas {
     if (this.hasCaughtUp) return NONE_MISSING
     const broker = image.brokers.get(this.nodeId)
     let copied = 0
@@ -168,8 +177,9 @@ export class Health {
       // Readiness does not wait for this replica if both the replica and its leader are on full disks. The partition
       // rejects writes, and nothing can be copied until space is freed.
       else if ([leader, this.nodeId].every((id) => isOnFullDisk(image, partition, id))) withoutSpace++
-      // A demoted replica that its ISR can spare is not meant to join.
-      else if (!sparedReplicas(image, partition).includes(this.nodeId)) copied++
+      // A demoted replica that its ISR can spare is not meant to join, but it must be able to take over.
+      else if (![sparedReplicas(image, partition), standbysOf(partition)].every((ids) => ids.includes(this.nodeId)))
+        copied++
     }
     this.hasCaughtUp = copied + onOfflineDisks + withoutSpace === 0
     return { copied, onOfflineDisks }

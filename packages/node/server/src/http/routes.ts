@@ -8,6 +8,8 @@ import {
   OFFSETS_TOPIC,
   type MetricFamily,
   addBuildInfo,
+  type Standby,
+  standbyLookup,
 } from '@millrace/base'
 import { type Broker, findHttpEndpoint } from '@millrace/broker'
 import type { Controller } from '@millrace/controller'
@@ -58,7 +60,7 @@ export async function route(roles: Roles, health: Health, path: string): Promise
   // failed, so check only that the process is alive.
   if (path === '/livez') return json(200, { alive: true, phase: broker?.status().phase ?? 'running' })
   if (path === '/readyz') {
-    const readiness = checkReadiness(roles, health)
+    const readiness = await checkReadiness(roles, health)
     return json(readiness.ready ? 200 : 503, readiness)
   }
   if (path === '/needed-nodes') return json(200, neededNodes(broker?.context.image, roles.controller))
@@ -71,17 +73,22 @@ export async function route(roles: Roles, health: Health, path: string): Promise
   return path === '/migration' ? json(200, roles.services.migration ?? {}) : groupsResponse(broker, path)
 }
 
-function checkReadiness({ nodeId, broker, controller, services }: Roles, health: Health): Readiness {
+async function checkReadiness({ nodeId, broker, controller, services }: Roles, health: Health): Promise<Readiness> {
+  const standbysOf = standbyLookup(
+    broker === null
+      ? []
+      : await new Promise<readonly Standby[]>((done) => broker.standbys.find(health.leaderTimeoutMs, done)),
+  )
   const readiness =
     broker === null
       ? health.controllerReadiness((controller as Controller).status, (controller as Controller).image)
-      : health.readiness(broker.status(), broker.context.image)
+      : health.readiness(broker.status(), broker.context.image, standbysOf)
   const ofController = controller === null ? [] : controllerWarnings(controller.status)
   const serviceProblems = broker === null ? [] : services.problems
   // While all disks are full, no replica can catch up, and an upgrade may be the repair.
   const isWritable = readiness.ready && broker?.status().directories.some(({ state }) => state !== 'full') === true
   const stopBlockers = [
-    ...(broker === null || !isWritable ? [] : partitionStopBlockers(nodeId, broker.context.image)),
+    ...(broker === null || !isWritable ? [] : partitionStopBlockers(nodeId, broker.context.image, standbysOf)),
     ...(controller === null ? [] : quorumStopBlockers(nodeId, controller.status)),
   ]
   return {

@@ -1,25 +1,44 @@
 // Reports in `/readyz` that a rolling restart has to wait. The Helm chart and `server --nodes` rely on this,
 // because they have no credentials for `cluster can-stop`. For the same reason, the messages name no topics.
-import { canStop, isHealthyVoter, listText, pluralize, quorumShortfall, type ReplicatedPartition } from '@millrace/base'
+import {
+  canStop,
+  isHealthyVoter,
+  listText,
+  pluralize,
+  quorumShortfall,
+  type ReplicatedPartition,
+  type StandbyLookup,
+} from '@millrace/base'
 import type { Controller } from '@millrace/controller'
-import { type ClusterImage, minInsyncReplicas, sparedReplicas } from '@millrace/metadata'
+import { type ClusterImage, minInsyncReplicas } from '@millrace/metadata'
 import type { HealthReason } from './health.ts'
 
 /** Returns a reason if partitions depend on this broker because other replicas are out of sync. */
-export function partitionStopBlockers(nodeId: number, image: ClusterImage): readonly HealthReason[] {
+export function partitionStopBlockers(
+  nodeId: number,
+  image: ClusterImage,
+  standbysOf: StandbyLookup,
+): readonly HealthReason[] {
   const runningBrokers = new Set([...image.brokers.values()].filter(({ fenced }) => !fenced).map(({ id }) => id))
-  const { partitions } = canStop({ runningBrokers, voters: [], partitions: underReplicated(nodeId, image) }, [nodeId])
+  const { partitions } = canStop(
+    { runningBrokers, voters: [], partitions: underReplicated(nodeId, image, standbysOf) },
+    [nodeId],
+  )
   const { length } = partitions.filter(({ missing }) => missing.length > 0)
   if (length === 0) return []
   const message = `Without this node, ${pluralize(length, 'partition')} would have too few in-sync replicas. For details: millrace cluster can-stop ${nodeId}`
   return [{ reason: 'cannot-stop', message }]
 }
 
-function* underReplicated(nodeId: number, image: ClusterImage): Iterable<ReplicatedPartition> {
+function* underReplicated(
+  nodeId: number,
+  image: ClusterImage,
+  standbysOf: StandbyLookup,
+): Iterable<ReplicatedPartition> {
   for (const state of image.partitionsOf(nodeId)) {
     const { topic, partition, replicas, isr, addingReplicas: adding } = state
     if (isr.length === replicas.length) continue
-    const standby = sparedReplicas(image, state)
+    const standby = standbysOf(state)
     yield { topic, partition, replicas, isr, adding, standby, minInSync: minInsyncReplicas(image, topic) }
   }
 }

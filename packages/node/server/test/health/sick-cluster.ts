@@ -105,6 +105,19 @@ export class SickCluster {
     return this
   }
 
+  /** Begins a controlled shutdown. */
+  stop(id: number): void {
+    this.inProcess(id, (node) => void node.stop())
+  }
+
+  /** Whether node `id` learns from the leaders that a demoted replica can take over. */
+  async findsStandby(id: number): Promise<boolean> {
+    const { promise, resolve } = Promise.withResolvers<readonly unknown[]>()
+    this.inProcess(id, ({ broker }) => broker?.standbys.find(500, resolve))
+    await this.settle(promise)
+    return (await promise).length > 0
+  }
+
   async restart(id: number): Promise<void> {
     await this.settle((this.nodes.get(id) as Node).stop())
     this.nodes.delete(id)

@@ -1,5 +1,5 @@
-import { argument, ErrorCode, MillraceError, sum } from '@millrace/base'
-import { AlterDemotionApi, DescribeBrokerHealthApi, DescribeDemotedLagApi } from '@millrace/protocol'
+import { argument, ErrorCode, MillraceError, type Standby, sum } from '@millrace/base'
+import { AlterDemotionApi, DescribeBrokerHealthApi, DescribeDemotedLagApi, standbysIn } from '@millrace/protocol'
 import type { DescribeDemotedLagResponse } from '@millrace/protocol'
 import { checkResponse } from '../cluster/check-response.ts'
 import { KafkaError } from '../errors.ts'
@@ -92,6 +92,21 @@ export class HealthAdmin {
     })
   }
 
+  /**
+   * Lists the demoted replicas that can take over from a broker that stops, according to these leaders. A leader that
+   * does not respond, or runs Apache Kafka or Millrace before 0.4, reports none. The call needs the DESCRIBE permission
+   * on the cluster.
+   */
+  async standbys(brokers: readonly number[], options: CallOptions = {}): Promise<readonly Standby[]> {
+    check('admin.health.standbys', BROKERS, { brokers, options })
+    return this.calls.run(options, async (call) => {
+      const results = await Promise.allSettled(brokers.map((id) => requestLags(call, id)))
+      const responses = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []))
+      for (const response of responses) checkResponse(response, 'the standby replicas')
+      return responses.flatMap(standbysIn)
+    })
+  }
+
   private async read<T>(options: CallOptions, attempt: (call: AdminCall) => Promise<T>): Promise<T | null> {
     try {
       return await this.calls.run(options, (call) => call.retry('broker health', () => attempt(call)))
@@ -109,7 +124,7 @@ export class HealthAdmin {
    * if the upgrade is not finalized. A `MillraceError` with the code REQUEST_REFUSED if the cluster has no demotions.
    */
   async demote(brokers: readonly number[], options: CallOptions = {}): Promise<void> {
-    check('admin.health.demote', ALTER, { brokers, options })
+    check('admin.health.demote', BROKERS, { brokers, options })
     await this.alter('demote', brokers, options)
   }
 
@@ -118,7 +133,7 @@ export class HealthAdmin {
    * it is still slow. The call needs the ALTER permission on the cluster, and ignores brokers that are not demoted.
    */
   async promote(brokers: readonly number[], options: CallOptions = {}): Promise<void> {
-    check('admin.health.promote', ALTER, { brokers, options })
+    check('admin.health.promote', BROKERS, { brokers, options })
     await this.alter('promote', brokers, options)
   }
 
@@ -158,11 +173,13 @@ async function describeHealth(call: AdminCall): Promise<ClusterHealth> {
 }
 
 async function readLags(call: AdminCall, leaders: readonly number[]): Promise<DescribeDemotedLagResponse['followers']> {
-  const responses = await Promise.all(
-    leaders.map((id) => call.sendToBroker(id, DescribeDemotedLagApi, {}, LAG_TIMEOUT_MS)),
-  )
+  const responses = await Promise.all(leaders.map((id) => requestLags(call, id)))
   for (const response of responses) checkResponse(response, 'the lag of demoted brokers')
   return responses.flatMap(({ followers }) => followers)
+}
+
+function requestLags(call: AdminCall, leader: number): Promise<DescribeDemotedLagResponse> {
+  return call.sendToBroker(leader, DescribeDemotedLagApi, {}, LAG_TIMEOUT_MS)
 }
 
 function isUnsupported(error: unknown): boolean {
@@ -170,7 +187,7 @@ function isUnsupported(error: unknown): boolean {
 }
 
 const DESCRIBE = namedArguments({ options: limits })
-const ALTER = namedArguments({
+const BROKERS = namedArguments({
   brokers: argument.listOf(argument.integerAtLeast(0), 'a list of broker IDs'),
   options: limits,
 })
