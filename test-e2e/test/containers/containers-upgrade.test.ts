@@ -1,19 +1,18 @@
-// Upgrades the Compose clusters from the last release with `cluster restart`, while producers write to them.
+// Upgrades the Compose clusters from released versions with `cluster restart`, while producers write to them.
 import { execFile, spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest'
 import { VERSION } from '@millrace/base'
 import { type Client, connectionOptions, createClient } from '@millrace/client'
 import { freePorts } from '@millrace/testing'
 import { pathWithMillrace } from '../../src/harness/cluster/node-program.ts'
-import { LAST_RELEASE, releasedMain, releases } from '../../src/harness/cluster/released-program.ts'
+import { LAST_RELEASE, RELEASE_0_2, releasedMain, releases } from '../../src/harness/cluster/released-program.ts'
 
 const root = join(import.meta.dirname, '../../..')
-const RELEASED_IMAGE = `millrace:${LAST_RELEASE}`
 /** The name of the Compose project and of its image, so that other tests keep their `millrace:local`. */
 const PROJECT = `millrace-upgrade-${process.pid}`
 const PARTITIONS = 6
@@ -62,8 +61,12 @@ async function readValues(client: Client, topic: string): Promise<ReadonlySet<st
 }
 
 /** Starts a Compose cluster on the released image, for the duration of the test. */
-async function startReleased(file: string, directory: string) {
-  mkdirSync(directory)
+async function startReleased(release: string, file: string, environment: Record<string, string> = {}) {
+  const image = `millrace:${release}`
+  if (!succeeds('image', 'inspect', image))
+    await shell(`git archive ${release} | docker build -f deploy/Dockerfile -t ${image} -`)
+  const directory = mkdtempSync(join(tmpdir(), 'millrace-upgrade-'))
+  onTestFinished(() => rmSync(directory, { recursive: true, force: true }))
   const ports = await freePorts(7)
   const bootstrap = ports.slice(0, 3).map((port) => `127.0.0.1:${port}`)
   const names = ['PORT_1', 'PORT_2', 'PORT_3', 'HTTP_1', 'HTTP_2', 'HTTP_3', 'CONSOLE_PORT']
@@ -80,21 +83,23 @@ async function startReleased(file: string, directory: string) {
   }
   // The settings must be those of the release, which rejects newer ones.
   if (config !== undefined)
-    await shell(
-      `${process.execPath} ${await releasedMain(LAST_RELEASE)} security init "$MILLRACE_SECURE" --containers`,
-      env,
-    )
+    await shell(`${process.execPath} ${await releasedMain(release)} security init "$MILLRACE_SECURE" --containers`, env)
   const overlay = join(directory, 'image.json')
-  const service = { image: PROJECT }
+  const service = { image: PROJECT, environment }
   writeFileSync(overlay, JSON.stringify({ services: { n1: service, n2: service, n3: service } }))
   const compose = `docker compose -f deploy/${file} -f ${overlay}`
   onTestFinished(async () => void (await shell(`${compose} down --volumes --timeout 0`, env)), TIMEOUT_MS)
   // Build first, so that the upgrade finds its layers in the cache and does not compete with the nodes for the CPU.
-  await shell(`${compose} build && docker tag ${RELEASED_IMAGE} ${PROJECT} && ${compose} up -d --no-build --wait`, env)
+  await shell(`${compose} build && docker tag ${image} ${PROJECT} && ${compose} up -d --no-build --wait`, env)
   return {
     connection: { ...(config !== undefined && (await connectionOptions(config))), bootstrap },
     restart: (args = '') =>
       shell(`millrace cluster restart --compose deploy/${file} --compose ${overlay} ${args}`, env),
+    rollBack: (version: string) =>
+      shell(
+        `docker tag ${image} ${PROJECT} && millrace cluster restart --to-version ${version} --command '${compose} up -d --no-deps --no-build --force-recreate n{id}'`,
+        env,
+      ),
   }
 }
 
@@ -122,29 +127,36 @@ async function underLoad(client: Client, name: string, restart: () => Promise<st
 }
 
 describe.skipIf(!succeeds('info') || !releases.includes(LAST_RELEASE))('under load', () => {
-  let directory: string
+  const options = { timeout: TIMEOUT_MS }
+  const NOTHING = { one: [], all: [] }
 
-  beforeAll(async () => {
-    directory = mkdtempSync(join(tmpdir(), 'millrace-upgrade-'))
-    if (!succeeds('image', 'inspect', RELEASED_IMAGE))
-      await shell(`git archive ${LAST_RELEASE} | docker build -f deploy/Dockerfile -t ${RELEASED_IMAGE} -`)
-  }, TIMEOUT_MS)
+  afterAll(() => void succeeds('image', 'rm', '--no-prune', PROJECT))
 
-  afterAll(() => {
-    succeeds('image', 'rm', '--no-prune', PROJECT)
-    rmSync(directory, { recursive: true, force: true })
+  it.for([
+    { file: 'compose.yaml', isFinalized: true },
+    { file: 'compose.secure.yaml', isFinalized: false },
+  ])('$file is upgraded, rolled back, upgraded and finalized', options, async ({ file, isFinalized }) => {
+    const environment = { KAFKA_FINALIZE_NEW_CLUSTER: String(isFinalized) }
+    const { connection, restart, rollBack } = await startReleased(LAST_RELEASE, file, environment)
+    await using client = createClient(connection)
+    const upgrade = (): Promise<string> => restart(`--to-version ${VERSION}`)
+    const finalize = async (): Promise<string> => {
+      const output = await upgrade()
+      const { previousLevel, level } = await client.admin.features.finalize()
+      expect({ level, wasFinalized: previousLevel === level }).toEqual({ level: 10, wasFinalized: isFinalized })
+      return output
+    }
+    expect(await underLoad(client, `${file}-upgrade`, upgrade)).toEqual(NOTHING)
+    expect(await underLoad(client, `${file}-rollback`, () => rollBack('0.3'))).toEqual(NOTHING)
+    expect(await underLoad(client, `${file}-finalization`, finalize)).toEqual(NOTHING)
   })
 
-  it.for(['compose.yaml', 'compose.secure.yaml'])(
-    '%s is upgraded and restarted',
-    { timeout: TIMEOUT_MS },
-    async (file) => {
-      const { connection, restart } = await startReleased(file, join(directory, file))
-      await using client = createClient(connection)
-      const upgrade = (): Promise<string> => restart(`--to-version ${VERSION}`)
-      expect(await underLoad(client, `${file}-upgrade`, upgrade)).toEqual({ one: [], all: [] })
-      expect(await upgrade()).toContain('Restarted 0 nodes.')
-      expect(await underLoad(client, `${file}-restart`, restart)).toEqual({ one: [], all: [] })
-    },
-  )
+  it.for(['compose.yaml', 'compose.secure.yaml'])('%s is upgraded from 0.2 and restarted', options, async (file) => {
+    const { connection, restart } = await startReleased(RELEASE_0_2, file)
+    await using client = createClient(connection)
+    const upgrade = (): Promise<string> => restart(`--to-version ${VERSION}`)
+    expect(await underLoad(client, `${file}-upgrade`, upgrade)).toEqual(NOTHING)
+    expect(await upgrade()).toContain('Restarted 0 nodes.')
+    expect(await underLoad(client, `${file}-restart`, restart)).toEqual(NOTHING)
+  })
 })

@@ -13,7 +13,7 @@ import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../src/harness/clust
 import { readBack } from '../../src/harness/cluster/clients/read-back.ts'
 import {
   FIRST_RELEASE,
-  LAST_RELEASE,
+  RELEASE_0_2,
   RELEASE_0_1,
   releasedProgram,
   releases,
@@ -152,7 +152,7 @@ afterEach(async () => {
 /** The last build of each version, with the level of its new clusters and the highest level that it supports. */
 const VERSIONS = [
   { release: RELEASE_0_1, previousLevel: 1, supported: 8 },
-  { release: LAST_RELEASE, previousLevel: 9, supported: 9 },
+  { release: RELEASE_0_2, previousLevel: 9, supported: 9 },
 ].filter(({ release }) => releases.some((commit) => commit === release))
 
 describe.each(VERSIONS)('a cluster of $release', ({ release, previousLevel, supported }) => {

@@ -38,15 +38,18 @@ function releasedSite(release: string): PointSite {
   return site
 }
 
-it.each(['a2b24852', '2b69e8157'])('restores the last point of a bucket that release %s wrote', async (release) => {
-  const site = releasedSite(release)
-  const next = await site.cluster()
-  expect(await site.report(next)).toMatchObject({ pointAt: expect.any(Number) as number, damage: [] })
-  expect(await valuesOf(next, 'orders')).toEqual(['a', 'b'])
-  expect(await valuesOf(next, 'plain')).toEqual(['first', 'committed'])
-  expect(await next.client.admin.groups.offsets('readers')).toMatchObject([{ offset: 1 }])
-  expect(await next.client.admin.scram.list()).toMatchObject([{ user: 'ann' }])
-})
+it.each(['a2b24852', '2b69e8157', '86cf13b44'])(
+  'restores the last point of a bucket that release %s wrote',
+  async (release) => {
+    const site = releasedSite(release)
+    const next = await site.cluster()
+    expect(await site.report(next)).toMatchObject({ pointAt: expect.any(Number) as number, damage: [] })
+    expect(await valuesOf(next, 'orders')).toEqual(['a', 'b'])
+    expect(await valuesOf(next, 'plain')).toEqual(['first', 'committed'])
+    expect(await next.client.admin.groups.offsets('readers')).toMatchObject([{ offset: 1 }])
+    expect(await next.client.admin.scram.list()).toMatchObject([{ user: 'ann' }])
+  },
+)
 
 describe('millrace restore from a snapshot', { timeout: 120_000 }, () => {
   it('restores a bucket that release 3bae461c wrote, with its tiered audit log', async () => {
