@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# The functions that `.ci/run` and `.ci/full` share. Both work in a clean checkout, and end with the time of each step,
-# the slowest files and the line "N passed, N failed, N skipped". All seeds are fixed, so that a run can be repeated.
+# The functions that the scripts of this directory share. They work in a clean checkout, and end with the time of each step,
+# the slowest files and the line "N passed, N failed, N skipped". Only `.ci/hunt` uses fresh seeds.
 set -u
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
 work=$(mktemp -d)
@@ -35,8 +35,10 @@ failed() { # name seconds
   return 1
 }
 
-# Installs each part once. A part that this machine cannot have is skipped, with the last line of its script, which
-# says why and how to get it.
+# Whether the run may pass without a part of the setup. A script that needs all parts overrides this function.
+may_skip() { true; }
+
+# Installs each part once. If this machine cannot have a part, the last line of its script says why and how to get it.
 setup() { # part...
   local part name started
   for part; do
@@ -45,7 +47,14 @@ setup() { # part...
     logged "$name" npm run --silent setup -- "$part"
     case $? in
       0) record passed $((SECONDS - started)) "$name" ;;
-      3) record skipped $((SECONDS - started)) "$name: $(tail -1 "$work/$name.log")" ;;
+      3)
+        if may_skip "$part"; then
+          record skipped $((SECONDS - started)) "$name: $(tail -1 "$work/$name.log")"
+        else
+          echo "To run without the tests that need it, add $part to MILLRACE_CI_SKIP." >>"$work/$name.log"
+          failed "$name" $((SECONDS - started))
+        fi
+        ;;
       *) failed "$name" $((SECONDS - started)) ;;
     esac
   done

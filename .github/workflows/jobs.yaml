@@ -4,13 +4,17 @@ on:
   workflow_call:
     inputs:
       level:
-        description: The script in .ci, either run or full
+        description: The script in .ci, one of run, full and hunt
         type: string
         required: true
       jobs:
         description: The jobs of that script, as a JSON array
         type: string
         required: true
+      minutes:
+        description: The time limit of each job
+        type: number
+        default: 90
 
 permissions:
   contents: read
@@ -19,7 +23,7 @@ jobs:
   job:
     name: ${{ matrix.job }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: ${{ inputs.minutes }}
     strategy:
       fail-fast: false
       matrix:
@@ -61,6 +65,6 @@ jobs:
           sudo chown -R "$USER" ~/.cache ~/.m2
         env:
           # Tests with network namespaces, iptables or loop devices are skipped without root.
-          NEEDS_ROOT: ${{ contains(fromJSON('["slow", "processes", "chaos", "containers"]'), matrix.job) }}
+          NEEDS_ROOT: ${{ contains(fromJSON('["slow", "processes", "chaos", "containers", "fresh", "planted"]'), matrix.job) }}
           LEVEL: ${{ inputs.level }}
           JOB: ${{ matrix.job }}

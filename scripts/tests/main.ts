@@ -15,7 +15,7 @@ import {
   SIMULATION,
   TYPE_AWARE_CHECKS,
 } from './checks.ts'
-import { checkSkips } from './skips.ts'
+import { checkSkips, checkSuitesRan } from './skips.ts'
 import { StatusLine } from './status-line.ts'
 import { type FileResult, runSuites, type SuitesResult } from './suites.ts'
 
@@ -38,6 +38,7 @@ npm run lint                 types of the tests, and the lint rules that need ty
   --workers N            the number of test files at once (default: one more than the cores)
   --coverage             prints the line coverage of each package, and writes coverage/coverage-final.json
   --times FILE           appends the seconds and the path of each test file
+  --require-suites       fails if all tests of a suite are skipped
   --without-simulation   skips the simulated cluster
   --json                 prints the results as JSON, and all else to standard error
 
@@ -52,6 +53,7 @@ const { values, positionals } = parseOptions(USAGE, {
   suite: { type: 'string' },
   changed: { type: 'boolean', default: false },
   since: { type: 'string' },
+  'require-suites': { type: 'boolean', default: false },
   'cpu-budget': { type: 'boolean', default: false },
   name: { type: 'string' },
   workers: { type: 'string' },
@@ -195,6 +197,7 @@ printRepeats(files)
 // Do not report skipped fast and medium tests. They need only Node, so no tool can be missing.
 const skipping = files.filter(({ suite, skipped }) => skipped > 0 && suite !== 'fast' && suite !== 'medium')
 if (values.name === undefined && skipping.length > 0) checked.push(report(await checkSkips(skipping)))
+if (values['require-suites']) checked.push(report(checkSuitesRan(files)))
 if (seconds > budgetSeconds) printOverBudget(seconds, files)
 if (values.times !== undefined)
   appendFileSync(values.times, files.map((file) => `${file.seconds.toFixed(1)} ${file.path}\n`).join(''))

@@ -19,3 +19,11 @@ export async function checkSkips(files: readonly FileResult[]): Promise<CheckRes
       lines.push(`${path} skips tests although no tool is missing. Give the reason with onlyIf() or context.skip().`)
   return { name: 'skipped tests', passed, seconds: 0, output: lines.map((line) => `${line}\n`).join('') }
 }
+
+/** Fails if a suite has skipped all its tests, as it does when a tool has stopped working since its setup. */
+export function checkSuitesRan(files: readonly FileResult[]): CheckResult {
+  const lines = [...Map.groupBy(files, ({ suite }) => suite)]
+    .filter(([, own]) => own.every(({ passed, failed }) => passed + failed === 0))
+    .map(([suite]) => `All tests of the suite ${suite} were skipped. Install its tools with "npm run setup".\n`)
+  return { name: 'suites', passed: lines.length === 0, seconds: 0, output: lines.join('') }
+}
