@@ -240,6 +240,8 @@ export class HealthMonitor {
     if (silentMs >= limitMs) return `has acknowledged nothing for ${limitMs} ms`
     if (silentMs < HEALTH.outageMs || !this.mayBlamePeers) return null
     if (this.failsFast && peer.isUnreachable) return 'is unreachable'
+    // A demoted follower is known to be slow, and is only in the ISRs that need it.
+    if (peer.isDemoted) return null
     return peer.outagesMs(nowMs) >= limitMs ? `has not responded for a total of ${limitMs} ms` : null
   }
 }
