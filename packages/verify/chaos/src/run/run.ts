@@ -125,7 +125,7 @@ class ChaosRun {
     await this.start()
     this.enter('faults')
     const startedUs = this.nowUs()
-    await this.injectFaults()
+    const cutShort = await this.injectFaults()
     this.enter('healing')
     const healedUs = this.nowUs()
     const unhealed = await this.heal()
@@ -157,6 +157,7 @@ class ChaosRun {
       skipped: this.skipped,
       history: this.workload.history,
       violations: [
+        ...cutShort,
         ...unhealed,
         ...unread,
         ...checkProgress(faults),
@@ -189,20 +190,27 @@ class ChaosRun {
     while (this.workload.progress < FIRST_OPERATIONS && !late.aborted && !this.ending.signal.aborted) await sleep(100)
   }
 
-  private async injectFaults(): Promise<void> {
+  /** Runs the schedule. The result has a violation if the cluster did not recover between two phases. */
+  private async injectFaults(): Promise<Verdict> {
     const { environment, minutes, seed, mixes, untilViolation = false } = this.options
     const { signal } = this.ending
     const timer = setTimeout(() => this.ending.abort(), minutes * 60_000)
     const nodes = environment.nodes.map(({ id }) => id)
+    let missing: string | null = null
     for await (const mix of mixes ?? schedule({ seed, nodes, kinds: this.possible })) {
       if (signal.aborted) break
       // No fault is active between two phases of the schedule, so the cluster must recover here. If it does not, stop
       // injecting faults, because further faults would hide the cause.
-      if (mix.needsSync && (await this.health.waitUntilHealthy(withRecoveryTimeout(signal))) !== null) break
+      if (mix.needsSync) missing = await this.health.waitUntilHealthy(withRecoveryTimeout(signal))
+      if (missing !== null) break
       await this.runner.run(mix)
       if (untilViolation && checkClients(this.workload, false).length > 0) break
     }
     clearTimeout(timer)
+    if (missing === null || signal.aborted) return []
+    return [
+      violation('not-whole', `The run ended early, because ${RECOVERED} the cluster had not recovered: ${missing}`),
+    ]
   }
 
   /** Heals all faults, and waits until the cluster has recovered. */
