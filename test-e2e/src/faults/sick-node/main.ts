@@ -33,7 +33,8 @@ ${Object.entries(GROUPS)
   --clients LIST   millrace, java, librdkafka, or all (default); they run side by side
   --seconds N      how long a fault lasts (default: 300)
   --rate N         records per second of each client (default: 20)
-  --parallel N     how many clusters run side by side (default: 1); not for full-load and hot-partition
+  --load PERCENT   adds a producer at this share of the cluster's full rate, which is measured first (default: 0)
+  --parallel N     how many clusters run side by side (default: 1); not for --load, full-load and hot-partition
   --set KEY=VALUE  a setting of all nodes; may be repeated
   --keep DIR       keep the logs and disks of the nodes there`
 
@@ -43,11 +44,13 @@ const options = benchmark(USAGE, {
   clients: 'all',
   seconds: '300',
   rate: '20',
+  load: '0',
   parallel: '1',
   set: [],
   keep: null,
 })
-const add = options.record('sick-node', 'One of three nodes')
+const loadShare = options.whole('load', 0) / 100
+const add = options.record(loadShare > 0 ? 'sick-node-loaded' : 'sick-node', 'One of three nodes')
 const seconds = options.whole('seconds', 20)
 
 function chosen<Name extends string>(option: 'faults' | 'victim' | 'clients', known: Record<Name, unknown>): Name[] {
@@ -70,7 +73,11 @@ async function runTogether(combinations: readonly Combination[], load: LoadOptio
   try {
     for (const combination of combinations) {
       options.say(`starting ${nameOf(combination)}`)
-      const trial = await Trial.prepare(combination, set, keep === undefined ? keep : join(keep, nameOf(combination)))
+      const trial = await Trial.prepare(
+        { ...combination, loadShare },
+        set,
+        keep === undefined ? keep : join(keep, nameOf(combination)),
+      )
       trials.push(trial)
       await trial.start(load)
     }
@@ -90,8 +97,8 @@ function isGood({ fault, node, demoted, clients }: Result): boolean {
   if (fault === 'cut-partly') return true
   if (demoted.some((entry) => entry.node !== node)) return false
   if (fault === 'vanished-node') return (clients['millrace']?.pauseMs ?? 0) <= 4_000
-  const required = fault === 'flapping-link' ? 97 : 99
-  return ['millrace', 'end-to-end'].every((name) => (clients[name]?.timelyPercent ?? 100) >= required)
+  const required = fault === 'flapping-link' || loadShare > 0 ? 97 : 99
+  return ['millrace', 'end-to-end', 'bulk'].every((name) => (clients[name]?.timelyPercent ?? 100) >= required)
 }
 
 async function main(): Promise<boolean> {

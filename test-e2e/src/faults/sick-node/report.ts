@@ -21,6 +21,7 @@ export const HARMLESS = {
 export const CONDITIONS = { ...SICKNESSES, ...OUTAGES, ...HARMLESS }
 export const VICTIMS = { other: 'broker', controller: 'controller', leader: 'only leader' }
 const CLIENT_TITLES = {
+  bulk: 'Bulk producer',
   millrace: 'Millrace client',
   'end-to-end': 'End to end',
   java: 'Java',
@@ -30,6 +31,8 @@ const CLIENT_TITLES = {
 export interface Combination {
   readonly fault: keyof typeof CONDITIONS
   readonly victim: keyof typeof VICTIMS
+  /** The share of the cluster's full rate that a bulk producer uses. */
+  readonly loadShare?: number
 }
 
 export interface Figures {
@@ -50,6 +53,8 @@ export interface Result extends Combination {
   /** Each demotion, with its time since the fault began. */
   readonly demoted: readonly { readonly node: number; readonly cause: string; readonly afterMs: number }[]
   readonly clients: Readonly<Record<string, Figures>>
+  /** The bulk producer's records per second, and the time that the victim took to catch up at that rate, if it did. */
+  readonly bulk: { readonly rate: number; readonly catchUpMs: number | null } | null
 }
 
 function time(ms: number | null | undefined): string {
@@ -61,7 +66,8 @@ function percent(value: number | undefined): string {
   return value === undefined ? '–' : `${value} %`
 }
 
-export function resultText({ fault, victim, node, seconds, demoted, clients }: Result): string {
+export function resultText({ fault, victim, node, seconds, demoted, clients, bulk }: Result): string {
+  const load = bulk === null ? '' : `; ${bulk.rate} records/s; time to catch up: ${time(bulk.catchUpMs)}`
   const who = demoted.map((entry) => `node ${entry.node} (${entry.cause}) after ${time(entry.afterMs)}`).join(', ')
   const head = ['Client    ', 'Within 250 ms', 'Time to heal', 'Longest pause', 'Failed', 'Lost']
   const rows = Object.entries(clients).map(([name, { timelyPercent, healMs, pauseMs, failed, lost }]) =>
@@ -69,13 +75,15 @@ export function resultText({ fault, victim, node, seconds, demoted, clients }: R
       String(cell).padEnd(head[at]?.length ?? 0),
     ),
   )
-  return `\n${fault} for ${seconds} s on node ${node} (${victim}); demoted: ${who || 'nobody'}\n${markdownTable(head, rows)}`
+  return `\n${fault} for ${seconds} s on node ${node} (${victim}); demoted: ${who || 'nobody'}${load}\n${markdownTable(head, rows)}`
 }
 
 /** Records a row of the manual's table. The times are those of Millrace's producer. */
-export function recordResult(add: Recorder, { fault, victim, clients, demoted, seconds }: Result): void {
+export function recordResult(add: Recorder, { fault, victim, clients, demoted, seconds, bulk }: Result): void {
   const row = fault in HARMLESS ? CONDITIONS[fault] : `${CONDITIONS[fault]} (${VICTIMS[victim]})`
-  for (const [name, title] of Object.entries(CLIENT_TITLES)) add(row, title, clients[name]?.timelyPercent ?? NaN, '%')
+  if (bulk !== null) add(row, 'Records/s', bulk.rate)
+  for (const [name, title] of Object.entries(CLIENT_TITLES))
+    if (name in clients) add(row, title, clients[name]?.timelyPercent ?? NaN, '%')
   const { healMs = NaN, pauseMs = NaN } = clients['millrace'] ?? {}
   add(row, 'Time to heal', healMs === null ? seconds : healMs / 1_000, 's')
   add(row, 'Longest pause', pauseMs / 1_000, 's')
@@ -84,5 +92,6 @@ export function recordResult(add: Recorder, { fault, victim, clients, demoted, s
     'Lost',
     Object.values(clients).reduce((sum, { lost }) => sum + lost, 0),
   )
+  if (bulk !== null) add(row, 'Time to catch up', (bulk.catchUpMs ?? NaN) / 1_000, 's')
   add(row, 'Nodes demoted', new Set(demoted.map(({ node }) => node)).size)
 }

@@ -5,13 +5,18 @@ import { type Client, createClient } from '@millrace/client'
 import { SeededRandom } from '@millrace/runtime'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import { CLI } from '../../harness/cluster/node-program.ts'
+import { Bulk, BULK_TOPIC } from './bulk.ts'
 import { computeFigures } from './figures.ts'
 import { Load, type LoadOptions, nowUs, TOPIC } from './load.ts'
-import type { Combination, Result } from './report.ts'
+import type { Combination, Figures, Result } from './report.ts'
 
 const NODES = [1, 2, 3]
 const PARTITIONS = 6
 const TIMEOUT_MS = 150_000
+/** A demoted node has caught up once its lag is below this. */
+const CAUGHT_UP_MS = 1_000
+/** The bulk topic keeps as much as fits safely on a node's disk. */
+const BULK_BYTES = 2_400_000_000
 /** The number of partitions that a condition floods with records. */
 const FLOODED: Readonly<Record<string, number>> = { 'full-load': PARTITIONS, 'hot-partition': 1 }
 /** Without these settings, a flood would fill the disks. */
@@ -25,6 +30,9 @@ export class Trial {
   private readonly client: Client
   private readonly partitions: number
   private readonly load: Load
+  private readonly bulk: Bulk
+  private bulkRate = 0
+  private catchUpMs: number | null = null
   /** The demotions that were seen, by node and time. */
   private readonly demoted = new Map<string, Result['demoted'][number]>()
   /** The victim, a peer that is not the active controller, and the third node. */
@@ -37,10 +45,11 @@ export class Trial {
     this.client = createClient({ bootstrap: [...environment.bootstrap] })
     this.partitions = combination.victim === 'leader' ? 1 : PARTITIONS
     this.load = new Load(environment.bootstrap, this.partitions)
+    this.bulk = new Bulk(environment.bootstrap, this.partitions)
   }
 
   static async prepare(combination: Combination, settings: readonly string[], directory?: string): Promise<Trial> {
-    const isFlood = combination.fault in FLOODED
+    const isFlood = combination.fault in FLOODED || (combination.loadShare ?? 0) > 0
     const environment = await createEnvironment({
       kind: 'namespaces',
       nodes: NODES.length,
@@ -60,6 +69,7 @@ export class Trial {
     const others = NODES.filter((id) => id !== leaderId)
     this.order = this.combination.victim === 'controller' ? [leaderId, ...others] : [...others, leaderId]
     await this.createTopic(TOPIC, this.partitions)
+    await this.startBulk()
     this.load.start(options)
     await sleep(1_000)
     await waitFor('the first records', TIMEOUT_MS, () => this.load.isSettled(nowUs() - 500_000) || null, 200)
@@ -74,28 +84,57 @@ export class Trial {
     this.load.stop()
     // The cluster may not respond during the fault, but "nobody was demoted" needs at least this response.
     await waitFor('the demotions', TIMEOUT_MS, () => this.noteDemotions(startedMs), 500)
+    if (this.bulkRate > 0) this.catchUpMs = await this.awaitCatchUp().catch(() => null)
+    this.bulk.stop()
   }
 
   async result(): Promise<Result> {
-    const { load, period } = this
+    const { load, period, bulk, bulkRate: rate, catchUpMs } = this
     // Records that still have no outcome count as failed.
     await waitFor('the last records', TIMEOUT_MS, () => load.isSettled(Infinity) || null, 200).catch(() => {})
     const stored = await load.storedKeys()
+    const clients: Record<string, Figures> = {}
+    for (const [name, sent] of load.records) {
+      const lost = [...sent].filter(([key, { outcome }]) => outcome === 'ok' && !stored.has(key)).length
+      clients[name] = { ...computeFigures(sent, period), lost }
+    }
+    if (rate > 0) clients['bulk'] = { lost: await bulk.countLost(), ...computeFigures(bulk.writes, period) }
     return {
       ...this.combination,
       seconds: Math.round(lengthMs(period) / 1_000),
       node: this.order[0] as number,
       demoted: [...this.demoted.values()],
-      clients: Object.fromEntries(
-        [...load.records].map(([name, sent]) => [name, computeFigures(sent, period, stored)]),
-      ),
+      clients,
+      bulk: rate > 0 ? { rate, catchUpMs } : null,
     }
   }
 
   async close(options: { readonly keep: boolean }): Promise<void> {
     await this.load.close()
+    await this.bulk.close()
     await this.client.close({ timeoutMs: 0 })
     await this.environment.close(options)
+  }
+
+  private async startBulk(): Promise<void> {
+    const { loadShare = 0 } = this.combination
+    if (loadShare === 0) return
+    const retention = { 'retention.bytes': String(BULK_BYTES / this.partitions) }
+    await this.createTopic(BULK_TOPIC, this.partitions, { ...FLOOD_TOPIC, ...retention })
+    this.bulkRate = Math.round(loadShare * (await this.bulk.measureFullRate()))
+    this.bulk.start(this.bulkRate)
+  }
+
+  /** Returns the time from the end of the fault until the victim keeps up with the bulk producer. */
+  private async awaitCatchUp(): Promise<number> {
+    const { admin } = this.client
+    const hasCaughtUp = async (): Promise<boolean> => {
+      const { demotion = null } = (await admin.health.describe())?.brokers.find(({ id }) => id === this.order[0]) ?? {}
+      if (demotion !== null) return (demotion.lagMs ?? Infinity) < CAUGHT_UP_MS
+      return (await admin.describeTopic(BULK_TOPIC)).partitions.every(({ isr }) => isr.length === NODES.length)
+    }
+    await waitFor('the victim to catch up', TIMEOUT_MS, async () => (await hasCaughtUp()) || null, 500)
+    return (nowUs() - this.period.endedUs) / 1_000
   }
 
   private async inject(forMs: number): Promise<void> {
