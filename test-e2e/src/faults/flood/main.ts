@@ -1,7 +1,7 @@
 // Floods nodes that have little memory with producers, groups and other state, beside a well-behaved service. Takes
 // about three minutes per cluster. Needs root on Linux.
 import { whyNoMemoryCgroup } from '../../harness/cluster/memory-cgroup.ts'
-import { LAST_RELEASE, releasedProgram } from '../../harness/cluster/released-program.ts'
+import { RELEASE_0_2, releasedProgram } from '../../harness/cluster/released-program.ts'
 import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
 import { markdownTable } from '../../harness/report/markdown-table.ts'
 import { FLOOD_KINDS, type FloodKind } from './floods.ts'
@@ -21,7 +21,7 @@ the kill, so run it on an idle machine.
   --nodes N         the number of nodes (default: 3)
   --memory MIB      the limit of each node (default: 512)
   --set NAME=VALUE  a setting of the nodes; can be repeated
-  --released        floods the last release without a limit, then opens and prunes its directories with this version`
+  --released        floods version 0.2 without a limit, then opens and prunes its directories with this version`
 
 const MIB = 2 ** 20
 const options = program(USAGE, {
@@ -90,7 +90,7 @@ async function runTrial(kinds: readonly FloodKind[]): Promise<Report> {
   })
   running = trial
   try {
-    return await (values.released ? trial.runAfter(await releasedProgram(LAST_RELEASE)) : trial.run())
+    return await (values.released ? trial.runAfter(await releasedProgram(RELEASE_0_2)) : trial.run())
   } finally {
     running = null
     await trial.stop()
