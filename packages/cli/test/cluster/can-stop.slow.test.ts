@@ -117,7 +117,7 @@ it('agrees with /readyz of the leader, the follower and the restarted demoted no
 
   cluster.heal()
   await expectObjections(false)
-  await expect.poll(() => readyz(demoted), POLL).toContain('"ready":true')
+  await expect.poll(() => readyz(demoted), POLL).toContain('"ready": true')
 })
 
 it('refuses while ACLs hide a topic, without naming it', async () => {

@@ -5,7 +5,11 @@ import type { Figures } from './report.ts'
 /** The time that a cluster gets to heal before the share of timely records counts. */
 const GRACE_US = 15_000_000
 
-export function computeFigures(records: ReadonlyMap<string, Sent>, fault: Period): Omit<Figures, 'lost'> {
+export function computeFigures(
+  records: ReadonlyMap<string, Sent>,
+  fault: Period,
+  stored: ReadonlySet<string>,
+): Figures {
   const all = [...records.values()]
   // Later records can be timely only because the fault has ended.
   const lastUs = fault.endedUs - LATENCY_GOAL_MS * 1_000
@@ -18,6 +22,7 @@ export function computeFigures(records: ReadonlyMap<string, Sent>, fault: Period
     healMs: healMs > lengthMs(fault) - CALM_US / 1_000 ? null : healMs,
     pauseMs: Math.max(...partitions.map((partition) => longestPauseMs(partition, fault))),
     failed: all.filter(({ outcome }) => outcome !== 'ok').length,
+    lost: [...records].filter(([key, { outcome }]) => outcome === 'ok' && !stored.has(key)).length,
   }
 }
 

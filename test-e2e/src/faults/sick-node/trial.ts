@@ -94,11 +94,11 @@ export class Trial {
     await waitFor('the last records', TIMEOUT_MS, () => load.isSettled(Infinity) || null, 200).catch(() => {})
     const stored = await load.storedKeys()
     const clients: Record<string, Figures> = {}
-    for (const [name, sent] of load.records) {
-      const lost = [...sent].filter(([key, { outcome }]) => outcome === 'ok' && !stored.has(key)).length
-      clients[name] = { ...computeFigures(sent, period), lost }
+    for (const [name, sent] of load.records) clients[name] = computeFigures(sent, period, stored)
+    if (rate > 0) {
+      const lost = await bulk.countLost()
+      clients['bulk'] = { ...computeFigures(bulk.writes, period, stored), lost }
     }
-    if (rate > 0) clients['bulk'] = { lost: await bulk.countLost(), ...computeFigures(bulk.writes, period) }
     return {
       ...this.combination,
       seconds: Math.round(lengthMs(period) / 1_000),
