@@ -16,7 +16,7 @@ export class WriteTimes implements AppendProgress {
   transactionUs = 0
   diskUs = 0
   followersUs = 0
-  private beganUs: number
+  private readonly beganUs: number
 
   constructor(nowUs: number) {
     this.beganUs = this.submittedUs = nowUs

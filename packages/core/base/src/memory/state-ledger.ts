@@ -15,9 +15,10 @@ const TIERS = [
   { upTo: 1, share: 0.005, growthShare: 0.02 },
   { upTo: Infinity, share: 0.002, growthShare: 0.01 },
 ] as const
-/** Loaded state raises the cap by up to this share of the budget. Existing items may grow by a further share. */
-const LOADED_SHARE = 1 / 4
-const GROWTH_SHARE = 1 / 16
+/** Loaded state and the growth of existing items may exceed the budget by this share. */
+const EXCESS_SHARE = 5 / 16
+/** This share of the budget separates what is admitted from what can be loaded again. */
+const MARGIN_SHARE = 1 / 16
 /** Admitted state may take this long to appear in its holder. */
 const CREATION_MS = 10_000
 /** Below the soft limit, further items get no owner. Above it, the reserve bounds their number. */
@@ -156,7 +157,8 @@ export class StateLedger {
   /** Returns how much stored state may be loaded: all that can be admitted, and a margin for unclaimed growth. */
   loadableBytes(): number {
     const budgetBytes = this.limits.budgetBytes()
-    return Math.max(this.limits.capacityBytes(), budgetBytes * (1 + LOADED_SHARE)) + 2 * GROWTH_SHARE * budgetBytes
+    const marginBytes = MARGIN_SHARE * budgetBytes
+    return Math.max(this.limits.capacityBytes() + marginBytes, (1 + EXCESS_SHARE) * budgetBytes) + marginBytes
   }
 
   private measure(nowMs: number): number {
@@ -166,10 +168,9 @@ export class StateLedger {
     return usedBytes
   }
 
-  private fitsReserve({ bytes, isGrowth, isPart }: StateClaim, path: AccountPath, usedBytes: number): boolean {
-    const budgetBytes = this.limits.budgetBytes()
-    const capBytes = isGrowth === true ? this.capBytes(budgetBytes) + GROWTH_SHARE * budgetBytes : this.capBytes(0)
-    if (bytes > (capBytes - usedBytes) / 4) return false
+  private fitsReserve(claim: StateClaim, path: AccountPath, usedBytes: number): boolean {
+    const { bytes, isGrowth, isPart } = claim
+    if (bytes > (this.capBytes(claim, usedBytes) - usedBytes) / 4) return false
     const { share, growthShare } = TIERS[this.tier]!
     // The shares sink with the soft limit.
     const shareBytes = ((isGrowth === true ? growthShare : share) * this.limits.softLimitBytes()) / STATE_SOFT_SHARE
@@ -177,13 +178,13 @@ export class StateLedger {
     return this.shares.allows(path, bytes, shareBytes)
   }
 
-  private capBytes(minLoadedBytes: number): number {
+  private capBytes({ isGrowth = false }: StateClaim, usedBytes: number): number {
     const budgetBytes = this.limits.budgetBytes()
-    const loadedBytes = Math.max(minLoadedBytes, this.holder.inheritedBytes?.() ?? 0)
+    const excessBytes = EXCESS_SHARE * budgetBytes
+    const capBytes = budgetBytes + Math.max(this.holder.inheritedBytes?.() ?? 0, isGrowth ? excessBytes : 0)
     // Other kinds may take their memory back before the next start. Only state that already needs it may use more.
-    return loadedBytes > (1 + LOADED_SHARE + GROWTH_SHARE) * budgetBytes
-      ? Math.min(this.limits.capacityBytes(), loadedBytes + LOADED_SHARE * budgetBytes)
-      : budgetBytes + Math.min(loadedBytes, LOADED_SHARE * budgetBytes)
+    if (usedBytes <= budgetBytes + excessBytes) return Math.min(capBytes, budgetBytes + excessBytes)
+    return Math.min(capBytes, this.limits.capacityBytes() + (isGrowth ? MARGIN_SHARE * budgetBytes : 0))
   }
 
   private charge({ name, bytes }: StateClaim, path: AccountPath, nowMs: number): void {

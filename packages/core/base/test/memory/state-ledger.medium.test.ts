@@ -130,10 +130,10 @@ test('the retries of a claim that creates nothing count once', () => {
   for (let at = 0; at < 100; at++) expect(broker.ledger.admit(claim('shop', 'g'), at)).toBe(true)
 })
 
-test('a failover does not put a client over its share', () => {
+test.each([0.6, 0.8, 0.9])('a failover that loads %f of the budget refuses no client within its share', (loaded) => {
   const broker = new Broker()
   for (let at = 0; broker.usedBytes < 0.47 * BUDGET; at++) broker.create(claim('shop', `g-${at}`))
-  broker.usedBytes += broker.inheritedBytes = 0.6 * BUDGET
+  broker.usedBytes += broker.inheritedBytes = loaded * BUDGET
   expect(broker.create(claim('shop', 'next'))).toBe(true)
 })
 
