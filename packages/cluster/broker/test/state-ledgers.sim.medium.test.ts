@@ -143,10 +143,10 @@ test.each(APPLICATIONS.flatMap((application) => seeds.map((seed) => [seed, appli
       }
       for (let at = 0; hour >= flood.fromHour && at < floodPerHour; at++) if (!create(flood.owner(serial))) refusals++
       const shares = brokers.map(({ memory }) => memory.producers / BUDGET_ITEMS)
-      const state = `hour ${hour}, flood ${FLOODS.indexOf(flood.owner)}, budgets at ${shares.join(', ')}`
+      const state = `flood ${FLOODS.indexOf(flood.owner)}, budgets at ${shares.join(', ')}`
       for (let at = 0; at < perHour; at++)
-        expect(create(owner(hour * perHour + at)) || brokers.some(isAtCap), state).toBe(true)
-      expect(sum(shares) / brokers.length, state).toBeLessThan(0.8)
+        expect(create(owner(hour * perHour + at)) || brokers.some(isAtCap), `hour ${hour}, ${state}`).toBe(true)
+      expect(sum(shares) / brokers.length, `hour ${hour}, ${state}`).toBeLessThan(0.8)
     }
     expect(refusals).toBeGreaterThan(0)
   },
