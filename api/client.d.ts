@@ -988,6 +988,7 @@ export interface Health {
 export declare class HealthAdmin {
   describe(options?: CallOptions): Promise<ClusterHealth | null>;
   testVoters(options?: CallOptions): Promise<readonly number[] | null>;
+  standbys(brokers: readonly number[], options?: CallOptions): Promise<readonly Standby[]>;
   demote(brokers: readonly number[], options?: CallOptions): Promise<void>;
   promote(brokers: readonly number[], options?: CallOptions): Promise<void>;
 }
@@ -1771,6 +1772,12 @@ export interface SocketHandler {
   opened(): void;
   failed(error: Error): void;
   closed(): void;
+}
+
+export interface Standby {
+  readonly topicId: string;
+  readonly partition: number;
+  readonly broker: number;
 }
 
 export type StartPosition = 'earliest' | 'latest' | {
