@@ -12,7 +12,7 @@ import { BrokerReplica } from '../replicas/replica.ts'
 import { OwnHealth } from './own-health.ts'
 import { PeerHealth } from './peer-health.ts'
 import { Pinger, type PingerDeps } from './pinger.ts'
-import { type Reception, SelfSuspicion } from './self-suspicion.ts'
+import { type Links, SelfSuspicion } from './self-suspicion.ts'
 
 /** How often idle replicas are checked for missing acks. Busy replicas are checked at each tick. */
 const FULL_SCAN_MS = 1_000
@@ -141,24 +141,31 @@ export class HealthMonitor {
   private checkOwnLink(): void {
     const { membership } = this.deps
     const nowUs = this.env.world.clock.monotonicUs()
-    if (this.suspicion.update(this.reception(), nowUs))
+    if (this.suspicion.update(this.countLinks(), nowUs))
       this.log.warn('own link', {}, 'nothing arrives from most other machines: check the network of this broker')
     if (this.failsFast) membership.fencingRisk = this.suspicion.fencingRisk(nowUs, membership.confirmedUs)
   }
 
   /** A peer that is not pinged owes no message, so it counts only while it is heard. */
-  private reception(): Reception {
+  private countLinks(): Links {
     const nowMs = this.own.runningMs()
-    const heard = new Set([this.machine])
-    const silent = new Set<string>()
-    for (const peer of this.peers.values()) {
-      const { pinger, machine, isFenced } = peer
-      if (isFenced) continue
-      if (pinger.timeouts > 0) silent.add(machine)
-      else if (this.pinged.has(peer) || nowMs - pinger.arrivedMs < HEALTH.outageMs) heard.add(machine)
-    }
+    const peers = [...this.peers.values()].filter(
+      (peer) => !peer.isFenced && (this.pinged.has(peer) || nowMs - peer.pinger.arrivedMs < HEALTH.outageMs),
+    )
+    const countMachines = (some: readonly PeerHealth[]): number =>
+      new Set(some.map(({ machine }) => machine)).add(this.machine).size
     const controller = this.peers.get(this.deps.membership.controllerId)
-    return { heard, silent, isControllerSilent: (controller?.pinger.timeouts ?? 0) > 0 }
+    const hasFailed = ({ pinger }: PeerHealth): boolean => nowMs - pinger.failedMs < HEALTH.longWindowMs
+    const isReliable = (peer: PeerHealth): boolean =>
+      !hasFailed(peer) && peer.pinger.waits.stalledMs(nowMs, HEALTH.outageMs) === 0
+    const machines = countMachines(peers)
+    return {
+      machines,
+      silent: machines - countMachines(peers.filter(({ pinger }) => pinger.timeouts === 0)),
+      unreliable: peers.some(hasFailed) ? machines - countMachines(peers.filter(isReliable)) : 0,
+      isReplicationLate: peers.some((peer) => !peer.isDemoted && peer.acks.waitingMs(nowMs) >= HEALTH.outageMs),
+      isControllerLost: controller !== undefined && nowMs - controller.pinger.failedMs < HEALTH.outageMs,
+    }
   }
 
   /** Whether a delay is long enough to affect the controller's judgement, so that it cannot wait for a heartbeat. */

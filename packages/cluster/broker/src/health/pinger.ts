@@ -30,6 +30,8 @@ export class Pinger {
   timeouts = 0
   /** When anything last arrived from the peer's machine. */
   arrivedMs = -Infinity
+  /** When a probe last timed out, whether or not other messages arrived. */
+  failedMs = -Infinity
   private readonly deps: PingerDeps
   private readonly address: Address
   private stream: PeerStream | null = null
@@ -148,6 +150,7 @@ export class Pinger {
       // Probes of a paused process become rarer, because they fill its accept queue.
       const isUrgent = seen === 'unknown' && waitingMs < HEALTH.longWindowMs
       this.probeAfterMs = isUrgent ? waitingMs : 2 * waitingMs
+      if (seen === 'unknown') this.failedMs = this.deps.nowMs()
       if (seen !== 'unknown') this.recordArrival()
       else if (this.arrivedMs === arrivedMs) this.setTimeouts(this.timeouts + 1)
     })

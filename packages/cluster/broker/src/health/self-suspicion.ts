@@ -1,10 +1,15 @@
 import { HEALTH } from '@millrace/base'
 
-/** The machines of the peers, by whether anything arrives from them. The own machine is among those that are heard. */
-export interface Reception {
-  readonly heard: ReadonlySet<string>
-  readonly silent: ReadonlySet<string>
-  readonly isControllerSilent: boolean
+/** The state of this broker's links. Each count is a number of machines, and the own machine is never lost. */
+export interface Links {
+  readonly machines: number
+  /** The machines from which nothing arrives. */
+  readonly silent: number
+  /** The machines with a recent outage or probe timeout. It is 0 if no probe timed out, as when peers only pause. */
+  readonly unreliable: number
+  /** Whether an in-sync follower has lacked a record for a second. */
+  readonly isReplicationLate: boolean
+  readonly isControllerLost: boolean
 }
 
 /**
@@ -22,20 +27,20 @@ export type FencingRisk = 'none' | 'possible' | 'likely'
 export class SelfSuspicion {
   private readonly sessionUs: number
   private readonly mostSilent = new Episode()
-  private readonly halfSilent = new Episode()
-  private readonly controllerSilent = new Episode()
+  private readonly halfLost = new Episode()
+  private readonly controllerLost = new Episode()
 
   constructor(sessionTimeoutMs: number) {
     this.sessionUs = sessionTimeoutMs * 1000
   }
 
   /** Returns true if a suspicion begins. */
-  update({ heard, silent, isControllerSilent }: Reception, nowUs: number): boolean {
-    const count = [...silent].filter((machine) => !heard.has(machine)).length
-    this.controllerSilent.update(isControllerSilent, nowUs)
-    // In a tie, the controller decides which half is fenced.
-    this.halfSilent.update(count >= heard.size, nowUs)
-    return this.mostSilent.update(count > heard.size, nowUs)
+  update({ machines, silent, unreliable, isReplicationLate, isControllerLost }: Links, nowUs: number): boolean {
+    this.controllerLost.update(isControllerLost, nowUs)
+    // In a tie, the controller decides which half is fenced. Over a lossy or one-way link, stray messages arrive here
+    // while the others hear nothing.
+    this.halfLost.update(2 * silent >= machines || (2 * unreliable > machines && isReplicationLate), nowUs)
+    return this.mostSilent.update(2 * silent > machines, nowUs)
   }
 
   /** Whether a peer's silence is evidence against it. When a link returns, the peers are not all heard at once. */
@@ -50,8 +55,8 @@ export class SelfSuspicion {
   fencingRisk(nowUs: number, confirmedUs: number): FencingRisk {
     const isUnresolved = ({ beganUs, lastUs }: Episode): boolean =>
       confirmedUs <= lastUs && nowUs - beganUs < this.sessionUs
-    if (isUnresolved(this.halfSilent)) return 'likely'
-    return isUnresolved(this.controllerSilent) ? 'possible' : 'none'
+    if (isUnresolved(this.halfLost)) return 'likely'
+    return isUnresolved(this.controllerLost) ? 'possible' : 'none'
   }
 }
 

@@ -61,7 +61,7 @@ export const COMPARISON_BUGS: readonly PlantedBug[] = [
     bug(
       'a controller that is cut off blames its peers',
       [LIVENESS, 'let hearsQuorum = false', 'let hearsQuorum = true'],
-      [SUSPICION, 'count > heard.size', 'false'],
+      [SUSPICION, '2 * silent > machines', 'false'],
     ),
   ),
   rare(
