@@ -7,7 +7,7 @@ import { FLOODED_TOPIC } from '../workload/state-client.ts'
 import { FloodsRun } from './scenarios/floods-run.ts'
 import { BusyDisksRun } from './scenarios/busy-disks-run.ts'
 import { withoutAutomation } from './scenarios/comparison-plan.ts'
-import { ComparisonRun, Harm } from './scenarios/comparison-run.ts'
+import { ComparisonRun, Harm, type Harms } from './scenarios/comparison-run.ts'
 import type { ComparisonPlan } from './plan/degraded.ts'
 import { drawPlan } from './plan/draw-plan.ts'
 import { KeepUpRun } from './scenarios/keep-up-run.ts'
@@ -23,6 +23,9 @@ import { SickRun } from './scenarios/sick-run.ts'
 import { Simulation } from './simulation.ts'
 import { tableValues } from './plan/small-limits.ts'
 import { UndeletesRun } from './scenarios/undeletes-run.ts'
+
+/** The number of runs without the automation that must all do less harm before a comparison fails. */
+const MAX_BASELINES = 5
 
 export interface RunOptions {
   /** How many lines of the trace the report contains. The default is 0, and 60 if an invariant is violated. */
@@ -45,19 +48,29 @@ export async function runPlan(plan: Plan, options: RunOptions = {}): Promise<Run
   return await simulation.run(options.traceLines ?? 0)
 }
 
-/** Runs a plan without the automation and then with it. The report has the trace of the last run. */
+/**
+ * Runs a plan without the automation and then with it. The harm of a lossy link depends on which packets get through,
+ * so a worse result is compared with further timings. The report has the trace of the last run.
+ */
 async function compare(plan: Plan, comparison: ComparisonPlan, { traceLines = 0 }: RunOptions): Promise<RunReport> {
-  const run = (variant: Plan, harms: { harm: Harm; baseline?: Harm }): Promise<RunReport> =>
+  const run = (variant: Plan, harms: Harms): Promise<RunReport> =>
     new Simulation(
       variant,
       async () => undefined,
       (_, deps) => new ComparisonRun(comparison, deps, harms),
     ).run(traceLines)
-  const baseline = new Harm()
-  const off = await run(withoutAutomation(plan), { harm: baseline })
-  if (off.violation !== null) return off
-  const on = await run(plan, { harm: new Harm(), baseline })
-  return { ...on, events: off.events + on.events, realMs: off.realMs + on.realMs }
+  const baselines: Harm[] = []
+  const runAgainst = async (count: number): Promise<RunReport> => {
+    while (baselines.length < count) {
+      const harm = new Harm()
+      const off = await run({ ...withoutAutomation(plan), seed: plan.seed + baselines.length }, { harm, baselines: [] })
+      if (off.violation !== null) return { ...off, seed: plan.seed }
+      baselines.push(harm)
+    }
+    return run(plan, { harm: new Harm(), baselines })
+  }
+  const report = await runAgainst(1)
+  return report.violation?.invariant === 'automation-does-no-harm' ? runAgainst(MAX_BASELINES) : report
 }
 
 async function simulationOf(plan: Plan): Promise<Simulation> {

@@ -13,6 +13,8 @@ const S = 1_000_000
 const DOWN_US = 2 * S
 /** The automation may add this much downtime to a partition each time the fault begins. */
 const MARGIN_US = 3 * S
+/** A leader holds acks=1 writes while it hands over, which takes this many more round trips of a slow link. */
+const HANDOVER_ROUND_TRIPS = 3
 /** After a silence of this length, a broker may suspect itself. */
 const CUT_OFF_MS = 500
 /** After a silence of this length, a machine may be taken for vanished. */
@@ -28,24 +30,31 @@ export class Harm {
   readonly downtimeUs = new Map<string, number>()
 }
 
-/** Gives one node a fault and records the harm. It must not exceed `baseline`, the harm without the automation. */
+export interface Harms {
+  /** Receives the harm of this run. */
+  readonly harm: Harm
+  /** The harm of the runs without the automation. It is empty if this is one of them. */
+  readonly baselines: readonly Harm[]
+}
+
+/** Gives one node a fault and records the harm. It must not exceed the worst of `baselines`, if there are any. */
 export class ComparisonRun implements ScenarioRun {
   readonly paths: Record<string, number> = {}
   private readonly plan: ComparisonPlan
   private readonly deps: ScenarioDeps
   private readonly load: SteadyLoad
   private readonly harm: Harm
-  private readonly baseline: Harm | undefined
+  private readonly baselines: readonly Harm[]
   /** How often the faulty broker has been fenced. */
   private fencings = 0
   private isFenced = false
 
-  constructor(plan: ComparisonPlan, deps: ScenarioDeps, { harm, baseline }: { harm: Harm; baseline?: Harm }) {
+  constructor(plan: ComparisonPlan, deps: ScenarioDeps, { harm, baselines }: Harms) {
     this.plan = plan
     this.deps = deps
     this.load = new SteadyLoad(deps)
     this.harm = harm
-    this.baseline = baseline
+    this.baselines = baselines
   }
 
   get counts(): SteadyLoad['counts'] {
@@ -53,7 +62,7 @@ export class ComparisonRun implements ScenarioRun {
   }
 
   async run(): Promise<void> {
-    const { load, plan, harm, baseline } = this
+    const { load, plan, harm, baselines } = this
     const { invariants, schedule } = this.deps
     await load.start(plan)
     await load.pass(S)
@@ -68,14 +77,13 @@ export class ComparisonRun implements ScenarioRun {
     await load.awaitWrites('liveness', load.writers)
     load.stop()
     for (const writer of load.writers) harm.downtimeUs.set(writer.topic.name, downtimeOf(writer, schedule.nowUs))
-    if (baseline !== undefined) await load.command((_, process) => disableAutoDemotion(process.client().admin))
+    if (baselines.length > 0) await load.command((_, process) => disableAutoDemotion(process.client().admin))
     harm.lost.push(...(await load.checkRecords(() => true)))
-    if (baseline === undefined) return
     const problems = [
-      ...this.compareFencing(baseline),
-      ...this.compareLoss(baseline),
-      ...this.compareDowntime(baseline),
-    ]
+      baselines.map((baseline) => this.compareFencing(baseline)),
+      baselines.map((baseline) => this.compareLoss(baseline)),
+      baselines.map((baseline) => this.compareDowntime(baseline)),
+    ].flatMap((results) => (results.every(({ length }) => length > 0) ? (results[0] ?? []) : []))
     assertInvariant(problems.length === 0, 'automation-does-no-harm', () => problems.join('; '))
   }
 
@@ -118,7 +126,8 @@ export class ComparisonRun implements ScenarioRun {
 
   private compareDowntime(baseline: Harm): string[] {
     const { load, plan, harm } = this
-    const marginUs = MARGIN_US * (plan.relapseAfterMs === null ? 1 : 2)
+    const onsets = plan.relapseAfterMs === null ? 1 : 2
+    const handoverUs = plan.sickness.kind === 'slow-link' ? HANDOVER_ROUND_TRIPS * plan.sickness.delayMs * 1_000 : 0
     const isCutOff = silenceMs(plan.sickness) >= CUT_OFF_MS && load.nodeAt(0) === load.degraded
     return plan.topics.flatMap(({ name, positions }) => {
       const us = harm.downtimeUs.get(name) ?? 0
@@ -127,15 +136,18 @@ export class ComparisonRun implements ScenarioRun {
         isCutOff && positions[0] === 0
           ? Math.max(...baseline.downtimeUs.values())
           : (baseline.downtimeUs.get(name) ?? 0)
+      const marginUs = onsets * (MARGIN_US + (positions[0] === 0 ? handoverUs : 0))
       if (us <= baselineUs + marginUs) return []
       return `${name} was down for ${(us / S).toFixed(1)} s, against ${(baselineUs / S).toFixed(1)} s`
     })
   }
 }
 
-/** How long nothing leaves the machine when the fault begins. */
-function silenceMs({ kind, delayMs }: Sickness): number {
+/** The longest time for which the fault lets nothing arrive from the machine. */
+function silenceMs({ kind, delayMs, healthyMs = 0 }: Sickness): number {
   if (kind === 'slow-link') return delayMs / 2
+  // TCP backs off for as long as a cut has lasted, so its retransmissions can miss every shorter break.
+  if (kind === 'link-flaps' && healthyMs < delayMs) return Infinity
   return kind === 'link-flaps' || kind === 'power-cuts' ? delayMs : 0
 }
 
