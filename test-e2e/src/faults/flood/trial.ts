@@ -19,6 +19,7 @@ const BUDGET_INTERVAL_MS = 2_000
 const PHASE_MS = 15_000
 /** The other nodes need this long to load the state of a killed one, which is when they use the most memory. */
 const MIN_DOWN_MS = 5_000
+const REJOIN_MS = 120_000
 const MAX_FILLING_SECONDS = 400
 const RELEASE_FLOOD_SECONDS = 300
 /** A flood may raise the service's 99th percentile by this factor. */
@@ -119,7 +120,10 @@ export class Trial {
     this.confine()
     await this.start()
     const warmMs = await pass(phaseMs)
-    const floodMs = await pass(phaseMs)
+    const quietMs = await pass(phaseMs)
+    // An order that the flood delays must not raise the quiet value.
+    await service.catchUp()
+    const floodMs = performance.now()
     const stopFloods = this.flood()
     const watching = this.awaitNames()
     const probe = new ConnectionProbe(this.cluster.nodes)
@@ -131,8 +135,8 @@ export class Trial {
     await Promise.all([service.catchUp(), watching])
     await stopFloods()
     const report = await this.report({
-      quiet: [warmMs, floodMs],
-      filling: [floodMs, refusedMs ?? measuredMs],
+      quiet: [warmMs, quietMs],
+      filling: [quietMs, refusedMs ?? measuredMs],
       ...(refusedMs !== null && { refused: [refusedMs, measuredMs] }),
       'after the kill': [measuredMs, endMs],
     })
@@ -204,10 +208,19 @@ export class Trial {
     await pass(0.1 * lengthMs)
     const returning = pass(Math.max(0.1 * lengthMs, MIN_DOWN_MS)).then(() => victim.start())
     await Promise.all([service.restart('billing-1'), returning])
-    await pass(0.4 * lengthMs)
+    await Promise.all([this.awaitBrokers(), pass(0.4 * lengthMs)])
     options.say('Restarting the service with a new transactional ID')
     await service.restart('billing-2')
     return pass(0.4 * lengthMs)
+  }
+
+  private async awaitBrokers(): Promise<void> {
+    const { bootstrap, nodes } = this.cluster
+    await using client = createClient({ bootstrap })
+    await client.admin.waitForBrokers(nodes.length, { timeoutMs: REJOIN_MS }).catch((error: unknown) => {
+      // The report names a node that has crashed.
+      if (nodes.every(({ running }) => running)) throw error
+    })
   }
 
   /** Follows the runbook for coordinator partitions that do not fit. */
