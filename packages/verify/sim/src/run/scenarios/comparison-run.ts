@@ -45,9 +45,9 @@ export class ComparisonRun implements ScenarioRun {
   private readonly load: SteadyLoad
   private readonly harm: Harm
   private readonly baselines: readonly Harm[]
-  /** How often the faulty broker has been fenced. */
+  /** How often the faulty broker has been fenced as a leader. */
   private fencings = 0
-  private isFenced = false
+  private wasLeader = false
 
   constructor(plan: ComparisonPlan, deps: ScenarioDeps, { harm, baselines }: Harms) {
     this.plan = plan
@@ -61,11 +61,16 @@ export class ComparisonRun implements ScenarioRun {
     return this.load.counts
   }
 
+  private get leads(): boolean {
+    return this.load.writers.some(({ partition }) => partition.leader === this.load.degraded)
+  }
+
   async run(): Promise<void> {
     const { load, plan, harm, baselines } = this
     const { invariants, schedule } = this.deps
     await load.start(plan)
     await load.pass(S)
+    this.recordDecisions()
     invariants.observer = { decided: () => this.recordDecisions(), wrote() {}, replicaRan() {} }
     await this.suffer()
     if (plan.relapseAfterMs !== null) {
@@ -98,8 +103,8 @@ export class ComparisonRun implements ScenarioRun {
   private recordDecisions(): void {
     const { image } = this.deps.invariants
     const isFenced = image.brokers.get(this.load.degraded)?.fenced === true
-    if (isFenced && !this.isFenced) this.paths['faulty broker fenced'] = ++this.fencings
-    this.isFenced = isFenced
+    if (isFenced && this.wasLeader) this.paths['faulty leader fenced'] = ++this.fencings
+    this.wasLeader = !isFenced && this.leads
     for (const { id, fenced } of image.brokers.values())
       if (fenced && id !== this.load.degraded) this.harm.fenced.add(id)
     for (const { id } of demotedBrokers(image)) {
