@@ -90,6 +90,26 @@ export class Followers {
     this.updateStreaming()
   }
 
+  /** Tells a follower the high watermark and the log start offset, if they have changed. */
+  sendProgress(follower: FollowerState): void {
+    const { log, out } = this.replica
+    if (follower.sentHighWatermark === log.highWatermark && follower.sentLogStart === log.logStart) return
+    follower.sentOffsets(log.highWatermark, log.logStart)
+    out.message({
+      kind: 'progress',
+      to: follower.brokerId,
+      session: follower.session,
+      highWatermark: log.highWatermark,
+      logStart: log.logStart,
+    })
+  }
+
+  offsetsSent(session: number): void {
+    const { log } = this.replica
+    for (const follower of this.all)
+      if (follower.session === session) follower.sentOffsets(log.highWatermark, log.logStart)
+  }
+
   updateStreaming(): void {
     const streaming = this.all.filter((follower) => follower.connected)
     this.streaming = streaming.length === 0 ? EMPTY : streaming

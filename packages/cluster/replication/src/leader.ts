@@ -279,7 +279,7 @@ export class Leader {
     const { clock, log } = this.replica
     for (const follower of this.followers.all) {
       this.updateCaughtUp(follower)
-      if (follower.connected) this.sendProgress(follower)
+      if (follower.connected) this.followers.sendProgress(follower)
     }
     this.logEnds.record(clock.nowUs, log.endOffset)
     this.handover.tick()
@@ -293,25 +293,6 @@ export class Leader {
     const { clock, log } = this.replica
     const noted = follower.durableEnd >= log.endOffset ? clock.nowUs : this.logEnds.caughtUpUs(follower.durableEnd)
     if (noted > follower.caughtUpUs) follower.caughtUpUs = noted
-  }
-
-  private sendProgress(follower: FollowerState): void {
-    const { log, out } = this.replica
-    if (follower.sentHighWatermark === log.highWatermark && follower.sentLogStart === log.logStart) return
-    follower.sentOffsets(log.highWatermark, log.logStart)
-    out.message({
-      kind: 'progress',
-      to: follower.brokerId,
-      session: follower.session,
-      highWatermark: log.highWatermark,
-      logStart: log.logStart,
-    })
-  }
-
-  offsetsSent(session: number): void {
-    const { log } = this.replica
-    for (const follower of this.followers.all)
-      if (follower.session === session) follower.sentOffsets(log.highWatermark, log.logStart)
   }
 
   /**

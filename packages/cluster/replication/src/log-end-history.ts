@@ -33,8 +33,8 @@ export class LogEndHistory {
   }
 
   /**
-   * Returns when the log was first seen to end above `durableEnd`: Infinity if it has not been, and -Infinity if that was
-   * before the history begins. Unlike `caughtUpUs`, this does not depend on how long the log was idle before.
+   * Returns when the log was first seen to end above `durableEnd`: Infinity if it has not been, and -Infinity if that
+   * was before the history begins. Unlike `caughtUpUs`, this does not depend on how long the log was idle before.
    */
   exceededUs(durableEnd: number): number {
     const at = this.entries.findLastIndex(({ endOffset }) => endOffset <= durableEnd)

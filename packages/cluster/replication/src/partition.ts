@@ -204,7 +204,7 @@ class Partition implements PartitionMachine, PartitionInspection, ReplicaContext
   }
 
   offsetsSent(session: number): void {
-    this.leader?.offsetsSent(session)
+    this.leader?.followers.offsetsSent(session)
   }
 
   step(input: PartitionInput): PartitionOutput {
