@@ -15,6 +15,8 @@ const TIERS = [
   { upTo: 1, share: 0.005, growthShare: 0.02 },
   { upTo: Infinity, share: 0.002, growthShare: 0.01 },
 ] as const
+/** An address may add this share of the budget even if its principal's limit is divided more finely. */
+const ASSURED_SHARE = 0.0001
 /** Loaded state and the growth of existing items may exceed the budget by this share. */
 const EXCESS_SHARE = 5 / 16
 /** This share of the budget separates what is admitted from what can be loaded again. */
@@ -127,7 +129,7 @@ export class StateLedger {
     if (tier > this.tier) this.shares.renew()
     this.tier = tier
     this.sweep(nowMs)
-    const path = this.shares.find(owner)
+    const path = this.shares.find(owner, isReserve)
     const isAdmitted = !isReserve || this.fitsReserve(claim, path, counted.cap)
     for (const activity of claim.isPart === true ? [] : this.shares.activities(path, owner, nowMs))
       activity.record({ clientId: owner.clientId, name, bytes, isAdmitted }, nowMs)
@@ -174,8 +176,9 @@ export class StateLedger {
     const { share, growthShare } = TIERS[this.tier]!
     // The shares sink with the soft limit.
     const shareBytes = ((isGrowth === true ? growthShare : share) * this.limits.softLimitBytes()) / STATE_SOFT_SHARE
-    if (isPart === true && this.shares.allows(path.slice(0, -1), bytes, shareBytes)) return true
-    return this.shares.allows(path, bytes, shareBytes)
+    const assuredBytes = ASSURED_SHARE * this.limits.budgetBytes()
+    if (isPart === true && this.shares.allows(path.slice(0, -1), bytes, shareBytes, assuredBytes)) return true
+    return this.shares.allows(path, bytes, shareBytes, assuredBytes)
   }
 
   private capBytes({ isGrowth = false }: StateClaim, usedBytes: number): number {

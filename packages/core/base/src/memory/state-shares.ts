@@ -11,6 +11,8 @@ const LEVELS = [
   { field: 'clientId', shares: 1, claims: 4, maxSiblings: 256 },
 ] as const
 const MAX_PER_LEVEL = 4096
+/** This many addresses of a principal get a minimum part, however finely its limit is divided. */
+const ASSURED_ADDRESSES = 512
 const TOP_COUNT = 5
 
 /** The state that a principal, one of its addresses, or a client ID at that address has created and still holds. */
@@ -38,11 +40,13 @@ export class StateShares {
   private readonly takers = new Set<Account>()
 
   /** Returns an owner's accounts. New ones are stored only by `add`, so a refusal takes no memory. */
-  find(owner: StateOwner): AccountPath {
+  find(owner: StateOwner, isReserve: boolean): AccountPath {
+    // Half of each table is kept for the reserve, or earlier clients would leave a flood and its neighbours one account.
+    const usable = isReserve ? 1 : 0.5
     let parent = this.root
     for (const { field, maxSiblings, accounts } of this.levels) {
       const own = `${parent.key}\n=${field === 'clientId' ? owner.clientId.slice(0, MAX_NAME_LENGTH) : owner[field]}`
-      const hasRoom = parent.children < maxSiblings && accounts.size < MAX_PER_LEVEL
+      const hasRoom = parent.children < usable * maxSiblings && accounts.size < usable * MAX_PER_LEVEL
       const key = hasRoom || accounts.has(own) ? own : `${parent.key}\n*`
       parent = accounts.get(key) ?? emptyAccount(detachedText(key), parent === this.root ? [] : parent.path)
     }
@@ -50,11 +54,12 @@ export class StateShares {
   }
 
   /** Whether the last account of the path may take `bytes`. An exceeded limit is divided equally one level down. */
-  allows(path: AccountPath, bytes: number, shareBytes: number): boolean {
+  allows(path: AccountPath, bytes: number, shareBytes: number, assuredBytes: number): boolean {
     let [parent, limitBytes] = [this.root, Infinity]
     for (const [depth, account] of path.entries()) {
       const { shares, claims } = this.levels[depth]!
       if (parent.takenBytes + bytes > limitBytes) limitBytes /= parent.takers + Number(account.takenBytes === 0)
+      if (depth === 1 && parent.takers < ASSURED_ADDRESSES) limitBytes = Math.max(limitBytes, assuredBytes)
       limitBytes = Math.min(limitBytes, Math.max(shares * shareBytes, claims * bytes))
       parent = account
     }

@@ -144,6 +144,24 @@ test.each([1, 20, 200])('random client IDs at %i addresses spare another machine
   expect(broker.create(claim('consumer-s3-sink-1', 's3-sink', '10.0.9.9'))).toBe(true)
 })
 
+test.each([0.4, 0.7, 0.9, 1.1])('with %f of the budget loaded, a flood from 200 machines spares another', (loaded) => {
+  // A group has this part of the budget on a node of 512 MiB.
+  const bytes = 62
+  const broker = new Broker()
+  broker.restart(Math.round(loaded * BUDGET))
+  for (let at = 0; at < 4000; at++) broker.create({ ...claim('checkout', `g${at}`, `10.0.0.${at % 200}`), bytes })
+  expect(broker.usedBytes / BUDGET - loaded).toBeLessThan(loaded < 0.6 ? 0.17 : 0.05)
+  expect(broker.create({ ...claim('mailer', 'mail', '10.0.9.9'), bytes })).toBe(true)
+})
+
+test.each([1, 20, 5000])('earlier jobs at %i addresses do not make a client part of a later flood', (count) => {
+  const broker = new Broker()
+  for (let at = 0; at < 5000; at++) broker.create({ ...claim(`job-${at}`, `j${at}`, `::${at % count}`), bytes: 62 })
+  const address = `::${count - 1}`
+  broker.fill((at) => claim('checkout', `g${at}`, address))
+  for (const from of [address, '10.0.9.9']) expect(broker.create(claim('mailer', from, from))).toBe(true)
+})
+
 test('a flood leaves room for others after 100 restarts', () => {
   const broker = new Broker()
   for (let restarts = 0; restarts < 100; restarts++) {
