@@ -17,20 +17,24 @@ const BATCH_WEIGHT = 2 ** 50
 export class EvictedProducers {
   /** The row at which the next eviction continues. */
   cursor = 0
-  private minId = Infinity
-  private maxId = -1
-  private maxTimestamp = -1
+  minId: number = Infinity
+  maxId = -1
+  maxTimestamp = -1
   private lastEvictionMs = NOT_TIMESTAMPED
 
   add(rows: ProducerRows, row: number): void {
-    this.minId = Math.min(this.minId, rows.double(row, ID))
-    this.maxId = Math.max(this.maxId, rows.double(row, ID))
     for (let age = 0; age < rows.count(row); age++)
-      this.maxTimestamp = Math.max(this.maxTimestamp, rows.timestampAt(row, rows.slot(row, age)))
+      this.include(rows.double(row, ID), rows.timestampAt(row, rows.slot(row, age)))
+  }
+
+  include(producerId: number, timestamp: number): void {
+    this.minId = Math.min(this.minId, producerId)
+    this.maxId = Math.max(this.maxId, producerId)
+    this.maxTimestamp = Math.max(this.maxTimestamp, timestamp)
     this.lastEvictionMs = NOT_TIMESTAMPED
   }
 
-  /** Returns the refusal for a batch of an unknown producer, or null if it cannot be the retry of an evicted one. */
+  /** Returns the refusal for an unknown batch, or null if it cannot be the retry of an evicted producer. */
   check(producerId: number, timestamp: number): ProducerCheckResult | null {
     if (producerId < this.minId || producerId > this.maxId || timestamp > this.maxTimestamp) return null
     const message = `the broker may have evicted producer ${producerId} for lack of memory, and cannot tell whether this batch is already written: check the topic before you send it with a new producer`

@@ -1,6 +1,7 @@
 import { LIMITS, type Steps } from '@millrace/base'
 import { DecodeError } from '@millrace/codec'
 import type { CompletedTransactions } from './completed-transactions.ts'
+import type { EvictedProducers } from './evicted-producers.ts'
 import {
   CHANGED_AT,
   COORDINATOR_EPOCH,
@@ -55,6 +56,8 @@ const TIMESTAMP_AT = 26
 const COORDINATOR_EPOCH_AT = 34
 const TXN_START_OFFSET_AT = 38
 const ENTRY_BYTES = 46
+/** In an entry without a batch, this sequence number marks one end of the range of evicted producers. */
+const EVICTED_SEQUENCE = -2
 /** The encoded size of an aborted transaction: four int64 values. */
 const ABORTED_BYTES = 32
 /** A snapshot is encoded into buffers of at most this size. */
@@ -88,12 +91,14 @@ export function minSnapshotBytes({ table, aborted }: SnapshotTables): number {
 }
 
 /**
- * Encodes producer state in the format of Apache Kafka's `.snapshot` files, with two compatible extensions:
+ * Encodes producer state in the format of Apache Kafka's `.snapshot` files, with three compatible extensions:
  *
  * - Each producer has an entry for each of its last five batches, oldest first. Kafka writes only the last batch, and
  *   so cannot detect older duplicates after a restart. When Kafka reads this file, it keeps each producer's last entry.
  * - The aborted transactions follow the entries, where Kafka ignores them. Kafka stores them in `.txnindex` files,
  *   which have no checksum and can be lost unnoticed.
+ * - After an eviction, a full snapshot begins with two entries for the range of the evicted producers. Other readers
+ *   take them for producers without a batch. An increment needs none, because its base has the range or the producers.
  *
  * An incremental snapshot has the same layout, but contains only the batches and markers from a given offset on.
  *
@@ -114,11 +119,13 @@ export class SnapshotEncoder {
   private entries = 0
   private work = 0
 
-  constructor(tables: SnapshotTables, since: number | null) {
+  constructor(tables: SnapshotTables, since: number | null, evicted: EvictedProducers | null = null) {
     this.tables = tables
     this.since = since ?? -1
     this.saved = new Uint8Array(tables.table.size)
     this.abortedEnd = tables.aborted.end
+    if (since !== null || evicted === null || evicted.maxId < 0) return
+    for (const producerId of [evicted.minId, evicted.maxId]) this.writeEvicted(producerId, evicted.maxTimestamp)
   }
 
   /** Encodes a row now, unless it is already encoded. Call this before the row is changed, moved or removed. */
@@ -197,6 +204,18 @@ export class SnapshotEncoder {
     this.work++
   }
 
+  private writeEvicted(producerId: number, timestamp: number): void {
+    const at = this.reserve(ENTRY_BYTES)
+    const { view } = this
+    writeInt64(view, at, producerId)
+    view.setInt32(at + SEQUENCE_AT, EVICTED_SEQUENCE)
+    writeInt64(view, at + OFFSET_AT, -1)
+    writeInt64(view, at + TIMESTAMP_AT, timestamp)
+    view.setInt32(at + COORDINATOR_EPOCH_AT, -1)
+    writeInt64(view, at + TXN_START_OFFSET_AT, -1)
+    this.entries++
+  }
+
   private writeAborted(entry: number): void {
     const { producerId, firstOffset, lastOffset, lastStableOffset } = this.tables.aborted.at(entry)
     const at = this.reserve(ABORTED_BYTES)
@@ -230,12 +249,15 @@ export function* decodeSnapshot(
   source: SnapshotSource,
   checksum: RunningChecksum,
   { table, aborted }: SnapshotTables,
+  evicted: EvictedProducers['include'],
 ): Steps<{ readonly open: ReadonlySet<number>; readonly logTimeMs: number }> {
   const abortedAt = yield* checkFile(source, checksum)
   table.reserve(Math.min(MAX_RESERVED_ROWS, (abortedAt - HEADER_BYTES) / ENTRY_BYTES))
   const open = new Set<number>()
   let logTimeMs = -1
   yield* visitEntries(source, { from: HEADER_BYTES, below: abortedAt, entryBytes: ENTRY_BYTES }, (view, at) => {
+    if (view.getInt32(at + SEQUENCE_AT) === EVICTED_SEQUENCE && readInt64(view, at + OFFSET_AT) === -1)
+      return evicted(readInt64(view, at), readTimestamp(view, at + TIMESTAMP_AT))
     const row = readEntry(view, at, table)
     if (table.double(row, TXN_START_OFFSET) >= 0) open.add(table.double(row, ID))
     logTimeMs = Math.max(logTimeMs, table.double(row, LAST_TIMESTAMP))

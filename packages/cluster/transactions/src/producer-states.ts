@@ -108,7 +108,9 @@ export class ProducerStates {
    * `DecodeError`, the state must be discarded.
    */
   *loadInSteps(source: SnapshotSource, checksum: RunningChecksum): Steps {
-    const { open, logTimeMs } = yield* decodeSnapshot(source, checksum, this.tables)
+    const { open, logTimeMs } = yield* decodeSnapshot(source, checksum, this.tables, (producerId, timestamp) =>
+      (this.evicted ??= new EvictedProducers()).include(producerId, timestamp),
+    )
     this.open.update(this.table, open)
     this.undoLog = new UndoLog(source.endOffset)
     this.changesFrom = source.endOffset
@@ -172,10 +174,21 @@ export class ProducerStates {
    * Returns the refusal for a client's batch that may be the retry of an evicted producer, or else null. `timestamp` is
    * the one that the batch would have in the log, or -1 if that is unknown.
    */
-  checkEvicted({ producerId, transactional }: ProducerBatch, timestamp: number): ProducerCheckResult | null {
+  checkEvicted(batch: ProducerBatch, timestamp: number): ProducerCheckResult | null {
     // A transactional batch is retried only while its transaction is open, and such a producer is never evicted.
-    if (this.evicted === null || transactional || this.hasProducer(producerId)) return null
-    return this.evicted.check(producerId, timestamp)
+    if (this.evicted === null || batch.transactional || !this.precedesKnownBatches(batch)) return null
+    return this.evicted.check(batch.producerId, timestamp)
+  }
+
+  /** A producer that was evicted between two of its batches is known again, but only from the second one on. */
+  private precedesKnownBatches({ producerId, producerEpoch, baseSequence }: ProducerBatch): boolean {
+    if (!this.hasProducer(producerId)) return true
+    const { table } = this
+    const row = table.rowOf(producerId)
+    const oldest = table.slot(row, table.count(row) - 1)
+    const distance = baseSequence - (table.sequenceAt(row, oldest) - table.deltaAt(row, oldest))
+    // Sequence numbers wrap around at 31 bits, so the shift gives the distance its sign.
+    return producerEpoch === table.integer(row, EPOCH) && distance << 1 < 0
   }
 
   /** Whether the producer has any state, even if only from a marker or a staged batch. */
@@ -410,7 +423,7 @@ export class ProducerStates {
    * Accepted batches that are not appended are left out.
    */
   snapshot(checksum: Checksum): Uint8Array {
-    return joinSnapshot(runSteps(new SnapshotEncoder(this.tables, null).encode(() => 0)), checksum)
+    return joinSnapshot(runSteps(new SnapshotEncoder(this.tables, null, this.evicted).encode(() => 0)), checksum)
   }
 
   /** A snapshot for a log that starts at `offset`: see {@link producersBelow}. */
@@ -436,7 +449,7 @@ export class ProducerStates {
    */
   *snapshotInSteps(since: number | null, checksum: RunningChecksum): Steps<Uint8Array[]> {
     assert(this.encoder === null, 'another snapshot is being encoded')
-    this.encoder = new SnapshotEncoder(this.tables, since)
+    this.encoder = new SnapshotEncoder(this.tables, since, this.evicted)
     try {
       return yield* this.encoder.encode(checksum)
     } finally {

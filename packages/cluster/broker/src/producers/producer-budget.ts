@@ -1,5 +1,5 @@
 import { ErrorCode, RateLimitedLog, STATE_SOFT_SHARE, type StateOwner, type World } from '@millrace/base'
-import { producerId } from '@millrace/records'
+import { isTransactional, producerId } from '@millrace/records'
 import { MIN_IDLE_MS } from '@millrace/transactions'
 import type { AppendCallback } from '../replicas/produce-queue.ts'
 import type { StateLedgers } from '../state-ledgers.ts'
@@ -13,13 +13,14 @@ const MAX_RECENT = 10_000
 const REFUSAL =
   "new producers of this client are refused to stay within the broker's memory budget for producers: reuse one producer instead of creating many, and run millrace doctor to see which client creates the most"
 const PAUSED =
-  "this producer is paused, because it aborts often and the broker's memory budget for aborted transactions is full: abort less often, shorten the retention of the topics, or add memory"
+  "this producer is paused, because the broker's memory budget for aborted transactions is full: run millrace doctor to see which client aborts the most, shorten the retention of its topics, or add memory"
 
 /** The producer state of the partition that a batch is sent to. */
 export interface PartitionProducers {
   /** The number of the replica in `ProducerMemory`. */
   readonly id: number
   isKnown(producerId: number): boolean
+  hasOpenTransaction(producerId: number): boolean
   /** Records a batch that its client must send again, so that the producer's later batches cannot overtake it. */
   delayed(batch: Uint8Array): void
 }
@@ -38,7 +39,7 @@ export interface ClaimingBatch {
  * producers are refused, if their client has used up its share. A known producer needs no admission.
  *
  * Aborted transactions are needed as long as their records exist. A client that aborts too many is slowed down and
- * then paused, because a hard limit would last until retention deletes those records.
+ * then paused, well before the cap, which lasts until retention deletes those records.
  */
 export class ProducerBudget {
   readonly memory: ProducerMemory
@@ -83,7 +84,13 @@ export class ProducerBudget {
   /** Whether a client's batch must be passed to `admit` instead of being appended directly. */
   needsAdmission(batch: Uint8Array, producers: PartitionProducers): boolean {
     const id = producerId(batch, 0)
-    return id >= 0 && (!producers.isKnown(id) || this.memory.hasAborted(id) || this.pauses.isPaused(id))
+    return id >= 0 && (!producers.isKnown(id) || this.memory.hasAborted(id) || this.isPaused(batch, producers))
+  }
+
+  private isPaused(batch: Uint8Array, producers: PartitionProducers): boolean {
+    const id = producerId(batch, 0)
+    if (this.pauses.isPaused(id)) return true
+    return isTransactional(batch, 0) && this.pauses.isAtCap && !producers.hasOpenTransaction(id)
   }
 
   /** Appends the batch, or fails it with a retriable error. After a refused claim, the client's connection waits. */
@@ -96,7 +103,7 @@ export class ProducerBudget {
       // The abort has already happened, so a refusal only slows its client down.
       this.ledgers.admit('abortedTransactions', { owner, name: String(abortedIn), bytes: ABORTED_BYTES })
     }
-    const isPaused = this.pauses.isPaused(id)
+    const isPaused = this.isPaused(batch, producers)
     if (isPaused) owner.refused?.()
     else if (producers.isKnown(id) || this.claim(id, claiming)) return claiming.append(batch)
     producers.delayed(batch)

@@ -75,6 +75,15 @@ async function send(producerId: number, sent?: Sent): Promise<Result> {
   return result
 }
 
+async function abort(producerId: number, baseSequence: number): Promise<Result> {
+  const timestamp = cluster.broker(1).context.world.clock.wallMs()
+  const result = await send(producerId, { transactional: true, baseSequence, timestamp })
+  const fields = { producerId, producerEpoch: 0, coordinatorEpoch: 0, timestamp: 0, offset: 0, leaderEpoch: 0 }
+  const marker = encodeMarker({ ...fields, type: 'abort' })
+  await cluster.answer((done) => cluster.named(1, 't').produced.append(marker, -1, done, 'coordinator'))
+  return result
+}
+
 const careless = { clientId: 'checkout' }
 
 async function flood(count: number): Promise<void> {
@@ -150,8 +159,27 @@ it.each(['stop', 'kill'] as const)(
     expect(await send(4, { partition: 1 })).toMatchObject({ error: NONE, offset: 0 })
     expect(await send(3)).toMatchObject({ error: REQUEST_TIMED_OUT, message: expect.stringContaining('evicted') })
     expect(await send(5, { timestamp: 2000 })).toMatchObject({ error: NONE, offset: 1004 })
+    // The next snapshot lacks the evicted producers.
+    await restart('stop')
+    await restart(how)
+    expect((await send(3)).error).toBe(REQUEST_TIMED_OUT)
+    expect(await send(6, { timestamp: 3000 })).toMatchObject({ error: NONE, offset: 1005 })
+    await cluster.pass(16 * MINUTE_MS)
+    expect((await send(7)).error).toBe(NONE)
   },
 )
+
+// A client answers OUT_OF_ORDER_SEQUENCE_NUMBER by sending the batch again in a new epoch.
+it('the retry of a producer that was evicted between two of its batches has an unknown outcome', async () => {
+  await start()
+  for (let id = 1; id <= 50; id++) await send(id)
+  await send(1, { baseSequence: 1 })
+  using _ = roomFor(20)
+  await restart('kill')
+  expect((await send(1)).error).toBe(REQUEST_TIMED_OUT)
+  expect(await send(1, { baseSequence: 1 })).toMatchObject({ error: NONE, offset: 50 })
+  expect(await send(1, { baseSequence: 2 })).toMatchObject({ error: NONE, offset: 51 })
+})
 
 it('after an eviction, a retry is not doubled with LogAppendTime, and a new transaction begins', async () => {
   await start()
@@ -232,13 +260,6 @@ it('an open transaction counts against the budget, and cannot grow beyond its sh
 it('beyond the budget for aborts, a producer that keeps aborting is paused, and one that aborts once is not', async () => {
   using _ = limitState(undefined, { abortedTransactions: 1024 })
   await start()
-  const abort = async (producerId: number, baseSequence: number): Promise<Result> => {
-    const result = await send(producerId, { transactional: true, baseSequence })
-    const fields = { producerId, producerEpoch: 0, coordinatorEpoch: 0, timestamp: 0, offset: 0, leaderEpoch: 0 }
-    const marker = encodeMarker({ ...fields, type: 'abort' })
-    await cluster.answer((done) => cluster.named(1, 't').produced.append(marker, -1, done, 'coordinator'))
-    return result
-  }
   let sequence = 0
   for (let attempt = 0; attempt < 60; attempt++) {
     await cluster.pass(2000)
@@ -254,4 +275,28 @@ it('beyond the budget for aborts, a producer that keeps aborting is paused, and 
   let minutes = 0
   for (; minutes < 20 && (await abort(1, sequence)).error !== NONE; minutes++) await cluster.pass(MINUTE_MS)
   expect(minutes).toBeLessThanOrEqual(11)
+})
+
+it('producers that keep aborting are stopped before the cap, until there is room again', async () => {
+  using _ = limitState(undefined, { abortedTransactions: 1024 })
+  await start()
+  const sequences = [0, 0, 0, 0, 0, 0]
+  for (let round = 0; round < 14; round++) {
+    for (const [id, sequence] of sequences.entries()) if ((await abort(id, sequence)).error === NONE) sequences[id]!++
+    await cluster.pass(5 * MINUTE_MS)
+  }
+  expect(report(1, 'abortedTransactions').count).toBeLessThanOrEqual(32 + sequences.length)
+  expect([await abort(9, 0), await abort(9, 1)]).toMatchObject([{ error: NONE }, { error: NONE }])
+  using _more = limitState(undefined, { abortedTransactions: 2048 })
+  expect((await abort(0, sequences[0]!)).error).toBe(NONE)
+})
+
+it('at the cap for aborts no transaction begins, while open ones and other producers go on', async () => {
+  using _ = limitState(undefined, { abortedTransactions: 1024 })
+  await start()
+  await send(1, { transactional: true })
+  for (let id = 100; id < 160; id++) await abort(id, 0)
+  expect(report(1, 'abortedTransactions').count).toBe(48)
+  expect((await send(1, { transactional: true, baseSequence: 1 })).error).toBe(NONE)
+  expect((await send(2)).error).toBe(NONE)
 })
