@@ -39,7 +39,12 @@ export class FakeReplica implements Replica {
   readonly topicId: Uuid
   readonly topic: string
   readonly partition: number
-  readonly knownProducers = { id: 0, isKnown: (): boolean => true, delayed: (): void => undefined }
+  readonly knownProducers = {
+    id: 0,
+    isKnown: (): boolean => true,
+    hasOpenTransaction: (): boolean => false,
+    delayed: (): void => undefined,
+  }
   readonly produced: this = this
   readonly batches: Uint8Array[] = []
   copied: Replica['copied'] = {

@@ -146,7 +146,7 @@ test.each([1, 20, 200])('random client IDs at %i addresses spare another machine
 
 test.each([0.4, 0.7, 0.9, 1.1])('with %f of the budget loaded, a flood from 200 machines spares another', (loaded) => {
   // A group has this part of the budget on a node of 512 MiB.
-  const bytes = 62
+  const bytes = BUDGET / 16_000
   const broker = new Broker()
   broker.restart(Math.round(loaded * BUDGET))
   for (let at = 0; at < 4000; at++) broker.create({ ...claim('checkout', `g${at}`, `10.0.0.${at % 200}`), bytes })
