@@ -56,6 +56,14 @@ export const PRODUCER_BUGS: readonly PlantedBug[] = [
       '(this.#producers)',
     ]),
   ),
+  rare(
+    'floods',
+    bug('aborts are charged to nobody', [
+      'cluster/broker/src/producers/producer-memory.ts',
+      'this.aborters.set(producerId, replicaId)',
+      '',
+    ]),
+  ),
   bug('two brokers get the same producer ids', [
     'cluster/metadata/src/machine.ts',
     'const nextProducerId = first + PRODUCER_ID_BLOCK',

@@ -2,9 +2,9 @@ import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import { InitProducerIdApi, MetadataApi, OffsetCommitApi, ProduceApi, ShareGroupHeartbeatApi } from '@millrace/protocol'
 import type { SimClient } from './client.ts'
 import { Coordinator } from './groups/coordinator.ts'
-import { encodeValues } from './produce-batch.ts'
+import { encodeValues, toRecords } from './produce-batch.ts'
 import type { Produced } from './produce-request.ts'
-import { sendRequest, sleep } from './transactions/transactional-producer.ts'
+import { sendRequest, sleep, TransactionalProducer } from './transactions/transactional-producer.ts'
 import type { WireConnection } from './wire.ts'
 
 export const FLOODED_TOPIC = { name: 'flooded', partitions: 3 } as const
@@ -63,6 +63,19 @@ export class StateClient {
     const produced = response?.responses[0]?.partitionResponses[0] ?? null
     if (produced?.errorCode !== ErrorCode.NONE) client.view.invalidate()
     return produced
+  }
+
+  /** Aborts one transaction after another. Unlike the other methods, it retries each request. */
+  async abortWhile(transactionalId: string, goesOn: () => boolean): Promise<void> {
+    const { client } = this
+    const options = { transactionalId, raisesEpoch: client.draw.chance(50), timeoutMs: 60_000, codec: 'none' } as const
+    const producer = new TransactionalProducer(client, options)
+    const view = await this.retry(async () => client.view.partitionsOf(FLOODED_TOPIC.name)[0] ?? null)
+    while (goesOn()) {
+      await producer.prepare()
+      await producer.sendRecords(view, toRecords([{ name: transactionalId, padding: 0 }], client.nowMs))
+      await producer.end({ transactionalId, name: '', invokedUs: client.nowUs, outcome: 'open', writes: [] }, false)
+    }
   }
 
   newTransactionalId(transactionalId: string): Promise<boolean> {

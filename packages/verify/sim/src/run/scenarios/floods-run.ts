@@ -18,8 +18,8 @@ const ROUNDS = 4
 const FLOOD_INTERVAL_US = 25_000
 const MAX_IN_FLIGHT = 100
 const REQUEST_TIMEOUT_MS = 60_000
-/** Existing groups may grow beyond their budget, and the pauses for aborts only begin there. */
-const MAX_SHARES: Partial<Record<StateKind, number>> = { groups: 1.3125, abortedTransactions: 1.3125 }
+/** Existing groups may grow beyond their budget, and a producer that keeps aborting is stopped at twice it. */
+const MAX_SHARES: Partial<Record<StateKind, number>> = { groups: 1.3125, abortedTransactions: 2 }
 
 /**
  * Gives the nodes small budgets, and lets a careless client create state of random kinds while nodes fail. In each
@@ -51,7 +51,7 @@ export class FloodsRun implements ScenarioRun {
     const groups = draw.between(256, 512) * KIB
     this.budgets = {
       producers: draw.between(32, 64) * KIB,
-      abortedTransactions: draw.between(1, 4) * KIB,
+      abortedTransactions: draw.between(2, 4) * KIB,
       groups,
       transactionalIds: draw.between(64, 128) * KIB,
       // Queue state is admitted through the budget for groups, so the two keep the ratio that every node has.
@@ -118,6 +118,10 @@ export class FloodsRun implements ScenarioRun {
     const { draw, deps } = this
     const client = new StateClient(this.machines.wire('careless', 'careless'))
     const others = (['newGroup', 'newTransactionalId', 'newQueue', 'newTopic'] as const).filter(() => draw.chance(50))
+    if (draw.chance(50)) {
+      const aborter = new StateClient(this.machines.wire('aborter', 'aborter'))
+      void aborter.abortWhile('aborter', () => this.phase === 'flooding')
+    }
     let count = 0
     let inFlight = 0
     const create = async (name: string): Promise<void> => {
