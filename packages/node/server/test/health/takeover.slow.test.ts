@@ -26,13 +26,15 @@ it.each(SEEDS)('a stop that relies on a standby never takes the ISR below two re
   const plan = `${fault} of ${delayMs} ms, stop of ${stopped}`
   const cluster = await withSickBroker(draw() < 0.5 ? 1 : 2, (started) => started[fault](SICK, delayMs))
   await cluster.pass(draw() * 10_000)
-  if (!(await cluster.findsStandby(stopped))) return expect(delayMs, plan).toBeGreaterThan(1_200)
+  const isStandby = await cluster.findsStandby(stopped)
+  expect(isStandby || delayMs > 1_200, `${plan}: a small delay leaves a standby`).toBe(true)
+  if (!isStandby) return
   cluster.stop(stopped)
   for (let ms = 0; ms < 15_000; ms += 100) {
     await cluster.pass(100)
     expect(cluster.partition(0).isr.length, `${plan}, after ${ms} ms`).toBeGreaterThan(1)
   }
-  expect(cluster.partition(0).isr, plan).toContain(SICK)
+  expect(cluster.partition(0).isr, `${plan}, at the end`).toContain(SICK)
 })
 
 it('with min.insync.replicas=1, a standby takes the place of a broker that fails', async () => {
