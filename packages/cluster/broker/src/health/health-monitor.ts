@@ -154,7 +154,6 @@ export class HealthMonitor {
     )
     const countMachines = (some: readonly PeerHealth[]): number =>
       new Set(some.map(({ machine }) => machine)).add(this.machine).size
-    const controller = this.peers.get(this.deps.membership.controllerId)
     const hasFailed = ({ pinger }: PeerHealth): boolean => nowMs - pinger.failedMs < HEALTH.longWindowMs
     const isReliable = (peer: PeerHealth): boolean =>
       !hasFailed(peer) && peer.pinger.waits.stalledMs(nowMs, HEALTH.outageMs) === 0
@@ -164,8 +163,17 @@ export class HealthMonitor {
       silent: machines - countMachines(peers.filter(({ pinger }) => pinger.timeouts === 0)),
       unreliable: peers.some(hasFailed) ? machines - countMachines(peers.filter(isReliable)) : 0,
       isReplicationLate: peers.some((peer) => !peer.isDemoted && peer.acks.waitingMs(nowMs) >= HEALTH.outageMs),
-      isControllerLost: controller !== undefined && nowMs - controller.pinger.failedMs < HEALTH.outageMs,
+      isControllerLost: this.isControllerLost(peers, nowMs),
     }
+  }
+
+  /** A dedicated controller is not pinged. It is lost if it does not confirm the reports of an unreachable peer. */
+  private isControllerLost(peers: readonly PeerHealth[], nowMs: number): boolean {
+    const { controllerId, confirmedUs } = this.deps.membership
+    const controller = this.peers.get(controllerId)
+    if (controller !== undefined) return nowMs - controller.pinger.failedMs < HEALTH.outageMs
+    const isUnconfirmed = this.env.world.clock.monotonicUs() - confirmedUs >= HEALTH.outageMs * 1000
+    return isUnconfirmed && peers.some(({ isUnreachable, pinger }) => isUnreachable && pinger.hasAnswered)
   }
 
   /** Whether a delay is long enough to affect the controller's judgement, so that it cannot wait for a heartbeat. */

@@ -97,8 +97,9 @@ export class LeaderAppends implements ProducedBatches {
       return deps.responses.reject({ callback, error, message, logStart: replica.logStart })
     }
     const verdict = replica.producers.check(batch, origin, replica.settings)
-    if (verdict.outcome !== 'accepted') return this.respondWithoutWrite(verdict, batch, acks, callback)
-    queue.stage(batch, acks, acks === requestedAcks ? callback : withUnknownOutcome(callback))
+    const respond = acks === requestedAcks ? callback : withUnknownOutcome(callback)
+    if (verdict.outcome !== 'accepted') return this.respondWithoutWrite(verdict, batch, acks, respond)
+    queue.stage(batch, acks, respond)
     if (queue.stagedCount === 1) deps.pending.addWriter(this)
   }
 
@@ -211,6 +212,23 @@ export class LeaderAppends implements ProducedBatches {
     if (!this.isHeld || this.replica.machine.acksOnePolicy === 'hold') return
     this.isHeld = false
     this.resume()
+  }
+
+  /**
+   * Acknowledges the acks=1 batches that wait for a high watermark that stands still below `min.insync.replicas`.
+   * Otherwise their producers would time out and write them again. Returns false if it must be called again soon.
+   */
+  releaseStranded(): boolean {
+    const { queue, log } = this
+    const { machine } = this.replica
+    if (queue.parkedCount === 0 || machine.enoughReplicas || machine.isrPending) return true
+    const end = queue.parkedAcksOneEnd
+    if (end === null) return true
+    const leads = this.appendRejection(1) === ErrorCode.NONE && !this.mayBeReplaced
+    if (!leads || machine.acksOnePolicy !== 'acknowledge' || log.mayLose(end) || !log.preserve(end)) return false
+    this.acknowledged(end)
+    queue.completeAcksOne(this.replica.logStart)
+    return true
   }
 
   awaitDrain(done: () => void): boolean {

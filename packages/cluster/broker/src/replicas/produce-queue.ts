@@ -97,6 +97,11 @@ export class ProduceQueue {
     return this.waiters.length - this.head
   }
 
+  /** The end of the last acks=1 batch that waits for the high watermark, or null if there is none. */
+  get parkedAcksOneEnd(): number | null {
+    return this.waiters.findLast((waiter, at) => at >= this.head && isAcksOne(waiter))?.endOffset ?? null
+  }
+
   stage(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback): void {
     this.staged.push({ batch, acks, callback, retries: null })
     this.bytes += batch.length
@@ -199,6 +204,14 @@ export class ProduceQueue {
     this.compact()
   }
 
+  /** Acknowledges the acks=1 requests that wait for the high watermark. */
+  completeAcksOne(logStart: number): void {
+    const waiters = this.waiters.slice(this.head)
+    for (const waiter of waiters.filter(isAcksOne)) this.responses.succeed(waiter, logStart)
+    this.waiters = waiters.filter((waiter) => !isAcksOne(waiter))
+    this.head = 0
+  }
+
   failAll(error: ErrorCode): void {
     this.failStaged(error)
     for (let at = this.head; at < this.waiters.length; at++)
@@ -247,7 +260,12 @@ export function withUnknownOutcome(callback: AppendCallback): AppendCallback {
   const wrapped: AppendCallback = (error, ...result) =>
     callback(error === ErrorCode.NOT_LEADER_OR_FOLLOWER ? ErrorCode.REQUEST_TIMED_OUT : error, ...result)
   wrapped.progress = callback.progress
+  wrapped.isAcksOne = true
   return wrapped
+}
+
+function isAcksOne({ callback }: Waiter): boolean {
+  return callback.isAcksOne === true
 }
 
 /** Whether two batches have the same producer, producer epoch and sequence numbers. */
@@ -271,7 +289,7 @@ export type AppendCallback = ((
   logAppendTimeMs: number,
   /** Explains the error, if the code alone doesn't. */
   message?: string,
-) => void) & { progress?: AppendProgress | undefined }
+) => void) & { progress?: AppendProgress | undefined; isAcksOne?: boolean }
 
 /**
  * Records what a produce request waited for. It is used only for metrics. All batches of a request share one object, so

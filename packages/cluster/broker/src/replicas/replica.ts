@@ -521,7 +521,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     // Report the truncation to the state machine before it receives any other input.
     if (truncates) this.step({ kind: 'truncated', endOffset: log.endOffset, generation: log.generation })
     if (machine.highWatermark !== this.knownWatermark || machine.logStart !== this.knownLogStart) this.offsetsMoved()
-    if (machine.needsTicks) this.markBusy()
+    if (!this.produced.releaseStranded() || machine.needsTicks) this.markBusy()
     this.produced.releaseHeld()
     guardedLog.checkpointWatermark(machine.durableHighWatermark)
   }

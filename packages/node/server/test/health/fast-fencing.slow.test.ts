@@ -1,8 +1,9 @@
+import { ErrorCode } from '@millrace/base'
 import { expect, it } from 'vitest'
 import { SickCluster } from './sick-cluster.ts'
 
-async function loaded(settings: readonly string[] = [], size = 3): Promise<SickCluster> {
-  const cluster = await new SickCluster({ seed: 'a', size, settings: () => settings }).start()
+async function loaded(settings: readonly string[] = [], size = 3, isDedicated = false): Promise<SickCluster> {
+  const cluster = await new SickCluster({ seed: 'a', size, isDedicated, settings: () => settings }).start()
   await cluster.load()
   return cluster
 }
@@ -54,6 +55,24 @@ it.each([
   await fencedWithin(cluster, 6_000)
   // The count includes the unacknowledged records of the steady producer, which lie between the others.
   expect(cluster.lostRecords).toBeLessThanOrEqual(maxLost)
+})
+
+it.each([[[5]], [[5, 6]]])('the last broker answers all acks=1 writes after %j have vanished', async (gone) => {
+  const cluster = await loaded([], 4 + gone.length, true)
+  cluster.stopLoad()
+  for (const id of gone) cluster.links('cut', id)
+  expect(await fencedWithin(cluster, gone.length === 1 ? 4_000 : 11_000)).toEqual(gone)
+  // A producer would send a record again after any other outcome, although it is in the log.
+  const clear = new Set<ErrorCode | null>([ErrorCode.NONE, ErrorCode.NOT_ENOUGH_REPLICAS])
+  expect(cluster.acksOneWrites.filter(({ broker, error }) => broker === 4 && !clear.has(error))).toHaveLength(0)
+})
+
+it('a leader that hears most brokers guards acks=1 records if it loses its followers and dedicated controllers', async () => {
+  const cluster = await loaded([], 8, true)
+  cluster.links('cut', 4, [1, 2, 3, 5, 6])
+  expect(await fencedWithin(cluster, 6_000)).toEqual([4])
+  const acknowledged = cluster.acksOneWrites.filter(({ broker, error }) => broker === 4 && error === ErrorCode.NONE)
+  expect(acknowledged.length).toBeLessThanOrEqual(20)
 })
 
 it('three neighbours among nine nodes are fenced quickly if they vanish together', async () => {

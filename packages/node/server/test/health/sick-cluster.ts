@@ -42,6 +42,9 @@ export class SickCluster {
   readonly log = new MemoryLogger()
   /** The brokers that have been seen with a demotion. */
   readonly everDemoted = new Set<number>()
+  /** The response to each record of `writeWithAcksOne`. The error is null while the record waits. */
+  readonly acksOneWrites: { readonly broker: number; error: ErrorCode | null }[] = []
+  private readonly isDedicated: boolean
   private readonly random: SeededRandom
   private readonly schedule: SimSchedule
   private readonly network: Network
@@ -53,11 +56,17 @@ export class SickCluster {
   private partitionCount = 0
   private starts = 0
 
-  constructor({ seed = 'sick', size = 3, settings = (_id: number): readonly string[] => [] } = {}) {
+  constructor({
+    seed = 'sick',
+    size = 3,
+    isDedicated = false,
+    settings = (_id: number): readonly string[] => [],
+  } = {}) {
     const random = (this.random = new SeededRandom(seed))
     const schedule = (this.schedule = createSchedule(random.fork('schedule')))
     const network = (this.network = createNetwork({ schedule, random: random.fork('network') }))
     this.settings = settings
+    this.isDedicated = isDedicated
     this.ids = Array.from({ length: size }, (_, at) => at + 1)
     for (const id of this.ids)
       this.machines.set(id, new VirtualMachine({ schedule, network, random: random.fork(`disk ${id}`) }))
@@ -73,6 +82,11 @@ export class SickCluster {
       controller?.active === true ? [{ id, term: controller.status.term }] : [],
     )
     return terms.toSorted((a, b) => b.term - a.term)[0]?.id ?? -1
+  }
+
+  /** Nodes 1 to 3 are the voters. If they are dedicated, they are not brokers. */
+  get brokers(): readonly number[] {
+    return this.ids.slice(this.isDedicated ? 3 : 0)
   }
 
   /** The nodes other than the active controller. */
@@ -126,17 +140,18 @@ export class SickCluster {
   }
 
   /** Creates a partition for each of these leaders, and starts the producer. */
-  async load(leaders = this.ids): Promise<void> {
+  async load(leaders = this.brokers): Promise<void> {
     this.createTopic(TOPIC, leaders)
     await this.pass(1000)
     this.partitionCount = leaders.length
     await this.pass(1000)
   }
 
-  createTopic(name: string, leaders = this.ids): void {
+  createTopic(name: string, leaders = this.brokers): void {
+    const { brokers } = this
     const assignments = leaders.map((leader, partitionIndex) => ({
       partitionIndex,
-      brokerIds: [0, 1, 2].map((at) => ((leader + at - 1) % this.ids.length) + 1),
+      brokerIds: [...brokers.filter((id) => id >= leader), ...brokers.filter((id) => id < leader)].slice(0, 3),
     }))
     const topics = [{ name, numPartitions: -1, replicationFactor: -1, assignments, configs: [] }]
     const body = encodeToBytes(CreateTopicsApi.request, 4, { topics, timeoutMs: 5000, validateOnly: false })
@@ -152,11 +167,14 @@ export class SickCluster {
 
   /** Offers each broker a record with acks=1 for the partition that prefers it, as a client with old metadata does. */
   writeWithAcksOne(): void {
-    for (const id of this.ids)
+    for (const [partition, id] of this.brokers.entries())
       this.inProcess(id, ({ broker }) => {
-        const replica = broker?.context.replicas.find(TOPIC, id - 1)
+        const replica = broker?.context.replicas.find(TOPIC, partition)
         const batch = encodeBatch([{ timestamp: this.machine(id).clock.wallMs(), key: null, value: null }])
-        if (typeof replica === 'object') replica.produced.append(batch, 1, () => {})
+        if (typeof replica !== 'object') return
+        const write: SickCluster['acksOneWrites'][number] = { broker: id, error: null }
+        this.acksOneWrites.push(write)
+        replica.produced.append(batch, 1, (error) => void (write.error = error))
       })
   }
 
@@ -210,7 +228,7 @@ export class SickCluster {
 
   private forward(apiKey: number, apiVersion: number, body: Uint8Array): void {
     const request = { apiKey, apiVersion, clientId: '', principal: 'User:test', body, timeoutMs: 5000 }
-    this.inProcess(1, ({ broker }) => broker?.context.controller.forward(request, () => {}))
+    this.inProcess(this.brokers[0] as number, ({ broker }) => broker?.context.controller.forward(request, () => {}))
   }
 
   private produce(): void {
@@ -252,11 +270,15 @@ export class SickCluster {
   }
 
   private async startNode(id: number): Promise<void> {
+    const roles = [
+      ...(this.brokers.includes(id) ? [{ role: 'broker', listener: `PLAINTEXT://n${id}:9092` }] : []),
+      ...(id <= 3 ? [{ role: 'controller', listener: `CONTROLLER://n${id}:9093` }] : []),
+    ]
     const lines = [
-      `process.roles=${id <= 3 ? 'broker,controller' : 'broker'}`,
+      `process.roles=${roles.map(({ role }) => role).join()}`,
       `node.id=${id}`,
       'controller.quorum.voters=1@n1:9093,2@n2:9093,3@n3:9093',
-      `listeners=PLAINTEXT://n${id}:9092${id <= 3 ? `,CONTROLLER://n${id}:9093` : ''}`,
+      `listeners=${roles.map(({ listener }) => listener).join()}`,
       'controller.listener.names=CONTROLLER',
       'log.dirs=/data',
       'min.insync.replicas=2',
