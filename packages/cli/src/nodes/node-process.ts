@@ -157,8 +157,10 @@ export class NodeProcess {
   /** Waits until the cluster can do without this node. Throws if it still cannot after a minute. */
   async awaitCanStop(): Promise<void> {
     const deadlineMs = performance.now() + STOP_WAIT_MS
-    for (;;) {
-      const [blocker] = (await this.readiness()).stopBlockers ?? []
+    while (!this.stopping) {
+      // A node that is not ready does not report the partitions that depend on it.
+      const { reasons, stopBlockers = [] } = await this.readiness()
+      const [blocker] = [...stopBlockers, ...reasons]
       if (blocker === undefined) return
       if (performance.now() >= deadlineMs) throw new Error(`Node ${this.node.id} cannot stop. ${blocker.message}`)
       await sleep(POLL_MS)
