@@ -25,23 +25,45 @@ interface PausableConnection extends BudgetWaiter {
   continueLater(run: () => void): void
 }
 
-/**
- * Decides whether a connection may start its next request. No other code makes that decision. The class extends
- * `Deadline` in order to be woken when the client's throttle time ends.
- */
-export class Backpressure extends Deadline {
+/** A period in which a connection starts no request. Its end wakes the connection. */
+class Mute extends Deadline {
+  private readonly connection: PausableConnection
+  private untilUs = 0
+
+  constructor(connection: PausableConnection) {
+    super()
+    this.connection = connection
+  }
+
+  /** Makes the period last for at least `ms` from now. */
+  extend({ wheel, world }: ListenerResources, ms: number): void {
+    const untilUs = world.clock.monotonicUs() + ms * 1000
+    if (this.isWaiting && untilUs <= this.untilUs) return
+    this.untilUs = untilUs
+    wheel.add(this, ms)
+  }
+
+  expire(): void {
+    this.connection.advanceSoon()
+  }
+}
+
+/** Decides whether a connection may start its next request. No other code makes that decision. */
+export class Backpressure {
   private readonly resources: ListenerResources
   private readonly pending: PendingRequests
   private readonly connection: PausableConnection
-  private mutedUntilUs = 0
+  private readonly throttle: Mute
+  private readonly refusal: Mute
   private isYielding = false
   private hasClient = true
 
   constructor(resources: ListenerResources, pending: PendingRequests, connection: PausableConnection) {
-    super()
     this.resources = resources
     this.pending = pending
     this.connection = connection
+    this.throttle = new Mute(connection)
+    this.refusal = new Mute(connection)
   }
 
   /** Returns why the connection is paused, or null. Reasons that also stop socket reads take precedence. */
@@ -67,8 +89,9 @@ export class Backpressure extends Deadline {
     return !this.hasClient || this.pending.isBlocked || this.isMuted
   }
 
-  get isMuted(): boolean {
-    return this.isWaiting
+  /** Whether the responses to refused requests must wait. A throttle holds none, because it can outlast a timeout. */
+  get holdsRefusals(): boolean {
+    return this.refusal.isWaiting
   }
 
   /**
@@ -76,16 +99,12 @@ export class Backpressure extends Deadline {
    * the response, and waits too (KIP-219).
    */
   muteFor(ms: number): void {
-    const { wheel, world } = this.resources
-    const forMs = Math.min(ms, MAX_MUTE_MS)
-    const untilUs = world.clock.monotonicUs() + forMs * 1000
-    if (!this.hasClient || (this.isMuted && untilUs <= this.mutedUntilUs)) return
-    this.mutedUntilUs = untilUs
-    wheel.add(this, forMs)
+    if (this.hasClient) this.throttle.extend(this.resources, Math.min(ms, MAX_MUTE_MS))
   }
 
-  expire(): void {
-    this.connection.advanceSoon()
+  /** Mutes the connection, and holds the responses to its refused requests. */
+  delayRefusals(ms: number): void {
+    if (this.hasClient) this.refusal.extend(this.resources, ms)
   }
 
   /** Lets other clients be served before the next request, and then calls `resume`. */
@@ -104,7 +123,12 @@ export class Backpressure extends Deadline {
    */
   clientDisconnected(): void {
     this.hasClient = false
-    this.cancel()
+    this.throttle.cancel()
+    this.refusal.cancel()
+  }
+
+  private get isMuted(): boolean {
+    return this.throttle.isWaiting || this.refusal.isWaiting
   }
 
   private get limitReason(): PauseReason | null {

@@ -108,6 +108,10 @@ export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
     return `${this.caller.host} ${this.caller.principal.name} ${this.clientId}`
   }
 
+  get isDraining(): boolean {
+    return this.state === 'draining'
+  }
+
   get isFromNode(): boolean {
     return this.host.isForNodes
   }
@@ -252,7 +256,7 @@ export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
   delayRefused(exchange: Exchange): void {
     if (exchange.isRefused || exchange.finished) return
     exchange.isRefused = true
-    this.muteFor(this.host.refusalDelays.add(this.caller))
+    this.backpressure.delayRefusals(this.host.refusalDelays.add(this.caller))
   }
 
   continueLater(run: () => void): void {

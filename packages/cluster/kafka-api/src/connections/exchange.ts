@@ -129,7 +129,7 @@ export class Exchange<Response = unknown> {
   isWorking = false
   /** If true, later requests on the connection do not start until this request finishes. */
   isHolding = false
-  /** Whether a state budget has refused the request. Its response then waits while the connection is muted. */
+  /** Whether a state budget has refused the request. Its response is then delayed. */
   isRefused = false
   /** The encoded response; null until there is one, and for a request without a response. */
   parts: readonly Uint8Array[] | null = null

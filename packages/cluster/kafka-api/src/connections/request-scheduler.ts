@@ -8,6 +8,13 @@ const QUANTUM_US = 500
 interface ScheduledConnection {
   /** The connections of one client have the same key. */
   readonly clientKey: string
+  /** Whether the client has disconnected, and its remaining requests are still processed. */
+  readonly isDraining: boolean
+}
+
+interface Task {
+  readonly connection: ScheduledConnection
+  readonly run: () => void
 }
 
 /**
@@ -20,7 +27,9 @@ interface ScheduledConnection {
 export class RequestScheduler {
   private readonly world: Pick<World, 'clock' | 'timers'>
   /** The waiting tasks of each client. Both levels are served in their iteration order. */
-  private readonly queues = new Map<string, Set<() => void>>()
+  private readonly queues = new Map<string, Task[]>()
+  /** The connection whose task is running. */
+  private running: ScheduledConnection | null = null
   /** This is renewed only when it has run out, so that a quiet node needs no callback in each turn. */
   private remainingUs = TURN_US
   /** The client that was served when the time ran out. */
@@ -46,8 +55,11 @@ export class RequestScheduler {
   }
 
   /** Runs a task when it is the client's turn. The task must not throw. */
-  enqueue({ clientKey }: ScheduledConnection, task: () => void): void {
-    getOrInsert(this.queues, clientKey, () => new Set()).add(task)
+  enqueue(connection: ScheduledConnection, run: () => void): void {
+    const tasks = getOrInsert(this.queues, connection.clientKey, (): Task[] => [])
+    // A closed connection keeps its place, or its requests could overwrite what the client sends after reconnecting.
+    if (connection === this.running && connection.isDraining) tasks.unshift({ connection, run })
+    else tasks.push({ connection, run })
     this.schedule()
   }
 
@@ -77,18 +89,19 @@ export class RequestScheduler {
     if (!this.hasTime) this.schedule()
   }
 
-  private runFirst(client: string, tasks: Set<() => void>): void {
-    const task = tasks.values().next().value as () => void
-    tasks.delete(task)
+  private runFirst(client: string, tasks: Task[]): void {
+    const { connection, run } = tasks.shift() as Task
     this.moveToBack(client)
     this.lastClient = client
     this.remainingUs = QUANTUM_US
-    task()
+    this.running = connection
+    run()
+    this.running = null
   }
 
   private moveToBack(client: string): void {
     const tasks = this.queues.get(client)
     this.queues.delete(client)
-    if (tasks !== undefined && tasks.size > 0) this.queues.set(client, tasks)
+    if (tasks !== undefined && tasks.length > 0) this.queues.set(client, tasks)
   }
 }

@@ -21,14 +21,18 @@ function busyNode() {
     return result
   }
   groups.list = () => work([])
-  groups.submit = () => work(() => {})
+  const deleted: string[] = []
+  groups.submit = ({ groupId }) => {
+    deleted.push(groupId)
+    return work(() => {})
+  }
   /** Runs one event loop turn, and returns the number of calls in it. */
   const turn = (run: () => unknown = () => world.time.step()): number => {
     calls = 0
     world.time.turn(run)
     return calls
   }
-  return { client, flood, connect, turn }
+  return { client, flood, connect, turn, deleted }
 }
 
 function sendLists(connections: readonly TestClient[], count: number): void {
@@ -71,4 +75,32 @@ test('turns are even shorter while connections arrive, and a new one does not wa
 test('on a node with time to spare, each request starts as it arrives', () => {
   const { client, turn } = busyNode()
   for (let count = 0; count < 20; count++) expect([turn(() => sendLists([client], 1)), turn()]).toEqual([1, 0])
+})
+
+test('a client that reconnects does not overtake the requests left on its closed connection', () => {
+  const { client, flood, connect, turn, deleted } = busyNode()
+  const send = (connection: TestClient, name: string): unknown =>
+    connection.send(DeleteGroupsApi, 2, { groupsNames: [name] })
+  const old = Array.from({ length: 12 }, (_, at) => `old-${at}`)
+  turn(() => {
+    sendLists(flood, 4)
+    for (const name of old) send(client, name)
+    client.end.hangUp()
+  })
+  const next = Object.assign(connect(), { clientId: client.clientId })
+  sendLists([next], 1)
+  send(next, 'new')
+  for (let count = 0; count < 60; count++) turn()
+  expect(deleted).toEqual([...old, 'new'])
+})
+
+test('a client does not wait for the closed connections of another', () => {
+  const { client, flood, turn } = busyNode()
+  turn(() => {
+    sendLists(flood, 20)
+    for (const connection of flood) connection.end.hangUp()
+    sendLists([client], 1)
+  })
+  turn()
+  expect(client.receive()).toHaveLength(1)
 })

@@ -1,10 +1,10 @@
-import { ZERO_UUID } from '@millrace/base'
-import { MetadataApi } from '@millrace/protocol'
+import { ErrorCode, ZERO_UUID } from '@millrace/base'
+import { MetadataApi, ProduceApi } from '@millrace/protocol'
 import { ANONYMOUS } from '@millrace/security'
 import { testWorld } from '@millrace/sim-world'
 import { expect, test } from 'vitest'
 import { RefusalDelays } from '../../src/quotas/refusal-delays.ts'
-import { harness, type Harness, type TestClient } from '../harness.ts'
+import { batch, harness, type Harness, produceRequest, type TestClient } from '../harness.ts'
 
 /** Creates a node that has the topic `t`, and no room for another. */
 function fullNode(): Harness {
@@ -63,4 +63,23 @@ test('a flood lengthens the delays of no other principal or address, and is forg
   expect(callers.map((caller) => delays.add(caller))).toEqual([1000, 50, 50])
   time.pass(1000)
   expect(delays.add(flood)).toBe(50)
+})
+
+test('a quota throttles the later requests, but does not hold a refusal any longer', () => {
+  const { world, broker, connect } = fullNode()
+  broker.image.limit({ user: 'ANONYMOUS' }, { producer_byte_rate: 1000 })
+  broker.producerBudget.needsAdmission = () => true
+  broker.producerBudget.admit = (_batch, { owner, callback }) => {
+    owner.refused?.()
+    callback(ErrorCode.THROTTLING_QUOTA_EXCEEDED, -1, -1, -1)
+  }
+  const client = connect()
+  client.send(ProduceApi, 9, produceRequest('t', batch(['v'.repeat(60_000)])))
+  requestTopics(client, 't')
+  const counts = [40, 20, 40_000, 20_000].map((ms) => {
+    world.time.pass(ms)
+    client.end.deliver()
+    return client.receive().length
+  })
+  expect(counts).toEqual([0, 1, 0, 1])
 })
