@@ -89,5 +89,12 @@ export { tierGeneration } from './tiering/tier-generation.ts'
 export { isRecoverable } from './tiering/recoverable-topics.ts'
 export { isDeleteProtected, protectionProblem } from './topics/delete-protection.ts'
 export { rowRecord } from './records/records.ts'
-export { avoidsLeadership, canSpare, isDemoted, machineOf, sparedReplicas } from './partitions/isr-floor.ts'
+export {
+  avoidsLeadership,
+  canSpare,
+  demotedOnFullDisks,
+  isDemoted,
+  machineOf,
+  sparedReplicas,
+} from './partitions/isr-floor.ts'
 export { isOutsideTerms, latestTermId } from './controller-terms.ts'

@@ -101,6 +101,7 @@ export class Leader {
     const { brokers, clock, lagTimeMaxUs } = this.replica
     const follower = this.followers.get(id)
     if (follower === undefined || brokers.get(id)?.isDemoted !== true || !this.isReplicating(follower)) return false
+    if (this.state.onFullDisks?.includes(id) === true) return false
     // The lag of a slow follower doubles between two acks, which must not end a join that has begun.
     const maxLagUs = Math.min(MAX_STANDBY_LAG_MS * 1000, lagTimeMaxUs / 2) * (follower.joining ? 2 : 1)
     return clock.nowUs - this.logEnds.exceededUs(follower.durableEnd) <= maxLagUs

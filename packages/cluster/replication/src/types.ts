@@ -41,6 +41,8 @@ export interface PartitionState {
   readonly successors?: readonly number[] | undefined
   /** The demoted replicas that the ISR can spare. They keep replicating, but the leader keeps them out of the ISR. */
   readonly spared?: readonly number[]
+  /** The demoted replicas that the controller keeps out of the ISR, because their disks are reported as full. */
+  readonly onFullDisks?: readonly number[]
 }
 
 /** The leader epochs from `from` up to, but not including, `to`. */

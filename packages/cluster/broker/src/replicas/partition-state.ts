@@ -18,8 +18,9 @@ export function partitionState(
   {
     head = null,
     spared = [],
+    onFullDisks = [],
     successors,
-  }: { readonly head?: TierHead | null } & Pick<PartitionState, 'spared' | 'successors'> = {},
+  }: { readonly head?: TierHead | null } & Pick<PartitionState, 'spared' | 'onFullDisks' | 'successors'> = {},
 ): PartitionState {
   const {
     replicas,
@@ -51,6 +52,7 @@ export function partitionState(
     staleLeaderEpoch,
     uploaded: head,
     spared,
+    onFullDisks,
     successors,
     minInsyncReplicas: neededInSync(image, minInsyncReplicas),
   }
@@ -76,6 +78,7 @@ export class BrokerStates {
       const old = this.images.get(id)
       if (old?.demotion?.stage !== broker?.demotion?.stage || old?.awaitsRelief !== broker?.awaitsRelief)
         changed.add(id)
+      if (isDemoted(broker) && old?.fullDirectories !== broker?.fullDirectories) changed.add(id)
     }
     if (changed.size === 0) return changed
     this.images = new Map(image.brokers)

@@ -1,5 +1,11 @@
 import type { Uuid } from '@millrace/base'
-import { dueSuccessors, minInsyncReplicas, type PartitionImage, sparedReplicas } from '@millrace/metadata'
+import {
+  demotedOnFullDisks,
+  dueSuccessors,
+  minInsyncReplicas,
+  type PartitionImage,
+  sparedReplicas,
+} from '@millrace/metadata'
 import { createPartition } from '@millrace/replication'
 import { brokerConfigValue, storageLocation } from '@millrace/settings'
 import type { MetadataDelta } from '../controller-link/metadata-delta.ts'
@@ -75,7 +81,8 @@ export class ReplicaFactory {
     const minInsync = minInsyncReplicas(this.deps.membership.image, image.topic)
     const spared = sparedReplicas(this.deps.membership.image, image)
     const successors = dueSuccessors(this.deps.membership.image, image, spared)
-    replica.update(image, partitionState(image, minInsync, { head, spared, successors }), this.brokers.map)
+    const onFullDisks = demotedOnFullDisks(this.deps.membership.image, image)
+    replica.update(image, partitionState(image, minInsync, { head, spared, onFullDisks, successors }), this.brokers.map)
   }
 
   settingsFor({ topicId, topic }: PartitionImage): TopicSettings {

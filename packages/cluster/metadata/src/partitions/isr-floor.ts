@@ -56,6 +56,18 @@ export function sparedReplicas(image: ClusterImage, partition: PartitionImage): 
   return partition.replicas.filter((id) => canSpare(partition, id, context))
 }
 
+/**
+ * The demoted replicas whose directories are reported as full. That report outlasts a stall or a lack of space, so they
+ * may be replicating, but the controller does not let them join the ISR.
+ */
+export function demotedOnFullDisks(image: ClusterImage, { replicas, directories }: PartitionImage): readonly number[] {
+  const ids = replicas.filter((id, at) => {
+    const broker = image.brokers.get(id)
+    return isDemoted(broker) && broker?.fullDirectories.includes(directories[at] ?? '') === true
+  })
+  return ids.length === 0 ? NONE : ids
+}
+
 /** Removes from a new ISR the followers that it can spare. A demoted leader stays until it has handed over. */
 export function withoutSpared(
   partition: PartitionImage,
