@@ -39,6 +39,13 @@ const APPLICATIONS: readonly Application[] = [
     owner: (serial) => client('10.0.1.1', `consumer-spark-kafka-source-${serial}`),
   },
   {
+    title: 'a large job, with one client ID and 6% of each budget,',
+    kind: 'transactionalIds',
+    lifetimeHours: WEEK_HOURS,
+    perHour: 4,
+    owner: () => client('10.0.1.1', 'job'),
+  },
+  {
     title: 'a serverless function, with a producer per instance,',
     kind: 'producers',
     lifetimeHours: 24,

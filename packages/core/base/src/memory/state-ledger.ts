@@ -6,14 +6,15 @@ import { type AccountPath, StateShares } from './state-shares.ts'
 /** The soft limit as a share of the budget. It is below a half, because a failover can double a broker's state. */
 export const STATE_SOFT_SHARE = 0.4
 /**
- * How much a client may add in each tier of the reserve, for new items and for the growth of existing ones. All figures
- * are shares of the budget. They shrink because owners are not stored, so a flood gets a new share after each restart.
+ * How much a client may add in each tier of the reserve, as shares of the budget: for new items, for existing ones, and
+ * in place of loaded state. They shrink because owners are not stored, so a flood gets a new share after each restart.
  */
 const TIERS = [
-  { upTo: 0.6, share: 0.08, growthShare: 0.1 },
-  { upTo: 0.8, share: 0.02, growthShare: 0.04 },
-  { upTo: 1, share: 0.005, growthShare: 0.02 },
-  { upTo: Infinity, share: 0.002, growthShare: 0.01 },
+  { upTo: 0.6, share: 0.08, growthShare: 0.1, replaced: 1 },
+  { upTo: 0.8, share: 0.02, growthShare: 0.04, replaced: 0.06 },
+  { upTo: 1, share: 0.005, growthShare: 0.02, replaced: 0.075 },
+  { upTo: 1.2, share: 0.002, growthShare: 0.01, replaced: 0.078 },
+  { upTo: Infinity, share: 0.002, growthShare: 0.01, replaced: 0 },
 ] as const
 /** An address may add this share of the budget even if its principal's limit is divided more finely. */
 const ASSURED_SHARE = 0.0001
@@ -36,6 +37,8 @@ export interface StateClaim {
   readonly isGrowth?: boolean
   /** Whether the claim completes an admitted item. It may use the whole share of its address. */
   readonly isPart?: boolean
+  /** Whether the claim only asks for room, and is not charged. */
+  readonly isProbe?: boolean
 }
 
 /** A coordinator partition that is unavailable because its state does not fit into memory. */
@@ -105,6 +108,8 @@ export class StateLedger {
   private sweptMs = 0
   /** The index in `TIERS` at the last claim, or -1 below the soft limit. */
   private tier = -1
+  /** The loaded state that had already gone when the shares were renewed. */
+  private goneBeforeBytes = 0
   private readonly admittedBytes = new DecayingSum(RATE_MS)
   private readonly netGrowthBytes = new DecayingSum(RATE_MS)
   private lastUsedBytes = 0
@@ -127,14 +132,16 @@ export class StateLedger {
       : -1
     // The smaller share applies only from here on. Otherwise a failover would put clients over it.
     if (tier > this.tier) this.shares.renew()
-    this.tier = tier
     this.sweep(nowMs)
+    this.goneBeforeBytes = Math.min(tier > this.tier ? Infinity : this.goneBeforeBytes, this.goneBytes(usedBytes))
+    this.tier = tier
     const path = this.shares.find(owner, isReserve)
     const isAdmitted = !isReserve || this.fitsReserve(claim, path, counted.cap)
+    if (!isAdmitted) this.rejected++
+    if (claim.isProbe === true) return isAdmitted
     for (const activity of claim.isPart === true ? [] : this.shares.activities(path, owner, nowMs))
       activity.record({ clientId: owner.clientId, name, bytes, isAdmitted }, nowMs)
     if (isAdmitted) this.charge(claim, path, nowMs)
-    else this.rejected++
     return isAdmitted
   }
 
@@ -173,12 +180,19 @@ export class StateLedger {
   private fitsReserve(claim: StateClaim, path: AccountPath, usedBytes: number): boolean {
     const { bytes, isGrowth, isPart } = claim
     if (bytes > (this.capBytes(claim, usedBytes) - usedBytes) / 4) return false
-    const { share, growthShare } = TIERS[this.tier]!
+    const { share, growthShare, replaced } = TIERS[this.tier]!
     // The shares sink with the soft limit.
-    const shareBytes = ((isGrowth === true ? growthShare : share) * this.limits.softLimitBytes()) / STATE_SOFT_SHARE
+    const scaleBytes = this.limits.softLimitBytes() / STATE_SOFT_SHARE
+    const creditBytes = Math.min(this.goneBytes(usedBytes) - this.goneBeforeBytes, replaced * scaleBytes)
+    const shareBytes = (isGrowth === true ? growthShare : share) * scaleBytes + creditBytes
     const assuredBytes = ASSURED_SHARE * this.limits.budgetBytes()
     if (isPart === true && this.shares.allows(path.slice(0, -1), bytes, shareBytes, assuredBytes)) return true
     return this.shares.allows(path, bytes, shareBytes, assuredBytes)
+  }
+
+  /** Returns how much loaded state has gone. It has no owner to credit, so each client may replace it. */
+  private goneBytes(usedBytes: number): number {
+    return Math.max(0, (this.holder.inheritedBytes?.() ?? 0) - Math.max(0, usedBytes - this.shares.ownedBytes))
   }
 
   private capBytes({ isGrowth = false }: StateClaim, usedBytes: number): number {

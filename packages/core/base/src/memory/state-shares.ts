@@ -35,6 +35,8 @@ export type AccountPath = readonly Account[]
 
 /** Divides the reserve of a budget among its owners. An account exists only while it holds state. */
 export class StateShares {
+  /** The size of all state that has an owner. */
+  ownedBytes = 0
   private readonly root = emptyAccount('', [])
   private readonly levels = LEVELS.map((level) => ({ ...level, accounts: new Map<string, Account>() }))
   private readonly takers = new Set<Account>()
@@ -68,6 +70,7 @@ export class StateShares {
 
   /** Records new state, or with negative `bytes` state that is gone. Any of a client's state pays back what it took. */
   add(path: AccountPath, bytes: number): void {
+    this.ownedBytes += bytes
     const takenBytes = Math.max(bytes, -path.at(-1)!.takenBytes)
     for (const [depth, account] of path.entries()) {
       const [parent, { accounts }] = [path[depth - 1] ?? this.root, this.levels[depth]!]

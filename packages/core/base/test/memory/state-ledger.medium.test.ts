@@ -124,6 +124,37 @@ test('a refused client gains nothing by waiting, but may replace its own state',
   expect(admitted.filter(Boolean)).toHaveLength(2)
 })
 
+test.each([
+  [0.46, 0],
+  [0.57, 0],
+  [0.06, 0.6],
+  [0.06, 0.8],
+  [0.06, 1],
+])('a steady job replaces its loaded %f of the budget, beside a flood that has %f', (own, flooded) => {
+  const broker = new Broker()
+  const count = Math.round((own * BUDGET) / 1000)
+  for (let at = 0; at < count; at++) broker.resize(`job-${at}`, 1000)
+  broker.restart(flooded * BUDGET)
+  for (let at = 0; at < 3 * count; at++) {
+    broker.resize(`job-${at}`, -1000)
+    if (flooded > 0) broker.fill((next) => claim('checkout', `g-${at}-${next}`), at * HOUR_MS)
+    expect(broker.create(claim('job', `job-${count + at}`), at * HOUR_MS), `item ${at} of ${count}`).toBe(true)
+  }
+  expect(broker.usedBytes / BUDGET).toBeLessThan(own + flooded + 0.09)
+})
+
+test('floods of many principals do not reach the cap when loaded state expires', () => {
+  const broker = new Broker()
+  broker.restart(1.1 * BUDGET)
+  broker.create(claim('mailer', 'first'))
+  broker.usedBytes -= 0.08 * BUDGET
+  for (let user = 0; user < 20; user++) {
+    const owner = { principal: `User:${user}`, address: '::1', clientId: 'checkout' }
+    broker.fill((at) => ({ owner, name: `g-${user}-${at}`, bytes: 1000 }))
+  }
+  expect(broker.create(claim('mailer', 'mail'))).toBe(true)
+})
+
 test('the retries of a claim that creates nothing count once', () => {
   const broker = new Broker()
   broker.restart(0.9 * BUDGET)
