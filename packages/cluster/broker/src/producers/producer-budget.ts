@@ -3,8 +3,8 @@ import { isTransactional, producerId } from '@millrace/records'
 import { MIN_IDLE_MS } from '@millrace/transactions'
 import type { AppendCallback } from '../replicas/produce-queue.ts'
 import type { StateLedgers } from '../state-ledgers.ts'
-import { AbortPauses } from './abort-pauses.ts'
-import { ABORTED_BYTES, PRODUCER_BYTES, ProducerMemory } from './producer-memory.ts'
+import { AbortBudget } from './abort-budget.ts'
+import { PRODUCER_BYTES, ProducerMemory } from './producer-memory.ts'
 
 /** Idle producers expire early above this share of the soft limit, which is before anybody is refused. */
 const EARLY_EXPIRY_SHARE = 0.75
@@ -37,14 +37,11 @@ export interface ClaimingBatch {
 /**
  * Keeps a broker's producer state within its budget. First idle producers expire sooner. Then the first batches of new
  * producers are refused, if their client has used up its share. A known producer needs no admission.
- *
- * Aborted transactions are needed as long as their records exist. A client that aborts too many is slowed down and
- * then paused, well before the cap, which lasts until retention deletes those records.
  */
 export class ProducerBudget {
   readonly memory: ProducerMemory
   private readonly ledgers: StateLedgers
-  private readonly pauses: AbortPauses
+  private readonly aborts: AbortBudget
   /** The producers that were recently admitted to a partition. */
   private readonly recent = new Set<number>()
   private idleMs = Infinity
@@ -54,6 +51,7 @@ export class ProducerBudget {
     const memory = new ProducerMemory({
       budgetBytes: () => ledgers.budgetBytes('producers'),
       softBytes: () => STATE_SOFT_SHARE * ledgers.budgetBytes('producers'),
+      aborted: (id, replicaId) => this.aborts.charge(id, replicaId),
       evicted: (count) =>
         log.warn(
           'evicted',
@@ -63,8 +61,6 @@ export class ProducerBudget {
     })
     this.memory = memory
     this.ledgers = ledgers
-    const abortedBytes = (): number => memory.aborted * ABORTED_BYTES
-    this.pauses = new AbortPauses(world.clock, () => abortedBytes() / ledgers.budgetBytes('abortedTransactions'))
     ledgers.track('producers', {
       usedBytes: () => memory.producers * PRODUCER_BYTES,
       countedBytes: () => memory.countedBytes,
@@ -74,36 +70,20 @@ export class ProducerBudget {
       },
       count: () => memory.producers,
     })
-    ledgers.track('abortedTransactions', {
-      usedBytes: abortedBytes,
-      heldBytes: (replica) => (memory.replica(Number(replica))?.abortedCount ?? 0) * ABORTED_BYTES,
-      count: () => memory.aborted,
-    })
+    this.aborts = new AbortBudget(world.clock, ledgers, memory)
   }
 
   /** Whether a client's batch must be passed to `admit` instead of being appended directly. */
   needsAdmission(batch: Uint8Array, producers: PartitionProducers): boolean {
     const id = producerId(batch, 0)
-    return id >= 0 && (!producers.isKnown(id) || this.memory.hasAborted(id) || this.isPaused(batch, producers))
-  }
-
-  private isPaused(batch: Uint8Array, producers: PartitionProducers): boolean {
-    const id = producerId(batch, 0)
-    if (this.pauses.isPaused(id)) return true
-    return isTransactional(batch, 0) && this.pauses.isAtCap && !producers.hasOpenTransaction(id)
+    return id >= 0 && (!producers.isKnown(id) || beginsTransaction(batch, producers))
   }
 
   /** Appends the batch, or fails it with a retriable error. After a refused claim, the client's connection waits. */
   admit(batch: Uint8Array, claiming: ClaimingBatch): void {
     const { producers, owner, callback } = claiming
     const id = producerId(batch, 0)
-    const abortedIn = this.memory.takeAbort(id)
-    if (abortedIn !== undefined) {
-      this.pauses.aborted(id)
-      // The abort has already happened, so a refusal only slows its client down.
-      this.ledgers.admit('abortedTransactions', { owner, name: String(abortedIn), bytes: ABORTED_BYTES })
-    }
-    const isPaused = this.isPaused(batch, producers)
+    const isPaused = beginsTransaction(batch, producers) && !this.aborts.admit(id, owner)
     if (isPaused) owner.refused?.()
     else if (producers.isKnown(id) || this.claim(id, claiming)) return claiming.append(batch)
     producers.delayed(batch)
@@ -129,4 +109,8 @@ export class ProducerBudget {
     if (isAdmitted) this.recent.add(id)
     return isAdmitted
   }
+}
+
+function beginsTransaction(batch: Uint8Array, producers: PartitionProducers): boolean {
+  return isTransactional(batch, 0) && !producers.hasOpenTransaction(producerId(batch, 0))
 }

@@ -4,7 +4,6 @@ export const PRODUCER_BYTES = 256
 export const ABORTED_BYTES = 64
 /** Replication and loading cannot be refused, so they may take the state to this multiple of its budget. */
 const CEILING_FACTOR = 2
-const MAX_ABORTERS = 10_000
 
 /** The producer state of one replica. */
 export interface EvictableProducers {
@@ -25,6 +24,7 @@ export interface ProducerMemoryDeps {
   /** Returns the size above which the rest of the budget is reserved for clients that create few producers. */
   softBytes(): number
   evicted(count: number): void
+  aborted?(producerId: number, replicaId: number): void
 }
 
 /**
@@ -46,8 +46,6 @@ export class ProducerMemory {
   private readonly replicas = new Map<number, EvictableProducers>()
   /** The replicas to evict from next. */
   private largest: EvictableProducers[] = []
-  /** The replica of the last abort of each producer that has not been charged for it. */
-  private readonly aborters = new Map<number, number>()
 
   constructor(deps: ProducerMemoryDeps) {
     this.deps = deps
@@ -101,21 +99,9 @@ export class ProducerMemory {
     this.#aborted += change
   }
 
-  /** Records an abort on a leader. A marker names no client, so the sender of the producer's next batch is charged. */
+  /** Reports an abort on a leader. */
   abortedBy(producerId: number, replicaId: number): void {
-    if (this.aborters.size >= MAX_ABORTERS) this.aborters.clear()
-    this.aborters.set(producerId, replicaId)
-  }
-
-  hasAborted(producerId: number): boolean {
-    return this.aborters.has(producerId)
-  }
-
-  /** Returns the replica in which the producer has aborted a transaction since the last call, if there is one. */
-  takeAbort(producerId: number): number | undefined {
-    const replicaId = this.aborters.get(producerId)
-    this.aborters.delete(producerId)
-    return replicaId
+    this.deps.aborted?.(producerId, replicaId)
   }
 
   /** The attempts are limited to the number of added producers, because open transactions can make them all fail. */

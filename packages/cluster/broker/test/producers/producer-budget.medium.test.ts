@@ -75,9 +75,9 @@ async function send(producerId: number, sent?: Sent): Promise<Result> {
   return result
 }
 
-async function abort(producerId: number, baseSequence: number): Promise<Result> {
+async function abort(producerId: number, baseSequence: number, sent?: Sent): Promise<Result> {
   const timestamp = cluster.broker(1).context.world.clock.wallMs()
-  const result = await send(producerId, { transactional: true, baseSequence, timestamp })
+  const result = await send(producerId, { ...sent, transactional: true, baseSequence, timestamp })
   const fields = { producerId, producerEpoch: 0, coordinatorEpoch: 0, timestamp: 0, offset: 0, leaderEpoch: 0 }
   const marker = encodeMarker({ ...fields, type: 'abort' })
   await cluster.answer((done) => cluster.named(1, 't').produced.append(marker, -1, done, 'coordinator'))
@@ -220,19 +220,19 @@ it('a client gets its share back when its own producers are gone', async () => {
 })
 
 it('a client that aborts too much is slowed down, but not refused within the budget', async () => {
-  using _ = limitState(undefined, { abortedTransactions: 1280 })
+  using _ = limitState(undefined, { abortedTransactions: 2560 })
   await start()
   const isDelayed: boolean[] = []
   const marker = { producerId: 1, producerEpoch: 0, coordinatorEpoch: 0, timestamp: 0, offset: 0, leaderEpoch: 0 }
-  for (let baseSequence = 0; baseSequence < 20; baseSequence++) {
+  for (let baseSequence = 0; baseSequence < 40; baseSequence++) {
     const { produced } = cluster.named(1, 't')
     const result = submit(1, { transactional: true, baseSequence })
     isDelayed.push(result.isDelayed === true)
     expect(await cluster.until(() => result.error === NONE)).toBe(true)
     await cluster.answer((done) => produced.append(encodeMarker({ ...marker, type: 'abort' }), -1, done, 'coordinator'))
   }
-  expect([isDelayed[1], isDelayed[19]]).toEqual([false, true])
-  expect(report(1, 'abortedTransactions')).toMatchObject({ count: 20, top: [{ clientId: 'shop' }] })
+  expect([isDelayed[1], isDelayed[39]]).toEqual([false, true])
+  expect(report(1, 'abortedTransactions')).toMatchObject({ count: 40, top: [{ clientId: 'shop' }] })
 })
 
 it('an open transaction counts against the budget, and cannot grow beyond its share', async () => {
@@ -277,26 +277,31 @@ it('beyond the budget for aborts, a producer that keeps aborting is paused, and 
   expect(minutes).toBeLessThanOrEqual(11)
 })
 
-it('producers that keep aborting are stopped before the cap, until there is room again', async () => {
+it.each([6, 84])('a client that aborts with %i producers is stopped at the cap, until there is room', async (count) => {
   using _ = limitState(undefined, { abortedTransactions: 1024 })
   await start()
-  const sequences = [0, 0, 0, 0, 0, 0]
-  for (let round = 0; round < 14; round++) {
-    for (const [id, sequence] of sequences.entries()) if ((await abort(id, sequence)).error === NONE) sequences[id]!++
-    await cluster.pass(5 * MINUTE_MS)
+  await send(100, { ...careless, transactional: true })
+  const sequences = Array.from({ length: count }, () => 0)
+  for (let round = 0; round < 84 / count; round++) {
+    for (const [id, sequence] of sequences.entries())
+      if ((await abort(id, sequence, careless)).error === NONE) sequences[id]!++
+    await cluster.pass(10 * MINUTE_MS)
   }
-  expect(report(1, 'abortedTransactions').count).toBeLessThanOrEqual(32 + sequences.length)
-  expect([await abort(9, 0), await abort(9, 1)]).toMatchObject([{ error: NONE }, { error: NONE }])
+  expect(report(1, 'abortedTransactions')).toMatchObject({ count: 48, top: [{ clientId: 'checkout' }] })
+  expect((await send(100, { ...careless, transactional: true, baseSequence: 1 })).error).toBe(NONE)
+  expect((await send(101, careless)).error).toBe(NONE)
+  expect([await abort(102, 0), await abort(102, 1)]).toMatchObject([{ error: NONE }, { error: NONE }])
   using _more = limitState(undefined, { abortedTransactions: 2048 })
-  expect((await abort(0, sequences[0]!)).error).toBe(NONE)
+  expect((await abort(103, 0, careless)).error).toBe(NONE)
 })
 
-it('at the cap for aborts no transaction begins, while open ones and other producers go on', async () => {
-  using _ = limitState(undefined, { abortedTransactions: 1024 })
+it.each([40, 60])('%i loaded aborts, with a budget for 16, do not stop an application', async (count) => {
   await start()
-  await send(1, { transactional: true })
-  for (let id = 100; id < 160; id++) await abort(id, 0)
-  expect(report(1, 'abortedTransactions').count).toBe(48)
-  expect((await send(1, { transactional: true, baseSequence: 1 })).error).toBe(NONE)
-  expect((await send(2)).error).toBe(NONE)
+  for (let sequence = 0; sequence < count; sequence++) await abort(9, sequence, careless)
+  using _ = limitState(undefined, { abortedTransactions: 1024 })
+  await restart('stop')
+  for (const sequence of [0, 1]) expect((await abort(1, sequence)).error).toBe(NONE)
+  expect((await abort(1, 2)).error).toBe(NOT_ENOUGH_REPLICAS)
+  await cluster.pass(10 * MINUTE_MS)
+  expect((await abort(1, 2)).error).toBe(NONE)
 })

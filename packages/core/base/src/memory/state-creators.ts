@@ -27,6 +27,11 @@ export const RATE_MS = 20_000
 /** Longer names are truncated, so that the tables have a size limit in bytes. */
 export const MAX_NAME_LENGTH = 100
 
+/** Returns a copy of an owner that can be kept after its request. */
+export function detachedOwner({ principal, clientId, address }: StateOwner): StateOwner {
+  return { principal, address, clientId: detachedText(clientId.slice(0, MAX_NAME_LENGTH)) }
+}
+
 /** A sum whose terms decay exponentially. */
 export class DecayingSum {
   private readonly timeConstantMs: number
@@ -75,8 +80,8 @@ export class Activity {
   private readonly owner: StateOwner
   private readonly sinceMs: number
 
-  constructor({ principal, clientId, address }: StateOwner, nowMs: number) {
-    this.owner = { principal, address, clientId: detachedText(clientId.slice(0, MAX_NAME_LENGTH)) }
+  constructor(owner: StateOwner, nowMs: number) {
+    this.owner = detachedOwner(owner)
     this.sinceMs = nowMs
   }
 

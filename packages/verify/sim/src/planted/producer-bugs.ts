@@ -60,7 +60,7 @@ export const PRODUCER_BUGS: readonly PlantedBug[] = [
     'floods',
     bug('aborts are charged to nobody', [
       'cluster/broker/src/producers/producer-memory.ts',
-      'this.aborters.set(producerId, replicaId)',
+      'this.deps.aborted?.(producerId, replicaId)',
       '',
     ]),
   ),

@@ -18,7 +18,7 @@ const ROUNDS = 4
 const FLOOD_INTERVAL_US = 25_000
 const MAX_IN_FLIGHT = 100
 const REQUEST_TIMEOUT_MS = 60_000
-/** Existing groups may grow beyond their budget, and a producer that keeps aborting is stopped at twice it. */
+/** Existing groups may grow beyond their budget, and the pauses for aborts start over with each new leader. */
 const MAX_SHARES: Partial<Record<StateKind, number>> = { groups: 1.3125, abortedTransactions: 2 }
 
 /**
