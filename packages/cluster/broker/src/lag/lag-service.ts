@@ -1,11 +1,8 @@
 import {
   type Accepted,
-  batchSteps,
   getOrInsert,
-  LIMITS,
   type PeerStream,
   type Refusal,
-  runInTurns,
   type Steps,
   type Timer,
   type World,
@@ -23,6 +20,7 @@ import { LogReads, interpolateTimestamp } from './log-reads.ts'
 import { type LogInfo, skippedOffsets, computePosition, buildReport, type Retention } from './lag-report.ts'
 import { acceptOffsetRequests, type OffsetStreamsDeps } from './offset-streams.ts'
 import type { GroupLag, GroupLags, Position } from './types.ts'
+import { ScanPacer } from './scan-pacer.ts'
 import { SharePositions, type SharePositionsDeps } from './share-positions.ts'
 import { BoundsCollector } from './bounds-collector.ts'
 import { MonitoredGroups } from './monitored-groups.ts'
@@ -45,7 +43,7 @@ export interface LagServiceDeps extends OffsetStreamsDeps, SharePositionsDeps {
 
 /**
  * Periodically measures the lag of the groups that this broker coordinates. Each scan collects the committed offsets
- * and compares them with the start and end offsets of their logs. A scan yields regularly, so that it does not block
+ * and compares them with the start and end offsets of their logs. A scan pauses regularly, so that it does not delay
  * clients.
  */
 export class LagService implements GroupLags {
@@ -53,8 +51,7 @@ export class LagService implements GroupLags {
   private readonly deps: LagServiceDeps
   private readonly intervalMs: number
   private readonly collector: BoundsCollector
-  private collecting: Timer | null = null
-  private comparing: Timer | null = null
+  private readonly pacer: ScanPacer
   private readonly positions: SharePositions
   private readonly times: LogReads
   private readonly firstRecords: FirstRecords
@@ -74,7 +71,8 @@ export class LagService implements GroupLags {
       () => deps.groups.views(),
       () => deps.ledgers.monitoringBytes(),
     )
-    this.positions = new SharePositions(deps)
+    this.pacer = new ScanPacer(deps.world)
+    this.positions = new SharePositions(deps, this.pacer)
     this.times = new LogReads(deps.world.log)
     this.firstRecords = new FirstRecords(deps.world, Math.max(60_000, 3 * this.intervalMs))
     this.time = new SteadyTime(deps.world.clock)
@@ -93,9 +91,7 @@ export class LagService implements GroupLags {
 
   end(): void {
     this.timer?.cancel()
-    this.collecting?.cancel()
-    this.comparing?.cancel()
-    this.positions.end()
+    this.pacer.end()
     this.collector.end()
     this.times.end()
     this.firstRecords.end()
@@ -185,12 +181,9 @@ export class LagService implements GroupLags {
     this.followClock()
     this.times.begin(MAX_TIMES)
     this.firstRecords.begin()
-    this.positions.refresh(this.nowMs, () => {
-      const steps = batchSteps(LIMITS.lagOffsetsPerTurn, this.collect())
-      this.collecting = runInTurns(this.deps.world.timers, steps, () =>
-        this.collector.queryLeaders(() => this.compare()),
-      )
-    })
+    this.positions.refresh(this.nowMs, () =>
+      this.pacer.run(this.collect(), () => this.collector.queryLeaders(() => this.compare())),
+    )
   }
 
   private get nowMs(): number {
@@ -224,8 +217,7 @@ export class LagService implements GroupLags {
   }
 
   private compare(): void {
-    const steps = batchSteps(LIMITS.lagOffsetsPerTurn, this.comparisons())
-    this.comparing = runInTurns(this.deps.world.timers, steps, () => this.finish())
+    this.pacer.run(this.comparisons(), () => this.finish())
   }
 
   private *comparisons(): Steps {

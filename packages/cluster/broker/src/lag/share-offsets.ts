@@ -22,7 +22,7 @@ export class CurrentShareOffsets implements ShareOffsets {
   }
 
   describe(keys: readonly SharePartitionKey[], done: (offsets: readonly ShareOffset[]) => void): void {
-    summarize(this.deps.shareStates, keys, (summaries) =>
+    summarize(this.deps.shareStates, { keys }, (summaries) =>
       this.queryLeaders(keys, (bounds) =>
         done(
           keys.map((key, at) => toShareOffset(summaries[at] as Summary | ErrorCode, bounds.get(partitionIdKey(key)))),

@@ -1,6 +1,7 @@
-import { ErrorCode, getOrInsert, type Uuid } from '@millrace/base'
+import { ErrorCode, getOrInsert, type Steps, type Uuid } from '@millrace/base'
 import type { GroupView } from '@millrace/groups'
 import type { SharePartitionKey, ShareStates } from '../share/types.ts'
+import type { ScanPacer } from './scan-pacer.ts'
 import { summarize, type Summary } from './share-summaries.ts'
 import type { Position } from './types.ts'
 
@@ -23,11 +24,12 @@ type Positions = Map<`${Uuid}:${number}`, Position>
  */
 export class SharePositions {
   private readonly deps: SharePositionsDeps
+  private readonly pacer: ScanPacer
   private groups = new Map<string, Positions>()
-  private isEnded = false
 
-  constructor(deps: SharePositionsDeps) {
+  constructor(deps: SharePositionsDeps, pacer: ScanPacer) {
     this.deps = deps
+    this.pacer = pacer
   }
 
   /** The positions of a group of any type. */
@@ -43,23 +45,29 @@ export class SharePositions {
    */
   refresh(nowMs: number, done: () => void): void {
     const keys: NamedKey[] = []
-    for (const group of this.deps.groups.views())
-      if (group.type === 'share') for (const key of partitionKeys(group)) keys.push(key)
-    summarize(this.deps.shareStates, keys, (summaries) => {
-      if (this.isEnded) return
-      const before = this.groups
-      this.groups = new Map()
-      for (const [at, key] of keys.entries()) {
-        const summary = summaries[at] as Summary | ErrorCode
-        if (typeof summary !== 'number') this.add(key, summary, { before, nowMs })
-        else if (summary === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) this.deps.groups.shareStateMissing(key)
-      }
-      done()
-    })
+    const { deps, pacer } = this
+    const store = (summaries: readonly (Summary | ErrorCode)[]): void =>
+      pacer.run(this.store(keys, summaries, nowMs), done)
+    pacer.run(this.list(keys), () => summarize(deps.shareStates, { keys, pause: pacer.pause }, store))
   }
 
-  end(): void {
-    this.isEnded = true
+  private *list(keys: NamedKey[]): Steps {
+    for (const group of this.deps.groups.views())
+      for (const key of group.type === 'share' ? partitionKeys(group) : []) {
+        keys.push(key)
+        yield
+      }
+  }
+
+  private *store(keys: readonly NamedKey[], summaries: readonly (Summary | ErrorCode)[], nowMs: number): Steps {
+    const groups = new Map<string, Positions>()
+    for (const [at, key] of keys.entries()) {
+      const summary = summaries[at] as Summary | ErrorCode
+      if (typeof summary !== 'number') this.add(key, summary, { groups, nowMs })
+      else if (summary === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) this.deps.groups.shareStateMissing(key)
+      yield
+    }
+    this.groups = groups
   }
 
   /**
@@ -69,11 +77,11 @@ export class SharePositions {
   private add(
     { groupId, topicId, topic, partition }: NamedKey,
     { startOffset: offset, deliveryCompleteCount: finished }: Summary,
-    { before, nowMs }: { readonly before: ReadonlyMap<string, Positions>; readonly nowMs: number },
+    { groups, nowMs }: { readonly groups: Map<string, Positions>; readonly nowMs: number },
   ): void {
-    const last = before.get(groupId)?.get(`${topicId}:${partition}`)
+    const last = this.groups.get(groupId)?.get(`${topicId}:${partition}`)
     const commitMs = last?.offset === offset && last.share?.finished === finished ? last.commitMs : nowMs
-    const positions = getOrInsert(this.groups, groupId, () => new Map())
+    const positions = getOrInsert(groups, groupId, () => new Map())
     positions.set(`${topicId}:${partition}`, { topic, partition, offset, commitMs, share: { finished, logEnd: null } })
   }
 }

@@ -14,6 +14,12 @@ export interface Summary {
   readonly leaderEpoch: number
 }
 
+export interface SummaryQuery {
+  readonly keys: readonly SharePartitionKey[]
+  /** Decides when the next chunk is read. By default, it follows at once. */
+  readonly pause?: (next: () => void) => void
+}
+
 /**
  * Reads the summaries of share partitions in chunks, and passes them to `done` in the order of `keys`. If `keys` is
  * empty, `done` is called immediately. If a whole chunk fails because the coordinators are unavailable, the remaining
@@ -21,7 +27,7 @@ export interface Summary {
  */
 export function summarize(
   states: Pick<ShareStates, 'summary'>,
-  keys: readonly SharePartitionKey[],
+  { keys, pause = (next) => next() }: SummaryQuery,
   done: (summaries: readonly (Summary | ErrorCode)[]) => void,
 ): void {
   const summaries = keys.map((): Summary | ErrorCode => ErrorCode.COORDINATOR_NOT_AVAILABLE)
@@ -34,7 +40,10 @@ export function summarize(
       states.summary(key, (error, summary) => {
         summaries[first + at] = summary ?? error
         isAvailable ||= error !== ErrorCode.COORDINATOR_NOT_AVAILABLE
-        if (--open === 0) requestFrom(isAvailable ? first + MAX_IN_FLIGHT : keys.length)
+        if (--open > 0) return
+        const next = first + MAX_IN_FLIGHT
+        if (isAvailable && next < keys.length) pause(() => requestFrom(next))
+        else done(summaries)
       })
   }
   requestFrom(0)
