@@ -7,6 +7,7 @@ import { LIMITS, type Steps, type World } from '@millrace/base'
 const SHARE = 1 / 4
 const MIN_TURN_US = 2000
 const MAX_TURN_US = 20_000
+const MAX_PAUSE_US = 100_000
 
 /**
  * Runs a log directory's long jobs in short time slices ("turns"): compaction, retention, searches, segment removal and
@@ -18,6 +19,7 @@ export class BackgroundWork {
   private waiting: (() => void)[] = []
   /** Whether a turn is running, or the next one is scheduled. */
   private isBusy = false
+  private isInTurn = false
   private endUs = 0
   private stepsLeft = 0
   /** Whether the current job has yet to take a step. Every job gets one step, even if the time slice is used up. */
@@ -40,6 +42,15 @@ export class BackgroundWork {
     this.isFirstStep = false
     this.stepsLeft--
     return may
+  }
+
+  /**
+   * Returns how long a job that can wait should pause. A slice overruns if the process is short of CPU time or collects
+   * garbage. Clients have then waited as well, and get their share of that time first.
+   */
+  pauseUs(): number {
+    const overrunUs = this.isInTurn ? this.world.clock.monotonicUs() - this.endUs : 0
+    return overrunUs > MIN_TURN_US ? Math.min(overrunUs / SHARE, MAX_PAUSE_US) : 0
   }
 
   /** Runs the job in a later turn, after those already queued. */
@@ -79,6 +90,7 @@ export class BackgroundWork {
     const jobs = this.waiting
     this.waiting = []
     this.begin(waitedUs)
+    this.isInTurn = true
     let begun = 0
     for (const job of jobs) {
       if (begun > 0 && !this.hasTime) break
@@ -86,7 +98,7 @@ export class BackgroundWork {
       this.isFirstStep = true
       job()
     }
-    this.isFirstStep = false
+    this.isFirstStep = this.isInTurn = false
     this.waiting = jobs.slice(begun).concat(this.waiting)
     if (this.waiting.length > 0) this.schedule()
     else this.isBusy = false

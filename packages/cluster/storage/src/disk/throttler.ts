@@ -31,9 +31,9 @@ export class Throttler {
     this.freeUs = Math.max(this.freeUs, this.world.clock.monotonicUs()) + (bytes / this.bytesPerSecond) * 1e6
   }
 
-  /** Continues in a later turn, as soon as the rate allows it. */
+  /** Continues in a later turn, as soon as the rate and the share of CPU time allow it. */
   next(resume: () => void): void {
-    const wait = this.isEnded ? 0 : this.freeUs - this.world.clock.monotonicUs()
+    const wait = this.isEnded ? 0 : Math.max(this.freeUs - this.world.clock.monotonicUs(), this.background.pauseUs())
     if (wait <= 0) this.background.enqueue(resume)
     else this.waiting = { timer: this.world.timers.after(Math.ceil(wait), () => this.wake()), resume }
   }

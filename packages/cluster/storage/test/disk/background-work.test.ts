@@ -1,6 +1,7 @@
 import type { Steps } from '@millrace/base'
 import { describe, expect, it } from 'vitest'
 import { BackgroundWork } from '../../src/disk/background-work.ts'
+import { Throttler } from '../../src/disk/throttler.ts'
 import { SimWorld } from '../sim-world.ts'
 
 const STEP_US = 100
@@ -38,6 +39,22 @@ describe('background work', () => {
 
   it('takes a short turn even after a long process pause', () => {
     expect(compete(1, 5_000_000, 3).longestUs).toBe(20_000)
+  })
+
+  it.each([
+    [2_500, 0],
+    [7_000, 20_000],
+    [5_000_000, 100_000],
+  ])('after a slice of %i µs, pauses a throttled job for %i µs', (sliceUs, pauseUs) => {
+    const world = new SimWorld(1)
+    const throttler = new Throttler(world, new BackgroundWork(world), Infinity)
+    let resumedUs = NaN
+    throttler.next(() => {
+      world.nowUs += sliceUs
+      throttler.next(() => (resumedUs = world.nowUs))
+    })
+    for (let step = 0; step < 3; step++) world.step()
+    expect(resumedUs).toBe(sliceUs + pauseUs)
   })
 
   it('shares one turn among all jobs, and leaves none out', () => {
