@@ -7,8 +7,8 @@ import { RecentFailures } from './recent-failures.ts'
 import { ScheduleIndex } from './schedule-index.ts'
 
 /** Indexing yields to the event loop after this time. */
-const SLICE_MS = 10
-const FETCHING = { maxPartitionBytes: 256 << 10, prefetchBytes: 1 << 20, maxWaitMs: 5_000 }
+const SLICE_MS = 2
+const FETCHING = { maxPartitionBytes: 256 << 10, prefetchBytes: 1 << 20, maxBatchRecords: 200, maxWaitMs: 5_000 }
 
 /**
  * Builds an index from the committed records of a schedule topic. Nothing else changes the index, so all readers of the
