@@ -100,7 +100,7 @@ export class HealthAdmin {
   async standbys(brokers: readonly number[], options: CallOptions = {}): Promise<readonly Standby[]> {
     check('admin.health.standbys', BROKERS, { brokers, options })
     return this.calls.run(options, async (call) => {
-      const results = await Promise.allSettled(brokers.map((id) => requestLags(call, id)))
+      const results = await call.retry('standbys', () => Promise.allSettled(brokers.map((id) => requestLags(call, id))))
       const responses = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []))
       for (const response of responses) checkResponse(response, 'the standby replicas')
       return responses.flatMap(standbysIn)

@@ -185,6 +185,13 @@ describe('the signal and timeout of a call', () => {
     },
   )
 
+  it('end a search for standbys with an error instead of a partial list', async () => {
+    await using cluster = await FakeCluster.start()
+    const { admin } = cluster.client()
+    cluster.script(MetadataApi, () => 'silence', ALWAYS)
+    await expect(admin.health.standbys([1], { timeoutMs: 20 })).rejects.toBeInstanceOf(TimeoutError)
+  })
+
   it('end a call that is still looking up its partitions or a broker', async () => {
     await using cluster = await FakeCluster.start()
     const { admin } = cluster.client()
