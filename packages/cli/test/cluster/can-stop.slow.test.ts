@@ -115,7 +115,7 @@ it('agrees with /readyz of the leader, the follower and the restarted demoted no
   await cluster.start(demoted)
   await expect.poll(() => readyz(demoted), POLL).toContain('catching-up')
 
-  cluster.heal()
+  await cluster.heal()
   await expectObjections(false)
   await expect.poll(() => readyz(demoted), POLL).toContain('"ready": true')
 })
