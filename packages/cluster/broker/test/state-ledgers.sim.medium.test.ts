@@ -58,6 +58,7 @@ const FLOODS: readonly ((serial: number) => StateOwner)[] = [
   () => client('10.0.1.1', 'checkout'),
   (serial) => client('10.0.0.1', `checkout-${serial}`),
   (serial) => ({ ...client(`10.0.0.${serial % 200}`, `checkout-${serial}`), principal: 'User:shop' }),
+  (serial) => client(`10.0.0.${serial % 20}`, 'checkout'),
 ]
 
 interface Partition {
@@ -79,8 +80,7 @@ class Broker {
   constructor(kind: StateKind, hour: () => number) {
     const { partitions, memory } = this
     const clock = { monotonicUs: () => hour() * 3.6e9, wallMs: () => 0 }
-    const inheritedBytes = (): number =>
-      ITEM_BYTES * sum(Array.from(partitions, ([{ items }, loaded]) => Math.min(loaded, items.size)))
+    const inheritedBytes = (): number => ITEM_BYTES * sum([...partitions.values()])
     this.ledgers = new StateLedgers({ log: new MemoryLogger(), clock, stateBudgets: { [kind]: BUDGET_BYTES } })
     this.ledgers.track(kind, {
       usedBytes: () => memory.producers * ITEM_BYTES,
