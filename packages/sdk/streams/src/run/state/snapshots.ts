@@ -51,11 +51,6 @@ export class Snapshots {
   uploaded: Promise<void> = Promise.resolve()
   private readonly closing = new AbortController()
   private readonly signal: AbortSignal
-  /**
-   * The SSTables that were uploaded for earlier snapshots. The file name is a safe key, because LevelDB never reuses a
-   * name within a database.
-   */
-  private readonly tables = new Map<string, SnapshotFile>()
 
   constructor(options: SnapshotsOptions) {
     this.world = options.world
@@ -150,11 +145,14 @@ export class Snapshots {
     const files: SnapshotFile[] = []
     let uploadedBytes = 0
     await this.each(await this.world.disk.list(copy), async (name) => {
-      const known = this.tables.get(name)
-      const isStored = known !== undefined && stored.has(`${directory}/files/${known.hash}`)
-      const file = isStored ? known : await this.uploadFile(join(copy, name), stored)
-      files.push(file)
-      if (file !== known && !stored.has(`${directory}/files/${file.hash}`)) uploadedBytes += file.size
+      // Every file is hashed again, because LevelDB reuses the names of files from an interrupted compaction.
+      const content = await this.world.disk.readFile(join(copy, name))
+      const hash = sha256(content)
+      const object = `${directory}/files/${hash}`
+      files.push({ name, size: content.length, hash })
+      if (stored.has(object)) return
+      await storage.put(object, content)
+      uploadedBytes += content.length
     })
     const createdAt = this.world.wallMs()
     const manifest: Manifest = { format: 1, createdAt, position, files }
@@ -165,16 +163,6 @@ export class Snapshots {
     await storage.put(name, Buffer.from(JSON.stringify(manifest)))
     log.info({ task: directory, uploadedBytes, files: files.length }, 'snapshot made')
     await this.deleteOld(stored)
-  }
-
-  private async uploadFile(path: string, stored: ReadonlySet<string>): Promise<SnapshotFile> {
-    const { storage, directory } = this.options
-    const content = await this.world.disk.readFile(path)
-    const file = { name: basename(path), size: content.length, hash: sha256(content) }
-    const object = `${directory}/files/${file.hash}`
-    if (!stored.has(object)) await storage.put(object, content)
-    if (file.name.endsWith('.ldb')) this.tables.set(file.name, file)
-    return file
   }
 
   /**

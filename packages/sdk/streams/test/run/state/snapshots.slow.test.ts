@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import { readdir, rm } from 'node:fs/promises'
+import { readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { SnapshotStorage } from '@millrace/streams'
 import { describe, expect, it, vi } from 'vitest'
@@ -186,4 +186,19 @@ it("a new worker uses the newest snapshot, even if an earlier worker's clock was
   const next = snapshotsIn(storage)
   await next.begin()
   await expect.poll(() => next.isDue).toBe(true)
+})
+
+it('a file that gets the name of an earlier one is uploaded with its own content', async () => {
+  const storage = new DirectoryStorage(await stateFolder())
+  const snapshots = snapshotsIn(storage)
+  await using state = await openState(join(await stateFolder(), 'task'))
+  const checkpoint = state.checkpoint.bind(state)
+  for (const content of ['first', 'later']) {
+    state.checkpoint = (copy) => checkpoint(copy).then(() => writeFile(join(copy, '999999.ldb'), content))
+    await snapshots.take(state, complete)
+    await snapshots.uploaded
+  }
+  const restored = join(await stateFolder(), 'task')
+  await snapshots.restore(restored, () => true)
+  expect(await readFile(join(restored, '999999.ldb'), 'utf8')).toBe('later')
 })
