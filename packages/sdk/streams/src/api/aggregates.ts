@@ -143,8 +143,9 @@ export function collect<V, T>(of: (value: V) => T = (value) => value as unknown 
     start: () => [],
     add: (list, term) => [...list, term],
     remove(list, term) {
-      const text = JSON.stringify(term)
-      const at = list.findIndex((item) => JSON.stringify(item) === text)
+      // A stored list has null in place of undefined.
+      const text = JSON.stringify(term ?? null)
+      const at = list.findIndex((item) => JSON.stringify(item ?? null) === text)
       return at < 0 ? list : list.toSpliced(at, 1)
     },
     merge: (a, b) => [...a, ...b],

@@ -161,3 +161,17 @@ it.each([2, null])('asOf sees an older change to %j of the right side of a forei
   driver.advance('1m')
   expect(driver.store('out').get('a')).toEqual([price])
 })
+
+it('collect keeps nothing of a deleted row that lacked the collected field', () => {
+  const app = streams('shop')
+  app
+    .table('users', { value: json<{ city: string; phone?: string }>() })
+    .groupBy((user) => user.city)
+    .aggregate('cities', { n: count(), phones: collect((user) => user.phone) })
+  const driver = testDriver(app)
+  const users = driver.topic('users')
+  users.send({ key: 'bob', value: { city: 'London', phone: '7' } })
+  for (const visits of [1, 2, 3]) users.send({ key: 'ada', value: { city: 'London', visits } })
+  users.send({ key: 'ada', value: null })
+  expect(driver.store('cities').get('London')).toEqual({ n: 1, phones: ['7'] })
+})
