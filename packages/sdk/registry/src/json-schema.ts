@@ -72,8 +72,12 @@ export async function loadJsonSchema<T>({ checkPatterns = true }: { readonly che
 
 /**
  * Compiles a pattern leniently. Most languages allow escapes such as `\_`, which JavaScript rejects with the `u` flag.
+ * Without that flag, `\p{L}` would match the text `p{L}`, so a pattern with such a class keeps it.
  */
 function regExp(pattern: string, flags: string): RegExp {
+  const escapes: readonly string[] = pattern.match(/\\./gs) ?? []
+  if (escapes.some((escape) => escape.toLowerCase() === String.raw`\p`))
+    return new RegExp(pattern.replaceAll(/\\(.)/gsu, withoutIdentityEscape), flags)
   try {
     return new RegExp(pattern, flags)
   } catch {
@@ -81,6 +85,11 @@ function regExp(pattern: string, flags: string): RegExp {
   }
 }
 regExp.code = 'regExp'
+
+/** Writes escaped punctuation as its code point, which is valid both inside and outside a character class. */
+function withoutIdentityEscape(escape: string, character: string): string {
+  return /[a-z\d]/i.test(character) ? escape : `\\u{${character.codePointAt(0)!.toString(16)}}`
+}
 
 const PATTERN_SKIPPED = new Error('the validation has reached a pattern')
 

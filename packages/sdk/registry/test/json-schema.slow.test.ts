@@ -160,3 +160,13 @@ test('the JSON that is written is validated, not the object', async () => {
   for (const value of [Object.create({ id: 7 }) as object, { id: 7, toJSON: () => ({}) }])
     await expect(encode(format, value)).rejects.toThrow("must have required property 'id'")
 })
+
+test.each([String.raw`^[\p{L}\s\'-]+$`, String.raw`^\p{L}+(\-\p{L}+)?$`, String.raw`^[\P{N}\_]+\.?$`])(
+  'the pattern %s has both Unicode classes and escaped punctuation',
+  async (pattern) => {
+    await using server = await FakeRegistry.start()
+    const format = schemaRegistry({ url: server.url }).json({ schema: { type: 'string', pattern } })
+    expect(await decode(format, await encode(format, 'Süd-West'))).toBe('Süd-West')
+    await expect(encode(format, 'p{L}1')).rejects.toThrow('must match')
+  },
+)
