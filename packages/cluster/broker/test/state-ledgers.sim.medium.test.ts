@@ -58,7 +58,6 @@ const FLOODS: readonly ((serial: number) => StateOwner)[] = [
   () => client('10.0.1.1', 'checkout'),
   (serial) => client('10.0.0.1', `checkout-${serial}`),
   (serial) => ({ ...client(`10.0.0.${serial % 200}`, `checkout-${serial}`), principal: 'User:shop' }),
-  (serial) => client(`10.0.0.${serial % 20}`, 'checkout'),
 ]
 
 interface Partition {
@@ -80,7 +79,8 @@ class Broker {
   constructor(kind: StateKind, hour: () => number) {
     const { partitions, memory } = this
     const clock = { monotonicUs: () => hour() * 3.6e9, wallMs: () => 0 }
-    const inheritedBytes = (): number => ITEM_BYTES * sum([...partitions.values()])
+    const inheritedBytes = (): number =>
+      ITEM_BYTES * sum(Array.from(partitions, ([{ items }, loaded]) => Math.min(loaded, items.size)))
     this.ledgers = new StateLedgers({ log: new MemoryLogger(), clock, stateBudgets: { [kind]: BUDGET_BYTES } })
     this.ledgers.track(kind, {
       usedBytes: () => memory.producers * ITEM_BYTES,

@@ -5,12 +5,16 @@ import { type AccountPath, StateShares } from './state-shares.ts'
 
 /** The soft limit as a share of the budget. It is below a half, because a failover can double a broker's state. */
 export const STATE_SOFT_SHARE = 0.4
-/** How much a client may grow in each tier. The shares shrink, because a restart forgets who has used up its share. */
+/**
+ * How much a client may grow in each tier, as a share of the budget, and how much loaded state it may replace besides.
+ * Both shrink because owners are not stored, so a flood gets them again after each restart.
+ */
 const TIERS = [
-  { upTo: 0.6, share: 0.08 },
-  { upTo: 0.8, share: 0.02 },
-  { upTo: 1, share: 0.005 },
-  { upTo: Infinity, share: 0.002 },
+  { upTo: 0.6, share: 0.08, replaced: 1 },
+  { upTo: 0.8, share: 0.02, replaced: 0.06 },
+  { upTo: 1, share: 0.005, replaced: 0.075 },
+  { upTo: 1.2, share: 0.002, replaced: 0.078 },
+  { upTo: Infinity, share: 0.002, replaced: 0 },
 ] as const
 /** Existing items may grow by this much more, so that a client that has used up its share keeps running. */
 const GROWTH_SHARE = 0.02
@@ -56,7 +60,7 @@ export interface StateHolder {
   /** The parts of `usedBytes` that set the size of a share and count toward the cap, if the holder bounds the rest. */
   countedBytes?(): { readonly share: number; readonly cap: number }
   count(): number
-  /** The size that the loaded partitions had when they were loaded, at a start or a failover. */
+  /** The part of the state that was loaded, at a start or a failover. */
   inheritedBytes?(): number
   unloadedPartitions?(): readonly UnloadedPartition[]
 }
@@ -106,8 +110,8 @@ export class StateLedger {
   private sweptMs = 0
   /** The index in `TIERS` at the last claim, or -1 below the soft limit. */
   private tier = -1
-  /** The size of the state, without its clients' growth, at the last renewal of the shares or move of a partition. */
-  private base = { bytes: 0, inheritedBytes: 0 }
+  /** The loaded state that had already gone when the shares were renewed. */
+  private goneBeforeBytes = 0
   private readonly admittedBytes = new DecayingSum(RATE_MS)
   private readonly netGrowthBytes = new DecayingSum(RATE_MS)
   private lastUsedBytes = 0
@@ -129,11 +133,9 @@ export class StateLedger {
       ? TIERS.findIndex(({ upTo }) => counted.share <= upTo * Math.max(1, this.limits.budgetBytes()))
       : -1
     // The smaller share applies only from here on. Otherwise a failover would put clients over it.
-    if (tier > this.tier) this.shares.renew(this.tier < 0 ? 'all' : 'unexhausted')
+    if (tier > this.tier) this.shares.renew()
     this.sweep(nowMs)
-    const inheritedBytes = isReserve ? (this.holder.inheritedBytes?.() ?? 0) : 0
-    if (tier > this.tier || inheritedBytes !== this.base.inheritedBytes)
-      this.base = { bytes: usedBytes - this.shares.takenBytes, inheritedBytes }
+    this.goneBeforeBytes = Math.min(tier > this.tier ? Infinity : this.goneBeforeBytes, this.goneBytes(usedBytes))
     this.tier = tier
     const path = this.shares.find(owner, isReserve)
     const isAdmitted = !isReserve || this.fitsReserve(claim, path, counted.cap)
@@ -180,22 +182,23 @@ export class StateLedger {
   private fitsReserve(claim: StateClaim, path: AccountPath, usedBytes: number): boolean {
     const { bytes, isGrowth, isPart } = claim
     if (bytes > (this.capBytes(claim, usedBytes) - usedBytes) / 4) return false
-    const share = TIERS[this.tier]!.share + (isGrowth === true || isPart === true ? GROWTH_SHARE : 0)
+    const { share, replaced } = TIERS[this.tier]!
     // The shares sink with the soft limit.
-    const shareBytes = (share * this.limits.softLimitBytes()) / STATE_SOFT_SHARE
+    const scaleBytes = this.limits.softLimitBytes() / STATE_SOFT_SHARE
+    const creditBytes = Math.min(this.goneBytes(usedBytes) - this.goneBeforeBytes, replaced * scaleBytes)
+    const shareBytes = (share + (isGrowth === true || isPart === true ? GROWTH_SHARE : 0)) * scaleBytes + creditBytes
     return this.shares.allows(path, bytes, shareBytes, ASSURED_SHARE * this.limits.budgetBytes())
   }
 
-  /** Whether a claim takes the place of state that has gone. Loaded state has no owner to credit for that. */
-  private isReplacement(path: AccountPath, bytes: number): boolean {
-    if (this.base.inheritedBytes === 0 || path.at(-1)!.isExhausted) return false
-    return this.lastUsedBytes + bytes <= this.base.bytes + this.shares.takenBytes
+  /** Returns how much loaded state has gone. It has no owner to credit, so each client may replace it. */
+  private goneBytes(usedBytes: number): number {
+    return Math.max(0, (this.holder.inheritedBytes?.() ?? 0) - Math.max(0, usedBytes - this.shares.ownedBytes))
   }
 
   private capBytes({ isGrowth = false }: StateClaim, usedBytes: number): number {
     const budgetBytes = this.limits.budgetBytes()
     const excessBytes = EXCESS_SHARE * budgetBytes
-    const capBytes = budgetBytes + Math.max(this.base.inheritedBytes, isGrowth ? excessBytes : 0)
+    const capBytes = budgetBytes + Math.max(this.holder.inheritedBytes?.() ?? 0, isGrowth ? excessBytes : 0)
     // Other kinds may take their memory back before the next start. Only state that already needs it may use more.
     if (usedBytes <= budgetBytes + excessBytes) return Math.min(capBytes, budgetBytes + excessBytes)
     return Math.min(capBytes, this.limits.capacityBytes() + (isGrowth ? MARGIN_SHARE * budgetBytes : 0))
@@ -208,7 +211,7 @@ export class StateLedger {
     const charges = this.items.has(name) ? this.settle(name) : []
     const own = { path, atMs: nowMs, bytes: bytes + (charges.find((charge) => charge.path === path)?.bytes ?? 0) }
     this.items.set(detachedText(name), [own].concat(charges.filter((charge) => charge.path !== path)))
-    this.shares.add(path, bytes, this.isReplacement(path, bytes) ? 0 : bytes)
+    this.shares.add(path, bytes)
   }
 
   /** Settles two items per claim and four per millisecond. */

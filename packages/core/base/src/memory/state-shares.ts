@@ -25,8 +25,6 @@ interface Account {
   heldBytes: number
   /** How much it has grown since `renew`. */
   takenBytes: number
-  /** Whether it has used up its share, and has not yet paid all of it back. */
-  isExhausted: boolean
   /** The number of accounts directly below it, and how many of those have `takenBytes`. */
   children: number
   takers: number
@@ -37,13 +35,10 @@ export type AccountPath = readonly Account[]
 
 /** Divides the reserve of a budget among its owners. An account exists only while it holds state. */
 export class StateShares {
+  /** The size of all state that has an owner. */
+  ownedBytes = 0
   private readonly root = emptyAccount('', [])
   private readonly levels = LEVELS.map((level) => ({ ...level, accounts: new Map<string, Account>() }))
-
-  /** How much all owners have grown since `renew`. */
-  get takenBytes(): number {
-    return this.root.takenBytes
-  }
 
   /** Returns an owner's accounts. New ones are stored only by `add`, so a refusal takes no memory. */
   find(owner: StateOwner, isReserve: boolean): AccountPath {
@@ -70,28 +65,28 @@ export class StateShares {
       limitBytes = Math.min(limitBytes, Math.max(shares * shareBytes, claims * bytes))
       parent = account
     }
-    const isAllowed = parent.takenBytes + bytes <= limitBytes
-    parent.isExhausted ||= !isAllowed && parent.takenBytes > 0
-    return isAllowed
+    return parent.takenBytes + bytes <= limitBytes
   }
 
   /** Records new state, or with negative `bytes` state that is gone. Any of a client's state pays back what it took. */
-  add(path: AccountPath, bytes: number, takenBytes = Math.max(bytes, -path.at(-1)!.takenBytes)): void {
-    this.root.takenBytes += takenBytes
+  add(path: AccountPath, bytes: number): void {
+    this.ownedBytes += bytes
+    const takenBytes = Math.max(bytes, -path.at(-1)!.takenBytes)
     for (const [depth, account] of path.entries()) {
       const [parent, { accounts }] = [path[depth - 1] ?? this.root, this.levels[depth]!]
       parent.children += Math.sign(account.heldBytes + bytes) - Math.sign(account.heldBytes)
       parent.takers += Math.sign(account.takenBytes + takenBytes) - Math.sign(account.takenBytes)
       if ((account.heldBytes += bytes) > 0) accounts.set(account.key, account)
       else accounts.delete(account.key)
-      if ((account.takenBytes += takenBytes) === 0) account.isExhausted = false
+      account.takenBytes += takenBytes
     }
   }
 
-  /** Gives clients a new share, on top of what they hold now. */
-  renew(clients: 'all' | 'unexhausted'): void {
-    for (const { path, takenBytes, isExhausted } of this.levels[2]!.accounts.values())
-      if (takenBytes > 0 && (clients === 'all' || !isExhausted)) this.add(path, 0, -takenBytes)
+  /** Gives every owner a new share, on top of what it holds now. */
+  renew(): void {
+    this.root.takers = 0
+    for (const { accounts } of this.levels)
+      for (const account of accounts.values()) account.takenBytes = account.takers = 0
   }
 
   /** Returns the activities in which a claim counts. Call it before `add`. */
@@ -112,8 +107,7 @@ export class StateShares {
 }
 
 function emptyAccount(key: string, above: AccountPath): Account {
-  const counts = { heldBytes: 0, takenBytes: 0, children: 0, takers: 0 }
-  const account = { key, path: above, activity: null, isExhausted: false, ...counts }
+  const account = { key, path: above, activity: null, heldBytes: 0, takenBytes: 0, children: 0, takers: 0 }
   account.path = above.concat(account)
   return account
 }

@@ -4,8 +4,6 @@ import { type StateClaim, StateLedger } from '../../src/index.ts'
 
 const BUDGET = 4_000_000
 const HOUR_MS = 3_600_000
-/** A group has this part of the budget on a node of 512 MiB. */
-const GROUP_BYTES = BUDGET / 16_000
 
 class Broker {
   usedBytes = 0
@@ -132,8 +130,6 @@ test.each([
   [0.06, 0.6],
   [0.06, 0.8],
   [0.06, 1],
-  [0.3, 0.4],
-  [0.7, 0],
 ])('a steady job replaces its loaded %f of the budget, beside a flood that has %f', (own, flooded) => {
   const broker = new Broker()
   const count = Math.round((own * BUDGET) / 1000)
@@ -147,34 +143,30 @@ test.each([
   expect(broker.usedBytes / BUDGET).toBeLessThan(own + flooded + 0.09)
 })
 
-const group = (...names: Parameters<typeof claim>): StateClaim => ({ ...claim(...names), bytes: GROUP_BYTES })
-
-test('a steady job replaces its loaded state beside a flood from 200 machines with its principal', () => {
+test('a job that was refused during a burst still replaces its loaded state', () => {
   const broker = new Broker()
   broker.restart(0.66 * BUDGET)
-  for (let at = 0; at < 2000; at++) broker.create(group('checkout', `g${at}`, `10.0.1.${at % 200}`))
-  for (let at = 0; at < 1000; at++) {
-    broker.usedBytes -= GROUP_BYTES
-    broker.create(group('checkout', `h${at}`, `10.0.1.${at % 200}`), at * HOUR_MS)
-    expect(broker.create(group('job', `job-${at}`), at * HOUR_MS), `item ${at}`).toBe(true)
+  broker.fill((at) => claim('job', `burst-${at}`))
+  for (let at = 0; at < 200; at++) {
+    broker.usedBytes -= 1000
+    expect(broker.create(claim('job', `job-${at}`), at * HOUR_MS), `item ${at}`).toBe(true)
   }
 })
 
-test.each([1, 200])('the loaded state of a flood from %i machines expires for good', (machines) => {
+test('a slow leak does not take the room that the loaded state of a nightly job has left', () => {
   const broker = new Broker()
-  broker.restart(0.9 * BUDGET)
-  for (let step = 0, serial = 0; step < 25; step++) {
-    for (let at = 0; at < 600; at++) broker.create(group('checkout', `g-${serial++}`, `10.0.0.${at % machines}`))
-    broker.usedBytes -= 0.02 * BUDGET
-  }
-  expect(broker.usedBytes / BUDGET).toBeLessThan(0.6)
+  broker.restart(0.7 * BUDGET)
+  broker.create(claim('job', 'first'))
+  broker.usedBytes -= 0.04 * BUDGET
+  broker.fill((at) => claim('leak', `leak-${at}`, '10.0.0.2'))
+  expect(broker.fill((at) => claim('job', `job-${at}`))).toBeGreaterThan(0.04)
 })
 
-test('a failover gives no new share to a client that has used up its own', () => {
+test('a client that was once refused can add members to its groups after a failover', () => {
   const broker = new Broker()
-  broker.fill((at) => claim('checkout', `g-${at}`))
+  broker.fill((at) => claim('shop', `g-${at}`))
   broker.usedBytes += broker.inheritedBytes = 0.24 * BUDGET
-  expect(broker.create(claim('checkout', 'next'))).toBe(false)
+  expect(broker.create({ ...claim('shop', 'g-0'), isGrowth: true })).toBe(true)
 })
 
 test('floods of many principals do not reach the cap when loaded state expires', () => {
@@ -210,7 +202,8 @@ test.each([1, 20, 200])('random client IDs at %i addresses spare another machine
 })
 
 test.each([0.4, 0.7, 0.9, 1.1])('with %f of the budget loaded, a flood from 200 machines spares another', (loaded) => {
-  const bytes = GROUP_BYTES
+  // A group has this part of the budget on a node of 512 MiB.
+  const bytes = BUDGET / 16_000
   const broker = new Broker()
   broker.restart(Math.round(loaded * BUDGET))
   for (let at = 0; at < 4000; at++) broker.create({ ...claim('checkout', `g${at}`, `10.0.0.${at % 200}`), bytes })

@@ -149,7 +149,7 @@ export class CoordinatorRuntime<Request, Machine extends CoordinatorMachine<Requ
         return machine === null ? 0 : (budget.heldBytes?.(machine, id) ?? 0)
       },
       count: () => this.total((machine) => budget.count(machine)),
-      inheritedBytes: () => this.total((machine, loadedBytes) => loadedBytes ?? budget.usedBytes(machine)),
+      inheritedBytes: () => this.total((machine, loadedBytes) => Math.min(loadedBytes, budget.usedBytes(machine))),
       unloadedPartitions: () =>
         [...this.shards()].flatMap(({ replica: { topic, partition }, loader: { neededBytes } }) =>
           neededBytes === null ? [] : { topic, partition, neededBytes },
@@ -167,11 +167,11 @@ export class CoordinatorRuntime<Request, Machine extends CoordinatorMachine<Requ
   }
 
   /** Sums a figure over the state machines, including those that are being loaded. */
-  private total(measure: (machine: Machine, loadedBytes: number | null) => number): number {
+  private total(measure: (machine: Machine, loadedBytes: number) => number): number {
     let total = 0
     for (const { machine, loader } of this.shards())
       if (machine !== null) total += measure(machine, loader.loadedBytes)
-      else if (loader.partial !== null) total += measure(loader.partial, null)
+      else if (loader.partial !== null) total += measure(loader.partial, Infinity)
     return total
   }
 
