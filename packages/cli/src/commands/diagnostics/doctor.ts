@@ -145,7 +145,8 @@ function fetchNodeReports(
       const get = async (path: string) =>
         url === null ? null : httpGet(`${url}${path}`, access, TIMEOUT_MS).catch(() => null)
       const sentMs = Date.now()
-      const there = Date.parse((await get('/readyz'))?.date ?? '')
+      // This route responds at once, whereas /readyz may wait for other nodes.
+      const there = Date.parse((await get('/livez'))?.date ?? '')
       const aheadMs = Number.isNaN(there) ? null : there - (sentMs + Date.now()) / 2
       const [metrics, activity = null] = aheadMs === null ? [] : await Promise.all([get('/metrics'), get('/activity')])
       return { ...endpoint, aheadMs, metrics: metrics?.body ?? '', activity }
