@@ -102,7 +102,11 @@ export class StateLedgers {
   admit(kind: StateKind, claim: StateClaim): boolean {
     const entry = this.kinds.get(kind)
     const { nowMs } = this
-    if (entry === undefined || entry.ledger.admit(claim, nowMs)) return true
+    if (entry === undefined || entry.ledger.admit(claim, nowMs)) {
+      const isNew = claim.isGrowth !== true && claim.isPart !== true && claim.isProbe !== true
+      if (isNew) claim.owner.created?.(claim.bytes / this.budgetBytes(kind))
+      return true
+    }
     claim.owner.refused?.()
     if (nowMs - entry.warnedMs < WARNING_INTERVAL_MS) return false
     entry.warnedMs = nowMs

@@ -18,6 +18,7 @@ import type { ClientRedirector } from './cluster/client-redirector.ts'
 import type { SortedTopics } from './cluster/sorted-topics.ts'
 import type { Exchange } from './connections/exchange.ts'
 import type { RequestScheduler } from './connections/request-scheduler.ts'
+import type { CreationPacer } from './quotas/creation-pacer.ts'
 import type { ResponseBudget } from './connections/response-budget.ts'
 import type { MetadataRefresh } from '@millrace/broker'
 import type { TopicCreation } from './controller/topic-creation.ts'
@@ -87,6 +88,7 @@ export interface SharedDeps extends FetchResources {
   readonly clientQuotas: ClientQuotas | null
   readonly connectionQuotas: ConnectionQuotas | null
   readonly scheduler: RequestScheduler
+  readonly creationPacer: CreationPacer
   readonly traffic: Traffic
   readonly activity: RecentActivity
   readonly shareSessions: ShareSessionCache

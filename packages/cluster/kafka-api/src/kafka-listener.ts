@@ -30,6 +30,7 @@ import { TopicCreation } from './controller/topic-creation.ts'
 import { dispatch } from './dispatch.ts'
 import { PartitionWatches } from './fetch/partition-watches.ts'
 import type { HandlerDeps, SharedDeps } from './handler-deps.ts'
+import type { CreationPacer } from './quotas/creation-pacer.ts'
 import { RefusalDelays } from './quotas/refusal-delays.ts'
 import { EffectiveSettings } from './settings/effective-settings.ts'
 import { TimingWheel } from './timing-wheel.ts'
@@ -75,6 +76,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
   readonly wheel: TimingWheel
   readonly isForNodes: boolean
   readonly scheduler: RequestScheduler
+  readonly creationPacer: CreationPacer
   readonly refusalDelays: RefusalDelays
   private readonly config: BrokerListenerConfig
   private readonly handlerDeps: HandlerDeps
@@ -92,6 +94,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
     this.config = config
     this.isForNodes = clients === 'nodes'
     this.scheduler = shared.scheduler
+    this.creationPacer = shared.creationPacer
     this.refusalDelays = new RefusalDelays(world.clock)
     this.security = security
     this.port = new PausablePort(world, security.streams)
@@ -135,6 +138,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
       fetchSessions: shared.fetchSessions,
       shareSessions: shared.shareSessions,
       scheduler: shared.scheduler,
+      creationPacer: shared.creationPacer,
       traffic: shared.traffic,
       activity: shared.activity,
       changes: shared.changes,

@@ -5,6 +5,7 @@ import { type ListenerSecurity, withoutSecurity } from './authentication/listene
 import { ChangeObserver } from './changes/change-observer.ts'
 import type { ChangeRecord } from './changes/types.ts'
 import { RequestScheduler } from './connections/request-scheduler.ts'
+import { CreationPacer } from './quotas/creation-pacer.ts'
 import { BufferPool } from './fetch/buffer-pool.ts'
 import { FetchSessionCache, sessionSlots } from './fetch/fetch-session-cache.ts'
 import { type KafkaListener, type ListenerDeps, ServingListener } from './kafka-listener.ts'
@@ -60,6 +61,7 @@ export class KafkaServer {
       clientQuotas,
       connectionQuotas,
       scheduler: new RequestScheduler(broker.world),
+      creationPacer: new CreationPacer(broker.world),
       traffic,
       activity: this.activity,
       changes,

@@ -10,7 +10,7 @@ import type { BudgetWaiter } from './request-budget.ts'
  * | reason | applies while | ended by | duration limited by |
  * |---|---|---|---|
  * | `unread` | the send buffer is full | a client read or disconnect | `connections.max.idle.ms`, the response budget |
- * | `quota` | the client is throttled or refused | a timer, or a disconnect | {@link MAX_MUTE_MS} |
+ * | `quota` | the client is throttled or delayed | a timer, or a disconnect | {@link MAX_MUTE_MS} |
  * | `pending` | too many requests or responses are pending | a written response | the oldest request's timeout |
  * | `memory` | the request budget is exhausted | freed memory, or permission to exceed it | the queue ahead |
  * | `order` | the last request must not be overtaken | its handler, or its completion | that request's timeout |
@@ -54,7 +54,7 @@ export class Backpressure {
   private readonly pending: PendingRequests
   private readonly connection: PausableConnection
   private readonly throttle: Mute
-  private readonly refusal: Mute
+  private readonly delay: Mute
   private isYielding = false
   private hasClient = true
 
@@ -63,7 +63,7 @@ export class Backpressure {
     this.pending = pending
     this.connection = connection
     this.throttle = new Mute(connection)
-    this.refusal = new Mute(connection)
+    this.delay = new Mute(connection)
   }
 
   /** Returns why the connection is paused, or null. Reasons that also stop socket reads take precedence. */
@@ -89,9 +89,9 @@ export class Backpressure {
     return !this.hasClient || this.pending.isBlocked || this.isMuted
   }
 
-  /** Whether the responses to refused requests must wait. A throttle holds none, because it can outlast a timeout. */
-  get holdsRefusals(): boolean {
-    return this.refusal.isWaiting
+  /** Whether the responses to delayed requests must wait. A throttle holds none, because it can outlast a timeout. */
+  get holdsDelayed(): boolean {
+    return this.delay.isWaiting
   }
 
   /**
@@ -102,9 +102,9 @@ export class Backpressure {
     if (this.hasClient) this.throttle.extend(this.resources, Math.min(ms, MAX_MUTE_MS))
   }
 
-  /** Mutes the connection, and holds the responses to its refused requests. */
-  delayRefusals(ms: number): void {
-    if (this.hasClient) this.refusal.extend(this.resources, ms)
+  /** Mutes the connection, and holds the responses to its delayed requests. */
+  delayFor(ms: number): void {
+    if (this.hasClient) this.delay.extend(this.resources, ms)
   }
 
   /** Lets other clients be served before the next request, and then calls `resume`. */
@@ -124,11 +124,11 @@ export class Backpressure {
   clientDisconnected(): void {
     this.hasClient = false
     this.throttle.cancel()
-    this.refusal.cancel()
+    this.delay.cancel()
   }
 
   private get isMuted(): boolean {
-    return this.throttle.isWaiting || this.refusal.isWaiting
+    return this.throttle.isWaiting || this.delay.isWaiting
   }
 
   private get limitReason(): PauseReason | null {

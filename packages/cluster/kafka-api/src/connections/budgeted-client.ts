@@ -8,5 +8,6 @@ export function budgetedClient(exchange: Exchange): StateOwner | null {
   if (connection.isFromNode) return null
   const { principal, host } = connection.caller
   const refused = (): void => connection.delayRefused(exchange)
-  return { principal: principalText(principal), clientId: clientId ?? '', address: host, refused }
+  const created = (share: number): void => connection.delayCreator(exchange, share)
+  return { principal: principalText(principal), clientId: clientId ?? '', address: host, refused, created }
 }

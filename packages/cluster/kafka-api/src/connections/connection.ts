@@ -1,6 +1,7 @@
 import { BrokenInvariant, LIMITS, remoteAddress, type ByteHandler, type ByteStream } from '@millrace/base'
 import { ANONYMOUS, type Caller } from '@millrace/security'
 import type { ClientUsage } from '../quotas/client-usage.ts'
+import type { CreationPacer } from '../quotas/creation-pacer.ts'
 import type { RefusalDelays } from '../quotas/refusal-delays.ts'
 import type { ClientTraffic } from '../traffic/counts.ts'
 import { type PauseReason, Backpressure } from './backpressure.ts'
@@ -25,6 +26,7 @@ export interface ConnectionHost extends ListenerResources {
   readonly isForNodes: boolean
   readonly scheduler: RequestScheduler
   readonly refusalDelays: RefusalDelays
+  readonly creationPacer: CreationPacer
   /**
    * Called when the connection is open, after any TLS handshake. `certificateSubject` is from the client's certificate.
    */
@@ -254,9 +256,16 @@ export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
   }
 
   delayRefused(exchange: Exchange): void {
-    if (exchange.isRefused || exchange.finished) return
-    exchange.isRefused = true
-    this.backpressure.delayRefusals(this.host.refusalDelays.add(this.caller))
+    if (exchange.delay === 'refused' || exchange.finished) return
+    exchange.delay = 'refused'
+    this.backpressure.delayFor(this.host.refusalDelays.add(this.caller))
+  }
+
+  delayCreator(exchange: Exchange, share: number): void {
+    const ms = this.host.creationPacer.add(this.caller, share)
+    if (ms === 0 || exchange.finished) return
+    exchange.delay ??= 'paced'
+    this.backpressure.delayFor(ms)
   }
 
   continueLater(run: () => void): void {

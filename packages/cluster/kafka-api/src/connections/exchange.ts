@@ -83,6 +83,8 @@ export interface ClientConnection {
   continueLater(run: () => void): void
   /** Delays the response and the later requests, because a state budget has refused this request. */
   delayRefused(exchange: Exchange): void
+  /** Does the same if this request has created a share of a state budget faster than the node can bear. */
+  delayCreator(exchange: Exchange, share: number): void
   /**
    * Handles an error thrown while serving a request. Malformed input is logged as a warning, and anything else as a
    * bug.
@@ -129,8 +131,8 @@ export class Exchange<Response = unknown> {
   isWorking = false
   /** If true, later requests on the connection do not start until this request finishes. */
   isHolding = false
-  /** Whether a state budget has refused the request. Its response is then delayed. */
-  isRefused = false
+  /** Why the response is delayed: a state budget has refused the request, or its client creates state too fast. */
+  delay: 'refused' | 'paced' | null = null
   /** The encoded response; null until there is one, and for a request without a response. */
   parts: readonly Uint8Array[] | null = null
   responseBytes = 0

@@ -125,14 +125,14 @@ export class PendingRequests {
   }
 
   /** Writes the responses that are next in order, all in one write. Returns whether there were any. */
-  write(stream: ByteStream, backpressure: { readonly holdsRefusals: boolean }): boolean {
+  write(stream: ByteStream, backpressure: { readonly holdsDelayed: boolean }): boolean {
     let ready = 0
     let bytes = 0
     const parts: Uint8Array[] = []
     let memories: ResponseMemory[] | null = null
     for (; ready < this.exchanges.length; ready++) {
       const exchange = this.exchanges[ready] as Exchange
-      if (!exchange.finished || (exchange.isRefused && backpressure.holdsRefusals)) break
+      if (!exchange.finished || (exchange.delay !== null && backpressure.holdsDelayed)) break
       if (exchange.parts !== null) for (const part of exchange.parts) parts.push(part)
       if (exchange.memory !== null) (memories ??= []).push(exchange.memory)
       bytes += exchange.responseBytes

@@ -4,7 +4,12 @@ import { type Caller, principalText } from '@millrace/security'
 /** The time between two refusals of one caller. */
 const SPACING_US = 50_000
 /** This is far below the request and session timeouts of clients, even if several of their requests are refused. */
-const MAX_DELAY_US = 1_000_000
+export const MAX_DELAY_US = 1_000_000
+
+/** Identifies a principal at an address, whatever its connection and client ID. */
+export function callerKey({ principal, host }: Caller): string {
+  return `${host} ${principalText(principal)}`
+}
 
 /**
  * Decides how long a request waits after a state budget has refused it. The refusals of a principal at an address are
@@ -20,8 +25,8 @@ export class RefusalDelays {
   }
 
   /** Records a refused request, and returns its delay in milliseconds. */
-  add({ principal, host }: Caller): number {
-    const key = `${host} ${principalText(principal)}`
+  add(caller: Caller): number {
+    const key = callerKey(caller)
     const nowUs = this.clock.monotonicUs()
     const aheadUs = Math.max(0, (this.endsUs.get(key) ?? nowUs) - nowUs)
     const delayUs = Math.min(aheadUs + SPACING_US, MAX_DELAY_US)

@@ -8,10 +8,12 @@ export interface StateOwner {
   readonly address: string
   /** Makes the client wait after a refusal. It refers to the request, so a ledger must not keep it. */
   readonly refused?: () => void
+  /** Reports a new item, as a share of its budget, so that an overloaded node can slow the client down. */
+  readonly created?: (share: number) => void
 }
 
 /** A client that creates much state. If its client ID varies, `clientId` is a pattern that ends with `*`. */
-export interface StateCreator extends Omit<StateOwner, 'refused'> {
+export interface StateCreator extends Omit<StateOwner, 'refused' | 'created'> {
   /** The pattern of most names that it claimed, such as `checkout-*`, or `*` if none clearly prevails. */
   readonly names: string
   /** The number of its claims that were admitted. */
