@@ -19,6 +19,9 @@ export function heapFlags(command: string | undefined): readonly string[] {
     // up. Also disable early scavenges between events, which would only add GC runs.
     '--no-parallel-scavenge',
     '--no-minor-gc-task',
+    // In so small a young generation, the records of one batch look long-lived. V8 would then allocate all later ones
+    // in the old generation, which causes a full GC every few seconds while a node indexes scheduled records.
+    ...(command === 'server' ? ['--no-allocation-site-pretenuring'] : []),
   ]
 }
 
