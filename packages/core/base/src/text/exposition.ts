@@ -1,3 +1,4 @@
+import { getOrInsert } from '../collections.ts'
 import { BUCKET_BOUNDS_US, type Histogram } from '../histogram.ts'
 
 /** A Prometheus metric with all its label values. A `summary` has a `_sum` and a `_count`. */
@@ -22,12 +23,27 @@ export const EXPOSITION_TYPE = 'text/plain; version=0.0.4; charset=utf-8'
 /** A metric's labels and value. The value is null if it is unknown. */
 export type MetricSample = readonly [labels: Readonly<Record<string, string | number>>, value: number | null]
 
+/** Lines are encoded in chunks of this many. As strings, the lines of a large scrape would cause a full GC. */
+const LINES_PER_CHUNK = 64
+
+/** This package has no Node types, but every runtime has these classes. */
+declare const TextEncoder: new () => { encode(text: string): Uint8Array }
+declare const TextDecoder: new () => { decode(bytes: Uint8Array): string }
+const encoder = new TextEncoder()
+const decoder = new TextDecoder()
+
+interface Samples {
+  readonly chunks: Uint8Array[]
+  /** The lines after the last chunk. */
+  readonly lines: string[]
+}
+
 /**
  * Writes samples in Prometheus's text format, grouped by metric as the format requires. Unlike a metrics library, it
  * keeps no samples in memory between scrapes.
  */
 export class Exposition {
-  private readonly families = new Map<MetricFamily, string[]>()
+  private readonly families = new Map<MetricFamily, Samples>()
 
   /**
    * Adds a sample, unless its value is null, which means unknown. `values` are the label values, in the order of
@@ -40,12 +56,12 @@ export class Exposition {
     suffix: '' | '_sum' | '_count' | '_bucket' = '',
   ): void {
     if (sample === null) return
-    let lines = this.families.get(family)
-    if (lines === undefined) this.families.set(family, (lines = []))
-    const labels = (suffix === '_bucket' ? [...family.labels, 'le'] : family.labels)
-      .map((label, at) => `${label}="${escapeLabelValue(String(values[at] ?? ''))}"`)
-      .join(',')
-    lines.push(`${family.name}${suffix}${labels === '' ? '' : `{${labels}}`} ${numberText(sample)}\n`)
+    const { chunks, lines } = getOrInsert(this.families, family, noSamples)
+    let labels = ''
+    for (const [at, label] of (suffix === '_bucket' ? [...family.labels, 'le'] : family.labels).entries())
+      labels += `${at === 0 ? '{' : ','}${label}="${escapeLabelValue(values[at] ?? '')}"`
+    lines.push(`${family.name}${suffix}${labels}${labels === '' ? '' : '}'} ${numberText(sample)}\n`)
+    if (lines.length === LINES_PER_CHUNK) chunks.push(encoder.encode(lines.splice(0).join('')))
   }
 
   /** Adds the buckets, the sum and the count of some durations, in seconds. */
@@ -66,15 +82,24 @@ export class Exposition {
     for (const [own, value] of samples) this.add(family, Object.values(own), value)
   }
 
-  /** The text of each metric. */
+  /** The text, in pieces that end with a line. */
   *texts(): Iterable<string> {
-    for (const [{ name, help, type }, lines] of this.families)
-      yield `# HELP ${name} ${help.replaceAll('\\', '\\\\').replaceAll('\n', '\\n')}\n# TYPE ${name} ${type}\n${lines.join('')}`
+    for (const [{ name, help, type }, { chunks, lines }] of this.families) {
+      const header = `# HELP ${name} ${help.replaceAll('\\', '\\\\').replaceAll('\n', '\\n')}\n# TYPE ${name} ${type}\n`
+      if (chunks.length > 0) yield header
+      for (const chunk of chunks) yield decoder.decode(chunk)
+      yield `${chunks.length > 0 ? '' : header}${lines.join('')}`
+    }
   }
 }
 
-function escapeLabelValue(value: string): string {
-  return /[\\"\n]/.test(value) ? value.replaceAll('\\', '\\\\').replaceAll('"', '\\"').replaceAll('\n', '\\n') : value
+function noSamples(): Samples {
+  return { chunks: [], lines: [] }
+}
+
+function escapeLabelValue(value: string | number): string | number {
+  if (typeof value === 'number' || !/[\\"\n]/.test(value)) return value
+  return value.replaceAll('\\', '\\\\').replaceAll('"', '\\"').replaceAll('\n', '\\n')
 }
 
 function numberText(value: number): string {

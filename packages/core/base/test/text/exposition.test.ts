@@ -9,6 +9,14 @@ const LAG: MetricFamily = {
 }
 const TOOK: MetricFamily = { name: 'took', type: 'summary', help: 'How long.', labels: [] }
 
+test.each([63, 64, 200])('%i samples of a metric keep their order and their characters', (count) => {
+  const into = new Exposition()
+  const partitions = Array.from({ length: count }, (_, at) => at)
+  for (const at of partitions) into.add(LAG, ['Köln', at], at)
+  const lines = [...into.texts()].join('').split('\n').slice(2)
+  expect(lines).toEqual([...partitions.map((at) => `lag{group="Köln",partition="${at}"} ${at}`), ''])
+})
+
 test('samples are grouped by metric and escaped, and unknown ones are left out', () => {
   const into = new Exposition()
   into.add(LAG, ['a', 0], 1.5)

@@ -1,9 +1,9 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Broker, BrokerCounters, BrokerStatus, DirectoryStatus, GroupLag, PartitionLag } from '@millrace/broker'
 import { type Exposition, gauge, histogram, type MetricFamily, OFFSETS_TOPIC, sum } from '@millrace/base'
 import { addBudgetMetrics } from './budget-metrics.ts'
 import { addShareMetrics } from './share-metrics.ts'
 import { addTieringMetrics } from './tiering-metrics.ts'
+import { timeSlices } from './time-slices.ts'
 
 const GROUP = ['cluster_name', 'group'] as const
 const GROUP_PARTITION = [...GROUP, 'topic', 'partition', 'member_host', 'consumer_id', 'client_id'] as const
@@ -202,28 +202,19 @@ function counter(of: keyof BrokerCounters, name: string, help: string, scale = 1
 
 export const STATUSES: readonly PartitionLag['status'][] = ['OK', 'WARN', 'REWIND', 'STALL', 'STOP']
 
-/** How many samples are added before yielding to the event loop. */
-const SAMPLES_PER_TURN = 2_000
-
 /**
  * Adds a broker's metrics. Each broker reports only the groups that it coordinates and the partitions that it leads, so
  * no two brokers report the same data. `invalidBatches` counts the batches rejected before they reached a replica.
  */
 export async function addBrokerMetrics(into: Exposition, broker: Broker, invalidBatches: number): Promise<void> {
   const cluster = broker.context.image.clusterId ?? ''
-  let samples = 0
-  const yieldAfter = async (added: number): Promise<void> => {
-    samples += added
-    if (samples < SAMPLES_PER_TURN) return
-    samples = 0
-    await nextTurn()
-  }
+  const yieldIfDue = timeSlices()
   const demoted = broker.context.demotedFollowers()
   into.add(METRICS.demotedLag, [], Math.max(0, ...demoted.map(({ lagMs }) => lagMs)) / 1000)
   into.add(METRICS.demotedReplicas, [], sum(demoted.map(({ replicas }) => replicas)))
   for (const group of broker.lags.all()) {
     addGroup(into, cluster, group)
-    await yieldAfter(12 + 3 * group.partitions.length)
+    await yieldIfDue()
   }
   addBudgetMetrics(into, broker)
   for (const replica of broker.context.replicas.all()) {
@@ -234,7 +225,7 @@ export async function addBrokerMetrics(into: Exposition, broker: Broker, invalid
       into.add(METRICS.latestOffset, [cluster, topic, partition], latest.offset)
       into.add(METRICS.earliestOffset, [cluster, topic, partition], earliest.error === 0 ? earliest.offset : null)
     }
-    await yieldAfter(2)
+    await yieldIfDue()
   }
   const status = broker.status()
   const refusedAppends = status.counters.refusedAppends + invalidBatches

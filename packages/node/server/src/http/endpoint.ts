@@ -10,6 +10,7 @@ import { HttpConnections, type HttpLimits } from './connections.ts'
 import { createServer } from './builtin.ts'
 import { StreamServer } from './stream-server.ts'
 import type { StreamSocket } from './stream-socket.ts'
+import { inTimeSlices } from './time-slices.ts'
 
 const MAX_HEADER_BYTES = 16 * 1024
 const LIMITS: HttpLimits = { connections: 64, answers: 32 }
@@ -71,7 +72,7 @@ export class HttpEndpoint {
       ...headers,
     })
     if (method === 'HEAD') response.end()
-    else await pipeline(Readable.from(body), response)
+    else await pipeline(Readable.from(inTimeSlices(body)), response)
   }
 
   private readFor(path: string, { socket, headers }: IncomingMessage): Promise<HttpResponse> {
