@@ -1,12 +1,13 @@
 // Compares Millrace with Apache Kafka or with another checkout, in alternating windows. Takes about 20 minutes. Needs
 // Linux, a JDK and Maven.
+import { millraceProgram } from '../../harness/cluster/released-program.ts'
 import { cleanAtSignal } from '../../harness/program.ts'
 import { benchmark, type Recorder } from '../../harness/report/benchmark.ts'
 import { killNode, sickenNode } from './faults.ts'
 import { JavaClients, kafkaLibs } from './java-clients.ts'
 import { type Load, LOADS, PROBE } from './loads.ts'
 import { MeasuredCluster, type Window } from './measured-cluster.ts'
-import { kafkaProgram, millraceProgram, type System } from './systems.ts'
+import { kafkaProgram, type System } from './systems.ts'
 import { StillColdError, Turns } from './turns.ts'
 
 const NAMES = ['failover', 'sick', ...Object.keys(LOADS)]

@@ -1,9 +1,5 @@
-// The programs that are compared: Apache Kafka, this checkout, and another version of Millrace.
-import { existsSync } from 'node:fs'
-import { join, resolve } from 'node:path'
-import { bundledMain } from '../../../../packages/cli/test/bundle.ts'
-import { apacheKafka, MILLRACE, type NodeProgram } from '../../harness/cluster/node-program.ts'
-import { releasedMain } from '../../harness/cluster/released-program.ts'
+// The systems that are compared, and the program that runs Apache Kafka for a comparison.
+import { apacheKafka, type NodeProgram } from '../../harness/cluster/node-program.ts'
 import { kafkaLibs } from './java-clients.ts'
 
 export interface System {
@@ -34,10 +30,4 @@ export function kafkaProgram(version: string): NodeProgram {
     ...apacheKafka({ libs }),
     command: (file) => [...java, `-Dlog4j2.configurationFile=${file}.log4j2.yaml`, 'kafka.Kafka', file],
   }
-}
-
-/** Bundles Millrace like the published package. `source` is an installed checkout or a commit. */
-export async function millraceProgram(source: string = join(import.meta.dirname, '../../../..')): Promise<NodeProgram> {
-  const main = await (existsSync(source) ? bundledMain(resolve(source)) : releasedMain(source))
-  return { ...MILLRACE, command: (file) => [process.execPath, main, 'server', '--config', file] }
 }

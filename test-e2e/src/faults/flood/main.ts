@@ -1,5 +1,5 @@
 // Floods nodes that have little memory with producers, groups and other state, beside a well-behaved service. Takes
-// about three minutes per cluster. Needs root on Linux.
+// three to ten minutes per cluster. Needs root on Linux.
 import { whyNoMemoryCgroup } from '../../harness/cluster/memory-cgroup.ts'
 import { RELEASE_0_2, releasedProgram } from '../../harness/cluster/released-program.ts'
 import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
@@ -17,7 +17,7 @@ the kill, so run it on an idle machine.
   --kinds LIST      the floods (default: ${FLOOD_KINDS.join()})
   --alone           runs each flood on a cluster of its own, instead of all together
   --seconds N       how long they last, with the kill in the middle (default: the kill follows 15 s of refusals)
-  --speed PERCENT   scales their rates (default: 100)
+  --speed PERCENT   scales their rates (default: 100); an overloaded node slows them down
   --nodes N         the number of nodes (default: 3)
   --memory MIB      the limit of each node (default: 512)
   --set NAME=VALUE  a setting of the nodes; can be repeated

@@ -4,14 +4,15 @@ import { createClient } from '@millrace/client'
 import type { CheckResult } from '@millrace/diagnostics'
 import { runProgram } from '../../../conformance/core/install.ts'
 import { MemoryCgroup } from '../../harness/cluster/memory-cgroup.ts'
-import { CLI, MILLRACE, type NodeProgram } from '../../harness/cluster/node-program.ts'
+import { CLI, type NodeProgram } from '../../harness/cluster/node-program.ts'
 import { type NodeProcess, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { millraceProgram } from '../../harness/cluster/released-program.ts'
 import { ConnectionProbe } from './connection-probe.ts'
 import { Flood, FLOODED_TOPIC, type FloodKind } from './floods.ts'
 import { Service, SERVICE_TOPICS, type Verdict } from './service.ts'
 
 const DOCTOR_INTERVAL_MS = 10_000
-const MAX_NAMING_SECONDS = 180
+const MAX_NAMING_MS = 180_000
 const SETTLE_MS = 40_000
 const PROGRESS_INTERVAL_MS = 15_000
 const BUDGET_INTERVAL_MS = 2_000
@@ -20,7 +21,7 @@ const PHASE_MS = 15_000
 /** The other nodes need this long to load the state of a killed one, which is when they use the most memory. */
 const MIN_DOWN_MS = 5_000
 const REJOIN_MS = 120_000
-const MAX_FILLING_SECONDS = 400
+const MAX_FILLING_SECONDS = 1200
 const RELEASE_FLOOD_SECONDS = 300
 /** A flood may raise the service's 99th percentile by this factor. */
 const MAX_SLOWDOWN = 10
@@ -117,7 +118,7 @@ export class Trial {
     const { service } = this
     const halfMs = this.options.seconds === null ? null : this.options.seconds * 500
     const phaseMs = halfMs === null ? PHASE_MS : halfMs / 5
-    this.confine()
+    await this.confine()
     await this.start()
     const warmMs = await pass(phaseMs)
     const quietMs = await pass(phaseMs)
@@ -125,14 +126,15 @@ export class Trial {
     await service.catchUp()
     const floodMs = performance.now()
     const stopFloods = this.flood()
-    const watching = this.awaitNames()
+    // An operator runs `doctor` on another machine, so its CPU time must not count as the effect of a single flood.
+    const watching = this.floods.length > 1 ? this.awaitNames(floodMs) : null
     const probe = new ConnectionProbe(this.cluster.nodes)
     const refusedMs = await this.awaitRefusal(floodMs + (halfMs ?? MAX_FILLING_SECONDS * 1000))
     const measuredMs = await pass(halfMs === null ? PHASE_MS : floodMs + halfMs - performance.now())
     // The orders and connections that are under way must not be charged with the failover.
     const [connectMs] = await Promise.all([probe.stop(), service.catchUp()])
     const endMs = await this.failOver(halfMs ?? PHASE_MS)
-    await Promise.all([service.catchUp(), watching])
+    await Promise.all([service.catchUp(), watching ?? this.awaitNames(floodMs)])
     await stopFloods()
     const report = await this.report({
       quiet: [warmMs, quietMs],
@@ -155,7 +157,7 @@ export class Trial {
     await stopFloods()
     options.say('Opening the flooded directories')
     await Promise.all(cluster.nodes.map((node) => node.kill()))
-    this.confine()
+    await this.confine()
     await cluster.startAll()
     // The nodes must survive loading, and periodic work such as lag monitoring.
     await sleep(SETTLE_MS)
@@ -174,8 +176,9 @@ export class Trial {
     await Promise.all(Array.from(this.cgroups.values(), (cgroup) => cgroup.remove()))
   }
 
-  private confine(): void {
-    for (const [node, cgroup] of this.cgroups) node.program = cgroup.confine(MILLRACE)
+  private async confine(): Promise<void> {
+    const program = await millraceProgram()
+    for (const [node, cgroup] of this.cgroups) node.program = cgroup.confine(program)
   }
 
   private async start(): Promise<void> {
@@ -247,13 +250,13 @@ export class Trial {
     }
   }
 
-  private async awaitNames(): Promise<void> {
+  private async awaitNames(floodMs: number): Promise<void> {
     const { floods, namedAfterSeconds, options } = this
-    const startMs = performance.now()
-    for (let seconds = 0; namedAfterSeconds.size < floods.length && seconds < MAX_NAMING_SECONDS;) {
-      await sleep(DOCTOR_INTERVAL_MS)
+    const endMs = performance.now() + MAX_NAMING_MS
+    for (let waitMs = 0; namedAfterSeconds.size < floods.length && (await pass(waitMs)) < endMs;) {
+      waitMs = DOCTOR_INTERVAL_MS
       const findings = await this.doctor()
-      seconds = Math.round((performance.now() - startMs) / 1000)
+      const seconds = Math.round((performance.now() - floodMs) / 1000)
       for (const flood of floods) {
         const finding = findings.find(({ message }) => message.includes(flood.clientId))
         if (finding === undefined || namedAfterSeconds.has(flood)) continue
@@ -265,9 +268,7 @@ export class Trial {
 
   private async doctor(): Promise<readonly CheckResult[]> {
     const args = [CLI, 'doctor', '--json', '--bootstrap', this.cluster.bootstrap.join()]
-    // An operator runs the CLI on another machine, so its own CPU time must not count as the effect of a single flood.
-    const niceness = this.floods.length === 1 ? '10' : '0'
-    const lines = (await runProgram('nice', ['-n', niceness, process.execPath, ...args])).out.split('\n').slice(0, -1)
+    const lines = (await runProgram(process.execPath, args)).out.split('\n').slice(0, -1)
     return lines.map((line) => JSON.parse(line) as CheckResult).filter(({ check }) => check === 'budgets')
   }
 

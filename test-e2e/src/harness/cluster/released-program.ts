@@ -1,7 +1,7 @@
 // The released versions of Millrace, taken from the history of the repository, for tests of upgrades.
 import { spawnSync, type SpawnSyncReturns } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { bundledMain, createDirectory } from '../../../../packages/cli/test/bundle.ts'
 import { MILLRACE, type NodeProgram } from './node-program.ts'
 import type { ProcessCluster } from './process-cluster.ts'
@@ -89,4 +89,10 @@ function git(...args: readonly string[]): SpawnSyncReturns<Buffer> {
 function check({ status, stderr, stdout }: SpawnSyncReturns<Buffer>, what: string): void {
   if (status !== 0)
     throw new Error(`${what} of the released version failed: ${String(stderr)}${String(stdout).slice(-2000)}`)
+}
+
+/** Bundles Millrace like the published package. `source` is an installed checkout or a commit. */
+export async function millraceProgram(source: string = root): Promise<NodeProgram> {
+  const main = await (existsSync(source) ? bundledMain(resolve(source)) : releasedMain(source))
+  return { ...MILLRACE, command: (file) => [process.execPath, main, 'server', '--config', file] }
 }

@@ -1,11 +1,11 @@
 // Measures how much other workloads delay a small producer, on a model of a cloud disk.
 import { errorMessage } from '@millrace/base'
-import { LAST_RELEASE } from '../../../harness/cluster/released-program.ts'
+import { LAST_RELEASE, millraceProgram } from '../../../harness/cluster/released-program.ts'
 import { cleanAtSignal } from '../../../harness/program.ts'
 import { benchmark } from '../../../harness/report/benchmark.ts'
 import { formatNumber } from '../../../harness/report/result.ts'
 import { percentile } from '../../../harness/report/statistics.ts'
-import { kafkaProgram, millraceProgram } from '../systems.ts'
+import { kafkaProgram } from '../systems.ts'
 import { type Neighbour, NEIGHBOURS } from './neighbours.ts'
 import { RECORD_BYTES, type Shape, Site } from './site.ts'
 
