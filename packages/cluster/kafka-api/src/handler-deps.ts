@@ -88,7 +88,7 @@ export interface SharedDeps extends FetchResources {
   readonly clientQuotas: ClientQuotas | null
   readonly connectionQuotas: ConnectionQuotas | null
   readonly scheduler: RequestScheduler
-  readonly creationPacer: CreationPacer
+  readonly creationPacer: CreationPacer | null
   readonly traffic: Traffic
   readonly activity: RecentActivity
   readonly shareSessions: ShareSessionCache

@@ -76,7 +76,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
   readonly wheel: TimingWheel
   readonly isForNodes: boolean
   readonly scheduler: RequestScheduler
-  readonly creationPacer: CreationPacer
+  readonly creationPacer: CreationPacer | null
   readonly refusalDelays: RefusalDelays
   private readonly config: BrokerListenerConfig
   private readonly handlerDeps: HandlerDeps
@@ -171,8 +171,8 @@ export class ServingListener implements KafkaListener, ConnectionHost {
   stop(done: Done<void>): void {
     this.stopped = true
     this.maintenanceTimer?.cancel()
+    for (const connection of this.connections) connection.stop()
     this.handlerDeps.wheel.stop()
-    for (const connection of this.connections) connection.close()
     this.handlerDeps.watches.stop()
     if (this.listener === null) this.world.timers.endOfTurn(() => done(null, undefined))
     else this.listener.close(done)

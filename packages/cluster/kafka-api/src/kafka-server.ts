@@ -1,6 +1,6 @@
 import { assert, type ByteStreams } from '@millrace/base'
 import { type BrokerContext, type BrokerListenerConfig, NODE_LISTENER } from '@millrace/broker'
-import { brokerConfigValue } from '@millrace/settings'
+import { brokerConfigValue, parseBoolean } from '@millrace/settings'
 import { type ListenerSecurity, withoutSecurity } from './authentication/listener-security.ts'
 import { ChangeObserver } from './changes/change-observer.ts'
 import type { ChangeRecord } from './changes/types.ts'
@@ -54,6 +54,7 @@ export class KafkaServer {
     const sourceClusterId = (): string | null => this.sourceClusterId()
     const shareSlots = Number(brokerConfigValue(broker.config.properties, 'group.share.max.share.sessions'))
     const shareSessions = new ShareSessionCache(broker, shareSlots)
+    const isPacing = parseBoolean(brokerConfigValue(broker.config.properties, 'state.pacing.enable'))
     this.shared = {
       buffers,
       fetchSessions,
@@ -61,7 +62,7 @@ export class KafkaServer {
       clientQuotas,
       connectionQuotas,
       scheduler: new RequestScheduler(broker.world),
-      creationPacer: new CreationPacer(broker.world),
+      creationPacer: isPacing ? new CreationPacer(broker.world) : null,
       traffic,
       activity: this.activity,
       changes,

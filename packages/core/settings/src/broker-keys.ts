@@ -300,6 +300,11 @@ const OWN: Readonly<Record<string, Declared>> = {
     'The address (host:port) of the built-in schema registry, which implements the Confluent Schema Registry REST API. Disabled by default. Schemas are stored in the _schemas topic. It uses the security protocol and authentication of http.listener, and topic ACLs authorize access.',
   ],
   'socket.request.max.bytes': [int({ min: 1 }), '104857600', 'The maximum size of a client request, in bytes.'],
+  'state.pacing.enable': [
+    boolean,
+    'true',
+    'Lets an overloaded node slow the clients that create producers, groups, transactional IDs, topics or scheduled records in bulk, so that other clients keep their latency.',
+  ],
   'super.users': [
     principals,
     '',

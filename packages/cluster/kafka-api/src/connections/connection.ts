@@ -26,7 +26,7 @@ export interface ConnectionHost extends ListenerResources {
   readonly isForNodes: boolean
   readonly scheduler: RequestScheduler
   readonly refusalDelays: RefusalDelays
-  readonly creationPacer: CreationPacer
+  readonly creationPacer: CreationPacer | null
   /**
    * Called when the connection is open, after any TLS handshake. `certificateSubject` is from the client's certificate.
    */
@@ -206,6 +206,13 @@ export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
     if (isOpen) this.stream.close()
   }
 
+  /** Closes the connection when the node stops. Delayed responses go out first, because they may acknowledge writes. */
+  stop(): void {
+    if (this.backpressure.holdsDelayed && !this.pending.isBlocked)
+      this.pending.write(this.stream, { holdsDelayed: false })
+    this.close()
+  }
+
   /** Closes the connection if it was idle, or its request header incomplete, for too long. Called every second. */
   checkTimeouts(nowUs: number): void {
     const { headerTimeoutMs, idleTimeoutMs } = this.host.limits
@@ -262,7 +269,7 @@ export class Connection implements ClientConnection, ByteHandler, BudgetWaiter {
   }
 
   delayCreator(exchange: Exchange, share: number): void {
-    const ms = this.host.creationPacer.add(this.caller, share)
+    const ms = this.host.creationPacer?.add(this.caller, share) ?? 0
     if (ms === 0 || exchange.finished) return
     exchange.delay ??= 'paced'
     this.backpressure.delayFor(ms)

@@ -4,7 +4,7 @@ import { ANONYMOUS } from '@millrace/security'
 import { testWorld } from '@millrace/sim-world'
 import { expect, test } from 'vitest'
 import { CreationPacer } from '../../src/quotas/creation-pacer.ts'
-import { harness } from '../harness.ts'
+import { harness, type TestClient } from '../harness.ts'
 
 const FLOOD = { principal: ANONYMOUS, host: '10.0.0.1' }
 const ITEM_SHARE = 0.0001
@@ -53,29 +53,55 @@ test('no delay exceeds a second, and a large claim leaves no debt beyond that', 
 test('the full rate returns after the overload', () => {
   const { flood } = pacedNode()
   flood(5, 20)
-  flood(15, 0)
+  flood(25, 0)
   expect(flood(2, 0)).toBeCloseTo(500 * ITEM_SHARE, 3)
 })
 
-test('an overloaded node holds the responses of a client that creates topics in bulk, but not those of another', () => {
-  const { world, connect } = harness({
-    properties: { 'auto.create.topics.enable': 'true', 'default.replication.factor': '1' },
-  })
-  const [flood, neighbour] = [connect(), connect()]
-  const request = (names: readonly string[]) => ({
-    topics: names.map((name) => ({ name, topicId: ZERO_UUID })),
+test('an overload does not slow a bulk load that begins later', () => {
+  const { flood, time } = pacedNode()
+  flood(5, 20)
+  time.pass(6000)
+  expect(flood(2, 0)).toBeCloseTo(500 * ITEM_SHARE, 3)
+})
+
+function requestTopics(client: TestClient, prefix: string, count: number): void {
+  client.send(MetadataApi, 12, {
+    topics: Array.from({ length: count }, (_, at) => ({ name: `${prefix}-${at}`, topicId: ZERO_UUID })),
     allowAutoTopicCreation: true,
     includeClusterAuthorizedOperations: false,
     includeTopicAuthorizedOperations: false,
   })
-  const names = (prefix: string): string[] => Array.from({ length: 400 }, (_, at) => `${prefix}-${at}`)
-  flood.send(MetadataApi, 12, request(names('first')))
+}
+
+/** Returns a node that was overloaded by the first request of a flood, and has just received the second. */
+function floodedNode(properties = {}) {
+  const node = harness({
+    properties: { 'auto.create.topics.enable': 'true', 'default.replication.factor': '1', ...properties },
+  })
+  const flood = node.connect()
+  requestTopics(flood, 'first', 400)
   expect(flood.receive()).toHaveLength(1)
-  world.time.sleep(10_000)
-  world.time.pass(500)
-  flood.send(MetadataApi, 12, request(names('second')))
-  neighbour.send(MetadataApi, 12, request([]))
+  node.world.time.sleep(4000)
+  node.world.time.pass(500)
+  requestTopics(flood, 'second', 400)
+  return { ...node, flood }
+}
+
+test('an overloaded node holds the responses of a client that creates topics in bulk, but not those of another', () => {
+  const { world, connect, flood } = floodedNode()
+  const neighbour = connect()
+  requestTopics(neighbour, 'none', 0)
   expect([flood.receive().length, neighbour.receive().length]).toEqual([0, 1])
   world.time.pass(1100)
   expect(flood.receive()).toHaveLength(1)
+})
+
+test('a listener that stops sends the responses that it holds', () => {
+  const { listener, flood } = floodedNode()
+  listener.stop(() => {})
+  expect(flood.receive()).toHaveLength(1)
+})
+
+test('state.pacing.enable=false holds nothing', () => {
+  expect(floodedNode({ 'state.pacing.enable': 'false' }).flood.receive()).toHaveLength(1)
 })
