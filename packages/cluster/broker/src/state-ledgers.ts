@@ -54,7 +54,7 @@ export class StateLedgers {
     const limits = {
       budgetBytes: () => this.budgetBytes(kind),
       softLimitBytes: () => this.softLimitBytes(kind),
-      capacityBytes: () => this.capacityBytes(kind),
+      capacityBytes: () => Math.max(this.budgetBytes(kind), this.leftBytes(kind)),
     }
     this.kinds.set(kind, { ledger: new StateLedger(kind, holder, limits), holder, warnedMs: -Infinity })
   }
@@ -85,11 +85,6 @@ export class StateLedgers {
   /** Returns the part of the total budget that the other kinds leave unused. */
   private leftBytes(kind: StateKind): number {
     return this.spareBytes() + (this.kinds.get(kind)?.holder.usedBytes() ?? 0)
-  }
-
-  /** Returns the budget of a kind, or all that the other kinds leave unused if that is more. */
-  private capacityBytes(kind: StateKind): number {
-    return Math.max(this.budgetBytes(kind), this.leftBytes(kind))
   }
 
   /** Returns the memory for lag monitoring, which gives up most of its budget when the state itself needs the room. */

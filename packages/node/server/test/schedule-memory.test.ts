@@ -10,7 +10,7 @@ test('batches that are in flight together are each charged', () => {
   }
   const replicas = { find: () => ({ latestOffset: () => ({ offset: 5000 }) }) }
   const clock = { monotonicUs: () => 0, wallMs: () => 0 }
-  const memory = new ScheduleMemory(clock, { ledgers, replicas } as never, new Map())
+  const memory = new ScheduleMemory({ world: { clock }, ledgers, replicas } as never, new Map(), () => undefined)
   const schedule = { target: 'orders', size: 5000, position: 5000, isLoaded: true } as never
   for (const records of [100, 100, 50]) memory.admit(schedule, { principal: '', clientId: '', address: '' }, records)
   expect(claimed).toEqual([4000, 4000, 2000])

@@ -1,5 +1,5 @@
-import { type Clock, scheduleTopic, type StateHolder, type StateOwner, sum } from '@millrace/base'
-import { type Broker, SCHEDULER_BYTES, type StateLedgers } from '@millrace/broker'
+import { scheduleTopic, type StateHolder, type StateOwner, sum } from '@millrace/base'
+import { type Broker, SCHEDULER_BYTES } from '@millrace/broker'
 import type { TopicScheduler } from '@millrace/scheduler'
 
 const RECORD_BYTES = 40
@@ -13,38 +13,26 @@ const IN_FLIGHT_US = 10_000_000
 /** The indexes may reach this share of the heap size, which is one and a half times their budget. */
 const CEILING_HEAP_SHARE = 3 / 4
 
+type SchedulerLookup = (target: string) => TopicScheduler | undefined
+
 /** The budget for a node's schedulers and their indexes. */
 export class ScheduleMemory implements StateHolder {
-  private readonly clock: Clock
-  private readonly ledgers: StateLedgers
-  private readonly image: Broker['context']['image']
-  private readonly replicas: Broker['context']['replicas']
+  private readonly context: Broker['context']
   private readonly running: ReadonlyMap<string, TopicScheduler>
+  private readonly schedulerOf: SchedulerLookup
   /** The largest admitted size of each schedule. Only growth is claimed, so a steady flow of records costs nothing. */
   private readonly peaks = new WeakMap<TopicScheduler, number>()
   /** The offset at which each log will end when the admitted batches are committed. */
   private readonly expectedEnds = new WeakMap<TopicScheduler, { offset: number; readonly untilUs: number }>()
   /** An upper bound of the records in all indexes, which saves counting them for each batch. */
   private maxIndexed = 0
-  private counted = {
-    atUs: -Infinity,
-    records: 0,
-    unread: 0,
-    dispatchers: 0,
-    byTarget: new Map<string, TopicScheduler>(),
-  }
+  private counted = { atUs: -Infinity, records: 0, unread: 0, dispatchers: 0 }
 
-  constructor(
-    clock: Clock,
-    { ledgers, image, replicas }: Broker['context'],
-    running: ReadonlyMap<string, TopicScheduler>,
-  ) {
-    this.clock = clock
-    this.ledgers = ledgers
-    this.image = image
-    this.replicas = replicas
+  constructor(context: Broker['context'], running: ReadonlyMap<string, TopicScheduler>, schedulerOf: SchedulerLookup) {
+    this.context = context
     this.running = running
-    ledgers.track('schedules', this)
+    this.schedulerOf = schedulerOf
+    context.ledgers.track('schedules', this)
   }
 
   usedBytes(): number {
@@ -54,8 +42,8 @@ export class ScheduleMemory implements StateHolder {
 
   /** Records are claimed under the name of their target, and a new schedule topic under its own. */
   heldBytes(name: string): number {
-    const schedule = this.recount().byTarget.get(name)
-    if (schedule === undefined) return this.image.topicByName(name) === null ? 0 : SCHEDULER_BYTES
+    const schedule = this.schedulerOf(name)
+    if (schedule === undefined) return this.context.image.topicByName(name) === null ? 0 : SCHEDULER_BYTES
     return Math.max(schedule.size, this.peaks.get(schedule) ?? 0) * RECORD_BYTES
   }
 
@@ -65,7 +53,7 @@ export class ScheduleMemory implements StateHolder {
 
   /** Unloads the largest index if all of them together endanger the node. Loading makes no claims. */
   enforceCeiling(indexed: number): void {
-    const maxRecords = (this.ledgers.budgetBytes('heap') * CEILING_HEAP_SHARE) / RECORD_BYTES
+    const maxRecords = (this.context.ledgers.budgetBytes('heap') * CEILING_HEAP_SHARE) / RECORD_BYTES
     this.maxIndexed += indexed
     if (this.maxIndexed <= maxRecords) return
     const schedules = [...this.running.values()]
@@ -77,29 +65,26 @@ export class ScheduleMemory implements StateHolder {
   /** Returns whether a client may add records to a schedule. */
   admit(schedule: TopicScheduler, owner: StateOwner, records: number): boolean {
     if (schedule.isUnloaded) return false
-    const nowUs = this.clock.monotonicUs()
+    const nowUs = this.context.world.clock.monotonicUs()
     const known = this.expectedEnds.get(schedule)
     const end = known !== undefined && nowUs < known.untilUs ? known : { offset: 0, untilUs: nowUs + IN_FLIGHT_US }
     const pending = Math.max(this.unread(schedule), end.offset - schedule.position)
-    if (!this.claim(schedule, owner, { size: schedule.size + pending, records })) return false
+    if (!this.claim(schedule, { owner, size: schedule.size + pending, records })) return false
     end.offset = schedule.position + pending + records
     this.expectedEnds.set(schedule, end)
     return true
   }
 
-  private claim(
-    schedule: TopicScheduler,
-    owner: StateOwner,
-    { size, records }: { size: number; records: number },
-  ): boolean {
+  private claim(schedule: TopicScheduler, batch: { owner: StateOwner; size: number; records: number }): boolean {
+    const { owner, size, records } = batch
     const peak = this.peaks.get(schedule) ?? Math.max(size, FREE_RECORDS)
     // Schedules that had their peaks at different times may not fit together.
-    const isFull = this.usedBytes() > this.ledgers.budgetBytes('schedules')
+    const isFull = this.usedBytes() > this.context.ledgers.budgetBytes('schedules')
     const growth = size + records - (isFull ? FREE_RECORDS : peak)
     if (growth <= 0) return true
     // The size can also have grown through another leader, which this client must not pay for.
     const bytes = Math.min(growth, records) * RECORD_BYTES
-    const isAdmitted = this.ledgers.admit('schedules', { owner, name: schedule.target, bytes })
+    const isAdmitted = this.context.ledgers.admit('schedules', { owner, name: schedule.target, bytes })
     // The size of a partly loaded schedule would become a peak far below its real one.
     if (schedule.isLoaded) this.peaks.set(schedule, isAdmitted ? size + records : peak)
     return isAdmitted
@@ -107,17 +92,16 @@ export class ScheduleMemory implements StateHolder {
 
   /** Returns an upper bound of the records that the index has yet to see, such as those behind an open transaction. */
   private unread({ target, isLoaded, position }: TopicScheduler): number {
-    const replica = this.replicas.find(scheduleTopic(target), 0)
+    const replica = this.context.replicas.find(scheduleTopic(target), 0)
     return isLoaded && typeof replica !== 'number' ? Math.max(0, replica.latestOffset(-1, 0).offset - position) : 0
   }
 
   private recount(): typeof this.counted {
-    const atUs = this.clock.monotonicUs()
+    const atUs = this.context.world.clock.monotonicUs()
     if (atUs - this.counted.atUs < COUNT_INTERVAL_US) return this.counted
     const schedules = [...this.running.values()]
     const dispatchers = schedules.filter(({ hasDispatcher }) => hasDispatcher).length
     const unread = sum(schedules.map((schedule) => this.unread(schedule)))
-    const byTarget = new Map(schedules.map((schedule) => [schedule.target, schedule]))
-    return (this.counted = { atUs, records: sum(schedules.map(({ size }) => size)), unread, dispatchers, byTarget })
+    return (this.counted = { atUs, records: sum(schedules.map(({ size }) => size)), unread, dispatchers })
   }
 }
