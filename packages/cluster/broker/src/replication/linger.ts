@@ -39,10 +39,13 @@ export class Linger {
     this.#sentSize = size
   }
 
-  onAck(tookUs: number): void {
-    const excessUs = Math.min(Math.max(0, tookUs - this.#baselineUs), MAX_QUEUEING_US)
+  /** Returns how much longer than the baseline the acknowledgment took. */
+  onAck(tookUs: number): number {
+    const delayUs = Math.max(0, tookUs - this.#baselineUs)
+    const excessUs = Math.min(delayUs, MAX_QUEUEING_US)
     this.#baselineUs = Math.min(tookUs, this.#baselineUs + excessUs / BASELINE_SAMPLES)
     this.#queueingUs += (excessUs - this.#queueingUs) / QUEUEING_SAMPLES
+    return delayUs
   }
 
   /**

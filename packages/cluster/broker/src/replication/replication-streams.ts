@@ -63,7 +63,7 @@ export class ReplicationStreams {
       membership,
       slots,
       health: deps.health,
-      throttle: new ReplicationThrottle({ clock: world.clock, image, brokerId: config.nodeId }),
+      throttle: new ReplicationThrottle({ clock: world.clock, counters, image, brokerId: config.nodeId }),
       schedule: (stream) => {
         this.pendingToFollowers.push(stream)
         schedule()

@@ -8,11 +8,14 @@ import {
   moveKey,
   type PartitionImage,
 } from '@millrace/metadata'
+import type { BrokerCounters } from '../metrics.ts'
+import { ReservePacer } from './reserve-pacer.ts'
 import type { SendSession } from './send-session.ts'
 import { ThrottledReplicas } from '../replicas/throttled-replicas.ts'
 
 export interface ReplicationThrottleDeps {
   readonly clock: Clock
+  readonly counters: Pick<BrokerCounters, 'producedBytes'>
   readonly image: ClusterImage
   readonly brokerId: number
 }
@@ -35,6 +38,8 @@ interface Share {
  *
  * Automatic balancing uses a separate rate, derived from the moves in the metadata. It never touches an operator's
  * throttle settings.
+ *
+ * A demoted replica is the reserve for the next failure, so no rate applies to it. It only yields to producers.
  */
 export class ReplicationThrottle {
   private readonly deps: ReplicationThrottleDeps
@@ -42,15 +47,19 @@ export class ReplicationThrottle {
   private readonly followers = new Map<number, { readonly bucket: TokenBucket; share: Share }>()
   private readonly balancerOwn: TokenBucket
   private readonly balancerFollowers = new Map<number, TokenBucket>()
+  private readonly reserve: ReservePacer
 
   constructor(deps: ReplicationThrottleDeps) {
     this.deps = deps
     this.own = new TokenBucket(deps.clock)
     this.balancerOwn = new TokenBucket(deps.clock)
+    this.reserve = new ReservePacer(deps.clock, deps.counters)
   }
 
   /** How long the session has to wait before anything is sent; 0 if it may send now. */
   waitUs(session: SendSession): number {
+    if (isAwaited(session)) return 0
+    if (this.isReserve(session)) return this.reserve.waitUs(session.brokerId)
     let waitUs = 0
     for (const bucket of this.bucketsFor(session)) waitUs = Math.max(waitUs, bucket.waitUs())
     return waitUs
@@ -58,6 +67,11 @@ export class ReplicationThrottle {
 
   /** Counts bytes that were sent. Returns whether the session is throttled. */
   sent(session: SendSession, bytes: number): boolean {
+    if (isAwaited(session)) return false
+    if (this.isReserve(session)) {
+      this.reserve.sent(session.brokerId, bytes)
+      return false
+    }
     const buckets = this.bucketsFor(session)
     // All leaders that send to this follower share its rate, so charge the bytes multiplied by the number of those
     // leaders. Dividing the rate would have the same effect, but would reset the token bucket whenever a move starts or
@@ -68,11 +82,15 @@ export class ReplicationThrottle {
     return buckets.length > 0
   }
 
+  acked({ replica, brokerId }: SendSession, delayUs: number): void {
+    if (replica.machine.isr.includes(brokerId)) this.reserve.acked(delayUs)
+  }
+
+  private isReserve({ replica, brokerId }: SendSession): boolean {
+    return avoidsLeadership(this.deps.image.brokers.get(brokerId)) && !replica.image.addingReplicas.includes(brokerId)
+  }
+
   private bucketsFor({ replica, brokerId: follower }: SendSession): readonly TokenBucket[] {
-    if (replica.machine.isr.includes(follower) || !replica.machine.enoughReplicas) return NONE
-    // A demoted replica is the reserve for the next failure, so it has to stay close behind.
-    const isReserve = avoidsLeadership(this.deps.image.brokers.get(follower))
-    if (isReserve && !replica.image.addingReplicas.includes(follower)) return NONE
     const { throttledLeaders, throttledFollowers } = replica.settings
     const buckets = this.balancerBuckets(replica, follower)
     const { brokerId } = this.deps
@@ -151,11 +169,11 @@ export class ReplicationThrottle {
   }
 }
 
-/**
- * A shared empty list. It is not frozen, because every append loops over it twice and V8 does not optimize loops over
- * frozen arrays.
- */
-const NONE: readonly TokenBucket[] = []
+/** Whether writes wait for this follower. */
+function isAwaited({ replica: { machine }, brokerId }: SendSession): boolean {
+  return machine.isr.includes(brokerId) || !machine.enoughReplicas
+}
+
 /** Caps the throttle delay, so that a session still retries when the rate is near zero. */
 const MAX_WAIT_US = 1_000_000
 

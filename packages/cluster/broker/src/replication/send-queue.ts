@@ -43,6 +43,8 @@ export interface SendThrottle {
   waitUs(session: SendSession): number
   /** Counts bytes that were sent. Returns whether the session is throttled. */
   sent(session: SendSession, bytes: number): boolean
+  /** Reports how much longer an acknowledgment took than the fastest one of its follower. */
+  acked(session: SendSession, delayUs: number): void
 }
 
 export interface SendQueueDeps {
@@ -102,7 +104,7 @@ export class SendQueue {
   acked(session: SendSession, durableEnd: number): void {
     const sentUs = session.acked(durableEnd, this.release)
     if (sentUs === null) return
-    this.linger.onAck(this.deps.clock.monotonicUs() - sentUs)
+    this.deps.throttle.acked(session, this.linger.onAck(this.deps.clock.monotonicUs() - sentUs))
     this.wakeIfWaiting()
   }
 

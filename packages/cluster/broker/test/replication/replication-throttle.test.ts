@@ -1,6 +1,7 @@
 import { createControllerMachine, encodeBatch, createImage } from '@millrace/metadata'
 import { SeededRandom } from '@millrace/runtime'
 import { describe, expect, it } from 'vitest'
+import { FINALIZATION } from '../../../metadata/src/records/features.ts'
 import { ReplicationThrottle } from '../../src/replication/replication-throttle.ts'
 import type { SendSession } from '../../src/replication/send-session.ts'
 import { ThrottledReplicas } from '../../src/replicas/throttled-replicas.ts'
@@ -72,8 +73,10 @@ function throttle(rates: Record<string, Record<string, string>>, text = '*') {
     settings: { throttledLeaders: list(text), throttledFollowers: list(text, 'follower') },
   }
   const session = { replica, brokerId: 3 } as unknown as SendSession
+  const counters = { producedBytes: 0 }
   return {
-    throttle: new ReplicationThrottle({ clock, image, brokerId: 1 }),
+    throttle: new ReplicationThrottle({ clock, counters, image, brokerId: 1 }),
+    counters,
     session,
     clock,
     replica,
@@ -137,6 +140,56 @@ describe('a throttle', () => {
     expect([named.throttle.waitUs(named.session), named.throttle.sent(named.session, 9)]).toEqual([0, false])
     const other = throttle({ '1': { [LEADER]: '0' }, '3': { [FOLLOWER]: '0' } }, '1:1,0:2')
     expect(other.throttle.waitUs(other.session)).toBe(0)
+  })
+})
+
+describe('a demoted replica', () => {
+  const MIB = 1024 * 1024
+
+  function demoted() {
+    const made = throttle({ '1': { [LEADER]: '0' } })
+    const demotion = { stage: 'demoted', cause: 'network', sinceMs: 0, probationMs: 30_000 } as const
+    made.commit([FINALIZATION])
+    made.decide({ kind: 'setDemotion', brokerIds: [3], demotion })
+    Object.assign(made.replica, { image: { addingReplicas: [] } })
+    made.replica.machine.isr.push(2)
+    /** Returns the MiB that the replica gets in 10 s, if it can take 1,000 MiB/s and producers write 200 MiB/s. */
+    const receivedMiB = (ack: { brokerId: number; delayUs: number } | null): number => {
+      let received = 0
+      for (let step = 0; step < 1_000; step++) {
+        made.clock.nowUs += 10_000
+        made.counters.producedBytes += 2 * MIB
+        if (ack !== null) made.throttle.acked({ ...made.session, brokerId: ack.brokerId } as SendSession, ack.delayUs)
+        for (let sent = 0; sent < 10 && made.throttle.waitUs(made.session) === 0; sent++, received++)
+          made.throttle.sent(made.session, MIB)
+      }
+      return received
+    }
+    return { ...made, receivedMiB }
+  }
+  const LATE = { brokerId: 2, delayUs: 100_000 }
+
+  it('ignores throttle rates, and its own late acks', () => {
+    expect(demoted().receivedMiB({ brokerId: 2, delayUs: 5_000 })).toBe(10_000)
+    expect(demoted().receivedMiB({ brokerId: 3, delayUs: 900_000 })).toBe(10_000)
+  })
+
+  it('gains on the producers only slowly while the in-sync followers are late, whatever it got before', () => {
+    const { receivedMiB } = demoted()
+    receivedMiB(null)
+    expect(receivedMiB(LATE) / 2_000).toBeCloseTo(1.1, 1)
+  })
+
+  it('is back at full speed soon after the in-sync followers have stopped acknowledging', () => {
+    const { receivedMiB } = demoted()
+    receivedMiB(LATE)
+    expect(receivedMiB(null)).toBeGreaterThan(9_500)
+  })
+
+  it('is not paced if writes wait for it', () => {
+    const { receivedMiB, replica } = demoted()
+    replica.machine.enoughReplicas = false
+    expect(receivedMiB(LATE)).toBe(10_000)
   })
 })
 

@@ -85,7 +85,7 @@ function sending() {
     },
     log: new MemoryLogger(),
     counters,
-    throttle: { waitUs: () => pace.waitUs, sent: () => false },
+    throttle: { waitUs: () => pace.waitUs, sent: () => false, acked: () => {} },
     wake: () => wakes++,
     belowLogStart: (session) => below.push(session.session),
   })
