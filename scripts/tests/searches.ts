@@ -152,6 +152,12 @@ function simulations(seed: number): readonly Search[] {
       seconds: 60,
       args: timed('packages/sdk/streams/test/model/changes/search.ts'),
     },
+    {
+      name: 'the laws of streams',
+      parts: ['streams'],
+      seconds: 120,
+      args: timed('packages/sdk/streams/test/laws/search.ts'),
+    },
   ]
 }
 
