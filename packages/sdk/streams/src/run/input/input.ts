@@ -12,6 +12,8 @@ export class Input {
   readonly partition: number
   /** The offset after the last processed record. */
   offset: number
+  /** How many batches have arrived. */
+  batchCount = 0
   private readonly consumer: Consumer
   private readonly batches: AsyncIterator<readonly ConsumedRecord[]>
   private readonly changed: () => void
@@ -62,6 +64,7 @@ export class Input {
       .then(
         ({ value, done }) => {
           if (done !== true) [this.records, this.at] = [value, 0]
+          this.batchCount++
         },
         (error: unknown) => void (this.failure = { error }),
       )

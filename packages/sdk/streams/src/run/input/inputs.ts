@@ -13,6 +13,13 @@ export interface InputsDeps extends OutageWatchDeps {
   readonly watch: { readonly outage: Pick<OutageWatch, 'isRecent'> }
 }
 
+/** The end offset of a partition, with the time of its request and the batch that each input had by then. */
+interface EndCheck {
+  readonly end: number
+  readonly at: number
+  readonly batches: readonly number[]
+}
+
 /**
  * Merges a task's input partitions in event time order. To keep that order, a record is held back while another
  * partition has records on the broker that are not yet fetched.
@@ -36,6 +43,13 @@ export class Inputs {
   private readonly heldSince = new Map<Input, number>()
   /** The last known end offset of each input, including the records of open transactions and those behind them. */
   private readonly ends = new Map<Input, number>()
+  /**
+   * A partition with overlapping transactions is never read to its current end. Records need not wait for that, but
+   * only for the end that the partition had when they were already buffered. `awaited` has that end for each input that
+   * is behind, and `passed` has the last one that it reached.
+   */
+  private readonly awaited = new Map<Input, EndCheck>()
+  private readonly passed = new Map<Input, EndCheck>()
   private isFetchingEnds = false
   private wake: (() => void) | null = null
   private isWoken = false
@@ -64,7 +78,8 @@ export class Inputs {
   clock(): number {
     const now = this.world.now()
     const limit = now - this.idleMs
-    const seen = (input: Input): number => this.atEnd.get(input) ?? this.createdAt
+    const seen = (input: Input): number =>
+      Math.max(this.atEnd.get(input) ?? this.createdAt, this.passed.get(input)?.at ?? 0)
     const unsure = this.all.filter((input) => input.head === undefined && seen(input) < limit)
     if (unsure.length > 0 && !this.isFetchingEnds) void this.fetchEndOffsets(unsure)
     const standsStillMs = unsure.length === 0 ? 0 : limit - Math.min(...unsure.map(seen))
@@ -147,10 +162,24 @@ export class Inputs {
 
   private areAtEnd(empty: readonly Input[]): boolean {
     const limit = this.world.now() - CHECKED_MS
-    const unsure = empty.filter((input) => (this.atEnd.get(input) ?? -Infinity) < limit)
+    const unsure = empty.filter((input) => (this.atEnd.get(input) ?? -Infinity) < limit && !this.isAhead(input))
     if (unsure.length === 0) return true
     if (!this.isFetchingEnds) void this.fetchEndOffsets(unsure)
     return false
+  }
+
+  /** Whether an input has been read as far as its partition reached when all of the buffered records had arrived. */
+  private isAhead(input: Input): boolean {
+    const batches = this.passed.get(input)?.batches
+    return batches !== undefined && this.all.every(({ head, batchCount }, at) => !head || batchCount === batches[at])
+  }
+
+  private noteEnd(input: Input, check: EndCheck): void {
+    const awaited = this.awaited.get(input)
+    if (input.offset >= check.end) return void this.awaited.delete(input)
+    if (awaited !== undefined && input.offset < awaited.end) return
+    if (awaited !== undefined) this.passed.set(input, awaited)
+    this.awaited.set(input, check)
   }
 
   /** Fetches the end offsets of partitions without a buffered record. */
@@ -159,6 +188,7 @@ export class Inputs {
     try {
       const { admin } = this.client
       const partitions = inputs.map(({ topic, partition }) => ({ topic, partition }))
+      const request = { at: this.world.now(), batches: this.all.map(({ batchCount }) => batchCount) }
       const ends = await this.outages.partitions.observe(admin.partitionOffsets(partitions, 'latest'))
       if (ends.includes(null)) this.outages.partitions.note()
       // An open transaction can block an input. After the idle timeout, the other inputs stop waiting for it. The
@@ -174,6 +204,7 @@ export class Inputs {
             if (input.skipMarkers() >= (ends[at] ?? Infinity)) this.heldSince.delete(input)
             else if (!this.heldSince.has(input)) this.heldSince.set(input, now)
             if (input.offset >= ((isOverdue(input) ? stable : ends)[at] ?? Infinity)) this.atEnd.set(input, now)
+            if (typeof ends[at] === 'number') this.noteEnd(input, { ...request, end: ends[at] })
           }
         })
         this.isFetchingEnds = false

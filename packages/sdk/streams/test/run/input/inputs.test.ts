@@ -31,6 +31,38 @@ it("a task's clock does not jump when the system clock is corrected", async () =
   inputs.close()
 })
 
+it('a record waits for the transactions that were open when it arrived, but not for later ones', async () => {
+  await using cluster = await createTestCluster({
+    topics: { orders: { records: [{ value: 'order' }] }, prices: {} },
+    properties: { 'transaction.state.log.num.partitions': '1' },
+  })
+  const begin = async (transactionalId: string): Promise<() => Promise<unknown>> => {
+    const [written, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    const committed = cluster.client.producer({ transactionalId }).transaction(async (open) => {
+      await open.send({ topic: 'prices', value: transactionalId })
+      written.resolve()
+      await released.promise
+    })
+    await written.promise
+    return () => (released.resolve(), committed)
+  }
+  const commitFirst = await begin('0')
+  const partitions = ['orders', 'prices'].map((topic) => ({ topic, partition: 0, offset: 0 }))
+  const inputs = new Inputs({ ...DEPS, client: cluster.client }, partitions, 60_000)
+  const mayProcess = async (): Promise<boolean> => {
+    await inputs.wait(20)
+    const heads = inputs.heads()
+    for (const head of heads) if (head.topic === 'prices') inputs.consume(head)
+    return heads.length === 1 && heads[0]?.topic === 'orders'
+  }
+  for (let turn = 0; turn < 5; turn++) expect(await mayProcess()).toBe(false)
+  const commitSecond = await begin('1')
+  await commitFirst()
+  await expect.poll(mayProcess, { interval: 1 }).toBe(true)
+  await commitSecond()
+  inputs.close()
+})
+
 it('waits for an open transaction long after another one was aborted', async () => {
   await using cluster = await createTestCluster({
     topics: { orders: {}, prices: {} },
