@@ -15,7 +15,8 @@ export interface LostTombstonesDeps {
   readonly subTopology: SubTopology
   readonly partition: number
   readonly state: State
-  readonly progress: Progress
+  /** `warnings` names the inputs whose offsets `onOutOfRange` has moved. */
+  readonly progress: Progress & { readonly warnings?: readonly string[] }
 }
 
 const PAGE_SIZE = 5_000
@@ -34,9 +35,26 @@ export async function uncheckedTopics(deps: Omit<LostTombstonesDeps, 'partition'
     const retentionMs = committedAt === null ? null : await tombstoneRetentionMs(deps.client, topic)
     const wasAway =
       isExpired || (committedAt !== null && isTooOld(committedAt, deps.world.wallMs(), retentionMs ?? undefined))
-    if (unchecked.includes(topic) || (wasAway && (await isCompacted(deps, topic)))) found.push(topic)
+    if (unchecked.includes(topic) || (wasAway && (await isCompacted(deps, topic)) && (await hasGap(deps, topic))))
+      found.push(topic)
   }
   return found
+}
+
+/**
+ * Whether an offset is missing among the records that the task has yet to read. Otherwise compaction has removed none
+ * of them, and a key that the topic lacks was removed by an earlier retention setting, rather than deleted.
+ */
+async function hasGap({ client, progress }: Omit<LostTombstonesDeps, 'partition'>, topic: string): Promise<boolean> {
+  const start = progress.offsets.find((position) => position.topic === topic)
+  if (start === undefined || (progress.warnings?.length ?? 0) > 0) return true
+  const { partition } = start
+  const { latest } = await client.admin.offsets(topic, partition)
+  let next = start.offset
+  const assign = [{ topic, partition, from: { offset: next } }]
+  for await (const { offset } of client.consumer({ assign, until: 'end', committedOnly: false }))
+    if (offset !== next++) return true
+  return next < latest
 }
 
 /**

@@ -1,0 +1,27 @@
+import { text } from '@millrace/client'
+import { streams } from '@millrace/streams'
+import { expect, it, vi } from 'vitest'
+import { LOG } from '../application.ts'
+import { startCluster, startWorker, stateFolder } from '../workers.ts'
+
+it.each([0, 2])('a table keeps a row that retention removed, after a day with %i unread records', async (unread) => {
+  const users = { records: [{ key: 'ada', value: 'Ada' }] }
+  await using cluster = await startCluster({ topics: { users }, timeoutMs: 30_000 })
+  const app = streams('shop')
+  app.table('users', { value: text }).to('out')
+  const options = { stateDir: await stateFolder(), log: LOG }
+  await using first = await startWorker(cluster, app, options)
+  await cluster.records('out', { count: 1 })
+  await first.close()
+  await cluster.client.admin.deleteRecords('users', 0, 1)
+  await cluster.client.admin.alterTopicConfigs('users', { 'cleanup.policy': 'compact' })
+  const bob = { key: 'bob', value: 'Bob', timestamp: Date.now() }
+  for (let sent = 0; sent < unread; sent++) await cluster.send('users', [bob])
+  const { now } = Date
+  using _ = vi.spyOn(Date, 'now').mockImplementation(() => now() + 86_400_000)
+  await using second = await startWorker(cluster, app, options)
+  await expect.poll(() => second.tasks, { timeout: 30_000 }).toMatchObject([{ state: 'running' }])
+  await cluster.send('users', [bob])
+  const results = await cluster.records('out', { count: unread + 2 })
+  expect(results.map(({ value }) => value)).toEqual(['Ada', ...Array<string>(unread + 1).fill('Bob')])
+})
