@@ -28,7 +28,7 @@ export function originalBytes(value: unknown): Uint8Array | undefined {
 }
 
 /** Looks only at every 16th byte and its neighbours, because a long integer must cover one of them. */
-function hasLongInteger(bytes: Uint8Array): boolean {
+export function hasLongInteger(bytes: Uint8Array): boolean {
   for (let at = MIN_DIGITS - 1; at < bytes.length; at += MIN_DIGITS) {
     if (!isDigit(bytes[at])) continue
     let from = at

@@ -8,6 +8,7 @@ import { FanOut } from './fan-out.ts'
 import { followedBy, Jobs } from './jobs.ts'
 import { KeyScan } from './key-scan.ts'
 import { keyText, withSortedFields } from './keys.ts'
+import { LongKeys } from './long-keys.ts'
 import { Pending } from './pending.ts'
 import { sinkOperator } from './sink.ts'
 import { firstRecord, joinedFirst, Source } from './source.ts'
@@ -54,6 +55,7 @@ export class Task {
    */
   private readonly markers = new Map<string, string>()
   private readonly changes: Changes
+  private readonly longKeys: LongKeys
   /** The function that expires overdue values, for each table with a TTL. */
   private readonly expirers = new Map<string, StepContext['expireJoined']>()
   private readonly equalKey: StepContext['equalKey']
@@ -102,6 +104,7 @@ export class Task {
     this.equalKey = options.hasSortedKeys === true ? withSortedFields : (key) => key
     this.keyId = (key) => keyText(this.equalKey(key))
     this.changes = new Changes(this.keyId)
+    this.longKeys = new LongKeys(options)
     this.sinks = subTopology.sinks
     this.sources = subTopology.sources.map((node) => new Source(node, options))
     this.ordering = joinedFirst(this.sources, subTopology)
@@ -279,7 +282,7 @@ export class Task {
       else if (node.kind === 'sink') {
         const send: TaskHost['send'] = (record) => {
           if (node.role !== 'topic') this.markers.set(node.topic, '')
-          host.send(record)
+          host.send(this.longKeys.restore(node, record, errors.input))
         }
         const to = { send, limits: () => this.limits(node.topic), now: () => this.wallClock }
         receivers.set(node.name, errors.guard(node.name, sinkOperator(node, to, this.pendingWork(node.name))))
@@ -360,7 +363,9 @@ export class Task {
     const { time, isIdle } = source.watermark
     let row: Row | null = null
     try {
-      row = source.read(record, this.clock)
+      const decoded = source.read(record, this.clock)
+      this.longKeys.check(source.node, record)
+      row = decoded
     } catch (error) {
       this.errors.fail(source.node.name, null, error)
     }
