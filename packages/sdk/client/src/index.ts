@@ -144,7 +144,14 @@ export type { Outbox } from './outbox/outbox.ts'
 export type { SendError } from './errors.ts'
 export { DecodingError, json, text } from './records/formats.ts'
 export type { DecodingOptions } from './records/decoder.ts'
-export type { Format, FormatContext, PlainFormat, ReaderSchema, RecordFormats } from './records/formats.ts'
+export type {
+  Format,
+  FormatContext,
+  PlainFormat,
+  ReaderSchema,
+  RecordFormats,
+  SchemaConverter,
+} from './records/formats.ts'
 export { GroupConsumer } from './group/group-consumer.ts'
 export type { HandlerContext, RecordHandler, RetryOptions, RunOptions } from './group/handling/options.ts'
 export type { RetryDelay, RunBatchesOptions, SkippedOffsets } from './group/handling/options.ts'

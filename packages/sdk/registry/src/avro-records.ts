@@ -163,8 +163,12 @@ function resolved(reader: Type, writer: Type, options: ResolverOptions): unknown
   if (![reader.name, ...(reader.aliases ?? [])].map(compared).includes(compared(writer.name)))
     throw new Error(`no alias found for ${writer.name}`)
   const written = new Map(recordFields(writer).map((field) => [field.name, field]))
+  const named = recordFields(reader).map((field) =>
+    [field.name, ...field.aliases].map((name) => written.get(name)).find((match) => match !== undefined),
+  )
+  const unread = recordFields(writer).filter((field) => !named.includes(field))
   const targets = recordFields(reader).map((field, at) => {
-    const source = [field.name, ...field.aliases].map((name) => written.get(name)).find((match) => match !== undefined)
+    const source = named[at] ?? unread.find(({ name }) => options.isRenamed?.(reader, field.name, name))
     if (source === undefined && field.defaultValue() === undefined)
       throw new Error(`no matching field for default-less ${writer.name}.${field.name}`)
     return { field, at, source }

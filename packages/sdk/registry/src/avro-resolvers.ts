@@ -21,6 +21,10 @@ export interface ResolverOptions {
   readonly registry: Record<string, Resolver>
   /** The reason why each record type cannot be resolved, keyed by the writer's type name. */
   readonly problems: Map<string | undefined, unknown>
+  /** Called if the reader can read only some of the writer's values. */
+  readonly onGap?: () => void
+  /** Whether two names belong to one field in different versions of a record, although the reader has no alias. */
+  readonly isRenamed?: ((record: Type, name: string, other: string) => boolean) | undefined
 }
 
 /** Creates a resolver. Throws only if the reader cannot read any value of the writer's type. */
@@ -35,6 +39,7 @@ export function createResolver(reader: Type, writer: Type, options: ResolverOpti
       // say why none of its branches matched.
       const problem = options.problems.get(branch.name) ?? error
       problems.push(problem)
+      options.onGap?.()
       return { _read: () => refuse(`cannot read the branch ${branch.branchName} of a union: ${errorMessage(problem)}`) }
     }
   })
@@ -61,6 +66,7 @@ export function rememberFailure(reader: Type, writer: Type, options: ResolverOpt
   // Make the cached resolver throw, because enclosing records may already hold a reference to it.
   ;(options.registry[key] as Resolver)._read = () => refuse(`cannot read ${writer.name}: ${errorMessage(error)}`)
   options.problems.set(writer.name, error)
+  options.onGap?.()
   Object.defineProperty(options.registry, key, {
     get: () => {
       throw error
@@ -79,6 +85,7 @@ export function updateEnum(this: Types.EnumType, resolver: Resolver, writer: Typ
   _update.call(Object.create(this, { default: { value: null } }) as object, probe, writer, options)
   if (probe._read === undefined) return
   const symbols = new Set(this.symbols)
+  if ((writer as Types.EnumType).symbols.some((symbol) => !symbols.has(symbol))) options.onGap?.()
   resolver._read = (tap) => {
     const symbol = (writer as unknown as Resolver)._read(tap) as string
     return symbols.has(symbol) ? symbol : refuse(`lacks the symbol ${symbol} of ${this.name}, which has no default`)

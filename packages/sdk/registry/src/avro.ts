@@ -1,12 +1,13 @@
 import { argument, errorMessage } from '@millrace/base'
 import type { Type } from 'avsc'
 import { decodingWithoutLength, encodingWithoutLength, isBytes } from './avro-bytes.ts'
-import { createResolver } from './avro-resolvers.ts'
+import { createResolver, type ResolverOptions } from './avro-resolvers.ts'
 import { type AvroTypes, avroTypes } from './avro-types.ts'
+import type { Conversion } from './conversion.ts'
 import { SchemaError } from './errors.ts'
 import type { Decoder, Encoder, SchemaLanguage } from './schema-format.ts'
 import type { Schema } from './schemas.ts'
-import { resolveAvro } from './stored-values.ts'
+import { renamedFields, resolveAvro } from './stored-values.ts'
 import { PREFIX_BYTES, writePrefix } from './wire-format.ts'
 
 export interface AvroOptions {
@@ -26,7 +27,30 @@ const FIRST_BUFFER_BYTES = 4096
 
 export async function loadAvro<T>({ dates = true, bytesWithLength = false }: AvroOptions): Promise<SchemaLanguage<T>> {
   const { default: avsc } = await import('avsc')
-  return avroLanguage(avroTypes(avsc, dates), bytesWithLength)
+  const types = avroTypes(avsc, dates)
+  return {
+    ...avroLanguage<T>(types, bytesWithLength),
+    conversion: (writer, reader, history) => {
+      const [from, to] = [compileAvro(avroTypes(avsc, writer.dates), writer.schema), compileAvro(types, reader)]
+      return conversion(from, to, renamedFields([from, to, ...history.map((schema) => compileAvro(types, schema))]))
+    },
+  }
+}
+
+function conversion(writer: Type, reader: Type, isRenamed: ResolverOptions['isRenamed']): Conversion {
+  const encode = encoder(writer, 1)
+  let isTotal = true
+  let decode: Decoder<unknown>
+  try {
+    decode = decoder(writer, reader, { isRenamed, onGap: () => (isTotal = false) })
+  } catch (error) {
+    isTotal = false
+    decode = () => {
+      throw error
+    }
+  }
+  const write = (value: unknown): (() => unknown) => decode.bind(null, encode(value) as Buffer)
+  return { isTotal, write, adapt: (value) => resolveAvro(reader, value) }
 }
 
 export function avroLanguage<T>(types: AvroTypes, bytesWithLength: boolean): SchemaLanguage<T> {
@@ -100,9 +124,9 @@ export function describeType(type: Type): string {
   return type.name ?? type.typeName.replace(/^(?:logical|abstract):/, '')
 }
 
-function decoder<T>(writer: Type, reader: Type | null): Decoder<T> {
+function decoder<T>(writer: Type, reader: Type | null, options: Partial<ResolverOptions> = {}): Decoder<T> {
   const type = reader ?? writer
-  const resolver = reader === null ? undefined : resolve(writer, reader)
+  const resolver = reader === null ? undefined : resolve(writer, reader, options)
   return (bytes) => {
     let problem: string
     try {
@@ -117,9 +141,9 @@ function decoder<T>(writer: Type, reader: Type | null): Decoder<T> {
   }
 }
 
-function resolve(writer: Type, reader: Type): ReturnType<Type['createResolver']> {
+function resolve(writer: Type, reader: Type, options: Partial<ResolverOptions>): ReturnType<Type['createResolver']> {
   try {
-    return createResolver(reader, writer, { ignoreNamespaces: true, registry: {}, problems: new Map() })
+    return createResolver(reader, writer, { ...options, ignoreNamespaces: true, registry: {}, problems: new Map() })
   } catch (error) {
     throw new SchemaError(
       `the writer schema cannot be resolved to the given schema: ${errorMessage(error)}`,

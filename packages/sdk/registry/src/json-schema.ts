@@ -57,6 +57,15 @@ export async function loadJsonSchema<T>({ checkPatterns = true }: { readonly che
   return {
     recordName: (schema) => (parseJson(schema) as { title?: string }).title ?? null,
     encoder: (schema, id) => encoder(compile(schema), id),
+    conversion: (writer, reader) => {
+      const [encode, decode] = [encoder(compile(writer.schema), 1), decoder(compile(reader))]
+      const write = (value: unknown): (() => unknown) => {
+        const bytes = encode(value) as Buffer
+        // A JSON schema changes no value. It only accepts or rejects it.
+        return () => (decode(bytes), value)
+      }
+      return { isTotal: false, write, adapt: (value) => value }
+    },
     decoder: (writer, reader) => {
       try {
         return decoder(compile(reader ?? writer, checkPatterns ? regExp : skippedRegExp))

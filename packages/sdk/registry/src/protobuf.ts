@@ -3,10 +3,12 @@ import type { Type, Writer as ProtobufWriter } from 'protobufjs'
 import { SchemaError } from './errors.ts'
 import { SchemaMismatch } from './mismatch.ts'
 import type { Library } from './protobuf-compiler.ts'
+import { type Messages, protobufConversion } from './protobuf-conversion.ts'
 import { indexesOf, messageAt, messageFinder, parseFile, type ProtobufFile } from './protobuf-files.ts'
 import type { Mapping } from './protobuf-mappings.ts'
 import { MessageMappings, defaultForm, type ProtobufForm } from './protobuf-values.ts'
 import type { Decoder, Encoder, SchemaLanguage } from './schema-format.ts'
+import type { Schema } from './schemas.ts'
 import { resolveProtobuf } from './stored-values.ts'
 import { PREFIX_BYTES, readMessageIndexes, writeMessageIndexes, writePrefix } from './wire-format.ts'
 
@@ -48,6 +50,11 @@ export async function loadProtobuf<T>(
       const fits = (value: unknown): boolean => Object.keys(value ?? {}).every((name) => name in type.fields)
       return (value) => (isKnown || fits(value) ? resolveProtobuf(type, value, emptyOf) : value)
     },
+    conversion: (writer, reader) =>
+      protobufConversion(
+        messagesOf(protobuf, writer.schema, writer.message, defaultForm(writer)),
+        messagesOf(protobuf, reader, message, form),
+      ),
     decoder: (writer, reader) => {
       const written = parseFile(protobuf, writer)
       const { exact = false } = form
@@ -55,6 +62,13 @@ export async function loadProtobuf<T>(
       return decoder(protobuf, written, read, message, form)
     },
   }
+}
+
+function messagesOf(protobuf: Library, schema: Schema, message: string | undefined, form: ProtobufForm): Messages {
+  const file = parseFile(protobuf, schema)
+  const paths = message === undefined ? file.messages.map(({ name }) => name) : [chosenMessage(file, message)]
+  const types = paths.map((path) => file.root.lookupType(file.prefix + path))
+  return { types, mappings: new MessageMappings(protobuf, form) }
 }
 
 /** The path of the message in the file, without the package. */

@@ -1,5 +1,13 @@
 import { hash } from 'node:crypto'
 import type { Format, FormatContext, ReaderSchema } from '@millrace/client'
+import {
+  acrossLanguages,
+  type Conversion,
+  converter,
+  type Definition,
+  definitionText,
+  parseDefinition,
+} from './conversion.ts'
 import { SchemaError } from './errors.ts'
 import { stringifyExactly } from './exact-json.ts'
 import { LoadingCache } from './loading-cache.ts'
@@ -49,6 +57,8 @@ export interface SchemaLanguage<T> {
   decoder(writer: Schema, reader: Schema | null): Decoder<T>
   /** Builds `ReaderSchema.resolve`. Only schema languages with default values implement this. */
   resolver?(reader: Schema): (value: unknown) => unknown
+  /** Builds the conversion of stored values. All schemas are of this language, and `history` has every known one. */
+  conversion?(writer: Definition, reader: Schema, history: readonly Schema[]): Conversion
 }
 
 const NAMES: Readonly<Record<SchemaType, string>> = {
@@ -138,14 +148,34 @@ export class SchemaFormat<T> implements Format<T> {
     const { schema, references = [] } = given
     const { dates = true, message = '' } = this.options as { readonly dates?: boolean; readonly message?: string }
     const text = (typeof schema === 'string' ? schema : stringifyExactly(schema)).replaceAll(/\s/g, '')
-    let resolve: ((value: unknown) => unknown) | undefined
+    let loaded: { schema: Schema; language: SchemaLanguage<T>; definition: string } | undefined
+    let resolver: ((value: unknown) => unknown) | undefined
+    let validate: Encoder<T> | undefined
+    const resolve = (value: unknown): unknown => (resolver === undefined ? value : resolver(value))
     return {
       id: hash('sha256', JSON.stringify([text, references, dates, message]), 'base64url').slice(0, 10),
       load: async (context) => {
+        if (loaded !== undefined) return
         const reader = await this.schemas.resolve(given, await this.subjectOfIds(context))
-        resolve ??= (await this.loadLanguage(given.type)).resolver?.(reader)
+        const language = await this.loadLanguage(given.type)
+        const definition = definitionText({ schema: reader, dates, message: message || undefined })
+        resolver ??= language.resolver?.(reader)
+        loaded ??= { schema: reader, language, definition }
       },
-      resolve: (value) => (resolve === undefined ? value : resolve(value)),
+      resolve,
+      get definition() {
+        return loaded?.definition
+      },
+      converter: (definition, history = []) => {
+        if (loaded === undefined) throw notLoaded('the reader schema', 'load')
+        const { schema: reader, language } = loaded
+        const writer = parseDefinition(definition)
+        const versions = history.map((other) => parseDefinition(other).schema).filter(({ type }) => type === given.type)
+        const own = writer.schema.type === given.type ? language.conversion?.(writer, reader, versions) : undefined
+        return converter(own ?? acrossLanguages(resolve), (value) =>
+          (validate ??= language.encoder(reader, 1))(value as T),
+        )
+      },
     }
   }
 

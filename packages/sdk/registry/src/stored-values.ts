@@ -1,16 +1,16 @@
-// Upgrades stored values that were decoded with an earlier schema, by adding the fields that the current schema
-// introduces. Fields that the current schema no longer has are kept.
+// Completes a stored value by the names of its fields: it gets the defaults of the current schema, and keeps the fields
+// that this schema lacks. `conversion.ts` does better if the value matches a known earlier schema.
 import type { Type, types } from 'avsc'
 import type { Type as Message } from 'protobufjs'
 import type { RecordField } from './avro-records.ts'
 
 type Fields = Record<string, unknown>
 
-function isPlain(value: unknown): value is Fields {
+export function isPlain(value: unknown): value is Fields {
   return typeof value === 'object' && value !== null && Object.getPrototypeOf(value) === Object.prototype
 }
 
-function mapValues(object: Fields, change: (value: unknown, name: string) => unknown): Fields {
+export function mapValues(object: Fields, change: (value: unknown, name: string) => unknown): Fields {
   return Object.fromEntries(Object.entries(object).map(([name, value]) => [name, change(value, name)]))
 }
 
@@ -42,6 +42,34 @@ function resolveUnion({ typeName, types: branches }: types.UnwrappedUnionType, v
     return mapValues(value, (item, name) => resolve(item, ({ branchName }) => branchName === name))
   const kinds = Array.isArray(value) ? ['array'] : ['record', 'error', 'map']
   return resolve(value, (branch) => kinds.includes(branch.typeName))
+}
+
+/**
+ * Collects the aliases of all versions of a schema. They link the names of a field even after a rollback or a second
+ * rename, where the reader's own aliases do not, and the field's default would replace its stored value.
+ */
+export function renamedFields(versions: readonly Type[]): (record: Type, name: string, other: string) => boolean {
+  const groups = new Map<string, ReadonlySet<string>>()
+  const id = (record: Type, field: string): string => `${record.name?.split('.').at(-1)} ${field}`
+  const types = new Set(versions)
+  for (const type of types) {
+    const { fields = [], types: branches = [], itemsType, valuesType } = type as Type & Parts
+    for (const part of [...fields.map((field) => field.type), ...branches, itemsType, valuesType])
+      if (part) types.add(part)
+    for (const { name, aliases } of fields) {
+      const names = [name, ...aliases].map((own) => id(type, own))
+      const group = new Set(names.flatMap((own) => [...(groups.get(own) ?? [own])]))
+      for (const own of group) groups.set(own, group)
+    }
+  }
+  return (record, name, other) => groups.get(id(record, name))?.has(id(record, other)) === true
+}
+
+interface Parts {
+  readonly fields?: readonly RecordField[]
+  readonly types?: readonly Type[]
+  readonly itemsType?: Type
+  readonly valuesType?: Type
 }
 
 /** Applies the defaults of a Protobuf message. `emptyOf` decodes a message that has no fields set. */

@@ -49,6 +49,23 @@ export interface ReaderSchema {
   load(context: FormatContext): Promise<void>
   /** Adds the fields that a value lacks because it was decoded with an earlier schema. It may mutate the value. */
   resolve(value: unknown): unknown
+  /** The complete schema as text, once it is loaded. An application keeps it for the `converter` of later schemas. */
+  readonly definition?: string | undefined
+  /**
+   * Returns the converter for values that were decoded with the schema of another `definition`. `history` has the
+   * definitions of all versions, whose aliases show which fields were renamed. Call `load` first.
+   */
+  converter?(definition: string, history?: readonly string[]): SchemaConverter
+}
+
+/** Converts decoded values from one schema to another, as their records would be converted. */
+export interface SchemaConverter {
+  /** Whether the two schemas alone show that `convert` accepts every value. */
+  readonly isTotal: boolean
+  /** Returns the value in the form of the reader schema. Throws if that schema cannot represent it. */
+  convert(value: unknown): unknown
+  /** Whether the value matches the schema of its writer, and still has all of its fields after `convert`. */
+  keepsFields(value: unknown): boolean
 }
 
 export const ENCODER: argument.Validator = {

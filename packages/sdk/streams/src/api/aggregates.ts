@@ -1,4 +1,6 @@
 import { MillraceError } from '@millrace/base'
+import { type Format, json } from '@millrace/client'
+import { WriterSchemas } from '../task/writer-schemas.ts'
 
 /**
  * Combines many values into one result. `state` is stored as JSON, so it must be serializable. Each function returns
@@ -134,10 +136,12 @@ function checkValue<T>(aggregate: string, value: T | null | undefined, other = '
   throw new TypeError(`${aggregate} needs ${expected}, not ${typeof value === 'object' ? 'an object' : String(value)}`)
 }
 
+const whole = (value: unknown): unknown => value
+
 /** All values, or what `of` extracts from them, in arrival order. */
 export function collect<V>(): Reversible<V, V[], V[]>
 export function collect<V, T>(of: (value: V) => T): Reversible<V, T[], T[]>
-export function collect<V, T>(of: (value: V) => T = (value) => value as unknown as T): Reversible<V, T[], T[]> {
+export function collect<V, T>(of: (value: V) => T = whole as (value: V) => T): Reversible<V, T[], T[]> {
   return overTerms<V, T, T[], T[]>(of, {
     kind: 'collect',
     start: () => [],
@@ -179,6 +183,8 @@ export interface CombinedAggregate<V> {
   readonly names: readonly string[]
   /** The `kind` of each aggregate, such as `sum`. For custom aggregates, `kind` is optional. */
   readonly kinds: readonly string[]
+  /** The aggregates whose state is a list of the values themselves. */
+  readonly collecting: readonly string[]
   /** Whether the step subtracts values. */
   readonly removes: boolean
   start(): States
@@ -218,6 +224,7 @@ export function combine<V>(
   return {
     names: Object.keys(aggregates),
     kinds: entries.map(([, { kind = 'own' }]) => kind),
+    collecting: parts.filter(({ split }) => split?.of === whole).map(({ name }) => name),
     removes: needs.includes('remove'),
     start: () => each(({ aggregate }) => aggregate.start()),
     terms: parts.some(({ split }) => split !== undefined) ? (value) => each(({ split }) => split?.of(value)) : null,
@@ -236,6 +243,29 @@ export function combine<V>(
     merge: (a, b) => each(({ name, aggregate }) => aggregate.merge?.(a[name], b[name])),
     result: (states) =>
       each(({ name, aggregate }) => (aggregate.result === undefined ? states[name] : aggregate.result(states[name]))),
+  }
+}
+
+/**
+ * Returns the format of a store whose entries hold the states that `statesOf` lists. It is JSON, in which the values
+ * that `collect()` holds follow the schema of `input`. A table aggregate needs no conversion: it corrects each row.
+ */
+export function statesFormat<T>(
+  { collecting, removes }: CombinedAggregate<unknown>,
+  { readerSchema }: Format<unknown>,
+  statesOf: (entry: T) => readonly States[],
+): Format<T> {
+  if (readerSchema === undefined || removes || collecting.length === 0) return json<T>()
+  const schemas = WriterSchemas.of(readerSchema)
+  return {
+    readerSchema,
+    encode: (entry) => schemas.withTag(json().encode(entry)),
+    decode(bytes, { topic }) {
+      const [entry, upgrade] = [json<T>().decode(bytes), schemas.upgrader(bytes, topic)]
+      for (const states of statesOf(entry) as Record<string, unknown[] | undefined>[])
+        for (const name of collecting) states[name] &&= states[name].map((value) => upgrade(value))
+      return entry
+    },
   }
 }
 

@@ -2,11 +2,12 @@ import type { Format, RecordHeader } from '@millrace/client'
 import { text } from '@millrace/client'
 import { any, checkOptions, optionNames } from '../arguments.ts'
 import { type Duration, positiveMs } from '../duration.ts'
-import { describe, describeAsText, type Description } from '../graph/describe.ts'
+import { describeAsText, type Description } from '../graph/describe.ts'
 import { diagram } from '../graph/diagram.ts'
 import { buildTopology, type Topology } from '../graph/topology.ts'
 import type { TimestampExtractor, Input, SourceNode } from '../graph/node.ts'
 import { checkApp, type VersionCheck } from '../run/versions/check-version.ts'
+import { describeWithSchemas } from '../run/versions/schema-check.ts'
 import type { CheckOptions, RunOptions } from '../run/options.ts'
 import { PROCESS } from '../run/process-world.ts'
 import { startWorker, type Worker } from '../run/worker.ts'
@@ -151,7 +152,7 @@ export class App {
   describe(as: 'svg'): string
   describe(as: 'json'): Description
   describe(as: 'text' | 'svg' | 'json' = 'text'): string | Description {
-    const description = describe(this.topology())
+    const description = describeWithSchemas(this.topology())
     return as === 'json' ? description : as === 'svg' ? diagram(description) : describeAsText(description)
   }
 

@@ -9,6 +9,7 @@ import type { Emit } from '../steps/fixed-windows.ts'
 import type { JoinKind } from '../steps/stream-join.ts'
 import { branch, filter, flatMap, keyBy, map, merge, peek } from '../steps/stateless.ts'
 import { changes } from '../steps/tables.ts'
+import { storedAsJson } from '../task/state-format.ts'
 import { type Aggregates, type AnyAggregates, combine, type ReversibleAggregates } from './aggregates.ts'
 import { type AsyncOptions, type PredictOptions, mapAsync, predict } from './async.ts'
 import {
@@ -198,7 +199,7 @@ export class Stream<K, V> {
       return new Stream(this.builder, joinLookup(this.builder, [this.origin, table], lookup))
     }
     const joined = joinStreams(this.builder, [this.origin, other.origin as Origin<K, unknown>], call as StreamJoinCall)
-    return withLate(new Stream(this.builder, joined), { ...joined, value: json() })
+    return withLate(new Stream(this.builder, joined), { ...joined, value: lateFormat(this.origin, other.origin) })
   }
 
   /**
@@ -307,6 +308,12 @@ export class Windowed<K, V, W extends WindowOptions = WindowOptions> {
 /** Exposes a step's late records. They are always counted, and are dropped unless the `late` stream is used. */
 export interface WithLate<K, V> {
   readonly late: Stream<K, V>
+}
+
+/** The format of the late records of a join. As in `merge`, it is JSON if the two sides have different formats. */
+function lateFormat(...[{ value }, other]: [Origin<unknown, unknown>, Origin<unknown, unknown>]): Format<unknown> {
+  const isSame = value === other.value || (value.readerSchema?.id ?? 0) === other.value.readerSchema?.id
+  return isSame ? storedAsJson(value) : json()
 }
 
 /** Adds the `late` output of a step to the stream of its results. */

@@ -12,9 +12,9 @@ import { isTrue } from '../steps/stateless.ts'
 import { type TableFilter, TableFilterOperator } from '../steps/table-filter.ts'
 import { mapTable, readMapped, readStore, storeTable, type TableFunction } from '../steps/tables.ts'
 import { plainKeys } from '../task/keys.ts'
-import { forState } from '../task/state-format.ts'
+import { forOutput, forState } from '../task/state-format.ts'
 import type { StoreSpec } from '../task/store.ts'
-import type { CombinedAggregate, States } from './aggregates.ts'
+import { type CombinedAggregate, type States, statesFormat } from './aggregates.ts'
 import type { Builder, KeyOption, Origin, TableOrigin } from './builder.ts'
 
 /** The options of a table with its own state store. */
@@ -51,7 +51,9 @@ export function storedTable<K, V>(
 ): TableOrigin<K, V> {
   const source = builder.ensurePartitioned(origin, name)
   const expiry = createExpiry(name, ttl)
-  const spec = { ...tableStore(name, source), ...(topic === undefined ? {} : { topic }) }
+  // A table decodes its rows from its topic again after a change of their schema, and must read the old ones to do so.
+  const ofTopic = topic === undefined ? {} : { topic, value: forState(source.value, { isLenient: true }) }
+  const spec = { ...tableStore(name, source), ...ofTopic }
   // If the table stores its source topic's bytes unchanged, name that topic as the `seed` from which it can be loaded.
   // This is needed after an upgrade, because earlier releases kept no changelog for such tables.
   const isTopic = topic !== undefined && spec.value === source.value && forState(source.key) === source.key
@@ -75,7 +77,8 @@ export function aggregatedTable<K, R>(
   const { key, ...source } = builder.ensurePartitioned(origin, name)
   const expiry = createExpiry(name, ttl)
   const result = combined.result as (states: States) => R
-  const spec: StoreSpec<K, States> = { name, keys: plainKeys(key), value: json<States>(), shown: result, role: 'table' }
+  const value = statesFormat<States>(combined, source.value, (states) => [states])
+  const spec: StoreSpec<K, States> = { name, keys: plainKeys(key), value, shown: result, role: 'table' }
   const input = builder.step({
     type: 'aggregate',
     name,
@@ -154,5 +157,5 @@ export function writeTo<K, V>(builder: Builder, { input, key, value }: Origin<K,
         fix: 'Write to(topic, valueFormat, { key: keyFormat }), with formats such as json().',
       })
   const name = builder.uniqueName(`write ${topic}`)
-  builder.add({ kind: 'sink', name, topic, role: 'topic', inputs: [input], key, value })
+  builder.add({ kind: 'sink', name, topic, role: 'topic', inputs: [input], key, value: forOutput(value) })
 }

@@ -1,5 +1,4 @@
 import { type argument, durationLiteral, MillraceError } from '@millrace/base'
-import { json } from '@millrace/client'
 import { any, checkOptions, optionNames } from '../arguments.ts'
 import { type Duration, durationMs, positiveMs } from '../duration.ts'
 import type { Settings, StepNode } from '../graph/node.ts'
@@ -11,7 +10,7 @@ import { DayWindows, evenWindows } from '../steps/window-bounds.ts'
 import { plainKeys, windowKeys } from '../task/keys.ts'
 import type { StoreSpec } from '../task/store.ts'
 import { timerStore } from '../task/timers.ts'
-import { type AnyAggregates, combine, type States } from './aggregates.ts'
+import { type AnyAggregates, combine, type States, statesFormat } from './aggregates.ts'
 import type { Builder, Origin } from './builder.ts'
 
 interface Lateness {
@@ -224,30 +223,32 @@ function dayWindows(
   }
 }
 
-function fixedStore({ key }: Origin<unknown, unknown>, { store, combined }: WindowStep): StoreSpec {
+function fixedStore({ key, value }: Origin<unknown, unknown>, { store, combined }: WindowStep): StoreSpec {
   return {
     name: store,
     keys: windowKeys(key),
-    value: json<States>(),
+    value: statesFormat<States>(combined, value, (states) => [states]),
     shown: windowQueryResult(combined),
     role: 'windows',
   }
 }
 
-function sessionStore({ key }: Origin<unknown, unknown>, { store, combined }: WindowStep): StoreSpec {
+function sessionStore({ key, value }: Origin<unknown, unknown>, { store, combined }: WindowStep): StoreSpec {
   const shown = (sessions: readonly Session[]): unknown => {
     const open = sessions.filter(({ isClosed }) => !isClosed)
     return open.length === 0
       ? undefined
       : open.map(({ start, end, states }) => ({ start, end, ...combined.result(states) }))
   }
-  return { name: store, keys: plainKeys(key), value: json<readonly Session[]>(), shown, role: 'table' }
+  const format = statesFormat<readonly Session[]>(combined, value, (all) => all.map(({ states }) => states))
+  return { name: store, keys: plainKeys(key), value: format, shown, role: 'table' }
 }
 
-function slideStore({ key }: Origin<unknown, unknown>, { store, combined }: WindowStep): StoreSpec {
+function slideStore({ key, value }: Origin<unknown, unknown>, { store, combined }: WindowStep): StoreSpec {
   const shown = ({ instants }: Slide): unknown =>
     instants.length === 0 ? undefined : instants.map(({ time, states }) => ({ time, ...combined.result(states) }))
-  return { name: store, keys: plainKeys(key), value: json<Slide>(), shown, role: 'table' }
+  const format = statesFormat<Slide>(combined, value, ({ instants }) => instants.map(({ states }) => states))
+  return { name: store, keys: plainKeys(key), value: format, shown, role: 'table' }
 }
 
 function checkEmit(name: string, emit: unknown): void {

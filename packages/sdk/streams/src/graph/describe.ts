@@ -30,6 +30,8 @@ export interface Description {
   readonly bypassed?: readonly string[]
   /** Set if a release before 0.3 stored this version, and `bypassed` was added afterwards. */
   readonly isUpgraded?: boolean
+  /** Identifies the schemas of the stored keys and values. Set only in the result of `app.describe('json')`. */
+  readonly schemas?: string
   readonly parts: readonly SubTopologyDescription[]
   readonly globalTables: readonly string[]
   readonly internalTopics: readonly InternalTopic[]

@@ -21,6 +21,7 @@ import { type RunOptions, runSettings } from './options.ts'
 import { Queries } from './state/queries.ts'
 import { Rollout } from './versions/rollout.ts'
 import { Standby, Standbys } from './state/standby.ts'
+import { prepareSchemas } from './versions/schema-check.ts'
 import { checkNames, checkTopology, storeAgain, storedVersion, type Versions } from './versions/stored-topology.ts'
 import type { TaskDeps } from './tasks/task-loop.ts'
 import { TaskRunner, type TaskStatus } from './tasks/task-runner.ts'
@@ -45,10 +46,15 @@ export async function startWorker(
   try {
     await checkNames(client, given, settings.log)
     let counts = new Map<string, number>()
+    let storeSchemas = async (): Promise<void> => {}
     const versions = await checkTopology(client, given, {
       ...settings,
-      prepare: async (topology, stored) => void (counts = await prepareTopics(client, topology, settings, stored)),
+      prepare: async (topology, stored) => {
+        storeSchemas = await prepareSchemas(client, topology, 'worker')
+        counts = await prepareTopics(client, topology, settings, stored)
+      },
     })
+    await storeSchemas()
     await completeConfigs(client, versions.topology, settings.log)
     await checkTableAccess(client, given, settings.log)
     const directory = resolveStateDir(settings, given.name)

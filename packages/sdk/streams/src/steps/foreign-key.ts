@@ -4,6 +4,7 @@ import { NO_HEADERS, OldValue, refusePromise, Row } from '../row.ts'
 import type { StepContext } from '../task/step-context.ts'
 import type { Format, FormatContext } from '@millrace/client'
 import { forState } from '../task/state-format.ts'
+import { withoutTag } from '../task/writer-schemas.ts'
 import { digest, EmittedRows } from './emitted-rows.ts'
 import type { Join } from './stream-join.ts'
 import { type Send, type Subscriber, Subscribers } from './subscribers.ts'
@@ -62,14 +63,19 @@ export function withoutValue({ key, value }: Row): Pick<Row, 'key' | 'value'> {
 
 /** Converts keys and values to strings and back, so that messages of any type fit into JSON. */
 export interface TextFormat<T> {
+  /** Returns the same text for equal values, whichever version of their schema they have. */
   encode(value: T): string
+  /** Returns a text that also names the value's schema, so that another version can convert it. */
+  encodeWithSchema(value: T): string
   decode(text: string): T
 }
 
 export function asText<T>(given: Format<T>, context: FormatContext): TextFormat<T> {
   const format = SmallJson.for(forState(given))
+  const plain = format.readerSchema === undefined ? (bytes: Uint8Array) => bytes : withoutTag
   return {
-    encode: (value) => Buffer.from(format.encode(value, context)).toString('base64'),
+    encode: (value) => Buffer.from(plain(format.encode(value, context))).toString('base64'),
+    encodeWithSchema: (value) => Buffer.from(format.encode(value, context)).toString('base64'),
     decode: (text) => format.decode(Buffer.from(text, 'base64'), context),
   }
 }
@@ -173,7 +179,7 @@ export function respond(store: string, right: Side): OperatorFactory {
       let response: SubscriptionResponse | undefined
       return (to) => {
         if (response === undefined) {
-          const { value, error } = orNothing(() => (row.value === null ? null : values.encode(row.value)))
+          const { value, error } = orNothing(() => (row.value === null ? null : values.encodeWithSchema(row.value)))
           response = wasLost ? { of, value, wasLost } : { of, value }
           if (error !== undefined) context.failed(error.cause, row)
         }

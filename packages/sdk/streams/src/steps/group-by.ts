@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import type { Format, FormatContext, RecordHeader } from '@millrace/client'
 import type { CombinedAggregate } from '../api/aggregates.ts'
 import type { OperatorFactory } from '../graph/node.ts'
@@ -7,6 +8,7 @@ import { JSON_FORMAT } from '../task/as-read.ts'
 import { termHeaders } from '../task/source.ts'
 import { forState } from '../task/state-format.ts'
 import type { StepContext } from '../task/step-context.ts'
+import { readTag } from '../task/writer-schemas.ts'
 import { EmittedRows } from './emitted-rows.ts'
 import { orNothing, type ReadableTable, type TableFunction } from './tables.ts'
 
@@ -78,7 +80,7 @@ class GroupWriter {
     this.rows = new EmittedRows<Membership>(context, {
       table,
       store,
-      project: (record) => this.project(record),
+      project: (record, before) => this.project(record, before),
       replace: (row, before, after) => this.replace(row, before, after),
     })
   }
@@ -92,11 +94,14 @@ class GroupWriter {
     }
   }
 
-  private project(record: StreamRecord): Membership | null {
+  private project(record: StreamRecord, before: Membership | null): Membership | null {
     const group = this.selectKey(record.value, record)
     refusePromise(group, 'the key')
     if (group === null) return null
-    const [key, value] = [this.keys.encode(group), this.values.encode(record.value)]
+    const [key, value] = [
+      this.keys.encode(group),
+      this.values.unlessSame(this.values.encode(record.value), before?.[1]),
+    ]
     const { terms } = this.grouping.combined
     if (terms === null) return [key, value, null]
     try {
@@ -142,7 +147,7 @@ class StoredFormat {
   private readonly prefix: string
 
   constructor(format: Format<unknown>, context: FormatContext) {
-    this.format = forState(format)
+    this.format = forState(format, { isLenient: true })
     this.context = context
     this.prefix = this.format === format ? '=' : '$'
   }
@@ -152,6 +157,14 @@ class StoredFormat {
     if (value === undefined) throw new TypeError(`the ${context.part} for topic ${context.topic} is undefined`)
     if (format === JSON_FORMAT) return [throughJson(value)]
     return this.prefix + Buffer.from(format.encode(value, context)).toString('base64')
+  }
+
+  /** Returns `before` if it differs from `stored` only in its schema, so that a new schema alone corrects no row. */
+  unlessSame(stored: Stored, before: Stored | undefined): Stored {
+    if (this.format.readerSchema === undefined || typeof before !== 'string' || before === stored) return stored
+    const tag = (text: Stored): string | null => readTag(Buffer.from(String(text).slice(1), 'base64'))
+    if (tag(before) === tag(stored)) return stored
+    return isDeepStrictEqual(orNothing(() => this.decode(before)).value, this.decode(stored)) ? before : stored
   }
 
   decode(stored: Stored): unknown {

@@ -25,6 +25,7 @@ interface Held {
 export function heldStore(name: string, key: Format<unknown>, value: Format<unknown>): StoreSpec {
   const format = SmallJson.for(forState(value))
   const held: Format<Held> = {
+    readerSchema: format.readerSchema,
     encode: ({ value: given, bytes: read = null, ...row }, context) =>
       extendedJson.encode({ ...row, value: given === null ? null : encodeAsRead(given, format, { read, context }) }),
     decode: (encoded, context) => {

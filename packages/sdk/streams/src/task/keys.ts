@@ -1,4 +1,4 @@
-import type { Format, FormatContext } from '@millrace/client'
+import type { Format, FormatContext, ReaderSchema } from '@millrace/client'
 import { SmallJson } from '../json/small-json.ts'
 import { forState } from './state-format.ts'
 
@@ -18,6 +18,10 @@ export interface KeyCodec<K> {
   decode(bytes: Uint8Array, context: FormatContext): K
   /** Returns a variant of this codec that ignores the field order of object keys. */
   sorted(): KeyCodec<K>
+  /** The schema of the record keys, if their format has one. */
+  readonly schema: ReaderSchema | undefined
+  /** Returns the part of a store key that is the key of a record. */
+  recordKey(key: K): unknown
 }
 
 /**
@@ -45,6 +49,8 @@ export function plainKeys<K>(given: Format<K>): KeyCodec<K> {
     encode: (key, context) => format.encode(key, context),
     decode: (bytes, context) => format.decode(bytes, context),
     sorted: () => plainKeys(sortedFormat(format)),
+    schema: format.readerSchema,
+    recordKey: (key) => key,
   }
 }
 
@@ -59,6 +65,8 @@ export function windowKeys<K>(given: Format<K>): KeyCodec<WindowKey<K>> {
       return { key: format.decode(bytes.subarray(0, at), context), start: readInt64(bytes, at) }
     },
     sorted: () => windowKeys(sortedFormat(format)),
+    schema: format.readerSchema,
+    recordKey: ({ key }) => key,
   }
 }
 
@@ -74,6 +82,8 @@ export function partKeys<K>(given: Format<K>): KeyCodec<PartKey<K>> {
       return { key, start: readInt64(bytes, at), part: Buffer.from(bytes).readInt32BE(at + 8) }
     },
     sorted: () => partKeys(sortedFormat(format)),
+    schema: format.readerSchema,
+    recordKey: ({ key }) => key,
   }
 }
 
@@ -107,6 +117,7 @@ export function withFieldOrder<K>(key: K, sample: unknown): K {
 /** Wraps a format so that keys that differ only in field order have the same bytes. */
 export function sortedFormat<K>(format: Format<K>): Format<K> {
   return {
+    readerSchema: format.readerSchema,
     encode: (key, context) => format.encode(withSortedFields(key), context),
     decode: (bytes, context) => format.decode(bytes, context),
   }

@@ -113,6 +113,7 @@ const ITEM_HEADER = 13
 export function chunkFormat<T>(given: Format<T>): Format<Chunk<T>> {
   const format = SmallJson.for(forState(given))
   return {
+    readerSchema: format.readerSchema,
     encode({ items, last }, context) {
       const values = items.map(({ value }) => (value === null ? null : format.encode(value, context)))
       const bytes = Buffer.allocUnsafe(values.reduce((size, value) => size + ITEM_HEADER + (value?.length ?? 0), 4))

@@ -1,24 +1,49 @@
 import { randomUUID } from 'node:crypto'
-import type { Format, FormatContext, PlainFormat } from '@millrace/client'
+import { type Format, type FormatContext, json, type PlainFormat } from '@millrace/client'
 import { isEnvironmentError } from '../errors.ts'
+import { withoutTag, WriterSchemas } from './writer-schemas.ts'
 
 /**
  * Returns the format with which to keep a key or value in a state store. Stores are synchronous, so a format that loads
- * schemas asynchronously is replaced by JSON. Values read back from that JSON are upgraded to the format's current
- * reader schema.
+ * schemas asynchronously is replaced by JSON. A value is tagged with its schema, and is converted to the format's
+ * current schema when it is read. Keys have no tag, because equal keys must have equal bytes.
+ *
+ * With `isLenient`, a value that cannot be converted keeps its fields. That is for values that are about to be replaced.
  */
-export function forState<T>(format: Format<T>): Format<T> {
+export function forState<T>(format: Format<T>, { isLenient = false } = {}): Format<T> {
   if (format.prepareEncode === undefined && format.prepareDecode === undefined) return format
   const { readerSchema } = format
   if (readerSchema === undefined) return extendedJson as Format<T>
+  const schemas = WriterSchemas.of(readerSchema)
   return {
-    ...extendedJson,
     readerSchema,
-    decode(bytes, { part }) {
+    encode(value, context) {
+      const bytes = (extendedJson as Format<T>).encode(value, context)
+      return context.part === 'key' ? bytes : schemas.withTag(bytes)
+    },
+    decode(bytes, { topic, part }) {
       const value = extendedJson.decode(bytes)
-      return (part === 'key' ? value : readerSchema.resolve(value)) as T
+      return (part === 'key' ? value : schemas.upgrader(bytes, topic, { isLenient })(value)) as T
     },
   }
+}
+
+const OUTPUT_FORMATS = new WeakMap<Format<unknown>, Format<unknown>>()
+
+/**
+ * Returns a format that stands for `format` in output topics, but is JSON in state and repartition topics. It is for
+ * values that earlier library releases have stored as JSON.
+ */
+export function storedAsJson(format: Format<unknown>): Format<unknown> {
+  if (format === json() || forState(format) !== format) return format
+  const stored = { ...extendedJson }
+  OUTPUT_FORMATS.set(stored, format)
+  return stored
+}
+
+/** Returns the format with which to write an output topic. See `storedAsJson`. */
+export function forOutput<T>(format: Format<T>): Format<T> {
+  return (OUTPUT_FORMATS.get(format) as Format<T> | undefined) ?? format
 }
 
 /**
@@ -33,15 +58,16 @@ const JSON_MARK = Buffer.from('millrace-json ')
  * schema that wrote it.
  */
 export function forRepartition<T>(format: Format<T>): Format<T> {
-  if (forState(format) === format) return format
+  const asJson = forState(format)
+  if (asJson === format) return format
   let hasSchema = true
   const isJson = (bytes: Uint8Array): boolean => JSON_MARK.equals(bytes.subarray(0, JSON_MARK.length))
   return {
     readerSchema: format.readerSchema,
     encode: (value, context) =>
-      hasSchema ? format.encode(value, context) : Buffer.concat([JSON_MARK, extendedJson.encode(value)]),
+      hasSchema ? format.encode(value, context) : Buffer.concat([JSON_MARK, asJson.encode(value, context)]),
     decode: (bytes, context) =>
-      isJson(bytes) ? (extendedJson.decode(bytes.subarray(JSON_MARK.length)) as T) : format.decode(bytes, context),
+      isJson(bytes) ? asJson.decode(bytes.subarray(JSON_MARK.length), context) : format.decode(bytes, context),
     prepareEncode: (value, context) =>
       hasSchema
         ? format.prepareEncode?.(value, context)?.catch((error: unknown) => {
@@ -115,7 +141,7 @@ export const extendedJson: PlainFormat<unknown> = {
     return Buffer.from(text)
   },
   decode(bytes) {
-    let text = Buffer.from(bytes).toString()
+    let text = Buffer.from(withoutTag(bytes)).toString()
     if (/[\t\n\r]/.test(text)) for (const [own, mark] of MARKS) text = text.replaceAll(mark, own)
     return fromJson(JSON.parse(text))
   },

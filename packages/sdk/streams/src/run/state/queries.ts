@@ -1,7 +1,15 @@
 import { partitionOfKey } from '@millrace/client'
 import { durationLiteral, MillraceError } from '@millrace/base'
 import type { SourceNode } from '../../graph/node.ts'
-import { inputsOf, type SubTopology, storesOf, queryableStores, type Topology, taskId } from '../../graph/topology.ts'
+import {
+  changelogTopic,
+  inputsOf,
+  type SubTopology,
+  storesOf,
+  queryableStores,
+  type Topology,
+  taskId,
+} from '../../graph/topology.ts'
 import type { StoreSpec } from '../../task/store.ts'
 import type { Members } from '../assignment/members.ts'
 import type { State, StateEntry } from './state.ts'
@@ -57,6 +65,7 @@ export class Queries {
     const reader = (task: string | null, elsewhere: NotOwnerError): ReadPage =>
       this.read.bind(this, { store: name, task, elsewhere })
     return new WorkerStore<K, V>(spec, {
+      changelog: changelogTopic(this.deps.topology.name, spec),
       all: async () => {
         const tasks = subTopology === null ? [null] : await this.ownTasks(name, taskIds(subTopology, this.deps.counts))
         return tasks.map((task) => reader(task, movedAway))

@@ -25,6 +25,8 @@ export interface StoredEntry<K, V> {
 export type ReadPage = (range: KeyRange) => Promise<readonly StateEntry[]>
 
 export interface StorePartitions {
+  /** The topic for which the store's values were encoded. */
+  readonly changelog: string
   of(key: unknown): Promise<ReadPage>
   /** The partitions that this worker owns. */
   all(): Promise<readonly ReadPage[]>
@@ -69,11 +71,12 @@ export class WorkerStore<K, V> {
   }
 
   private async *scan(read: ReadPage, range: StoreRange<K>, reverse: boolean): AsyncGenerator<StoredEntry<K, V>, void> {
-    const { name, value: format, shown = (value: unknown) => value } = this.spec
+    const context = { topic: this.partitions.changelog, part: 'value' } as const
+    const { value: format, shown = (value: unknown) => value } = this.spec
     for await (const page of paginate(read, { ...this.toKeyRange(range), limit: PAGE, reverse }))
       for (const { key, value } of page) {
         const found = this.decodeKey(key, range)
-        const result = found === null ? undefined : shown(format.decode(value, { topic: name, part: 'value' }))
+        const result = found === null ? undefined : shown(format.decode(value, context))
         if (found !== null && result !== undefined) yield { ...found, value: result as V }
       }
   }

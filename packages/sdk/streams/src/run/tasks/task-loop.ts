@@ -16,7 +16,8 @@ import { changelogEnds } from '../resume/changelog-ends.ts'
 import { offsetsToCommit, type Progress } from '../resume/progress.ts'
 import { readSampleKeys } from '../input/sample-keys.ts'
 import type { State } from '../state/state.ts'
-import { loadReaderSchemas, rereadTables, tableSchemas } from '../versions/table-schemas.ts'
+import { prepareSchemas } from '../versions/schema-check.ts'
+import { rereadTables, tableSchemas } from '../versions/table-schemas.ts'
 import { type PartitionCounts, countTasks } from '../topics.ts'
 import { Turn } from './turn.ts'
 import { WrittenTopics } from '../commit/written-topics.ts'
@@ -156,7 +157,8 @@ export class TaskLoop implements Disposable {
   }
 
   static async create(deps: LoopDeps): Promise<TaskLoop> {
-    await loadReaderSchemas(deps.topology, deps.subTopology)
+    const storeSchemas = await prepareSchemas(deps.client, deps.topology, 'task')
+    await storeSchemas()
     const loop = new TaskLoop(deps, await readSampleKeys(deps))
     await loop.load().catch((error: unknown) => {
       loop[Symbol.dispose]()

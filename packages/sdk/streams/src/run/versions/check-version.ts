@@ -17,6 +17,7 @@ import {
   startupIncompatibilities,
   buildSuccessor,
 } from './stored-topology.ts'
+import { checkSchemas } from './schema-check.ts'
 import { checkTopics } from '../topics.ts'
 import { WarningLog } from '../worker-log.ts'
 
@@ -55,8 +56,10 @@ export async function checkVersion(
   const comparison = await compareWithStored(client, buildOutline(program))
   const { stored, topology } = comparison
   const ofSteps = await startupIncompatibilities(client, comparison, dropState)
-  const { refusals, warnings = [] } =
-    ofSteps.length > 0 ? { refusals: ofSteps } : await topicIncompatibilities(client, topology, guards)
+  const first = ofSteps.length > 0 ? { refusals: ofSteps, warnings: [] } : await checkSchemas(client, program)
+  const { refusals, warnings: ofTopics = [] } =
+    first.refusals.length > 0 ? first : await topicIncompatibilities(client, topology, guards)
+  const warnings = [...first.warnings, ...ofTopics]
   const changes = refusals.length > 0 ? [] : await describeChanges(client, comparison)
   return {
     application: program.application,

@@ -25,6 +25,7 @@ import {
 import type { Topology } from '../../graph/topology.ts'
 import { readMarker } from '../../task/event-time.ts'
 import { withSortedKeys } from '../../task/sorted-keys.ts'
+import { SCHEMAS_HEADER } from './stored-schemas.ts'
 import { findMovedKeys } from './moved-keys.ts'
 import { findLastActiveVersion, readCommitMetadata, wasSetManually } from '../resume/offset-metadata.ts'
 import { createTopics, findTopics } from '../topics.ts'
@@ -351,7 +352,7 @@ async function readTopic(client: Client, topic: string): Promise<StoredVersion |
   let last: StoredVersion | null = null
   for await (const { value, headers } of client.consumer({ assign: [{ topic }], until: 'end' })) {
     const history = headers.find(({ key }) => key === HISTORY)?.value
-    if (value !== null)
+    if (value !== null && headers.every(({ key }) => key !== SCHEMAS_HEADER))
       last = { description: parse(value) as Description, history: history ? (parse(history) as History) : NO_HISTORY }
   }
   return last

@@ -2,7 +2,8 @@
 // must be read from the topic again.
 import { isDeepStrictEqual } from 'node:util'
 import type { Client } from '@millrace/client'
-import { changelogTopic, type SubTopology, tableSource, type Topology } from '../../graph/topology.ts'
+import type { SourceNode } from '../../graph/node.ts'
+import { type SubTopology, tableSource } from '../../graph/topology.ts'
 import { orNothing } from '../../steps/tables.ts'
 import { preparation, readRow } from '../../task/source.ts'
 import type { Store } from '../../task/store.ts'
@@ -13,23 +14,19 @@ import { checkReached } from '../state/restore.ts'
 export type TableSchemas = Readonly<Record<string, string | undefined>>
 
 export function tableSchemas({ sources }: SubTopology): TableSchemas {
-  const tables = sources.filter(({ role, value }) => (role === 'table' || role === 'global') && value.readerSchema)
+  const tables = sources.filter((source) => schemaIds(source).length > 0)
   return Object.fromEntries(
     Array.from(
       Map.groupBy(tables, ({ topic }) => topic),
-      ([topic, own]) => [topic, own.map(({ value }) => value.readerSchema?.id).join()],
+      ([topic, own]) => [topic, own.flatMap(schemaIds).join()],
     ),
   )
 }
 
-/** Loads the reader schemas for the values of a stateful sub-topology's sources and stores. */
-export async function loadReaderSchemas({ name }: Topology, { sources, stores }: SubTopology): Promise<void> {
-  if (stores.length === 0) return
-  const stored = stores.map((store) => ({ topic: changelogTopic(name, store), value: store.value }))
-  const all = [...sources, ...stored]
-  for (const [at, { topic, value }] of all.entries())
-    if (all.findIndex((other) => other.value.readerSchema === value.readerSchema) === at)
-      await value.readerSchema?.load({ topic, part: 'value' })
+/** A global table is rebuilt, so it can follow a new key schema too. For other tables, see `schema-check.ts`. */
+function schemaIds({ role, key, value }: SourceNode): string[] {
+  const formats = role === 'global' ? [value, key] : role === 'table' ? [value] : []
+  return formats.flatMap(({ readerSchema }) => readerSchema?.id ?? [])
 }
 
 export interface RereadDeps {

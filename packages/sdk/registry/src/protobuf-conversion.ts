@@ -1,0 +1,92 @@
+import type { Field, Type } from 'protobufjs'
+import { type Conversion, refuseConversion } from './conversion.ts'
+import type { MessageMappings } from './protobuf-values.ts'
+import { isPlain, mapValues, resolveProtobuf } from './stored-values.ts'
+
+/** The message types that the values of one schema can have, in the order of their file. */
+export interface Messages {
+  readonly types: readonly Type[]
+  readonly mappings: MessageMappings
+}
+
+/** Converts stored values by the numbers of their fields and enum values. */
+export function protobufConversion(writer: Messages, reader: Messages): Conversion {
+  const pairs = writer.types.map((from) => {
+    const to = reader.types.find(({ name }) => name === from.name) ?? (reader.types[0] as Type)
+    const changes = changedFields(from, to, new Set())
+    return { from, to, changes, broken: changes.find(([old, next]) => old && wireType(old) !== wireType(next)) }
+  })
+  // A stored value does not name its message, so take the first one that has all of the value's fields.
+  const pairOf = (value: unknown): (typeof pairs)[number] | undefined =>
+    pairs.find(({ from }) => pairs.length === 1 || Object.keys(value ?? {}).every((name) => name in from.fields))
+  const emptyOf = (type: Type): unknown => reader.mappings.of(type).read(type.decode(Buffer.alloc(0)))
+  return {
+    isTotal: pairs.every(({ changes }) => changes.length === 0),
+    write(value) {
+      const { from, to, broken } = pairOf(value) ?? refuseConversion('no message has its fields')
+      const bytes = from.encode(writer.mappings.of(from).write(value) as object).finish()
+      // A decoder would skip such a field, or misread it. A registry refuses the change, but state has no subject.
+      if (broken) return () => refuseConversion(`the field ${broken[1].name} has changed its type`)
+      return () => reader.mappings.of(to).read(to.decode(bytes))
+    },
+    adapt(value) {
+      const pair = pairOf(value)
+      return pair === undefined ? value : resolveProtobuf(pair.to, renamed(pair.from, pair.to, value), emptyOf)
+    },
+  }
+}
+
+/** Returns the fields, at any depth, that have another type than before or have become required. */
+function changedFields(from: Type, to: Type, seen: Set<string>): (readonly [old: Field | undefined, next: Field])[] {
+  const pair = `${from.fullName} ${to.fullName}`
+  if (seen.has(pair)) return []
+  seen.add(pair)
+  return to.fieldsArray.flatMap((next) => {
+    const old = from.fieldsById[next.id]
+    const [before, now] = [old && messageOf(old), messageOf(next)]
+    const isSame = old === undefined || (wireType(old) === wireType(next) && (now !== null || old.type === next.type))
+    const own = isSame && (!next.required || old?.required === true) ? [] : [[old, next] as const]
+    return [...own, ...(before && now ? changedFields(before, now, seen) : [])]
+  })
+}
+
+function messageOf(field: Field): Type | null {
+  const { resolvedType } = field.resolve() as Field
+  return resolvedType !== null && 'fieldsArray' in resolvedType ? resolvedType : null
+}
+
+/** Returns a name that two fields share if each can read the bytes of the other. */
+function wireType(field: Field): string {
+  if (messageOf(field) !== null) return field.map ? 'map of messages' : 'message'
+  const type = field.resolvedType === null ? field.type : 'int32'
+  if (type === 'string' || type === 'bytes') return field.map ? 'map of bytes' : 'bytes'
+  const encoding = type
+    .replace(/^(u?int\d+|bool)$/, 'varint')
+    .replace(/^sint\d+/, 'zigzag')
+    .replace('sfixed', 'fixed')
+  return `${field.map ? 'map of ' : field.repeated ? 'list of ' : ''}${encoding}`
+}
+
+/** Gives fields and enum values the names that their numbers have now. A property that is no field is kept. */
+function renamed(from: Type, to: Type, value: unknown): unknown {
+  if (!isPlain(value) || from.fullName.startsWith('.google.protobuf.')) return value
+  const fields = Object.entries(value).flatMap(([name, part]) => {
+    const old = from.fieldsArray.find((field) => field.name === name)
+    if (old === undefined) return [[name, part] as const]
+    const next = to.fieldsById[old.id]
+    if (next === undefined) return []
+    const one = (item: unknown): unknown => renamedItem(old, next, item)
+    const all = Array.isArray(part) ? part.map(one) : old.map && isPlain(part) ? mapValues(part, one) : one(part)
+    return [[next.name, all] as const]
+  })
+  return Object.fromEntries(fields)
+}
+
+function renamedItem(old: Field, next: Field, item: unknown): unknown {
+  const [before, now] = [messageOf(old), messageOf(next)]
+  if (before !== null && now !== null) return renamed(before, now, item)
+  const [from, to] = [old.resolvedType, next.resolvedType]
+  const number = from !== null && 'values' in from && typeof item === 'string' ? from.values[item] : undefined
+  if (number === undefined) return item
+  return (to !== null && 'valuesById' in to ? to.valuesById[number] : undefined) ?? number
+}
