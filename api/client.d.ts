@@ -1494,6 +1494,8 @@ export interface ReaderSchema {
   readonly id: string;
   load(context: FormatContext): Promise<void>;
   resolve(value: unknown): unknown;
+  readonly definition?: string | undefined;
+  converter?(definition: string, history?: readonly string[]): SchemaConverter;
 }
 
 export interface Reassignment extends TopicPartition {
@@ -1667,6 +1669,12 @@ export interface SaslMechanism {
 }
 
 export type SaslOptions = PasswordOptions | TokenOptions;
+
+export interface SchemaConverter {
+  readonly isTotal: boolean;
+  convert(value: unknown): unknown;
+  keepsFields(value: unknown): boolean;
+}
 
 export declare class ScramAdmin {
   list(options?: CallOptions): Promise<readonly ScramUser[]>;

@@ -75,6 +75,7 @@ export interface Description {
   readonly keyFormats?: Readonly<Record<string, string>>;
   readonly bypassed?: readonly string[];
   readonly isUpgraded?: boolean;
+  readonly schemas?: string;
   readonly parts: readonly SubTopologyDescription[];
   readonly globalTables: readonly string[];
   readonly internalTopics: readonly InternalTopic[];

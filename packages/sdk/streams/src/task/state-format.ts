@@ -8,7 +8,7 @@ import { withoutTag, WriterSchemas } from './writer-schemas.ts'
  * schemas asynchronously is replaced by JSON. A value is tagged with its schema, and is converted to the format's
  * current schema when it is read. Keys have no tag, because equal keys must have equal bytes.
  *
- * With `isLenient`, a value that cannot be converted keeps its fields. That is for values that are about to be replaced.
+ * With `isLenient`, a value that cannot be converted keeps its fields. Use it for values that will be replaced.
  */
 export function forState<T>(format: Format<T>, { isLenient = false } = {}): Format<T> {
   if (format.prepareEncode === undefined && format.prepareDecode === undefined) return format
