@@ -55,7 +55,7 @@ export class Fleet implements AsyncDisposable {
   }
 
   /** The error of a worker that has stopped or has not started. */
-  get error(): Error | null {
+  get error(): string | null {
     return this.processes.find(({ error }) => error !== null)?.error ?? null
   }
 

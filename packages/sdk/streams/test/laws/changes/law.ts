@@ -102,7 +102,7 @@ class Life {
       await this.finish()
     } catch (error) {
       report.violations.push(error instanceof Violation ? error.message : `${(error as Error).stack}`)
-      if (/Rename the application/.test(`${this.fleet.error?.message}`)) await this.renameApplication()
+      if (this.fleet.error?.includes('Rename the application')) await this.renameApplication()
     } finally {
       await this.fleet[Symbol.asyncDispose]()
     }
@@ -223,12 +223,12 @@ class Life {
     const used = this.random.chance(0.6) ? this.disks.pop() : undefined
     this.tell(`a worker starts on ${used === undefined ? 'an empty' : 'a used'} disk`)
     const { error } = await this.fleet.start(this.version, used ?? new MemoryDisk(`disk${++this.diskCount}`))
-    if (error !== null) throw new Violation(`a worker does not start: ${error.message}`)
+    if (error !== null) throw new Violation(`a worker does not start: ${error}`)
   }
 
   private async end(process: WorkerProcess): Promise<void> {
     const isKilled = this.random.chance(0.7) && this.plan.traits.includes('kills')
-    if (process.error !== null) throw new Violation(`a worker stops: ${process.error.message}`)
+    if (process.error !== null) throw new Violation(`a worker stops: ${process.error}`)
     this.tell(`a worker is ${isKilled ? 'killed' : 'stopped'}`)
     await (isKilled ? this.fleet.kill(process) : this.fleet.stop(process))
     this.disks.push(process.disk)

@@ -64,8 +64,12 @@ export class Lineage {
   }
 
   /** Whether the version `reader` can read all versions up to `newest`, according to the registry. */
-  canRead(reader: number, newest: number): Promise<boolean> {
+  async canRead(reader: number, newest: number): Promise<boolean> {
     const newer = [...this.shapes.keys()].slice(reader + 1, newest + 1)
+    const names = new Map(this.allFields(reader).map(({ id, name }) => [id, name]))
+    // An earlier Avro schema lacks the alias of a renamed field, so it would replace the field's value by its default.
+    const isRenamed = ({ id, name }: Field): boolean => (names.get(id) ?? name) !== name
+    if (this.language === 'avro' && newer.some((version) => this.allFields(version).some(isRenamed))) return false
     return this.isCompatible(this.shape(reader), newer)
   }
 
@@ -89,6 +93,10 @@ export class Lineage {
 
   private shape(version: number): Shape {
     return this.shapes[version] as Shape
+  }
+
+  private allFields(version: number): Field[] {
+    return levelsOf(this.shape(version).fields).flat()
   }
 
   private async isCompatible(reader: Shape, writers: readonly number[]): Promise<boolean> {
@@ -135,11 +143,7 @@ export class Lineage {
   private findWrong(fields: readonly Field[], data: Data, content: readonly number[] = []): Field | undefined {
     return fields.find((field) => {
       const found = data[field.name]
-      const isEverywhere = this.shapes.every((shape) =>
-        levelsOf(shape.fields)
-          .flat()
-          .some(({ id }) => id === field.id),
-      )
+      const isEverywhere = this.shapes.every((_, version) => this.allFields(version).some(({ id }) => id === field.id))
       if (!isEverywhere && this.isDefault(field, found)) return false
       if (field.fields.length === 0) return !isSame(found, this.value(field, content[field.id - 1] ?? field.id))
       const inner = this.innerRecord(field, found as Data | undefined)

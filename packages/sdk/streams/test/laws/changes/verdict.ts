@@ -24,7 +24,7 @@ export async function awaitResults(options: VerdictOptions): Promise<string[]> {
   let last: string[] = []
   for (let waitedMs = 0; waitedMs < options.patienceMs; waitedMs += POLL_INTERVAL_MS) {
     const { error } = options.fleet
-    if (error !== null) return [`a worker stops: ${error.message}`]
+    if (error !== null) return [`a worker stops: ${error}`]
     const wrong = compareResults(options)
     const faults = wrong.length > 0 ? wrong : [...(await findUnread(options)), ...(await compareGlobal(options))]
     if (faults.length === 0) return []

@@ -22,8 +22,8 @@ export class WorkerProcess {
   readonly disk: MemoryDisk
   /** The worker, or null until it has started. */
   worker: Worker | null = null
-  /** The error that stopped the worker. */
-  error: Error | null = null
+  /** The message of the error that stopped the worker, with its advice. */
+  error: string | null = null
   private readonly world: ClientWorld
   private readonly client: Client
   private readonly mount: ReturnType<MemoryDisk['mount']>
@@ -51,7 +51,8 @@ export class WorkerProcess {
   async start(app: App, options: Partial<RunOptions>): Promise<void> {
     const { world, client, mount: disk } = this
     const every: ClientWorld['every'] = (ms, run) => world.every(ms >= 10_000 ? ms / SPEEDUP : ms, run)
-    const failed = (error: Error): void => void (this.error = error)
+    const failed = (error: Error & { readonly fix?: string }): void =>
+      void (this.error = [error.message, error.fix].join(' ').trim())
     // The session outlasts any delay of a busy machine. A test ends the session of a killed worker itself.
     const settings = { client, stateDir: 'state', sessionTimeout: '5m', commitInterval: 20, queryTimeout: 0 } as const
     await startWorker(
