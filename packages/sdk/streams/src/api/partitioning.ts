@@ -1,7 +1,7 @@
 // The rule of partitioning. A row is in the partition of its key, encoded in the format of its `Origin`, unless that
 // says `isRekeyed` or `isMisplaced`. A keyed step needs all its inputs partitioned by the same key in the same format,
 // and gets them through the functions of this file. `run/topics.ts` makes the partition counts agree.
-import { type Format, text } from '@millrace/client'
+import { type Format, type FormatContext, text } from '@millrace/client'
 import type { Detour, OperatorFactory } from '../graph/node.ts'
 import { Row, type StreamRecord } from '../row.ts'
 import { digest, EmittedRows, emittedStore } from '../steps/emitted-rows.ts'
@@ -44,7 +44,12 @@ export function partitionByLookup<K, V>(
   origin: Origin<K, V>,
   { step, like, selectKey }: Target & { readonly selectKey: (value: unknown, record: StreamRecord) => unknown },
 ): Origin<K, V> {
-  const [keys, context] = [forState<unknown>(origin.key), { topic: origin.keyTopic ?? step, part: 'key' } as const]
+  const keys = forState<unknown>(origin.key)
+  // As a value, the key names its schema, so that a version with another key schema can convert it.
+  const context: FormatContext =
+    keys.readerSchema === undefined
+      ? { topic: origin.keyTopic ?? step, part: 'key' }
+      : { topic: OWN_KEY, part: 'value' }
   const leave = mapRows((row) => {
     const { key, value, timestamp, bytes } = row
     const headers = [...row.headers, { key: OWN_KEY, value: key === null ? null : asBytes(keys.encode(key, context)) }]

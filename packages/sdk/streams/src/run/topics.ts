@@ -155,7 +155,9 @@ async function checkNotDeleted({ admin }: Client, stored: Description, missing: 
   throw new MillraceError(
     'CONFIG_INVALID',
     `The repartition topic ${deleted.name} was deleted, and may have held records that ${application} has not processed.`,
-    { fix: `Undelete it. To continue without its records, create it with ${deleted.partitions} partitions.` },
+    {
+      fix: `Undelete it. To continue without its records, create it with ${deleted.partitions} partitions, and run "millrace group reset-offsets ${application} --topic ${deleted.name} --to-earliest".`,
+    },
   )
 }
 

@@ -285,7 +285,7 @@ export async function checkNames(client: Client, topology: Topology, log: Logger
       'CONFIG_INVALID',
       `The applications ${topology.name} and ${other} would both use ${shared}, and destroy the state or stop the tasks of each other.`,
       {
-        fix: `Rename a step of ${topology.name}, or the application. If ${other} is no longer in use, delete the topic ${topic}.`,
+        fix: `Rename a step of ${topology.name}, or the application. If ${other} is no longer in use, delete all of its internal topics, including ${topic}.`,
       },
     )
   }
