@@ -818,6 +818,7 @@ export interface FormatContext {
   readonly topic: string;
   readonly part: 'key' | 'value';
   readonly headers?: readonly RecordHeader[];
+  readonly isOwn?: boolean;
 }
 
 export interface FormatEvent {

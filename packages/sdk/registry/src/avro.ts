@@ -65,9 +65,10 @@ export function avroLanguage<T>(types: AvroTypes, bytesWithLength: boolean): Sch
       const type = compileAvro(types, reader)
       return (value) => resolveAvro(type, value)
     },
-    decoder: (writer, reader) => {
+    decoder: (writer, reader, { isOwn } = { isOwn: false }) => {
       const type = compileAvro(types, writer)
-      const decode = decoder<T>(type, reader === null ? null : compileAvro(types, reader))
+      const wanted = reader === null ? null : compileAvro(types, reader)
+      const decode = decoder<T>(type, wanted, isOwn && wanted ? { isRenamed: renamedFields([type, wanted]) } : {})
       return isBytes(type) && !bytesWithLength ? decodingWithoutLength(decode, type) : decode
     },
   }

@@ -12,7 +12,7 @@ export interface Messages {
 /** Converts stored values by the numbers of their fields and enum values. */
 export function protobufConversion(writer: Messages, reader: Messages): Conversion {
   const pairs = writer.types.map((from) => {
-    const to = reader.types.find(({ name }) => name === from.name) ?? (reader.types[0] as Type)
+    const to = reader.types.find(({ name }) => name === from.name) ?? reader.types[0]!
     const changes = changedFields(from, to, new Set())
     return { from, to, changes, broken: changes.find(([old, next]) => old && wireType(old) !== wireType(next)) }
   })
@@ -51,7 +51,7 @@ function changedFields(from: Type, to: Type, seen: Set<string>): (readonly [old:
 }
 
 function messageOf(field: Field): Type | null {
-  const { resolvedType } = field.resolve() as Field
+  const { resolvedType } = field.resolve()
   return resolvedType !== null && 'fieldsArray' in resolvedType ? resolvedType : null
 }
 

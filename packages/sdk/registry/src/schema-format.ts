@@ -53,8 +53,9 @@ export interface SchemaLanguage<T> {
   encoder(schema: Schema, id: number): Encoder<T>
   /**
    * Builds a decoder for the `writer` schema. `reader` is the schema that the application expects, if it specified one.
+   * See `FormatContext.isOwn` for the option.
    */
-  decoder(writer: Schema, reader: Schema | null): Decoder<T>
+  decoder(writer: Schema, reader: Schema | null, options?: { readonly isOwn: boolean }): Decoder<T>
   /** Builds `ReaderSchema.resolve`. Only schema languages with default values implement this. */
   resolver?(reader: Schema): (value: unknown) => unknown
   /** Builds the conversion of stored values. All schemas are of this language, and `history` has every known one. */
@@ -85,7 +86,7 @@ export class SchemaFormat<T> implements Format<T> {
   private readonly decoders = new LoadingCache<SchemaKey, Decoder<T>>()
   /**
    * A decoder cache for each topic. A custom subject name strategy can put topics into different schema contexts, in
-   * which the same ID means different schemas.
+   * which the same ID means different schemas. An application's own topics need other decoders too.
    */
   private readonly decodersOfTopics = {
     key: new Map<string, LoadingCache<SchemaKey, Decoder<T>>>(),
@@ -137,8 +138,8 @@ export class SchemaFormat<T> implements Format<T> {
     return decoder(bytes)
   }
 
-  private decoderCache({ topic, part }: FormatContext): LoadingCache<SchemaKey, Decoder<T>> {
-    if (typeof this.options.subjectNameStrategy !== 'function') return this.decoders
+  private decoderCache({ topic, part, isOwn }: FormatContext): LoadingCache<SchemaKey, Decoder<T>> {
+    if (typeof this.options.subjectNameStrategy !== 'function' && isOwn !== true) return this.decoders
     const topics = this.decodersOfTopics[part]
     if (!topics.has(topic)) topics.set(topic, new LoadingCache())
     return topics.get(topic) as LoadingCache<SchemaKey, Decoder<T>>
@@ -192,7 +193,7 @@ export class SchemaFormat<T> implements Format<T> {
       this.given === null ? null : this.schemas.resolve(this.given, subject),
     ])
     this.checkType(id, writer)
-    return (await this.loadLanguage(writer.type)).decoder(writer, reader)
+    return (await this.loadLanguage(writer.type)).decoder(writer, reader, { isOwn: context.isOwn === true })
   }
 
   private async schemaToWrite(context: FormatContext): Promise<{ readonly id: number; readonly schema: Schema }> {

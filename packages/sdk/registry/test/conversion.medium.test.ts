@@ -18,7 +18,7 @@ const avro =
 const closed =
   (properties: object): Version =>
   (registry) =>
-    registry.json<unknown>({ schema: { type: 'object', properties, additionalProperties: false } })
+    registry.json({ schema: { type: 'object', properties, additionalProperties: false } })
 const [CARD, BANK] = ['Card', 'Bank'].map((name) => record(name, { name: 'id', type: 'string' }))
 const field = (name: string, type: unknown = 'int', more = {}): object => ({ name, type, ...more })
 const colors = (...symbols: string[]): object => field('color', { type: 'enum', name: 'Color', symbols })

@@ -7,6 +7,11 @@ export interface FormatContext {
   readonly part: 'key' | 'value'
   /** The headers of the record being decoded, if any. A header may identify the record's schema. */
   readonly headers?: readonly RecordHeader[]
+  /**
+   * Whether another version of the reading application wrote the record. A field that the writer's schema has renamed
+   * is then read under its former name, which the writer's aliases give. Default false.
+   */
+  readonly isOwn?: boolean
 }
 
 /**

@@ -61,13 +61,14 @@ export function forRepartition<T>(format: Format<T>): Format<T> {
   const asJson = forState(format)
   if (asJson === format) return format
   let hasSchema = true
+  const own = ({ topic, part, headers = [] }: FormatContext): FormatContext => ({ topic, part, headers, isOwn: true })
   const isJson = (bytes: Uint8Array): boolean => JSON_MARK.equals(bytes.subarray(0, JSON_MARK.length))
   return {
     readerSchema: format.readerSchema,
     encode: (value, context) =>
       hasSchema ? format.encode(value, context) : Buffer.concat([JSON_MARK, asJson.encode(value, context)]),
     decode: (bytes, context) =>
-      isJson(bytes) ? asJson.decode(bytes.subarray(JSON_MARK.length), context) : format.decode(bytes, context),
+      isJson(bytes) ? asJson.decode(bytes.subarray(JSON_MARK.length), context) : format.decode(bytes, own(context)),
     prepareEncode: (value, context) =>
       hasSchema
         ? format.prepareEncode?.(value, context)?.catch((error: unknown) => {
@@ -75,7 +76,7 @@ export function forRepartition<T>(format: Format<T>): Format<T> {
             hasSchema = false
           })
         : undefined,
-    prepareDecode: (bytes, context) => (isJson(bytes) ? undefined : format.prepareDecode?.(bytes, context)),
+    prepareDecode: (bytes, context) => (isJson(bytes) ? undefined : format.prepareDecode?.(bytes, own(context))),
   }
 }
 

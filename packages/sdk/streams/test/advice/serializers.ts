@@ -20,7 +20,7 @@ export class Route {
   }
 
   avro(fields: readonly object[] = [N], options: object = {}): Format<unknown> {
-    return this.registry.avro<unknown>({ schema: { type: 'record', name: 'Total', fields }, ...options })
+    return this.registry.avro({ schema: { type: 'record', name: 'Total', fields }, ...options })
   }
 
   protobuf(text = 'message Total { int32 n = 1; }', options: object = {}): Format<unknown> {
@@ -55,10 +55,10 @@ const NOTES = 'message Note { int32 n = 1; } message Label { int32 m = 1; } mess
 
 const plain: Attempt = (r) => r.send(r.avro())
 const protobuf: Attempt = (r) => r.send(r.protobuf())
-const anyJson = (r: Route): Format<unknown> => r.registry.json<unknown>({ schema: { type: 'object' } })
+const anyJson = (r: Route): Format<unknown> => r.registry.json({ schema: { type: 'object' } })
 const sendText = async (r: Route, text: string): Promise<unknown> => {
   await r.write(anyJson(r))
-  return r.send(r.registry.jsonText() as Format<unknown>, anyJson(r), text)
+  return r.send(r.registry.jsonText(), anyJson(r), text)
 }
 const withPayload = async (r: Route, format: Format<unknown>, hex: string): Promise<unknown> => {
   const prefix = (await r.write(format, {})).subarray(0, 5)
@@ -66,7 +66,7 @@ const withPayload = async (r: Route, format: Format<unknown>, hex: string): Prom
 }
 const through = (r: Route, options: object): Promise<unknown> =>
   new Route(r.url, 'x').send(
-    schemaRegistry({ url: r.url, retries: 0, ...options }).avro<unknown>({
+    schemaRegistry({ url: r.url, retries: 0, ...options }).avro({
       schema: { type: 'record', name: 'Total', fields: [N] },
     }),
   )
@@ -96,11 +96,11 @@ export const SERIALIZER_ADVICE: Readonly<Record<string, readonly [fails: Attempt
     (r) => r.send(r.protobuf(IMPORTING, UNIT)),
   ],
   'Correct the schema, and pass the schema of each': [
-    (r) => r.send(anyJson(r), r.registry.json<unknown>({ schema: REFERRING })),
+    (r) => r.send(anyJson(r), r.registry.json({ schema: REFERRING })),
     (r) =>
       r.send(
         anyJson(r),
-        r.registry.json<unknown>({ schema: REFERRING, references: [{ name: 'n.json', schema: { type: 'integer' } }] }),
+        r.registry.json({ schema: REFERRING, references: [{ name: 'n.json', schema: { type: 'integer' } }] }),
       ),
   ],
   'Correct the schema as described in the message.': [
@@ -133,9 +133,8 @@ export const SERIALIZER_ADVICE: Readonly<Record<string, readonly [fails: Attempt
   'Register the schema first': [(r) => r.send(r.avro([N], { register: false })), plain],
   'Use the format X.': [(r) => r.send(r.protobuf(), r.avro()), protobuf],
   'Pass `schema` with a name': [
-    (r) => r.send(r.registry.json<unknown>({ schema: { type: 'object' }, subjectNameStrategy: 'record' })),
-    (r) =>
-      r.send(r.registry.json<unknown>({ schema: { type: 'object', title: 'Named' }, subjectNameStrategy: 'record' })),
+    (r) => r.send(r.registry.json({ schema: { type: 'object' }, subjectNameStrategy: 'record' })),
+    (r) => r.send(r.registry.json({ schema: { type: 'object', title: 'Named' }, subjectNameStrategy: 'record' })),
   ],
   'Await X() first': [async (r) => r.avro().encode(VALUE, { topic: 'any', part: 'value' }), plain],
   'Declare a message in the schema.': [(r) => r.send(r.protobuf('')), protobuf],
@@ -164,8 +163,8 @@ export const SERIALIZER_ADVICE: Readonly<Record<string, readonly [fails: Attempt
   ],
   'Write each value as JSON': [(r) => sendText(r, "{'n':1}"), (r) => sendText(r, '{"n":1}')],
   'Add the other half, or remove it.': [
-    (r) => plain(r).then(() => r.write(r.registry.jsonText() as Format<unknown>, String.raw`{"n":1,"s":"\ud83d"}`)),
-    (r) => r.send(r.registry.jsonText() as Format<unknown>, r.avro(), '{"n":1}'),
+    (r) => plain(r).then(() => r.write(r.registry.jsonText(), String.raw`{"n":1,"s":"\ud83d"}`)),
+    (r) => r.send(r.registry.jsonText(), r.avro(), '{"n":1}'),
   ],
   'Check that `url` points to the registry': [(r) => r.read(r.avro(), Buffer.from('007fffffff02', 'hex')), plain],
   'Check that `url` is complete': [(r) => through(r, { url: `${r.url}/nowhere` }), (r) => through(r, {})],

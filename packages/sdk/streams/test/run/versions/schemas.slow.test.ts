@@ -151,6 +151,17 @@ it('refuses a key schema under which stored keys would not be found, and accepts
   await visit(avro(cluster, { name: 'id', type: 'long', doc: 'The visitor.' }), 2)
 })
 
+it('a rollback reads a renamed Avro field from the records that are left in a repartition topic', async () => {
+  await using cluster = await startCluster({ topics: { accounts: {}, amounts: {} }, ...OPTIONS })
+  const app = streams('bank')
+  const accounts = app.stream('accounts', { value: avro(cluster, { name: 'amount', type: 'int', default: 0 }) })
+  accounts.repartition('moved').to('amounts', json())
+  await using _ = await startWorker(cluster, app, { stateDir: await stateFolder() })
+  const newer = avro(cluster, { name: 'total', type: 'int', aliases: ['amount'] })
+  await cluster.send('bank-moved-repartition', [{ key: 'ann', value: { total: 500 } }], { value: newer })
+  expect(await cluster.records('amounts', { count: 1, value: json() })).toMatchObject([{ value: { amount: 500 } }])
+})
+
 it('a table accepts a field without a default if its topic has that field', async () => {
   await using cluster = await startCluster({ topics: { accounts: {} }, ...OPTIONS })
   const fields = ['total', 'fee'].map((name) => ({ name, type: 'int' }))
