@@ -812,6 +812,10 @@ export interface Format<T> {
     readonly value: string;
   };
   readonly readerSchema?: ReaderSchema | undefined;
+  readonly schemaIds?: {
+    of(bytes: Uint8Array, context: FormatContext): number | null;
+    encoder(id: number, context: FormatContext): Promise<(value: unknown) => Uint8Array>;
+  };
 }
 
 export interface FormatContext {

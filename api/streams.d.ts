@@ -8,6 +8,12 @@ import { Logger } from './connect.js';
 import { PlainFormat } from './client.js';
 import { RecordHeader } from './client.js';
 
+export interface AddedPartitionsEffect {
+  readonly application: string;
+  readonly steps: readonly string[];
+  readonly obstacle: string | null;
+}
+
 export interface Aggregate<V, R, S = unknown> {
   readonly kind?: string;
   start(): S;
@@ -76,6 +82,7 @@ export interface Description {
   readonly bypassed?: readonly string[];
   readonly isUpgraded?: boolean;
   readonly schemas?: string;
+  readonly placements?: TopicPlacements;
   readonly parts: readonly SubTopologyDescription[];
   readonly globalTables: readonly string[];
   readonly internalTopics: readonly InternalTopic[];
@@ -84,6 +91,8 @@ export interface Description {
 export declare function differenceAsText(arg0: TopologyDifference): string;
 
 export type Duration = number | `${number}${Unit}`;
+
+export declare function effectOfAddedPartitions(record: Uint8Array | string, topic: string): AddedPartitionsEffect | null;
 
 export interface EmitOptions<E extends Emit = Emit> {
   readonly emit: E;
@@ -536,6 +545,18 @@ interface NodeDescription {
   readonly detour?: Detour;
 }
 
+type Partitioner = (typeof PARTITIONERS)[number];
+
+declare const PARTITIONERS: readonly ['murmur2', 'crc32', 'fnv1a', 'kafkajs-legacy'];
+
+interface Placement {
+  readonly partitions: number;
+  readonly partitioner?: Partitioner | 'unknown';
+  readonly encoding?: number | 'json';
+  readonly fields?: readonly string[];
+  readonly isScattered?: boolean;
+}
+
 type ProgramClock = 'event' | 'wall';
 
 type RecordFunction<K, V, R> = (value: V, record: StreamRecord<K, V>) => R;
@@ -557,6 +578,8 @@ interface TestRecord<K, V> {
   readonly headers?: readonly RecordHeader[];
   readonly partition?: number;
 }
+
+type TopicPlacements = Readonly<Record<string, Placement>>;
 
 type Topology = unknown;
 

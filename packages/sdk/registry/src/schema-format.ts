@@ -74,6 +74,17 @@ const NO_HEADERS: FormatContext = { topic: '', part: 'value' }
 /** A client `Format` backed by a schema registry. Encoders and decoders are compiled once per schema. */
 export class SchemaFormat<T> implements Format<T> {
   readonly describedBy = SCHEMA_HEADERS
+  readonly schemaIds: NonNullable<Format<T>['schemaIds']> = {
+    of: (bytes, context) => {
+      const id = schemaKeyOf(bytes, { part: context.part })
+      return typeof id === 'number' && id === schemaKeyOf(bytes, context) ? id : null
+    },
+    encoder: async (id, context) => {
+      const schema = await this.schemas.withId(id, await this.subjectOfIds(context))
+      this.checkType(id, schema)
+      return (await this.loadLanguage(schema.type)).encoder(schema, id) as Encoder<unknown>
+    },
+  }
   private readonly schemas: Schemas
   private readonly type: SchemaType | null
   private readonly options: SchemaFormatOptions

@@ -44,6 +44,16 @@ export interface Format<T> {
    * to upgrade stored values.
    */
   readonly readerSchema?: ReaderSchema | undefined
+  /**
+   * Set if the bytes begin with the ID of their schema, so that equal keys can have different bytes. Stream
+   * applications use it to bring such keys together.
+   */
+  readonly schemaIds?: {
+    /** Returns the ID in these bytes, or null if they have none. */
+    of(bytes: Uint8Array, context: FormatContext): number | null
+    /** Loads the function that encodes a value with the schema of this ID. It registers nothing. */
+    encoder(id: number, context: FormatContext): Promise<(value: unknown) => Uint8Array>
+  }
 }
 
 /** After a schema change, lets an application upgrade the values that it decoded and stored earlier. */

@@ -1,6 +1,6 @@
 // The rule of partitioning. A row is in the partition of its key, encoded in the format of its `Origin`, unless that
 // says `isRekeyed` or `isMisplaced`. A keyed step needs all its inputs partitioned by the same key in the same format,
-// and gets them through the functions of this file. `run/topics.ts` makes the partition counts agree.
+// and gets them through the functions of this file. `run/partitions/` deals with input topics that break the rule.
 import { type Format, type FormatContext, text } from '@millrace/client'
 import type { Detour, OperatorFactory } from '../graph/node.ts'
 import { Row, type StreamRecord } from '../row.ts'

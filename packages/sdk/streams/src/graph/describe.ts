@@ -1,4 +1,5 @@
 import type { Detour, Input, Node, Settings } from './node.ts'
+import type { TopicPlacements } from './placement.ts'
 import { changelogTopic, inputsOf, type SubTopology, storesOf, type Topology } from './topology.ts'
 
 /** A topology as JSON data, for display and for comparison with the next application version. */
@@ -32,6 +33,8 @@ export interface Description {
   readonly isUpgraded?: boolean
   /** Identifies the schemas of the stored keys and values. Set only in the result of `app.describe('json')`. */
   readonly schemas?: string
+  /** Which task has the state of each key. Set only in the description that a running application stores. */
+  readonly placements?: TopicPlacements
   readonly parts: readonly SubTopologyDescription[]
   readonly globalTables: readonly string[]
   readonly internalTopics: readonly InternalTopic[]

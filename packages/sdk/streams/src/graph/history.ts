@@ -87,7 +87,12 @@ export function nextVersion(
   const [old, next] = [{ ...history.readers, ...readersByTopic(before) }, readersByTopic(program)]
   const moved = Object.entries(old).filter(([topic, part]) => (next[topic] ?? part) !== part)
   return {
-    description: { ...program, version, earlier: Object.fromEntries(known.slice(-MAX_EARLIER)) },
+    description: {
+      ...program,
+      ...(before.placements && { placements: before.placements }),
+      version,
+      earlier: Object.fromEntries(known.slice(-MAX_EARLIER)),
+    },
     history: {
       ...nextSteps(program, stored, lastActiveVersion),
       readers: latest(Object.entries(old)),

@@ -114,13 +114,16 @@ export function writerTasks(
   return Object.fromEntries(subTopology.sources.map(({ topic }) => [topic, writersOf(topology, topic).flatMap(tasks)]))
 }
 
-/** Returns the co-partition groups of all sub-topologies, merging groups that share a topic. */
+/**
+ * Returns the co-partition groups of all sub-topologies, merging groups that share a topic. Unlike `keyGroups`, it
+ * counts lookups in global tables. That must not change, because the groups decide how stored keys are partitioned.
+ */
 export function joinedTopics(parts: readonly SubTopology[]): string[][] {
   return connectedComponents(parts.flatMap(copartitionGroups))
 }
 
 /** Merges the groups that share a member. */
-function connectedComponents(groups: readonly (readonly string[])[]): string[][] {
+export function connectedComponents(groups: readonly (readonly string[])[]): string[][] {
   let joined: string[][] = []
   for (const group of groups) {
     const others = joined.filter((other) => !other.some((member) => group.includes(member)))

@@ -14,9 +14,22 @@ import { incompatibleError } from '../graph/incompatibilities.ts'
 import type { RunSettings } from './options.ts'
 import { wasSetManually } from './resume/offset-metadata.ts'
 import { processedTopic } from './resume/processed-offsets.ts'
-import { changelogTopic, joinedTopics, type SubTopology, type Topology, writersOf, taskId } from '../graph/topology.ts'
+import {
+  inputsOfGroup,
+  type KeyGroup,
+  keyGroups,
+  type Placement,
+  placementOf,
+  topicsOf,
+  type TopicPlacements,
+} from '../graph/placement.ts'
+import { changelogTopic, readsTopic, type SubTopology, type Topology, writersOf, taskId } from '../graph/topology.ts'
 
-/** How many partitions each topic of the application has. */
+/** The advice for state that cannot continue. */
+export const START_AGAIN =
+  'Rename the application, and run it with strictGuards: it then computes its state again, by key, from the records that its inputs still have.'
+
+/** How many partitions each topic has. In `counts`, an input has as many as the state that it feeds. */
 export type PartitionCounts = ReadonlyMap<string, number>
 
 interface TopicCounts {
@@ -62,14 +75,21 @@ function throwUnless(code: ErrorCode, error: unknown): void {
 export async function checkTopics(
   client: Client,
   topology: Topology,
-  others: readonly string[] = [],
+  {
+    others = [],
+    placements,
+  }: { readonly others?: readonly string[]; readonly placements: TopicPlacements | undefined },
 ): Promise<TopicCounts> {
   const sources = topology.nodes.flatMap((node) => (node.kind === 'source' ? [node.topic] : []))
   const changelogs = topology.parts.flatMap(({ stores }) => stores.map((store) => changelogTopic(topology.name, store)))
   const found = await findTopics(client, [...sources, ...changelogs, ...others])
   const existing = new Map(found.map(({ name, partitions }) => [name, partitions.length]))
-  const counts = partitionCounts(topology, existing)
-  for (const subTopology of topology.parts) checkState(topology, subTopology, { existing, counts })
+  const counts = partitionCounts(topology, existing, placements)
+  for (const group of keyGroups(topology.parts)) {
+    checkState(topology, group, { existing, counts })
+    for (const { topic } of inputsOfGroup(group))
+      checkGrowth(topology.name, { topic, size: existing.get(topic) ?? 0, placement: placementOf(placements, topic) })
+  }
   return { existing, counts }
 }
 
@@ -81,14 +101,14 @@ export async function prepareTopics(
   client: Client,
   topology: Topology,
   settings: Pick<RunSettings, 'deadLetterTopic' | 'strictGuards' | 'log'>,
-  stored: Description | undefined,
+  { stored, placements }: { readonly stored: Description | undefined; readonly placements: TopicPlacements },
 ): Promise<Map<string, number>> {
   const { deadLetterTopic, log } = settings
   const deadLetters = deadLetterTopic === null ? [] : [{ name: deadLetterTopic, configs: { ...ANY_TIME, ...LARGE } }]
   const outputs = [...resultTopics(topology), ...deadLetters]
   const hasState = topology.parts.some(({ stores }) => stores.length > 0)
   const others = [...outputs, ...(hasState ? [processedTopic(topology.name)] : [])].map(({ name }) => name)
-  const { existing, counts } = await checkTopics(client, topology, others)
+  const { existing, counts } = await checkTopics(client, topology, { others, placements })
   const { refusals, warnings } = findMisaligned(topology, counts, settings)
   if (refusals.length > 0) throw incompatibleError(`The inputs of ${topology.name} are not co-partitioned`, refusals)
   for (const { why, fix } of warnings) log.warn({}, `${why}. ${fix}`)
@@ -234,9 +254,21 @@ function resultTopics({ nodes }: Topology): NewTopic[] {
  * be co-partitioned with. If none of these topics has a count yet, they all get the highest task count among the
  * sub-topologies that write to them.
  */
-function partitionCounts(topology: Topology, existing: PartitionCounts): Map<string, number> {
+function partitionCounts(
+  topology: Topology,
+  existing: PartitionCounts,
+  placements?: TopicPlacements,
+): Map<string, number> {
   const counts = knownCounts(topology, existing)
-  const groups = joinedTopics(topology.parts)
+  const limit = (topic: string, count: number): void => void counts.set(topic, Math.min(counts.get(topic) ?? 0, count))
+  for (const [topic, { partitions, isScattered }] of Object.entries(placements ?? {}))
+    if (isScattered === true && topology.parts.some((part) => readsTopic(part, topic))) limit(topic, partitions)
+  for (const group of keyGroups(topology.parts)) {
+    const own = (topic: string): number | undefined => placementOf(placements, topic)?.partitions
+    const count = topicsOf(group).map(own).find(Boolean) ?? firstCount(topology.name, group, { existing, counts })
+    for (const { topic } of inputsOfGroup(group)) limit(topic, own(topic) ?? count)
+  }
+  const groups = keyGroups(topology.parts).map(topicsOf)
   const decide = (topic: string): number => {
     const known = counts.get(topic)
     if (known !== undefined) return known
@@ -270,27 +302,48 @@ function knownCounts({ name, nodes }: Topology, existing: PartitionCounts): Map<
   return counts
 }
 
-/**
- * Throws if partitions were added to the input of a stateful step. Keys would then map to partitions that lack their
- * state.
- */
-function checkState({ name }: Topology, subTopology: SubTopology, { existing, counts }: TopicCounts): void {
-  const tasks = countTasks(subTopology, counts)
-  for (const store of subTopology.stores) {
-    const topic = changelogTopic(name, store)
-    const before = existing.get(topic) ?? tasks
-    if (before >= tasks) continue
-    const grown = subTopology.sources
-      .filter((source) => counts.get(source.topic) === tasks)
-      .map((source) => source.topic)
-    throw new MillraceError(
-      'CONFIG_INVALID',
-      `${name} has state for ${before} of the ${tasks} partitions of ${grown.join(' and ')}: since partitions were added, most keys are no longer in the partition that has their state.`,
-      {
-        fix: 'Rename the application: it then starts without state, from the earliest records.',
-      },
-    )
+/** Returns the number of tasks for a key group without a placement: the lowest partition count among its topics. */
+function firstCount(application: string, group: KeyGroup, { existing, counts }: TopicCounts): number {
+  const changelogs = group.steps.flatMap(({ stores }) => stores.map((store) => changelogTopic(application, store)))
+  return Math.min(
+    ...topicsOf(group).flatMap((topic) => counts.get(topic) ?? []),
+    ...changelogs.flatMap((topic) => existing.get(topic) ?? []),
+  )
+}
+
+/** Throws if partitions were added to a repartition topic. Keys would then map to partitions that lack their state. */
+function checkState({ name }: Topology, group: KeyGroup, { existing, counts }: TopicCounts): void {
+  const tasks = counts.get(topicsOf(group)[0] ?? '') ?? 0
+  for (const store of group.steps.flatMap(({ stores }) => stores)) {
+    const before = existing.get(changelogTopic(name, store)) ?? tasks
+    if (before < tasks) throw stateLeftBehind(name, { before, after: tasks, topics: topicsOf(group).join(' and ') }, '')
   }
+}
+
+/** Throws if partitions were added to an input whose keys cannot be followed. */
+export function checkGrowth(
+  application: string,
+  {
+    topic,
+    size,
+    placement,
+  }: { readonly topic: string; readonly size: number; readonly placement: Placement | undefined },
+): void {
+  if (placement?.partitioner !== 'unknown' || size <= placement.partitions) return
+  const counts = { before: placement.partitions, after: size, topics: topic }
+  throw stateLeftBehind(application, counts, ', and no known partitioner tells which partition that is')
+}
+
+function stateLeftBehind(
+  application: string,
+  { before, after, topics }: { readonly before: number; readonly after: number; readonly topics: string },
+  reason: string,
+): MillraceError {
+  return new MillraceError(
+    'CONFIG_INVALID',
+    `${application} has state for ${before} of the ${after} partitions of ${topics}: since partitions were added, keys are no longer in the partition that has their state${reason}.`,
+    { fix: START_AGAIN },
+  )
 }
 
 function missingInput(application: string, topic: string): never {
@@ -303,7 +356,7 @@ function missingInput(application: string, topic: string): never {
 export function checkChosenCounts({ parts }: Topology): void {
   const sinks = parts.flatMap((subTopology) => subTopology.sinks)
   const counts = new Map(sinks.flatMap(({ topic, partitions }) => (partitions ? [[topic, partitions] as const] : [])))
-  for (const group of joinedTopics(parts))
+  for (const group of keyGroups(parts).map(topicsOf))
     checkGroup(
       group.filter((topic) => counts.has(topic)),
       counts,

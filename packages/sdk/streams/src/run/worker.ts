@@ -18,6 +18,7 @@ import { inputTopics } from './input/logs.ts'
 import { Members, taskName } from './assignment/members.ts'
 import { metricsAsText, type StreamsMetrics, workerMetrics } from './metrics.ts'
 import { type RunOptions, runSettings } from './options.ts'
+import { type Plan, Placements, planPlacements } from './partitions/placements.ts'
 import { Queries } from './state/queries.ts'
 import { Rollout } from './versions/rollout.ts'
 import { Standby, Standbys } from './state/standby.ts'
@@ -32,7 +33,7 @@ import type { World } from './world.ts'
 
 type WorkerDeps = Omit<TaskDeps, 'global' | 'counts'> &
   Versions &
-  ClientHandle & { readonly counts: Map<string, number> }
+  ClientHandle & { readonly counts: Map<string, number>; readonly placements: Placements }
 
 /** Starts a worker of an application. See `app.run`. */
 export async function startWorker(
@@ -46,21 +47,25 @@ export async function startWorker(
   try {
     await checkNames(client, given, settings.log)
     let counts = new Map<string, number>()
+    let plan: Plan = { placements: {}, sizes: counts }
     let storeSchemas = async (): Promise<void> => {}
     const versions = await checkTopology(client, given, {
       ...settings,
       prepare: async (topology, stored) => {
         storeSchemas = await prepareSchemas(client, topology, 'worker')
-        counts = await prepareTopics(client, topology, settings, stored)
+        plan = await planPlacements({ world, client, topology, settings }, stored?.placements)
+        counts = await prepareTopics(client, topology, settings, { stored, placements: plan.placements })
       },
     })
+    const placements = new Placements({ world, client, topology: versions.topology, settings })
+    counts = await placements.adopt(plan, counts)
     await storeSchemas()
     await completeConfigs(client, versions.topology, settings.log)
     await checkTableAccess(client, given, settings.log)
     const directory = resolveStateDir(settings, given.name)
     await world.disk.mkdir(directory)
     const copies = await StateCleaner.open({ world, log: settings.log }, directory)
-    worker = new Worker({ ...versions, world, client, release, counts, settings, idleMs }, copies)
+    worker = new Worker({ ...versions, world, client, release, counts, placements, settings, idleMs }, copies)
     await worker.join()
     return worker
   } catch (error) {
@@ -93,7 +98,7 @@ export class Worker implements AsyncDisposable {
   /** @internal */
   constructor(deps: WorkerDeps, copies: StateCleaner) {
     this.deps = deps
-    const { world, client, topology, version, history, counts, settings } = deps
+    const { world, client, topology, version, history, counts, placements, settings } = deps
     const { address, standbys } = settings
     this.copies = copies
     this.standbys = new Standbys({ copies, create: (task) => this.createStandby(task) })
@@ -112,6 +117,7 @@ export class Worker implements AsyncDisposable {
       address,
       version,
       rollout: () => this.rollout.data(),
+      unplaced: () => placements.unplaced,
       directory: resolveStateDir(settings, topology.name),
       standbys,
       stateful: () => [...this.stateful.keys()],
@@ -121,6 +127,7 @@ export class Worker implements AsyncDisposable {
       world,
       topology,
       counts,
+      placements,
       members: this.members,
       runners: this.runners,
       globals: () => this.globals?.loadedState ?? null,
@@ -133,12 +140,17 @@ export class Worker implements AsyncDisposable {
       idleMs: deps.idleMs,
       client,
       partitionCount: (topic) =>
-        Math.min(counts.get(topic) ?? Infinity, this.globals?.partitionCount(topic) ?? Infinity),
+        Math.min(
+          placements.of(topic) === undefined ? (counts.get(topic) ?? Infinity) : placements.size(topic),
+          this.globals?.partitionCount(topic) ?? Infinity,
+        ),
+      refresh: () => placements.refresh(),
       topics: [...[...topology.parts, topology.globals].flatMap(inputTopics), `${topology.name}-topology`],
       log: settings.log,
       changed: (change) => this.adapt(change),
     })
     this.group = this.createGroup()
+    placements.onScattered = () => this.restartAndShare()
     const { stallTimeoutMs } = settings
     this.monitor = client.monitorHealth({
       name: `application ${topology.name}`,
@@ -300,7 +312,7 @@ export class Worker implements AsyncDisposable {
 
   /** Called when partitions were added to an input, or the cluster was restored from a backup. */
   private async adapt(change: 'grown' | 'restored'): Promise<void> {
-    const { client, topology, counts, settings } = this.deps
+    const { client, topology, counts, placements, settings } = this.deps
     const failed = (error: Error): never => {
       if (!isRetriable(error) && this.closing === null) this.fail(error)
       throw error
@@ -313,11 +325,17 @@ export class Worker implements AsyncDisposable {
     }
     // Read the stored version before looking up the topics. A version is stored only after its topics are created, so
     // `prepareTopics` can conclude that a missing topic was deleted.
-    const stored = await storedVersion(client, topology.name).catch(failed)
-    const next = await prepareTopics(client, topology, settings, stored?.description).catch(failed)
+    const stored = (await storedVersion(client, topology.name).catch(failed))?.description
+    const plan = await planPlacements(this.deps, stored?.placements).catch(failed)
+    const next = await prepareTopics(client, topology, settings, { stored, placements: plan.placements }).catch(failed)
     if (change === 'restored') await storeAgain(client, this.deps).catch(failed)
     if (this.closing !== null) return
-    for (const [topic, count] of next) counts.set(topic, count)
+    for (const [topic, count] of await placements.adopt(plan, next).catch(failed)) counts.set(topic, count)
+    this.restartAndShare()
+  }
+
+  private restartAndShare(): void {
+    if (this.closing !== null) return
     // Added partitions affect the existing tasks too, so restart them. A task may now have a partition in an input
     // where it had none, or must expect watermark markers from more upstream tasks.
     void this.restartTasks()
@@ -339,6 +357,7 @@ export class Worker implements AsyncDisposable {
         subTopology: this.findSubTopology(task.work),
         partition: task.part,
         group: this.group,
+        members: this.members,
         ready,
         watch: this.watch,
         turn: (signal) => this.rollout.awaitTurn(signal).then(() => globals.loaded(signal)),

@@ -6,6 +6,7 @@ import { SmallJson } from '../json/small-json.ts'
 import { isTime, Row } from '../row.ts'
 import { isJson } from './as-read.ts'
 import { type Clock, InputWatermark, isPlausible, type Marker, readMarker, RepartitionWatermark } from './event-time.ts'
+import { MergedWatermark } from './merged-watermark.ts'
 import type { TaskOptions } from './task-options.ts'
 import { ownTime } from './topic-limits.ts'
 
@@ -50,7 +51,7 @@ export class Source {
   /** Caches the record that `eventTime` decoded, until `read` consumes it. */
   private head: { readonly record: ConsumedRecord; readonly row: Row | null } | null = null
 
-  constructor(node: SourceNode, { subTopology, now, idleMs, commitMs = 0, times, writers }: TaskOptions) {
+  constructor(node: SourceNode, { subTopology, now, idleMs, commitMs = 0, times, writers, scattered }: TaskOptions) {
     // Make the idle timeout cover two commit intervals. A record reaches a repartition topic's readers only when it is
     // committed. With a shorter timeout, the input could be declared idle, and windows closed, while a record is still
     // waiting for that commit.
@@ -59,10 +60,13 @@ export class Source {
     const value = SmallJson.for(node.value, { keepsDigits: subTopology.stores.length > 0 })
     this.node = { ...node, key: SmallJson.for(node.key), value }
     this.keepMs = node.role === 'repartition' ? -Infinity : maxRetention(node, subTopology)
+    const partitions = scattered?.get(node.topic)
     this.watermark =
       node.role === 'repartition'
         ? new RepartitionWatermark(writers[node.topic] ?? [], node.delayMs ?? 0, options)
-        : new InputWatermark(options)
+        : partitions === undefined
+          ? new InputWatermark(options)
+          : new MergedWatermark(partitions, options)
   }
 
   /** The watermark while the partition has unread records, and otherwise Infinity. */
@@ -123,7 +127,9 @@ export class Source {
     } else {
       this.head = null
       row = head?.record === record ? head.row : readRow(node, record, Math.max(now, watermark.time))
-      if (row !== null) watermark.record(row.timestamp, record.timestamp, clock)
+      if (row !== null && watermark instanceof MergedWatermark)
+        watermark.record(row.timestamp, record.timestamp, clock, record.partition)
+      else if (row !== null) watermark.record(row.timestamp, record.timestamp, clock)
     }
     watermark.update(clock, this.partition)
     return row

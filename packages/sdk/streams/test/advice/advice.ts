@@ -8,7 +8,7 @@ const ARGUMENTS = /^(api|driver|typescript)\/|(arguments|duration|connection|opt
 /** A sentence that begins with one of these words reports something. Any other sentence counts as advice. */
 const REPORT = /^(An?|The|They|This|It|Its|Cannot|Partition|Reading|Basic|Bearer)\b/
 /** The recoveries from other partition counts have their own tests. */
-const PARTITIONING = /partition count|partitions\b|partitioner|[Rr]epartition(\(| the)|^Rename the application:/
+const PARTITIONING = /partition count|partitions\b|partitioner|[Rr]epartition(\(| the)/
 
 export function readFiles(directory: string, pattern: RegExp): (readonly [path: string, text: string])[] {
   const paths = readdirSync(join(SDK, directory), { recursive: true, encoding: 'utf8' })

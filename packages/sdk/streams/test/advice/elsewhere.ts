@@ -1,6 +1,9 @@
 /** For each piece of advice that another test follows, the beginning of that test's name. */
 export const FOLLOWED_ELSEWHERE: Readonly<Record<string, string>> = {
   'Rename X and the stateful steps after it': 'a released join that misses rows is reported until it is renamed',
+  'Rename the application, and run it with strictGuards': 'leaves state per partition if producers choose the',
+  'Stop the workers that run an earlier release': 'waits for the workers of an earlier release to stop',
+  'Restart the worker, which stores the topology again.': 'continues after a restart if its topology was deleted',
   'Or X': 'an upgraded application equals a recomputed one, or is refused',
   'First run the unchanged application with this release': 'tables of the last release follow random upgrades',
   'First run this release of the library with the previous schema': 'state of an earlier release follows a rename',

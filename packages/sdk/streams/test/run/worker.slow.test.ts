@@ -192,20 +192,6 @@ it('reads partitions that are added while it runs', async () => {
   await expect.poll(invoices).toBeGreaterThan(0)
 })
 
-it('refuses an input that has more partitions than the state', async () => {
-  await using cluster = await startCluster({ topics: { numbers: {} } })
-  const app = streams('totals')
-  const numbers = app.stream('numbers', { value: json<number>() }) as Stream<string, number>
-  numbers.aggregate('counts', { n: count() }).to('totals')
-  const stateDir = await stateFolder()
-  await using first = await startWorker(cluster, app, { stateDir })
-  await first.close()
-  await cluster.client.admin.createPartitions('numbers', 3)
-  await expect(startWorker(cluster, app, { stateDir })).rejects.toThrow(
-    'totals has state for 1 of the 3 partitions of numbers',
-  )
-})
-
 it('a new version that inserts a sub-topology before the existing one keeps its state', async () => {
   await using cluster = await startCluster({ topics: { lines: { records: line('a b') }, others: {} } })
   const stateDir = await stateFolder()
@@ -420,22 +406,21 @@ it('loads the schemas of a global table and of results, and loses no record whil
   expect(await cluster.records('invoices', { count: 1, timeoutMs: 60_000 })).toMatchObject([{ value: 'tea 2' }])
 })
 
-it('joins inputs with different numbers of partitions only after keyBy', async () => {
+it.each([
+  ['as they are', 2],
+  ['after keyBy', 2 + 3 + 3],
+])('joins inputs with different numbers of partitions %s', async (how, tasks) => {
   await using cluster = await startCluster({ topics: { small: { partitions: 2 }, large: { partitions: 3 } } })
-  const app = (isRekeyed: boolean): App => {
-    const joined = streams('joined')
-    const [small, large] = ['small', 'large'].map((name) => {
-      const stream = joined.stream(name, { value: json<string>() }) as Stream<string, string>
-      return isRekeyed ? stream.keyBy((value) => value) : stream
-    }) as [Stream<string, string>, Stream<string, string>]
-    small.join('pairs', large, { within: '1h' }, (a, b) => a + b).to('pairs')
-    return joined
-  }
-  const stateDir = await stateFolder()
-  await expect(startWorker(cluster, app(false), { stateDir })).rejects.toThrow('small has 2, large has 3')
-  await using worker = await startWorker(cluster, app(true), { stateDir })
-  await expect.poll(() => worker.tasks.length).toBe(2 + 3 + 3)
-  for (const topic of ['small', 'large']) await cluster.send(topic, [...line('a'), ...line('b'), ...line('c')])
+  const app = streams('joined')
+  const [small, large] = ['small', 'large'].map((name) => {
+    const stream = app.stream(name, { value: json<string>() }) as Stream<string, string>
+    return how === 'after keyBy' ? stream.keyBy((value) => value) : stream
+  }) as [Stream<string, string>, Stream<string, string>]
+  small.join('pairs', large, { within: '1h' }, (a, b) => a + b).to('pairs')
+  await using worker = await startWorker(cluster, app, { stateDir: await stateFolder() })
+  await expect.poll(() => worker.tasks.length).toBe(tasks)
+  const records = ['a', 'b', 'c'].map((key) => ({ key, value: JSON.stringify(key) }))
+  for (const topic of ['small', 'large']) await cluster.send(topic, records)
   const pairs = await cluster.records('pairs', { count: 3, timeoutMs: 60_000, value: json<string>() })
   expect(new Set(pairs.map(({ value }) => value))).toEqual(new Set(['aa', 'bb', 'cc']))
 })

@@ -8,6 +8,7 @@ export interface MembersOptions {
   /** The application version. */
   readonly version: number
   readonly rollout: () => RolloutData
+  readonly unplaced: () => readonly string[]
   readonly directory: string
   readonly standbys: number
   readonly stateful: () => readonly string[]
@@ -46,13 +47,14 @@ export class Members {
 
   /** Returns the member data that this worker sends to the other workers. */
   data(): string {
-    const { address, version, copies, rollout } = this.options
+    const { address, version, copies, rollout, unplaced } = this.options
     const data: SentData = {
       address,
       version,
       folder: this.directory,
       start: this.start,
       copies: copies(),
+      unplaced: unplaced(),
       ...rollout(),
     }
     return JSON.stringify(data)
@@ -106,6 +108,11 @@ export class Members {
   hasTooMany(task: string): boolean {
     const own = this.all.find(({ id }) => id === this.ownId)
     return (this.ownerOf(task)?.tasks.length ?? 0) >= (own?.tasks.length ?? Infinity) + 2
+  }
+
+  /** Whether all workers leave the records of a topic to the tasks that have their keys. */
+  allFollowKeys(topic: string): boolean {
+    return this.all.every(({ unplaced }) => unplaced?.includes(topic) === false)
   }
 
   /** The address of the worker that owns a task; null while it is unassigned. */

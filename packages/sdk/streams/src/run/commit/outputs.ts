@@ -17,6 +17,8 @@ export interface Commit {
   readonly offsets: readonly NewOffset[]
   /** Called with the acknowledged records. It can throw to stop the commit. */
   readonly check?: (sent: readonly SentRecord[]) => void
+  /** Nothing becomes visible before this resolves. A transaction writes its records meanwhile. */
+  readonly confirmed?: Promise<void> | undefined
 }
 
 /** Writes the results of a task, its changelog and its progress. */
@@ -100,13 +102,14 @@ export class ExactlyOnce implements Outputs {
     return this.producer.transaction(() => undefined)
   }
 
-  async commit({ records, changes, offsets, check }: Commit): Promise<readonly SentRecord[]> {
+  async commit({ records, changes, offsets, check, confirmed }: Commit): Promise<readonly SentRecord[]> {
     const all = [...records, ...changes.flat()]
     try {
       return await this.producer.transaction(async (transaction) => {
         transaction.commitOffsets({ group: this.group, offsets })
         const sent = await transaction.sendAll(all)
         check?.(sent)
+        await confirmed
         return sent
       })
     } catch (error) {
@@ -171,7 +174,8 @@ export class AtLeastOnce implements Outputs {
    * 2. The task's next owner restores the window as closed, and reprocesses the input. The window's records now count
    *    as late, so its result is never emitted.
    */
-  async commit({ records, changes, offsets, check }: Commit): Promise<readonly SentRecord[]> {
+  async commit({ records, changes, offsets, check, confirmed }: Commit): Promise<readonly SentRecord[]> {
+    await confirmed
     let sent: readonly SentRecord[] = []
     for (const group of [records, ...changes])
       try {

@@ -15,6 +15,8 @@ export interface InputWatchDeps extends OutageWatchDeps {
    * Returns how many partitions of a topic the worker reads, or `Infinity` to ignore partitions added to that topic.
    */
   readonly partitionCount: (topic: string) => number
+  /** Called with each check, to look for other news. */
+  readonly refresh?: () => Promise<void>
   readonly log: Logger
   /**
    * Called when partitions were added or the cluster was restored, to refresh the partition counts. If the callback
@@ -88,6 +90,7 @@ export class InputWatch {
     const hasGrown = present.some(({ name, partitions }) => partitions.length > partitionCount(name))
     if (predatesRestore({ restores: this.restores }, restores)) await changed('restored')
     else if (hasGrown) await changed('grown')
+    else if (present.length > 0) await this.deps.refresh?.()
     this.isClusterEmpty = present.length === 0
     this.restores = { ...this.restores, ...restores }
     this.polledAt = this.deps.world.now()

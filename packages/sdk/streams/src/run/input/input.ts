@@ -1,10 +1,31 @@
 import type { Client, ConsumedRecord, Consumer } from '@millrace/client'
+import type { Fork } from '../resume/offset-metadata.ts'
 
 export interface InputPosition {
   readonly topic: string
   readonly partition: number
   readonly offset: number
+  /** Set if the task reads all partitions. `tasks` is the number of tasks that do so. The lists are by partition. */
+  readonly scattered?: { readonly tasks: number; readonly offsets: readonly number[]; readonly forks: readonly Fork[] }
 }
+
+/** Returns a position for each partition that the task reads of a topic. */
+export function eachPartition(position: InputPosition): InputPosition[] {
+  const { topic, scattered } = position
+  return scattered?.offsets.map((offset, partition) => ({ topic, partition, offset })) ?? [position]
+}
+
+/** Returns the records of a batch that belong to the task. */
+export type Select = (records: readonly ConsumedRecord[]) => Promise<readonly ConsumedRecord[]>
+
+export interface InputOptions {
+  readonly select?: Select | undefined
+  /** The number of partitions that share the prefetch buffer. */
+  readonly sharedBy?: number
+  readonly now?: () => number
+}
+
+const PREFETCH_BYTES = 4 << 20
 
 /** A partition that a task reads, with the current batch and the next one being prefetched. */
 export class Input {
@@ -14,19 +35,32 @@ export class Input {
   offset: number
   /** How many batches have arrived. */
   batchCount = 0
+  /** When the current batch arrived. */
+  arrivedAt = 0
+  private readonly options: InputOptions
   private readonly consumer: Consumer
   private readonly batches: AsyncIterator<readonly ConsumedRecord[]>
   private readonly changed: () => void
   private records: readonly ConsumedRecord[] = []
   private at = 0
+  /** The offset after the current batch, including the records of other tasks. */
+  private batchEnd = 0
+  private isSelecting = false
   private failure: { readonly error: unknown } | null = null
 
-  constructor(client: Client, { topic, partition, offset }: InputPosition, changed: () => void) {
+  constructor(
+    client: Client,
+    { topic, partition, offset }: InputPosition,
+    changed: () => void,
+    options: InputOptions = {},
+  ) {
+    const prefetchBytes = Math.ceil(PREFETCH_BYTES / (options.sharedBy ?? 1))
+    this.options = options
     this.topic = topic
     this.partition = partition
     this.offset = offset
     this.changed = changed
-    this.consumer = client.consumer({ assign: [{ topic, partition, from: { offset } }], prefetchBytes: 4 << 20 })
+    this.consumer = client.consumer({ assign: [{ topic, partition, from: { offset } }], prefetchBytes })
     this.batches = this.consumer.batches()[Symbol.asyncIterator]()
     this.read()
   }
@@ -40,7 +74,9 @@ export class Input {
 
   consume(): void {
     this.offset = (this.records[this.at++] as ConsumedRecord).offset + 1
-    if (this.at === this.records.length) this.read()
+    if (this.at < this.records.length) return
+    this.offset = this.batchEnd
+    this.read()
   }
 
   /**
@@ -49,7 +85,8 @@ export class Input {
    */
   skipMarkers(): number {
     const [position] = this.consumer.position
-    if (this.head === undefined && position !== undefined) this.offset = Math.max(this.offset, position.offset)
+    if (this.head === undefined && !this.isSelecting && position !== undefined)
+      this.offset = Math.max(this.offset, position.offset)
     return this.offset
   }
 
@@ -61,13 +98,24 @@ export class Input {
   private read(): void {
     void this.batches
       .next()
-      .then(
-        ({ value, done }) => {
-          if (done !== true) [this.records, this.at] = [value, 0]
-          this.batchCount++
-        },
-        (error: unknown) => void (this.failure = { error }),
-      )
-      .then(this.changed)
+      .then(({ value, done }) => (done === true ? undefined : this.receive(value)))
+      .then(this.changed, (error: unknown) => {
+        this.failure = { error }
+        this.changed()
+      })
+  }
+
+  private async receive(batch: readonly ConsumedRecord[]): Promise<void> {
+    const { select, now } = this.options
+    this.arrivedAt = now?.() ?? 0
+    this.isSelecting = true
+    const records = select === undefined ? batch : await select(batch)
+    this.isSelecting = false
+    ;[this.records, this.at] = [records, 0]
+    this.batchEnd = (batch.at(-1)?.offset ?? this.offset - 1) + 1
+    this.batchCount++
+    if (records.length > 0) return
+    this.offset = this.batchEnd
+    this.read()
   }
 }

@@ -1,6 +1,7 @@
 import { isRetriable } from '@millrace/base'
 import type { Client, ConsumedRecord } from '@millrace/client'
-import { Input, type InputPosition } from './input.ts'
+import { eachPartition, Input, type InputPosition } from './input.ts'
+import type { Reader } from '../partitions/readers.ts'
 import { OutageWatch, type OutageWatchDeps } from '../outage-watch.ts'
 import type { World } from '../world.ts'
 
@@ -11,6 +12,13 @@ const RETRY_MS = 5
 export interface InputsDeps extends OutageWatchDeps {
   readonly client: Client
   readonly watch: { readonly outage: Pick<OutageWatch, 'isRecent'> }
+  readonly readers?: ReadonlyMap<string, Reader>
+}
+
+/** The partitions that a task reads of one topic. */
+interface TopicInputs extends Partial<Reader> {
+  readonly start: InputPosition
+  readonly inputs: readonly Input[]
 }
 
 /** The end offset of a partition, with the time of its request and the batch that each input had by then. */
@@ -27,6 +35,7 @@ interface EndCheck {
 export class Inputs {
   private readonly world: World
   private readonly client: Client
+  private readonly topics: readonly TopicInputs[]
   private readonly all: readonly Input[]
   private readonly outages: { readonly partitions: OutageWatch; readonly cluster: Pick<OutageWatch, 'isRecent'> }
   private readonly idleMs: number
@@ -50,6 +59,8 @@ export class Inputs {
    */
   private readonly awaited = new Map<Input, EndCheck>()
   private readonly passed = new Map<Input, EndCheck>()
+  /** For each input, a time before which all records that were written to its partition have been read. */
+  private readonly readAsOf = new Map<Input, number>()
   private isFetchingEnds = false
   private wake: (() => void) | null = null
   private isWoken = false
@@ -65,7 +76,14 @@ export class Inputs {
     this.testClock = settings.clock
     this.client = client
     this.idleMs = idleMs
-    this.all = positions.map((position) => new Input(client, position, () => this.changed()))
+    this.topics = positions.map((start) => {
+      const reader = deps.readers?.get(start.topic)
+      const partitions = eachPartition(start)
+      const options = { select: reader?.select, sharedBy: partitions.length, now: () => world.now() }
+      const inputs = partitions.map((position) => new Input(client, position, () => this.changed(), options))
+      return { ...reader, start, inputs }
+    })
+    this.all = this.topics.flatMap(({ inputs }) => inputs)
   }
 
   /**
@@ -93,12 +111,13 @@ export class Inputs {
   }
 
   /**
-   * Returns the next record of each partition that has one, or an empty list if the task must first wait for a fetch.
+   * Returns the next record of each topic that has one, or an empty list if the task must first wait for a fetch.
    */
   heads(): ConsumedRecord[] {
     if (this.failure !== null) throw this.failure.error
     const only = this.all.length === 1 ? this.all[0]?.head : undefined
     if (only !== undefined) return [only]
+    if (this.isMerging) return this.mergedHeads()
     const heads: ConsumedRecord[] = []
     for (const { head } of this.all) if (head !== undefined) heads.push(head)
     if (heads.length === 0 || heads.length === this.all.length) return heads
@@ -107,7 +126,7 @@ export class Inputs {
 
   /** Consumes one of the `heads`. */
   consume(record: ConsumedRecord): void {
-    const input = this.all.find(({ topic }) => topic === record.topic) as Input
+    const input = this.inputOf(record)
     input.consume()
     if (this.heldSince.size > 0) this.heldSince.delete(input)
   }
@@ -126,7 +145,11 @@ export class Inputs {
 
   /** The offsets after the records that were consumed. */
   get offsets(): readonly InputPosition[] {
-    return this.all.map(({ topic, partition, offset }) => ({ topic, partition, offset }))
+    return this.topics.map(({ start: { topic, partition, scattered }, inputs }) => {
+      const offsets = inputs.map(({ offset }) => offset)
+      const offset = offsets[scattered ? partition : 0] as number
+      return { topic, partition, offset, ...(scattered && { scattered: { ...scattered, offsets } }) }
+    })
   }
 
   /** Waits until a record may be available, but for at most `ms`. */
@@ -143,6 +166,43 @@ export class Inputs {
 
   close(): void {
     for (const input of this.all) input.close()
+  }
+
+  private get isMerging(): boolean {
+    return this.all.length > this.topics.length
+  }
+
+  private inputOf({ topic, partition }: ConsumedRecord): Input {
+    const { inputs } = this.topics.find(({ start }) => start.topic === topic) as TopicInputs
+    return inputs[inputs.length === 1 ? 0 : partition] as Input
+  }
+
+  /**
+   * Like `heads`, for a task that reads several partitions of a topic. A key's previous record can be in any of them,
+   * so a record waits for all that were written before it arrived.
+   */
+  private mergedHeads(): ConsumedRecord[] {
+    const heads: ConsumedRecord[] = []
+    let arrivedAt = -Infinity
+    for (const { inputs, order } of this.topics) {
+      const head = order === undefined ? inputs[0]?.head : order.next(inputs)
+      if (head === undefined && inputs.some((input) => input.head !== undefined)) return []
+      if (head === undefined) continue
+      heads.push(head)
+      arrivedAt = Math.max(arrivedAt, this.inputOf(head).arrivedAt)
+    }
+    if (heads.length === 0 || this.all.every((input) => input.head !== undefined || this.hasRead(input, arrivedAt)))
+      return heads
+    if (!this.isFetchingEnds) void this.fetchEndOffsets(this.all)
+    return []
+  }
+
+  /** Whether an input has been read as far as its partition reached at a time. */
+  private hasRead(input: Input, time: number): boolean {
+    const awaited = this.awaited.get(input)
+    return (
+      (this.readAsOf.get(input) ?? -Infinity) > time || (!!awaited && awaited.at > time && input.offset >= awaited.end)
+    )
   }
 
   private sleep(ms: number): Promise<void> {
@@ -179,6 +239,10 @@ export class Inputs {
     if (input.offset >= check.end) return void this.awaited.delete(input)
     if (awaited !== undefined && input.offset < awaited.end) return
     if (awaited !== undefined) this.passed.set(input, awaited)
+    if (awaited !== undefined && this.isMerging) {
+      this.readAsOf.set(input, Math.max(awaited.at, this.readAsOf.get(input) ?? 0))
+      this.heldSince.delete(input)
+    }
     this.awaited.set(input, check)
   }
 
@@ -203,7 +267,10 @@ export class Inputs {
             this.ends.set(input, ends[at] ?? 0)
             if (input.skipMarkers() >= (ends[at] ?? Infinity)) this.heldSince.delete(input)
             else if (!this.heldSince.has(input)) this.heldSince.set(input, now)
-            if (input.offset >= ((isOverdue(input) ? stable : ends)[at] ?? Infinity)) this.atEnd.set(input, now)
+            if (input.offset >= ((isOverdue(input) ? stable : ends)[at] ?? Infinity)) {
+              this.atEnd.set(input, now)
+              this.readAsOf.set(input, request.at)
+            }
             if (typeof ends[at] === 'number') this.noteEnd(input, { ...request, end: ends[at] })
           }
         })

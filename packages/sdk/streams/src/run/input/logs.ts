@@ -1,5 +1,6 @@
 import { MillraceError } from '@millrace/base'
 import type { Client, SentRecord, TopicMetadata } from '@millrace/client'
+import type { Placement } from '../../graph/placement.ts'
 import { changelogTopic, type SubTopology, type Topology } from '../../graph/topology.ts'
 
 /** The current topic ID and offsets of one of a task's input or changelog partitions. */
@@ -20,6 +21,7 @@ export interface TaskScope {
   readonly topology: Topology
   readonly subTopology: SubTopology
   readonly partition: number
+  readonly placements?: { of(topic: string): Placement | undefined }
 }
 
 export function inputTopics({ sources }: SubTopology): string[] {
@@ -37,11 +39,14 @@ export function describeLogs(
 
 /**
  * Fetches the current offsets of a task's input and changelog partitions. A topic is omitted if it has no partition
- * with the task's number, which can happen because only joined topics need equal partition counts.
+ * with the task's number, or if other tasks have all of its keys.
  */
 export async function readLogs(client: Client, task: TaskScope): Promise<Logs> {
   const { partition } = task
-  const topics = (await describeLogs(client, task)).filter(({ partitions }) => partition < partitions.length)
+  const topics = (await describeLogs(client, task)).filter(
+    ({ name, partitions }) =>
+      partition < Math.min(partitions.length, task.placements?.of(name)?.partitions ?? Infinity),
+  )
   const read = async ({ name: topic, topicId, partitions }: TopicMetadata): Promise<[string, Log]> => {
     const range = await client.admin.offsets(topic, partition)
     const [stable] = await client.admin.partitionOffsets([{ topic, partition }], 'last-stable')

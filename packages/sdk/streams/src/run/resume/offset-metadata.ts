@@ -41,7 +41,16 @@ export interface CommitMetadata {
   /** Identifies the changelogs downstream of this topic. */
   readonly changelogs?: ChangelogHashes | undefined
   readonly ends?: ChangelogEnds | undefined
+  /** For a scattered topic: the task's offset in each partition, and the number of resets that it has applied there. */
+  readonly scattered?: { readonly offsets: readonly number[]; readonly resets: readonly number[] }
+  readonly fork?: Fork | undefined
 }
+
+/**
+ * Where a task begins in a partition of a scattered topic: the offset before which only the partition's own task had
+ * records, or the one that an operator has set. `resets` counts how often an operator has done so.
+ */
+export type Fork = readonly [offset: number, resets: number]
 
 /** Lower bounds for the end offsets of a task's changelogs, keyed by store ID. */
 export interface ChangelogEnds {

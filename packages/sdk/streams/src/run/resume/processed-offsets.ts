@@ -54,12 +54,17 @@ export async function readProcessed(client: Client, task: ProcessedScope): Promi
     if (blocking !== null) await task.onBlocked(blocking)
     throw new MillraceError('REQUEST_REFUSED', hidden, { retriable: true, fix: 'The task retries automatically.' })
   }
-  const found = new Map<string, ProcessedOffset>()
-  for await (const { key, value } of client.consumer({ assign: [{ topic }], until: 'end' })) {
-    const last = isOwn(key) ? decode(value) : null
-    if (last !== null) found.set(last.topic, last)
-  }
-  return found
+  const own = (await readBackups(client, task)).filter((last) => keys.includes(`${last.topic}-${last.partition}`))
+  return new Map(own.map((last) => [last.topic, last]))
+}
+
+/** Reads the last visible backup of each input partition. */
+export async function readBackups(client: Client, { topology }: TaskScope): Promise<ProcessedOffset[]> {
+  const found = new Map<string, Uint8Array | null>()
+  const { name: topic } = processedTopic(topology.name)
+  for await (const { key, value } of client.consumer({ assign: [{ topic }], until: 'end' }))
+    if (key !== null) found.set(Buffer.from(key).toString(), value)
+  return [...found.values()].flatMap((value) => decode(value) ?? [])
 }
 
 function decode(value: Uint8Array | null): ProcessedOffset | null {

@@ -58,13 +58,12 @@ export function offsetsToCommit(
   at: number,
 ): NewOffset[] {
   const { offsets, times, topicIds = {}, startOffsets, unchecked = [], version } = progress
-  return offsets.map(({ topic, partition, offset }) => {
+  return offsets.flatMap(({ topic, partition, offset, scattered }) => {
     const own = sources.filter((source) => source.topic === topic).map(({ name }) => [name, times[name] ?? {}] as const)
+    const shared = { id: topicIds[topic], version, adopting: progress.adopting }
     const metadata = encodeMetadata(own, {
-      id: topicIds[topic],
-      version,
+      ...shared,
       schema: progress.schemas?.[topic],
-      adopting: progress.adopting,
       offset,
       ends: progress.ends,
       changelogs: progress.changelogs?.[topic],
@@ -72,8 +71,18 @@ export function offsetsToCommit(
       // keep only one of these inputs.
       ...(startOffsets ? { at, startOffsets } : {}),
       ...(unchecked.includes(topic) ? { isUnchecked: true } : {}),
+      ...(scattered && {
+        scattered: { offsets: scattered.offsets, resets: scattered.forks.map(([, resets]) => resets) },
+        fork: scattered.forks[partition],
+      }),
     })
-    return { topic, partition, offset, metadata }
+    // The partitions that were added have no task of their own, so the tasks take turns in committing for them.
+    const added = (scattered?.offsets ?? []).flatMap((reached, other) => {
+      if (other === partition || other % (scattered?.tasks ?? 1) !== partition) return []
+      const details = { ...shared, offset: reached, fork: scattered?.forks[other] }
+      return { topic, partition: other, offset: reached, metadata: encodeMetadata([], details) }
+    })
+    return [{ topic, partition, offset, metadata }, ...added]
   })
 }
 

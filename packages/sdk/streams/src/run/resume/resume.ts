@@ -217,7 +217,12 @@ function findStart(
   }
 }
 
-function withinLog(facts: ResumeFacts, input: Input, wanted: number, isRecreated: boolean): Start {
+export function withinLog(
+  facts: ResumeFacts,
+  input: Pick<Input, 'topic' | 'earliest' | 'latest'>,
+  wanted: number,
+  isRecreated: boolean,
+): Start {
   const { topic, earliest, latest } = input
   if (!isRecreated && wanted >= earliest && wanted <= latest) return { offset: wanted }
   const problem = isRecreated
@@ -243,7 +248,7 @@ function withinLog(facts: ResumeFacts, input: Input, wanted: number, isRecreated
  * `start.offset` would make a step count records twice.
  */
 function recallCommit(facts: ResumeFacts, start: Input & { readonly offset: number }): NewOffset | undefined {
-  const { partition, position, since } = facts
+  const { partition, position } = facts
   const { topic, topicId, offset, last } = start
   const copy = facts.processed.get(topic)
   const bounds =
@@ -254,9 +259,7 @@ function recallCommit(facts: ResumeFacts, start: Input & { readonly offset: numb
   if (position.topicIds[topic] === topicId)
     bounds.push({ topic, partition, offset: position.offsets[topic] ?? 0, states, version: 0 })
   for (const bound of bounds.filter((candidate) => offset < candidate.offset).toSorted((a, b) => b.offset - a.offset)) {
-    const counting = facts.lineage
-      .countingFrom(topic)
-      .filter((step) => hasReached(facts, bound.states, step) && (since[step.name] ?? 0) <= bound.version)
+    const counting = countingSteps(facts, bound)
     if (counting.length > 0)
       refuse(
         `The offsets of the group were reset or have expired. The task would resume at offset ${offset} of topic ${topic} partition ${partition}, but the state of ${formatList(counting.map(({ name }) => name))} contains the records before offset ${bound.offset}. They would be counted twice.`,
@@ -267,6 +270,15 @@ function recallCommit(facts: ResumeFacts, start: Input & { readonly offset: numb
   if (last === undefined || (offset >= last.offset && !isOfDeletedTopic(facts, last))) return last
   // Drop the stored watermark, which would make the replayed records late.
   return { ...last, metadata: encodeMetadata([], readCommitMetadata(last)) }
+}
+
+/** Returns the steps that have counted the records before a commit, and would count them again. */
+export function countingSteps(
+  facts: ResumeFacts,
+  { topic, states, version }: Pick<ProcessedOffset, 'topic' | 'states'> & { readonly version: number },
+): NodeDescription[] {
+  const steps = facts.lineage.countingFrom(topic)
+  return steps.filter((step) => hasReached(facts, states, step) && (facts.since[step.name] ?? 0) <= version)
 }
 
 /**
@@ -318,7 +330,7 @@ function checkChangelogs(facts: ResumeFacts, commit: NewOffset, steps: readonly 
 
 /**
  * Throws if a recreated input has fewer partitions than the changelogs, because keys would no longer map to the
- * partition that holds their state. `checkTopics` covers an input with more partitions.
+ * partition that holds their state. A `Placement` covers an input with more partitions.
  */
 function checkPartitionCount(facts: ResumeFacts, topic: string, inputs: readonly Input[]): void {
   const tasks = Math.max(...inputs.map(({ partitionCount }) => partitionCount))
@@ -357,7 +369,7 @@ function checkMigration(facts: ResumeFacts, { topic, commit, isLost, last }: Inp
     )
 }
 
-function isOfDeletedTopic(facts: ResumeFacts, commit: NewOffset | undefined): boolean {
+export function isOfDeletedTopic(facts: ResumeFacts, commit: NewOffset | undefined): boolean {
   if (commit === undefined) return false
   return ![undefined, facts.ids.get(commit.topic), formerId(facts, commit.topic)].includes(
     readCommitMetadata(commit).id,

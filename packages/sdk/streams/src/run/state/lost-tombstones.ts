@@ -4,6 +4,7 @@ import type { SourceNode } from '../../graph/node.ts'
 import { type SubTopology, tableSource } from '../../graph/topology.ts'
 import { latin1 } from '../../task/keys.ts'
 import type { StoreSpec } from '../../task/store.ts'
+import { eachPartition, type InputPosition } from '../input/input.ts'
 import type { Progress } from '../resume/progress.ts'
 import { isTooOld, tombstoneRetentionMs } from './restore.ts'
 import type { State } from './state.ts'
@@ -48,9 +49,13 @@ export async function uncheckedTopics(deps: Omit<LostTombstonesDeps, 'partition'
 async function hasGap({ client, progress }: Omit<LostTombstonesDeps, 'partition'>, topic: string): Promise<boolean> {
   const start = progress.offsets.find((position) => position.topic === topic)
   if (start === undefined || (progress.warnings?.length ?? 0) > 0) return true
-  const { partition } = start
+  for (const position of eachPartition(start)) if (await skipsOffset(client, position)) return true
+  return false
+}
+
+async function skipsOffset(client: Client, { topic, partition, offset: first }: InputPosition): Promise<boolean> {
   const { latest } = await client.admin.offsets(topic, partition)
-  let next = start.offset
+  let next = first
   const assign = [{ topic, partition, from: { offset: next } }]
   for await (const { offset } of client.consumer({ assign, until: 'end', committedOnly: false }))
     if (offset !== next++) return true
@@ -81,13 +86,14 @@ async function isCompacted({ client }: Pick<LostTombstonesDeps, 'client'>, topic
 async function* findTombstones(
   { client, subTopology, partition, state }: LostTombstonesDeps,
   { name, keys }: StoreSpec,
-  { topic, offset }: { readonly topic: string; readonly offset: number },
+  { topic, offset, scattered }: InputPosition,
 ): AsyncGenerator<ConsumedRecord> {
   const source = tableSource(subTopology, name)
   if (source === undefined) return
   const context = { topic, part: 'key' } as const
   const present = new Set<string>()
-  for await (const { key, headers } of client.consumer({ assign: [{ topic, partition }], until: 'end' })) {
+  const assign = [scattered === undefined ? { topic, partition } : { topic }]
+  for await (const { key, headers } of client.consumer({ assign, until: 'end' })) {
     const found = key === null ? undefined : await decodeKey(source, key, headers)
     if (found !== undefined) present.add(latin1(keys.encode(found, context)))
   }

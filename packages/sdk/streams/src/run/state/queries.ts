@@ -12,6 +12,7 @@ import {
 } from '../../graph/topology.ts'
 import type { StoreSpec } from '../../task/store.ts'
 import type { Members } from '../assignment/members.ts'
+import type { Placements } from '../partitions/placements.ts'
 import type { State, StateEntry } from './state.ts'
 import type { TaskRunner } from '../tasks/task-runner.ts'
 import { type PartitionCounts, taskIds } from '../topics.ts'
@@ -22,6 +23,7 @@ export interface QueriesDeps {
   readonly world: World
   readonly topology: Topology
   readonly counts: PartitionCounts
+  readonly placements: Placements
   readonly members: Members
   /** The tasks of this worker, by name. */
   readonly runners: ReadonlyMap<string, TaskRunner>
@@ -110,7 +112,10 @@ export class Queries {
   private async findTask(store: string, wanted: unknown): Promise<string | null> {
     const { subTopology } = this.findStore(store)
     if (subTopology === null) return null
-    const { topic, key } = findSource(subTopology, store)
+    const source = findSource(subTopology, store)
+    const placed = await this.deps.placements.partitionOfKey(source, wanted)
+    if (placed !== undefined) return taskId(subTopology, placed)
+    const { topic, key } = source
     const sink = this.deps.topology.nodes.find((node) => node.kind === 'sink' && node.topic === topic)
     const format = (sink?.kind === 'sink' ? sink.partitionKey : undefined) ?? key
     const context = { topic, part: 'key' } as const

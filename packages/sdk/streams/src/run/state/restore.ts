@@ -15,7 +15,7 @@ import { extendedJson } from '../../task/state-format.ts'
 import { ROW_HEADERS, type StoreChange, type StoreSpec } from '../../task/store.ts'
 import { ownTime } from '../../task/topic-limits.ts'
 import { type StoreStartOffsets, FROM_SOURCE_TOPIC } from '../resume/changelog-start-offsets.ts'
-import { leaderless, type Logs, readLogs, type TaskScope } from '../input/logs.ts'
+import { type Logs, readLogs, type TaskScope } from '../input/logs.ts'
 import type { State, StatePosition } from './state.ts'
 import type { World } from '../world.ts'
 
@@ -68,6 +68,8 @@ export interface RestoreContext extends TaskScope {
   readonly signal: AbortSignal
   /** Called with the number of records that are left to read. */
   readonly progress: (left: number) => void
+  /** Returns the task's processed records of a topic, if they can be in any of its partitions. */
+  readonly readScattered?: (topic: string) => AsyncIterable<readonly ConsumedRecord[]> | undefined
 }
 
 /** A store's changelog topic, with its current offset range. */
@@ -101,8 +103,11 @@ export async function restore(context: RestoreContext): Promise<void> {
   const missing = await prepare(context, startedAt)
   let left = missing.reduce((sum, { from, end }) => sum + Math.max(0, end - from), 0)
   progress(left)
-  for (const changelog of missing)
-    if (changelog.from < changelog.end) await read(context, changelog, (count) => progress((left -= count)))
+  for (const changelog of missing) {
+    const scattered = changelog.start === FROM_SOURCE_TOPIC ? context.readScattered?.(changelog.topic) : undefined
+    if (scattered !== undefined) await load(context, changelog.store, scattered)
+    else if (changelog.from < changelog.end) await read(context, changelog, (count) => progress((left -= count)))
+  }
   await state.write([], {
     changelogs: Object.fromEntries(missing.map(({ store, end }) => [store.name, end])),
     completeAt: startedAt,
@@ -165,13 +170,14 @@ function restoreLag(
 }
 
 function describeChangelogs(context: Omit<RestoreContext, 'signal' | 'progress'>): Changelog[] {
-  const { topology, subTopology, partition, logs, offsets, storeStarts } = context
-  return subTopology.stores.map((store) => {
+  const { topology, subTopology, logs, offsets, storeStarts } = context
+  return subTopology.stores.flatMap((store) => {
     const start = storeStarts[store.name] ?? 0
     const topic =
       start === FROM_SOURCE_TOPIC && store.topic !== undefined ? store.topic : changelogTopic(topology.name, store)
     const log = logs.get(topic)
-    if (log === undefined) throw leaderless(topic, partition)
+    // A task that exists only for another input of its sub-topology has none of the store's keys.
+    if (log === undefined) return []
     const { topicId, earliest, stable } = log
     const end = start === FROM_SOURCE_TOPIC ? Math.min(stable, offsets.get(topic) ?? earliest) : Math.max(stable, start)
     return { store, topic, topicId, start, earliest: Math.max(earliest, start), end }
@@ -200,6 +206,21 @@ async function read(
   signal.throwIfAborted()
   if (next < end) checkReached(consumer, topic, end)
   done(end - next)
+}
+
+/** Loads a table from several partitions. One offset cannot record the progress, so it always starts over. */
+async function load(
+  { subTopology, state }: RestoreContext,
+  store: StoreSpec,
+  batches: AsyncIterable<readonly ConsumedRecord[]>,
+): Promise<void> {
+  const change = tableChange(subTopology, store)
+  await state.clear(store.name)
+  for await (const records of batches) {
+    const changes: StoreChange[] = []
+    for (const record of records) changes.push(...(await change(record)))
+    await state.write(changes, { offsets: null })
+  }
 }
 
 type ReadChange = (record: ConsumedRecord) => readonly StoreChange[] | Promise<readonly StoreChange[]>

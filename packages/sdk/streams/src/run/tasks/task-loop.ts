@@ -7,10 +7,12 @@ import { Task } from '../../task/task.ts'
 import { CommitRecords } from '../commit/commit-records.ts'
 import { CommitWait } from '../commit/commit-wait.ts'
 import { Failures } from './failures.ts'
-import type { InputPosition } from '../input/input.ts'
+import { eachPartition, type InputPosition } from '../input/input.ts'
 import { Inputs, type InputsDeps } from '../input/inputs.ts'
 import { MarkerWriter } from '../commit/markers.ts'
 import type { RunSettings } from '../options.ts'
+import type { Placements } from '../partitions/placements.ts'
+import { openReaders } from '../partitions/readers.ts'
 import type { CommitRecord, Outputs } from '../commit/outputs.ts'
 import { changelogEnds } from '../resume/changelog-ends.ts'
 import { offsetsToCommit, type Progress } from '../resume/progress.ts'
@@ -29,6 +31,8 @@ export interface TaskDeps {
   readonly client: Client
   readonly topology: Topology
   readonly counts: PartitionCounts
+  /** Without it, a task processes all records of its own partitions. */
+  readonly placements?: Placements
   readonly settings: RunSettings
   readonly idleMs: number
   /** A store of a global table. */
@@ -117,7 +121,7 @@ export class TaskLoop implements Disposable {
    */
   private purgedAt = -Infinity
 
-  private constructor(deps: LoopDeps, sampleKeys: ReadonlyMap<string, unknown>) {
+  private constructor(deps: LoopDeps & Pick<InputsDeps, 'readers'>, sampleKeys: ReadonlyMap<string, unknown>) {
     const { topology, subTopology, partition, progress, idleMs, settings } = deps
     this.deps = deps
     this.turn = new Turn(deps.world)
@@ -145,6 +149,9 @@ export class TaskLoop implements Disposable {
       // Expect watermark markers only from topics in which this task has a partition. A repartition topic can have
       // fewer partitions than the other inputs, so some tasks never receive its markers.
       writers: Object.fromEntries(progress.offsets.map(({ topic }) => [topic, writers[topic] ?? []])),
+      scattered: new Map(
+        progress.offsets.flatMap(({ topic, scattered }) => (scattered ? [[topic, scattered.offsets.length]] : [])),
+      ),
       gracePeriods: deps.gracePeriods,
       checksState: written.checksState,
       strictGuards: settings.strictGuards,
@@ -159,7 +166,8 @@ export class TaskLoop implements Disposable {
   static async create(deps: LoopDeps): Promise<TaskLoop> {
     const storeSchemas = await prepareSchemas(deps.client, deps.topology, 'task')
     await storeSchemas()
-    const loop = new TaskLoop(deps, await readSampleKeys(deps))
+    const readers = await openReaders(deps, deps.progress.offsets)
+    const loop = new TaskLoop({ ...deps, readers }, await readSampleKeys(deps))
     await loop.load().catch((error: unknown) => {
       loop[Symbol.dispose]()
       throw error
@@ -212,7 +220,9 @@ export class TaskLoop implements Disposable {
   /** The offsets after the records that were processed, with the watermarks of their topics. */
   get positions(): readonly (InputPosition & { readonly eventTime: number })[] {
     const times = this.task.eventTimes()
-    return this.inputs.offsets.map((position) => ({ ...position, eventTime: times.get(position.topic) ?? -Infinity }))
+    return this.inputs.offsets
+      .flatMap(eachPartition)
+      .map((position) => ({ ...position, eventTime: times.get(position.topic) ?? -Infinity }))
   }
 
   /** Describes the uncommitted work in words that change with each step of progress, or is null if there is none. */

@@ -1,4 +1,4 @@
-import { ErrorCode, exponentialBackoff, isRetriable } from '@millrace/base'
+import { ErrorCode, exponentialBackoff, isRetriable, MillraceError } from '@millrace/base'
 import {
   BatchError,
   findAuthorizationError,
@@ -7,9 +7,14 @@ import {
   SendAllError,
   type WorkGroup,
 } from '@millrace/client'
+import type { SourceNode } from '../../graph/node.ts'
 import { type SubTopology, taskId } from '../../graph/topology.ts'
+import type { Members } from '../assignment/members.ts'
 import type { InputWatch } from '../input/input-watch.ts'
 import { AtLeastOnce, type Commit, ExactlyOnce, type Outputs } from '../commit/outputs.ts'
+import { OutdatedTask, type Placements } from '../partitions/placements.ts'
+import { readScattered } from '../partitions/readers.ts'
+import { resumeScattered } from '../partitions/scattered-offsets.ts'
 import { checkChangelogEnds } from '../resume/changelog-ends.ts'
 import { startOffsetsById } from '../resume/changelog-start-offsets.ts'
 import { checkNoTransaction, checkSameTopics, type TaskScope } from '../input/logs.ts'
@@ -41,6 +46,8 @@ export interface TaskStatus {
 }
 
 export interface RunnerDeps extends TaskDeps, Versions, TaskScope {
+  readonly placements: Placements
+  readonly members: Pick<Members, 'allFollowKeys'>
   readonly group: WorkGroup
   readonly watch: InputWatch
   /** Resolves when nothing else in this process uses the state of the task. */
@@ -74,6 +81,8 @@ export class TaskRunner {
   running: { readonly state: State; readonly loop: TaskLoop } | null = null
   /** How many changes the state has applied. */
   private lastChanges = 0
+  /** The revision of the placements with which the current attempt began. */
+  private revision = 0
   private state: State | null = null
   private readonly deps: RunnerDeps
   private readonly written: WrittenTopics
@@ -135,6 +144,12 @@ export class TaskRunner {
         const error = denial ?? (thrown as Error)
         if (signal.aborted)
           return log[denial === null ? 'info' : 'warn']({ task: id, error }, 'task stopped without a commit')
+        if (error instanceof OutdatedTask) {
+          failures = -1
+          this.status = { ...this.status, state: 'starting' }
+          await this.deps.watch.look()
+          continue
+        }
         if (await this.isFatal(error)) return this.deps.failed(error)
         log.warn({ task: id, error }, 'restarting task')
         // Reset the backoff if the task reached `running`, unless it failed because access was denied. The schema
@@ -161,6 +176,8 @@ export class TaskRunner {
     await watch.verify()
     await this.deps.turn(this.ending.signal)
     if (this.restarting.signal.aborted) return
+    this.revision = this.deps.placements.revision
+    this.checkOtherWorkers()
     await this.written.read()
     // Stop here if the task is ending. Another worker may own it by now, and a new producer would fence that worker.
     this.ending.signal.throwIfAborted()
@@ -190,17 +207,40 @@ export class TaskRunner {
    * results were computed.
    */
   private withProcessedOffsets(outputs: Outputs, { states, topicIds }: Resumption): Pick<Outputs, 'commit'> {
-    const { world, client, topology, watch } = this.deps
+    const { world, client, topology, watch, placements } = this.deps
     const check: Commit['check'] = (sent) => checkSameTopics(client, topicIds, sent)
     const commit: Outputs['commit'] = async ({ records, changes, offsets }) => {
       await watch.verify(CHECKED_MS)
       this.dropping.signal.throwIfAborted()
+      const confirmed = this.dependsOnPartitions ? placements.confirm(this.revision) : undefined
+      // The commit awaits it only if the records can be written.
+      confirmed?.catch(() => undefined)
       const copies =
         states === null ? [] : offsets.map((offset) => ({ ...offset, states: states.get(offset.topic) ?? [] }))
       const last = copies.map((copy) => processedRecord(topology.name, copy, world.wallMs()))
-      return outputs.commit({ records, changes: [...changes, last], offsets, check })
+      return outputs.commit({ records, changes: [...changes, last], offsets, check, confirmed })
     }
     return { commit }
+  }
+
+  /** Whether the task's results can be wrong if it does not know of all partitions of the application's inputs. */
+  private get dependsOnPartitions(): boolean {
+    const { subTopology, placements } = this.deps
+    const matters = ({ role, topic }: SourceNode): boolean =>
+      role === 'repartition' || placements.of(topic) !== undefined
+    return subTopology.sources.some(matters)
+  }
+
+  /** Throws a retriable error while another worker would process records that this task takes from its partitions. */
+  private checkOtherWorkers(): void {
+    const { subTopology, placements, members } = this.deps
+    for (const { topic } of subTopology.sources)
+      if (placements.of(topic)?.isScattered === true && !members.allFollowKeys(topic))
+        throw new MillraceError(
+          'REQUEST_REFUSED',
+          `The task reads its keys from all partitions of ${topic}, and waits until all workers of the group do so.`,
+          { retriable: true, fix: 'Stop the workers that run an earlier release of the library.' },
+        )
   }
 
   private async fence(task: string): Promise<void> {
@@ -224,16 +264,20 @@ export class TaskRunner {
   }
 
   private async runWith({ state, snapshots }: TaskState, given: Outputs, batchBytes: number): Promise<void> {
-    const { world, client, topology, subTopology, partition, settings, version, history } = this.deps
+    const { world, client, topology, subTopology, partition, settings, version, history, placements } = this.deps
     const { signal } = this.ending
     const { log, onOutOfRange } = settings
     const isTransactional = settings.guarantee === 'exactlyOnce'
-    const task = { world, client, topology, subTopology, partition, state }
+    const task = { world, client, topology, subTopology, partition, state, placements }
     const { gracePeriods, committed } = await checkTask(this.deps, (other) => this.fence(other))
-    const known = { ...task, committed, position: state.position, since: history.since, onOutOfRange }
+    // The offset of an added partition belongs to no task, even if this one has the same number.
+    const ofTasks = committed.filter(
+      (commit) => commit.partition < (placements.of(commit.topic)?.partitions ?? Infinity),
+    )
+    const known = { ...task, committed: ofTasks, position: state.position, since: history.since, onOutOfRange }
     const facts = await readResumeFacts(client, { ...known, onBlocked: (input) => this.fenceIfRemoved(input) })
     if (!isTransactional) checkNoTransaction(task, facts.logs)
-    const decided = decideResumption(facts)
+    const decided = await resumeScattered({ client, placements, committed }, facts, decideResumption(facts))
     checkChangelogEnds(facts, decided)
     for (const warning of decided.warnings) log.warn({ task: this.id }, warning)
     const found = { ...decided, version, unchecked: await uncheckedTopics({ ...task, progress: decided }) }
@@ -244,6 +288,10 @@ export class TaskRunner {
     await restore({
       ...restoreContext,
       signal,
+      readScattered: (topic) => {
+        const position = found.offsets.find((input) => input.topic === topic && input.scattered !== undefined)
+        return position && readScattered({ ...this.deps, ending: signal }, position)
+      },
       progress: (recordsToRestore) => {
         this.status = { ...this.status, state: 'restoring', recordsToRestore }
         logProgress(recordsToRestore)

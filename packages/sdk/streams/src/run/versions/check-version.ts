@@ -6,7 +6,6 @@ import { compareTopologies, differenceAsText, topologyFingerprint } from '../../
 import { versionNumber } from '../../graph/history.ts'
 import { buildOutline } from '../../graph/outline.ts'
 import type { Incompatibility } from '../../graph/incompatibilities.ts'
-import type { Topology } from '../../graph/topology.ts'
 import { openClient } from '../connection.ts'
 import { type CheckOptions, checkSettings } from '../options.ts'
 import { PROCESS } from '../process-world.ts'
@@ -54,11 +53,11 @@ export async function checkVersion(
   { dropState = [], ...guards }: Pick<CheckOptions, 'dropState' | 'strictGuards'> = {},
 ): Promise<VersionCheck> {
   const comparison = await compareWithStored(client, buildOutline(program))
-  const { stored, topology } = comparison
+  const { stored } = comparison
   const ofSteps = await startupIncompatibilities(client, comparison, dropState)
   const first = ofSteps.length > 0 ? { refusals: ofSteps, warnings: [] } : await checkSchemas(client, program)
   const { refusals, warnings: ofTopics = [] } =
-    first.refusals.length > 0 ? first : await topicIncompatibilities(client, topology, guards)
+    first.refusals.length > 0 ? first : await topicIncompatibilities(client, comparison, guards)
   const warnings = [...first.warnings, ...ofTopics]
   const changes = refusals.length > 0 ? [] : await describeChanges(client, comparison)
   return {
@@ -84,12 +83,13 @@ export async function checkApp(program: Description, options: CheckOptions): Pro
 
 async function topicIncompatibilities(
   client: Client,
-  topology: Topology,
+  { topology, stored }: Comparison,
   guards: Pick<CheckOptions, 'strictGuards'>,
 ): Promise<Pick<VersionCheck, 'refusals' | 'warnings'>> {
   try {
     await checkNames(client, topology, new WarningLog(PROCESS, topology.name))
-    return findMisaligned(topology, (await checkTopics(client, topology)).counts, guards)
+    const { counts } = await checkTopics(client, topology, { placements: stored?.description.placements })
+    return findMisaligned(topology, counts, guards)
   } catch (error) {
     if (!(error instanceof MillraceError && error.code === 'CONFIG_INVALID')) throw error
     return { refusals: [{ step: null, why: error.message, fix: error.fix ?? '' }] }

@@ -1,5 +1,5 @@
 import { type Logger, MillraceError, restoreCount } from '@millrace/base'
-import { AuthorizationError, type Client } from '@millrace/client'
+import { AuthorizationError, type Client, type RecordHeader } from '@millrace/client'
 import { describe, type Description } from '../../graph/describe.ts'
 import { bypassDetours } from '../../graph/detours.ts'
 import { compareTopologies, differenceAsText } from '../../graph/difference.ts'
@@ -22,6 +22,7 @@ import {
   findIncompatibilities,
   incompatibleError,
 } from '../../graph/incompatibilities.ts'
+import { type TopicPlacements, withProposal } from '../../graph/placement.ts'
 import type { Topology } from '../../graph/topology.ts'
 import { readMarker } from '../../task/event-time.ts'
 import { withSortedKeys } from '../../task/sorted-keys.ts'
@@ -37,6 +38,8 @@ const SUFFIX = '-topology'
  * because earlier library releases would mistake an unknown field for a topology change.
  */
 const HISTORY = 'millrace-history'
+/** The record header that holds a proposal of placements. See `storeProposal`. */
+const PROPOSAL = 'millrace-placements'
 
 /** What a worker must know of the other versions of its application. */
 export interface Versions {
@@ -350,19 +353,52 @@ export async function storedVersion(client: Client, application: string): Promis
 async function readTopic(client: Client, topic: string): Promise<StoredVersion | null> {
   const parse = (bytes: Uint8Array): unknown => JSON.parse(Buffer.from(bytes).toString())
   let last: StoredVersion | null = null
+  let placements: TopicPlacements | undefined
   for await (const { value, headers } of client.consumer({ assign: [{ topic }], until: 'end' })) {
+    const proposal = headers.find(({ key }) => key === PROPOSAL)?.value
+    if (proposal) placements = withProposal(placements ?? {}, parse(proposal) as TopicPlacements)
+    if (proposal && last !== null) continue
     const history = headers.find(({ key }) => key === HISTORY)?.value
     if (value !== null && headers.every(({ key }) => key !== SCHEMAS_HEADER))
       last = { description: parse(value) as Description, history: history ? (parse(history) as History) : NO_HISTORY }
   }
-  return last
+  return last && placements ? { ...last, description: { ...last.description, placements } } : last
 }
 
-async function store(client: Client, { description, history }: StoredVersion): Promise<void> {
+/**
+ * Appends a proposal, and returns the placements that result from all proposals. Each has its own key, so compaction
+ * keeps their order. The record repeats the stored topology, because earlier library releases and other tools take the
+ * last record of the topic for it.
+ */
+export async function storeProposal(
+  client: Client,
+  application: string,
+  { id, proposal }: { readonly id: string; readonly proposal: TopicPlacements },
+): Promise<TopicPlacements> {
+  const stored = await storedVersion(client, application)
+  if (stored === null)
+    throw new MillraceError('REQUEST_REFUSED', `The topic ${application}${SUFFIX} is missing or empty.`, {
+      retriable: true,
+      fix: 'Restart the worker, which stores the topology again.',
+    })
+  const description = { ...stored.description, placements: withProposal(stored.description.placements ?? {}, proposal) }
+  const header = { key: PROPOSAL, value: Buffer.from(JSON.stringify(proposal)) }
+  await store(client, { ...stored, description }, { key: `placements ${id}`, headers: [header] })
+  return (await storedVersion(client, application))?.description.placements ?? description.placements
+}
+
+async function store(
+  client: Client,
+  { description, history }: StoredVersion,
+  { key, headers: others }: { readonly key: string; readonly headers: readonly RecordHeader[] } = {
+    key: KEY,
+    headers: [],
+  },
+): Promise<void> {
   const topic = `${description.application}${SUFFIX}`
   if ((await findTopics(client, [topic])).length === 0)
     await createTopics(client, [{ name: topic, partitions: 1, configs: { 'cleanup.policy': 'compact' } }])
   await using producer = client.producer({ lingerMs: 0, injectTraceContext: false })
-  const headers = [{ key: HISTORY, value: Buffer.from(JSON.stringify(history)) }]
-  await producer.send({ topic, key: KEY, value: JSON.stringify(description), headers })
+  const headers = [{ key: HISTORY, value: Buffer.from(JSON.stringify(history)) }, ...others]
+  await producer.send({ topic, key, value: JSON.stringify(description), headers })
 }

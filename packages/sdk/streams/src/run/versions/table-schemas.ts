@@ -7,7 +7,7 @@ import { type SubTopology, tableSource } from '../../graph/topology.ts'
 import { orNothing } from '../../steps/tables.ts'
 import { preparation, readRow } from '../../task/source.ts'
 import type { Store } from '../../task/store.ts'
-import type { InputPosition } from '../input/input.ts'
+import { eachPartition, type InputPosition } from '../input/input.ts'
 import { checkReached } from '../state/restore.ts'
 
 /** The ID of the reader schema for each table's source topic. */
@@ -46,10 +46,12 @@ export async function* rereadTables(
   storeOf: (name: string) => Store<unknown, unknown>,
 ): AsyncGenerator<void> {
   const schemas = tableSchemas(subTopology)
-  for (const { name } of subTopology.stores) {
+  const ends = progress.offsets.flatMap(eachPartition)
+  const tables = subTopology.stores.flatMap(({ name }) => {
     const source = tableSource(subTopology, name)
-    const end = progress.offsets.find(({ topic }) => topic === source?.topic)
-    if (source === undefined || end === undefined || end.offset === 0) continue
+    return ends.flatMap((end) => (end.topic === source?.topic && end.offset > 0 ? { name, source, end } : []))
+  })
+  for (const { name, source, end } of tables) {
     const { topic, partition, offset } = end
     if (schemas[topic] === progress.schemas?.[topic]) continue
     const [store, prepare] = [storeOf(name), preparation([source])]

@@ -148,7 +148,7 @@ it('a running worker starts over if the restore point is older than the applicat
   await loseCluster(cluster)
   await cluster.client.admin.restoreCluster(started.url, { at })
   expect(await order(cluster, 1)).toBe(1)
-  expect(await cluster.records('shop-topology')).toHaveLength(1)
+  expect((await cluster.records('shop-topology')).filter(({ key }) => key === 'topology')).toHaveLength(1)
 })
 
 it('refuses to continue with empty state if the backup lacks the internal topics', async () => {

@@ -23,6 +23,7 @@ it('workers exchange their state directory under the name that all releases read
     directory: tmpdir(),
     standbys: 0,
     rollout,
+    unplaced: () => [],
     stateful: () => [],
     copies: () => ({}),
   })

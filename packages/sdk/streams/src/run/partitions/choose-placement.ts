@@ -1,0 +1,212 @@
+// Chooses the placement of a key group. It must agree with the state that exists. Among those that do, the best one
+// agrees with the producers, because each task then reads only its own partition.
+import type { Client, ConsumedRecord } from '@millrace/client'
+import { isEnvironmentError } from '../../errors.ts'
+import type { SinkNode, SourceNode } from '../../graph/node.ts'
+import {
+  inputsOfGroup,
+  type KeyGroup,
+  type Partitioner,
+  PARTITIONERS,
+  type Placement,
+  placementOf,
+  topicsOf,
+  type TopicPlacements,
+} from '../../graph/placement.ts'
+import type { Topology } from '../../graph/topology.ts'
+import { withFieldOrder } from '../../task/keys.ts'
+import type { PartitionCounts } from '../topics.ts'
+import { decodeKeys, hashOf, KeyEncoder } from './key-encoder.ts'
+import { sampleRecords, sampleState, type StoredKey } from './samples.ts'
+
+export interface ChoiceDeps {
+  readonly client: Client
+  readonly topology: Topology
+  readonly settings: { readonly strictGuards: boolean }
+}
+
+/** What is known before the topics are read. */
+export interface GroupFacts {
+  readonly group: KeyGroup
+  readonly stored: TopicPlacements
+  /** The present partition counts of the inputs. */
+  readonly sizes: PartitionCounts
+  /** The number of tasks that the topics of the group allow. */
+  readonly partitions: number
+  /** Records that a task is about to process. */
+  readonly seen?: readonly ConsumedRecord[]
+}
+
+interface Sample {
+  readonly source: SourceNode
+  readonly size: number
+  readonly records: readonly ConsumedRecord[]
+}
+
+interface Evidence {
+  readonly samples: readonly Sample[]
+  readonly state: readonly StoredKey[]
+}
+
+type Encoding = Pick<Placement, 'encoding' | 'fields'>
+type Candidate = Placement & { readonly partitioner: Partitioner }
+
+/** Returns the placements of a group's inputs. It reads the topics only if one of them has no partitioner yet. */
+export async function choosePlacements(deps: ChoiceDeps, facts: GroupFacts): Promise<TopicPlacements> {
+  const { group, stored, sizes, partitions } = facts
+  const inputs = inputsOfGroup(group)
+  const known = inputs.map(({ topic }) => placementOf(stored, topic)).find((found) => found?.partitioner !== undefined)
+  const open = inputs.filter(({ topic }) => placementOf(stored, topic)?.partitioner === undefined)
+  const evidence = await gatherEvidence(deps, facts, partitions === 1 ? [] : open, known === undefined)
+  const { isScattered: _, ...chosen } = known ?? (await choose(deps, facts, evidence))
+  const placements: [string, Placement][] = []
+  for (const { topic } of inputs) {
+    const own = open.some((source) => source.topic === topic) ? chosen : (placementOf(stored, topic) as Placement)
+    const sample = evidence.samples.filter(({ source }) => source.topic === topic)
+    const hasStrays = isCandidate(own) && (await countStrays(own, sample, own.partitions)) > 0
+    const isScattered = own.partitioner !== 'unknown' && (hasStrays || (sizes.get(topic) ?? 0) > own.partitions)
+    placements.push([topic, isScattered ? { ...own, isScattered } : own])
+  }
+  return Object.fromEntries(placements)
+}
+
+async function gatherEvidence(
+  { client, topology }: ChoiceDeps,
+  { group, sizes, seen = [] }: GroupFacts,
+  sources: readonly SourceNode[],
+  needsState: boolean,
+): Promise<Evidence> {
+  const state = needsState && sources.length > 0 ? await sampleState(client, topology.name, group) : []
+  const from = state.length === 0 ? [] : await client.admin.groups.offsets(topology.name)
+  const samples: Sample[] = []
+  for (const source of sources) {
+    const { topic } = source
+    const size = sizes.get(topic) ?? 0
+    const own = seen.filter((record) => record.topic === topic && record.key !== null)
+    const records = [...own, ...(await sampleRecords(client, { topic, partitions: size }, from))]
+    if (records.length > 0) samples.push({ source, size, records })
+  }
+  return { samples, state }
+}
+
+async function choose({ topology, settings }: ChoiceDeps, facts: GroupFacts, evidence: Evidence): Promise<Placement> {
+  const { group, stored, partitions } = facts
+  const { samples, state } = evidence
+  if (partitions === 1) return { partitions, partitioner: 'murmur2' }
+  // A step of an earlier release that runs without its detour relies on the partitions that the producers have chosen.
+  if (topology.bypassed?.some(({ step }) => group.steps.some(({ name }) => name === step)) === true)
+    return { partitions, partitioner: 'unknown' }
+  const [source] = inputsOfGroup(group) as [SourceNode]
+  // Only a record shows the schema and the field order with which a key is written.
+  const needsRecord = source.key.schemaIds !== undefined || state.some(({ key }) => hasFields(key))
+  if (samples.length === 0 && (state.length === 0 || needsRecord)) return { partitions }
+  const sink = topology.nodes.find(
+    (node): node is SinkNode =>
+      node.kind === 'sink' && node.role === 'repartition' && !node.partitionOf && topicsOf(group).includes(node.topic),
+  )
+  const isFixed = topicsOf(group).some((topic) => placementOf(stored, topic) !== undefined)
+  const canShrink = state.length > 0 && !isFixed && group.sources.length === inputsOfGroup(group).length
+  const [sampleKey] = samples[0] ? (await decodeKeys(samples[0].source.key, samples[0].records)).filter(isKey) : []
+  const { preferred, others } = await findEncodings(samples, sampleKey, sink)
+  const fitting = await fitState([...preferred, ...others], {
+    source,
+    state: state.map(({ key, partition }) => ({ key: withFieldOrder(key, sampleKey), partition })),
+    // The changelogs of earlier releases have as many partitions as their sub-topology had tasks, which can be more.
+    counts: Array.from({ length: canShrink ? partitions : 1 }, (_, fewer) => partitions - fewer),
+  })
+  // The rows of a repartition topic are always where murmur2 puts the bytes that the application writes.
+  const likeSink = fitting.find(
+    ({ partitioner, encoding }) => partitioner === 'murmur2' && encoding === preferred[0]?.encoding,
+  )
+  if (sink !== undefined && likeSink !== undefined) return likeSink
+  const isDeliberate = state.length === 0 && samples.every((sample) => sample.size === partitions && !isHashed(sample))
+  if (isDeliberate && !settings.strictGuards) return { partitions, partitioner: 'unknown' }
+  const strays = await Promise.all(fitting.map((candidate) => countStrays(candidate, samples)))
+  return fitting[strays.indexOf(Math.min(...strays))] ?? { partitions, partitioner: 'unknown' }
+}
+
+/** Returns the encodings that keys may have. `preferred` has that of a repartition topic in their group. */
+async function findEncodings(
+  samples: readonly Sample[],
+  key: unknown,
+  sink: SinkNode | undefined,
+): Promise<Record<'preferred' | 'others', Encoding[]>> {
+  const ids = samples.flatMap(({ source, records }) =>
+    records.flatMap(
+      ({ topic, key: bytes, headers }) =>
+        source.key.schemaIds?.of(bytes as Uint8Array, { topic, part: 'key', headers }) ?? [],
+    ),
+  )
+  if (ids.length === 0) return { preferred: [], others: [{}] }
+  const fields = hasFields(key) ? { fields: Object.keys(key) } : {}
+  const others = [...new Set(ids), 'json' as const].map((encoding) => ({ encoding, ...fields }))
+  if (sink === undefined || key === undefined) return { preferred: [], others }
+  const context = { topic: sink.topic, part: 'key' } as const
+  const id = await unlessInvalid(async () => {
+    await sink.key.prepareEncode?.(key, context)
+    return samples[0]?.source.key.schemaIds?.of(sink.key.encode(key, context), context)
+  })
+  return { preferred: typeof id === 'number' ? [{ encoding: id, ...fields }] : [], others }
+}
+
+/** Returns the candidates that put each stored key where its state is, for the first count that has any. */
+async function fitState(
+  encodings: readonly Encoding[],
+  facts: { readonly source: SourceNode; readonly state: readonly StoredKey[]; readonly counts: readonly number[] },
+): Promise<Candidate[]> {
+  const { source, state, counts } = facts
+  const hashed: { readonly rule: Omit<Candidate, 'partitions'>; readonly hashes: readonly number[] }[] = []
+  for (const encoding of encodings)
+    await unlessInvalid(async () => {
+      const encoder = await KeyEncoder.load(source, encoding)
+      const keys = await Promise.all(state.map(({ key }) => encoder.ofKey(key)))
+      for (const partitioner of PARTITIONERS)
+        hashed.push({ rule: { partitioner, ...encoding }, hashes: keys.map((key) => hashOf(partitioner, key)) })
+    })
+  for (const partitions of counts) {
+    const fitting = hashed.filter(({ hashes }) =>
+      hashes.every((hash, at) => hash % partitions === state[at]?.partition),
+    )
+    if (fitting.length > 0) return fitting.map(({ rule }) => ({ partitions, ...rule }))
+  }
+  return []
+}
+
+/** Counts the records that are not where a candidate puts them among `partitions`, by default those of their topic. */
+async function countStrays(candidate: Candidate, samples: readonly Sample[], partitions?: number): Promise<number> {
+  let strays = 0
+  for (const { source, size, records } of samples) {
+    const keys = await (await KeyEncoder.load(source, candidate)).ofRecords(records)
+    for (const [at, key] of keys.entries())
+      if (key !== null && hashOf(candidate.partitioner, key) % (partitions ?? size) !== records[at]?.partition) strays++
+  }
+  return strays
+}
+
+/** Whether each record is where a known partitioner puts it, or did when the topic had fewer partitions. */
+function isHashed({ size, records }: Sample): boolean {
+  const counts = Array.from({ length: size }, (_, fewer) => size - fewer)
+  return records.every(({ key, partition }) =>
+    PARTITIONERS.some((partitioner) => {
+      const hash = hashOf(partitioner, key as Uint8Array)
+      return counts.some((count) => hash % count === partition)
+    }),
+  )
+}
+
+export function isCandidate(placement: Placement): placement is Candidate {
+  return placement.partitioner !== undefined && placement.partitioner !== 'unknown'
+}
+
+function isKey(key: unknown): boolean {
+  return key !== null
+}
+
+function hasFields(key: unknown): key is object {
+  return typeof key === 'object' && key !== null && !(key instanceof Uint8Array)
+}
+
+/** Resolves with undefined if a format rejects a key or a schema. */
+function unlessInvalid<T>(run: () => Promise<T>): Promise<T | undefined> {
+  return run().catch((error: unknown) => (isEnvironmentError(error) ? Promise.reject(error as Error) : undefined))
+}

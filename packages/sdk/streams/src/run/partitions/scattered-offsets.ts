@@ -1,0 +1,95 @@
+// Each task of a scattered topic has its own offset in every partition. It commits them in the metadata of the offset
+// of its own partition. It also commits the group's offset for each partition that has the same remainder as its own,
+// so that tools see the lag and can reset it.
+import type { Client, NewOffset } from '@millrace/client'
+import type { InputPosition } from '../input/input.ts'
+import { leaderless } from '../input/logs.ts'
+import { type Fork, readCommitMetadata, wasSetManually } from '../resume/offset-metadata.ts'
+import { readBackups } from '../resume/processed-offsets.ts'
+import { countingSteps, isOfDeletedTopic, type ResumeFacts, type Resumption, withinLog } from '../resume/resume.ts'
+import { isCandidate } from './choose-placement.ts'
+import type { Placements } from './placements.ts'
+
+interface ScatteredDeps {
+  readonly client: Client
+  readonly placements: Placements
+  /** All offsets of the group. */
+  readonly committed: readonly NewOffset[]
+}
+
+/** Adds the offsets of the other partitions to the position of each scattered input. */
+export async function resumeScattered(
+  deps: ScatteredDeps,
+  facts: ResumeFacts,
+  decided: Resumption,
+): Promise<Resumption> {
+  const warnings = [...decided.warnings]
+  const offsets: InputPosition[] = []
+  for (const position of decided.offsets) {
+    const { topic, partition } = position
+    const placement = deps.placements.of(topic)
+    const commit = deps.committed.find((own) => own.topic === topic && own.partition === partition)
+    // If the topology's topic was deleted, only the commits still show that the tasks are at different offsets.
+    if (placement && isCandidate(placement) && !placement.isScattered && commit && readCommitMetadata(commit).scattered)
+      await deps.placements.scatter(topic, placement)
+    offsets.push(placement?.isScattered === true ? await findOffsets(deps, { facts, position, warnings }) : position)
+  }
+  return { ...decided, offsets, warnings }
+}
+
+async function findOffsets(
+  { client, placements, committed }: ScatteredDeps,
+  { facts, position, warnings }: { facts: ResumeFacts; position: InputPosition; warnings: string[] },
+): Promise<InputPosition> {
+  const { topic, partition: own } = position
+  const tasks = placements.of(topic)?.partitions ?? 1
+  const all = Array.from({ length: facts.logs.get(topic)?.partitionCount ?? 0 }, (_, partition) => ({
+    topic,
+    partition,
+  }))
+  const commits = all.map(({ partition }) => committed.find((at) => at.topic === topic && at.partition === partition))
+  const needsBackups = commits[own] === undefined || commits.some((commit) => commit && wasSetManually(commit))
+  const backups = (
+    needsBackups && facts.lineage.fedBy([topic]).length > 0 ? await readBackups(client, facts) : []
+  ).filter((backup) => backup.topic === topic && !isOfDeletedTopic(facts, backup))
+  const backupOf = (partition: number) => backups.find((backup) => backup.partition === partition)
+  const last = commits[own] === undefined || wasSetManually(commits[own]) ? backupOf(own) : commits[own]
+  const known = last && readCommitMetadata(last).scattered
+  const version = (last && readCommitMetadata(last).version) ?? 0
+  const states = backupOf(own)?.states ?? [...facts.ids.values()]
+  const mustNotRewind = countingSteps(facts, { topic, states, version }).length > 0
+  const [starts, ends] = await Promise.all([
+    client.admin.partitionOffsets(all, 'earliest'),
+    client.admin.partitionOffsets(all, 'latest'),
+  ])
+  const found = all.map(({ partition }) => {
+    const [earliest, latest] = [starts[partition], ends[partition]]
+    if (typeof earliest !== 'number' || typeof latest !== 'number') throw leaderless(topic, partition)
+    // A partition that was added to an input of a running application must be read from its very first record.
+    const unread = partition === own ? position.offset : last !== undefined && partition >= tasks ? 0 : earliest
+    const fork = findFork(commits[partition], backupOf(partition)) ?? ([unread, 0] as const)
+    if (partition === own) return { fork, offset: position.offset }
+    const reached = known?.offsets[partition]
+    const isReset = known?.resets[partition] !== fork[1]
+    const wanted = reached === undefined ? fork[0] : isReset ? Math.max(fork[0], mustNotRewind ? reached : 0) : reached
+    if (isReset && wanted > fork[0])
+      warnings.push(
+        `the task stays at offset ${wanted} of topic ${topic} partition ${partition}, up to which its state has the records`,
+      )
+    const { offset, warning } = withinLog({ ...facts, partition }, { topic, earliest, latest }, wanted, false)
+    if (warning !== undefined) warnings.push(warning)
+    return { fork, offset }
+  })
+  return {
+    ...position,
+    scattered: { tasks, offsets: found.map(({ offset }) => offset), forks: found.map(({ fork }) => fork) },
+  }
+}
+
+/** Returns the `Fork` of a partition, or undefined if no task has ever read it. */
+function findFork(commit: NewOffset | undefined, backup: NewOffset | undefined): Fork | undefined {
+  const forkOf = (own: NewOffset): Fork => readCommitMetadata(own).fork ?? [own.offset, 0]
+  if (commit !== undefined && !wasSetManually(commit)) return forkOf(commit)
+  if (backup !== undefined && backup.offset === (commit ?? backup).offset) return forkOf(backup)
+  return commit && [commit.offset, (backup === undefined ? 0 : forkOf(backup)[1]) + 1]
+}

@@ -1,0 +1,61 @@
+import { json, text } from '@millrace/client'
+import { type App, collect, streams, type Worker } from '@millrace/streams'
+import type { TestCluster } from '@millrace/testing'
+import type { Partitioner } from '../../../src/graph/placement.ts'
+import { hashOf } from '../../../src/run/partitions/key-encoder.ts'
+import { LOG } from '../application.ts'
+import { startWorker, stateFolder } from '../workers.ts'
+
+export const KEYS = Array.from({ length: 24 }, (_, id) => `key-${id}`)
+
+/** Writes the values of each key of `events` to `out`, in the order in which they were processed. */
+export function collecting(name = 'app', step = 'seen'): App {
+  const app = streams(name)
+  app
+    .stream('events', { value: text })
+    .aggregate(step, { all: collect((value: string) => value) })
+    .map(({ all }) => all.join(''))
+    .to('out')
+  return app
+}
+
+export async function start(
+  cluster: TestCluster,
+  app: App,
+  options: Partial<Parameters<App['run']>[0]> = {},
+): Promise<Worker> {
+  return startWorker(cluster, app, { stateDir: await stateFolder(), log: LOG, ...options })
+}
+
+/** Returns a record for each key, as a producer writes them that knows of `count` partitions. */
+export function placed(
+  value: string | null,
+  count: number,
+  { partitioner = 'murmur2', ...others }: { readonly partitioner?: Partitioner; readonly timestamp?: number } = {},
+): { key: string; value: string | null; partition: number }[] {
+  return KEYS.map((key) => ({ key, value, partition: hashOf(partitioner, Buffer.from(key)) % count, ...others }))
+}
+
+/** Returns the last result of each key. */
+export async function results(cluster: TestCluster): Promise<object> {
+  return Object.fromEntries((await cluster.records('out', { value: json() })).map(({ key, value }) => [key, value]))
+}
+
+export function each(result: unknown): object {
+  return Object.fromEntries(KEYS.map((key) => [key, result]))
+}
+
+/** Deletes all records of a topic, as its retention would. */
+export async function expire({ client: { admin } }: TestCluster, topic: string, partitions: number): Promise<void> {
+  for (let partition = 0; partition < partitions; partition++)
+    await admin.deleteRecords(topic, partition, (await admin.offsets(topic, partition)).latest)
+}
+
+/** Leaves the topology of an application as an earlier release has stored it, without placements. */
+export async function forgetPlacements(cluster: TestCluster, application = 'app'): Promise<void> {
+  const topic = `${application}-topology`
+  const last = (await cluster.records(topic, { value: json<object>() })).at(-1)
+  await cluster.client.admin.alterTopicConfigs(topic, { 'cleanup.policy': 'compact,delete' })
+  await expire(cluster, topic, 1)
+  await cluster.send(topic, [{ key: 'topology', value: JSON.stringify({ ...last?.value, placements: undefined }) }])
+}

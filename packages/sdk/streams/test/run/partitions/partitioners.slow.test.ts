@@ -1,0 +1,160 @@
+import { text } from '@millrace/client'
+import { schemaRegistry } from '@millrace/registry'
+import { type App, count, effectOfAddedPartitions, type StreamRecord, streams } from '@millrace/streams'
+import type { TestCluster } from '@millrace/testing'
+import { expect, it } from 'vitest'
+import { storedVersion } from '../../../src/run/versions/stored-topology.ts'
+import { startCluster } from '../workers.ts'
+import { collecting, each, expire, forgetPlacements, KEYS, placed, results, start } from './counting.ts'
+
+const topics = { events: { partitions: 3 }, out: {} }
+
+async function placementOf({ client }: TestCluster, topic = 'events'): Promise<unknown> {
+  return (await storedVersion(client, 'app'))?.description.placements?.[topic]
+}
+
+async function effectOn(cluster: TestCluster, topic = 'events'): Promise<unknown> {
+  return effectOfAddedPartitions((await cluster.records('app-topology')).at(-1)?.value ?? '', topic)
+}
+
+it.each(['crc32', 'fnv1a'] as const)(
+  'reads only its own partition of a topic with %s, until it grows',
+  async (partitioner) => {
+    await using cluster = await startCluster({ topics })
+    await using worker = await start(cluster, collecting())
+    await cluster.send('events', placed('a', 3, { partitioner }))
+    await expect.poll(() => results(cluster)).toEqual(each('a'))
+    expect(await placementOf(cluster)).toEqual({ partitions: 3, partitioner })
+    for (const key of KEYS) await expect.poll(() => worker.store('seen').get(key)).toEqual({ all: ['a'] })
+    await cluster.client.admin.createPartitions('events', 8)
+    await cluster.send('events', placed('b', 8, { partitioner }))
+    await expect.poll(() => results(cluster)).toEqual(each('ab'))
+  },
+)
+
+it('follows a producer that changes its partitioner', async () => {
+  await using cluster = await startCluster({ topics })
+  await cluster.send('events', placed('a', 3))
+  await using _ = await start(cluster, collecting())
+  await using __ = await start(cluster, collecting())
+  await expect.poll(() => results(cluster)).toEqual(each('a'))
+  await cluster.send('events', placed('b', 3, { partitioner: 'crc32' }))
+  await expect.poll(() => results(cluster)).toEqual(each('ab'))
+})
+
+it('finds the partitioner of state from an earlier release, although its records have expired', async () => {
+  await using cluster = await startCluster({ topics })
+  await cluster.send('events', placed('a', 3, { partitioner: 'crc32' }))
+  await using first = await start(cluster, collecting())
+  await expect.poll(() => results(cluster)).toEqual(each('a'))
+  await first.close()
+  expect(await effectOn(cluster)).toEqual({ application: 'app', steps: ['seen'], obstacle: null })
+  expect(await effectOn(cluster, 'out')).toBeNull()
+  await forgetPlacements(cluster)
+  expect(await effectOn(cluster)).toMatchObject({ obstacle: expect.stringContaining('upgrade the library') as unknown })
+  await expire(cluster, 'events', 3)
+  await cluster.client.admin.createPartitions('events', 8)
+  await cluster.send('events', placed('b', 8, { partitioner: 'crc32' }))
+  await using _ = await start(cluster, collecting())
+  await expect.poll(() => results(cluster)).toEqual(each('ab'))
+})
+
+it('leaves state per partition if producers choose the partitions, and advises a way to grow', async () => {
+  await using cluster = await startCluster({ topics })
+  const inPartition = (value: string, partition: number) => KEYS.map((key) => ({ key, value, partition }))
+  await cluster.send('events', inPartition('a', 2))
+  await using first = await start(cluster, collecting())
+  await expect.poll(() => results(cluster)).toEqual(each('a'))
+  await cluster.send('events', inPartition('b', 1))
+  await expect.poll(() => results(cluster)).toEqual(each('b'))
+  expect(await effectOn(cluster)).toMatchObject({ obstacle: expect.stringContaining('strictGuards') as unknown })
+  await cluster.client.admin.createPartitions('events', 4)
+  await cluster.send('events', inPartition('c', 0))
+  await expect(first.finished).rejects.toThrow(/no known partitioner/)
+  await expect(start(cluster, collecting())).rejects.toThrow(/state for 3 of the 4 partitions of events/)
+  await expect.poll(() => results(cluster)).toEqual(each('b'))
+  await using _ = await start(cluster, collecting('renamed'), { strictGuards: true })
+  await expect.poll(() => results(cluster)).toEqual(each('abc'))
+})
+
+function ownKey<K>(_: string, { key }: StreamRecord<K | null, string>): K | null {
+  return key
+}
+
+function pricing(name: string, by: 'key' | 'lookup'): App {
+  const app = streams(name)
+  const [events, prices] = [app.stream('events', { value: text }), app.table('prices', { value: text })]
+  const merge = (_: string, price: string | null): string | null => price ?? 'none'
+  const joined =
+    by === 'key'
+      ? events.join('priced', prices, { kind: 'left' }, merge)
+      : events.join('looked-up', prices, { kind: 'left', key: ownKey<string> }, merge)
+  joined.to('out')
+  return app
+}
+
+it.each(['key', 'lookup'] as const)('joins by %s with a table that another partitioner has written', async (by) => {
+  await using cluster = await startCluster({ topics: { ...topics, prices: { partitions: 3 } } })
+  await cluster.send('prices', placed('1', 3, { partitioner: 'crc32' }))
+  await cluster.send('events', placed('', 3, { timestamp: Date.now() + 1 }))
+  await using _ = await start(cluster, pricing('app', by))
+  await expect.poll(() => results(cluster)).toEqual(each('1'))
+})
+
+it('refuses to add a repartitioned join to state of another partitioner, and advises a way that works', async () => {
+  await using cluster = await startCluster({ topics: { ...topics, prices: { partitions: 3 } } })
+  await cluster.send('prices', placed('1', 3, { partitioner: 'crc32' }))
+  await cluster.send('events', placed('', 3, { partitioner: 'crc32', timestamp: Date.now() + 1 }))
+  await using first = await start(cluster, pricing('app', 'key'))
+  await expect.poll(() => results(cluster)).toEqual(each('1'))
+  await first.close()
+  await cluster.send('prices', placed('2', 3, { partitioner: 'crc32' }))
+  await using second = await start(cluster, pricing('app', 'lookup'))
+  await cluster.send('events', placed('', 3, { partitioner: 'crc32', timestamp: Date.now() + 1 }))
+  await expect(second.finished).rejects.toThrow(/would miss rows/)
+  expect((await cluster.records('out')).map(({ value }) => value)).not.toContain('"none"')
+  await using _ = await start(cluster, pricing('renamed', 'lookup'), { strictGuards: true })
+  await expect.poll(() => results(cluster)).toEqual(each('2'))
+})
+
+const KEY = { type: 'record', name: 'Key', fields: [{ name: 'id', type: 'int' }] } as const
+const byId = (value: string) => KEYS.map((_, id) => ({ key: { id, region: 'eu' }, value }))
+
+it('counts a registry key together after its schema has evolved at the producer', async () => {
+  await using cluster = await startCluster({ topics, registry: true })
+  const registry = schemaRegistry({ url: cluster.registry })
+  await cluster.send('events', byId(''), { key: registry.avro({ schema: { ...KEY, doc: 'first' } }) })
+  const app = streams('app')
+  app
+    .stream('events', { key: registry.avro<{ id: number }>({ schema: KEY }) })
+    .aggregate('counts', { n: count() })
+    .changes()
+    .keyBy((_, { key }) => `key-${key.id}`)
+    .to('out')
+  await using worker = await start(cluster, app)
+  await expect.poll(() => results(cluster)).toEqual(each({ n: 1 }))
+  expect(await placementOf(cluster)).not.toHaveProperty('isScattered')
+  const fields = [{ name: 'region', type: 'string', default: '' }, ...KEY.fields]
+  await cluster.send('events', byId(''), { key: registry.avro({ schema: { ...KEY, fields } }) })
+  await expect.poll(() => results(cluster)).toEqual(each({ n: 2 }))
+  for (const id of KEYS.keys())
+    await expect.poll(() => worker.store<unknown, object>('counts').get({ id })).toEqual({ n: 2 })
+})
+
+it.each(['its own key', 'the option key'])('a stream finds the rows of another key schema by %s', async (by) => {
+  await using cluster = await startCluster({ topics: { ...topics, prices: { partitions: 3 } }, registry: true })
+  const registry = schemaRegistry({ url: cluster.registry })
+  for (const topic of ['prices', 'events'])
+    await cluster.send(topic, byId('1'), { key: registry.avro({ schema: { ...KEY, 'connect.name': topic } }) })
+  const app = streams('app')
+  const key = registry.avro<{ id: number }>({ schema: KEY })
+  const [events, prices] = [app.stream('events', { key, value: text }), app.table('prices', { key, value: text })]
+  const merge = (_: string, price: string | null): string => price ?? 'none'
+  const joined =
+    by === 'its own key'
+      ? events.join('priced', prices, { kind: 'left' }, merge)
+      : events.join('priced', prices, { kind: 'left', key: ownKey<{ id: number }> }, merge)
+  joined.keyBy((_, record) => `key-${record.key?.id}`).to('out')
+  await using _ = await start(cluster, app)
+  await expect.poll(() => results(cluster)).toEqual(each('1'))
+})
