@@ -1048,6 +1048,9 @@ importers:
 
   packages/sdk/schema-model:
     dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
       protobufjs:
         specifier: ^8.8.1
         version: 8.8.1

@@ -81,7 +81,7 @@ const MAY_IMPORT: Record<string, readonly string[]> = {
   'connect-s3': ['connect', 'registry', 's3', 'base'],
   'connect-elasticsearch': ['connect', 'base'],
   'test-servers': ['testing'],
-  'schema-model': [],
+  'schema-model': ['base'],
   registry: ['client', 'schema-model', 'base'],
   'registry-server': ['base', 'client', 'registry', 'schema-model', 'security', 'http-auth'],
   operations: ['client', 'registry', 'registry-server', 'settings', 'base'],

@@ -1,8 +1,8 @@
-import { isRetriable } from '@millrace/base'
+import { isRetriable, rawNumber } from '@millrace/base'
 import type { SinkContext } from '@millrace/connect'
 import { type Change, needsFields } from './changes.ts'
 import type { Config } from './config.ts'
-import { type Document, rawNumber } from './document.ts'
+import type { Document } from './document.ts'
 import { isDocumentFault, type ServerError } from './document-faults.ts'
 import { type SearchResponse, ClusterBusyError, failureReason, type SearchServer } from './search-server.ts'
 

@@ -1,6 +1,7 @@
+import { isRawNumber } from '@millrace/base'
 import { isTombstone, isUnavailable, type Schema, type SinkRecord, timeOf } from '@millrace/connect'
 import type { Config } from './config.ts'
-import { type Document, DocumentFormat, documentId, InvalidRecordError, isRawNumber } from './document.ts'
+import { type Document, DocumentFormat, documentId, InvalidRecordError } from './document.ts'
 import type { Indices } from './indices.ts'
 import type { OffsetIds } from './offset-ids.ts'
 import type { Target, Targets } from './targets.ts'

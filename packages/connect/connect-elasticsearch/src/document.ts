@@ -1,3 +1,4 @@
+import { rawNumber } from '@millrace/base'
 import {
   type Data,
   DATE,
@@ -17,15 +18,6 @@ export type Document = Readonly<Record<string, unknown>>
 /** A record that cannot become a document. */
 export class InvalidRecordError extends Error {
   override readonly name = 'InvalidRecordError'
-}
-
-/**
- * `JSON.rawJSON` and `JSON.isRawJSON`, which TypeScript does not declare yet. They let `JSON.stringify` write a number
- * without losing digits.
- */
-export const { rawJSON: rawNumber, isRawJSON: isRawNumber } = JSON as unknown as {
-  rawJSON(text: string): object
-  isRawJSON(value: unknown): boolean
 }
 
 /** The maximum ID length that the servers accept. */

@@ -8,9 +8,8 @@ import {
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
-import { timerMs } from '@millrace/base'
+import { parseExactJson, timerMs } from '@millrace/base'
 import type { Config } from './config.ts'
-import { rawNumber } from './document.ts'
 import { tlsOptions } from './tls.ts'
 
 export interface SearchResponse {
@@ -112,13 +111,7 @@ async function readBody(response: IncomingMessage): Promise<string> {
 
 /** Parses a response body without rounding large numbers. Tolerates other text, because proxies respond with HTML. */
 function parseJson(text: string): unknown {
-  const exact = (_: string, value: unknown, { source }: { readonly source: string }): unknown =>
-    typeof value === 'number' && String(value) !== source ? rawNumber(source) : value
-  try {
-    return JSON.parse(text, exact as (key: string, value: unknown) => unknown) as unknown
-  } catch {
-    return text
-  }
+  return parseExactJson(text) ?? text
 }
 
 /** The URLs in `connection.url`. Throws if one is invalid. */

@@ -1,22 +1,15 @@
-import { argument, errorMessage } from '@millrace/base'
+import { argument, errorMessage, hasJsonNumber, isUnsafeInteger, parseJsonNumbers, rawNumber } from '@millrace/base'
 import { types } from 'node:util'
 import { SchemaError } from './errors.ts'
 import { hidesContent, withoutMap } from './maps.ts'
-
-/** Matches digit runs that may be too long for a JavaScript number to hold exactly. */
-const LONG_NUMBER = /\d{16}/
 
 /**
  * Parses JSON, and returns integers that are too large for a number as bigints. If you have already called
  * `JSON.parse(text)`, pass its result as `value` to avoid parsing twice.
  */
-export function parseExactly(text: string, value: unknown = JSON.parse(text)): unknown {
-  return LONG_NUMBER.test(text) ? JSON.parse(text, exactInteger) : value
-}
-
-function exactInteger(_key: string, value: unknown, context?: { readonly source?: string }): unknown {
-  const source = context?.source ?? ''
-  return typeof value === 'number' && !Number.isSafeInteger(value) && /^-?\d+$/.test(source) ? BigInt(source) : value
+export function parseExactly(text: string, value?: unknown): unknown {
+  if (value !== undefined && !hasJsonNumber(text, 'long')) return value
+  return parseJsonNumbers(text, 'long', (source, near) => (isUnsafeInteger(source, near) ? BigInt(source) : near))
 }
 
 /** Like `JSON.stringify`, but writes bigints as JSON integers. */
@@ -25,7 +18,7 @@ export function stringifyExactly(value: unknown): string {
     return JSON.stringify(value) ?? 'null'
   } catch (error) {
     if (!/BigInt/.test(errorMessage(error))) throw error
-    return JSON.stringify(value, (_key, part: unknown) => (typeof part === 'bigint' ? rawJson(part) : part))
+    return JSON.stringify(value, (_key, part: unknown) => (typeof part === 'bigint' ? rawNumber(part) : part))
   }
 }
 
@@ -59,14 +52,9 @@ function wholePart(key: string, given: unknown): unknown {
       `${key || 'the value'} is ${argument.describeValue(part)}, whose content would be lost in JSON`,
       'Convert it to a plain object, a list, a string or null, or give its class a toJSON method.',
     )
-  return typeof part === 'bigint' ? rawJson(part) : part
+  return typeof part === 'bigint' ? rawNumber(part) : part
 }
 
 export function isInfinite(value: unknown): value is number {
   return value === Infinity || value === -Infinity
-}
-
-/** `JSON.rawJSON`, which TypeScript does not know yet. */
-export function rawJson(number: bigint | string): object {
-  return (JSON as unknown as { readonly rawJSON: (text: string) => object }).rawJSON(String(number))
 }

@@ -1,33 +1,25 @@
+import { hasJsonNumber, isIntegerText, isRawNumber, isUnsafeInteger, type NumberReader, parseJsonNumbers, rawNumber, significantDigits } from '@millrace/base'
 import { checkLength, checkNesting, InvalidSchema } from './limits.ts'
-
-/** TypeScript has no types yet for `JSON.rawJSON`, nor for a reviver's access to the source text. */
-const { rawJSON } = JSON as unknown as { readonly rawJSON: (text: string) => object }
 
 /** Matches a string or a bracket. An unterminated string matches too, which keeps the running time linear. */
 const TOKEN = /"[^"\\]*(?:\\[^][^"\\]*)*"?|[[\]{}]/g
 
 /** Parses JSON. The `numbers` callback receives each number's source text, so that it can preserve precision. */
-export function parseJson(text: string, numbers?: (source: string, value: number) => unknown): unknown {
+export function parseJson(text: string, numbers?: NumberReader): unknown {
   checkLength(text)
   try {
     const value: unknown = JSON.parse(text)
     checkNesting(nestingDepth(text))
-    return numbers === undefined ? value : parseNumbers(text, numbers)
+    return numbers === undefined ? value : parseJsonNumbers(text, 'all', numbers)
   } catch (error) {
     if (error instanceof InvalidSchema) throw error
     throw new InvalidSchema(`the schema is not JSON: ${(error as Error).message}`)
   }
 }
 
-function parseNumbers(text: string, numbers: (source: string, value: number) => unknown): unknown {
-  return JSON.parse(text, (_key, part: unknown, context?: { readonly source?: string }) =>
-    typeof part === 'number' ? numbers(context?.source ?? String(part), part) : part,
-  )
-}
-
 /** Parses JSON that will be serialized again, so that large integers keep their digits. No schema limits apply. */
 export function parseToWrite(text: string): unknown {
-  return parseNumbers(text, exactInteger)
+  return parseJsonNumbers(text, 'long', exactInteger)
 }
 
 /** Matches a string or a comment. Unterminated ones match too, which keeps the running time linear. */
@@ -68,49 +60,39 @@ export function sortedJson(value: unknown): string {
  */
 export function normalizedJson(text: string): string {
   const exact = (source: string, value: number): unknown =>
-    significantDigits(source) === significantDigits(String(value)) ? exactInteger(source, value) : rawJSON(source)
+    significantDigits(source) === significantDigits(String(value)) ? exactInteger(source, value) : rawNumber(source)
   return sortedJson(parseJson(text, exact))
-}
-
-/** Returns only the significant digits: `-0.0120e5` gives `12`. */
-function significantDigits(number: string): string {
-  return /[1-9](?:\d*[1-9])?/.exec(number.replace(/e.*/i, '').replace('.', ''))?.[0] ?? ''
 }
 
 export function sortKeys(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(sortKeys)
-  if (typeof value !== 'object' || value === null || isExact(value)) return value
+  if (typeof value !== 'object' || value === null || isRawNumber(value)) return value
   const names = Object.keys(value).sort()
   return Object.fromEntries(names.map((name) => [name, sortKeys((value as Record<string, unknown>)[name])]))
-}
-
-function isExact(value: object): boolean {
-  return 'rawJSON' in value && Object.getPrototypeOf(value) === null
 }
 
 /** Parses JSON without rounding large integers. */
 export function parseExactJson(text: string): unknown {
   // Most schemas have no large integers, so skip the slower exact parsing for them.
-  return /\d{16}/.test(text) ? parseJson(text, exactInteger) : parseJson(text)
+  return hasJsonNumber(text, 'long') ? parseJson(text, exactInteger) : parseJson(text)
 }
 
 /** Converts a raw JSON number to a bigint if it is an integer, or else to a number. Other values are unchanged. */
 export function unwrapNumber(value: unknown): unknown {
-  if (typeof value !== 'object' || value === null || !isExact(value)) return value
-  const { rawJSON: digits } = value as { readonly rawJSON: string }
-  return /^-?\d+$/.test(digits) ? BigInt(digits) : Number(digits)
+  if (!isRawNumber(value)) return value
+  return isIntegerText(value.rawJSON) ? BigInt(value.rawJSON) : Number(value.rawJSON)
 }
 
 /** Keeps an integer as raw JSON if a JavaScript number would round it. */
 function exactInteger(source: string, value: number): unknown {
-  return Number.isSafeInteger(value) || !/^-?\d+$/.test(source) ? value : rawJSON(source)
+  return isUnsafeInteger(source, value) ? rawNumber(source) : value
 }
 
 /** Writes numbers as Java does: `1.0` keeps its fraction and differs from `1`. */
 export function numberOfJava(source: string, value: number): unknown {
-  if (/^-?\d+$/.test(source)) return exactInteger(source, value)
+  if (isIntegerText(source)) return exactInteger(source, value)
   const java = doubleJson(value)
-  return Number.isFinite(value) && java !== String(value) ? rawJSON(java) : value
+  return Number.isFinite(value) && java !== String(value) ? rawNumber(java) : value
 }
 
 // oxlint-disable-next-line no-control-regex

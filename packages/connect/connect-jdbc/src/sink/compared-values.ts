@@ -1,3 +1,4 @@
+import { parseJsonNumbers } from '@millrace/base'
 import type { Cell, ComparedColumn } from '@millrace/connect'
 import type { Column, SqlValue } from '../database/database.ts'
 import { dateTimeText, parseDateTime } from '../times.ts'
@@ -57,15 +58,15 @@ function jsonText(text: string): string {
       ? Object.fromEntries(Object.entries(value).toSorted(([one], [other]) => (one < other ? -1 : 1)))
       : value
   try {
-    return JSON.stringify(JSON.parse(text, withAllDigits), sorted)
+    return JSON.stringify(parseJsonNumbers(text, 'long', withAllDigits), sorted)
   } catch {
     return text
   }
 }
 
-/** A JSON reviver that keeps 64-bit integers exact, as all databases do. Other numbers become doubles, as in MySQL. */
-function withAllDigits(_name: string, value: unknown, { source = '' }: { readonly source?: string } = {}): unknown {
-  const isLong = /^-?\d{16,}$/.test(source) && Math.abs(Number(value)) <= 2 ** 64
+/** Keeps 64-bit integers exact, as all databases do. Other numbers become doubles, as in MySQL. */
+function withAllDigits(source: string, value: number): unknown {
+  const isLong = /^-?\d{16,}$/.test(source) && Math.abs(value) <= 2 ** 64
   return isLong && String(value) !== source ? `\0${source}` : value
 }
 

@@ -1,3 +1,5 @@
+import { isIntegerText, parseJsonNumbers, significantDigits } from '@millrace/base'
+
 // Each connector has its own copy of this module, so these symbols are registered globally.
 const IS_LONG = Symbol.for('millrace.connect.longNumber')
 const EXACT = Symbol.for('millrace.connect.exactValue')
@@ -15,7 +17,7 @@ export class LongNumber {
   }
 
   get isWhole(): boolean {
-    return WHOLE.test(this.text)
+    return isIntegerText(this.text)
   }
 
   toString(): string {
@@ -28,17 +30,9 @@ export function isLongNumber(value: unknown): value is LongNumber {
   return typeof value === 'object' && value !== null && IS_LONG in value
 }
 
-const WHOLE = /^-?\d+$/
-
-const MANY_DIGITS = /[\d.]{16}/
-
 /** Parses JSON without rounding: numbers with many digits become a {@link LongNumber}. */
 export function parseExactly(text: string): unknown {
-  if (!MANY_DIGITS.test(text)) return JSON.parse(text)
-  return JSON.parse(text, (_key, value: unknown, context?: { readonly source?: string }) => {
-    const source = context?.source
-    return typeof value === 'number' && source !== undefined && source.length > 15 ? new LongNumber(source) : value
-  })
+  return parseJsonNumbers(text, 'long', (source, value) => (source.length > 15 ? new LongNumber(source) : value))
 }
 
 /** Whether a decimal has the same digits after it was converted to a double and back. */
@@ -46,10 +40,6 @@ export function fitsDouble(text: string): boolean {
   if (text.length <= 15) return true
   const written = String(Number(text))
   return written === text || significantDigits(written) === significantDigits(text)
-}
-
-function significantDigits(text: string): string {
-  return /[1-9](?:\d*[1-9])?/.exec(text.replace(/e.*/i, '').replace('.', ''))?.[0] ?? ''
 }
 
 /**

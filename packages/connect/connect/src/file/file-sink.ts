@@ -1,4 +1,4 @@
-import { VERSION } from '@millrace/base'
+import { rawNumber, VERSION } from '@millrace/base'
 import { type FileHandle, open } from 'node:fs/promises'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import type { SinkConnector, SinkContext, SinkTask } from '../connector.ts'
@@ -49,9 +49,5 @@ function formatLine(value: unknown): string {
 /** A JSON replacer that preserves 64-bit integers and the entries of a `Map`. */
 function losslessReplacer(_: string, value: unknown): unknown {
   if (value instanceof Map) return Object.fromEntries(value as Map<string, unknown>)
-  return typeof value === 'bigint' ? (JSON as ExactJson).rawJSON(String(value)) : value
-}
-
-interface ExactJson extends JSON {
-  rawJSON(text: string): unknown
+  return typeof value === 'bigint' ? rawNumber(value) : value
 }

@@ -1,3 +1,4 @@
+import { isIntegerText, parseJsonNumbers } from '@millrace/base'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import { DataError } from '../converters/data-error.ts'
 import { parseExactly } from '../converters/long-numbers.ts'
@@ -204,7 +205,7 @@ function expandJsonPayload(config: Config, payload: Data): Data {
   const { value: text } = payload
   if (!config['table.expand.json.payload'] || typeof text !== 'string') return payload
   try {
-    const json = JSON.parse(text, exactIntegers) as unknown
+    const json = parseJsonNumbers(text, 'all', exactIntegers)
     const ofNull = config['table.json.payload.null.behavior'] === 'ignore' ? null : OPTIONAL_BYTES
     const ofEmpty = config['table.json.payload.empty.array.behavior'] === 'ignore' ? null : EMPTY_ARRAY
     const schema = json instanceof Object ? inferSchema(json, { name: 'payload', ofNull, ofEmpty }) : null
@@ -214,10 +215,9 @@ function expandJsonPayload(config: Config, payload: Data): Data {
   }
 }
 
-/** A JSON reviver that keeps integers exact, and distinguishes 1 from 1.0. */
-function exactIntegers(_key: string, value: unknown, context?: { readonly source?: string }): unknown {
-  const source = context?.source ?? ''
-  return typeof value === 'number' && /^-?\d+$/.test(source) ? BigInt(source) : value
+/** Keeps integers exact, and distinguishes 1 from 1.0. */
+function exactIntegers(source: string, value: number): bigint | number {
+  return isIntegerText(source) ? BigInt(source) : value
 }
 
 const OPTIONAL_BYTES: Schema = Object.freeze({ type: 'bytes', optional: true })

@@ -1,4 +1,4 @@
-import { rawJson } from '../exact-json.ts'
+import { rawNumber } from '@millrace/base'
 
 const NUMBER = /^([+-]?)(\d*)(?:\.(\d*))?(?:[eE]([+-]?\d+))?$/
 /**
@@ -105,7 +105,7 @@ export class Decimal {
 
   /** Lets `JSON.stringify` write all digits: as a string if `isQuoted` is set, and otherwise as a number. */
   toJSON(): unknown {
-    return this.isQuoted ? this.text : rawJson(this.text)
+    return this.isQuoted ? this.text : rawNumber(this.text)
   }
 }
 

@@ -1,3 +1,4 @@
+import { isUnsafeInteger, parseJsonNumbers } from '@millrace/base'
 import { Decimal } from './decimal.ts'
 import { Instant } from './instant.ts'
 
@@ -29,23 +30,15 @@ export function hasFields(value: unknown): value is RecordFields {
 }
 
 /**
- * Matches JSON numbers whose digits `JSON.parse` would change. It can also match inside a string, which is harmless.
- * Lossless parsing is several times slower, so it is used only for text that matches.
- */
-const CHANGED_NUMBER = /(?:^|[:,[])\s*(?:-?(?:[\d.]{16,}|\d+\.\d*0|[\d.]+[eE][+-]?\d+|0\.0{6}\d*)|-0)\s*(?:[,}\]]|$)/
-
-/**
  * Parses JSON losslessly. A number whose digits would change, such as `10.50`, becomes a `Decimal`, and a large integer
  * becomes a bigint. Throws like `JSON.parse`.
  */
 export function parseValue(text: string): RecordValue {
-  return (CHANGED_NUMBER.test(text) ? JSON.parse(text, exactNumber) : JSON.parse(text)) as RecordValue
+  return parseJsonNumbers(text, 'changed', exactNumber) as RecordValue
 }
 
-function exactNumber(_key: string, value: unknown, context?: { readonly source?: string }): unknown {
-  const source = context?.source
-  if (typeof value !== 'number' || source === undefined) return value
-  if (!Number.isSafeInteger(value) && /^-?\d+$/.test(source)) return BigInt(source)
+function exactNumber(source: string, value: number): RecordValue {
+  if (isUnsafeInteger(source, value)) return BigInt(source)
   return String(value) === source ? value : new Decimal(source)
 }
 

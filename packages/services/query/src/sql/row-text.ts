@@ -1,3 +1,4 @@
+import { rawNumber } from '@millrace/base'
 import type { SqlValue } from '../engine/messages.ts'
 import type { QueryRow } from './query.ts'
 
@@ -19,7 +20,7 @@ function toJson(value: SqlValue): string {
 
 /** Converts a value so that `JSON.stringify` writes it without loss. */
 export function jsonValue(value: SqlValue): unknown {
-  if (typeof value === 'bigint') return (JSON as unknown as { rawJSON(text: string): object }).rawJSON(String(value))
+  if (typeof value === 'bigint') return rawNumber(value)
   if (value instanceof Uint8Array) return { base64: Buffer.from(value).toString('base64') }
   return typeof value === 'number' && !Number.isFinite(value) ? String(value) : value
 }
