@@ -4,7 +4,7 @@ import { parseTime } from '../comparing/times.ts'
 import type { Engine } from '../engine/engine.ts'
 import { type OffsetRange, countOffsets, resolveRanges } from '../reading/ranges.ts'
 import { type QueryBounds, DEFAULTS } from './bounds.ts'
-import { type Pushdown, planPushdown } from './pushdown.ts'
+import { latestStart, type Pushdown, planPushdown } from './pushdown.ts'
 import { type Uses, analyzeUses } from './uses.ts'
 
 /** The part of a topic that a query reads. */
@@ -36,7 +36,7 @@ export interface QueryPlan {
 export async function planQuery(client: Client, engine: Engine, sql: string, bounds: QueryBounds): Promise<QueryPlan> {
   const names = await findTopics(client, engine, sql)
   const pushdown = planPushdown(sql)
-  const fromMs = Math.max(pushdown.fromMs ?? 0, await evaluateTime(engine, pushdown.fromSql))
+  const fromMs = latestStart([pushdown.fromMs, await evaluateTime(engine, pushdown.fromSql)])
   const topics = await Promise.all(names.map((topic) => planTopic(client, topic, { bounds, pushdown, fromMs })))
   return { sql, pushdown, uses: analyzeUses(sql), topics }
 }
@@ -111,17 +111,17 @@ function asTable(topic: string): string {
   return /^[a-z_]\w*$/i.test(topic) ? topic : `"${topic}"`
 }
 
-async function evaluateTime(engine: Engine, expression: string | null): Promise<number> {
-  if (expression === null) return 0
+async function evaluateTime(engine: Engine, expression: string | null): Promise<number | null> {
+  if (expression === null) return null
   await engine.request('run', { sql: `select ${expression}` })
   const [[time] = []] = await engine.request('next', { max: 1 })
-  return parseTime(String(time)) || 0
+  return parseTime(String(time))
 }
 
 interface Limits {
   readonly bounds: QueryBounds
   readonly pushdown: Pushdown
-  readonly fromMs: number
+  readonly fromMs: number | null
 }
 
 async function planTopic(client: Client, topic: string, { bounds, pushdown, fromMs }: Limits): Promise<TopicPlan> {
@@ -133,13 +133,13 @@ async function planTopic(client: Client, topic: string, { bounds, pushdown, from
   const all = await resolveRanges(client, topic, { partitions })
   const given =
     from === undefined && to === undefined ? all : await resolveRanges(client, topic, { from, to, partitions })
-  const later = fromMs === 0 ? all : await resolveRanges(client, topic, { from: { timestamp: fromMs }, partitions })
+  const later = fromMs === null || fromMs === 0 ? all : await resolveRanges(client, topic, { from: { timestamp: fromMs }, partitions })
   const ranges = given.map((range, at) => {
-    const start = Math.max(range.start, later[at]?.start ?? 0, pushdown.startOffset)
+    const start = Math.max(range.start, later[at]?.start ?? 0, pushdown.startOffset ?? 0)
     return { ...range, start, end: Math.max(start, Math.min(range.end, pushdown.endOffset)) }
   })
   const isBounded =
-    from !== undefined || fromMs > 0 || pushdown.startOffset > 0 || pushdown.endOffset < Number.POSITIVE_INFINITY
+    from !== undefined || fromMs !== null || pushdown.startOffset !== null || pushdown.endOffset < Number.POSITIVE_INFINITY
   return {
     topic,
     topicId,

@@ -11,7 +11,8 @@ export interface Pushdown {
   /** A record can match only if its fields have these values. */
   readonly fields: readonly FieldPredicate[]
   readonly partitions: readonly number[] | null
-  readonly startOffset: number
+  /** The first offset that can match, or null for no bound. */
+  readonly startOffset: number | null
   /** The exclusive upper bound of the offsets that can match. */
   readonly endOffset: number
   /** The earliest timestamp that can match, or null for no bound. */
@@ -43,9 +44,10 @@ export function planPushdown(sql: string): Pushdown {
       condition.column === column && operators.split(' ').includes(condition.operator) ? [condition.value] : [],
     )
   const wholeOf = (column: string, operators: string): readonly number[] =>
-    valuesOf(column, operators).flatMap(([token, ...more]) =>
-      more.length === 0 && token?.kind === 'number' && /^\d{1,15}$/.test(token.text) ? [Number(token.text)] : [],
-    )
+    valuesOf(column, operators).flatMap((value) => {
+      const text = value.map((token) => token.text).join('')
+      return value.at(-1)?.kind === 'number' && /^-?\d{1,15}$/.test(text) ? [Number(text)] : []
+    })
   const [partition] = wholeOf('partition', '= ==')
   const [key] = valuesOf('key', '= ==')
   const since = valuesOf('time', '= == > >=')
@@ -62,15 +64,21 @@ export function planPushdown(sql: string): Pushdown {
         : [],
     ),
     partitions: partition === undefined ? null : [partition],
-    startOffset: Math.max(0, ...wholeOf('offset', '= == >='), ...wholeOf('offset', '>').map((offset) => offset + 1)),
+    startOffset: latestStart([...wholeOf('offset', '= == >='), ...wholeOf('offset', '>').map((offset) => offset + 1)]),
     endOffset: Math.min(
       Number.POSITIVE_INFINITY,
       ...wholeOf('offset', '= == <=').map((offset) => offset + 1),
       ...wholeOf('offset', '<'),
     ),
-    fromMs: [...times, ...wholeOf('time', '= == > >=')].find((time) => time >= 0) ?? null,
+    fromMs: latestStart([...times, ...wholeOf('time', '= == > >=')]),
     fromSql: computed === undefined ? null : sql.slice(computed[0]?.at, computed.at(-1)?.end),
   }
+}
+
+/** Returns the highest lower bound, or null if there is none. A bound before the first record still sets a start. */
+export function latestStart(bounds: readonly (number | null)[]): number | null {
+  const known = bounds.filter((bound): bound is number => bound !== null && !Number.isNaN(bound))
+  return known.length === 0 ? null : Math.max(0, ...known)
 }
 
 /** The prefix that marks a condition's `column` as a field inside the record's value. */
@@ -173,7 +181,8 @@ function parseCondition(part: readonly Token[], all: readonly Token[]): readonly
       { ...condition, operator: '<=', value: [last] },
     ]
   if (operator.kind !== 'sign' || !Object.hasOwn(OPERATORS, operator.text)) return []
-  if (more.length === 0) return [{ ...condition, value: [first] }]
+  const isNegative = first.kind === 'sign' && first.text === '-' && more.length === 1 && more[0]?.kind === 'number'
+  if (more.length === 0 || isNegative) return [{ ...condition, value: [first, ...more] }]
   // A call appears as `name ( )` here, because `outerTokens` dropped its arguments.
   const isCall = first.kind === 'name' && more.length === 2 && more[0]?.text === '(' && more[1]?.text === ')'
   if (!isCall) return []

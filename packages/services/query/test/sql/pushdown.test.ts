@@ -5,7 +5,7 @@ const NONE = {
   key: null,
   fields: [],
   partitions: null,
-  startOffset: 0,
+  startOffset: null,
   endOffset: Infinity,
   fromMs: null,
   fromSql: null,
@@ -14,6 +14,9 @@ const DAY = Date.UTC(2026, 0, 31)
 
 describe('conditions that make a query read less', () => {
   it.each([
+    ['select * from t where offset >= 0', { startOffset: 0 }],
+    ['select * from t where offset > -1', { startOffset: 0 }],
+    ["select * from t where time >= '1969-01-01'", { fromMs: 0 }],
     ['select * from t where offset = 5', { startOffset: 5, endOffset: 6 }],
     ['select * from "a-b" x where x.offset >= 5 and "offset" < 9 and 1 order by key', { startOffset: 5, endOffset: 9 }],
     [
@@ -49,7 +52,7 @@ describe('conditions that make a query read less', () => {
     "select * from t where value->>'id'->>'x' = 5",
     "select * from t where value->>'id' > 5",
     "select * from t where key->>'id' = 5",
-    'select * from t where offset > -5',
+    'select * from t where offset > -5 + partition',
     'select * from t where value = offset = 5',
     "select * from t, u where key = 'a'",
     "select * from t left join u on 1 where key = 'a'",
