@@ -38,6 +38,7 @@ export function addSchema(program: Command): void {
   withRegistry(schema.command('types [subjects...]'))
     .description('generate TypeScript types for the values of the given subjects (default: all)')
     .option('-o, --output <file>', 'output file (default: standard output)')
+    .option('--latest', 'describe only the latest version, instead of the records of all versions')
     .action(async (subjects, options) =>
       (await import('../commands/schemas/schema-types.ts')).writeSchemaTypes(subjects, options),
     )

@@ -317,6 +317,15 @@ describe('schema delete', () => {
 })
 
 describe('schema types', () => {
+  it('describes the records of all versions, also of deleted ones, unless only the latest is asked for', async () => {
+    const toll = { name: 'toll', type: 'int', default: 0 }
+    await schema('register', files({ 'rides-value.avsc': record('Ride', ID) }))
+    await schema('register', files({ 'rides-value.avsc': record('Ride', ID, toll) }))
+    expect(await schema('delete', 'rides-value', '--version', '1', '--yes')).toMatchObject({ code: 0 })
+    expect((await schema('types', 'rides-value')).stdout).toContain('  id: number | bigint\n  toll?: number\n')
+    expect((await schema('types', 'rides-value', '--latest')).stdout).toContain('  toll: number\n')
+  })
+
   it('writes TypeScript for some subjects or all, to standard output or a file', async () => {
     const at = files({ 'typed-value.avsc': record('Typed', ID), 'typed-key.avsc': '"string"' })
     await schema('register', at)

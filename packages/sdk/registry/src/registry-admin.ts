@@ -78,6 +78,16 @@ export class RegistryAdmin {
     return toRegisteredSchema(await this.http.request<Stored>(what, 'GET', `${path(subject)}/versions/${version}`))
   }
 
+  /** Returns all versions of a subject, oldest first. Soft-deleted ones are included, as their records stay readable. */
+  async allVersions(subject: string): Promise<RegisteredSchema[]> {
+    const get = <T>(what: string, at: string): Promise<T> =>
+      this.http.request<T>(`cannot ${what} of ${subject}`, 'GET', `${path(subject)}/versions${at}?deleted=true`)
+    const found: RegisteredSchema[] = []
+    for (const version of await get<number[]>('list the versions', ''))
+      found.push(toRegisteredSchema(await get<Stored>(`read version ${version}`, `/${version}`)))
+    return found
+  }
+
   /** Returns the latest schema of each subject, sorted by subject. */
   async latestSchemas(): Promise<RegisteredSchema[]> {
     const latest = new Map<string, RegisteredSchema>()

@@ -176,6 +176,50 @@ test('values that no record can have do not fit', async () => {
   expect(compile(types, lines.join('\n'))).toBe('')
 })
 
+const ride = (...fields: object[]) => schema('AVRO', { type: 'record', name: 'Ride', fields })
+const paid = (...symbols: string[]) => ({ name: 'paid', type: { type: 'enum', name: 'Paid', symbols } })
+const stop = (fields: string) =>
+  schema('PROTOBUF', `syntax = "proto3"; message Trip { repeated Stop stops = 1; } message Stop { ${fields} }`)
+const user = (properties: object, additionalProperties: boolean) =>
+  schema('JSON', { type: 'object', properties, required: Object.keys(properties), additionalProperties })
+/** The versions of each subject, the latest first, each with a value. */
+const histories: Record<string, [Schema, unknown][]> = {
+  rides: [
+    [
+      ride({ name: 'fare', type: 'long' }, { name: 'toll', type: 'int', default: 0 }, paid('CARD')),
+      { fare: 2n ** 60n, toll: 1, paid: 'CARD' },
+    ],
+    [ride({ name: 'fare', type: 'int' }, { name: 'tip', type: 'int' }, paid('CASH')), { fare: 1, tip: 2, paid: 'CASH' }],
+  ],
+  trips: [
+    [stop('string city = 1; bytes code = 2;'), { stops: [{ city: 'a', code: Buffer.from('b') }] }],
+    [stop('string town = 1; string code = 2;'), { stops: [{ town: 'a', code: 'b' }] }],
+  ],
+  users: [
+    [user({ id: { type: 'string' } }, true), { id: 'a', age: 'unknown' }],
+    [user({ id: { type: 'string' }, age: { type: 'number' } }, false), { id: 'a', age: 1 }],
+  ],
+  notes: [
+    [schema('AVRO', '"string"'), 'a'],
+    [user({ text: { type: 'string' } }, false), { text: 'a' }],
+  ],
+}
+
+test('the records of all versions fit, and only what all versions have is required', async () => {
+  const subjects = Object.entries(histories).map(([subject, versions]) => {
+    const [latest, ...earlier] = versions.map(([version]) => version)
+    return { subject, schema: latest as Schema, earlier }
+  })
+  const types = await typeScriptOf(subjects)
+  const lines: string[] = []
+  for (const [name, versions] of Object.entries(histories))
+    for (const [version, value] of versions)
+      lines.push(`export const v${lines.length}: Subjects['${name}'] = ${expression(await decoded(version, value))}`)
+  expect(compile(types, lines.join('\n'))).toBe('')
+  expect(types).toContain('Ride {\n  fare: number | bigint\n  toll?: number\n  paid: Paid\n  tip?: number\n}')
+  expect(types).toContain("Paid = 'CARD' | 'CASH'")
+})
+
 test('the compiler finds mistakes', async () => {
   const types = await typeScriptOf([{ subject: 'a', schema: json }])
   expect(compile(types, 'export const a: Subjects["a"] = 7')).toMatch(/Type 'number' is not assignable/)

@@ -1,5 +1,5 @@
 import { pluralize, MillraceError } from '@millrace/base'
-import { SchemaError, type SubjectSchema, typeScriptOf } from '@millrace/registry'
+import { type RegistryAdmin, type Schema, SchemaError, type SubjectSchema, typeScriptOf } from '@millrace/registry'
 import { writeFileSync } from 'node:fs'
 import { commandProcess } from '../../command-process.ts'
 import { report } from '../../failure.ts'
@@ -8,9 +8,10 @@ import { type RegistryOptions, withRegistry } from '../../schemas/registry-acces
 
 interface TypesOptions extends RegistryOptions {
   readonly output?: string
+  readonly latest?: boolean
 }
 
-/** Generates TypeScript types for the latest schemas of the given subjects, or of all subjects by default. */
+/** Generates TypeScript types for the records of the given subjects, or of all subjects by default. */
 export async function writeSchemaTypes(
   subjects: readonly string[],
   { output, ...options }: TypesOptions,
@@ -23,7 +24,13 @@ export async function writeSchemaTypes(
     const schemas: SubjectSchema[] = []
     for (const { subject, id } of latest) {
       const one = { subject, schema: await admin.schemaWithId(id, subject) }
-      if (await isUsable(one)) schemas.push(one)
+      const problem = await findProblem(one)
+      if (problem === null)
+        schemas.push(options.latest === true ? one : { ...one, earlier: await otherVersions(admin, subject, id) })
+      else {
+        report(new Error(`${displayName(subject)} is skipped: ${problem}`))
+        commandProcess().exitCode = 1
+      }
     }
     return { source: await typeScriptOf(schemas), names: schemas.map(({ subject }) => subject) }
   })
@@ -35,16 +42,27 @@ export async function writeSchemaTypes(
   else if (output === undefined) await writeOut(source)
 }
 
-/** Whether types can be generated for a schema. A registry can hold invalid schemas, which are reported and skipped. */
-async function isUsable(schema: SubjectSchema): Promise<boolean> {
+/** Returns the versions of a subject other than the latest, newest first, whose records a format can decode. */
+async function otherVersions(admin: RegistryAdmin, subject: string, latestId: number): Promise<readonly Schema[]> {
+  const schemas: Schema[] = []
+  for (const { id, version } of (await admin.allVersions(subject)).toReversed()) {
+    if (id === latestId) continue
+    const schema = await admin.schemaWithId(id, subject)
+    const problem = await findProblem({ subject, schema })
+    if (problem === null) schemas.push(schema)
+    else note(`Version ${version} of ${displayName(subject)} is skipped: ${problem}`)
+  }
+  return schemas
+}
+
+/** Returns why a schema has no types, or null. A registry can hold invalid schemas. */
+async function findProblem(schema: SubjectSchema): Promise<string | null> {
   try {
     await typeScriptOf([schema])
-    return true
+    return null
   } catch (error) {
     if (!(error instanceof SchemaError)) throw error
-    report(new Error(`${displayName(schema.subject)} is skipped: ${displayName(error.message)}`))
-    commandProcess().exitCode = 1
-    return false
+    return displayName(error.message)
   }
 }
 

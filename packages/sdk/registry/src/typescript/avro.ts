@@ -4,9 +4,11 @@ import { avroTypes } from '../avro-types.ts'
 import type { Schema } from '../schemas.ts'
 import {
   arrayType,
+  type Body,
   type Declaration,
   type Description,
   literal,
+  objectBody,
   objectType,
   reference,
   type TypeText,
@@ -48,7 +50,7 @@ export async function describeAvro(schema: Schema): Promise<Description> {
       const { doc } = type as { readonly doc?: string }
       // Register a placeholder first, because a record may refer to itself.
       declarations.set(name, { words: name.split('.'), text: '', doc })
-      declarations.set(name, { words: name.split('.'), text: bodyOf(type), doc })
+      declarations.set(name, { words: name.split('.'), ...bodyOf(type), doc })
     }
     return reference(name)
   }
@@ -59,10 +61,10 @@ export async function describeAvro(schema: Schema): Promise<Description> {
           /^\{\n {2}([^\n]*)\n\}$/,
           '{ $1 }',
         )
-  const bodyOf = (type: Type): TypeText =>
+  const bodyOf = (type: Type): Body =>
     type.typeName === 'enum'
-      ? unionType((type as Types.EnumType).symbols.map(literal))
-      : objectType(
+      ? { text: unionType((type as Types.EnumType).symbols.map(literal)) }
+      : objectBody(
           (type as Types.RecordType).fields.map((field) => ({
             name: field.name,
             type: typeOf(field.type),

@@ -12,7 +12,22 @@ export interface Declaration {
    */
   readonly words: readonly string[]
   readonly text: TypeText
+  /** The properties from which the text is made, if it is one object type. */
+  readonly shape?: ObjectShape | undefined
   readonly doc?: string | undefined
+}
+
+export interface ObjectShape {
+  readonly properties: readonly Property[]
+  /** The type of any other properties, if values may have some. */
+  readonly others?: TypeText | undefined
+}
+
+/** The part of a declaration that says what the type is. */
+export type Body = Pick<Declaration, 'text' | 'shape'>
+
+export function objectBody(properties: readonly Property[]): Body {
+  return { text: objectType(properties), shape: { properties } }
 }
 
 /** The TypeScript description of a schema: its value type, and the declarations that this type uses, by key. */

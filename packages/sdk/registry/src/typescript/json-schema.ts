@@ -1,12 +1,14 @@
 import { parseJson, type Schema } from '../schemas.ts'
 import {
   arrayType,
+  type Body,
   type Declaration,
   type Description,
   hasReference,
   literal,
   objectType,
   pascalCase,
+  type Property,
   reference,
   type TypeText,
   unionType,
@@ -63,9 +65,19 @@ class JsonDescriber {
       const doc = typeof description === 'string' ? description : undefined
       // Register a placeholder first, because a schema may refer to itself.
       this.declarations.set(key, { words, text: '', doc })
-      this.declarations.set(key, { words, text: this.typeOf(part, document), doc })
+      this.declarations.set(key, { words, ...this.bodyOf(part, document), doc })
     }
     return reference(key)
+  }
+
+  private bodyOf(part: unknown, document: Document): Body {
+    const text = this.typeOf(part, document)
+    if (!text.startsWith('{\n')) return { text }
+    const schema = part as Part
+    const properties = this.describeProperties(schema, document)
+    if (objectType(properties) !== text) return { text }
+    const isClosed = schema['additionalProperties'] === false && !('patternProperties' in schema)
+    return { text, shape: { properties, others: isClosed ? undefined : this.otherProperties(schema, document) } }
   }
 
   private typeOf(part: unknown, document: Document): TypeText {
@@ -95,24 +107,30 @@ class JsonDescriber {
   }
 
   private describeObject(schema: Part, document: Document): TypeText {
-    const { properties, additionalProperties: others } = schema
+    const properties = this.describeProperties(schema, document)
+    if (properties.length > 0) return objectType(properties)
+    const values = this.otherProperties(schema, document)
+    // Use an index signature for a type that may be recursive, because TypeScript forbids recursion through `Record`.
+    return hasReference(values) ? `{ [key: string]: ${values} }` : `Record<string, ${values}>`
+  }
+
+  private describeProperties(schema: Part, document: Document): readonly Property[] {
     const required = new Set(toArray(schema['required']))
-    const known = Object.entries(Object(properties) as object) as [string, unknown][]
+    const known = Object.entries(Object(schema['properties']) as object) as [string, unknown][]
     const missing = [...required].filter((name) => !known.some(([one]) => one === name))
-    if (known.length + missing.length === 0) {
-      const isMap = typeof others === 'object' && !('patternProperties' in schema)
-      const values = isMap ? this.typeOf(others, document) : 'unknown'
-      // Use an index signature for a type that may be recursive, because TypeScript forbids recursion through `Record`.
-      return hasReference(values) ? `{ [key: string]: ${values} }` : `Record<string, ${values}>`
-    }
-    return objectType([
+    return [
       ...known.map(([name, part]) => {
         const { description } = Object(part) as { readonly description?: unknown }
         const doc = typeof description === 'string' ? description : undefined
         return { name, doc, type: this.typeOf(part, document), optional: !required.has(name) }
       }),
       ...missing.map((name) => ({ name: String(name), type: 'unknown' })),
-    ])
+    ]
+  }
+
+  private otherProperties(schema: Part, document: Document): TypeText {
+    const others = schema['additionalProperties']
+    return typeof others === 'object' && !('patternProperties' in schema) ? this.typeOf(others, document) : 'unknown'
   }
 
   private describeArray({ items, prefixItems }: Part, document: Document): TypeText {

@@ -4,10 +4,11 @@ import { parseFile } from '../protobuf-files.ts'
 import type { Schema } from '../schemas.ts'
 import {
   arrayType,
+  type Body,
   type Declaration,
   type Description,
   literal,
-  objectType,
+  objectBody,
   reference,
   type TypeText,
   unionType,
@@ -51,14 +52,14 @@ function describer(
   protobuf: Library,
   declarations: Map<string, Declaration>,
 ): { readonly messageType: (message: Type) => TypeText } {
-  const declare = (type: Type | Enum, body: () => TypeText): TypeText => {
+  const declare = (type: Type | Enum, body: () => Body): TypeText => {
     const key = type.fullName
     if (!declarations.has(key)) {
       const words = nameWords(type)
       const doc = type.comment ?? undefined
       // Register a placeholder first, because a message may refer to itself.
       declarations.set(key, { words, text: '', doc })
-      declarations.set(key, { words, text: body(), doc })
+      declarations.set(key, { words, ...body(), doc })
     }
     return reference(key)
   }
@@ -67,13 +68,13 @@ function describer(
     if (known !== undefined) return known
     const value = message.fields['value']
     if (/^\.google\.protobuf\.\w+Value$/.test(message.fullName) && value !== undefined) return scalarType(value.type)
-    return declare(message, () => objectType(message.fieldsArray.map((field) => property(field.resolve()))))
+    return declare(message, () => objectBody(message.fieldsArray.map((field) => property(field.resolve()))))
   }
   const elementType = ({ type, resolvedType }: Field): TypeText => {
     if (resolvedType === null) return scalarType(type)
     if (resolvedType instanceof protobuf.Type) return messageType(resolvedType)
     // An enum value from a newer schema is decoded as its number.
-    return declare(resolvedType, () => unionType([...Object.keys(resolvedType.values).map(literal), 'number']))
+    return declare(resolvedType, () => ({ text: unionType([...Object.keys(resolvedType.values).map(literal), 'number']) }))
   }
   const property = (field: Field) => {
     const { name, required, repeated, resolvedType } = field
