@@ -3,6 +3,7 @@ import type { Ajv, ValidateFunction } from 'ajv'
 import type { FormatName } from 'ajv-formats'
 import { SchemaError } from './errors.ts'
 import { parseExactly, stringifyWhole } from './exact-json.ts'
+import { JsonDoubles } from './json-doubles.ts'
 import { knownDraft } from './json-drafts.ts'
 import type { Decoder, Encoder, SchemaLanguage } from './schema-format.ts'
 import { parseJson, type Schema } from './schemas.ts'
@@ -21,7 +22,7 @@ export async function loadJsonSchema<T>({ checkPatterns = true }: { readonly che
     import('ajv/dist/2020.js'),
     import('ajv-formats'),
   ])
-  const compile = (schema: Schema, engine: typeof skippedRegExp = regExp): ValidateFunction => {
+  const compile = (schema: Schema, engine: typeof skippedRegExp = regExp, prepare?: (ajv: Ajv) => void): ValidateFunction => {
     const { schema: main, draft } = knownDraft(parseJson(schema))
     const Dialect = draft === '2020' ? Ajv2020 : draft === '2019' ? Ajv2019 : Ajv
     const ajv: Ajv = new Dialect({
@@ -33,6 +34,7 @@ export async function loadJsonSchema<T>({ checkPatterns = true }: { readonly che
     // Ignore the `id` keyword. It has had no meaning since draft 6, but Ajv would reject it.
     ajv.removeKeyword('id')
     useExactMultiples(ajv)
+    prepare?.(ajv)
     if (draft === '4') {
       // Validate only the formats that draft 4 defines. Draft 4 schemas from .NET give other format names a nonstandard
       // meaning, such as "duration" for 01:30:00. Also accept a `date-time` without a time zone, which .NET writes.
@@ -68,12 +70,13 @@ export async function loadJsonSchema<T>({ checkPatterns = true }: { readonly che
     },
     decoder: (writer, reader) => {
       try {
-        return decoder(compile(reader ?? writer, checkPatterns ? regExp : skippedRegExp))
+        const [schema, engine] = [reader ?? writer, checkPatterns ? regExp : skippedRegExp]
+        return decoder(compile(schema, engine), new JsonDoubles((prepare) => compile(schema, engine, prepare)))
       } catch (error) {
         if (reader !== null) throw error
         // Registries accept some schemas that Ajv cannot compile. Decode records with such a schema as plain JSON,
         // without validation.
-        return decoder(null)
+        return (bytes) => parseExactly(bytes.toString('utf8', PREFIX_BYTES)) as T
       }
     },
   }
@@ -168,16 +171,17 @@ function encoder<T>(validate: ValidateFunction, id: number): Encoder<T> {
   }
 }
 
-function decoder<T>(validate: ValidateFunction | null): Decoder<T> {
+function decoder<T>(validate: ValidateFunction, doubles: JsonDoubles): Decoder<T> {
   return (bytes) => {
     const text = bytes.toString('utf8', PREFIX_BYTES)
     const value: unknown = JSON.parse(text)
     try {
-      if (validate !== null && !validate(value)) throw mismatch('the record does not match the', validate)
+      if (!validate(value)) throw mismatch('the record does not match the', validate)
+      return doubles.parse(text, value) as T
     } catch (error) {
       if (error !== PATTERN_SKIPPED) throw error
+      return parseExactly(text, value) as T
     }
-    return parseExactly(text, value) as T
   }
 }
 

@@ -34,6 +34,23 @@ test('a Date is validated as its JSON string', async () => {
   expect(await decode(order, await encode(order, { id: 1, at }))).toStrictEqual({ id: 1, at: at.toJSON() })
 })
 
+test('a large double stays a number, wherever the schema allows fractions', async () => {
+  await using server = await FakeRegistry.start()
+  const properties = {
+    joules: { type: 'number' },
+    'a/b': { type: 'array', items: { $ref: '#/definitions/size' } },
+    id: { type: 'integer' },
+    long: { type: 'number' },
+  }
+  const definitions = { size: { anyOf: [{ type: 'string' }, { type: ['null', 'number'] }] } }
+  const registry = schemaRegistry({ url: server.url })
+  const format = registry.json<object>({ schema: { type: 'object', properties, definitions } })
+  const value = { joules: 2.5e16, 'a/b': [1, -(2 ** 62)], id: 25n * 10n ** 15n, long: 2n ** 53n + 1n }
+  expect(await decode(format, await encode(format, value))).toStrictEqual(value)
+  const whole = registry.json<number>({ schema: { type: 'number' } })
+  expect(await decode(whole, await encode(whole, 2.5e16))).toBe(2.5e16)
+})
+
 test('integers that a number does not hold exactly are bigints', async () => {
   await using server = await FakeRegistry.start()
   const order = schemaRegistry({ url: server.url }).json<object>({ schema: { ...schema } })
