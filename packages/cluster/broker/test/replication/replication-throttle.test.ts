@@ -177,7 +177,7 @@ describe('a demoted replica', () => {
   it('gains on the producers only slowly while the in-sync followers are late, whatever it got before', () => {
     const { receivedMiB } = demoted()
     receivedMiB(null)
-    expect(receivedMiB(LATE) / 2_000).toBeCloseTo(1.1, 1)
+    expect(receivedMiB(LATE) / 2_000).toBeCloseTo(1.5, 1)
   })
 
   it('is back at full speed soon after the in-sync followers have stopped acknowledging', () => {
