@@ -2,6 +2,8 @@
 // fault. Needs root on Linux, FUSE, python3, kcat and Apache Kafka's jars.
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { setFlagsFromString } from 'node:v8'
+import { heapFlags } from '@millrace/cli'
 import { benchmark } from '../../harness/report/benchmark.ts'
 import { CLIENTS, type LoadOptions } from './load.ts'
 import {
@@ -50,6 +52,8 @@ const options = benchmark(USAGE, {
   keep: null,
 })
 const loadShare = options.whole('load', 0) / 100
+// With Node's defaults, the bulk producer's buffers cause frequent full GCs here, which would count as slow writes.
+if (loadShare > 0) for (const flag of heapFlags('perf')) setFlagsFromString(flag)
 const add = options.record(loadShare > 0 ? 'sick-node-loaded' : 'sick-node', 'One of three nodes')
 const seconds = options.whole('seconds', 20)
 

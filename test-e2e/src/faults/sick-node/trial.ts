@@ -1,15 +1,18 @@
 import { spawn } from 'node:child_process'
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createEnvironment, type Environment, FaultRunner, Health, lengthMs, type PlannedFault } from '@millrace/chaos'
 import { type Client, createClient } from '@millrace/client'
 import { SeededRandom } from '@millrace/runtime'
+import { bundledMain } from '../../../../packages/cli/test/bundle.ts'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
-import { CLI } from '../../harness/cluster/node-program.ts'
 import { Bulk, BULK_TOPIC } from './bulk.ts'
 import { computeFigures } from './figures.ts'
 import { Load, type LoadOptions, nowUs, TOPIC } from './load.ts'
 import type { Combination, Figures, Result } from './report.ts'
 
+/** The CLI as it is installed. Run from source, it has a larger heap, and thus longer pauses. */
+const CLI = await bundledMain(join(import.meta.dirname, '../../../..'))
 const NODES = [1, 2, 3]
 const PARTITIONS = 6
 const TIMEOUT_MS = 150_000
