@@ -151,6 +151,7 @@ export declare class RegistryAdmin {
   subjects(): Promise<string[]>;
   versions(subject: string): Promise<number[]>;
   schema(subject: string, version?: number | 'latest'): Promise<RegisteredSchema>;
+  allVersions(subject: string): Promise<RegisteredSchema[]>;
   latestSchemas(): Promise<RegisteredSchema[]>;
   schemaWithId(id: number | string, subject?: string): Promise<Schema>;
   checkUsable(given: SchemaToRegister): Promise<void>;
@@ -294,6 +295,7 @@ export type SubjectNameStrategy = 'topic' | 'record' | 'topic-record' | ((contex
 export interface SubjectSchema {
   readonly subject: string;
   readonly schema: Schema;
+  readonly earlier?: readonly Schema[];
 }
 
 export declare function typeScriptOf(schemas: readonly SubjectSchema[]): Promise<string>;

@@ -52,7 +52,18 @@ export {
   detectUtf16Bom,
   utf16OfText,
 } from './text/encodings.ts'
-export { hasJsonNumber, isIntegerText, isJsonObject, isRawNumber, isUnsafeInteger, type NumberReader, parseExactJson, parseJsonNumbers, rawNumber, significantDigits } from './text/exact-json.ts'
+export {
+  hasJsonNumber,
+  isIntegerText,
+  isJsonObject,
+  isRawNumber,
+  isUnsafeInteger,
+  type NumberReader,
+  parseExactJson,
+  parseJsonNumbers,
+  rawNumber,
+  significantDigits,
+} from './text/exact-json.ts'
 export * from './text/exposition.ts'
 export { html, Markup, type MarkupPart, scriptData } from './text/markup.ts'
 export { bySimilarity, nearestName } from './text/nearest-name.ts'

@@ -22,7 +22,11 @@ export async function loadJsonSchema<T>({ checkPatterns = true }: { readonly che
     import('ajv/dist/2020.js'),
     import('ajv-formats'),
   ])
-  const compile = (schema: Schema, engine: typeof skippedRegExp = regExp, prepare?: (ajv: Ajv) => void): ValidateFunction => {
+  const compile = (
+    schema: Schema,
+    engine: typeof skippedRegExp = regExp,
+    prepare?: (ajv: Ajv) => void,
+  ): ValidateFunction => {
     const { schema: main, draft } = knownDraft(parseJson(schema))
     const Dialect = draft === '2020' ? Ajv2020 : draft === '2019' ? Ajv2019 : Ajv
     const ajv: Ajv = new Dialect({

@@ -189,7 +189,10 @@ const histories: Record<string, [Schema, unknown][]> = {
       ride({ name: 'fare', type: 'long' }, { name: 'toll', type: 'int', default: 0 }, paid('CARD')),
       { fare: 2n ** 60n, toll: 1, paid: 'CARD' },
     ],
-    [ride({ name: 'fare', type: 'int' }, { name: 'tip', type: 'int' }, paid('CASH')), { fare: 1, tip: 2, paid: 'CASH' }],
+    [
+      ride({ name: 'fare', type: 'int' }, { name: 'tip', type: 'int' }, paid('CASH')),
+      { fare: 1, tip: 2, paid: 'CASH' },
+    ],
   ],
   trips: [
     [stop('string city = 1; bytes code = 2;'), { stops: [{ city: 'a', code: Buffer.from('b') }] }],

@@ -1,4 +1,13 @@
-import { hasJsonNumber, isIntegerText, isRawNumber, isUnsafeInteger, type NumberReader, parseJsonNumbers, rawNumber, significantDigits } from '@millrace/base'
+import {
+  hasJsonNumber,
+  isIntegerText,
+  isRawNumber,
+  isUnsafeInteger,
+  type NumberReader,
+  parseJsonNumbers,
+  rawNumber,
+  significantDigits,
+} from '@millrace/base'
 import { checkLength, checkNesting, InvalidSchema } from './limits.ts'
 
 /** Matches a string or a bracket. An unterminated string matches too, which keeps the running time linear. */

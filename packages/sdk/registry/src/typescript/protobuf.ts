@@ -74,7 +74,9 @@ function describer(
     if (resolvedType === null) return scalarType(type)
     if (resolvedType instanceof protobuf.Type) return messageType(resolvedType)
     // An enum value from a newer schema is decoded as its number.
-    return declare(resolvedType, () => ({ text: unionType([...Object.keys(resolvedType.values).map(literal), 'number']) }))
+    return declare(resolvedType, () => ({
+      text: unionType([...Object.keys(resolvedType.values).map(literal), 'number']),
+    }))
   }
   const property = (field: Field) => {
     const { name, required, repeated, resolvedType } = field

@@ -133,13 +133,19 @@ async function planTopic(client: Client, topic: string, { bounds, pushdown, from
   const all = await resolveRanges(client, topic, { partitions })
   const given =
     from === undefined && to === undefined ? all : await resolveRanges(client, topic, { from, to, partitions })
-  const later = fromMs === null || fromMs === 0 ? all : await resolveRanges(client, topic, { from: { timestamp: fromMs }, partitions })
+  const later =
+    fromMs === null || fromMs === 0
+      ? all
+      : await resolveRanges(client, topic, { from: { timestamp: fromMs }, partitions })
   const ranges = given.map((range, at) => {
     const start = Math.max(range.start, later[at]?.start ?? 0, pushdown.startOffset ?? 0)
     return { ...range, start, end: Math.max(start, Math.min(range.end, pushdown.endOffset)) }
   })
   const isBounded =
-    from !== undefined || fromMs !== null || pushdown.startOffset !== null || pushdown.endOffset < Number.POSITIVE_INFINITY
+    from !== undefined ||
+    fromMs !== null ||
+    pushdown.startOffset !== null ||
+    pushdown.endOffset < Number.POSITIVE_INFINITY
   return {
     topic,
     topicId,
