@@ -60,11 +60,13 @@ export async function loadJsonSchema<T>({ checkPatterns = true }: { readonly che
       )
     }
   }
+  const decoderOf = (schema: Schema, engine?: typeof skippedRegExp): Decoder<T> =>
+    decoder(compile(schema, engine), new JsonDoubles((prepare) => compile(schema, engine, prepare)))
   return {
     recordName: (schema) => (parseJson(schema) as { title?: string }).title ?? null,
     encoder: (schema, id) => encoder(compile(schema), id),
     conversion: (writer, reader) => {
-      const [encode, decode] = [encoder(compile(writer.schema), 1), decoder(compile(reader))]
+      const [encode, decode] = [encoder(compile(writer.schema), 1), decoderOf(reader)]
       const write = (value: unknown): (() => unknown) => {
         const bytes = encode(value) as Buffer
         // A JSON schema changes no value. It only accepts or rejects it.
@@ -74,8 +76,7 @@ export async function loadJsonSchema<T>({ checkPatterns = true }: { readonly che
     },
     decoder: (writer, reader) => {
       try {
-        const [schema, engine] = [reader ?? writer, checkPatterns ? regExp : skippedRegExp]
-        return decoder(compile(schema, engine), new JsonDoubles((prepare) => compile(schema, engine, prepare)))
+        return decoderOf(reader ?? writer, checkPatterns ? regExp : skippedRegExp)
       } catch (error) {
         if (reader !== null) throw error
         // Registries accept some schemas that Ajv cannot compile. Decode records with such a schema as plain JSON,
