@@ -1236,6 +1236,9 @@ importers:
       '@millrace/settings':
         specifier: workspace:*
         version: link:../../core/settings
+      '@millrace/streams':
+        specifier: workspace:*
+        version: link:../../sdk/streams
       yaml:
         specifier: ^2.9.1
         version: 2.9.1

@@ -84,7 +84,7 @@ const MAY_IMPORT: Record<string, readonly string[]> = {
   'schema-model': ['base'],
   registry: ['client', 'schema-model', 'base'],
   'registry-server': ['base', 'client', 'registry', 'schema-model', 'security', 'http-auth'],
-  operations: ['client', 'registry', 'registry-server', 'settings', 'base'],
+  operations: ['client', 'registry', 'registry-server', 'streams', 'settings', 'base'],
   diagnostics: ['client', 'operations', 'base'],
   migration: ['client', 'records', 'settings', 'base'],
   scheduler: ['client', 'records', 'base'],

@@ -48,6 +48,7 @@ export type {
 } from './apply/types.ts'
 export { inferSchemaType } from './schema-type.ts'
 export { findSharedPrefix } from './shared-prefix.ts'
+export { readTopology, StreamsApplications } from './streams-applications.ts'
 export { isPublicSetting } from './secret-settings.ts'
 export { describeTopicRisks } from './apply/resources/topic-risks.ts'
 export { checkStop, judgeStop, nodesText, refusalWithoutController, type StopCheck, stopEffects } from './stop-check.ts'

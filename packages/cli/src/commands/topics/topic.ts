@@ -1,4 +1,4 @@
-import { describeTopicRisks, viewCluster } from '@millrace/operations'
+import { describeTopicRisks, StreamsApplications, viewCluster } from '@millrace/operations'
 import { commandText, durationText, ErrorCode, inheritingCompanions, pluralize, sizeText } from '@millrace/base'
 import { type Client, isAuthorizationError, KafkaError, type RemoteLog, type TopicMetadata } from '@millrace/client'
 import { DELETE_PROTECTION, parseBoolean } from '@millrace/settings'
@@ -190,7 +190,8 @@ export async function alterTopic(name: string, options: AlterOptions): Promise<v
       'Use --partitions, --replication-factor, --config key=value or --delete-config key.',
     )
   const hasSettings = Object.keys(changes).length > 0
-  await withClient(options, async ({ admin }) => {
+  await withClient(options, async (client) => {
+    const { admin } = client
     // Altering a topic can take several requests, so validate every part of the change before applying any part.
     let preview = await previewChanges(admin, { type: 'topic', name }, changes)
     // Describe the topic only if necessary, so that changing just its settings does not require the Describe
@@ -199,12 +200,15 @@ export async function alterTopic(name: string, options: AlterOptions): Promise<v
     if (factor !== undefined) await checkFactor(admin, name, { factor, minInSync: changes['min.insync.replicas'] })
     if (partitions !== undefined && hasSettings) await admin.alterTopicConfigs(name, changes, { validateOnly: true })
     if (hasSettings) await warnIfProtected(admin, name, changes)
-    const outage = await outageEffects(admin, name, changes['min.insync.replicas'])
-    if (!showsEffects(options)) for (const effect of outage) note(`Warning: ${effect}`)
-    const effects = async () => [...(await alterationEffects(admin, name, { changes, partitions })), ...outage]
-    if (!(await confirm(options, { question: `Change topic ${name}?`, effects }))) return
     // Skip this step if the partition count already matches, so that an interrupted command can be rerun.
     const grows = partitions !== undefined && before.length !== partitions
+    const warnings = [
+      ...(await outageEffects(admin, name, changes['min.insync.replicas'])),
+      ...(grows ? await applicationEffects(client, name, { all: showsEffects(options) }) : []),
+    ]
+    if (!showsEffects(options)) for (const effect of warnings) note(`Warning: ${effect}`)
+    const effects = async () => [...(await alterationEffects(admin, name, { changes, partitions })), ...warnings]
+    if (!(await confirm(options, { question: `Change topic ${name}?`, effects }))) return
     // Add partitions before changing settings. Adding partitions can still fail because of a quota or a missing broker,
     // and in this order such a failure leaves the topic unchanged.
     if (grows) {
@@ -262,6 +266,12 @@ async function alterationEffects(
     return ['the effects are unknown, because this user may not describe it']
   })
   return risks.map((risk) => `Topic ${name}: ${risk}.`)
+}
+
+/** Names the streams applications that added partitions affect: all, or only those that may not continue. */
+async function applicationEffects(client: Client, name: string, { all }: { readonly all: boolean }): Promise<string[]> {
+  const effects = await new StreamsApplications(client).affectedByAddedPartitions(name)
+  return effects.filter(({ continues }) => all || !continues).map(({ message }) => `Topic ${name}: ${message}.`)
 }
 
 /**

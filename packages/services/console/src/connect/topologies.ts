@@ -1,10 +1,10 @@
 import { AuthorizationError, type Client, findAuthorizationError } from '@millrace/client'
+import { readTopology } from '@millrace/operations'
 import { asObject } from './connector-state.ts'
 
 const VALID_MS = 60_000
 /** How long a denial is cached, so that a newly granted ACL takes effect soon. */
 const DENIED_MS = 10_000
-const READ_MS = 3_000
 const CONCURRENCY = 8
 const MAX_APPLICATIONS = 500
 
@@ -69,17 +69,9 @@ export class Topologies {
     }
   }
 
-  /** Reads the current topology, which is the last record of the application's topology topic. */
   private async read(client: Client, application: string): Promise<ApplicationTopics | null> {
-    const topic = topologyTopic(application)
-    const signal = AbortSignal.timeout(READ_MS)
-    const [end] = await client.admin.partitionOffsets([{ topic, partition: 0 }], 'latest', { signal })
-    if (end === null || end === undefined || end === 0) return null
-    const assign = [{ topic, partition: 0, from: { offset: end - 1 } }]
-    let found: ApplicationTopics | null = null
-    for await (const { value } of client.consumer({ assign, until: 'end', signal }))
-      if (value !== null) found = parseTopics(JSON.parse(Buffer.from(value).toString()))
-    return found
+    const record = await readTopology(client, application)
+    return record === null ? null : parseTopics(JSON.parse(Buffer.from(record).toString()))
   }
 }
 

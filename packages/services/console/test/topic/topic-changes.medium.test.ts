@@ -1,3 +1,4 @@
+import { count, streams } from '@millrace/streams'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { Change, ChangeResult, Page } from '../../src/pages/page.ts'
@@ -34,6 +35,15 @@ async function openPage(page: Page, topic: string, query: Fields = {}): Promise<
 function make(change: Change, topic: string, form: Fields): Promise<ChangeResult> {
   return change.make({ ...requestOf(topic, {}), form })
 }
+
+it('names a streams application that added partitions would stop', async () => {
+  const app = streams('mileage')
+  app.stream('positions').aggregate('totals', { n: count() })
+  for (const name of ['positions', 'mileage-topology']) await cluster.client.admin.createTopic({ name, partitions: 1 })
+  await cluster.send('mileage-topology', [{ value: JSON.stringify(app.describe('json')) }])
+  const { text } = await openPage(partitionsPage, 'positions', { change: 'partitions', to: '2' })
+  expect(text).toContain('The streams application mileage will stop.')
+})
 
 describe('a setting', () => {
   it('is changed after its effect was shown, with the value that the person has seen', async () => {

@@ -166,7 +166,8 @@ async function toPlan(
  * Counts the records that a risky change would affect, and adds the count to the risk's description. If counting fails,
  * the count is reported as unknown.
  */
-async function measureRisk(target: Target, { type, message, count }: StepRisk): Promise<Risk> {
+async function measureRisk(target: Target, { type, message, count, details }: StepRisk): Promise<Risk> {
+  if (details !== undefined) return { type, message: [message, ...(await details(target))].join('; ') }
   if (count === undefined) return { type, message }
   const records = await count(target).catch(() => null)
   return {

@@ -54,6 +54,8 @@ export interface Operation<Item> {
 export interface StepRisk extends Risk {
   /** Counts the affected records; null if they are unknown. */
   count?(target: Pick<Target, 'admin'>): Promise<number | null>
+  /** Returns further effects, as sentence fragments. */
+  details?(target: Pick<Target, 'applications'>): Promise<readonly string[]>
 }
 
 /** A change, and how to make it. */

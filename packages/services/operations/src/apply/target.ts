@@ -1,6 +1,7 @@
 import { credentialsInUrl, errorMessage, MillraceError } from '@millrace/base'
 import { type Admin, type ConnectionOptions, createClient, KafkaError } from '@millrace/client'
 import type { RegistryAdmin } from '@millrace/registry'
+import { StreamsApplications } from '../streams-applications.ts'
 import type { ApplyOptions, ConnectRequest } from './types.ts'
 
 const CONNECT_TIMEOUT_MS = 90_000
@@ -8,6 +9,7 @@ const CONNECT_TIMEOUT_MS = 90_000
 /** The cluster and its services. */
 export interface Target {
   readonly admin: Admin
+  readonly applications: StreamsApplications
   readonly options: ApplyOptions
   /** The warnings that arise while changes are made. */
   readonly warnings: string[]
@@ -42,6 +44,7 @@ export async function withTarget<T>(options: ApplyOptions, use: (target: Target)
   let registry: Promise<RegistryAdmin> | undefined
   return await use({
     admin: client.admin,
+    applications: new StreamsApplications(client),
     options,
     warnings: [],
     principal: findPrincipal(connection),

@@ -79,12 +79,14 @@ export function deletionRisk(topic: TopicMetadata, schedule: TopicMetadata | und
 }
 
 /** The risk of adding partitions. The fraction of keys that keep their partition is gcd(from, to) / to. */
-export function routingRisk(from: number, to: number): StepRisk {
+export function routingRisk({ name, partitions: { length: from } }: TopicMetadata, to: number): StepRisk {
   const gcd = (a: number, b: number): number => (b === 0 ? a : gcd(b, a % b))
   const percent = Math.round(100 * (1 - gcd(from, to) / to))
   return {
     type: 'routing',
     message: `about ${percent}% of the keys move to another partition, so their new records can be read before their old ones`,
+    details: async ({ applications }) =>
+      (await applications.affectedByAddedPartitions(name)).map(({ message }) => message),
   }
 }
 
@@ -177,7 +179,7 @@ export async function describeTopicRisks(
   const risks = [...settingRisks(topic, entries, fields)]
   if (partitions !== undefined && partitions !== topic.partitions.length) {
     await admin.createPartitions(name, partitions, { validateOnly: true })
-    risks.push(routingRisk(topic.partitions.length, partitions))
+    risks.push(routingRisk(topic, partitions))
   }
   return Promise.all(
     risks.map(async (risk) => {

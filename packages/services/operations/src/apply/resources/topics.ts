@@ -267,7 +267,7 @@ function planPartitions(topic: TopicMetadata, { at, partitions: total }: TopicSp
     action: 'update',
     phase: 'add partitions',
     fields: [{ name: 'partitions', from: String(length), to: String(total) }],
-    risks: [routingRisk(length, total)],
+    risks: [routingRisk(topic, total)],
     operation: ADD_PARTITIONS,
     item: { topic, total },
   })

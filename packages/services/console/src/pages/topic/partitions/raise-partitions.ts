@@ -1,5 +1,6 @@
 import { commandText, pluralize, countText, html, type Markup } from '@millrace/base'
 import type { TopicState } from '@millrace/diagnostics'
+import { StreamsApplications } from '@millrace/operations'
 import { changePanel } from '../../change-panel.ts'
 import { rejectionReason } from '../../failures.ts'
 import {
@@ -45,11 +46,12 @@ export async function growthPanel(topic: TopicState, request: PageRequest): Prom
         <a class="b end" data-close href="${address}">Cancel</a>
       </form>
     </section>`
+  const applications = await new StreamsApplications(visitor.client).affectedByAddedPartitions(name)
   return changePanel(
     {
       title: `Add ${pluralize(total - count, 'partition')} to ${name}`,
       rows: [{ name: 'Partitions', from: countText(count), to: countText(total) }],
-      effect: EFFECT,
+      effect: [EFFECT, ...applications.map(({ message }) => `${message.replace(/^the/, 'The')}.`)].join(' '),
       command: `millrace topic alter ${commandText(name)} --partitions ${total}`,
       refusal: await rejectionReason(visitor.client.admin.createPartitions(name, total, { validateOnly: true })),
       action: {
