@@ -6,7 +6,7 @@ import { Random } from '../../model/random.ts'
 import { MemoryDisk } from '../../run/memory-disk.ts'
 import { Fleet, type SchemaName, type Version } from './fleet.ts'
 import { drawPlan, type Plan, planAsText, valueSchemaOf } from './plan.ts'
-import { type Producer, Traffic } from './traffic.ts'
+import { PARTITIONERS, type Producer, Traffic } from './traffic.ts'
 import { awaitResults, compareResults, type VerdictOptions } from './verdict.ts'
 import type { WorkerProcess } from './worker-process.ts'
 
@@ -93,8 +93,10 @@ class Life {
     )
     this.fleet = await this.openFleet(name)
     try {
-      // The schemas may have a history when the application is written.
+      // The topics and schemas may have a history when the application first starts.
+      await this.traffic.send()
       if (random.chance(0.4)) await this.evolve()
+      if (random.chance(0.25) && plan.traits.includes('partitions')) await this.addPartitions()
       await this.traffic.send()
       await this.startWorker()
       await this.settle()
@@ -118,6 +120,7 @@ class Life {
       ...(plan.evolving.length > 0
         ? [() => this.evolve(), () => this.evolve(), () => this.evolve(), () => this.rollBack()]
         : []),
+      ...(plan.traits.includes('partitioners') ? [() => this.changePartitioner()] : []),
       () => this.replaceWorker(),
     ]
     await traffic.send()
@@ -133,13 +136,22 @@ class Life {
   private async addPartitions(): Promise<void> {
     const { random, grown } = this
     const producer = random.pick(this.plan.producers)
-    // Nothing records the order of a key's partitions if a topic grows twice before it is read.
-    if (grown.has(producer)) return
-    const [total, isNoticed] = [producer.partitions + random.int(1, 3), random.chance(0.8)]
+    const [total, isNoticed] = [
+      (grown.get(producer) ?? producer.partitions) + random.pick([1, 1, 2, 3]),
+      random.chance(0.8),
+    ]
     this.tell(`${producer.topic} grows to ${total} partitions${isNoticed ? '' : ', which its producer notices later'}`)
     await this.cluster.client.admin.createPartitions(`${this.name}.${producer.topic}`, total)
     grown.set(producer, total)
     if (isNoticed) producer.partitions = total
+  }
+
+  /** Replaces a producer by one that is written with another client library. */
+  private async changePartitioner(): Promise<void> {
+    const producer = this.random.pick(this.plan.producers)
+    producer.partitioner = this.random.pick(PARTITIONERS.filter((other) => other !== producer.partitioner))
+    this.tell(`${producer.topic} now partitioned by ${producer.partitioner}`)
+    await this.traffic.send()
   }
 
   /** Changes a schema, and upgrades the application and the producers in an order that the registry allows. */
@@ -250,6 +262,8 @@ class Life {
     await traffic.send()
     await this.settle()
     await traffic.closeWindows()
+    await this.settle()
+    await fleet.hurry()
     await this.settle({ isComplete: true })
     for (const process of fleet.processes) await fleet.stop(process)
     await fleet.readToEnd()

@@ -8,7 +8,7 @@ import { drawSteps, stepAsText, type Topic, topicsOf } from './steps.ts'
 import { isStream, PARTITIONERS, type Producer } from './traffic.ts'
 
 /**
- * The chance of each thing that can happen in a run: added partitions, changed schemas of values and of keys, topics
+ * The chance of each thing that can happen in a run: added partitions, changed schemas of values and of keys, producers
  * with different partitioners, and killed workers. A seed gets only some of them, so that one fault hides no other.
  */
 const CHANCES = { partitions: 0.55, values: 0.65, keys: 0.35, partitioners: 0.3, kills: 0.5 }

@@ -13,7 +13,7 @@ const START = Date.UTC(2026, 0, 1)
 
 export interface Producer {
   readonly topic: Topic
-  readonly partitioner: (typeof PARTITIONERS)[number]
+  partitioner: (typeof PARTITIONERS)[number]
   key: Codec
   value: Codec
   /** The number of partitions that the producer knows of. */
@@ -41,8 +41,8 @@ export class Traffic {
   private readonly producers: readonly Producer[]
   /** The keys whose rows may change in this round. The records of streams use only the other keys. */
   private changing = KEYS
-  /** The codec with which each key was written in this round, by `topic/key`. */
-  private readonly written = new Map<string, Codec>()
+  /** How the producer was set up when it last wrote a key in this round, by `topic/key`. */
+  private readonly written = new Map<string, Producer>()
   private round = 0
   private seq = 0
 
@@ -66,10 +66,7 @@ export class Traffic {
     const steady = hasTables ? KEYS.filter((key) => !this.changing.includes(key)) : KEYS
     for (const producer of producers) {
       const keys = (isStream(producer.topic) ? steady : this.changing).filter(() => random.chance(0.6))
-      // Another key schema moves a key to any partition, so nothing orders its records before and after that change.
-      const ordered = keys.filter(
-        (key) => (this.written.get(`${producer.topic}/${key}`) ?? producer.key) === producer.key,
-      )
+      const ordered = keys.filter((key) => this.staysInOrder(producer, key))
       await this.write(
         producer,
         ordered.map((key) => this.record(producer, key, random.pick(isStream(producer.topic) ? steady : KEYS))),
@@ -90,13 +87,19 @@ export class Traffic {
     }
   }
 
-  private record({ topic, key: codec }: Producer, key: number, ref: number): Entry {
-    const { history, random } = this
+  /** Another key schema or partitioner can move a key anywhere, so nothing orders it after its unread records. */
+  private staysInOrder(producer: Producer, key: number): boolean {
+    const earlier = this.written.get(`${producer.topic}/${key}`) ?? producer
+    return earlier.key === producer.key && earlier.partitioner === producer.partitioner
+  }
+
+  private record(producer: Producer, key: number, ref: number): Entry {
+    const [{ history, random }, { topic }] = [this, producer]
     const fact = { key, ref, seq: ++this.seq, amount: random.int(1, 500) }
     const time = START + this.round * MINUTE_MS + fact.seq
     // A row that comes and goes within a round would leave no result that shows that both changes were processed.
     const isDeleted = random.chance(0.2) && !isStream(topic) && !this.written.has(`${topic}/${key}`)
-    this.written.set(`${topic}/${key}`, codec)
+    this.written.set(`${topic}/${key}`, { ...producer })
     if (isStream(topic)) {
       history[topic].push({ ...fact, time })
       const { users, teams, regions } = history
