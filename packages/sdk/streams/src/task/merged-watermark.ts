@@ -1,3 +1,4 @@
+import type { ConsumedRecord } from '@millrace/client'
 import {
   type ChannelTimes,
   type Clock,
@@ -5,15 +6,22 @@ import {
   InputWatermark,
   isPlausible,
   type PartitionOptions,
+  restoredTime,
 } from './event-time.ts'
 
-/** The key under which the highest event time is stored beside the watermark. */
+/** A record of another task, which only shows how far its partition has come in event time. */
+export type ForeignRecord = ConsumedRecord & { readonly isForeign: true }
+
+export function isForeign(record: ConsumedRecord): record is ForeignRecord {
+  return 'isForeign' in record
+}
+
+/** The key under which the highest event time is stored beside the watermarks. */
 const HIGHEST = 'highest'
 
 /**
  * The watermark of a task that reads its keys from all partitions of a topic. Partitions do not receive their records
- * in step, so the watermark is that of the slowest active one. Once all are idle, it is the highest event time, as it
- * would be if the records had been in one partition.
+ * in step, so the watermark is that of the slowest active one. The idle clock starts from the highest event time.
  */
 export class MergedWatermark extends InputWatermark {
   private readonly highest: InputWatermark
@@ -24,7 +32,10 @@ export class MergedWatermark extends InputWatermark {
     super(options)
     const { now, idleMs, times } = options
     this.highest = new InputWatermark({ ...options, times: times[HIGHEST] ? { '': times[HIGHEST] } : times })
-    this.partitions = Array.from({ length: partitions }, () => ({ time: -Infinity, idleAt: now + idleMs }))
+    this.partitions = Array.from({ length: partitions }, (_, partition) => {
+      const [time, idleAt] = times[partition] ?? []
+      return { time: restoredTime(time, now), idleAt: Math.min(idleAt ?? Infinity, now + idleMs) }
+    })
     this.timeoutMs = idleMs
   }
 
@@ -44,21 +55,27 @@ export class MergedWatermark extends InputWatermark {
   override update(clock: Clock, unread: { readonly hasUnread: boolean }): void {
     const { highest } = this
     highest.update(clock, unread)
-    let slowest = highest.time
+    let slowest = Infinity
     this.idleAt = highest.idleAt
-    for (const { time, idleAt } of highest.isIdle ? [] : this.partitions) {
+    for (const { time, idleAt } of this.partitions) {
       if (idleAt <= clock.now) continue
       slowest = Math.min(slowest, time)
       this.idleAt = Math.min(this.idleAt, idleAt)
     }
-    this.time = Math.max(this.time, slowest)
+    if (slowest < Infinity) this.time = Math.max(this.time, slowest)
+    // Downstream steps ignore the clock of an input that has no watermark.
+    else if (this.time === -Infinity)
+      this.time = Math.min(...this.partitions.map(({ time }) => finite(time) ?? highest.time))
     this.isIdle = highest.isIdle
     this.clock = highest.clock
     this.upcoming = highest.upcoming
   }
 
   override snapshot(): ChannelTimes {
-    const [time = null, idleFrom = null] = this.highest.snapshot()[''] ?? []
-    return { '': [finite(this.time), idleFrom], [HIGHEST]: [time, idleFrom] }
+    const [highest = null, idleFrom = null] = this.highest.snapshot()[''] ?? []
+    const partitions = this.partitions.map(
+      ({ time, idleAt }, partition) => [partition, [finite(time), idleAt]] as const,
+    )
+    return { ...Object.fromEntries(partitions), '': [finite(this.time), idleFrom], [HIGHEST]: [highest, idleFrom] }
   }
 }

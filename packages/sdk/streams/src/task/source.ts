@@ -6,7 +6,7 @@ import { SmallJson } from '../json/small-json.ts'
 import { isTime, Row } from '../row.ts'
 import { isJson } from './as-read.ts'
 import { type Clock, InputWatermark, isPlausible, type Marker, readMarker, RepartitionWatermark } from './event-time.ts'
-import { MergedWatermark } from './merged-watermark.ts'
+import { isForeign, MergedWatermark } from './merged-watermark.ts'
 import type { TaskOptions } from './task-options.ts'
 import { ownTime } from './topic-limits.ts'
 
@@ -124,6 +124,9 @@ export class Source {
       }
       const { from, time, isIdle } = marker
       watermark.marker(isPlausible(time ?? 0, clock.realTime) ? marker : { from, time: null, isIdle }, now)
+    } else if (watermark instanceof MergedWatermark && isForeign(record)) {
+      const time = node.at === 'arrival' ? now : this.eventTime(record, clock.realTime)
+      if (time > -Infinity) watermark.record(time, record.timestamp, clock, record.partition)
     } else {
       this.head = null
       row = head?.record === record ? head.row : readRow(node, record, Math.max(now, watermark.time))

@@ -3,6 +3,7 @@ import type { Client, ConsumedRecord } from '@millrace/client'
 import type { SourceNode } from '../../graph/node.ts'
 import { orNothing } from '../../steps/tables.ts'
 import { isPlausible } from '../../task/event-time.ts'
+import type { ForeignRecord } from '../../task/merged-watermark.ts'
 import { preparation, readRow } from '../../task/source.ts'
 import { eachPartition, type InputPosition, type Select } from '../input/input.ts'
 import type { TaskScope } from '../input/logs.ts'
@@ -62,11 +63,32 @@ async function openScattered(
     order,
     select: async (records) => {
       order.observe(records)
-      const own = await select(records)
+      const own = withForeign(records, await select(records), world.wallMs())
       if (prepare !== null) for (const record of own) await prepare(record)
       return own
     },
   }
+}
+
+/** Adds the latest record of another task to a task's own records, so that each batch advances the watermark. */
+function withForeign(
+  batch: readonly ConsumedRecord[],
+  own: readonly ConsumedRecord[],
+  now: number,
+): readonly ConsumedRecord[] {
+  let [latest, at]: [ConsumedRecord | undefined, number] = [undefined, 0]
+  for (const record of batch)
+    if (record === own[at]) at++
+    else if (
+      record.value !== null &&
+      record.timestamp >= (latest?.timestamp ?? -1) &&
+      isPlausible(record.timestamp, now)
+    )
+      latest = record
+  if (latest === undefined) return own
+  const { topic, partition, offset, value, timestamp, headers } = latest
+  const foreign: ForeignRecord = { topic, partition, offset, key: null, value, timestamp, headers, isForeign: true }
+  return [...own, foreign].sort((a, b) => a.offset - b.offset)
 }
 
 /** Orders the records of one millisecond by their own event times, or else by the age of their key schemas. */

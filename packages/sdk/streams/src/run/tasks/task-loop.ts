@@ -1,5 +1,6 @@
 import type { Client, ConsumedRecord } from '@millrace/client'
 import { type SubTopology, type Topology, writerTasks } from '../../graph/topology.ts'
+import { isForeign } from '../../task/merged-watermark.ts'
 import { preparation } from '../../task/source.ts'
 import type { Store } from '../../task/store.ts'
 import type { GracePeriodHistory, OutputRecord, TaskHost, TaskOptions } from '../../task/task-options.ts'
@@ -330,10 +331,11 @@ export class TaskLoop implements Disposable {
       const record = this.task.first(heads)
       if (record === undefined) return this.task.hasDue
       this.inputs.consume(record)
-      if (!client.isTracing) this.task.process(record)
+      const isOwn = !isForeign(record)
+      if (!client.isTracing || !isOwn) this.task.process(record)
       else
         client.trace(record, this.task.process.bind(this.task, record), { group: topology.name, requireParent: true })
-      this.counts.records++
+      if (isOwn) this.counts.records++
       this.bytes += record.value?.length ?? 0
       this.hasProcessed = true
       if (this.task.fanOut.isPaused) return this.finishFanOut().then(() => true)

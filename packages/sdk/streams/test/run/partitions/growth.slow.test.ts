@@ -74,6 +74,23 @@ it.each(['directly', 'after keyBy'])('makes no record late in a window that is f
   expect(results.filter(({ value }) => value?.n === 2)).toHaveLength(KEYS.length)
 })
 
+it('closes windows by the records of all partitions, although most have no keys of a task', async () => {
+  await using cluster = await startCluster({ topics })
+  const app = streams('app', { idle: '1h' })
+  app
+    .stream('events', { value: json<number>(), at: (time) => time })
+    .window({ tumbling: '1m' })
+    .aggregate('minutes', { n: count() }, { emit: 'onClose' })
+    .map(({ n }) => n)
+    .to('out')
+  await using _ = await start(cluster, app)
+  await cluster.send('events', placed('1000', 3))
+  await cluster.client.admin.createPartitions('events', 6)
+  await cluster.send('events', placed('2000', 6))
+  await cluster.send('events', placed('60000', 6))
+  await expect.poll(() => results(cluster)).toEqual(each(2))
+})
+
 function pricing(table = 'prices'): App {
   const app = streams('app')
   const prices = app.table('prices', { value: text, name: table })
