@@ -66,11 +66,12 @@ export async function loadJsonSchema<T>({ checkPatterns = true }: { readonly che
     recordName: (schema) => (parseJson(schema) as { title?: string }).title ?? null,
     encoder: (schema, id) => encoder(compile(schema), id),
     conversion: (writer, reader) => {
-      const [encode, decode] = [encoder(compile(writer.schema), 1), decoderOf(reader)]
+      let encode: Encoder<unknown> | undefined
+      let decode: Decoder<unknown> | undefined
       const write = (value: unknown): (() => unknown) => {
-        const bytes = encode(value) as Buffer
+        const bytes = (encode ??= encoder(compile(writer.schema), 1))(value) as Buffer
         // A JSON schema changes no value. It only accepts or rejects it.
-        return () => (decode(bytes), value)
+        return () => ((decode ??= decoderOf(reader))(bytes), value)
       }
       return { isTotal: false, write, adapt: (value) => value }
     },

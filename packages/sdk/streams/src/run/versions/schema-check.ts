@@ -2,7 +2,7 @@
 // or repartition topic. The topics are read only if the schemas have changed in a way that could fail.
 import { isDeepStrictEqual } from 'node:util'
 import { errorMessage } from '@millrace/base'
-import type { Client, ConsumedRecord, NewOffset, ReaderSchema } from '@millrace/client'
+import type { Client, ConsumedRecord, Format, NewOffset, ReaderSchema } from '@millrace/client'
 import { type Description, describe } from '../../graph/describe.ts'
 import type { StoredVersion } from '../../graph/history.ts'
 import { type Incompatibility, incompatibleError, renaming } from '../../graph/incompatibilities.ts'
@@ -116,6 +116,8 @@ interface Changelog {
   readonly topic: string
 }
 
+const asStored = (key: unknown): Uint8Array => (extendedJson as Format<unknown>).encode(key, { topic: '', part: 'key' })
+
 const UPGRADE_FIRST = 'First run this release of the library with the previous schema, so that it is recorded.'
 
 class StateCheck {
@@ -160,7 +162,8 @@ class StateCheck {
     const moved = await this.findEntries(changelog, last === undefined ? SAMPLE_SIZE : Infinity, (bytes) => {
       const { value: key } = orNothing(() => store.keys.recordKey(store.keys.decode(bytes, { topic, part: 'key' })))
       if (key === null) return 'its keys were stored in another format'
-      const { value: next } = orNothing(() => converter.convert(key))
+      // The key is compared as a store returns it, in which the branch of an Avro union is a plain object.
+      const { value: next } = orNothing(() => extendedJson.decode(asStored(converter.convert(key))))
       if (text(next) !== text(key)) return `the stored key ${text(key)} would be ${next ? text(next) : 'unreadable'}`
       return last === undefined && !converter.keepsFields(key)
         ? `it lacks a field of the stored key ${text(key)}`

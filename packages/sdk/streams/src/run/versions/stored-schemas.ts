@@ -1,11 +1,13 @@
 // Keeps the schemas of an application's stored keys and values in its topology topic, with one record for each set of
 // schemas that has run. The last record is the set that started last. See `task/writer-schemas.ts`.
 import { hash } from 'node:crypto'
+import { deflateRawSync, inflateRawSync } from 'node:zlib'
 import type { Client, ReaderSchema } from '@millrace/client'
 import { changelogTopic, storesOf, type Topology, topologyTopic } from '../../graph/topology.ts'
 import { type KnownSchemas, schemaTag, WriterSchemas } from '../../task/writer-schemas.ts'
 import { findTopics } from '../topics.ts'
 
+/** The header that holds a `SchemaSet`. It is compressed, so that large schemas fit the topic's size limit. */
 export const SCHEMAS_HEADER = 'millrace-schemas'
 
 /** The tags of the schemas of one topic. See `KnownSchemas.untagged`. */
@@ -91,7 +93,7 @@ export async function readSchemaSets(client: Client, application: string): Promi
   if ((await findTopics(client, [topic])).length === 0) return sets
   for await (const { headers } of client.consumer({ assign: [{ topic }], until: 'end' })) {
     const found = headers.find(({ key }) => key === SCHEMAS_HEADER)?.value
-    if (found) sets.push(JSON.parse(Buffer.from(found).toString()) as SchemaSet)
+    if (found) sets.push(JSON.parse(inflateRawSync(found).toString()) as SchemaSet)
   }
   return sets
 }
@@ -113,6 +115,6 @@ export async function storeSchemas(client: Client, application: string, set: Sch
   // The topic is empty after a restore. The worker then stores its topology again, and restarts its tasks.
   if (last === null) return
   await using producer = client.producer({ lingerMs: 0, injectTraceContext: false })
-  const headers = [...last.headers, { key: SCHEMAS_HEADER, value: Buffer.from(JSON.stringify(set)) }]
+  const headers = [...last.headers, { key: SCHEMAS_HEADER, value: deflateRawSync(JSON.stringify(set)) }]
   await producer.send({ topic, key: setKey(set), value: last.value, headers })
 }

@@ -151,6 +151,24 @@ it('refuses a key schema under which stored keys would not be found, and accepts
   await visit(avro(cluster, { name: 'id', type: 'long', doc: 'The visitor.' }), 2)
 })
 
+it('keys with a union of records are still found after a remark has changed', async () => {
+  await using cluster = await startCluster({ topics: { visits: {}, counts: {} }, secured: true, ...OPTIONS })
+  const fields = ['z', 'a'].map((name) => ({ name, type: 'bytes' }))
+  const type = ['Card', 'Bank'].map((name) => ({ type: 'record', name, fields }))
+  const by = { Card: { z: Buffer.of(1), a: Buffer.of(2) } }
+  for (const n of [1, 2]) {
+    const registry = schemaRegistry({ url: cluster.registry, connection: cluster.connection })
+    const key = registry.avro({
+      schema: { type: 'record', name: 'Key', doc: `${n}`, fields: [{ name: 'by', type }] } as object,
+    })
+    const app = streams('bank')
+    app.stream('visits', { key }).aggregate('visited', { n: count() }).to('counts', json(), { key: json() })
+    await using _ = await startWorker(cluster, app, { stateDir: await stateFolder() })
+    await cluster.send('visits', [{ key: { by }, value: 'x' }], { key })
+    expect((await cluster.records('counts', { count: n, value: json() })).at(-1)?.value).toEqual({ n })
+  }
+})
+
 it('a rollback reads a renamed Avro field from the records that are left in a repartition topic', async () => {
   await using cluster = await startCluster({ topics: { accounts: {}, amounts: {} }, ...OPTIONS })
   const app = streams('bank')
