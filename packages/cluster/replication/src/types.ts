@@ -431,6 +431,8 @@ export interface FollowerProgress {
   /** The offset up to which the follower acknowledged records in this session; -1 before its first ack. */
   readonly durableEnd: number
   readonly inSync: boolean
+  /** Whether the follower is about to join the ISR, so that the high watermark waits for it. */
+  readonly joining: boolean
   /** The follower's log start, for the low watermark of DeleteRecords. */
   readonly logStart: number
 }

@@ -23,6 +23,8 @@ export const HEALTH = {
   outageMs: 1_000,
   /** The default of `replica.lag.time.max.ms`, after which a follower that responds but lags leaves an ISR. */
   replicaLagMs: 30_000,
+  /** The catch-up of a demoted follower yields to producers only while its lag is below this. */
+  reserveLagMs: 30_000,
   /** A leader whose ISR is too small waits this long for its followers to reconnect, and then offers to resign. */
   resignationMs: 2_000,
 

@@ -1,4 +1,4 @@
-import { type Clock, LONG_MAX } from '@millrace/base'
+import { type Clock, HEALTH, LONG_MAX } from '@millrace/base'
 import { parseInteger } from '@millrace/settings'
 import {
   avoidsLeadership,
@@ -59,7 +59,7 @@ export class ReplicationThrottle {
   /** How long the session has to wait before anything is sent; 0 if it may send now. */
   waitUs(session: SendSession): number {
     if (isAwaited(session)) return 0
-    if (this.isReserve(session)) return this.reserve.waitUs(session.brokerId)
+    if (this.isReserve(session)) return mayYield(session) ? this.reserve.waitUs(session.brokerId) : 0
     let waitUs = 0
     for (const bucket of this.bucketsFor(session)) waitUs = Math.max(waitUs, bucket.waitUs())
     return waitUs
@@ -69,7 +69,7 @@ export class ReplicationThrottle {
   sent(session: SendSession, bytes: number): boolean {
     if (isAwaited(session)) return false
     if (this.isReserve(session)) {
-      this.reserve.sent(session.brokerId, bytes)
+      if (mayYield(session)) this.reserve.sent(session.brokerId, bytes)
       return false
     }
     const buckets = this.bucketsFor(session)
@@ -83,7 +83,8 @@ export class ReplicationThrottle {
   }
 
   acked({ replica, brokerId }: SendSession, delayUs: number): void {
-    if (replica.machine.isr.includes(brokerId)) this.reserve.acked(delayUs)
+    if (replica.machine.isr.includes(brokerId) && !avoidsLeadership(this.deps.image.brokers.get(brokerId)))
+      this.reserve.acked(delayUs)
   }
 
   private isReserve({ replica, brokerId }: SendSession): boolean {
@@ -172,6 +173,12 @@ export class ReplicationThrottle {
 /** Whether writes wait for this follower. */
 function isAwaited({ replica: { machine }, brokerId }: SendSession): boolean {
   return machine.isr.includes(brokerId) || !machine.enoughReplicas
+}
+
+/** Whether a reserve may be paced. It must not fall ever further behind, nor delay the ISR that it is joining. */
+function mayYield({ replica: { machine }, brokerId }: SendSession): boolean {
+  const isJoining = machine.followers.some((follower) => follower.brokerId === brokerId && follower.joining)
+  return !isJoining && machine.followerLagUs(brokerId) < HEALTH.reserveLagMs * 1000
 }
 
 /** Caps the throttle delay, so that a session still retries when the rate is near zero. */

@@ -5,7 +5,7 @@ import type { BrokerCounters } from '../metrics.ts'
 const LATE_ACK_US = 40_000
 /** Pacing lasts this long after a late ack. */
 const PACED_US = 500_000
-/** A paced follower gets this multiple of the produced bytes plus the minimum rate, so its lag still shrinks. */
+/** A paced follower gets this multiple of the produced bytes plus the minimum rate. */
 const PRODUCED_FACTOR = 1.5
 const MIN_BYTES_PER_SECOND = 1024 * 1024
 /** The most allowance that a follower can save. */

@@ -153,19 +153,21 @@ describe('a demoted replica', () => {
     made.decide({ kind: 'setDemotion', brokerIds: [3], demotion })
     Object.assign(made.replica, { image: { addingReplicas: [] } })
     made.replica.machine.isr.push(2)
+    const follower = { brokerId: 3, joining: false, lagUs: 0 }
+    Object.assign(made.replica.machine, { followers: [follower], followerLagUs: () => follower.lagUs })
     /** Returns the MiB that the replica gets in 10 s, if it can take 1,000 MiB/s and producers write 200 MiB/s. */
-    const receivedMiB = (ack: { brokerId: number; delayUs: number } | null): number => {
+    const receivedMiB = (ack: { brokerId: number; delayUs: number; replica?: object } | null): number => {
       let received = 0
       for (let step = 0; step < 1_000; step++) {
         made.clock.nowUs += 10_000
         made.counters.producedBytes += 2 * MIB
-        if (ack !== null) made.throttle.acked({ ...made.session, brokerId: ack.brokerId } as SendSession, ack.delayUs)
+        if (ack !== null) made.throttle.acked({ ...made.session, ...ack } as unknown as SendSession, ack.delayUs)
         for (let sent = 0; sent < 10 && made.throttle.waitUs(made.session) === 0; sent++, received++)
           made.throttle.sent(made.session, MIB)
       }
       return received
     }
-    return { ...made, receivedMiB }
+    return { ...made, follower, receivedMiB }
   }
   const LATE = { brokerId: 2, delayUs: 100_000 }
 
@@ -184,6 +186,18 @@ describe('a demoted replica', () => {
     const { receivedMiB } = demoted()
     receivedMiB(LATE)
     expect(receivedMiB(null)).toBeGreaterThan(9_500)
+  })
+
+  it('is not paced by its own late acks in another partition, whose ISR needs it', () => {
+    const { receivedMiB } = demoted()
+    const replica = { machine: { isr: [1, 3] } }
+    expect(receivedMiB({ brokerId: 3, delayUs: 900_000, replica })).toBe(10_000)
+  })
+
+  it.each([{ lagUs: 30_000_000 }, { joining: true }])('is not paced with %j', (state) => {
+    const { receivedMiB, follower } = demoted()
+    Object.assign(follower, state)
+    expect(receivedMiB(LATE)).toBe(10_000)
   })
 
   it('is not paced if writes wait for it', () => {
