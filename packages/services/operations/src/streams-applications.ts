@@ -26,7 +26,8 @@ export interface ApplicationEffect {
   readonly continues: boolean
 }
 
-type Stored = { readonly application: string } & ({ readonly record: Uint8Array | null } | { readonly error: unknown })
+/** An application's topology, or why it is unknown. `application` is null if the topics could not be listed. */
+type Stored = { readonly record: Uint8Array | null } | { readonly application: string | null; readonly error: unknown }
 
 /** The streams applications whose topology topics a user can see. It reads their topologies once. */
 export class StreamsApplications {
@@ -37,24 +38,16 @@ export class StreamsApplications {
     this.#client = client
   }
 
-  /** Names each application that keeps state by the partitions of this topic, or may do so. */
+  /** Names each application that keeps state by the partitions of this topic, and those that cannot be checked. */
   async affectedByAddedPartitions(topic: string): Promise<readonly ApplicationEffect[]> {
-    const stored = await (this.#stored ??= this.#readAll())
-    if (stored.length === 0) return []
-    const { effectOfAddedPartitions } = await import('@millrace/streams')
-    return stored.flatMap((one) => {
-      const name = `the streams application ${one.application}`
-      if ('error' in one)
-        return { continues: false, message: `${name} may be affected, but its topology cannot be read: ${reason(one)}` }
-      const effect = one.record === null ? null : effectOfAddedPartitions(one.record, topic)
-      if (effect === null) return []
-      if (effect.obstacle === null)
-        return {
-          continues: true,
-          message: `${name} continues with its state, and each of its tasks reads all partitions`,
-        }
-      return { continues: false, message: `${name} will stop. ${effect.obstacle.replace(/\.$/, '')}` }
-    })
+    const stored = await (this.#stored ??= this.#readAll().catch((error: unknown) => [{ application: null, error }]))
+    const effects = await knownEffects(stored, topic)
+    const unread = stored.filter((one) => 'error' in one)
+    if (unread[0] === undefined) return effects
+    const names = unread.flatMap(({ application }) => application ?? []).join(', ')
+    const reason = errorMessage(unread[0].error).replace(/\.$/, '')
+    const message = `the effect on streams applications${names && ` (${names})`} is unknown: ${reason}`
+    return [...effects, { continues: false, message }]
   }
 
   async #readAll(): Promise<readonly Stored[]> {
@@ -63,7 +56,7 @@ export class StreamsApplications {
       .map(({ name }) => name.slice(0, -TOPOLOGY.length))
     const read = (application: string): Promise<Stored> =>
       readTopology(this.#client, application).then(
-        (record) => ({ application, record }),
+        (record) => ({ record }),
         (error: unknown) => ({ application, error }),
       )
     const stored: Stored[] = []
@@ -73,6 +66,17 @@ export class StreamsApplications {
   }
 }
 
-function reason({ error }: { readonly error: unknown }): string {
-  return errorMessage(error).replace(/\.$/, '')
+async function knownEffects(stored: readonly Stored[], topic: string): Promise<readonly ApplicationEffect[]> {
+  const records = stored.flatMap((one) => ('record' in one ? (one.record ?? []) : []))
+  if (records.length === 0) return []
+  const { effectOfAddedPartitions } = await import('@millrace/streams')
+  return records
+    .flatMap((record) => effectOfAddedPartitions(record, topic) ?? [])
+    .map(({ application, obstacle }) => {
+      const effect =
+        obstacle === null
+          ? 'continues with its state, and each of its tasks reads all partitions'
+          : `will stop. ${obstacle.replace(/\.$/, '')}`
+      return { continues: obstacle === null, message: `the streams application ${application} ${effect}` }
+    })
 }

@@ -1,5 +1,12 @@
 import { pluralize, MillraceError } from '@millrace/base'
-import { type RegistryAdmin, type Schema, SchemaError, type SubjectSchema, typeScriptOf } from '@millrace/registry'
+import {
+  type RegistryAdmin,
+  RegistryError,
+  type Schema,
+  SchemaError,
+  type SubjectSchema,
+  typeScriptOf,
+} from '@millrace/registry'
 import { writeFileSync } from 'node:fs'
 import { commandProcess } from '../../command-process.ts'
 import { report } from '../../failure.ts'
@@ -47,10 +54,15 @@ async function otherVersions(admin: RegistryAdmin, subject: string, latestId: nu
   const schemas: Schema[] = []
   for (const { id, version } of (await admin.allVersions(subject)).toReversed()) {
     if (id === latestId) continue
-    const schema = await admin.schemaWithId(id, subject)
-    const problem = await findProblem({ subject, schema })
-    if (problem === null) schemas.push(schema)
-    else note(`Version ${version} of ${displayName(subject)} is skipped: ${problem}`)
+    try {
+      const schema = await admin.schemaWithId(id, subject)
+      await typeScriptOf([{ subject, schema }])
+      schemas.push(schema)
+    } catch (error) {
+      // A deleted version can refer to a schema that no longer exists.
+      if (!(error instanceof SchemaError || (error instanceof RegistryError && error.status === 404))) throw error
+      note(`Version ${version} of ${displayName(subject)} is skipped: ${displayName(error.message)}`)
+    }
   }
   return schemas
 }
