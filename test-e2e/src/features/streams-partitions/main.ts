@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { createClient, json, partitionOfKey, text } from '@millrace/client'
 import { apacheKafka } from '../../harness/cluster/node-program.ts'
 import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
-import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
+import { cleanAtSignal, program } from '../../harness/program.ts'
 
 const USAGE = `npm run e2e -- streams-partitions [options]
 
@@ -133,10 +133,10 @@ async function run(): Promise<boolean> {
   // The state of every hundredth key must still be where its new record goes.
   await producer.sendAll(Array.from({ length: Math.floor(keys / 100) }, (_, at) => nextRecord('events', at * 100)))
   const differences = (): string[] => [...expected.keys()].filter((id) => actual.get(id) !== expected.get(id))
-  const isExact = (await until(() => differences().length === 0)) && actual.size === expected.size
+  const areEqual = (await until(() => differences().length === 0)) && actual.size === expected.size
   for (const id of differences().slice(0, 10)) options.say(`${id} has ${actual.get(id)} instead of ${expected.get(id)}`)
-  options.say(isExact ? `all ${expected.size} results are exact` : `${differences().length} results are wrong`)
-  return isExact
+  options.say(areEqual ? `all ${expected.size} results are exact` : `${differences().length} results are wrong`)
+  return areEqual
 }
 
 function stop(): Promise<void> {
@@ -145,4 +145,10 @@ function stop(): Promise<void> {
 }
 
 cleanAtSignal(stop)
-await exitWith(run().finally(stop))
+let isExact = false
+try {
+  isExact = await run()
+} finally {
+  await stop()
+}
+process.exit(isExact ? 0 : 1)

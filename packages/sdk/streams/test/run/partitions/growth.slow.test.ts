@@ -24,7 +24,8 @@ it.each(['exactlyOnce', 'atLeastOnce'] as const)(
     await cluster.send('events', placed('d', 10))
     await first.close()
     await expect.poll(() => results(cluster)).toEqual(each('abcd'))
-    for (const key of KEYS) await expect.poll(() => second.store('seen').get(key)).toEqual({ all: [...'abcd'] })
+    for (const key of KEYS)
+      await expect.poll(() => second.store('seen').get(key)).toEqual({ all: ['a', 'b', 'c', 'd'] })
     const offsets = async () =>
       (await cluster.client.admin.groups.offsets('app')).reduce((sum, { offset }) => sum + offset, 0)
     await expect.poll(offsets).toBe(4 * KEYS.length)
