@@ -11,8 +11,6 @@ import { KEYS } from './traffic.ts'
 import type { Data } from './languages.ts'
 import { WorkerProcess } from './worker-process.ts'
 
-const CLOCK_SPEEDUP = 20_000
-
 export type SchemaName = keyof Codecs
 /** A version of the application: the version that it has of each schema. */
 export type Version = Readonly<Record<SchemaName, number>>
@@ -38,7 +36,6 @@ export class Fleet implements AsyncDisposable {
   private readonly closing = new AbortController()
   private reading: Promise<void> = Promise.resolve()
   private started = 0
-  private hurriedAt = Infinity
 
   private constructor(cluster: TestCluster, options: FleetOptions) {
     this.name = options.name
@@ -73,8 +70,7 @@ export class Fleet implements AsyncDisposable {
     const process = new WorkerProcess({ ...this.cluster.connection, clientId }, disk)
     const { app, codecs } = this.build(version)
     this.running.set(process, codecs)
-    const clock = { now: () => Date.now() + CLOCK_SPEEDUP * Math.max(0, Date.now() - this.hurriedAt) }
-    await process.start(app, { ...this.options.run, clock, log: this.logOf(clientId) })
+    await process.start(app, { ...this.options.run, log: this.logOf(clientId) })
     return process
   }
 
@@ -91,12 +87,6 @@ export class Fleet implements AsyncDisposable {
     const members = (await groups.describe([this.name])).flatMap((group) => group.members)
     const own = members.filter(({ clientId }) => clientId === process.clientId)
     if (own.length > 0) await groups.removeMembers(this.name, own)
-  }
-
-  /** Lets hours pass in seconds once all records are processed, so that partitions without records become idle. */
-  async hurry(): Promise<void> {
-    await this.cluster.caughtUp(this.name, { timeoutMs: 60_000 })
-    this.hurriedAt = Date.now()
   }
 
   /** Returns the `seq` of each row in each worker's global table. */

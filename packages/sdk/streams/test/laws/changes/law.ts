@@ -262,8 +262,6 @@ class Life {
     await traffic.send()
     await this.settle()
     await traffic.closeWindows()
-    await this.settle()
-    await fleet.hurry()
     await this.settle({ isComplete: true })
     for (const process of fleet.processes) await fleet.stop(process)
     await fleet.readToEnd()

@@ -6,7 +6,7 @@ import type { Fleet } from './fleet.ts'
 import { GLOBAL, isFinal, modelOf, type Result, type Step, topicsOf } from './steps.ts'
 import { KEYS, type Traffic } from './traffic.ts'
 
-const POLL_INTERVAL_MS = 20
+const POLL_INTERVAL_MS = 40
 
 export interface VerdictOptions {
   readonly admin: Admin
@@ -22,10 +22,12 @@ export interface VerdictOptions {
 /** Waits until the application has processed its input and has the model's results. Returns what stays different. */
 export async function awaitResults(options: VerdictOptions): Promise<string[]> {
   let last: string[] = []
+  let compared = { count: -1, wrong: last }
   for (let waitedMs = 0; waitedMs < options.patienceMs; waitedMs += POLL_INTERVAL_MS) {
-    const { error } = options.fleet
+    const { error, results } = options.fleet
     if (error !== null) return [`a worker stops: ${error}`]
-    const wrong = compareResults(options)
+    if (results.length !== compared.count) compared = { count: results.length, wrong: compareResults(options) }
+    const { wrong } = compared
     const faults = wrong.length > 0 ? wrong : [...(await findUnread(options)), ...(await compareGlobal(options))]
     if (faults.length === 0) return []
     if (faults.join() !== last.join()) waitedMs = 0

@@ -1,0 +1,13 @@
+import { afterAll, expect, it } from 'vitest'
+import { CHANGE_LAW, checkChanges, clusterForLaw } from './law.ts'
+
+/** Seeds with which the law has found faults. `search.ts` tries fresh ones. */
+const FOUND = { 32: 'a join on Avro keys', 90: 'added partitions', 166: 'a renamed Protobuf field' }
+
+const cluster = await clusterForLaw()
+afterAll(() => cluster.close())
+
+it.for(Object.entries(FOUND))(`${CHANGE_LAW}: seed %s, %s`, { timeout: 600_000 }, async ([seed]) => {
+  const { story, violations } = await checkChanges(cluster, Number(seed), { patienceMs: 60_000 })
+  expect(violations, story.join('\n')).toEqual([])
+})
