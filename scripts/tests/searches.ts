@@ -223,6 +223,11 @@ function shop(seed: number): readonly Search[] {
         String(Math.ceil(seconds / 60)),
       ],
     },
+    {
+      ...common,
+      name: `the ordinary changes of the shop, seed ${seed}`,
+      args: () => [program, '--changes', '1', '--seed', String(seed)],
+    },
     { ...common, name: 'each ACL of the shop removed', args: () => ['test-e2e/src/features/shop-acls/main.ts'] },
   ]
 }

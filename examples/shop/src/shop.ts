@@ -62,7 +62,7 @@ export class Shop {
       { name: 'reports', config: reportsConnector(new URL(databaseUrl)), port: workerPort + 1 },
     ]
     this.#connectors = new Map(connectors.map((connector) => [connector.name, connector]))
-    const programs = SERVICE_NAMES.map((service) => [service, this.#program(service)])
+    const programs = SERVICE_NAMES.map((service) => [service, this.#createProgram(service)])
     this.#programs = Object.fromEntries(programs) as Record<Service, Program>
   }
 
@@ -96,6 +96,10 @@ export class Shop {
   /** Stops one service, or all, until the next `start`. */
   async stop(service?: Service, signal?: NodeJS.Signals): Promise<void> {
     await Promise.all(this.#select(service).map((program) => program.stop(signal)))
+  }
+
+  program(service: Service): Program {
+    return this.#programs[service]
   }
 
   isRunning(service: Service): boolean {
@@ -172,7 +176,7 @@ export class Shop {
     }
   }
 
-  #program(service: Service): Program {
+  #createProgram(service: Service): Program {
     const { directory, ordersPerSecond, sources = import.meta.dirname } = this.#options
     const script = this.#connectors.has(service)
       ? [MILLRACE, 'connect', '--pretty', '--config']

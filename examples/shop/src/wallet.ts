@@ -1,7 +1,7 @@
 // Wallet: accepts deposits over HTTP, publishes each one to the topic `deposits`, and adds it to a balance once.
 import { createServer } from 'node:http'
 import { json as readJson } from 'node:stream/consumers'
-import { type ConsumedRecord, createClient, json } from '@millrace/client'
+import { type ConsumedRecord, connectionOptions, createClient, json } from '@millrace/client'
 import { Pool } from 'pg'
 
 interface Deposit {
@@ -18,7 +18,9 @@ const pool = new Pool({ connectionString: DATABASE_URL, connectionTimeoutMillis:
 pool
   .on('error', () => undefined)
   .on('connect', (connection) => connection.on('error', (error) => process.emitWarning(error)))
-const client = createClient({ bootstrap: KAFKA_BROKERS.split(',') })
+// On a secured cluster, the argument is a properties file with the addresses and the login.
+const file = process.argv[2]
+const client = createClient(file ? await connectionOptions(file) : { bootstrap: KAFKA_BROKERS.split(',') })
 const outbox = client.outbox({ name: 'wallet-outbox', database: pool, value: json<Deposit>() })
 /** The position of each partition, as this instance last saw it in the database. */
 const positions = new Map<number, number>()

@@ -1,5 +1,6 @@
 // Applies a few events to one shop deployment. `npm run e2e -- shop` runs all events.
 import { afterAll, describe, expect, it } from 'vitest'
+import { drawChanges } from '../../src/features/shop/changes.ts'
 import { eventsNamed, randomPairs } from '../../src/features/shop/events.ts'
 import { EventRunner } from '../../src/features/shop/runner.ts'
 import { HAS_DATABASE } from './run.ts'
@@ -28,5 +29,22 @@ describe('concurrent events', () => {
     const pairs = (seed: number): unknown[] => [...randomPairs(seed, 5)]
     expect(pairs(1)).toEqual(pairs(1))
     expect(pairs(1)).not.toEqual(pairs(2))
+  })
+})
+
+describe('the ordinary changes', () => {
+  const orderOf = (seed: number): string[] => drawChanges(seed).map(({ name, isStopped }) => `${name} ${isStopped}`)
+
+  it('have an order that is determined by the seed', () => {
+    expect(orderOf(1)).toEqual(orderOf(1))
+    expect(orderOf(1)).not.toEqual(orderOf(2))
+  })
+
+  it('each happen to a running and to a stopped service', () => {
+    const drawn = Array.from({ length: 20 }, (_, seed) => orderOf(seed)).flat()
+    const kinds = ['schema', 'partitions', 'rollback', 'migrate', 'reset', 'move', 'password']
+    expect(new Set(drawn.map((change) => change.replace(/-\S+/, '')))).toEqual(
+      new Set(kinds.flatMap((kind) => [`${kind} true`, `${kind} false`])),
+    )
   })
 })

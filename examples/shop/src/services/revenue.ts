@@ -25,8 +25,8 @@ const customers = app.stream('customers', { value: json<Customer>() }).keyBy((cu
 
 const byCustomer = sales
   .merge(customers)
-  // Repartition through an internal topic with a fixed partition count. The state then does not depend on how the
-  // inputs are partitioned, so partitions can be added to `orders` and `customers` at any time.
+  // Both steps below share one repartition topic. Its partition count is fixed, so each record is still read only
+  // once after partitions are added to `orders` or `customers`.
   .repartition('by-customer', { partitions: 2 })
 
 byCustomer

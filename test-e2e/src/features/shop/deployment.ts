@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { type Service, SERVICE_NAMES } from '../../../../examples/shop/src/layout.ts'
 import { query } from '../../../../examples/shop/src/run/database.ts'
+import type { Program } from '../../../../examples/shop/src/run/program.ts'
 import { Shop } from '../../../../examples/shop/src/shop.ts'
 import type { Facts, Verdict } from '../../../../examples/shop/src/verdict/judge.ts'
 import type { Payment } from '../../../../examples/shop/src/verdict/ledger.ts'
@@ -13,6 +14,7 @@ import { freePorts } from '../../../../packages/node/testing/src/ports.ts'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import type { NodeProgram } from '../../harness/cluster/node-program.ts'
 import { ADMIN_CONFIG, type Load, Site } from '../manual/site.ts'
+import { Wallet, WALLET_SERVICES, type WalletService } from './wallet.ts'
 
 const EXAMPLE = join(import.meta.dirname, '../../../../examples/shop')
 const ORDERS_PER_SECOND = 10
@@ -30,6 +32,8 @@ export const SPARE = 4
 export function latePayment(orderId: string): Payment {
   return { orderId, invoicedAt: 0, paidAt: Infinity }
 }
+
+export type AnyService = Service | WalletService
 
 export interface ShopSite {
   readonly site: Site
@@ -75,7 +79,10 @@ export class Deployment implements Load {
    * Applied to the collected data before it is checked, to allow for the losses expected from a failover or restore.
    */
   amend = (facts: Facts): Facts => facts
+  /** Reports the progress of an event that has many steps. */
+  tell: (line: string) => void = () => undefined
   #current: ShopSite
+  #wallet: Wallet | null = null
   readonly #sites: Site[]
 
   private constructor(shop: Shop, directory: string, first: ShopSite) {
@@ -122,11 +129,21 @@ export class Deployment implements Load {
     return [this.directory, ...this.#sites.map(({ cluster }) => cluster.directory)]
   }
 
+  get services(): readonly AnyService[] {
+    return [...SERVICE_NAMES, ...(this.#wallet === null ? [] : WALLET_SERVICES)]
+  }
+
   /** Starts another cluster. It is stopped when this deployment is closed. */
   async addSite(settings: readonly string[]): Promise<Site> {
     const site = await openSite(() => settings)
     this.#sites.push(site)
     return site
+  }
+
+  /** Starts the wallet beside the shop. From then on, it is part of each check. */
+  async addWallet(): Promise<void> {
+    const { directory, site, registryUrl, shop } = this
+    this.#wallet = await Wallet.open({ directory, client: site.client, registryUrl, databaseUrl: shop.databaseUrl })
   }
 
   /** Makes later events and checks use this cluster. The services are not moved. */
@@ -140,12 +157,14 @@ export class Deployment implements Load {
     return (await this.site.client.admin.listTopics()).map(({ name }) => name)
   }
 
-  /** Resolves when new orders have been placed, billed and confirmed by e-mail. */
+  /** Resolves when new orders have been placed, billed and confirmed by e-mail, and new deposits have been counted. */
   async more(): Promise<void> {
-    const { shop } = this
+    const [{ shop }, wallet] = [this, this.#wallet]
+    const deposited = wallet?.deposits.length ?? 0
     const [before, placed] = [new Set(shop.ledger.orders().map(({ id }) => id)), shop.placed()]
     await until('new orders', () => shop.placed() >= placed + PROGRESS)
     await until('e-mails for new orders', () => shop.ledger.emails().filter((id) => !before.has(id)).length >= PROGRESS)
+    if (wallet !== null) await until('statements with new deposits', async () => (await wallet.stated()) > deposited)
   }
 
   /** Resolves when all services work. */
@@ -157,20 +176,36 @@ export class Deployment implements Load {
     await until('new revenue in the database', async () => (await reported()) !== before)
   }
 
-  verdict(): Promise<Verdict> {
-    return this.shop.verdict({ timeoutMs: TIMEOUT_MS, amend: (facts) => this.amend(facts) })
+  async verdict(): Promise<Verdict> {
+    const [{ orders, problems }, ofWallet = []] = await Promise.all([
+      this.shop.verdict({ timeoutMs: TIMEOUT_MS, amend: (facts) => this.amend(facts) }),
+      this.#wallet?.verdict(TIMEOUT_MS),
+    ])
+    return { orders, problems: [...problems, ...ofWallet] }
   }
 
   /** How often each service has failed, so that its supervisor had to restart it. */
-  crashes(): Map<Service, number> {
-    const count = (service: Service): number =>
-      this.shop.output(service).match(/^The process exited with [1-9]/gm)?.length ?? 0
-    return new Map(SERVICE_NAMES.map((service) => [service, count(service)]))
+  crashes(): Map<AnyService, number> {
+    const count = (service: AnyService): number =>
+      this.#program(service).output.match(/^The process exited with [1-9]/gm)?.length ?? 0
+    return new Map(this.services.map((service) => [service, count(service)]))
   }
 
-  async restart(service: Service, signal?: NodeJS.Signals): Promise<void> {
-    await this.shop.stop(service, signal)
-    this.shop.start(service)
+  isRunning(service: AnyService): boolean {
+    return this.#program(service).isRunning
+  }
+
+  start(service: AnyService): void {
+    this.#program(service).start()
+  }
+
+  stop(service: AnyService, signal?: NodeJS.Signals): Promise<void> {
+    return this.#program(service).stop(signal)
+  }
+
+  async restart(service: AnyService, signal?: NodeJS.Signals): Promise<void> {
+    await this.stop(service, signal)
+    this.start(service)
   }
 
   /** Returns a function that waits for a string to appear in the service's output from now on. */
@@ -211,10 +246,17 @@ export class Deployment implements Load {
   /** Stops everything. If `keep` is set, the `directories` are not deleted. */
   async close(keep = false): Promise<void> {
     try {
+      await this.#wallet?.close()
       await this.shop.close()
     } finally {
       for (const site of this.#sites) await site.close(keep)
       if (!keep) rmSync(this.directory, { recursive: true })
     }
+  }
+
+  #program(service: AnyService): Program {
+    if (service !== 'wallet' && service !== 'statements') return this.shop.program(service)
+    if (this.#wallet === null) throw new Error('the deployment has no wallet')
+    return this.#wallet.programs[service]
   }
 }

@@ -1,5 +1,6 @@
 // All events, and the pairs of them that may happen at once.
 import { seededRandom } from '../../harness/cluster/chance.ts'
+import { ordinaryChanges } from './changes.ts'
 import { DEBUG_BUNDLE } from './debug-bundle.ts'
 import type { ShopEvent } from './event.ts'
 import { FAILOVER } from './failover.ts'
@@ -21,10 +22,11 @@ export const EVENTS: readonly ShopEvent[] = [
   ...RESTORE_EVENTS,
 ]
 
-/** Parses an event name such as `kill-billing`, or `kill-billing+broker-killed` for two concurrent events. */
+/** Parses a name such as `kill-billing` or `changes-7`, or `kill-billing+broker-killed` for two concurrent events. */
 export function eventsNamed(names: string): ShopEvent[] {
   const events = names.split('+').map((name) => {
-    const event = EVENTS.find((candidate) => candidate.name === name)
+    const seed = /^changes-(\d+)$/.exec(name)?.[1]
+    const event = seed ? ordinaryChanges(Number(seed)) : EVENTS.find((candidate) => candidate.name === name)
     if (event === undefined)
       throw new Error(`There is no event "${name}". Use one of: ${EVENTS.map((known) => known.name).join(', ')}.`)
     return event

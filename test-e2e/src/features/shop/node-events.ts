@@ -61,7 +61,7 @@ async function replicasOn({ client }: Site, id: number): Promise<number> {
   return partitions.filter(({ replicas }) => replicas.includes(id)).length
 }
 
-async function startSpare(site: Site): Promise<void> {
+export async function startSpare(site: Site): Promise<void> {
   if (!site.node(SPARE).running) await site.start(SPARE)
   await until('the new broker', async () => idsOf((await site.client.admin.describeCluster()).brokers).includes(SPARE))
 }

@@ -22,10 +22,16 @@ export class EventRunner {
   #database: DatabaseServer | null = null
   #deployment: Deployment | null = null
   #isClosed = false
+  readonly #tell: Deployment['tell']
+
+  constructor(tell: Deployment['tell'] = () => undefined) {
+    this.#tell = tell
+  }
 
   /** Runs the events concurrently, reusing the previous deployment if possible. */
   async run(events: readonly ShopEvent[]): Promise<Outcome> {
     const deployment = await this.#deploymentFor(events)
+    deployment.tell = this.#tell
     const [startMs, placed, crashed] = [performance.now(), deployment.shop.placed(), deployment.crashes()]
     const problems = await findProblems(deployment, events)
     const crashes = [...deployment.crashes()].map(

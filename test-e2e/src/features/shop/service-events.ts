@@ -65,6 +65,24 @@ function redeployed(service: Service): ShopEvent {
   return { name: `redeploy-${service}`, run: (deployment) => CHANGES[service](deployment, service, ++lastVersion) }
 }
 
+/** Returns an event that deploys a new version of a service, lets it work, and returns to the former version. */
+export function rolledBack(service: 'revenue' | 'billing'): ShopEvent {
+  return {
+    name: `rollback-${service}`,
+    run: async (deployment) => {
+      const [file, version] = [`src/services/${service}.ts`, ++lastVersion]
+      const former = deployment.read(file)
+      await CHANGES[service](deployment, service, version)
+      await deployment.ready()
+      writeFileSync(join(deployment.directory, file), former)
+      // The former version may only start if it gives up the state of the step that the new one has added.
+      if (service === 'revenue')
+        deployment.edit(file, /app\.run\(\{ (dropState: \[.*?\], )?/, `app.run({ dropState: ['added-${version}'], `)
+      await deployment.restart(service)
+    },
+  }
+}
+
 /** For each service, a permission that it needs in order to process any order. */
 const PERMISSIONS = {
   checkout: ['orders', 'write'],
@@ -90,25 +108,28 @@ function aclRemoved(service: Service): ShopEvent {
   }
 }
 
+/** Gives a user a new password, and starts its service with it. */
+export async function rotatePassword(deployment: Deployment, user: string): Promise<void> {
+  const { site } = deployment
+  const file = `${user}.properties`
+  const former = await connectionOptions(join(deployment.directory, file))
+  const password = randomBytes(16).toString('hex')
+  writeFileSync(site.file('password'), password)
+  await site.run('users-and-acls', 'millrace user add alice', { alice: `${user} --password-file password` })
+  deployment.edit(file, /password="[^"]*"/, `password="${password}"`)
+  const service = deployment.services.find((name) => name === user)
+  if (service !== undefined) await deployment.restart(service)
+  await until(`the former password of ${user} to be rejected`, async () => {
+    await using client = createClient(former)
+    await expect(client.admin.describeCluster()).rejects.toThrow('invalid credentials')
+    return true
+  })
+}
+
 const passwordsRotated: ShopEvent = {
   name: 'passwords-rotated',
   run: async (deployment) => {
-    const { site } = deployment
-    for (const { user } of APPLICATIONS) {
-      const file = `${user}.properties`
-      const former = await connectionOptions(join(deployment.directory, file))
-      const password = randomBytes(16).toString('hex')
-      writeFileSync(site.file('password'), password)
-      await site.run('users-and-acls', 'millrace user add alice', { alice: `${user} --password-file password` })
-      deployment.edit(file, /password="[^"]*"/, `password="${password}"`)
-      const service = SERVICE_NAMES.find((name) => name === user)
-      if (service !== undefined) await deployment.restart(service)
-      await until(`the former password of ${user} to be rejected`, async () => {
-        await using client = createClient(former)
-        await expect(client.admin.describeCluster()).rejects.toThrow('invalid credentials')
-        return true
-      })
-    }
+    for (const { user } of APPLICATIONS) await rotatePassword(deployment, user)
   },
 }
 

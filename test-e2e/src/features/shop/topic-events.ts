@@ -4,14 +4,14 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { expect } from 'vitest'
-import { type Service, TOPICS } from '../../../../examples/shop/src/layout.ts'
+import { TOPICS } from '../../../../examples/shop/src/layout.ts'
 import type { Site } from '../manual/site.ts'
-import { type Deployment, until } from './deployment.ts'
+import { type AnyService, type Deployment, until } from './deployment.ts'
 import type { ShopEvent } from './event.ts'
 
 const ADDED_PARTITIONS = 3
 const ABSENT_MS = 5000
-const WRITERS: Readonly<Record<string, Service>> = {
+const WRITERS: Readonly<Record<string, AnyService>> = {
   customers: 'customers',
   orders: 'checkout',
   revenue: 'revenue',
@@ -20,11 +20,12 @@ const WRITERS: Readonly<Record<string, Service>> = {
   'payment-reminders': 'billing',
   emails: 'billing',
   'emails.dead': 'emails',
+  deposits: 'wallet',
 }
 /** A topic with so few keys that a newly added partition may receive no records. */
 const FEW_KEYS = 'revenue'
 
-function partitionsAdded(topic: string): ShopEvent {
+export function partitionsAdded(topic: string): ShopEvent {
   return {
     name: `partitions-${topic}`,
     run: async (deployment) => {
@@ -62,7 +63,7 @@ const settingsChanged: ShopEvent = {
   },
 }
 
-const schemaEvolved: ShopEvent = {
+export const schemaEvolved: ShopEvent = {
   name: 'schema-evolved',
   run: async (deployment) => {
     const { site, registryUrl } = deployment
