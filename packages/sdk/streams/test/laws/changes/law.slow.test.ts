@@ -9,5 +9,5 @@ afterAll(() => cluster.close())
 
 it.for(Object.entries(FOUND))(`${CHANGE_LAW}: seed %s, %s`, { timeout: 600_000 }, async ([seed]) => {
   const { story, violations } = await checkChanges(cluster, Number(seed), { patienceMs: 60_000 })
-  expect(violations, story.join('\n')).toEqual([])
+  expect(violations, `seed ${seed}: ${story.join('\n')}`).toEqual([])
 })
