@@ -1,6 +1,7 @@
 // `@millrace/client/internal` exports what Millrace's other packages need. It may change in any version.
 export { topicOrigin } from './admin/topic-origin.ts'
 export type { TopicOrigin } from './admin/topic-origin.ts'
+export { hasMissingOffset } from './batches/missing-offsets.ts'
 export { createClientIn } from './client.ts'
 export { CONNECTION_FIELDS, pickConnection } from './connection-options.ts'
 export { grantCommand } from './security/authorization-error.ts'

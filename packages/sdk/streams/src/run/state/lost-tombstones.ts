@@ -1,4 +1,5 @@
 import type { Client, ConsumedRecord } from '@millrace/client'
+import { hasMissingOffset } from '@millrace/client/internal'
 import { isEnvironmentError } from '../../errors.ts'
 import type { SourceNode } from '../../graph/node.ts'
 import { type SubTopology, tableSource } from '../../graph/topology.ts'
@@ -49,17 +50,13 @@ export async function uncheckedTopics(deps: Omit<LostTombstonesDeps, 'partition'
 async function hasGap({ client, progress }: Omit<LostTombstonesDeps, 'partition'>, topic: string): Promise<boolean> {
   const start = progress.offsets.find((position) => position.topic === topic)
   if (start === undefined || (progress.warnings?.length ?? 0) > 0) return true
-  for (const position of eachPartition(start)) if (await skipsOffset(client, position)) return true
+  const [described] = await client.admin.describeTopics([topic])
+  if (described === undefined) return true
+  for (const { partition, offset } of eachPartition(start)) {
+    const { latest } = await client.admin.offsets(topic, partition)
+    if (await hasMissingOffset(client, { topic, topicId: described.topicId, partition, offset }, latest)) return true
+  }
   return false
-}
-
-async function skipsOffset(client: Client, { topic, partition, offset: first }: InputPosition): Promise<boolean> {
-  const { latest } = await client.admin.offsets(topic, partition)
-  let next = first
-  const assign = [{ topic, partition, from: { offset: next } }]
-  for await (const { offset } of client.consumer({ assign, until: 'end', committedOnly: false }))
-    if (offset !== next++) return true
-  return next < latest
 }
 
 /**

@@ -4,7 +4,11 @@ import { expect, it, vi } from 'vitest'
 import { LOG } from '../application.ts'
 import { startCluster, startWorker, stateFolder } from '../workers.ts'
 
-it.each([0, 2])('a table keeps a row that retention removed, after a day with %i unread records', async (unread) => {
+it.each([
+  [0, 'records'],
+  [2, 'records'],
+  [2, 'transactions'],
+])('a table keeps a row that retention removed, after a day with %i unread %s', async (unread, kind) => {
   const users = { records: [{ key: 'ada', value: 'Ada' }] }
   await using cluster = await startCluster({ topics: { users }, timeoutMs: 30_000 })
   const app = streams('shop')
@@ -16,7 +20,10 @@ it.each([0, 2])('a table keeps a row that retention removed, after a day with %i
   await cluster.client.admin.deleteRecords('users', 0, 1)
   await cluster.client.admin.alterTopicConfigs('users', { 'cleanup.policy': 'compact' })
   const bob = { key: 'bob', value: 'Bob', timestamp: Date.now() }
-  for (let sent = 0; sent < unread; sent++) await cluster.send('users', [bob])
+  await using producer = cluster.client.producer({ transactionalId: 'users' })
+  for (let sent = 0; sent < unread; sent++)
+    if (kind === 'records') await cluster.send('users', [bob])
+    else await producer.transaction((transaction) => transaction.send({ topic: 'users', ...bob }))
   const { now } = Date
   using _ = vi.spyOn(Date, 'now').mockImplementation(() => now() + 86_400_000)
   await using second = await startWorker(cluster, app, options)
