@@ -145,6 +145,7 @@ export type { SendError } from './errors.ts'
 export { DecodingError, json, text } from './records/formats.ts'
 export type { DecodingOptions } from './records/decoder.ts'
 export type {
+  ConversionOptions,
   Format,
   FormatContext,
   PlainFormat,

@@ -162,13 +162,7 @@ function resolved(reader: Type, writer: Type, options: ResolverOptions): unknown
   const compared = (name = ''): string => (options.ignoreNamespaces ? name.slice(name.lastIndexOf('.') + 1) : name)
   if (![reader.name, ...(reader.aliases ?? [])].map(compared).includes(compared(writer.name)))
     throw new Error(`no alias found for ${writer.name}`)
-  const written = new Map(recordFields(writer).map((field) => [field.name, field]))
-  const named = recordFields(reader).map((field) =>
-    [field.name, ...field.aliases].map((name) => written.get(name)).find((match) => match !== undefined),
-  )
-  const unread = recordFields(writer).filter((field) => !named.includes(field))
-  const targets = recordFields(reader).map((field, at) => {
-    const source = named[at] ?? unread.find(({ name }) => options.isRenamed?.(reader, field.name, name))
+  const targets = sourceFields(reader, writer, options).map(({ field, source }, at) => {
     if (source === undefined && field.defaultValue() === undefined)
       throw new Error(`no matching field for default-less ${writer.name}.${field.name}`)
     return { field, at, source }
@@ -193,6 +187,23 @@ function resolved(reader: Type, writer: Type, options: ResolverOptions): unknown
     { r, w: recordFields(writer).map(({ type }) => type) },
     `${steps.join('\n')} return { ${values.join()} }`,
   )
+}
+
+/** Returns each field of the reader's record, with the writer's field that it reads. */
+export function sourceFields(
+  reader: Type,
+  writer: Type,
+  { isRenamed }: Pick<ResolverOptions, 'isRenamed'>,
+): { readonly field: RecordField; readonly source: RecordField | undefined }[] {
+  const written = new Map(recordFields(writer).map((field) => [field.name, field]))
+  const named = recordFields(reader).map((field) =>
+    [field.name, ...field.aliases].map((name) => written.get(name)).find((match) => match !== undefined),
+  )
+  const unread = recordFields(writer).filter((field) => !named.includes(field))
+  return recordFields(reader).map((field, at) => ({
+    field,
+    source: named[at] ?? unread.find(({ name }) => isRenamed?.(reader, field.name, name)),
+  }))
 }
 
 function recordFields(record: Type): readonly RecordField[] {

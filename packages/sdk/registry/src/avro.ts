@@ -1,6 +1,7 @@
 import { argument, errorMessage } from '@millrace/base'
 import type { Type } from 'avsc'
 import { decodingWithoutLength, encodingWithoutLength, isBytes } from './avro-bytes.ts'
+import { restoreAvro } from './avro-other-fields.ts'
 import { createResolver, type ResolverOptions } from './avro-resolvers.ts'
 import { type AvroTypes, avroTypes } from './avro-types.ts'
 import type { Conversion } from './conversion.ts'
@@ -50,7 +51,13 @@ function conversion(writer: Type, reader: Type, isRenamed: ResolverOptions['isRe
     }
   }
   const write = (value: unknown): (() => unknown) => decode.bind(null, encode(value) as Buffer)
-  return { isTotal, write, adapt: (value) => resolveAvro(reader, value) }
+  return {
+    isTotal,
+    write,
+    adapt: (value) => resolveAvro(reader, value),
+    restore: (value, converted, keepsRemoved) =>
+      restoreAvro([writer, value], [reader, converted], { isRenamed, keepsRemoved }),
+  }
 }
 
 export function avroLanguage<T>(types: AvroTypes, bytesWithLength: boolean): SchemaLanguage<T> {

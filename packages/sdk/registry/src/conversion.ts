@@ -20,6 +20,11 @@ export interface Conversion {
   write(value: unknown): () => unknown
   /** Converts a value by its structure alone, without validation. */
   adapt(value: unknown): unknown
+  /**
+   * Adds to a converted value what no record would have carried. A property that is no field of the earlier schema is
+   * kept, and fills the current schema's field of that name: a newer version wrote it before a rollback.
+   */
+  restore?(value: unknown, converted: unknown, keepsRemoved: boolean): void
 }
 
 /** A schema whose references are indexes of earlier list items. A schema that many others use is then listed once. */
@@ -60,20 +65,25 @@ export function refuseConversion(problem: string): never {
 
 /** Builds a converter. `validate` throws for a value that the current schema does not accept. */
 export function converter(conversion: Conversion, validate: (value: unknown) => unknown): SchemaConverter {
+  const convertFields = (value: unknown): unknown => {
+    const read = attempt(() => conversion.write(value))
+    // Values are not validated when they are stored, so one may never have matched its schema.
+    if (read === null) return conversion.adapt(value)
+    try {
+      return read.result()
+    } catch (error) {
+      // No record can go from `long` back to `int`, for example, but a small number can.
+      const adapted = conversion.adapt(value)
+      if (attempt(() => validate(adapted)) === null) throw error
+      return adapted
+    }
+  }
   return {
     isTotal: conversion.isTotal,
-    convert(value) {
-      const read = attempt(() => conversion.write(value))
-      // Values are not validated when they are stored, so one may never have matched its schema.
-      if (read === null) return conversion.adapt(value)
-      try {
-        return read.result()
-      } catch (error) {
-        // No record can go from `long` back to `int`, for example, but a small number can.
-        const adapted = conversion.adapt(value)
-        if (attempt(() => validate(adapted)) === null) throw error
-        return adapted
-      }
+    convert(value, { keepsRemoved = false } = {}) {
+      const converted = convertFields(value)
+      conversion.restore?.(value, converted, keepsRemoved)
+      return converted
     },
     keepsFields(value) {
       const converted = attempt(() => conversion.write(value)())
@@ -82,7 +92,7 @@ export function converter(conversion: Conversion, validate: (value: unknown) => 
   }
 }
 
-function attempt<T>(run: () => T): { readonly result: T } | null {
+export function attempt<T>(run: () => T): { readonly result: T } | null {
   try {
     return { result: run() }
   } catch {

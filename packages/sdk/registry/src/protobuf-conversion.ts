@@ -1,5 +1,6 @@
 import type { Field, Type } from 'protobufjs'
 import { type Conversion, refuseConversion } from './conversion.ts'
+import { fieldNumbers, marked, messageOf, restoreProtobuf } from './protobuf-other-fields.ts'
 import type { MessageMappings } from './protobuf-values.ts'
 import { isPlain, mapValues, resolveProtobuf } from './stored-values.ts'
 
@@ -10,21 +11,24 @@ export interface Messages {
 }
 
 /** Converts stored values by the numbers of their fields and enum values. */
-export function protobufConversion(writer: Messages, reader: Messages): Conversion {
+export function protobufConversion(writer: Messages, reader: Messages, history: readonly Type[]): Conversion {
+  const numberOf = fieldNumbers([...history, ...writer.types, ...reader.types])
   const pairs = writer.types.map((from) => {
     const to = reader.types.find(({ name }) => name === from.name) ?? reader.types[0]!
     const changes = changedFields(from, to, new Set())
     return { from, to, changes, broken: changes.find(([old, next]) => old && wireType(old) !== wireType(next)) }
   })
-  // A stored value does not name its message, so take the first one that has all of the value's fields.
-  const pairOf = (value: unknown): (typeof pairs)[number] | undefined =>
-    pairs.find(({ from }) => pairs.length === 1 || Object.keys(value ?? {}).every((name) => name in from.fields))
+  // A stored value does not name its message, so take the first one that has the most of the value's fields.
+  const pairOf = (value: unknown): (typeof pairs)[number] | undefined => {
+    const counts = pairs.map(({ from }) => Object.keys(value ?? {}).filter((name) => name in from.fields).length)
+    return pairs[counts.indexOf(Math.max(...counts))]
+  }
   const emptyOf = (type: Type): unknown => reader.mappings.of(type).read(type.decode(Buffer.alloc(0)))
   return {
     isTotal: pairs.every(({ changes }) => changes.length === 0),
     write(value) {
       const { from, to, broken } = pairOf(value) ?? refuseConversion('no message has its fields')
-      const bytes = from.encode(writer.mappings.of(from).write(value) as object).finish()
+      const bytes = from.encode(writer.mappings.of(from).write(marked(from, value)) as object).finish()
       // A decoder would skip such a field, or misread it. A registry refuses the change, but state has no subject.
       if (broken) return () => refuseConversion(`the field ${broken[1].name} has changed its type`)
       return () => reader.mappings.of(to).read(to.decode(bytes))
@@ -32,6 +36,12 @@ export function protobufConversion(writer: Messages, reader: Messages): Conversi
     adapt(value) {
       const pair = pairOf(value)
       return pair === undefined ? value : resolveProtobuf(pair.to, renamed(pair.from, pair.to, value), emptyOf)
+    },
+    restore(value, converted, keepsRemoved) {
+      const { from, to } = pairOf(value) ?? {}
+      if (from === undefined || to === undefined) return
+      restoreProtobuf([from, value], [to, converted], { keepsRemoved, numberOf, mappings: reader.mappings })
+      if (keepsRemoved) marked(to, converted)
     },
   }
 }
@@ -50,11 +60,6 @@ function changedFields(from: Type, to: Type, seen: Set<string>): (readonly [old:
   })
 }
 
-function messageOf(field: Field): Type | null {
-  const { resolvedType } = field.resolve()
-  return resolvedType !== null && 'fieldsArray' in resolvedType ? resolvedType : null
-}
-
 /** Returns a name that two fields share if each can read the bytes of the other. */
 function wireType(field: Field): string {
   if (messageOf(field) !== null) return field.map ? 'map of messages' : 'message'
@@ -70,9 +75,10 @@ function wireType(field: Field): string {
 /** Gives fields and enum values the names that their numbers have now. A property that is no field is kept. */
 function renamed(from: Type, to: Type, value: unknown): unknown {
   if (!isPlain(value) || from.fullName.startsWith('.google.protobuf.')) return value
+  const isTaken = (name: string): boolean => Object.hasOwn(value, from.fieldsById[to.fields[name]?.id ?? 0]?.name ?? '')
   const fields = Object.entries(value).flatMap(([name, part]) => {
     const old = from.fieldsArray.find((field) => field.name === name)
-    if (old === undefined) return [[name, part] as const]
+    if (old === undefined) return isTaken(name) ? [] : [[name, part] as const]
     const next = to.fieldsById[old.id]
     if (next === undefined) return []
     const one = (item: unknown): unknown => renamedItem(old, next, item)

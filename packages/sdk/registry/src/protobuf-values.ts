@@ -15,6 +15,12 @@ import {
 import { JSON_MESSAGES, timestamp } from './protobuf-well-known.ts'
 import { hasFields } from './values/record-value.ts'
 
+/**
+ * Lists the properties of a stored value that belong to another version of its schema. An encoder skips them. A symbol
+ * is copied by `...`, but is no part of the value's JSON.
+ */
+export const KEPT = Symbol.for('millrace.keptFields')
+
 /** How the parts of messages are represented in JavaScript. */
 export interface ProtobufForm {
   /** See `ParseOptions.exact`. */
@@ -196,6 +202,7 @@ class MessageMapping implements Mapping {
       for (at of getters.length === 0 ? Object.keys(given) : [...Object.keys(given), ...getters]) {
         const part = given[at]
         if (part === undefined || part === null) continue
+        if (!this.byName.has(at) && (Reflect.get(given, KEPT) as string[] | undefined)?.includes(at)) continue
         const field = this.byName.get(at) ?? this.unknown(at)
         if (Object.hasOwn(message, field.name)) throw new SchemaMismatch('is given twice, under two names')
         message[field.name] = field.write(part)

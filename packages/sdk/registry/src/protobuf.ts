@@ -6,6 +6,7 @@ import type { Library } from './protobuf-compiler.ts'
 import { type Messages, protobufConversion } from './protobuf-conversion.ts'
 import { indexesOf, messageAt, messageFinder, parseFile, type ProtobufFile } from './protobuf-files.ts'
 import type { Mapping } from './protobuf-mappings.ts'
+import { marked } from './protobuf-other-fields.ts'
 import { MessageMappings, defaultForm, type ProtobufForm } from './protobuf-values.ts'
 import type { Decoder, Encoder, SchemaLanguage } from './schema-format.ts'
 import type { Schema } from './schemas.ts'
@@ -48,12 +49,16 @@ export async function loadProtobuf<T>(
       // first message, but leave the value unchanged if it has a field that this message lacks.
       const isKnown = message !== undefined || file.messages.length === 1
       const fits = (value: unknown): boolean => Object.keys(value ?? {}).every((name) => name in type.fields)
-      return (value) => (isKnown || fits(value) ? resolveProtobuf(type, value, emptyOf) : value)
+      return (value, { keepsRemoved = false } = {}) => {
+        const resolved = isKnown || fits(value) ? resolveProtobuf(type, value, emptyOf) : value
+        return keepsRemoved ? marked(type, resolved) : resolved
+      }
     },
-    conversion: (writer, reader) =>
+    conversion: (writer, reader, history) =>
       protobufConversion(
         messagesOf(protobuf, writer.schema, writer.message, defaultForm(writer)),
         messagesOf(protobuf, reader, message, form),
+        history.flatMap((schema) => messagesOf(protobuf, schema, undefined, form).types),
       ),
     decoder: (writer, reader) => {
       const written = parseFile(protobuf, writer)

@@ -57,7 +57,7 @@ export interface SchemaLanguage<T> {
    */
   decoder(writer: Schema, reader: Schema | null, options?: { readonly isOwn: boolean }): Decoder<T>
   /** Builds `ReaderSchema.resolve`. Only schema languages with default values implement this. */
-  resolver?(reader: Schema): (value: unknown) => unknown
+  resolver?(reader: Schema): ReaderSchema['resolve']
   /** Builds the conversion of stored values. All schemas are of this language, and `history` has every known one. */
   conversion?(writer: Definition, reader: Schema, history: readonly Schema[]): Conversion
 }
@@ -161,9 +161,10 @@ export class SchemaFormat<T> implements Format<T> {
     const { dates = true, message = '' } = this.options as { readonly dates?: boolean; readonly message?: string }
     const text = (typeof schema === 'string' ? schema : stringifyExactly(schema)).replaceAll(/\s/g, '')
     let loaded: { schema: Schema; language: SchemaLanguage<T>; definition: string } | undefined
-    let resolver: ((value: unknown) => unknown) | undefined
+    let resolver: ReaderSchema['resolve'] | undefined
     let validate: Encoder<T> | undefined
-    const resolve = (value: unknown): unknown => (resolver === undefined ? value : resolver(value))
+    const resolve: ReaderSchema['resolve'] = (value, options) =>
+      resolver === undefined ? value : resolver(value, options)
     return {
       id: hash('sha256', JSON.stringify([text, references, dates, message]), 'base64url').slice(0, 10),
       load: async (context) => {

@@ -60,6 +60,29 @@ const CHANGES: Readonly<Record<string, readonly [readonly Version[], unknown, un
     { b: 1.5, extra: 2 },
     true,
   ],
+  'a Protobuf field that outlived a rollback is renamed': [
+    [proto('int32 a = 1;'), proto('int32 a = 1; int32 b = 2;'), proto('int32 a = 1; int32 c = 2;')],
+    { a: 1, b: 2 },
+    { a: 1, c: 2 },
+    true,
+  ],
+  'the name of a Protobuf field that outlived its removal returns with another number': [
+    [proto('int32 a = 1;'), proto('int32 a = 1; int32 b = 2;'), proto('int32 a = 1; int32 b = 3;')],
+    { a: 1, b: 2 },
+    { a: 1, b: 0 },
+    true,
+  ],
+  'an earlier library release stored a nested Avro field that the recorded schema lacks': [
+    [
+      avro(field('all', { type: 'array', items: ['null', record('Item', field('a'))] })),
+      avro(
+        field('all', { type: 'array', items: ['null', record('Item', field('a'), field('b', 'int', { default: 0 }))] }),
+      ),
+    ],
+    { all: [null, { a: 1, b: 2 }] },
+    { all: [null, { a: 1, b: 2 }] },
+    true,
+  ],
   'an Avro union gains a record': [
     [avro(field('by', ['null', CARD])), avro(field('by', ['null', CARD, BANK]))],
     { by: { id: '1' } },

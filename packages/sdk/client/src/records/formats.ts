@@ -63,7 +63,7 @@ export interface ReaderSchema {
   /** Loads what `resolve` needs. */
   load(context: FormatContext): Promise<void>
   /** Adds the fields that a value lacks because it was decoded with an earlier schema. It may mutate the value. */
-  resolve(value: unknown): unknown
+  resolve(value: unknown, options?: ConversionOptions): unknown
   /** The complete schema as text, once it is loaded. An application keeps it for the `converter` of later schemas. */
   readonly definition?: string | undefined
   /**
@@ -73,12 +73,20 @@ export interface ReaderSchema {
   converter?(definition: string, history?: readonly string[]): SchemaConverter
 }
 
+export interface ConversionOptions {
+  /**
+   * Whether the value keeps the fields that the reader schema lacks, so that they survive a rollback. They do not keep
+   * the value, or a copy made with `...`, from being encoded.
+   */
+  readonly keepsRemoved?: boolean
+}
+
 /** Converts decoded values from one schema to another, as their records would be converted. */
 export interface SchemaConverter {
   /** Whether the two schemas alone show that `convert` accepts every value. */
   readonly isTotal: boolean
   /** Returns the value in the form of the reader schema. Throws if that schema cannot represent it. */
-  convert(value: unknown): unknown
+  convert(value: unknown, options?: ConversionOptions): unknown
   /** Whether the value matches the schema of its writer, and still has all of its fields after `convert`. */
   keepsFields(value: unknown): boolean
 }

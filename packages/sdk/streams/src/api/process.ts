@@ -6,6 +6,7 @@ import { expiryStores } from '../steps/expiry.ts'
 import { heldStore } from '../steps/held-rows.ts'
 import { type ProcessContext, type ProcessStep, type TimerTimes, ProcessOperator } from '../steps/process.ts'
 import { plainKeys } from '../task/keys.ts'
+import { forState } from '../task/state-format.ts'
 import type { StoreSpec } from '../task/store.ts'
 import { timerStore } from '../task/timers.ts'
 import type { Builder, Origin } from './builder.ts'
@@ -70,7 +71,10 @@ export function processStep<K, V>(
     onTimer: (timer, context) => options.onTimer?.(timer, context),
   }
   const stores: StoreSpec[] = [
-    ...states.map(({ store, format }) => tableStore(store, { key: source.key, value: format })),
+    // No record can bring back a field of this state, so it keeps those that an older version does not know.
+    ...states.map(({ store, format }) =>
+      tableStore(store, { key: source.key, value: forState(format, { keepsRemoved: true }) }),
+    ),
     ...states.flatMap(({ expiry }) => expiryStores(expiry, source.key)),
     timerTimes,
     timerStore(step.timers, source.key),

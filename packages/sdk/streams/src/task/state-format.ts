@@ -1,16 +1,14 @@
 import { randomUUID } from 'node:crypto'
 import { type Format, type FormatContext, json, type PlainFormat } from '@millrace/client'
 import { isEnvironmentError } from '../errors.ts'
-import { withoutTag, WriterSchemas } from './writer-schemas.ts'
+import { type UpgradeOptions, withoutTag, WriterSchemas } from './writer-schemas.ts'
 
 /**
  * Returns the format with which to keep a key or value in a state store. Stores are synchronous, so a format that loads
  * schemas asynchronously is replaced by JSON. A value is tagged with its schema, and is converted to the format's
  * current schema when it is read. Keys have no tag, because equal keys must have equal bytes.
- *
- * With `isLenient`, a value that cannot be converted keeps its fields. Use it for values that will be replaced.
  */
-export function forState<T>(format: Format<T>, { isLenient = false } = {}): Format<T> {
+export function forState<T>(format: Format<T>, options: UpgradeOptions = {}): Format<T> {
   if (format.prepareEncode === undefined && format.prepareDecode === undefined) return format
   const { readerSchema } = format
   if (readerSchema === undefined) return extendedJson as Format<T>
@@ -23,7 +21,7 @@ export function forState<T>(format: Format<T>, { isLenient = false } = {}): Form
     },
     decode(bytes, { topic, part }) {
       const value = extendedJson.decode(bytes)
-      return (part === 'key' ? value : schemas.upgrader(bytes, topic, { isLenient })(value)) as T
+      return (part === 'key' ? value : schemas.upgrader(bytes, topic, options)(value)) as T
     },
   }
 }

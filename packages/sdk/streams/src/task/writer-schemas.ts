@@ -2,7 +2,7 @@
 // that identifies the schema, and `run/versions/stored-schemas.ts` keeps the schema of each tag in the cluster.
 import { hash } from 'node:crypto'
 import { errorMessage, getOrInsert, MillraceError } from '@millrace/base'
-import type { ReaderSchema, SchemaConverter } from '@millrace/client'
+import type { ConversionOptions, ReaderSchema, SchemaConverter } from '@millrace/client'
 
 /** The schemas with which an application has stored values. */
 export interface KnownSchemas {
@@ -44,13 +44,18 @@ export function withoutTag(bytes: Uint8Array): Uint8Array {
   return readTag(bytes) === null ? bytes : bytes.subarray(0, -TAG_BYTES)
 }
 
+export interface UpgradeOptions extends ConversionOptions {
+  /** Whether a value that cannot be converted keeps its fields. Use it for values that will be replaced. */
+  readonly isLenient?: boolean
+}
+
 /** Tags the values of one reader schema, and converts those that other schemas wrote. */
 export class WriterSchemas {
   /** Formats are created with the application, long before a worker can tell them what the cluster knows. */
   private static readonly all = new WeakMap<ReaderSchema, WriterSchemas>()
   private readonly reader: ReaderSchema
   private readonly converters = new Map<string, SchemaConverter>()
-  private known: KnownSchemas = { definitions: new Map(), untagged: new Map() }
+  private readonly known = { definitions: new Map<string, string>(), untagged: new Map<string, string>() }
   private ownTag: string | null = null
   private suffix: Buffer = NO_TAG
 
@@ -62,12 +67,18 @@ export class WriterSchemas {
     return getOrInsert(WriterSchemas.all, reader, () => new WriterSchemas(reader))
   }
 
-  /** Takes over what the cluster knows. The reader schema must be loaded. Until this call, values get no tag. */
+  /**
+   * Adds what the cluster knows of an application. Others in this process may share the format, so nothing is
+   * forgotten. The reader schema must be loaded. Until this call, values get no tag.
+   */
   learn(known: KnownSchemas): void {
     const { definition } = this.reader
     if (definition === undefined) return
-    this.known = known
-    this.converters.clear()
+    const { definitions, untagged } = this.known
+    const { size } = definitions
+    for (const [tag, text] of known.definitions) definitions.set(tag, text)
+    for (const [topic, tag] of known.untagged) untagged.set(topic, tag)
+    if (definitions.size > size) this.converters.clear()
     this.ownTag = schemaTag(definition)
     this.suffix = encodeTag(this.ownTag)
   }
@@ -77,15 +88,15 @@ export class WriterSchemas {
   }
 
   /** Returns the function that takes the values in these bytes to the reader schema. */
-  upgrader(bytes: Uint8Array, topic: string, { isLenient = false } = {}): (value: unknown) => unknown {
+  upgrader(bytes: Uint8Array, topic: string, options: UpgradeOptions = {}): (value: unknown) => unknown {
     const tag = readTag(bytes) ?? this.known.untagged.get(topic) ?? this.ownTag
-    if (tag === null || tag === this.ownTag) return (value) => this.reader.resolve(value)
+    if (tag === null || tag === this.ownTag) return (value) => this.reader.resolve(value, options)
     const converter = this.converter(tag, topic)
     return (value) => {
       try {
-        return converter.convert(value)
+        return converter.convert(value, options)
       } catch (cause) {
-        if (isLenient) return this.reader.resolve(value)
+        if (options.isLenient === true) return this.reader.resolve(value)
         const message = `A value in ${topic} cannot be converted to the schema of this version: ${errorMessage(cause)}`
         throw new MillraceError('IO_FAILED', message, { cause, fix: READABLE })
       }

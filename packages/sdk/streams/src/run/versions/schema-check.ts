@@ -159,18 +159,20 @@ class StateCheck {
     if (store.keys.schema === undefined || own === undefined || last === own) return null
     const converter = WriterSchemas.of(store.keys.schema).converter(last ?? own, topic)
     const text = (key: unknown): string => keyText(topology.hasSortedKeys === true ? withSortedFields(key) : key)
+    let hasFitting = false
     const moved = await this.findEntries(changelog, last === undefined ? SAMPLE_SIZE : Infinity, (bytes) => {
       const { value: key } = orNothing(() => store.keys.recordKey(store.keys.decode(bytes, { topic, part: 'key' })))
       if (key === null) return 'its keys were stored in another format'
       // The key is compared as a store returns it, in which the branch of an Avro union is a plain object.
       const { value: next } = orNothing(() => extendedJson.decode(asStored(converter.convert(key))))
       if (text(next) !== text(key)) return `the stored key ${text(key)} would be ${next ? text(next) : 'unreadable'}`
-      return last === undefined && !converter.keepsFields(key)
-        ? `it lacks a field of the stored key ${text(key)}`
-        : null
+      if (last === undefined && !converter.keepsFields(key)) return `it lacks a field of the stored key ${text(key)}`
+      hasFitting = true
+      return null
     })
     const [example] = moved.values()
-    if (example === undefined) return null
+    // If an earlier library release has already stored keys of this schema, the others were left behind back then.
+    if (example === undefined || (last === undefined && hasFitting)) return null
     return { why: `loses its state with the new key schema: ${example}`, fix: 'Keep the previous key schema.' }
   }
 

@@ -132,6 +132,67 @@ it('state of an earlier release follows a rename once its schema is recorded', a
   expect(await pay(cluster, balances(json(), 'total'), 1)).toBe(502)
 })
 
+it.each(['avro', 'protobuf'])('%s state keeps a field while a version without it runs', async (language) => {
+  await using cluster = await startCluster(PAYMENTS)
+  const version = (...names: string[]): App => {
+    const account =
+      language === 'avro'
+        ? avro(cluster, ...names.map((name) => ({ name, type: 'int', default: 0 })))
+        : proto(cluster, names.map((name, at) => `int32 ${name} = ${at + 1};`).join(' '))
+    const app = streams('bank')
+    const accounts = app.stream('payments', { value: json<number>() }).process('balance', {
+      state: { account },
+      *onRecord(cents, { state }) {
+        const next = { ...state.account.get() }
+        for (const name of names) next[name] = (next[name] ?? 0) + cents
+        state.account.set(next)
+        yield next
+      },
+    })
+    accounts.to(`accounts-${names.length}`, account)
+    accounts.to('balances')
+    return app
+  }
+  for (const name of ['accounts-1', 'accounts-2']) await cluster.client.admin.createTopics([{ name, partitions: 1 }])
+  await pay(cluster, version('total', 'points'), 500)
+  // The first run converts the value, and the second reads it as its own.
+  for (const cents of [10, 20]) await pay(cluster, version('total'), cents)
+  expect(await pay(cluster, version('total', 'points'), 1)).toEqual({ total: 531, points: 501 })
+})
+
+it('two applications in one process can share a format', async () => {
+  await using cluster = await startCluster(PAYMENTS)
+  await pay(cluster, balances(json(), 'amount'), 500)
+  const first = balances(proto(cluster, 'int32 amount = 1;'), 'amount')
+  await (await startWorker(cluster, first, { stateDir: await stateFolder() })).close()
+  const shared = proto(cluster, 'int32 total = 1;')
+  await using bank = await startWorker(cluster, balances(shared, 'total'), { stateDir: await stateFolder() })
+  await expect.poll(() => bank.tasks, { timeout: 30_000 }).toMatchObject([{ state: 'running' }])
+  const audit = streams('audit')
+  audit.stream('payments').process('last', { state: { account: shared }, *onRecord() {} })
+  await using _ = await startWorker(cluster, audit, { stateDir: await stateFolder() })
+  await cluster.send('payments', [{ key: 'ann', value: '1' }])
+  expect((await cluster.records('balances', { count: 2, value: json() })).at(-1)?.value).toBe(501)
+})
+
+it('starts on state in which an earlier release has left keys of two schemas', async () => {
+  await using cluster = await startCluster({ topics: { visits: {}, counts: {} }, ...OPTIONS })
+  const visit = async (key: Format<Fields>, keys: Fields[], total: number): Promise<unknown> => {
+    const app = streams('bank')
+    app.stream('visits', { key }).aggregate('visited', { n: count() }).to('counts', json(), { key: json() })
+    await using _ = await startWorker(cluster, app, { stateDir: await stateFolder() })
+    await cluster.send(
+      'visits',
+      keys.map((own) => ({ key: own, value: 'x' })),
+      { key },
+    )
+    return (await cluster.records('counts', { count: total, value: json() })).at(-1)?.value
+  }
+  await visit(json(), [{ id: 1 }, { id: 1, shop: 0 }], 2)
+  const wider = avro(cluster, { name: 'id', type: 'int' }, { name: 'shop', type: 'int', default: 0 })
+  expect(await visit(wider, [{ id: 1, shop: 0 }], 3)).toEqual({ n: 2 })
+})
+
 it('refuses a key schema under which stored keys would not be found, and accepts another', async () => {
   await using cluster = await startCluster({ topics: { visits: {}, counts: {} }, ...OPTIONS })
   const first = avro(cluster, { name: 'id', type: 'int' })
