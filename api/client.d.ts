@@ -572,6 +572,10 @@ export interface ConsumerPosition {
   readonly offset: number;
 }
 
+export interface ConversionOptions {
+  readonly keepsRemoved?: boolean;
+}
+
 export interface Coordinator {
   readonly id: number;
   readonly host: string;
@@ -1498,7 +1502,7 @@ export interface QuotaFilter {
 export interface ReaderSchema {
   readonly id: string;
   load(context: FormatContext): Promise<void>;
-  resolve(value: unknown): unknown;
+  resolve(value: unknown, options?: ConversionOptions): unknown;
   readonly definition?: string | undefined;
   converter?(definition: string, history?: readonly string[]): SchemaConverter;
 }
@@ -1677,7 +1681,7 @@ export type SaslOptions = PasswordOptions | TokenOptions;
 
 export interface SchemaConverter {
   readonly isTotal: boolean;
-  convert(value: unknown): unknown;
+  convert(value: unknown, options?: ConversionOptions): unknown;
   keepsFields(value: unknown): boolean;
 }
 
