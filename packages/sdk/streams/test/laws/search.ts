@@ -77,7 +77,7 @@ async function searchChanges(): Promise<void> {
   await Promise.all(Array.from({ length: options.trace ? 1 : Number(options.jobs) }, search))
 }
 
-setInterval(() => process.stderr.write(`${summary()}\n`), PROGRESS_INTERVAL_MS).unref()
+setInterval(() => process.stderr.write(`Begun so far: ${summary()}\n`), PROGRESS_INTERVAL_MS).unref()
 await searchInMemory(laws.includes(CHANGE_LAW) ? 1 / 3 : 1)
 if (laws.includes(CHANGE_LAW)) await searchChanges()
 print(summary())
