@@ -78,7 +78,7 @@ export class RegistryAdmin {
     return toRegisteredSchema(await this.http.request<Stored>(what, 'GET', `${path(subject)}/versions/${version}`))
   }
 
-  /** Returns all versions of a subject, oldest first. Soft-deleted ones are included, as their records stay readable. */
+  /** Returns all versions of a subject, oldest first. That includes soft-deleted ones, whose records remain. */
   async allVersions(subject: string): Promise<RegisteredSchema[]> {
     const get = <T>(what: string, at: string): Promise<T> =>
       this.http.request<T>(`cannot ${what} of ${subject}`, 'GET', `${path(subject)}/versions${at}?deleted=true`)
