@@ -26,7 +26,7 @@ import {
 import { changelogTopic, readsTopic, type SubTopology, type Topology, writersOf, taskId } from '../graph/topology.ts'
 
 /** The advice for state that cannot continue. */
-export const START_AGAIN =
+const START_AGAIN =
   'Rename the application, and run it with strictGuards: it then computes its state again, by key, from the records that its inputs still have.'
 
 /** How many partitions each topic has. In `counts`, an input has as many as the state that it feeds. */
@@ -87,6 +87,7 @@ export async function checkTopics(
   const counts = partitionCounts(topology, existing, placements)
   for (const group of keyGroups(topology.parts)) {
     checkState(topology, group, { existing, counts })
+    checkPlacedAlike(topology.name, group, placements)
     for (const { topic } of inputsOfGroup(group))
       checkGrowth(topology.name, { topic, size: existing.get(topic) ?? 0, placement: placementOf(placements, topic) })
   }
@@ -318,6 +319,26 @@ function checkState({ name }: Topology, group: KeyGroup, { existing, counts }: T
     const before = existing.get(changelogTopic(name, store)) ?? tasks
     if (before < tasks) throw stateLeftBehind(name, { before, after: tasks, topics: topicsOf(group).join(' and ') }, '')
   }
+}
+
+/** Throws if a new version brings together inputs whose equal keys have their state in different tasks. */
+function checkPlacedAlike(application: string, group: KeyGroup, placements: TopicPlacements | undefined): void {
+  const [first, ...others] = inputsOfGroup(group).flatMap(({ topic }) => {
+    const { partitioner = 'unknown', encoding, fields } = placementOf(placements, topic) ?? {}
+    return partitioner === 'unknown'
+      ? []
+      : { topic, rule: [partitioner, encoding, encoding === 'json' && fields].join() }
+  })
+  const other = others.find(({ rule }) => rule !== first?.rule)
+  if (first !== undefined && other !== undefined) throw misaligned(application, first.topic, other.topic)
+}
+
+export function misaligned(application: string, topic: string, input: string): MillraceError {
+  return new MillraceError(
+    'CONFIG_INVALID',
+    `${application} joins ${topic} with ${input}, whose state was placed by another partitioner or key schema, so the join would miss rows.`,
+    { fix: `${START_AGAIN} Or return to a version without that join.` },
+  )
 }
 
 /** Throws if partitions were added to an input whose keys cannot be followed. */

@@ -14,7 +14,7 @@ import {
   type TopicPlacements,
 } from '../../graph/placement.ts'
 import type { Topology } from '../../graph/topology.ts'
-import { withFieldOrder } from '../../task/keys.ts'
+import { keyText, withFieldOrder, withSortedFields } from '../../task/keys.ts'
 import type { PartitionCounts } from '../topics.ts'
 import { decodeKeys, hashOf, KeyEncoder } from './key-encoder.ts'
 import { sampleRecords, sampleState, type StoredKey } from './samples.ts'
@@ -48,6 +48,7 @@ interface Evidence {
   readonly state: readonly StoredKey[]
 }
 
+type WrittenKey = StoredKey & { readonly bytes: Uint8Array | null | undefined }
 type Encoding = Pick<Placement, 'encoding' | 'fields'>
 type Candidate = Placement & { readonly partitioner: Partitioner }
 
@@ -108,9 +109,14 @@ async function choose({ topology, settings }: ChoiceDeps, facts: GroupFacts, evi
   const canShrink = state.length > 0 && !isFixed && group.sources.length === inputsOfGroup(group).length
   const [sampleKey] = samples[0] ? (await decodeKeys(samples[0].source.key, samples[0].records)).filter(isKey) : []
   const { preferred, others } = await findEncodings(samples, sampleKey, sink)
+  const written = await findKeyBytes(state.length === 0 ? [] : samples)
   const fitting = await fitState([...preferred, ...others], {
     source,
-    state: state.map(({ key, partition }) => ({ key: withFieldOrder(key, sampleKey), partition })),
+    state: state.map(({ key, partition }) => ({
+      key: withFieldOrder(key, sampleKey),
+      bytes: hasFields(key) ? written.get(keyText(withSortedFields(key))) : null,
+      partition,
+    })),
     // The changelogs of earlier releases have as many partitions as their sub-topology had tasks, which can be more.
     counts: Array.from({ length: canShrink ? partitions : 1 }, (_, fewer) => partitions - fewer),
   })
@@ -149,17 +155,28 @@ async function findEncodings(
   return { preferred: typeof id === 'number' ? [{ encoding: id, ...fields }] : [], others }
 }
 
+/** Returns the bytes of the sampled keys by their text. A producer may encode a key differently than its format does. */
+async function findKeyBytes(samples: readonly Sample[]): Promise<Map<string, Uint8Array | null | undefined>> {
+  const written = new Map<string, Uint8Array | null | undefined>()
+  for (const { source, records } of samples)
+    for (const [at, key] of (await decodeKeys(source.key, records)).entries())
+      if (hasFields(key)) written.set(keyText(withSortedFields(key)), records[at]?.key)
+  return written
+}
+
 /** Returns the candidates that put each stored key where its state is, for the first count that has any. */
 async function fitState(
   encodings: readonly Encoding[],
-  facts: { readonly source: SourceNode; readonly state: readonly StoredKey[]; readonly counts: readonly number[] },
+  facts: { readonly source: SourceNode; readonly state: readonly WrittenKey[]; readonly counts: readonly number[] },
 ): Promise<Candidate[]> {
   const { source, state, counts } = facts
   const hashed: { readonly rule: Omit<Candidate, 'partitions'>; readonly hashes: readonly number[] }[] = []
   for (const encoding of encodings)
     await unlessInvalid(async () => {
       const encoder = await KeyEncoder.load(source, encoding)
-      const keys = await Promise.all(state.map(({ key }) => encoder.ofKey(key)))
+      const keys = await Promise.all(
+        state.map(async ({ key, bytes }) => (bytes && encoding.encoding === undefined ? bytes : encoder.ofKey(key))),
+      )
       for (const partitioner of PARTITIONERS)
         hashed.push({ rule: { partitioner, ...encoding }, hashes: keys.map((key) => hashOf(partitioner, key)) })
     })

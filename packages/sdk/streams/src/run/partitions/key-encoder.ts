@@ -6,6 +6,8 @@ import { orNothing } from '../../steps/tables.ts'
 import { withFieldOrder, withSortedFields } from '../../task/keys.ts'
 import { extendedJson } from '../../task/state-format.ts'
 
+type Keyed = Pick<ConsumedRecord, 'topic' | 'key'> & Partial<Pick<ConsumedRecord, 'headers'>>
+
 /** Returns the number whose remainder by the partition count is the partition of a key. */
 export function hashOf(partitioner: Partitioner, key: Uint8Array): number {
   if (partitioner !== 'fnv1a') return partitionOfKey(key, 2 ** 32, partitioner)
@@ -39,7 +41,7 @@ export class KeyEncoder {
   }
 
   /** Returns null for each record whose key is missing or cannot be decoded. */
-  async ofRecords(records: readonly ConsumedRecord[]): Promise<(Uint8Array | null)[]> {
+  async ofRecords(records: readonly Keyed[]): Promise<(Uint8Array | null)[]> {
     const { source, encode } = this
     if (encode === null) return records.map(({ key }) => key)
     return (await decodeKeys(source.key, records)).map((key) => (key === null ? null : encode(key)))
@@ -54,9 +56,9 @@ export class KeyEncoder {
 }
 
 /** Returns null for each key that is missing or cannot be decoded. Rejects if a schema registry is unavailable. */
-export async function decodeKeys(format: Format<unknown>, records: readonly ConsumedRecord[]): Promise<unknown[]> {
+export async function decodeKeys(format: Format<unknown>, records: readonly Keyed[]): Promise<unknown[]> {
   const keys: unknown[] = []
-  for (const { topic, key, headers } of records)
+  for (const { topic, key, headers = [] } of records)
     try {
       const context = { topic, part: 'key', headers } as const
       const loading = key === null ? undefined : format.prepareDecode?.(key, context)

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { type Logger, MillraceError } from '@millrace/base'
+import type { Logger } from '@millrace/base'
 import type { ConsumedRecord } from '@millrace/client'
 import { describe } from '../../graph/describe.ts'
 import { Lineage } from '../../graph/lineage.ts'
@@ -16,7 +16,8 @@ import {
   withProposal,
 } from '../../graph/placement.ts'
 import { topologyTopic } from '../../graph/topology.ts'
-import { checkGrowth, checkTopics, findTopics, type PartitionCounts, START_AGAIN } from '../topics.ts'
+import type { CommitRecord } from '../commit/outputs.ts'
+import { checkGrowth, checkTopics, findTopics, misaligned, type PartitionCounts } from '../topics.ts'
 import { storedVersion, storeProposal } from '../versions/stored-topology.ts'
 import type { World } from '../world.ts'
 import { type ChoiceDeps, choosePlacements, isCandidate } from './choose-placement.ts'
@@ -66,6 +67,9 @@ export class Placements {
   private readonly inputs: readonly string[]
   /** The inputs that feed state, directly or through repartition topics. */
   private readonly feeding: readonly string[]
+  /** The repartition topics whose writers follow the placement of an input. See `route`. */
+  private readonly routed: readonly string[]
+  private hasWarned = false
   private readonly encoders = new Map<string, KeyEncoder>()
   private all: TopicPlacements = {}
   private sizes: PartitionCounts = new Map()
@@ -82,6 +86,14 @@ export class Placements {
     const lineage = new Lineage(describe(deps.topology))
     this.inputs = lineage.topics.filter((topic) => !lineage.repartitions.has(topic))
     this.feeding = this.inputs.filter((topic) => this.groupOf(topic) !== undefined || lineage.fedBy([topic]).length > 0)
+    // State must stay where it is when a version adds or removes the join. Subscriptions exist only with their join.
+    const placesState = (topic: string): boolean =>
+      lineage
+        .fedBy([topic])
+        .some(({ name, type }) => type !== 'answer' && this.groupOf(topic)?.steps.some((step) => step.name === name))
+    this.routed = lineage.topics.filter(
+      (topic) => lineage.repartitions.has(topic) && this.placedInput(topic) !== undefined && !placesState(topic),
+    )
   }
 
   /**
@@ -190,8 +202,36 @@ export class Placements {
       return (key ? hashOf(placement.partitioner, key) : record.partition) % partitions === partition
     })
     if (readsAll || own.length === records.length) return own
-    if (source.role === 'repartition') throw misaligned(this.deps.topology.name, source.topic, topic)
-    return this.scatter(topic, placement)
+    if (source.role !== 'repartition') return this.scatter(topic, placement)
+    if (!this.routed.includes(from)) throw misaligned(this.deps.topology.name, from, topic)
+    // These records were written without `route`. A stop would be permanent, although all later ones are right.
+    if (!this.hasWarned)
+      this.deps.settings.log.warn(
+        {},
+        `an earlier release or version wrote records to other partitions of ${from} than those of their keys in ${topic}, so they miss their rows`,
+      )
+    this.hasWarned = true
+    return records
+  }
+
+  /** Sends the records that look up the rows of an input through a repartition topic to the tasks that have these rows. */
+  async route(records: readonly CommitRecord[]): Promise<readonly CommitRecord[]> {
+    let all = records
+    for (const topic of this.routed) {
+      const placement = this.of(this.placedInput(topic) as string)
+      if (placement === undefined || !isCandidate(placement) || placement.partitions === 1) continue
+      // The producer chooses the same partitions.
+      if (placement.partitioner === 'murmur2' && placement.encoding === undefined) continue
+      const own = all.filter((record) => record.topic === topic)
+      if (own.length === 0) continue
+      const keys = await (await this.encoder(this.keySource(topic), placement)).ofRecords(own)
+      let at = 0
+      all = all.map((record) => {
+        const key = record.topic === topic ? keys[at++] : null
+        return key ? { ...record, partition: hashOf(placement.partitioner, key) % placement.partitions } : record
+      })
+    }
+    return all
   }
 
   /** Stores that a topic is scattered, which outdates the calling task. */
@@ -284,12 +324,4 @@ export class Placements {
       )
     return all
   }
-}
-
-function misaligned(application: string, repartition: string, input: string): MillraceError {
-  return new MillraceError(
-    'CONFIG_INVALID',
-    `${application} joins ${repartition} with ${input}, whose state was placed by another partitioner or key schema, so the join would miss rows.`,
-    { fix: `${START_AGAIN} Or return to a version without that join.` },
-  )
 }

@@ -1,11 +1,12 @@
 // Each task of a scattered topic has its own offset in every partition. It commits them in the metadata of the offset
 // of its own partition. It also commits the group's offset for each partition that has the same remainder as its own,
 // so that tools see the lag and can reset it.
+import { MillraceError } from '@millrace/base'
 import type { Client, NewOffset } from '@millrace/client'
 import type { InputPosition } from '../input/input.ts'
 import { leaderless } from '../input/logs.ts'
-import { type Fork, readCommitMetadata, wasSetManually } from '../resume/offset-metadata.ts'
-import { readBackups } from '../resume/processed-offsets.ts'
+import { type Fork, isAbridged, readCommitMetadata, wasSetManually } from '../resume/offset-metadata.ts'
+import { processedTopic, readBackups } from '../resume/processed-offsets.ts'
 import { countingSteps, isOfDeletedTopic, type ResumeFacts, type Resumption, withinLog } from '../resume/resume.ts'
 import { isCandidate } from './choose-placement.ts'
 import type { Placements } from './placements.ts'
@@ -53,7 +54,7 @@ async function findOffsets(
     needsBackups && facts.lineage.fedBy([topic]).length > 0 ? await readBackups(client, facts) : []
   ).filter((backup) => backup.topic === topic && !isOfDeletedTopic(facts, backup))
   const backupOf = (partition: number) => backups.find((backup) => backup.partition === partition)
-  const last = commits[own] === undefined || wasSetManually(commits[own]) ? backupOf(own) : commits[own]
+  const last = commits[own] === undefined || wasSetManually(commits[own]) ? backupOf(own) : inFull(facts, commits[own])
   const known = last && readCommitMetadata(last).scattered
   const version = (last && readCommitMetadata(last).version) ?? 0
   const states = backupOf(own)?.states ?? [...facts.ids.values()]
@@ -84,6 +85,16 @@ async function findOffsets(
     ...position,
     scattered: { tasks, offsets: found.map(({ offset }) => offset), forks: found.map(({ fork }) => fork) },
   }
+}
+
+/** Returns a commit with the task's offsets in all partitions, which is its backup if it was abridged. */
+function inFull({ topology, processed }: ResumeFacts, commit: NewOffset): NewOffset {
+  const full = isAbridged(commit) ? processed.get(commit.topic) : commit
+  if (full !== undefined) return full
+  const { name } = processedTopic(topology.name)
+  throw new MillraceError('CONFIG_INVALID', `${name} has lost the offsets of the task in ${commit.topic}.`, {
+    fix: `See "millrace topic undelete ${name}". Or set the offsets of the group to where the application should resume.`,
+  })
 }
 
 /** Returns the `Fork` of a partition, or undefined if no task has ever read it. */

@@ -41,7 +41,10 @@ export interface CommitMetadata {
   /** Identifies the changelogs downstream of this topic. */
   readonly changelogs?: ChangelogHashes | undefined
   readonly ends?: ChangelogEnds | undefined
-  /** For a scattered topic: the task's offset in each partition, and the number of resets that it has applied there. */
+  /**
+   * For a scattered topic: the task's offset in each partition, and the number of resets that it has applied there.
+   * Both lists are empty if only the backup of the commit has room for them.
+   */
   readonly scattered?: { readonly offsets: readonly number[]; readonly resets: readonly number[] }
   readonly fork?: Fork | undefined
 }
@@ -102,6 +105,21 @@ export function encodeMetadata(own: SourceTimes, { startOffsets, ...others }: Co
     if (metadata.length <= MAX_METADATA) return metadata
   }
   return others.ends === undefined ? metadata : encodeMetadata(own, { ...others, startOffsets, ends: undefined })
+}
+
+/** Whether a commit has the offsets of more partitions than fit into the metadata that brokers accept. */
+export function isTooLong(commit: NewOffset): boolean {
+  return (commit.metadata?.length ?? 0) > MAX_METADATA && readCommitMetadata(commit).scattered !== undefined
+}
+
+/** Returns a commit that leaves the offsets of a scattered topic to its backup (see `ProcessedOffset`). */
+export function abridge(commit: NewOffset): NewOffset {
+  const details = { ...readCommitMetadata(commit), scattered: { offsets: [], resets: [] } }
+  return { ...commit, metadata: encodeMetadata(readWatermarks(commit), details) }
+}
+
+export function isAbridged(commit: NewOffset): boolean {
+  return readCommitMetadata(commit).scattered?.offsets.length === 0
 }
 
 export function readWatermarks(committed: NewOffset): SourceTimes {

@@ -19,6 +19,7 @@ import { checkChangelogEnds } from '../resume/changelog-ends.ts'
 import { startOffsetsById } from '../resume/changelog-start-offsets.ts'
 import { checkNoTransaction, checkSameTopics, type TaskScope } from '../input/logs.ts'
 import { lostTombstones, uncheckedTopics } from '../state/lost-tombstones.ts'
+import { abridge, isTooLong } from '../resume/offset-metadata.ts'
 import { processedRecord } from '../resume/processed-offsets.ts'
 import { offsetsToCommit } from '../resume/progress.ts'
 import { isComplete, restore } from '../state/restore.ts'
@@ -209,16 +210,24 @@ export class TaskRunner {
   private withProcessedOffsets(outputs: Outputs, { states, topicIds }: Resumption): Pick<Outputs, 'commit'> {
     const { world, client, topology, watch, placements } = this.deps
     const check: Commit['check'] = (sent) => checkSameTopics(client, topicIds, sent)
-    const commit: Outputs['commit'] = async ({ records, changes, offsets }) => {
+    const commit: Outputs['commit'] = async ({ records: results, changes, offsets }) => {
+      const records = await placements.route(results)
       await watch.verify(CHECKED_MS)
       this.dropping.signal.throwIfAborted()
       const confirmed = this.dependsOnPartitions ? placements.confirm(this.revision) : undefined
       // The commit awaits it only if the records can be written.
       confirmed?.catch(() => undefined)
-      const copies =
-        states === null ? [] : offsets.map((offset) => ({ ...offset, states: states.get(offset.topic) ?? [] }))
+      const copies = offsets
+        .filter((offset) => states !== null || isTooLong(offset))
+        .map((offset) => ({ ...offset, states: states?.get(offset.topic) ?? [] }))
       const last = copies.map((copy) => processedRecord(topology.name, copy, world.wallMs()))
-      return outputs.commit({ records, changes: [...changes, last], offsets, check, confirmed })
+      return outputs.commit({
+        records,
+        changes: [...changes, last],
+        offsets: offsets.map((offset) => (isTooLong(offset) ? abridge(offset) : offset)),
+        check,
+        confirmed,
+      })
     }
     return { commit }
   }

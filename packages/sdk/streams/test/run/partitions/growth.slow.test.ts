@@ -1,6 +1,7 @@
 import { json, text } from '@millrace/client'
 import { type App, count, streams } from '@millrace/streams'
 import { expect, it } from 'vitest'
+import { abridge } from '../../../src/run/resume/offset-metadata.ts'
 import { LOG } from '../application.ts'
 import { startCluster } from '../workers.ts'
 import { collecting, each, expire, KEYS, placed, results, start } from './counting.ts'
@@ -145,6 +146,23 @@ it('follows the offsets that an operator sets after the input has grown', async 
   await runUntil('abd', collecting())
   await setOffsets('earliest')
   await runUntil('abcd', collecting('app', 'again'), ['seen'])
+})
+
+it('resumes from the backups of commits that had no room for the offsets of all partitions', async () => {
+  await using cluster = await startCluster({ topics })
+  const { admin } = cluster.client
+  await cluster.send('events', placed('a', 3))
+  await using first = await start(cluster, collecting())
+  await expect.poll(() => results(cluster)).toEqual(each('a'))
+  await admin.createPartitions('events', 5)
+  await cluster.send('events', placed('b', 5))
+  await expect.poll(() => results(cluster)).toEqual(each('ab'))
+  await first.close()
+  const commits = (await admin.groups.offsets('app')).filter(({ partition }) => partition < 3)
+  await admin.groups.alterOffsets('app', commits.map(abridge))
+  await cluster.send('events', placed('c', 5))
+  await using _ = await start(cluster, collecting())
+  await expect.poll(() => results(cluster)).toEqual(each('abc'))
 })
 
 it('gives a step the partition count of its own input, although its task reads others', async () => {

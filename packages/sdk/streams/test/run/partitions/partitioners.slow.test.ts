@@ -1,8 +1,10 @@
-import { text } from '@millrace/client'
+import { json, text } from '@millrace/client'
 import { schemaRegistry } from '@millrace/registry'
 import { type App, count, effectOfAddedPartitions, type StreamRecord, streams } from '@millrace/streams'
 import type { TestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
+import { type Partitioner, PARTITIONERS } from '../../../src/graph/placement.ts'
+import { hashOf } from '../../../src/run/partitions/key-encoder.ts'
 import { storedVersion } from '../../../src/run/versions/stored-topology.ts'
 import { startCluster } from '../workers.ts'
 import { collecting, each, expire, forgetPlacements, KEYS, placed, results, start } from './counting.ts'
@@ -101,20 +103,71 @@ it.each(['key', 'lookup'] as const)('joins by %s with a table that another parti
   await expect.poll(() => results(cluster)).toEqual(each('1'))
 })
 
-it('refuses to add a repartitioned join to state of another partitioner, and advises a way that works', async () => {
+it('adds a repartitioned join to a table of another partitioner', async () => {
   await using cluster = await startCluster({ topics: { ...topics, prices: { partitions: 3 } } })
   await cluster.send('prices', placed('1', 3, { partitioner: 'crc32' }))
-  await cluster.send('events', placed('', 3, { partitioner: 'crc32', timestamp: Date.now() + 1 }))
+  await cluster.send('events', placed('a', 3, { partitioner: 'crc32', timestamp: Date.now() + 1 }))
   await using first = await start(cluster, pricing('app', 'key'))
   await expect.poll(() => results(cluster)).toEqual(each('1'))
   await first.close()
   await cluster.send('prices', placed('2', 3, { partitioner: 'crc32' }))
-  await using second = await start(cluster, pricing('app', 'lookup'))
-  await cluster.send('events', placed('', 3, { partitioner: 'crc32', timestamp: Date.now() + 1 }))
-  await expect(second.finished).rejects.toThrow(/would miss rows/)
-  expect((await cluster.records('out')).map(({ value }) => value)).not.toContain('"none"')
-  await using _ = await start(cluster, pricing('renamed', 'lookup'), { strictGuards: true })
+  await using _ = await start(cluster, pricing('app', 'lookup'))
+  await cluster.send('events', placed('b', 3, { partitioner: 'crc32', timestamp: Date.now() + 1 }))
   await expect.poll(() => results(cluster)).toEqual(each('2'))
+})
+
+/** Counts events, and keeps a table. If `isJoined`, the events meet that table before they are counted. */
+function counting(name: string, { isJoined = false, isRekeyed = false }): App {
+  const app = streams(name)
+  const [read, prices] = [app.stream('events', { value: text }), app.table('prices', { value: text })]
+  const events = isRekeyed ? read.keyBy((_, { key }) => `${key}`).repartition('moved') : read
+  prices.changes().to('copies')
+  events.aggregate('counts', { n: count() })
+  if (isJoined) events.join('priced', prices, { kind: 'left' }, (_, price) => price ?? 'none').to('out')
+  return app
+}
+
+it.each([false, true])(
+  'refuses to join state of two partitioners, and advises a way that works (repartitioned: %s)',
+  async (isRekeyed) => {
+    await using cluster = await startCluster({ topics: { ...topics, prices: { partitions: 3 }, copies: {} } })
+    await cluster.send('prices', placed('1', 3, { partitioner: 'crc32' }))
+    await cluster.send('events', placed('a', 3, { timestamp: Date.now() + 1 }))
+    await using first = await start(cluster, counting('app', { isRekeyed }))
+    await cluster.records('copies', { count: KEYS.length })
+    await expect.poll(() => first.store('counts').get('key-0')).toEqual({ n: 1 })
+    await first.close()
+    await cluster.send('events', placed('b', 3))
+    const join = async (): Promise<void> => {
+      await using second = await start(cluster, counting('app', { isJoined: true, isRekeyed }))
+      await second.finished
+    }
+    await expect(join()).rejects.toThrow(/would miss rows/)
+    expect((await cluster.records('out')).map(({ value }) => value)).not.toContain('"none"')
+    await using _ = await start(cluster, counting('renamed', { isJoined: true, isRekeyed }), { strictGuards: true })
+    await expect.poll(() => results(cluster)).toEqual(each('1'))
+  },
+)
+
+it('finds the state of an earlier release for JSON keys that their producer writes with spaces', async () => {
+  await using cluster = await startCluster({ topics })
+  const partitionOf = (partitioner: Partitioner, key: string): number => hashOf(partitioner, Buffer.from(key)) % 3
+  // Without its space, this key would by chance be in its partition for other partitioners only.
+  const key = Array.from({ length: 500 }, (_, id) => `{"id": ${id}}`).find((spaced) => {
+    const own = partitionOf('murmur2', spaced)
+    const fitting = PARTITIONERS.filter((other) => partitionOf(other, spaced.replace(' ', '')) === own)
+    return fitting.length > 0 && fitting.every((other) => partitionOf(other, spaced) !== own)
+  }) as string
+  const countUpTo = async (n: number): Promise<void> => {
+    const app = streams('app')
+    app.stream('events', { key: json() }).aggregate('counts', { n: count() }).to('out')
+    await cluster.send('events', [{ key, value: '' }])
+    await using _ = await start(cluster, app)
+    expect((await cluster.records('out', { count: n, value: json() })).at(-1)?.value).toEqual({ n })
+  }
+  await countUpTo(1)
+  await forgetPlacements(cluster)
+  await countUpTo(2)
 })
 
 const KEY = { type: 'record', name: 'Key', fields: [{ name: 'id', type: 'int' }] } as const
@@ -157,4 +210,24 @@ it.each(['its own key', 'the option key'])('a stream finds the rows of another k
   joined.keyBy((_, record) => `key-${record.key?.id}`).to('out')
   await using _ = await start(cluster, app)
   await expect.poll(() => results(cluster)).toEqual(each('1'))
+})
+
+it('finds the rows of a table by the option key after the application has got a new key schema', async () => {
+  await using cluster = await startCluster({ topics: { ...topics, prices: { partitions: 3 } }, registry: true })
+  const registry = schemaRegistry({ url: cluster.registry })
+  const written = { key: registry.avro({ schema: KEY }) }
+  await cluster.send('prices', byId('1'), written)
+  for (const [value, schema] of Object.entries({ a: KEY, b: { ...KEY, doc: 'second' } })) {
+    const app = streams('app')
+    const key = registry.avro<{ id: number }>({ schema })
+    const prices = app.table('prices', { key, value: text })
+    app
+      .stream('events', { key, value: text })
+      .join('priced', prices, { kind: 'left', key: ownKey<{ id: number }> }, (event, price) => `${event}${price}`)
+      .keyBy((_, record) => `key-${record.key?.id}`)
+      .to('out')
+    await using _ = await start(cluster, app)
+    await cluster.send('events', byId(value), written)
+    await expect.poll(() => results(cluster)).toEqual(each(`${value}1`))
+  }
 })
