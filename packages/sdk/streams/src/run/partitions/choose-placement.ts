@@ -45,6 +45,8 @@ interface Sample {
 
 interface Evidence {
   readonly samples: readonly Sample[]
+  /** The samples without the records that the state has passed. Only the others can still reach a wrong task. */
+  readonly unread: readonly Sample[]
   readonly state: readonly StoredKey[]
 }
 
@@ -63,7 +65,7 @@ export async function choosePlacements(deps: ChoiceDeps, facts: GroupFacts): Pro
   const placements: [string, Placement][] = []
   for (const { topic } of inputs) {
     const own = open.some((source) => source.topic === topic) ? chosen : (placementOf(stored, topic) as Placement)
-    const sample = evidence.samples.filter(({ source }) => source.topic === topic)
+    const sample = evidence.unread.filter(({ source }) => source.topic === topic)
     const hasStrays = isCandidate(own) && (await countStrays(own, sample, own.partitions)) > 0
     const isScattered = own.partitioner !== 'unknown' && (hasStrays || (sizes.get(topic) ?? 0) > own.partitions)
     placements.push([topic, isScattered ? { ...own, isScattered } : own])
@@ -87,7 +89,9 @@ async function gatherEvidence(
     const records = [...own, ...(await sampleRecords(client, { topic, partitions: size }, from))]
     if (records.length > 0) samples.push({ source, size, records })
   }
-  return { samples, state }
+  const isUnread = ({ topic, partition, offset }: ConsumedRecord): boolean =>
+    offset >= (from.find((at) => at.topic === topic && at.partition === partition)?.offset ?? 0)
+  return { samples, unread: samples.map((own) => ({ ...own, records: own.records.filter(isUnread) })), state }
 }
 
 async function choose({ topology, settings }: ChoiceDeps, facts: GroupFacts, evidence: Evidence): Promise<Placement> {

@@ -61,6 +61,23 @@ it('finds the partitioner of state from an earlier release, although its records
   await expect.poll(() => results(cluster)).toEqual(each('ab'))
 })
 
+it('does not scatter a topic for records that an earlier release has already passed', async () => {
+  await using cluster = await startCluster({ topics })
+  const { admin } = cluster.client
+  await cluster.send('events', placed('a', 3))
+  await using first = await start(cluster, collecting())
+  await expect.poll(() => results(cluster)).toEqual(each('a'))
+  await first.close()
+  await forgetPlacements(cluster)
+  await cluster.send('events', placed('x', 2))
+  for (const partition of [0, 1]) {
+    const { latest: offset } = await admin.offsets('events', partition)
+    await admin.groups.alterOffsets('app', [{ topic: 'events', partition, offset }])
+  }
+  await using _ = await start(cluster, collecting())
+  expect(await placementOf(cluster)).toEqual({ partitions: 3, partitioner: 'murmur2' })
+})
+
 it('leaves state per partition if producers choose the partitions, and advises a way to grow', async () => {
   await using cluster = await startCluster({ topics })
   const inPartition = (value: string, partition: number) => KEYS.map((key) => ({ key, value, partition }))
