@@ -137,7 +137,7 @@ it('adds a repartitioned join to a table of another partitioner', async () => {
 function counting(name: string, { isJoined = false, isRekeyed = false }): App {
   const app = streams(name)
   const [read, prices] = [app.stream('events', { value: text }), app.table('prices', { value: text })]
-  const events = isRekeyed ? read.keyBy((_, { key }) => `${key}`).repartition('moved') : read
+  const events = isRekeyed ? read.repartition('moved') : read
   prices.changes().to('copies')
   events.aggregate('counts', { n: count() })
   if (isJoined) events.join('priced', prices, { kind: 'left' }, (_, price) => price ?? 'none').to('out')
