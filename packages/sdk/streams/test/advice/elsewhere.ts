@@ -2,6 +2,8 @@
 export const FOLLOWED_ELSEWHERE: Readonly<Record<string, string>> = {
   'Rename X and the stateful steps after it': 'a released join that misses rows is reported until it is renamed',
   'Rename the application, and run it with strictGuards': 'leaves state per partition if producers choose the',
+  'For exact results, process the input again': 'does not make many tasks read all partitions for a stray record',
+  'To process these records apart from the state': 'does not make many tasks read all partitions for a stray record',
   'Stop the workers that run an earlier release': 'waits for the workers of an earlier release to stop',
   'Restart the worker, which stores the topology again.': 'continues after a restart if its topology was deleted',
   'Or X': 'an upgraded application equals a recomputed one, or is refused',

@@ -19,6 +19,12 @@ import type { PartitionCounts } from '../topics.ts'
 import { decodeKeys, hashOf, KeyEncoder } from './key-encoder.ts'
 import { sampleRecords, sampleState, type StoredKey } from './samples.ts'
 
+/**
+ * The most tasks for which stray keys alone scatter a topic. The cost grows with the square of their number, and a single
+ * record must not overload an application for good.
+ */
+export const MAX_TASKS_FOR_STRAYS = 32
+
 export interface ChoiceDeps {
   readonly client: Client
   readonly topology: Topology
@@ -66,7 +72,8 @@ export async function choosePlacements(deps: ChoiceDeps, facts: GroupFacts): Pro
   for (const { topic } of inputs) {
     const own = open.some((source) => source.topic === topic) ? chosen : (placementOf(stored, topic) as Placement)
     const sample = evidence.unread.filter(({ source }) => source.topic === topic)
-    const hasStrays = isCandidate(own) && (await countStrays(own, sample, own.partitions)) > 0
+    const hasStrays =
+      isCandidate(own) && own.partitions <= MAX_TASKS_FOR_STRAYS && (await countStrays(own, sample, own.partitions)) > 0
     const isScattered = own.partitioner !== 'unknown' && (hasStrays || (sizes.get(topic) ?? 0) > own.partitions)
     placements.push([topic, isScattered ? { ...own, isScattered } : own])
   }

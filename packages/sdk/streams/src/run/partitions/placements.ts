@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { Logger } from '@millrace/base'
+import { type Logger, MillraceError } from '@millrace/base'
 import type { ConsumedRecord } from '@millrace/client'
 import { describe } from '../../graph/describe.ts'
 import { Lineage } from '../../graph/lineage.ts'
@@ -20,7 +20,7 @@ import type { CommitRecord } from '../commit/outputs.ts'
 import { checkGrowth, checkTopics, findTopics, misaligned, type PartitionCounts } from '../topics.ts'
 import { storedVersion, storeProposal } from '../versions/stored-topology.ts'
 import type { World } from '../world.ts'
-import { type ChoiceDeps, choosePlacements, isCandidate } from './choose-placement.ts'
+import { type ChoiceDeps, choosePlacements, isCandidate, MAX_TASKS_FOR_STRAYS } from './choose-placement.ts'
 import { hashOf, KeyEncoder } from './key-encoder.ts'
 
 /** How long a check waits for the end offset of the topology's topic. */
@@ -69,7 +69,7 @@ export class Placements {
   private readonly feeding: readonly string[]
   /** The repartition topics whose writers follow the placement of an input. See `route`. */
   private readonly routed: readonly string[]
-  private hasWarned = false
+  private readonly warnings = new Set<string>()
   private readonly encoders = new Map<string, KeyEncoder>()
   private all: TopicPlacements = {}
   private sizes: PartitionCounts = new Map()
@@ -202,15 +202,19 @@ export class Placements {
       return (key ? hashOf(placement.partitioner, key) : record.partition) % partitions === partition
     })
     if (readsAll || own.length === records.length) return own
-    if (source.role !== 'repartition') return this.scatter(topic, placement)
-    if (!this.routed.includes(from)) throw misaligned(this.deps.topology.name, from, topic)
-    // These records were written without `route`. A stop would be permanent, although all later ones are right.
-    if (!this.hasWarned)
-      this.deps.settings.log.warn(
-        {},
+    if (source.role !== 'repartition') {
+      if (partitions <= MAX_TASKS_FOR_STRAYS || (await this.hasGrown())) return this.scatter(topic, placement)
+      const problem = `${topic} has records outside the partitions of their keys, and too many partitions for each task to read them all`
+      if (this.deps.settings.strictGuards) throw tooManyTasks(problem)
+      this.warnOnce(
+        `${problem}, so these records do not meet the state of their keys: check the producers' partitioners`,
+      )
+    } else if (this.routed.includes(from))
+      // These records were written without `route`. A stop would be permanent, although all later ones are right.
+      this.warnOnce(
         `an earlier release or version wrote records to other partitions of ${from} than those of their keys in ${topic}, so they miss their rows`,
       )
-    this.hasWarned = true
+    else throw misaligned(this.deps.topology.name, from, topic)
     return records
   }
 
@@ -254,6 +258,11 @@ export class Placements {
     )
     const group = hasChosenPartitions ? undefined : this.groupOf(topic)
     return group && inputsOfGroup(group)[0]?.topic
+  }
+
+  private warnOnce(message: string): void {
+    if (!this.warnings.has(message)) this.deps.settings.log.warn({}, message)
+    this.warnings.add(message)
   }
 
   private async hasGrown(): Promise<boolean> {
@@ -324,4 +333,10 @@ export class Placements {
       )
     return all
   }
+}
+
+function tooManyTasks(problem: string): MillraceError {
+  return new MillraceError('CONFIG_INVALID', `${problem}.`, {
+    fix: 'For exact results, process the input again in a renamed application with `repartition` before its first stateful step. To process these records apart from the state of their keys, run without strictGuards.',
+  })
 }

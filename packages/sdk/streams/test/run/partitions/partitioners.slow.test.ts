@@ -6,6 +6,7 @@ import { expect, it } from 'vitest'
 import { type Partitioner, PARTITIONERS } from '../../../src/graph/placement.ts'
 import { hashOf } from '../../../src/run/partitions/key-encoder.ts'
 import { storedVersion } from '../../../src/run/versions/stored-topology.ts'
+import { LOG } from '../application.ts'
 import { startCluster } from '../workers.ts'
 import { collecting, each, expire, forgetPlacements, KEYS, placed, results, start } from './counting.ts'
 
@@ -42,6 +43,30 @@ it('follows a producer that changes its partitioner', async () => {
   await expect.poll(() => results(cluster)).toEqual(each('a'))
   await cluster.send('events', placed('b', 3, { partitioner: 'crc32' }))
   await expect.poll(() => results(cluster)).toEqual(each('ab'))
+})
+
+it('does not make many tasks read all partitions for a stray record', async () => {
+  await using cluster = await startCluster({ topics: { ...topics, events: { partitions: 33 } } })
+  const [{ key, partition }] = placed('b', 33) as [ReturnType<typeof placed>[number]]
+  await cluster.send('events', placed('a', 33))
+  const strict = await start(cluster, collecting(), { strictGuards: true })
+  await expect.poll(() => results(cluster)).toEqual(each('a'))
+  await cluster.send('events', [{ key, value: 'b', partition: (partition + 1) % 33 }])
+  await expect(strict.finished).rejects.toThrow('too many partitions')
+
+  const warnings: string[] = []
+  const log = { ...LOG, warn: (_: object, message: string) => void warnings.push(message) }
+  await using lenient = await start(cluster, collecting(), { log })
+  await expect.poll(() => results(cluster)).toEqual({ ...each('a'), [key]: 'b' })
+  expect(warnings.join()).toContain('do not meet the state of their keys')
+  expect(await placementOf(cluster)).toEqual({ partitions: 33, partitioner: 'murmur2' })
+  await lenient.close()
+
+  const renamed = streams('renamed')
+  const events = renamed.stream('events', { value: text }).repartition('by-key', { partitions: 3 })
+  events.aggregate('seen', { n: count() })
+  await using exact = await start(cluster, renamed, { strictGuards: true })
+  await expect.poll(() => exact.store('seen').get(key)).toEqual({ n: 2 })
 })
 
 it('finds the partitioner of state from an earlier release, although its records have expired', async () => {
