@@ -93,7 +93,7 @@ function inFull({ topology, processed }: ResumeFacts, commit: NewOffset): NewOff
   if (full !== undefined) return full
   const { name } = processedTopic(topology.name)
   throw new MillraceError('CONFIG_INVALID', `${name} has lost the offsets of the task in ${commit.topic}.`, {
-    fix: `See "millrace topic undelete ${name}". Or set the offsets of the group to where the application should resume.`,
+    fix: 'Set the offsets of the group in all partitions of that input to where the application should resume.',
   })
 }
 

@@ -158,11 +158,30 @@ it('resumes from the backups of commits that had no room for the offsets of all 
   await cluster.send('events', placed('b', 5))
   await expect.poll(() => results(cluster)).toEqual(each('ab'))
   await first.close()
-  const commits = (await admin.groups.offsets('app')).filter(({ partition }) => partition < 3)
-  await admin.groups.alterOffsets('app', commits.map(abridge))
+  const abridgeCommits = async () => {
+    const commits = (await admin.groups.offsets('app')).filter(({ partition }) => partition < 3)
+    await admin.groups.alterOffsets('app', commits.map(abridge))
+  }
+  await abridgeCommits()
   await cluster.send('events', placed('c', 5))
-  await using _ = await start(cluster, collecting())
+  await using second = await start(cluster, collecting())
   await expect.poll(() => results(cluster)).toEqual(each('abc'))
+  await second.close()
+
+  await abridgeCommits()
+  await admin.alterTopicConfigs('app-topology-offsets', { 'cleanup.policy': 'compact,delete' })
+  await expire(cluster, 'app-topology-offsets', 1)
+  const failed = start(cluster, collecting()).then(({ finished }) => finished)
+  await expect(failed).rejects.toThrow('has lost the offsets')
+  const partitions = [0, 1, 2, 3, 4].map((partition) => ({ topic: 'events', partition }))
+  const ends = await admin.partitionOffsets(partitions, 'latest')
+  await admin.groups.alterOffsets(
+    'app',
+    partitions.map((own) => ({ ...own, offset: ends[own.partition] ?? 0 })),
+  )
+  await cluster.send('events', placed('d', 5))
+  await using _ = await start(cluster, collecting())
+  await expect.poll(() => results(cluster)).toEqual(each('abcd'))
 })
 
 it('gives a step the partition count of its own input, although its task reads others', async () => {
