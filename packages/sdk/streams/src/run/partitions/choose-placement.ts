@@ -20,8 +20,8 @@ import { decodeKeys, hashOf, KeyEncoder } from './key-encoder.ts'
 import { sampleRecords, sampleState, type StoredKey } from './samples.ts'
 
 /**
- * The most tasks for which stray keys alone scatter a topic. The cost grows with the square of their number, and a single
- * record must not overload an application for good.
+ * The most tasks for which stray keys alone scatter a topic. The cost grows with the square of their number, and a
+ * single record must not overload an application for good.
  */
 export const MAX_TASKS_FOR_STRAYS = 32
 
@@ -166,7 +166,9 @@ async function findEncodings(
   return { preferred: typeof id === 'number' ? [{ encoding: id, ...fields }] : [], others }
 }
 
-/** Returns the bytes of the sampled keys by their text. A producer may encode a key differently than its format does. */
+/**
+ * Returns the bytes of the sampled keys by their text. A producer may encode a key differently than its format does.
+ */
 async function findKeyBytes(samples: readonly Sample[]): Promise<Map<string, Uint8Array | null | undefined>> {
   const written = new Map<string, Uint8Array | null | undefined>()
   for (const { source, records } of samples)

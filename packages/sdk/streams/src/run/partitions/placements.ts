@@ -218,7 +218,9 @@ export class Placements {
     return records
   }
 
-  /** Sends the records that look up the rows of an input through a repartition topic to the tasks that have these rows. */
+  /**
+   * Sends the records that look up the rows of an input through a repartition topic to the tasks that have these rows.
+   */
   async route(records: readonly CommitRecord[]): Promise<readonly CommitRecord[]> {
     let all = records
     for (const topic of this.routed) {
