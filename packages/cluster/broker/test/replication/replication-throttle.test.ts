@@ -161,7 +161,7 @@ describe('a demoted replica', () => {
       for (let step = 0; step < 1_000; step++) {
         made.clock.nowUs += 10_000
         made.counters.producedBytes += 2 * MIB
-        if (ack !== null) made.throttle.acked({ ...made.session, ...ack } as unknown as SendSession, ack.delayUs)
+        if (ack !== null) made.throttle.acked({ replica: made.replica, ...ack } as unknown as SendSession, ack.delayUs)
         for (let sent = 0; sent < 10 && made.throttle.waitUs(made.session) === 0; sent++, received++)
           made.throttle.sent(made.session, MIB)
       }
