@@ -162,7 +162,7 @@ export { roundRobinAssignor } from './group/membership/custom-assignors.ts'
 export type { Assignor, AssignorInput, AssignorResult } from './group/membership/custom-assignors.ts'
 export type { MembershipEvent } from './group/membership/membership.ts'
 export type { FetchEvent, PerTopic } from './consumer/fetch-requests.ts'
-export { NonRetriableError } from './group/handling/options.ts'
+export { DependencyError, type FailureScope, NonRetriableError, scopeOf } from './failure-scope.ts'
 export type { ClientCounts, ClientMetrics, ConsumerLag, MemberLag, RequestMetrics } from './telemetry/metrics.ts'
 export type { GroupConsumerOptions } from './group/options.ts'
 export type {

@@ -147,7 +147,9 @@ export function findCause(error: unknown, matches: (error: Error) => boolean): E
   return null
 }
 
-function causes(error: Error): readonly unknown[] {
+/** Returns the direct causes of an error. An error of the KafkaJS replacement has its original as `nativeError`. */
+export function causes(error: Error): readonly unknown[] {
+  if ('nativeError' in error) return [error.nativeError]
   if (error instanceof BatchError) return error.outcomes
   return error instanceof AggregateError ? [...(error.errors as unknown[]), error.cause] : [error.cause]
 }

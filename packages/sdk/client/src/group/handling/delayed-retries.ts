@@ -5,13 +5,14 @@ import { createTopics } from '../../admin/topics.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { ConnectionPool } from '../../cluster/connection-pool.ts'
 import { KafkaError } from '../../errors.ts'
+import { NonRetriableError } from '../../failure-scope.ts'
 import { Producer } from '../../producer/producer.ts'
 import type { Duration } from '../../records/record.ts'
 import { type Retried, retryHeaders, retryTopic } from '../../records/retried.ts'
 import { withRetries } from '../../retry.ts'
 import { rethrowNeeding } from '../../security/authorization-error.ts'
 import { isSubscribed } from '../membership/subscribed-topics.ts'
-import { NonRetriableError, type RetryOptions } from './options.ts'
+import type { RetryOptions } from './options.ts'
 
 export interface RetryDeps {
   readonly cluster: Cluster

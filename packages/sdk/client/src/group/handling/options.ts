@@ -28,15 +28,6 @@ export type RecordHandler<K = Uint8Array, V = Uint8Array> = (
   context: HandlerContext,
 ) => unknown
 
-/**
- * Thrown by a handler to indicate that a retry cannot succeed. Any other error whose `retriable` is false has the same
- * effect.
- */
-export class NonRetriableError extends Error {
-  override readonly name = 'NonRetriableError'
-  readonly retriable = false
-}
-
 /** The retry policy for failing records. */
 export interface RetryOptions {
   /** The maximum number of handler calls per record. `Infinity` retries forever. Default 5. */
