@@ -21,6 +21,11 @@ export const CONSUMER_BUGS: readonly PlantedBug[] = [
       'wanted.filter(isDue)',
       'wanted.filter(() => false)',
     ]),
+    bug('a member abandons its ID after ILLEGAL_GENERATION', [
+      'sdk/client/src/group/membership/classic-protocol.ts',
+      'if (errorCode === ErrorCode.ILLEGAL_GENERATION) this.formerId = this.memberId',
+      '',
+    ]),
   ].map((planted) => rare('consumers', planted)),
   rare(
     ['consumers', 'concurrency:20,orderBy:key'],

@@ -1,5 +1,6 @@
-import { Draw } from '@millrace/base'
+import { Draw, ErrorCode } from '@millrace/base'
 import { Violation } from '@millrace/history-checker'
+import { JoinGroupApi } from '@millrace/protocol'
 import { type Network, SimClock } from '@millrace/sim-world'
 import { type Log, Logs, nameOf } from '../../workload/consumers/logs.ts'
 import { Member } from '../../workload/consumers/member.ts'
@@ -67,6 +68,7 @@ export class ConsumersRun {
   private readonly writer: Writer
   private readonly members: Member[] = []
   private incarnations = 0
+  private lostGenerations = 0
   private fault: LastingFault | null = null
   /** Processes that start before this time may encounter a fault. */
   private faultyUntilUs = 0
@@ -162,7 +164,24 @@ export class ConsumersRun {
       const member = (this.members[at] = new Member(this.context, own, `${own.name}.${++this.incarnations}`))
       member.isDisturbed ||= env.schedule.nowUs < this.faultyUntilUs
       member.process.incarnation.atEnd(() => this.start(at, this.draw.pick([S / 100, S / 2])))
+      let knownId = ''
+      member.process.watch(JoinGroupApi, (_, { host }) => (response) => {
+        if (response?.errorCode !== ErrorCode.NONE) return
+        if (response.memberId === knownId) driver.after(0, () => this.loseGeneration(host))
+        knownId = response.memberId
+      })
     })
+  }
+
+  /** Kills the coordinator before SyncGroup. Its successor knows the rejoined members, but not their generation. */
+  private loseGeneration(host: string): void {
+    const { plan, cluster } = this.deps
+    if (this.context.phase !== 'steps' || this.lostGenerations >= plan.lostGenerations) return
+    const coordinator = cluster.nodes.find(({ machine }) => machine.host === host)
+    if (coordinator === undefined || !cluster.kill(coordinator.id, S / 2)) return
+    this.lostGenerations++
+    this.context.count('coordinator killed before SyncGroup')
+    this.disturbAll(5 * S)
   }
 
   /**

@@ -9,6 +9,7 @@ export type ConsumerInvariant =
   | 'handed-out-without-lease'
   | 'prefetch-budget'
   | 'partition-progress'
+  | 'rebalance-progress'
   | 'clean-close'
   | 'exactly-once'
 

@@ -1,5 +1,6 @@
 import { Draw } from '@millrace/base'
 import type { Client, ConsumedRecord, GroupConsumer, RebalanceEvent, TopicPartition } from '@millrace/client'
+import { checkAbandonedIds } from './abandoned-ids.ts'
 import { Handler, ProgramError } from './handler.ts'
 import { OwnershipChecks } from './ownership-checks.ts'
 import { type Log, nameOf } from './logs.ts'
@@ -45,6 +46,7 @@ export class Member {
     }))
     const ownership = (this.ownership = new OwnershipChecks(context, plan, process))
     this.handler = new Handler({ context, plan, draw, process, ownership, call: (what) => this.call(what) })
+    checkAbandonedIds(process, context)
     this.client = process.client(TIMEOUTS)
     this.consumer = this.newConsumer()
     void process.run(() => this.live())

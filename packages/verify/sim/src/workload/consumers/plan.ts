@@ -82,6 +82,8 @@ export interface ConsumersPlan {
   readonly steps: readonly Step[]
   readonly blocker: Blocker
   readonly fault: NodeFault | null
+  /** How often the coordinator of a classic group dies after JoinGroup, before it has stored the new generation. */
+  readonly lostGenerations: number
 }
 
 const READS = ['records', 'records', 'batches', 'run'] as const
@@ -127,6 +129,7 @@ export function drawConsumers(draw: Draw, nodes: number): ConsumersPlan {
     steps: drawSteps(draw).filter((step) => step.do !== 'recreate' || (fault === null && from === 'earliest')),
     blocker,
     fault,
+    lostGenerations: fault === null ? draw.pick([0, 1, 3]) : 0,
   }
 }
 
@@ -145,6 +148,7 @@ export function drawStalledConsumers(draw: Draw, nodes: number): ConsumersPlan {
     })),
     steps: Array.from({ length: 8 }, (_, on) => ({ do: 'stall', on, waitMs: draw.between(2_000, 10_000) })),
     fault: null,
+    lostGenerations: 0,
   }
 }
 
@@ -208,6 +212,6 @@ export function describeConsumers({ topics, members, steps, fault, blocker, ...g
   return [
     `consumers: ${group.protocol} protocol, ${group.assignor}, from ${group.from}, obstacle ${blocker}${lasting}`,
     ...[...topics, ...members].map((part) => JSON.stringify(part).replaceAll('"', '')),
-    `steps: ${steps.map((step) => step.do).join(' ')}`,
+    `lost generations: ${group.lostGenerations}, steps: ${steps.map((step) => step.do).join(' ')}`,
   ].join('\n')
 }

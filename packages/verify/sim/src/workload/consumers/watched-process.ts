@@ -8,7 +8,7 @@ import { ClientProcess, type ProcessDeps } from '../programs/client-process.ts'
  * Called with each request. The returned function is called with the response, or with null if the connection closes
  * first.
  */
-export type Watcher<Q, R> = (request: Q) => (response: R | null) => void
+export type Watcher<Q, R> = (request: Q, broker: Address) => (response: R | null) => void
 
 interface Open {
   readonly api: Api
@@ -94,7 +94,7 @@ export class WatchedProcess extends ClientProcess {
       const watchers = this.watchers.get(frame.readInt16BE(0))
       if (watchers === undefined) return
       const { header, value } = decodeRequest(frame)
-      const waiting = watchers.map((watcher) => watcher(value))
+      const waiting = watchers.map((watcher) => watcher(value, to))
       const answered = (response: unknown): void => waiting.forEach((callback) => callback(response))
       open.set(header.correlationId, { api: header.api, version: header.apiVersion, answered })
     })
