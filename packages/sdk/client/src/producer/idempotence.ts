@@ -83,6 +83,13 @@ export class ProducerIdentity implements ProducerIds {
     this.present = null
   }
 
+  /** Makes new sequences begin above this epoch, so that a broker does not take their batches for duplicates. */
+  retire({ producerId, producerEpoch }: ProducerEpoch): void {
+    if (producerId !== this.present?.producerId || producerEpoch < this.present.producerEpoch) return
+    this.renew()
+    if (producerEpoch < LAST_EPOCH) this.present = { producerId, producerEpoch: producerEpoch + 1 }
+  }
+
   private request(): Promise<ProducerEpoch> {
     const { cluster } = this
     return withRetries('producer id', cluster.retryPolicy(this.signal), async () => {
@@ -136,6 +143,12 @@ export class PartitionSequence {
   restart(): void {
     this.producerId = -1
     this.confirmed = false
+  }
+
+  /** Called before the producer forgets this sequence, which the broker may still remember. */
+  retire(): void {
+    const { ids, producerId, epoch: producerEpoch } = this
+    if (ids instanceof ProducerIdentity) ids.retire({ producerId, producerEpoch })
   }
 
   /** Called when the leader may not know the producer, for example because the topic was recreated. */

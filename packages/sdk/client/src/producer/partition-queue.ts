@@ -121,6 +121,11 @@ export class PartitionQueue {
     this.lastAttemptAt = now
   }
 
+  /** Whether the queue has no batches, and has sent none after this time. */
+  isIdleSince(time: number): boolean {
+    return this.empty && !this.hasInFlight && this.failed.size === 0 && Math.max(this.lastAttemptAt, this.reachedAt) <= time
+  }
+
   get hasInFlight(): boolean {
     return this.inFlight.length > 0
   }

@@ -75,6 +75,11 @@ export class PartitionChooser<K, V> {
     return this.hashKey(key) % topic.partitions.length
   }
 
+  forget(topic: string): void {
+    this.stickyPartitions.delete(topic)
+    this.last.delete(topic)
+  }
+
   private hashKey(key: Data): number {
     if (typeof key !== 'string') return this.hash(key, key.length)
     if (key.length <= MAX_SCRATCH_TEXT) return this.hash(this.scratch, this.scratch.write(key, 'utf8'))

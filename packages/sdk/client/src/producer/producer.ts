@@ -106,6 +106,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     const sender = new ProducerSender(cluster, settings, {
       flushes,
       released: () => this.intake.admit(),
+      forgotten: (topic): void => chooser.forget(topic),
       transactional,
       signal,
       beforeRequest: (connection) => {

@@ -26,6 +26,8 @@ export interface SenderHooks {
   readonly flushes: Flushes
   /** Called when records have left the buffer. */
   readonly released: () => void
+  /** Called when the state of an idle topic has been dropped. */
+  readonly forgotten: (topic: string) => void
   /** The source of the producer ID for transactions, or null for a non-transactional producer. */
   readonly transactional: ProducerIds | null
   /** Aborted when the producer is closed. */
@@ -40,6 +42,8 @@ const REFRESH_AGE = 0.9
 const MIN_FILL_MS = 5
 /** How often a throttled producer checks whether the connection has closed or the leader has changed. */
 const THROTTLE_CHECK_MS = 1_000
+/** A topic is forgotten after this time without records. It is the default of Kafka's `metadata.max.idle.ms`. */
+const IDLE_TOPIC_MS = 300_000
 
 /**
  * Sends the batches of all partitions to their leaders, and retries them until they are written or fail permanently.
@@ -61,6 +65,7 @@ export class ProducerSender {
   private readonly ids: ProducerIds | null
   private readonly failed: FailedBatches
   private buffered = 0
+  private sweptAt = Number.NEGATIVE_INFINITY
   /** Set by `abandon`: a function that creates the error with which each remaining batch fails. */
   private abandoned: (() => Error) | null = null
   private immediate: ClientTimer | null = null
@@ -186,6 +191,7 @@ export class ProducerSender {
 
   /** Called before a transaction, when all batches of the previous one have completed. */
   beginTransaction(): void {
+    this.forgetIdleTopics(this.cluster.world.now())
     for (const queue of [...this.queues.values()].flat()) queue.sequence?.restart()
   }
 
@@ -227,6 +233,17 @@ export class ProducerSender {
     return new PartitionQueue(topic, partition, { lingerMs, batchBytes, maxBatchBytes }, sequence)
   }
 
+  private forgetIdleTopics(now: number): void {
+    if (now - this.sweptAt < IDLE_TOPIC_MS / 4) return
+    this.sweptAt = now
+    for (const [topic, queues] of this.queues) {
+      if (!queues.every((queue) => queue.isIdleSince(now - IDLE_TOPIC_MS))) continue
+      queues.forEach(({ sequence }) => sequence?.retire())
+      this.queues.delete(topic)
+      this.hooks.forgotten(topic)
+    }
+  }
+
   private schedule(): void {
     this.immediate ??= this.cluster.world.afterReading(() => {
       this.immediate = null
@@ -261,6 +278,8 @@ export class ProducerSender {
   /** Sends one request to each leader that has batches to receive now. */
   private sendDue(): void {
     const now = this.cluster.world.now()
+    // A transaction cannot change its epoch, so it needs all its sequence numbers until it ends.
+    if (this.hooks.transactional === null) this.forgetIdleTopics(now)
     const requests = new Map<number, NextRequest>()
     let next = this.expireBlocked(now)
     for (const queue of this.active) {
