@@ -16,7 +16,7 @@ const PARTS: Readonly<Record<string, string>> = {
   'npm-registry': 'Verdaccio and Yarn, with npm',
   docker: 'a Docker engine with Compose, and the base image; needs a running engine, or Debian',
   kubernetes: 'the programs of a local Kubernetes, unless MILLRACE_KUBECONFIG is set; needs Debian with cgroup v1',
-  servers: 'PostgreSQL, MySQL, MariaDB, S3 and OpenSearch; needs Docker, or Debian with Go, a JDK and Maven',
+  servers: 'PostgreSQL, PgBouncer, MySQL, MariaDB, S3 and OpenSearch; needs Docker, or Debian with Go, a JDK and Maven',
 }
 
 const USAGE = `npm run setup -- [PART...]     installs what some tests need; without a PART all of it

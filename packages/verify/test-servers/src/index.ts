@@ -1,4 +1,4 @@
-export { HAS_SERVERS, startServer, WITHOUT_SERVERS } from './server.ts'
+export { HAS_PGBOUNCER, HAS_SERVERS, startPgBouncer, startServer, WITHOUT_SERVERS } from './server.ts'
 export { TEST_CACHE } from './scripts.ts'
 export type { TestServer } from './test-server.ts'
 export { openssl, TestCa, type TestCertificate } from './certificates.ts'

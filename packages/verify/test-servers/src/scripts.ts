@@ -15,14 +15,14 @@ const SCRIPTS = resolve(process.env['TEST_SERVERS'] || SERVERS_DIRECTORY)
 
 const run = promisify(execFile)
 
-/** Whether the local servers are installed. With user-supplied scripts, the servers are assumed to be installed. */
-export function hasScriptedServers(): boolean {
-  if (SCRIPTS !== SERVERS_DIRECTORY) return existsSync(join(SCRIPTS, 'postgres'))
-  return SERVER_NAMES.every((name) => existsSync(join(TEST_CACHE, 'servers', name, 'release')))
+/** Whether these local servers are installed. With user-supplied scripts, the servers are assumed to be installed. */
+export function hasScriptedServers(names: readonly string[] = SERVER_NAMES): boolean {
+  if (SCRIPTS !== SERVERS_DIRECTORY) return names.some((name) => existsSync(join(SCRIPTS, name)))
+  return names.every((name) => existsSync(join(TEST_CACHE, 'servers', name, 'release')))
 }
 
 export async function startScripted(
-  name: ServerName,
+  name: ServerName | 'pgbouncer',
   port: number,
   options: readonly string[] = [],
 ): Promise<TestServer> {

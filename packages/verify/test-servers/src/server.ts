@@ -3,7 +3,7 @@ import { hasImages, startContainer } from './containers.ts'
 import { hasScriptedServers, startScripted } from './scripts.ts'
 import type { ServerName, TestServer } from './test-server.ts'
 
-function chooseStart(): typeof startScripted | null {
+function chooseStart(): typeof startContainer | null {
   if (hasScriptedServers()) return startScripted
   return !process.env['TEST_SERVERS'] && hasImages() ? startContainer : null
 }
@@ -29,4 +29,15 @@ export async function startServer(name: ServerName, options: readonly string[] =
   // Reserve the port, so that no other test takes it while the server is down.
   const [port = 0] = await freePorts(1)
   return start(name, port, options)
+}
+
+/** Whether `npm run setup -- servers` has installed PgBouncer. It has no official image, so it needs Debian. */
+export const HAS_PGBOUNCER = hasScriptedServers(['pgbouncer'])
+
+/** Starts PgBouncer in transaction mode, in front of a PostgreSQL database on this machine. */
+export async function startPgBouncer(databaseUrl: string): Promise<TestServer> {
+  const url = new URL(databaseUrl)
+  const [port = 0] = await freePorts(1)
+  const login = [`user=${url.username}`, `password=${url.password}`]
+  return startScripted('pgbouncer', port, [`port=${url.port}`, `dbname=${url.pathname.slice(1)}`, ...login])
 }
