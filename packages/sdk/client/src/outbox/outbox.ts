@@ -1,5 +1,5 @@
 import { MillraceError } from '@millrace/base'
-import { CLOSE_OPTIONS, CloseDeadline, closeOnAbort, type CloseOptions } from '../closing.ts'
+import { CLOSE_OPTIONS, CloseDeadline, closeOnAbort, type CloseOptions, closingSignal } from '../closing.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { ClientDeps } from '../dead-letters/topic-scan.ts'
 import { type Health, HealthMonitor } from '../health/monitor.ts'
@@ -21,11 +21,10 @@ import {
   type OutboxSettings,
 } from './options.ts'
 import { Publisher } from './publisher.ts'
-import { OutboxTable } from './table.ts'
+import { OutboxTable, RENEWALS_PER_LEASE } from './table.ts'
 
 const RETRY = { backoffMs: 100, backoffMaxMs: 3_000 }
 const CLOSE_TIMEOUT_MS = 10_000
-const RENEWALS_PER_LEASE = 10
 
 interface OutboxDeps {
   readonly client: ClientDeps
@@ -46,6 +45,8 @@ export class Outbox<K = Data, V = Data> implements AsyncDisposable {
   private readonly encoder: RecordEncoder<K, V>
   private readonly monitor: HealthMonitor
   private readonly closing = new AbortController()
+  /** Aborted when the relay or its client is closed. */
+  private readonly signal: AbortSignal
   /** Aborted when `close` has timed out. */
   private readonly abandoned = new AbortController()
   private readonly closeLimit: CloseDeadline
@@ -59,6 +60,7 @@ export class Outbox<K = Data, V = Data> implements AsyncDisposable {
   constructor(deps: OutboxDeps, options: OutboxOptions<K, V>) {
     check('client.outbox', OUTBOX_OPTIONS, options)
     this.deps = deps
+    this.signal = closingSignal(this.closing, deps.cluster.signal)
     this.settings = withDefaults(OUTBOX_DEFAULTS, options)
     this.table = new OutboxTable(deps.cluster, this.settings)
     this.validator = new RecordValidator(options)
@@ -118,7 +120,7 @@ export class Outbox<K = Data, V = Data> implements AsyncDisposable {
 
   private async relay(): Promise<void> {
     const { world } = this.deps.cluster
-    const { signal } = this.closing
+    const { signal } = this
     while (!signal.aborted)
       try {
         const outboxId = await orAborted(this.table.acquire(), this.abandoned.signal)
@@ -136,7 +138,7 @@ export class Outbox<K = Data, V = Data> implements AsyncDisposable {
     const { table, settings } = this
     const { name, batchRows } = settings
     const ended = new AbortController()
-    const signal = AbortSignal.any([ended.signal, this.closing.signal])
+    const signal = AbortSignal.any([ended.signal, this.signal])
     // The records have no trace of their own, and must keep a `traceparent` header that the application has stored.
     const producer = this.deps.client.producer({
       ...settings.producer,

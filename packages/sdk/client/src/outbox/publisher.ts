@@ -48,11 +48,11 @@ export class Publisher {
     this.maxRows = Math.min(2 * this.maxRows, batchRows)
     if (rows.length === 0) return 0
     const published = new Map(this.published)
-    if (rows.some(({ id, eventId }) => published.get(id) === eventId))
+    if (rows.some(({ id, uuid }) => published.get(id) === uuid))
       throw new MillraceError('IO_FAILED', 'Rows that were published and deleted are still in the table.', {
         fix: 'Connect the relay to the primary server, with the permission to delete every row.',
       })
-    this.published = rows.map(({ id, eventId }) => [id, eventId])
+    this.published = rows.map(({ id, uuid }) => [id, uuid])
     await this.send(rows)
     await table.delete(this.published)
     return rows.length
@@ -60,11 +60,11 @@ export class Publisher {
 
   private async send(rows: readonly Row[]): Promise<void> {
     const { producer, name, outboxId } = this.deps
-    const records = rows.map(({ topic, key, value, headers, eventId }) => ({
+    const records = rows.map(({ topic, key, value, headers, uuid }) => ({
       topic,
       key,
       value,
-      headers: { 'event-id': eventId, ...headers },
+      headers: { 'event-id': uuid, ...(JSON.parse(headers ?? 'null') as Record<string, string | null> | null) },
     }))
     const progress = { topic: name, partition: 0, key: outboxId, value: JSON.stringify(this.published) }
     let first: Error | undefined
@@ -82,11 +82,7 @@ export class Publisher {
   private async progressTopic(): Promise<TopicMetadata> {
     const { client, name, options } = this.deps
     const known = await ignoreErrors([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION], client.admin.describeTopic(name, options))
-    if (known === null) {
-      const replicationFactor = Math.min(3, (await client.admin.describeCluster(options)).brokers.length)
-      const topic = { name, partitions: 1, replicationFactor, configs: PROGRESS_CONFIGS }
-      await ignoreErrors([ErrorCode.TOPIC_ALREADY_EXISTS], client.admin.createTopic(topic, options))
-    }
+    if (known === null) await this.createProgressTopic()
     // This also keeps the relay from writing its progress into an ordinary topic that has its name.
     const configs = await client.admin.topicConfigs(name, options)
     if (configs.some((config) => config.name === 'cleanup.policy' && config.value !== 'compact'))
@@ -94,6 +90,19 @@ export class Publisher {
         fix: 'Give the outbox a name that no other topic has, or set cleanup.policy=compact.',
       })
     return known ?? client.admin.describeTopic(name, options)
+  }
+
+  /** Tries three replicas first. The list of brokers is no guide, because it lacks those that are down. */
+  private async createProgressTopic(): Promise<void> {
+    const { client, producer, name, options } = this.deps
+    // In a new cluster, this waits until there are enough brokers for the transaction log.
+    await producer.transaction(() => undefined, options)
+    for (let replicationFactor = 3; ; replicationFactor--) {
+      const topic = { name, partitions: 1, replicationFactor, configs: PROGRESS_CONFIGS }
+      const created = ignoreErrors([ErrorCode.TOPIC_ALREADY_EXISTS], client.admin.createTopic(topic, options))
+      const tooMany = replicationFactor > 1 ? [ErrorCode.INVALID_REPLICATION_FACTOR] : []
+      if (await ignoreErrors(tooMany, created.then(() => true))) return
+    }
   }
 
   /** Searches backward for the last committed progress record, which may be followed by many aborted ones. */
