@@ -9,7 +9,6 @@ import { RecordDecoder } from '../records/decoder.ts'
 import type { ConsumedRecord } from '../records/record.ts'
 import { PARTITION } from '../records/topic-partition.ts'
 import { rethrowNeeding } from '../security/authorization-error.ts'
-import type { OwnedPartition } from './cursor.ts'
 import { type ConsumerOptions, type ConsumerSettings, consumerSettings } from './options.ts'
 import { FetchLoop } from './fetch-loop.ts'
 import { samplePartitions } from './partition-health.ts'
@@ -152,10 +151,8 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
   }
 
   private isAtEnd(): boolean {
-    const isRead = ({ cursor: { range, queue } }: OwnedPartition): boolean =>
-      range.unresolvedStart === null && queue.fetched.offset >= range.end && queue.isEmpty
     if (!this.hasStarted) this.start().catch((error: unknown) => this.fail(error))
-    return this.hasStarted && this.fetchLoop.owned.every((owner) => owner.seeking === null && isRead(owner))
+    return this.hasStarted && this.fetchLoop.owned.every(({ isAtEnd }) => isAtEnd)
   }
 
   private start(): Promise<void> {

@@ -238,6 +238,12 @@ export class OwnedPartition implements TopicPartition {
     this.cursor.logEndAt = old.logEndAt
   }
 
+  /** Whether every record below the end of the range has been handled. */
+  get isAtEnd(): boolean {
+    const { range, queue } = this.cursor
+    return this.seeking === null && range.unresolvedStart === null && queue.fetched.offset >= range.end && queue.isEmpty
+  }
+
   end(state: 'released' | 'lost'): void {
     if (!this.isHeld) return
     this.state = state

@@ -80,13 +80,14 @@ export class Fetcher {
     this.replicas = new ReadReplicas(cluster)
     this.refresher = new MetadataRefresher(cluster, (denials) => this.onMetadataUpdate(denials))
     this.offsetFetcher = new OffsetFetcher(cluster, { pool, signal, committedOnly, onOutOfRange }, (owner) =>
-      this.onRecreated(owner),
+      deps.group?.recreated(owner),
     )
   }
 
   /** Sends all requests that can be sent now. Returns the time at which the next retry is due. */
   sendFetches(cursors: readonly Cursor[], nowMs: number): number {
     const { cluster, scheduler } = this.deps
+    for (const topic of this.settings.wholeTopics) this.addPartitions(topic)
     let dueMs = Number.POSITIVE_INFINITY
     const fetchable: Cursor[] = []
     for (const cursor of cursors) {
@@ -386,25 +387,19 @@ export class Fetcher {
     for (const { cursor } of fetchLoop.owned)
       if (cluster.leader(cursor.topic, cursor.partition) !== cursor.lastLeader)
         cursor.notBefore = Math.min(cursor.notBefore, cursor.lastLeader < 0 ? 0 : soon)
-    for (const topic of this.settings.wholeTopics) this.addPartitions(topic)
     fetchLoop.changed()
-  }
-
-  private onRecreated(owner: OwnedPartition): void {
-    this.deps.group?.recreated(owner)
-    // The new topic may have more partitions than the previous one.
-    if (this.settings.wholeTopics.has(owner.topic)) this.addPartitions(owner.topic)
   }
 
   /**
    * Starts reading the partitions that were added to a topic, if the consumer was assigned the whole topic. The new
-   * partitions are read from their first offset.
+   * partitions are read from their first offset. Any user of the client may have brought them into the cache.
    */
   private addPartitions(topic: string): void {
     const { cluster, fetchLoop } = this.deps
     const metadata = cluster.cachedTopic(topic)
+    if (metadata === null || fetchLoop.find({ topic, partition: metadata.partitions.length - 1 }) !== undefined) return
     const assigned = fetchLoop.owned.filter((owner) => owner.topic === topic)
-    if (metadata === null || assigned.length === 0 || assigned.some(({ cursor }) => cluster.isRecreated(cursor))) return
+    if (assigned.length === 0 || assigned.some(({ cursor }) => cluster.isRecreated(cursor))) return
     for (let partition = assigned.length; partition < metadata.partitions.length; partition++)
       fetchLoop.add({ topic, partition }, { ...WHOLE_LOG, topicId: metadata.topicId })
   }

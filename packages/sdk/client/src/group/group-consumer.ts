@@ -37,6 +37,7 @@ import { Member } from './membership/member.ts'
 import { SubscribedTopics } from './membership/subscribed-topics.ts'
 import { Committer } from './offsets/committer.ts'
 import { ConsumerCommits } from './offsets/consumer-commits.ts'
+import { GroupEnd } from './offsets/group-end.ts'
 import { GroupStart } from './offsets/group-start.ts'
 import { GroupOffsets } from './offsets/group-offsets.ts'
 import { currentLag, followLag, knownLag } from './offsets/lag.ts'
@@ -73,6 +74,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   private readonly loop: RecordLoop<K, V>
   private readonly member: Member
   private readonly groupStart: GroupStart
+  private readonly groupEnd: GroupEnd | null
   private readonly committer: Committer
   private readonly commits: ConsumerCommits
   private readonly renewal: OffsetRenewal
@@ -112,10 +114,12 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     const groupStart = new GroupStart(cluster, offsets, settings)
     const decoder = new RecordDecoder(options, cluster.retryPolicy(stopped))
     const fetchLoop = this.createFetchLoop(decoder)
+    const endDeps = { cluster, pool: this.fetchPool, fetchLoop, offsets, signal: stopped }
+    const groupEnd = options.until === 'end' ? new GroupEnd(endDeps, settings) : null
     const committer = new Committer({ world, offsets, groupStart, member: () => this.member, signal: left })
     const { onRevoke, onRebalance, onMembership } = this.callbacks
     const partitions = new GroupPartitions(
-      { cluster, fetchLoop, offsets, groupStart, committer, signal: stopped, onRevoke, fail },
+      { cluster, fetchLoop, offsets, groupStart, groupEnd, committer, signal: stopped, onRevoke, fail },
       settings,
     )
     const member = new Member(
@@ -123,7 +127,8 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
       settings,
     )
     const { markCurrentHandled, rethrow: close } = this
-    this.loop = new RecordLoop({ fetchLoop, decoder, counts: telemetry.counts, isAtEnd: () => false, close })
+    const isAtEnd = (): boolean => groupEnd?.isReached === true
+    this.loop = new RecordLoop({ fetchLoop, decoder, counts: telemetry.counts, isAtEnd, close })
     this.transactionProgress = new TransactionProgress({
       cluster,
       group,
@@ -138,6 +143,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     this.fetchLoop = fetchLoop
     this.member = member
     this.groupStart = groupStart
+    this.groupEnd = groupEnd
     this.committer = committer
     this.commits = new ConsumerCommits({ world, fetchLoop, committer, stopped, left, fail })
     this.renewal = new OffsetRenewal({ cluster, group, fetchLoop, offsets, committer, member })
@@ -172,7 +178,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
 
   /** @internal Preserves start positions without committing them. Call it before the consumer starts. */
   useHandover(handover: GroupStart['handover']): void {
-    this.groupStart.handover = handover
+    if (handover !== null) this.groupStart.useHandover(handover)
   }
 
   /** @internal Returns the leader epochs of the records that were read from a partition of this member. */
@@ -419,7 +425,10 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     await subscribed.checkAccess(this.settings.group, this.stopped)
     const topics = await subscribed.names()
     await this.groupStart.recordPartitions(topics, this.stopped)
+    await this.groupEnd?.lookUp(topics)
     await this.member.join(topics)
+    // A loop ends by itself, because its last transaction may still be aborted.
+    void this.groupEnd?.watch(this.member, () => (this.mode === 'run' ? void this.close() : this.fetchLoop.responded()))
     await subscribed.follow(topics, this.stopped, (names) => this.member.subscribe(names))
   }
 
@@ -442,6 +451,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   private recreated(owner: OwnedPartition): void {
     const { topic, partition } = owner
     owner.committed = -1
+    if (this.groupStart.handover !== null) owner.startOffset = owner.cursor.queue.handled
     owner.firstUncommitted = null
     owner.mustCommitStart = this.groupStart.mustCommit(topic)
     this.callbacks.onRecreated({ topic, partition })

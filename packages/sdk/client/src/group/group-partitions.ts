@@ -11,6 +11,7 @@ import { sleep } from '../world.ts'
 import { LostPartitions } from './lost-partitions.ts'
 import type { RebalanceListener } from './membership/assignment-reconciler.ts'
 import type { Committer } from './offsets/committer.ts'
+import type { GroupEnd } from './offsets/group-end.ts'
 import type { GroupStart } from './offsets/group-start.ts'
 import type { GroupOffsets } from './offsets/group-offsets.ts'
 import type { GroupSettings } from './options.ts'
@@ -32,6 +33,7 @@ export interface GroupPartitionsDeps {
   readonly fetchLoop: FetchLoop
   readonly offsets: GroupOffsets
   readonly groupStart: GroupStart
+  readonly groupEnd: GroupEnd | null
   readonly committer: Committer
   /** Aborted when the consumer begins to close. */
   readonly signal: AbortSignal
@@ -96,7 +98,8 @@ export class GroupPartitions implements RebalanceListener {
   async onPartitionsAssigned(partitions: readonly TopicPartition[]): Promise<void> {
     const { cluster, fetchLoop, signal } = this.deps
     const ownedPartitions = partitions.map((topicPartition) => {
-      const owned = fetchLoop.add(topicPartition, { ...WHOLE_LOG, topicId: ZERO_UUID, unresolvedStart: 'committed' })
+      const range = { ...WHOLE_LOG, ...this.deps.groupEnd?.range(topicPartition) }
+      const owned = fetchLoop.add(topicPartition, { ...range, topicId: ZERO_UUID, unresolvedStart: 'committed' })
       if (this.previouslyOwned.has(partitionKey(topicPartition))) owned.lowest = Number.POSITIVE_INFINITY
       owned.lostAt = this.previouslyOwned.get(partitionKey(topicPartition)) ?? 0
       void this.lost.awaitCalls(owned)
@@ -252,7 +255,7 @@ export class GroupPartitions implements RebalanceListener {
   private seekToCommitted(owned: OwnedPartition, topicId: string, found: CommittedOffset): void {
     const { cluster, groupStart } = this.deps
     const { topic, partition, offset, leaderEpoch } = found
-    groupStart.readMark({ topic, partition, topicId }, found)
+    groupStart.readMark({ topic, topicId }, found)
     owned.committed = offset
     owned.mustCommitStart = offset < 0 && groupStart.mustCommit(topic)
     if (offset < 0)

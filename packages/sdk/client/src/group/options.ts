@@ -38,6 +38,11 @@ export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
    * partitions that are added after the group has started are still read from their first record.
    */
   readonly from?: PerTopic<'earliest' | 'latest'>
+  /**
+   * With `end`, the consumer closes when the group has handled the records that exist when the consumer starts. By
+   * default it keeps reading.
+   */
+  readonly until?: 'end'
   /** What to do if the position is out of range, or the topic was deleted and recreated. Default `earliest`. */
   readonly onOutOfRange?: PerTopic<'earliest' | 'latest' | 'fail'>
   /**
@@ -119,6 +124,7 @@ export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
 export type GroupSettings = Required<
   Omit<
     GroupConsumerOptions,
+    | 'until'
     | 'rack'
     | 'maxBatchRecords'
     | 'stallTimeoutMs'
@@ -167,6 +173,7 @@ const GROUP_CONSUMER_OPTIONS = objectOf<GroupConsumerOptions>(
     group: text,
     topics: TOPICS,
     from: orElse(oneOf('earliest', 'latest'), callback.fits),
+    until: optional(oneOf('end')),
     commitStart: orElse(flag, callback.fits),
     commit: optional(oneOf('handled', 'manual')),
     commitIntervalMs: optional(numberAtLeast(1)),

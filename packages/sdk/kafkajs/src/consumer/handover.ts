@@ -1,11 +1,12 @@
 // Passes the start offsets of uncommitted partitions to their next owners, in the user data of a rebalance.
-import { partitionKey } from '@millrace/base'
 import type { Assignor } from '@millrace/client'
-import type { StartHandover, UncommittedStart } from '@millrace/client/internal'
+import { type Handover, mergeHandovers, type StartHandover } from '@millrace/client/internal'
 import { AssignerProtocol, type ISerializer } from './assigner-protocol.ts'
 
 const { MemberMetadata, MemberAssignment } = AssignerProtocol
 const PREFIX = 'millrace.starts='
+const START = /(\S+) (\S+) (\d+) (\d+);/gy
+const TOPIC = /(\S+) (\S+) (\d+|Infinity) (\d+|Infinity) (\d+) (\d+);/gy
 
 /** Adds the handover to the default assigner. Other assigners own their user data, so they are returned unchanged. */
 export function withHandover(assignor: Assignor, handover: StartHandover | null): Assignor {
@@ -14,17 +15,16 @@ export function withHandover(assignor: Assignor, handover: StartHandover | null)
     name: assignor.name,
     metadata: (topics) => attach(MemberMetadata, assignor.metadata?.(topics) as Uint8Array, () => handover.offered),
     async assign(input) {
-      const starts = input.members.flatMap(({ metadata }) => parseStarts(decode(MemberMetadata, metadata)?.userData))
-      const byPartition = Map.groupBy(starts, (start) => partitionKey(start))
+      const offers = input.members.map(({ metadata }) => parse(decode(MemberMetadata, metadata)?.userData))
+      const { topics, starts } = mergeHandovers(offers, (topic) => input.partitions.get(topic)?.length ?? 0)
       const withStarts = (bytes: Uint8Array): Uint8Array =>
-        attach(MemberAssignment, bytes, ({ assignment }) =>
-          Object.entries(assignment).flatMap(([topic, partitions]) =>
-            partitions.flatMap((partition) => byPartition.get(partitionKey({ topic, partition })) ?? []),
-          ),
-        )
+        attach(MemberAssignment, bytes, ({ assignment }) => {
+          const own = new Map(Object.entries(assignment))
+          return { topics, starts: starts.filter(({ topic, partition }) => own.get(topic)?.includes(partition)) }
+        })
       return new Map(Array.from(await assignor.assign(input), ([id, bytes]) => [id, withStarts(bytes as Uint8Array)]))
     },
-    onUserData: (userData) => handover.inherit(parseStarts(userData)),
+    onUserData: (userData) => handover.inherit(parse(userData)),
   }
 }
 
@@ -32,13 +32,11 @@ export function withHandover(assignor: Assignor, handover: StartHandover | null)
 function attach<T extends { userData: Buffer }>(
   serializer: ISerializer<T>,
   bytes: Uint8Array,
-  startsFor: (value: T) => readonly UncommittedStart[],
+  handoverFor: (value: T) => Handover,
 ): Uint8Array {
   const value = decode(serializer, bytes)
   if (value === null || value.userData?.length > 0) return bytes
-  const starts = startsFor(value)
-  const text = starts.map(({ topic, topicId, partition, offset }) => `${topic} ${topicId} ${partition} ${offset};`)
-  return starts.length === 0 ? bytes : serializer.encode({ ...value, userData: Buffer.from(PREFIX + text.join('')) })
+  return serializer.encode({ ...value, userData: Buffer.from(format(handoverFor(value))) })
 }
 
 function decode<T>(serializer: ISerializer<T>, bytes: Uint8Array): T | null {
@@ -49,11 +47,27 @@ function decode<T>(serializer: ISerializer<T>, bytes: Uint8Array): T | null {
   }
 }
 
-function parseStarts(userData: Uint8Array | null | undefined): UncommittedStart[] {
+/** Members of earlier releases write and read only the first of the three lines. */
+function format({ topics, starts }: Handover): string {
+  const lines = [
+    starts.map(({ topic, topicId, partition, offset }) => [topic, topicId, partition, offset]),
+    starts.map(({ first }) => [first]),
+    topics.map((own) => [own.topic, own.topicId, own.partitions, own.sinceMs, own.assigned, own.readMs]),
+  ]
+  return PREFIX + lines.map((entries) => entries.map((fields) => `${fields.join(' ')};`).join('')).join('\n')
+}
+
+function parse(userData: Uint8Array | null | undefined): Handover {
   const text = Buffer.from(userData ?? []).toString()
-  if (!text.startsWith(PREFIX)) return []
-  const entries = text.slice(PREFIX.length).matchAll(/(\S+) (\S+) (\d+) (\d+);/gy)
-  return Array.from(entries, ([, topic = '', topicId = '', partition, offset]) => {
-    return { topic, topicId, partition: Number(partition), offset: Number(offset) }
-  })
+  const [starts = '', second = '', topics = ''] = text.startsWith(PREFIX) ? text.slice(PREFIX.length).split('\n') : []
+  const firsts = second.match(/\d+/g)
+  return {
+    starts: Array.from(starts.matchAll(START), ([, topic = '', topicId = '', partition, offset], at) => {
+      return { topic, topicId, partition: Number(partition), offset: Number(offset), first: Number(firsts?.[at] ?? offset) }
+    }),
+    topics: Array.from(topics.matchAll(TOPIC), ([, topic = '', topicId = '', ...numbers]) => {
+      const [partitions = 0, sinceMs = 0, assigned = 0, readMs = 0] = numbers.map(Number)
+      return { topic, topicId, partitions, sinceMs, assigned, readMs }
+    }),
+  }
 }

@@ -9,7 +9,8 @@ import { KafkaError } from '../../errors.ts'
 import { withRetries } from '../../retry.ts'
 import type { GroupSettings } from '../options.ts'
 import type { GroupOffsets } from './group-offsets.ts'
-import type { StartHandover } from './start-handover.ts'
+import { type IdentifiedTopic, type StartHandover, topicKey } from './start-handover.ts'
+import { earlierOrigin, FIRST_COMMIT_MS, type Origin, startOf } from './start-rule.ts'
 
 /**
  * The format of the offset metadata that `GroupStart.mark` writes: the topic's initial partition count, optionally
@@ -24,33 +25,18 @@ export function isStartMark(metadata: string): boolean {
   return MARK.test(metadata)
 }
 
-interface InitialTopic {
-  readonly topicId: string
-  /** How many partitions the topic had when the group began to read it. */
-  readonly partitions: number
-}
-
-/**
- * Decides where a group starts in partitions without a committed offset.
- *
- * `latest` applies only to the partitions that existed when the group began to read the topic. A partition that is
- * added later is read from the beginning, because producers may write to it before the group discovers it. Kafka's own
- * consumers skip those first records (KIP-1327).
- */
+/** Gathers the facts for `startOf` from metadata, committed offsets and rebalances, and records them in commits. */
 export class GroupStart {
-  /**
-   * Set if only the application may commit. Its commits then carry the start time for the topic's other partitions,
-   * and until the first commit, the members pass their start offsets on.
-   */
+  /** Set if only the application may commit. Its commits then carry the start time for the topic's other partitions. */
   handover: StartHandover | null = null
-  /** The start times that such commits carry, by topic. */
-  private readonly topicSince = new Map<string, number>()
+  /** What the committed offsets say, by `topicKey`. A topic that is not in this map has no commits. */
+  private readonly committed = new Map<string, Origin>()
   private beganMs = 0
   private readonly cluster: Cluster
   private readonly offsets: GroupOffsets
   private readonly settings: Pick<GroupSettings, 'from' | 'topics' | 'commitStart'>
   /** The topics as they were when this member started, by name. A topic that is not in this map was created later. */
-  private readonly initialTopics = new Map<string, InitialTopic>()
+  private readonly initialTopics = new Map<string, { readonly topicId: string; readonly partitions: number }>()
   /**
    * When this member and the group started, in milliseconds since the Unix epoch. The times are recorded only if the
    * subscription can gain topics, because it has a pattern or names a topic that does not exist yet.
@@ -68,6 +54,16 @@ export class GroupStart {
     this.offsets = offsets
     this.settings = settings
     this.subscription = crc32c(Buffer.from(settings.topics.map(String).toSorted().join())).toString(16)
+  }
+
+  useHandover(handover: StartHandover): void {
+    this.handover = handover
+    handover.origins = () =>
+      Array.from(this.initialTopics, ([topic, initial]) => {
+        const { topicId } = this.cluster.cachedTopic(topic) ?? initial
+        const { partitions, sinceMs } = this.origin({ topic, topicId })
+        return { topic, topicId, partitions, sinceMs: Math.min(sinceMs, this.beganMs) }
+      })
   }
 
   /** Records which partitions exist. Called before the member joins its group. */
@@ -103,22 +99,22 @@ export class GroupStart {
   }
 
   startPosition(topicPartition: IdentifiedPartition): StartPosition {
-    if (
-      this.from(topicPartition.topic) === 'earliest' ||
-      topicPartition.partition >= this.initialPartitionCount(topicPartition)
-    )
-      return 'earliest'
-    // Use the group's start time, because the topic may have been created while no member was running.
-    const { group: timestamp, member } = this.since
-    if (timestamp < member) return { timestamp }
-    const since = this.topicSince.get(topicPartition.topic)
-    if (since !== undefined) return { timestamp: since }
-    const offset = this.handover?.find(topicPartition)
-    if (offset !== undefined) return { offset }
-    // If the partition has no leader, start at the current time instead of `latest`. Producers may write to the next
-    // leader before this member looks up the end, and those records would be skipped.
-    const hasLeader = this.cluster.leader(topicPartition.topic, topicPartition.partition) >= 0
-    return hasLeader ? 'latest' : { timestamp: Math.floor(this.cluster.world.wallMs()) }
+    const { topic, partition } = topicPartition
+    if (this.from(topic) === 'earliest') return 'earliest'
+    const { partitions, sinceMs } = this.origin(topicPartition)
+    // The group's start time applies to all topics, because one may have been created while no member was running.
+    const groupSinceMs = this.since.group < this.since.member ? this.since.group : Infinity
+    const hasCommits = groupSinceMs < Infinity || this.committed.has(topicKey(topicPartition))
+    const isOverdue = (this.handover?.findTopic(topicPartition)?.readMs ?? 0) > FIRST_COMMIT_MS
+    return startOf({
+      partition,
+      partitions,
+      sinceMs: Math.min(sinceMs, groupSinceMs),
+      commits: hasCommits ? 'yes' : isOverdue ? 'never' : 'not yet',
+      handedOver: this.handover?.find(topicPartition),
+      hasLeader: this.cluster.leader(topic, partition) >= 0,
+      wallMs: Math.floor(this.cluster.world.wallMs()),
+    })
   }
 
   /** Whether this topic's partitions must have their start offset committed before their first record is delivered. */
@@ -141,13 +137,12 @@ export class GroupStart {
    * Reads the group's start time and the topic's initial partition count from the metadata of a committed offset (see
    * `mark`).
    */
-  readMark(topicPartition: IdentifiedPartition, { metadata }: Pick<CommittedOffset, 'metadata'>): void {
-    const { topic, topicId } = topicPartition
-    const [, partitions = 'Infinity', since, subscription] = MARK.exec(metadata) ?? []
-    if (Number(partitions) < this.initialPartitionCount(topicPartition))
-      this.initialTopics.set(topic, { topicId, partitions: Number(partitions) })
+  readMark(topic: IdentifiedTopic, { offset, metadata }: Pick<CommittedOffset, 'offset' | 'metadata'>): void {
+    if (offset < 0) return
+    const [, partitions = Infinity, since, subscription] = MARK.exec(metadata) ?? []
+    const origin = { partitions: Number(partitions), sinceMs: subscription === OWN_TOPIC ? Number(since) : Infinity }
+    this.committed.set(topicKey(topic), earlierOrigin(origin, this.committed.get(topicKey(topic))))
     if (subscription === this.subscription) this.since.group = Math.min(this.since.group, Number(since))
-    if (subscription === OWN_TOPIC) this.topicSince.set(topic, Math.min(this.sinceOf(topic), Number(since)))
   }
 
   /**
@@ -156,19 +151,13 @@ export class GroupStart {
    * survives in one partition of the topic.
    */
   mark(topicPartition: IdentifiedPartition): { readonly metadata?: string } {
-    const partitions =
-      this.from(topicPartition.topic) === 'latest'
-        ? this.initialPartitionCount(topicPartition)
-        : Number.POSITIVE_INFINITY
-    if (partitions === Number.POSITIVE_INFINITY) return {}
-    const since = Math.min(this.since.member, this.since.group)
-    const own = this.handover === null ? '' : ` since=${this.sinceOf(topicPartition.topic)} topics=${OWN_TOPIC}`
-    const time = since === Number.POSITIVE_INFINITY ? own : ` since=${since} topics=${this.subscription}`
-    return { metadata: `partitions=${partitions}${time}` }
-  }
-
-  private sinceOf(topic: string): number {
-    return this.topicSince.get(topic) ?? this.beganMs
+    if (this.from(topicPartition.topic) === 'earliest') return {}
+    const { partitions, sinceMs } = this.origin(topicPartition)
+    if (partitions === Infinity) return {}
+    const ofGroup = Math.min(this.since.member, this.since.group)
+    const ofTopic = this.handover === null ? Infinity : Math.min(sinceMs, this.beganMs)
+    const [since, scope] = ofTopic < ofGroup ? [ofTopic, OWN_TOPIC] : [ofGroup, this.subscription]
+    return { metadata: `partitions=${partitions}${since === Infinity ? '' : ` since=${since} topics=${scope}`}` }
   }
 
   /**
@@ -178,13 +167,11 @@ export class GroupStart {
     return isRetryTopic(topic) ? 'earliest' : forTopic(this.settings.from, topic)
   }
 
-  /**
-   * Returns how many partitions a topic had when the group started. Returns 0 if the topic has been created or
-   * recreated since, so that all its partitions count as new.
-   */
-  private initialPartitionCount({ topic, topicId }: IdentifiedPartition): number {
-    const known = this.initialTopics.get(topic)
-    if (known === undefined) return 0
-    return areOfDifferentTopics(known.topicId, topicId) ? 0 : known.partitions
+  /** All partitions of a topic count as added if it was created or recreated after this member started. */
+  private origin(topic: IdentifiedTopic): Origin {
+    const initial = this.initialTopics.get(topic.topic)
+    const isNew = initial === undefined || areOfDifferentTopics(initial.topicId, topic.topicId)
+    const own = { partitions: isNew ? 0 : initial.partitions, sinceMs: Infinity }
+    return earlierOrigin(earlierOrigin(own, this.committed.get(topicKey(topic))), this.handover?.findTopic(topic))
   }
 }

@@ -1,44 +1,94 @@
-import { getOrInsert, partitionKey } from '@millrace/base'
+import { getOrInsert } from '@millrace/base'
 import type { IdentifiedPartition } from '../../cluster/committed-offsets.ts'
 import type { OwnedPartition } from '../../consumer/cursor.ts'
 import type { TopicPartition } from '../../records/topic-partition.ts'
 import type { ClientWorld } from '../../world.ts'
+import { earlierOrigin, FIRST_COMMIT_MS, type Origin, type StartFacts } from './start-rule.ts'
 
-/** Where the next owner starts in a partition that has no committed offset. */
-export interface UncommittedStart extends IdentifiedPartition {
-  readonly offset: number
+export type IdentifiedTopic = Omit<IdentifiedPartition, 'partition'>
+type PartitionStart = IdentifiedPartition & NonNullable<StartFacts['handedOver']>
+
+interface TopicStart extends IdentifiedTopic, Origin {
+  /** How many of the topic's partitions have had an owner. */
+  readonly assigned: number
+  /** How long ago the group's application got its first record of the topic, or 0 if it has got none. */
+  readonly readMs: number
 }
 
-/** An application that reads a topic this long without a commit is assumed to commit never. */
-const FIRST_COMMIT_MS = 300_000
+/** What a member tells the leader in a rebalance, and what it gets back. */
+export interface Handover {
+  readonly topics: readonly TopicStart[]
+  readonly starts: readonly PartitionStart[]
+}
+
+export const topicKey = ({ topic, topicId }: IdentifiedTopic): string => `${topic} ${topicId}`
+const startKey = (start: IdentifiedPartition): string => `${topicKey(start)} ${start.partition}`
+
+/** Combines the offers of all members for an assignment of `countOf(topic)` partitions. */
+export function mergeHandovers(offers: readonly Handover[], countOf: (topic: string) => number): Handover {
+  const starts = mergeStarts(offers.flatMap((offer) => offer.starts))
+  const offered = offers.flatMap((offer) => offer.topics)
+  const topics = Array.from(Map.groupBy(offered, topicKey).values(), (all) => {
+    const { topic, topicId } = all[0] as TopicStart
+    const { partitions, sinceMs } = all.reduce<Origin>(earlierOrigin, all[0] as TopicStart)
+    const highest = (field: 'assigned' | 'readMs'): number => Math.max(...all.map((entry) => entry[field]))
+    const assigned = highest('assigned')
+    for (let partition = Math.max(partitions, assigned); partition < countOf(topic); partition++) {
+      const added = { topic, topicId, partition, first: 0, offset: 0 }
+      getOrInsert(starts, startKey(added), () => added)
+    }
+    const origin = { partitions, sinceMs: assigned === 0 ? Infinity : sinceMs }
+    return { topic, topicId, ...origin, assigned: Math.max(assigned, countOf(topic)), readMs: highest('readMs') }
+  })
+  return { topics, starts: [...starts.values()] }
+}
+
+/** The highest `offset` of a partition wins, because an expelled member offers stale ones. */
+function mergeStarts(starts: readonly PartitionStart[]): Map<string, PartitionStart> {
+  const merged = new Map<string, PartitionStart>()
+  for (const start of starts) {
+    const { first, offset } = merged.get(startKey(start)) ?? start
+    merged.set(startKey(start), { ...start, first: Math.min(first, start.first), offset: Math.max(offset, start.offset) })
+  }
+  return merged
+}
 
 /**
- * Keeps start offsets during a rebalance, for a member that must not commit them. An application that never commits
- * relies on starting at the log end after a restart.
+ * Carries the facts of `startOf` through rebalances, for a member that must not commit them. An application that never
+ * commits relies on starting at the log end after a restart.
  */
 export class StartHandover {
+  /** Returns the origins that the member knows. `GroupStart` sets it. */
+  origins: () => readonly (IdentifiedTopic & Origin)[] = () => []
   private readonly clock: Pick<ClientWorld, 'now'>
-  private readonly starts = new Map<string, UncommittedStart>()
+  private starts = new Map<string, PartitionStart>()
+  private topics = new Map<string, TopicStart>()
   private readonly firstDeliveryMs = new Map<string, number>()
 
   constructor(clock: Pick<ClientWorld, 'now'>) {
     this.clock = clock
   }
 
-  /** The offsets to send when the member rejoins. */
-  get offered(): readonly UncommittedStart[] {
-    return [...this.starts.values()]
+  get offered(): Handover {
+    const topics = this.origins().map((origin) => {
+      return { ...origin, assigned: this.findTopic(origin)?.assigned ?? 0, readMs: this.readMs(origin.topic) }
+    })
+    return { topics, starts: [...this.starts.values()] }
   }
 
-  /** Takes the offsets of a new assignment. The highest one wins, because an expelled member offers stale ones. */
-  inherit(starts: readonly UncommittedStart[]): void {
-    this.starts.clear()
-    for (const start of starts.toSorted((a, b) => a.offset - b.offset)) this.starts.set(partitionKey(start), start)
+  inherit({ topics, starts }: Handover): void {
+    this.starts = mergeStarts(starts)
+    this.topics = new Map(topics.map((topic) => [topicKey(topic), topic]))
+    for (const { topic, readMs } of topics)
+      if (readMs > this.readMs(topic)) this.firstDeliveryMs.set(topic, this.clock.now() - readMs)
   }
 
-  find(topicPartition: IdentifiedPartition): number | undefined {
-    const start = this.starts.get(partitionKey(topicPartition))
-    return start?.topicId === topicPartition.topicId ? start.offset : undefined
+  find(topicPartition: IdentifiedPartition): PartitionStart | undefined {
+    return this.starts.get(startKey(topicPartition))
+  }
+
+  findTopic(topic: IdentifiedTopic): TopicStart | undefined {
+    return this.topics.get(topicKey(topic))
   }
 
   onDelivered({ topic }: TopicPartition): void {
@@ -48,10 +98,15 @@ export class StartHandover {
   /** Uncommitted records are delivered again, except to an application that never commits. */
   onReleased({ startOffset, committed, cursor }: OwnedPartition): void {
     const { topic, partition, topicId, queue, range } = cursor
-    if (committed >= 0) return void this.starts.delete(partitionKey(cursor))
+    if (committed >= 0) return void this.starts.delete(startKey(cursor))
     if (startOffset === null || range.unresolvedStart !== null) return
-    const neverCommits = this.clock.now() - (this.firstDeliveryMs.get(topic) ?? Infinity) > FIRST_COMMIT_MS
-    const offset = neverCommits ? queue.handled : Math.min(startOffset, queue.handled)
-    this.starts.set(partitionKey(cursor), { topic, partition, topicId, offset })
+    const start = Math.min(startOffset, queue.handled)
+    const first = Math.min(start, this.find(cursor)?.first ?? start)
+    const offset = this.readMs(topic) > FIRST_COMMIT_MS ? queue.handled : start
+    this.starts.set(startKey(cursor), { topic, partition, topicId, first, offset })
+  }
+
+  private readMs(topic: string): number {
+    return Math.max(0, Math.ceil(this.clock.now() - (this.firstDeliveryMs.get(topic) ?? Infinity)))
   }
 }
