@@ -1,6 +1,6 @@
-import { Draw, ErrorCode } from '@millrace/base'
+import { Draw } from '@millrace/base'
 import { Violation } from '@millrace/history-checker'
-import { JoinGroupApi } from '@millrace/protocol'
+import { SyncGroupApi } from '@millrace/protocol'
 import { type Network, SimClock } from '@millrace/sim-world'
 import { type Log, Logs, nameOf } from '../../workload/consumers/logs.ts'
 import { Member } from '../../workload/consumers/member.ts'
@@ -164,11 +164,12 @@ export class ConsumersRun {
       const member = (this.members[at] = new Member(this.context, own, `${own.name}.${++this.incarnations}`))
       member.isDisturbed ||= env.schedule.nowUs < this.faultyUntilUs
       member.process.incarnation.atEnd(() => this.start(at, this.draw.pick([S / 100, S / 2])))
-      let knownId = ''
-      member.process.watch(JoinGroupApi, (_, { host }) => (response) => {
-        if (response?.errorCode !== ErrorCode.NONE) return
-        if (response.memberId === knownId) driver.after(0, () => this.loseGeneration(host))
-        knownId = response.memberId
+      let last = { memberId: '', generationId: 0 }
+      member.process.watch(SyncGroupApi, ({ memberId, generationId }, { host }) => {
+        if (memberId === last.memberId && generationId > last.generationId)
+          driver.after(0, () => this.loseGeneration(host))
+        last = { memberId, generationId }
+        return () => undefined
       })
     })
   }

@@ -1,8 +1,17 @@
 import { ErrorCode } from '@millrace/base'
-import { HeartbeatApi, JoinGroupApi, LeaveGroupApi, OffsetCommitApi, SyncGroupApi, TxnOffsetCommitApi } from '@millrace/protocol'
+import {
+  HeartbeatApi,
+  JoinGroupApi,
+  LeaveGroupApi,
+  OffsetCommitApi,
+  SyncGroupApi,
+  TxnOffsetCommitApi,
+} from '@millrace/protocol'
 import type { ConsumersContext } from './context.ts'
 import { SESSION_MS } from './plan.ts'
 import type { WatchedProcess } from './watched-process.ts'
+
+const STALL_MS = SESSION_MS / 3
 
 type Result = { readonly errorCode: number } | null
 type CommitResponse = { readonly topics: readonly { readonly partitions: readonly Result[] }[] } | null
@@ -27,13 +36,13 @@ export function checkAbandonedIds(process: WatchedProcess, { fail }: ConsumersCo
     if (response?.errorCode === ErrorCode.NONE) for (const { memberId } of members) ids.delete(memberId)
   })
   process.watch(JoinGroupApi, ({ memberId }) => {
-    const sentMs = process.now()
+    const former = [...ids].find((id) => id !== memberId)
+    const stalled = (): void =>
+      fail('rebalance-progress', `${process.name} has waited ${STALL_MS} ms to join, and never left as ${former}`)
+    const timer = former === undefined ? null : process.after(STALL_MS, stalled)
     return (response) => {
+      timer?.cancel()
       if (response?.errorCode !== ErrorCode.NONE) return onResult(memberId, response)
-      const waitedMs = Math.round(process.now() - sentMs)
-      const former = [...ids].find((id) => id !== response.memberId)
-      if (former !== undefined && waitedMs > SESSION_MS / 2)
-        fail('rebalance-progress', `${process.name} has waited ${waitedMs} ms to join, and never left as ${former}`)
       ids.clear()
       ids.add(response.memberId)
     }

@@ -129,7 +129,7 @@ export function drawConsumers(draw: Draw, nodes: number): ConsumersPlan {
     steps: drawSteps(draw).filter((step) => step.do !== 'recreate' || (fault === null && from === 'earliest')),
     blocker,
     fault,
-    lostGenerations: fault === null ? draw.pick([0, 1, 3]) : 0,
+    lostGenerations: isUnclean || fault?.isEarly === true ? 0 : draw.pick([0, 1, 2, 3]),
   }
 }
 
