@@ -717,6 +717,12 @@ export interface Denial extends Omit<MissingPermission, 'resourceName'> {
   readonly resourceNames: readonly string[];
 }
 
+export declare class DependencyError extends Error {
+  readonly name = "DependencyError";
+  readonly retriable = true;
+  readonly failureScope = "dependency";
+}
+
 export interface DescribeClusterOptions extends CallOptions {
   readonly includeFenced?: boolean;
 }
@@ -763,6 +769,8 @@ export interface FailedAttempt {
   readonly sendCount: number;
   readonly unreachableMs: number;
 }
+
+export type FailureScope = 'record' | 'dependency' | 'process';
 
 export interface Feature {
   readonly name: string;
@@ -895,6 +903,7 @@ export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array> extends De
   readonly group: string;
   readonly topics: readonly (string | RegExp)[];
   readonly from?: PerTopic<'earliest' | 'latest'>;
+  readonly until?: 'end';
   readonly onOutOfRange?: PerTopic<'earliest' | 'latest' | 'fail'>;
   readonly commitStart?: PerTopic<boolean>;
   readonly commit?: 'handled' | 'manual';
@@ -1684,6 +1693,8 @@ export interface SchemaConverter {
   convert(value: unknown, options?: ConversionOptions): unknown;
   keepsFields(value: unknown): boolean;
 }
+
+export declare function scopeOf(error: unknown): FailureScope;
 
 export declare class ScramAdmin {
   list(options?: CallOptions): Promise<readonly ScramUser[]>;

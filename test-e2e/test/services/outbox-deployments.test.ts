@@ -66,13 +66,19 @@ const DRIVERS: Record<string, (url: string) => readonly [OutboxDatabase, Transac
 /** Runs `work` while the WAL writer is paused, and then crashes PostgreSQL, which loses its asynchronous commits. */
 async function crashAfter(work: () => Promise<unknown>): Promise<void> {
   const walWriter = async (): Promise<number | undefined> =>
-    (await query<{ pid: number }>(server.url, "SELECT pid FROM pg_stat_activity WHERE backend_type = 'walwriter'"))[0]?.pid
+    (await query<{ pid: number }>(server.url, "SELECT pid FROM pg_stat_activity WHERE backend_type = 'walwriter'"))[0]
+      ?.pid
   await pool.query('CHECKPOINT')
   const pid = await walWriter()
   // The server sends the signals, because it may run in a container.
-  const signal = (which: string): Promise<unknown> => pool.query(`COPY (SELECT WHERE false) TO PROGRAM 'kill -${which} ${pid}'`)
+  const signal = (which: string): Promise<unknown> =>
+    pool.query(`COPY (SELECT WHERE false) TO PROGRAM 'kill -${which} ${pid}'`)
   await signal('STOP')
-  await work().finally(() => signal('KILL').catch(() => undefined))
+  try {
+    await work()
+  } finally {
+    await signal('KILL').catch(() => undefined)
+  }
   await expect.poll(async () => ((await walWriter()) ?? pid) !== pid, POLL).toBe(true)
 }
 
@@ -85,25 +91,29 @@ describe.skipIf(!HAS_DATABASE)('the outbox', () => {
   afterAll(() => pool.end().then(() => server.close()))
 
   describe.each(Object.entries(DRIVERS))('with %s', (_, open) => {
-    const check = async (url: string): Promise<void> => {
+    const expectPublishing = async (url: string): Promise<void> => {
       await using cluster = await createTestCluster({ topics })
       const [database, transaction] = open(url)
       for (const value of ['ä\\\0', null]) {
         await using outbox = cluster.client.outbox({ name, database })
         await database.query(outbox.schema)
-        const add = (tx: OutboxDatabase): Promise<void> => outbox.add(tx, { topic: 'events', value, headers: { paid_by: 'ann' } })
+        const add = (tx: OutboxDatabase): Promise<void> =>
+          outbox.add(tx, { topic: 'events', value, headers: { paid_by: 'ann' } })
         void outbox.run()
         await expect(transaction((tx) => add(tx).then(() => Promise.reject(new Error('undo'))))).rejects.toThrow('undo')
         await transaction(add)
         await drained()
       }
       const headers = [{ key: 'event-id' }, { key: 'paid_by' }]
-      expect(await cluster.records('events', { count: 2 })).toMatchObject([{ value: 'ä\\\0', headers }, { value: null }])
+      expect(await cluster.records('events', { count: 2 })).toMatchObject([
+        { value: 'ä\\\0', headers },
+        { value: null },
+      ])
     }
-    it('publishes what is committed', () => check(server.url))
+    it('publishes what is committed', () => expectPublishing(server.url))
     it('does so through PgBouncer', WITH_PGBOUNCER, async () => {
       await using pooler = await startPgBouncer(server.url)
-      await check(pooler.settings['URL'] as string)
+      await expectPublishing(pooler.settings['URL'] as string)
     })
   })
 

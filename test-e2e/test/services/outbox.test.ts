@@ -234,6 +234,24 @@ describe.skipIf(!HAS_DATABASE)('the outbox', () => {
     await expect(cluster.client.outbox({ name, database: pool }).run()).rejects.toThrow('belongs to the outbox events')
   })
 
+  it('stops if the brokers refuse the options of its producer, but not if it is fenced or denied', async () => {
+    await using cluster = await createTestCluster({ topics })
+    const refused = cluster.client.outbox({ name, database: pool, producer: { transactionTimeoutMs: 2e9 } })
+    await pool.query(refused.schema)
+    await expect(refused.run()).rejects.toThrow(/timeout/i)
+    expect(refused.health().live).toBe(false)
+    const outbox = cluster.client.outbox({ name, database: pool })
+    const publish = (value: string): Promise<void> =>
+      outbox.add(pool, { topic: 'events', key: 'a', value }).then(drained)
+    void outbox.run()
+    await publish('1')
+    await cluster.client.producer({ transactionalId: name }).transaction(() => undefined)
+    await publish('2')
+    cluster.reject('Produce', 'TOPIC_AUTHORIZATION_FAILED')
+    await publish('3')
+    expect(await published(cluster, 3)).toEqual(['1', '2', '3'])
+  })
+
   it('has an example that stays live and accepts deposits in an outage, and exits cleanly', async () => {
     await using cluster = await createTestCluster({ topics: { deposits: {} } })
     using wallet = await startWallet(cluster)

@@ -29,7 +29,11 @@ async function setUp({ commits }: { readonly commits: boolean }) {
     })
     return consumer
   }
-  const send = (...numbers: number[]) => cluster.send(topic, numbers.map((partition) => ({ partition, value: '' })))
+  const send = (...numbers: number[]) =>
+    cluster.send(
+      topic,
+      numbers.map((partition) => ({ partition, value: '' })),
+    )
   return { cluster, clock, seen, start, send }
 }
 

@@ -46,6 +46,7 @@ interface FetcherDeps {
   /** See `FetchLoop`. */
   readonly fetchLoop: {
     readonly owned: readonly OwnedPartition[]
+    find(topicPartition: TopicPartition): OwnedPartition | undefined
     add(topicPartition: TopicPartition, range: FetchRange): void
     changed(): void
     responded(): void

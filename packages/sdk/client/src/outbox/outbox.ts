@@ -1,7 +1,9 @@
-import { MillraceError } from '@millrace/base'
+import { ErrorCode, MillraceError } from '@millrace/base'
 import { CLOSE_OPTIONS, CloseDeadline, closeOnAbort, type CloseOptions, closingSignal } from '../closing.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { ClientDeps } from '../dead-letters/topic-scan.ts'
+import { ClosedError } from '../errors.ts'
+import { decide, DependencyError, type FailurePolicy, scopeOf } from '../failure-scope.ts'
 import { type Health, HealthMonitor } from '../health/monitor.ts'
 import { check, validOrDefaults, withDefaults } from '../options.ts'
 import type { Producer } from '../producer/producer.ts'
@@ -9,6 +11,7 @@ import { RecordEncoder } from '../records/encoder.ts'
 import { RecordValidator } from '../records/record-checks.ts'
 import type { Data } from '../records/record.ts'
 import { backoff, orAborted } from '../retry.ts'
+import { causes } from '../security/authorization-error.ts'
 import { describeThrown } from '../thrown.ts'
 import { sleep } from '../world.ts'
 import {
@@ -24,6 +27,8 @@ import { Publisher } from './publisher.ts'
 import { OutboxTable, RENEWALS_PER_LEASE } from './table.ts'
 
 const RETRY = { backoffMs: 100, backoffMaxMs: 3_000 }
+/** The relay never gives up a row, and outlasts a rotation of passwords or ACLs. */
+const POLICY: FailurePolicy = { attempts: Infinity, exhausted: 'stop', denied: 'wait' }
 const CLOSE_TIMEOUT_MS = 10_000
 
 interface OutboxDeps {
@@ -92,7 +97,8 @@ export class Outbox<K = Data, V = Data> implements AsyncDisposable {
 
   /**
    * Runs the relay until it is closed. Failures of the database or the cluster are logged and retried, and no row is
-   * ever skipped. Rejects with `MillraceError` CONFIG_INVALID if the name does not fit the table or the cluster.
+   * ever skipped. Rejects with `MillraceError` CONFIG_INVALID if the name does not fit the table or the cluster, and
+   * with the brokers' error if they refuse the options of the producer.
    */
   run(): Promise<void> {
     return (this.running ??= this.relay())
@@ -184,7 +190,7 @@ export class Outbox<K = Data, V = Data> implements AsyncDisposable {
 
   /** Logs an error, or throws it if a retry cannot help. */
   private report(error: unknown): void {
-    if (error instanceof MillraceError && error.code === 'CONFIG_INVALID') {
+    if (decide(forRelay(error), this.failures + 1, POLICY).action === 'stop') {
       this.failure = { error }
       throw error
     }
@@ -193,4 +199,18 @@ export class Outbox<K = Data, V = Data> implements AsyncDisposable {
     this.problem = problem
     this.deps.cluster.warnings.warn('MILLRACE_OUTBOX_WAITS', `outbox ${this.settings.name}`, () => problem)
   }
+}
+
+/**
+ * Gives a failure the scope that it has for a relay. The next attempt has a new producer, which does not care whether the
+ * last one was fenced, closed or in doubt. A rejected row depends on its repair, because it must not be skipped.
+ */
+function forRelay(error: unknown): unknown {
+  if (error instanceof MillraceError && error.code === 'CONFIG_INVALID') return { failureScope: 'process' }
+  const isOfProducer = (failure: unknown): boolean => {
+    const { code, maybeCommitted } = Object(failure) as Record<string, unknown>
+    if (code === ErrorCode.PRODUCER_FENCED || maybeCommitted === true || failure instanceof ClosedError) return true
+    return failure instanceof Error && causes(failure).some(isOfProducer)
+  }
+  return scopeOf(error) === 'process' && !isOfProducer(error) ? error : new DependencyError('The relay waits.')
 }

@@ -101,7 +101,13 @@ export class Publisher {
       const topic = { name, partitions: 1, replicationFactor, configs: PROGRESS_CONFIGS }
       const created = ignoreErrors([ErrorCode.TOPIC_ALREADY_EXISTS], client.admin.createTopic(topic, options))
       const tooMany = replicationFactor > 1 ? [ErrorCode.INVALID_REPLICATION_FACTOR] : []
-      if (await ignoreErrors(tooMany, created.then(() => true))) return
+      if (
+        await ignoreErrors(
+          tooMany,
+          created.then(() => true),
+        )
+      )
+        return
     }
   }
 

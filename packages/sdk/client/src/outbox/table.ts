@@ -38,7 +38,10 @@ export class OutboxTable {
     this.cluster = cluster
     this.settings = settings
     this.holder = cluster.world.uuid()
-    this.floor = new ReadFloor(() => cluster.world.now(), () => this.writers())
+    this.floor = new ReadFloor(
+      () => cluster.world.now(),
+      () => this.writers(),
+    )
   }
 
   get schema(): string {

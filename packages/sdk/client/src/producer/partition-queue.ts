@@ -123,7 +123,9 @@ export class PartitionQueue {
 
   /** Whether the queue has no batches, and has sent none after this time. */
   isIdleSince(time: number): boolean {
-    return this.empty && !this.hasInFlight && this.failed.size === 0 && Math.max(this.lastAttemptAt, this.reachedAt) <= time
+    return (
+      this.empty && !this.hasInFlight && this.failed.size === 0 && Math.max(this.lastAttemptAt, this.reachedAt) <= time
+    )
   }
 
   get hasInFlight(): boolean {

@@ -33,27 +33,32 @@ test.each((['consumer', 'classic'] as const).flatMap((protocol) => MODES.map((mo
   },
 )
 
-test.each(['consumer', 'classic'] as const)('such a member takes over what another leaves unread (%s)', async (protocol) => {
-  await using cluster = await createTestCluster(OPTIONS)
-  await cluster.send('orders', [...orders('old'), { partition: 2, value: 'old' }])
-  const other = cluster.client.consumer({ group: 'billing', topics: ['orders'], protocol, commit: 'manual' })
-  void other.run(() => undefined)
-  await expect.poll(() => other.assignment, POLL).toHaveLength(3)
-  let count = 0
-  const running = cluster.client.consumer({ ...UNTIL_END, protocol }).run(() => void count++)
-  await expect.poll(() => count, POLL).toBeGreaterThan(0)
-  for (let checks = 0; checks < 2; checks++) await cluster.loseResponse('OffsetFetch').arrived()
-  await other.close()
-  await running
-  expect(count).toBe(4)
-})
+test.each(['consumer', 'classic'] as const)(
+  'such a member takes over what another leaves unread (%s)',
+  async (protocol) => {
+    await using cluster = await createTestCluster(OPTIONS)
+    await cluster.send('orders', [...orders('old'), { partition: 2, value: 'old' }])
+    const other = cluster.client.consumer({ group: 'billing', topics: ['orders'], protocol, commit: 'manual' })
+    void other.run(() => undefined)
+    await expect.poll(() => other.assignment, POLL).toHaveLength(3)
+    let count = 0
+    const running = cluster.client.consumer({ ...UNTIL_END, protocol }).run(() => void count++)
+    await expect.poll(() => count, POLL).toBeGreaterThan(0)
+    for (let checks = 0; checks < 2; checks++) await cluster.loseResponse('OffsetFetch').arrived()
+    await other.close()
+    await running
+    expect(count).toBe(4)
+  },
+)
 
 test('such members do not wait for each other forever if they never commit', async () => {
   await using cluster = await createTestCluster(OPTIONS)
   await cluster.send('orders', orders('old'))
   const seen = new Set<string>()
   const members = [1, 2].map(() => cluster.client.consumer({ ...UNTIL_END, commit: 'manual', sessionTimeoutMs: 500 }))
-  await Promise.all(members.map((member) => member.run(({ partition, offset }) => void seen.add(`${partition}@${offset}`))))
+  await Promise.all(
+    members.map((member) => member.run(({ partition, offset }) => void seen.add(`${partition}@${offset}`))),
+  )
   expect(seen.size).toBe(3)
 })
 
@@ -68,6 +73,9 @@ test('a consumer of a whole topic reads an added partition while its client keep
   let next: unknown
   void records.next().then(({ value }) => (next = value?.value))
   const refresh = (): Promise<unknown> =>
-    Array.fromAsync(client.consumer({ assign: [{ topic: 'orders' }], until: 'end' }))
+    client
+      .consumer({ assign: [{ topic: 'orders', from: 'latest' }], until: 'end' })
+      [Symbol.asyncIterator]()
+      .next()
   await expect.poll(() => refresh().then(() => next), POLL).toBe('new')
 })

@@ -63,7 +63,13 @@ function parse(userData: Uint8Array | null | undefined): Handover {
   const firsts = second.match(/\d+/g)
   return {
     starts: Array.from(starts.matchAll(START), ([, topic = '', topicId = '', partition, offset], at) => {
-      return { topic, topicId, partition: Number(partition), offset: Number(offset), first: Number(firsts?.[at] ?? offset) }
+      return {
+        topic,
+        topicId,
+        partition: Number(partition),
+        offset: Number(offset),
+        first: Number(firsts?.[at] ?? offset),
+      }
     }),
     topics: Array.from(topics.matchAll(TOPIC), ([, topic = '', topicId = '', ...numbers]) => {
       const [partitions = 0, sinceMs = 0, assigned = 0, readMs = 0] = numbers.map(Number)

@@ -48,7 +48,11 @@ function mergeStarts(starts: readonly PartitionStart[]): Map<string, PartitionSt
   const merged = new Map<string, PartitionStart>()
   for (const start of starts) {
     const { first, offset } = merged.get(startKey(start)) ?? start
-    merged.set(startKey(start), { ...start, first: Math.min(first, start.first), offset: Math.max(offset, start.offset) })
+    merged.set(startKey(start), {
+      ...start,
+      first: Math.min(first, start.first),
+      offset: Math.max(offset, start.offset),
+    })
   }
   return merged
 }

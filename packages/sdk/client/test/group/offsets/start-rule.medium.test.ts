@@ -34,6 +34,7 @@ class Partition {
 class Group {
   readonly partitions = [new Partition(0), new Partition(1), new Partition(2)]
   readonly members: Member[] = []
+  readonly wrongStarts: string[] = []
   nowMs = 1_000_000
   isOverdue = false
   private readonly draw: Draw
@@ -60,7 +61,8 @@ class Group {
       cachedTopic: () => ({ ...TOPIC, partitions: this.partitions.map(({ id }) => id) }),
       leader: () => 1,
     } as unknown as Cluster
-    const fetch = async (): Promise<unknown> => new Map(this.partitions.map(({ id, commit }) => [partitionKey(id), commit]))
+    const fetch = async (): Promise<unknown> =>
+      new Map(this.partitions.map(({ id, commit }) => [partitionKey(id), commit]))
     const settings = { from: 'latest', topics: [TOPIC.topic], commitStart: false } as const
     const start = new GroupStart(cluster, { fetch } as unknown as GroupOffsets, settings)
     const handover = new StartHandover(world)
@@ -81,7 +83,8 @@ class Group {
     for (const [at, partition] of this.partitions.entries()) {
       const owner = owners[at] as Member
       const offset = await this.locate(partition, owner)
-      expect(offset, `the start of partition ${at}`).toBe(this.expected(partition))
+      const expected = this.expected(partition)
+      if (offset !== expected) this.wrongStarts.push(`partition ${at} starts at ${offset} instead of ${expected}`)
       Object.assign(partition, { owner, startOffset: offset, handled: offset })
     }
   }
@@ -140,5 +143,6 @@ test.each(Array.from({ length: 300 * inject('depth') }, (_, seed) => seed))(
       if (action !== 'read' && commits)
         partition.commit = { offset: partition.handled, metadata: owner.start.mark(partition.id).metadata ?? '' }
     }
+    expect(group.wrongStarts).toEqual([])
   },
 )
