@@ -91,10 +91,11 @@ describe.skipIf(!HAS_DATABASE)('the outbox', () => {
   afterAll(() => pool.end().then(() => server.close()))
 
   describe.each(Object.entries(DRIVERS))('with %s', (_, open) => {
-    const expectPublishing = async (url: string): Promise<void> => {
+    const expected = ['ä\\\0', null].map((value) => ({ value, headers: [{ key: 'event-id' }, { key: 'paid_by' }] }))
+    const publish = async (url: string): Promise<unknown> => {
       await using cluster = await createTestCluster({ topics })
       const [database, transaction] = open(url)
-      for (const value of ['ä\\\0', null]) {
+      for (const { value } of expected) {
         await using outbox = cluster.client.outbox({ name, database })
         await database.query(outbox.schema)
         const add = (tx: OutboxDatabase): Promise<void> =>
@@ -104,16 +105,12 @@ describe.skipIf(!HAS_DATABASE)('the outbox', () => {
         await transaction(add)
         await drained()
       }
-      const headers = [{ key: 'event-id' }, { key: 'paid_by' }]
-      expect(await cluster.records('events', { count: 2 })).toMatchObject([
-        { value: 'ä\\\0', headers },
-        { value: null },
-      ])
+      return await cluster.records('events', { count: 2 })
     }
-    it('publishes what is committed', () => expectPublishing(server.url))
+    it('publishes what is committed', async () => expect(await publish(server.url)).toMatchObject(expected))
     it('does so through PgBouncer', WITH_PGBOUNCER, async () => {
       await using pooler = await startPgBouncer(server.url)
-      await expectPublishing(pooler.settings['URL'] as string)
+      expect(await publish(pooler.settings['URL'] as string)).toMatchObject(expected)
     })
   })
 

@@ -202,8 +202,8 @@ export class Outbox<K = Data, V = Data> implements AsyncDisposable {
 }
 
 /**
- * Gives a failure the scope that it has for a relay. The next attempt has a new producer, which does not care whether the
- * last one was fenced, closed or in doubt. A rejected row depends on its repair, because it must not be skipped.
+ * Gives a failure the scope that it has for a relay. The next attempt has a new producer, which does not care whether
+ * the last one was fenced, closed or in doubt. A rejected row depends on its repair, because it must not be skipped.
  */
 function forRelay(error: unknown): unknown {
   if (error instanceof MillraceError && error.code === 'CONFIG_INVALID') return { failureScope: 'process' }

@@ -15,7 +15,7 @@ export const SERVICE_BUGS: readonly PlantedBug[] = [
     ]),
     bug('a new member does not learn which partitions were added', [
       `${CLIENT}/group/offsets/group-start.ts`,
-      'if (partitions === Number.POSITIVE_INFINITY) return {}',
+      'if (partitions === Infinity) return {}',
       'return {}',
     ]),
   ].map((planted) => rare('kafkajs', planted)),
