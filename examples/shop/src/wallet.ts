@@ -1,7 +1,7 @@
 // Wallet: accepts deposits over HTTP, publishes each one to the topic `deposits`, and adds it to a balance once.
 import { createServer } from 'node:http'
 import { json as readJson } from 'node:stream/consumers'
-import { type ConsumedRecord, connectionOptions, createClient, json } from '@millrace/client'
+import { type ConsumedRecord, connectionOptions, createClient, DependencyError, json } from '@millrace/client'
 import { Pool } from 'pg'
 
 interface Deposit {
@@ -75,6 +75,11 @@ async function rewind(partition: number, current: number): Promise<void> {
   positions.set(partition, await consumer.seek({ topic: 'deposits', partition }, { offset }))
 }
 
+/** SQLSTATE classes 22 and 23 blame the record. After any other error, the consumer waits and stays live. */
+function rethrowWithScope(cause: Error & { readonly code?: string }): never {
+  throw /^2[23]/.test(cause.code ?? '') ? cause : new DependencyError(`database: ${cause.message}`, { cause })
+}
+
 const server = createServer((request, response) => {
   const probe = request.url?.slice(1)
   if (probe === 'live' || probe === 'ready') {
@@ -90,5 +95,6 @@ const server = createServer((request, response) => {
 
 // The requests finish first, then the consumer and the relay, and the pool closes last.
 process.once('SIGTERM', () => server.close(() => void client.close()))
-await Promise.all([outbox.run(), consumer.run({ retry: { attempts: Infinity } }, apply)])
+const consuming = consumer.run({ retry: { attempts: Infinity } }, (record) => apply(record).catch(rethrowWithScope))
+await Promise.all([outbox.run(), consuming])
 await pool.end()

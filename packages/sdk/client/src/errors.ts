@@ -33,23 +33,14 @@ export class KafkaError extends ClientError {
 /** The `KafkaError` of a record that names a partition which its topic does not have. */
 export class InvalidPartitionError extends KafkaError {}
 
-/** The `KafkaError` of a lookup that did not find its topic. */
+/** The `KafkaError` of a lookup or a send that did not find its topic. */
 export class MissingTopicError extends KafkaError {
-  declare readonly missing: MissingTopic
+  declare readonly topic: string
 
-  constructor(topic: string, detail: string, missing: MissingTopic) {
-    super(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${topic}`, detail)
-    Object.defineProperty(this, 'missing', { value: missing })
+  constructor(topic: string, detail: string, what = `topic ${topic}`) {
+    super(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, what, detail)
+    Object.defineProperty(this, 'topic', { value: topic })
   }
-}
-
-/** What a client knows about a topic that it did not find. */
-export interface MissingTopic {
-  readonly name: string
-  /** Whether the client has ever seen the topic, which proves that the name is valid. */
-  readonly hasExisted: boolean
-  /** Whether the producer that needs the topic has found the topic of another record. */
-  hasOtherOutput?: boolean
 }
 
 /** No broker could be reached, or a connection was lost. In the second case the request may have been executed. */

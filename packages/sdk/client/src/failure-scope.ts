@@ -4,7 +4,7 @@
 //   record       retry, then dead letter                 retry, then stop
 //   dependency   wait                                    retry, then stop; wait if the handler has set the scope
 //   process      stop                                    stop
-import { ErrorCode, isRetriable } from '@millrace/base'
+import { ErrorCode, isRetriable, MillraceError } from '@millrace/base'
 import { reactionTo } from './error-reactions.ts'
 import {
   AbortError,
@@ -44,6 +44,12 @@ export class DependencyError extends Error {
   override readonly name = 'DependencyError'
   readonly retriable = true
   readonly failureScope = 'dependency'
+}
+
+/** Returns the error for a call that the program must not make, whichever record it handles. */
+export function misuseError(problem: string, fix: string): MillraceError {
+  const error = new MillraceError('REQUEST_REFUSED', problem, { fix })
+  return Object.defineProperty(error, 'failureScope', { value: 'process' })
 }
 
 export interface FailurePolicy {
@@ -144,11 +150,12 @@ function declared({ name, failureScope }: { name?: unknown; failureScope?: unkno
 /** Returns the scope of a single error, or null if its causes decide. */
 function ownScope(error: object, isOptionalOutput?: FailurePolicy['isOptionalOutput']): FailureScope | null {
   const scope = declared(error)
-  if (scope !== null || !(error instanceof ClientError) || error instanceof BatchError) return scope
+  if (scope !== null) return scope
   // After an unknown outcome, a retry could write everything twice, and a dead letter could lose the record.
-  if (error.maybeCommitted === true || error instanceof ClosedError) return 'process'
+  if ((error as ClientError).maybeCommitted === true || error instanceof ClosedError) return 'process'
+  if (!(error instanceof ClientError) || error instanceof BatchError) return null
   if (error instanceof InvalidPartitionError) return 'record'
-  if (error instanceof MissingTopicError && isOptionalOutput?.(error.missing.name) === true) return 'record'
+  if (error instanceof MissingTopicError && isOptionalOutput?.(error.topic) === true) return 'record'
   if (error instanceof KafkaError) return brokerScope(error)
   // A transaction's signal is aborted with the error of the send that has failed it.
   if (error instanceof AbortError) return 'maybeWritten' in Object(error.cause) ? null : 'dependency'

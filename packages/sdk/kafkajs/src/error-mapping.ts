@@ -69,12 +69,18 @@ export function protocolError(errorCode: number, message?: string): KafkaJSProto
  * Converts an error of the native client to a KafkaJS error. The original message is kept in `detail`, and the
  * suggested remedy in `fix`. Other errors are returned unchanged.
  */
-export function toKafkaJSError(error: unknown): Error {
-  if (error instanceof BatchError || (error instanceof TimeoutError && error.cause)) return toKafkaJSError(error.cause)
+export function toKafkaJSError(error: unknown, nativeError = error): Error {
+  if (error instanceof BatchError || (error instanceof TimeoutError && error.cause))
+    return toKafkaJSError(error.cause, nativeError)
   const translated = translate(error)
   if (translated === null) return error as Error
   const { message: detail, fix } = error as KafkaError
-  return Object.assign(translated, { detail, fix })
+  return Object.assign(withNativeError(translated, nativeError), { detail, fix })
+}
+
+/** Links an error to its equivalent in the native client, which determines its scope. */
+export function withNativeError(error: Error, nativeError: unknown): Error {
+  return Object.defineProperty(error, 'nativeError', { value: nativeError, configurable: true })
 }
 
 function translate(error: unknown): Error | null {

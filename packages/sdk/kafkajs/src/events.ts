@@ -1,3 +1,4 @@
+import type { ClientWorld } from '@millrace/client/internal'
 import { KafkaJSNonRetriableError } from './errors.ts'
 import type { Logger } from './logger.ts'
 import type { Untyped } from './types.ts'
@@ -68,14 +69,14 @@ let nextId = 0
 export class Emitter {
   private readonly role: Role
   private readonly names: Readonly<Record<string, string>>
-  private readonly logger: Logger
+  private readonly deps: { readonly logger: Logger; readonly world: Pick<ClientWorld, 'wallMs'> }
   /** The registered listeners. The array is copied on each change, because listeners can change it during an emit. */
   private subscriptions: readonly { readonly type: string; readonly listener: Listener }[] = []
 
-  constructor(role: Role, names: Readonly<Record<string, string>>, logger: Logger) {
+  constructor(role: Role, names: Readonly<Record<string, string>>, deps: Emitter['deps']) {
     this.role = role
     this.names = names
-    this.logger = logger
+    this.deps = deps
   }
 
   readonly on = (type: string, listener: Listener): (() => void) => {
@@ -95,7 +96,7 @@ export class Emitter {
 
   emit(type: string, payload?: unknown): void {
     if (!this.has(type)) return
-    const event = { id: nextId++ as unknown as string, type, timestamp: Date.now(), payload }
+    const event = { id: nextId++ as unknown as string, type, timestamp: this.deps.world.wallMs(), payload }
     for (const subscription of this.subscriptions)
       if (subscription.type === type) void this.call(subscription.listener, event)
   }
@@ -105,7 +106,7 @@ export class Emitter {
       await listener(event)
     } catch (error) {
       const { message = String(error), stack } = Object(error) as Partial<Error>
-      this.logger.error(`Failed to execute listener: ${message}`, { eventName: event.type, stack })
+      this.deps.logger.error(`Failed to execute listener: ${message}`, { eventName: event.type, stack })
     }
   }
 }

@@ -57,7 +57,8 @@ export class Session {
     this.options = options
     this.world = context.world ?? PROCESS
     this.logger = context.logger.namespace(NAMESPACES[options.role])
-    this.emitter = new Emitter(options.role, options.events ?? commonEvents(options.role), this.logger)
+    const { logger, world } = this
+    this.emitter = new Emitter(options.role, options.events ?? commonEvents(options.role), { logger, world })
     this.retry = resolveRetry(context.config.retry, options.retry)
   }
 

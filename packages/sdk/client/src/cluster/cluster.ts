@@ -98,13 +98,9 @@ export class Cluster {
    */
   private missingTopicError(name: string): KafkaError {
     const target = scheduleTarget(name)
-    const hasExisted = this.topics.hasExisted(target ?? name)
     if (target === null || this.missingForMs(target) > 0)
-      return new MissingTopicError(target ?? name, 'the topic does not exist', { name: target ?? name, hasExisted })
-    const error = new MissingTopicError(target, `no scheduler serves it: there is no topic ${name}`, {
-      name,
-      hasExisted,
-    })
+      return new MissingTopicError(target ?? name, 'the topic does not exist')
+    const error = new MissingTopicError(name, `no scheduler serves it: there is no topic ${name}`, `topic ${target}`)
     const fix = `On Apache Kafka, run: millrace scheduler ${target}. On Millrace, upgrade all nodes, and promote a mirror topic first.`
     return Object.assign(error, { fix })
   }

@@ -92,11 +92,6 @@ export class MetadataCache {
     return since === undefined ? 0 : this.world.now() - since
   }
 
-  /** Whether a broker has reported an ID for this name, even if the topic has been deleted since. */
-  hasExisted(name: string): boolean {
-    return this.ids.has(name)
-  }
-
   /** The broker that reported the topic as present or missing; -1 if unknown. */
   sourceOf(name: string): number {
     return this.sources.get(name) ?? -1

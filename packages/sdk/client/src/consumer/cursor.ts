@@ -58,6 +58,8 @@ export class Cursor {
   isLoading = false
   /** Whether a failed batch is waiting for its next attempt. */
   awaitsRetry = false
+  /** The last failed handler call, if a dependency was at fault. It no longer counts once `offset` is handled. */
+  wait: { readonly offset: number; readonly reason: string } | null = null
   /** The time at which the retry backoff ends. */
   notBefore = 0
   failures = 0
@@ -182,8 +184,8 @@ export class OwnedPartition implements TopicPartition {
   delivered = 0
   /** The offset at which the last failed batch is retried; -1 for none. */
   failedOffset = -1
-  /** Why a record last waited for its output topic, and when its next attempt should have ended. */
-  outputWait: { readonly reason: string; readonly untilMs: number } | null = null
+  /** How many handler calls have failed because of a dependency. */
+  waits = 0
   private reachedEarlier = 0
   private readonly budget: MemoryBudget
   private readonly lossController = new AbortController()

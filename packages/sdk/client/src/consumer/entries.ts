@@ -23,6 +23,8 @@ export class Entry {
   /** The number of failed attempts, and when the next one is due. */
   failures = 0
   dueMs = 0
+  /** How many of the failures were not the record's fault, and so used up no attempt. */
+  waits = 0
   /** The neighbors in an `EntryList`, and the successor in `KeyQueues`. */
   older: Entry | null = null
   newer: Entry | null = null

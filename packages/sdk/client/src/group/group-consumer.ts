@@ -1,4 +1,3 @@
-import { MillraceError } from '@millrace/base'
 import { CLOSE_OPTIONS, type CloseOptions, closingSignal } from '../closing.ts'
 import { type Cluster, requireCluster } from '../cluster/cluster.ts'
 import type { NewOffset } from '../cluster/committed-offsets.ts'
@@ -10,6 +9,7 @@ import { FetchLoop } from '../consumer/fetch-loop.ts'
 import type { LeaderEpochs } from '../consumer/leader-epochs.ts'
 import { samplePartitions } from '../consumer/partition-health.ts'
 import { RecordLoop } from '../consumer/record-loop.ts'
+import { misuseError } from '../failure-scope.ts'
 import { type Health, HealthMonitor, type HealthSample } from '../health/monitor.ts'
 import { check, HANDLER, validOrDefaults } from '../options.ts'
 import type { Producer } from '../producer/producer.ts'
@@ -181,6 +181,11 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     if (handover !== null) this.groupStart.useHandover(handover)
   }
 
+  /** @internal The error that has stopped the consumer, which may still be waiting for its other handlers. */
+  get failure(): { readonly error: unknown } | null {
+    return this.shutdown.failure
+  }
+
   /** @internal Returns the leader epochs of the records that were read from a partition of this member. */
   leaderEpochs(topicPartition: TopicPartition): LeaderEpochs | undefined {
     return this.fetchLoop.find(topicPartition)?.epochs
@@ -305,18 +310,21 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
       { cluster, group, loop, progress, signal, closed: this.leaving.signal },
       producer,
       traced,
-    )
+    ).catch((error: unknown) => {
+      this.fail(error)
+      throw error
+    })
   }
 
   /** This member's handled offsets, for passing to a transaction's `commitOffsets`. */
   get progress(): GroupProgress {
     if (this.mode === 'run')
-      throw refusal(
+      throw misuseError(
         'A transaction cannot commit the offsets of consumer.run, because a record counts as handled only after its handler.',
         'Use consumer.runInTransactions, or a for await loop.',
       )
     if (this.settings.commit === 'manual') return this.transactionProgress
-    throw refusal(
+    throw misuseError(
       'This consumer commits its offsets automatically, not in transactions.',
       "Create it with commit: 'manual', or use consumer.runInTransactions.",
     )
@@ -402,7 +410,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
 
   private begin(mode: Mode, deadLetter?: string, retries: DelayedRetries | null = null): void {
     if (this.mode !== null)
-      throw refusal('This consumer has already been started.', 'Create another consumer of the same group.')
+      throw misuseError('This consumer has already been started.', 'Create another consumer of the same group.')
     this.mode = mode
     if (mode === 'transactions') this.settings.commit = 'manual'
     if (this.stopped.aborted) return
@@ -462,9 +470,12 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     const { failure } = this.shutdown
     if (this.stopped.aborted) return { failure, notReady: 'closing' }
     if (this.mode === null) return { notReady: 'not started' }
-    const { outage, pending } = samplePartitions([...fetchLoop.owned, ...partitions.lost.running], cluster.world.now())
+    const { notReady, outage, pending } = samplePartitions(
+      [...fetchLoop.owned, ...partitions.lost.running],
+      cluster.world.now(),
+    )
     this.hasPositions = member.isJoined && (this.hasPositions || fetchLoop.owned.every(hasPosition))
-    return { notReady: this.hasPositions ? null : 'joining the group', outage: member.outage ?? outage, pending }
+    return { notReady: this.hasPositions ? notReady : 'joining the group', outage: member.outage ?? outage, pending }
   }
 
   private closed(): void {
@@ -492,8 +503,4 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
 
 function hasPosition({ cursor, mustCommitStart }: OwnedPartition): boolean {
   return cursor.range.unresolvedStart === null && !mustCommitStart
-}
-
-function refusal(problem: string, fix: string): MillraceError {
-  return new MillraceError('REQUEST_REFUSED', problem, { fix })
 }

@@ -170,6 +170,8 @@ export class GroupPartitions implements RebalanceListener {
     await Promise.all(held().map(async (owned) => this.onRevokeCalls.get(owned)))
     // Wait for pending commits. A retry after the partition has moved would overwrite the new owner's commits.
     await committer.ended
+    // Also send the commits that have queued up behind those. Later ones reject, so that they cannot block the group.
+    await committer.ended
   }
 
   /**

@@ -1,7 +1,7 @@
 import { ErrorCode, isRetriable } from '@millrace/base'
 import { type Cluster, type LookupLimit, UNKNOWN_TOPIC_TIMEOUT_MS } from '../cluster/cluster.ts'
 import type { TopicMetadata } from '../cluster/metadata-cache.ts'
-import { AbortError, InvalidPartitionError, MissingTopicError, sendError, TimeoutError } from '../errors.ts'
+import { AbortError, InvalidPartitionError, sendError, TimeoutError } from '../errors.ts'
 import { approximateBytes, ownRecord } from '../records/encoder.ts'
 import type { ProducerRecord } from '../records/record.ts'
 import { timeoutAfter, withDeadline } from '../retry.ts'
@@ -50,7 +50,6 @@ export class ProducerIntake {
   private readonly waitingForMemory = new Fifo<WaitingRecord>()
   /** The size of all waiting records. */
   private heldBytes = 0
-  private hasAppended = false
   private draining: (() => void)[] = []
   /** The timer that expires records waiting for buffer space, or null if none are waiting. */
   private watching: ClientTimer | null = null
@@ -327,7 +326,6 @@ export class ProducerIntake {
   private fail({ waiter, index, track }: PendingRecord, error: Error): void {
     if (track !== null) track.ended = true
     if (!(error instanceof AbortError)) this.deps.cluster.options.telemetry.counts.produceErrors++
-    if (error instanceof MissingTopicError) error.missing.hasOtherOutput = this.hasAppended
     waiter.failed(index, sendError(error, false))
   }
 
@@ -349,7 +347,6 @@ export class ProducerIntake {
           `it has partitions 0 to ${count - 1}`,
         ),
       )
-    this.hasAppended = true
     this.deps.sender.add(record.topic, partition, accepted, now)
   }
 }

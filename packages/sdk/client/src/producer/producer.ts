@@ -3,6 +3,7 @@ import type { Writable } from 'node:stream'
 import { CLOSE_OPTIONS, CloseDeadline, type CloseOptions, closingSignal } from '../closing.ts'
 import { type Cluster, requireCluster } from '../cluster/cluster.ts'
 import { AbortError, ClosedError, sendError } from '../errors.ts'
+import { misuseError } from '../failure-scope.ts'
 import { type Health, HealthMonitor, type HealthSample } from '../health/monitor.ts'
 import { check, HANDLER, validOrDefaults } from '../options.ts'
 import { RecordEncoder } from '../records/encoder.ts'
@@ -182,9 +183,10 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     check('producer.transaction', TRANSACTION_OPTIONS, options)
     check('producer.transaction', HANDLER, { handler: work })
     if (this.transactions === null)
-      throw new MillraceError('REQUEST_REFUSED', 'This producer is not transactional.', {
-        fix: "Set a stable transactionalId: client.producer({ transactionalId: 'billing-1' }).",
-      })
+      throw misuseError(
+        'This producer is not transactional.',
+        "Set a stable transactionalId: client.producer({ transactionalId: 'billing-1' }).",
+      )
     return this.transactions.run(work, options)
   }
 
@@ -198,7 +200,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   async wasCommitted(error: unknown, options: Pick<TransactionOptions, 'signal'> = {}): Promise<boolean> {
     check('producer.wasCommitted', TRANSACTION_OPTIONS, options)
     const undecided = findCause(error, isUndecided)
-    if (undecided === null) return false
+    if (undecided === null || this.transactions?.hasAborted(error) === true) return false
     const isCommitted = await this.transactions?.resolve(undecided, options.signal)
     if (isCommitted === undefined) throw error
     return isCommitted
@@ -446,7 +448,8 @@ function closeTimeoutText(timeoutMs: number): string {
 }
 
 function outsideOfTransaction(): MillraceError {
-  return new MillraceError('REQUEST_REFUSED', 'A producer with a transactionalId sends only in transactions.', {
-    fix: 'Use producer.transaction(async (tx) => { await tx.send(record) }), or a producer without transactionalId.',
-  })
+  return misuseError(
+    'A producer with a transactionalId sends only in transactions.',
+    'Use producer.transaction(async (tx) => { await tx.send(record) }), or a producer without transactionalId.',
+  )
 }

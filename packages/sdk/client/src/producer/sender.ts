@@ -3,7 +3,7 @@ import { type Cluster, UNKNOWN_TOPIC_TIMEOUT_MS } from '../cluster/cluster.ts'
 import { PROMPT_MS } from '../cluster/connection.ts'
 import type { PartitionMetadata } from '../cluster/metadata-cache.ts'
 import { type Denials, MetadataRefresher } from '../cluster/metadata-refresher.ts'
-import { KafkaError, TimeoutError } from '../errors.ts'
+import { MissingTopicError, TimeoutError } from '../errors.ts'
 import type { ClientTimer } from '../world.ts'
 import type { PendingRecord, ProducerBatch, Withdrawal } from './batch.ts'
 import { canShareRequest } from './delivery.ts'
@@ -351,7 +351,7 @@ export class ProducerSender {
     const missingForMs = queue.missingSince === null ? this.cluster.missingForMs(topic) : now - queue.missingSince
     if (missingForMs > UNKNOWN_TOPIC_TIMEOUT_MS) {
       const what = `partition ${partition} of topic ${topic}`
-      const error = new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, what, 'it no longer exists')
+      const error = new MissingTopicError(topic, 'it no longer exists', what)
       queue.missingSince = null
       return this.failWaiting(queue, error)
     }

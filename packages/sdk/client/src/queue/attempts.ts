@@ -1,15 +1,15 @@
-import { isFinal } from '../errors.ts'
+import { decide, type FailurePolicy } from '../failure-scope.ts'
 import { DeadLetterWriter, type HandlerFailure } from '../group/handling/dead-letters.ts'
 import { DelayedRetries } from '../group/handling/delayed-retries.ts'
-import { logFailedCall } from '../group/handling/failure-log.ts'
+import { describeWait, logFailedCall } from '../group/handling/failure-log.ts'
 import { type RecordHandler, RETRY_DEFAULTS } from '../group/handling/options.ts'
 import { RecordBackups } from '../group/handling/record-backups.ts'
 import { observedHandler, type RawHandler, type RunDeps } from '../group/handling/run-handler.ts'
+import { isSubscribed } from '../group/membership/subscribed-topics.ts'
 import { withDefaults } from '../options.ts'
 import { readRetried, type Retried } from '../records/retried.ts'
-import { describeOutputWait, type FailedInput, isUnavailableOutput } from '../producer/unavailable-output.ts'
 import { backoff } from '../retry.ts'
-import { findAuthorizationError, isAccessError } from '../security/authorization-error.ts'
+import { isAccessError } from '../security/authorization-error.ts'
 import { describeThrown } from '../thrown.ts'
 import { sleep } from '../world.ts'
 import type { ShareGroupConfig } from './group-config.ts'
@@ -24,7 +24,7 @@ export interface AttemptDeps<K, V> extends Pick<RunDeps<K, V>, 'cluster' | 'grou
 export type Verdict = Acknowledgement['type'] | { readonly delayMs: number; readonly next: 'retry' | 'dead letter' }
 
 const WRITE_RETRY_MS = 5_000
-const ACCESS_RETRY = { backoffMs: 1_000, backoffMaxMs: 10_000 }
+const WAIT_BACKOFF = { backoffMs: 1_000, backoffMaxMs: 10_000 }
 const MAX_WARNINGS = 100
 
 /**
@@ -36,8 +36,7 @@ const MAX_WARNINGS = 100
  * the record to `deadLetter`.
  */
 export class Attempts<K, V> {
-  /** The jobs that wait for a permission, a topic or a schema, each with the reason. A restart would not help them. */
-  readonly blocked = new WeakMap<Job, string>()
+  private readonly policy: FailurePolicy
   private readonly deps: AttemptDeps<K, V>
   private readonly retry: typeof RETRY_DEFAULTS
   private readonly handler: RawHandler
@@ -45,15 +44,20 @@ export class Attempts<K, V> {
   private readonly retries: DelayedRetries | null
   private readonly backups = new RecordBackups()
   private isFormatWaiting = false
-  private hasSucceeded = false
-  /** The authorization errors already warned about. The set is cleared when a job recovers from such an error. */
+  /** The reasons for waits that were already warned about. The set is cleared when a job succeeds after a wait. */
   private readonly warned = new Set<string>()
 
   constructor(deps: AttemptDeps<K, V>, options: QueueRunOptions, handler: RecordHandler<K, V>) {
-    const { deadLetter: topic, retry = {} } = options
+    const { deadLetter: topic, retry = {}, optionalOutputs = [] } = options
     this.deps = deps
     this.retries = DelayedRetries.of(deps, retry)
     this.retry = withDefaults(RETRY_DEFAULTS, retry)
+    this.policy = {
+      attempts: this.retries?.attempts ?? this.retry.attempts,
+      exhausted: 'dead letter',
+      denied: 'wait',
+      isOptionalOutput: (name) => isSubscribed(name, optionalOutputs),
+    }
     this.handler = observedHandler(deps, handler)
     this.deadLetters = topic === undefined ? null : new DeadLetterWriter({ ...deps, topic })
   }
@@ -73,33 +77,34 @@ export class Attempts<K, V> {
     return failure !== null || (this.deadLetters !== null && isLast)
   }
 
+  /** Rejects if this process cannot handle any job, which stops the worker and releases its jobs. */
   async run(job: Job): Promise<Verdict> {
-    const { cluster, decoder } = this.deps
+    const { cluster, decoder, signal } = this.deps
     if (this.isDeadLetter(job)) return this.giveUp(job, job.failure ?? exhausted(job))
     const loading = decoder.prepare([job.record], cluster.options.retryTimeoutMs)
     if (loading !== undefined && !(await this.awaitFormats(job, loading))) return 'release'
     const { counts } = cluster.options.telemetry
-    for (let denials = 0; ; denials++) {
-      this.blocked.delete(job)
+    job.wait = null
+    for (let waits = 0; ; waits++) {
       const backup = this.backups.save(job.record)
       const retried = this.retried({ record: backup.copy, attempt: job.attempt })
       try {
         this.retries?.checkOrigin(retried)
         await this.handler(retried.record, job.record, new JobContext(job, retried.failures + 1))
         counts.recordsHandled++
-        this.hasSucceeded = true
-        if (denials > 0) this.warned.clear()
+        if (waits > 0) this.warned.clear()
         return 'accept'
       } catch (error) {
         this.backups.restore(backup)
         counts.handlerErrors++
         if (job.loss !== null) return 'release'
-        const input: FailedInput = {
-          decode: () => decoder.decode(this.retried(job).record, job.record),
-          hasSucceeded: this.hasSucceeded,
-        }
-        if (!isAccessError(error) && !isUnavailableOutput(error, input)) return this.afterFailure(job, error)
-        if (!(await this.waitForAccess(job, error, denials))) return 'release'
+        job.wait = null
+        const { action } = decide(error, retried.failures + 1, this.policy)
+        if (action === 'stop' && signal.aborted) return 'release'
+        // Each restart uses up a delivery, so a job that has only one left waits instead.
+        if (action === 'stop' && !this.isSuspect(job)) throw error
+        if (action === 'retry' || action === 'dead letter') return this.afterFailure(job, error, action)
+        if (!(await this.wait(job, error, waits))) return 'release'
       } finally {
         this.backups.release(backup)
       }
@@ -151,17 +156,15 @@ export class Attempts<K, V> {
   }
 
   /**
-   * Waits before retrying a job after an authorization error or an unavailable output topic, which does not count as an
+   * Waits before retrying a job after an authorization error or the failure of a dependency, which does not count as an
    * attempt. The job stays locked, because releasing it or restarting the worker would use up a delivery. The job also
    * keeps its concurrency slot, so that the worker does not go on to acquire every other job. Resolves with false if
    * the job should no longer be handled.
    */
-  private async waitForAccess(job: Job, error: unknown, tries: number): Promise<boolean> {
+  private async wait(job: Job, error: unknown, tries: number): Promise<boolean> {
     const { cluster, group, signal } = this.deps
     const { world } = cluster
-    const message = isAccessError(error)
-      ? (findAuthorizationError(error) ?? (error as Error)).message
-      : describeOutputWait(error)
+    const message = describeWait(error)
     if (!this.warned.has(message) && this.warned.size < MAX_WARNINGS) {
       this.warned.add(message)
       world.warn(
@@ -169,20 +172,22 @@ export class Attempts<K, V> {
         `group ${group}: ${job.name} is kept and retried, without using up attempts: ${message}`,
       )
     }
-    this.blocked.set(job, `${job.name} waits: ${message}`)
-    await sleep(world, backoff({ world, ...ACCESS_RETRY }, tries), AbortSignal.any([signal, job.signal]))
+    if (!isAccessError(error)) logFailedCall(this.deps, { at: job.record, attempt: job.attempt, error })
+    job.wait = { reason: `${job.name} waits: ${message}`, retry: null }
+    await sleep(world, backoff({ world, ...WAIT_BACKOFF }, tries), AbortSignal.any([signal, job.signal]))
+    job.wait.retry = tries + 1
     return !signal.aborted && job.loss === null
   }
 
-  private afterFailure(job: Job, error: unknown): Verdict | Promise<Verdict> {
+  private afterFailure(job: Job, error: unknown, action: 'retry' | 'dead letter'): Verdict | Promise<Verdict> {
     const { cluster, signal } = this.deps
-    const { attempts, delayMs: backoffMs, maxDelayMs: backoffMaxMs } = this.retry
+    const { delayMs: backoffMs, maxDelayMs: backoffMaxMs } = this.retry
     // The shutdown may have caused the failure, so release the job to another worker.
     if (signal.aborted && this.mayRelease(job)) return 'release'
     const { record, failures } = this.retried(job)
     logFailedCall(this.deps, { at: record, attempt: failures + 1, error })
+    if (action === 'dead letter') return this.giveUp(job, { error, attempts: failures + 1 })
     if (this.retries !== null) return this.retryLater(this.retries, job, error)
-    if (job.attempt >= attempts || isFinal(error)) return this.giveUp(job, { error, attempts: job.attempt })
     const delayMs = backoff({ world: cluster.world, backoffMs, backoffMaxMs }, job.attempt - 1)
     return { delayMs, next: 'retry' }
   }
@@ -192,7 +197,7 @@ export class Attempts<K, V> {
     const { cluster, group, signal } = this.deps
     const retried = this.retried(job)
     try {
-      if (!isFinal(error) && (await retries.schedule(retried, error))) return 'accept'
+      if (await retries.schedule(retried, error)) return 'accept'
     } catch (cause) {
       const problem = `group ${group}: the retry of ${job.name} cannot be scheduled, so it is attempted again soon: ${String(cause)}`
       if (!signal.aborted && job.attempt === 1) cluster.world.warn('MILLRACE_RETRY_WAITS', problem)
@@ -259,9 +264,7 @@ export class Attempts<K, V> {
         break
       } catch (error) {
         if (signal.aborted || job.loss !== null) return false
-        await (isAccessError(error)
-          ? this.waitForAccess(job, error, denials++)
-          : this.waitForFormat(job, error as Error))
+        await (isAccessError(error) ? this.wait(job, error, denials++) : this.waitForFormat(job, error as Error))
         loading = decoder.prepare([job.record], cluster.options.retryTimeoutMs)
       }
     }
@@ -275,7 +278,7 @@ export class Attempts<K, V> {
     const problem = `${job.name} waits, because its format cannot load what it needs: ${message}`
     if (!this.isFormatWaiting) cluster.world.warn('MILLRACE_FORMAT_WAITS', problem)
     this.isFormatWaiting = true
-    this.blocked.set(job, problem)
+    job.wait = { reason: problem, retry: null }
     await sleep(cluster.world, cluster.options.retryBackoffMaxMs, signal)
   }
 }

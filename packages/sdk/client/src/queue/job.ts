@@ -37,6 +37,8 @@ export class Job {
   outcome: Acknowledgement['type'] | null = null
   /** Set if writing the job's dead letter has failed. It keeps the handler's error for the next attempt to write it. */
   failure: HandlerFailure | null = null
+  /** Why the job waits for a dependency. `retry` numbers the call in progress, and is null between two calls. */
+  wait: { readonly reason: string; retry: number | null } | null = null
   /** Why the lock was lost; null while it is held. */
   loss: Error | null = null
   private losing: AbortController | null = null

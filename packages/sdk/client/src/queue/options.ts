@@ -1,5 +1,5 @@
 import { argument } from '@millrace/base'
-import { RUN_FIELDS, type RetryOptions } from '../group/handling/options.ts'
+import { RUN_FIELDS, type RetryOptions, type RunOptions } from '../group/handling/options.ts'
 import { TOPICS } from '../group/options.ts'
 import { abortSignal, callback, nonEmpty } from '../options.ts'
 import { DECODING, type DecodingOptions } from '../records/decoder.ts'
@@ -53,7 +53,7 @@ export interface QueueOptions<K = Uint8Array, V = Uint8Array> extends DecodingOp
 }
 
 /** Options of `queue.run`. */
-export interface QueueRunOptions {
+export interface QueueRunOptions extends Pick<RunOptions, 'optionalOutputs'> {
   /** The number of records that are handled concurrently. Default 1. */
   readonly concurrency?: number
   /**

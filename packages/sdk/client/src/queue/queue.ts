@@ -42,7 +42,6 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
   private readonly sessions: ShareSessions
   private readonly member: ShareMember
   private readonly monitor: HealthMonitor
-  private attempts: Attempts<K, V> | null = null
   private worker: Worker | null = null
   /** Called after each round of requests while the queue closes. */
   private stepped: (() => void) | null = null
@@ -115,7 +114,6 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
     if (signal.aborted) return ending.closeAndRethrow()
     const decoder = new RecordDecoder(this.options, cluster.retryPolicy(signal))
     const attempts = new Attempts({ cluster, group: this.options.group, decoder, config, signal }, options, handler)
-    this.attempts = attempts
     this.worker = this.newWorker(options, attempts)
     ending.follow(options.signal)
     this.join(attempts, options).catch((error: unknown) => {
@@ -236,15 +234,12 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
   }
 
   private sample(): HealthSample {
-    const { ending, member, sessions, attempts, worker } = this
+    const { ending, member, sessions, worker } = this
     if (ending.stopped.aborted) return { failure: ending.failure, notReady: 'closing' }
     if (worker === null) return { notReady: 'not started' }
-    const { running } = worker
-    const [blocked = null] = [...running].flatMap((job) => attempts?.blocked.get(job) ?? [])
-    // Each wait restarts the stall timeout, which the attempts between the waits would otherwise use up.
-    const pending = blocked === null ? worker.pending : []
-    const outage = member.outage ?? sessions.outage ?? blocked
-    return { notReady: member.isJoined ? null : 'joining the group', outage, pending }
+    const [wait = null] = [...worker.running].flatMap((job) => job.wait?.reason ?? [])
+    const outage = member.outage ?? sessions.outage
+    return { notReady: member.isJoined ? wait : 'joining the group', outage, pending: worker.pending }
   }
 
   private closed(): void {

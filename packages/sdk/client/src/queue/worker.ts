@@ -83,13 +83,18 @@ export class Worker {
 
   /**
    * The work in progress, for the `HealthMonitor`. A restart uses up a delivery of each job, so failing jobs count only
-   * while no other job finishes, and a job that waits to write its dead letter does not count.
+   * while no other job finishes, and a job that waits to write its dead letter does not count. A job that waits for a
+   * dependency counts only during a call of its handler.
    */
   get pending(): readonly string[] {
     const isHandled = ({ failure }: Job): boolean => failure === null
-    const calls = [...this.running].filter(isHandled).map(({ name, attempt }) => `${name} attempt ${attempt}`)
+    const running = [...this.running].filter(isHandled)
+    const calls = running
+      .filter(({ wait }) => wait?.retry !== null)
+      .map(({ name, attempt, wait }) => `${name} attempt ${attempt}${wait === null ? '' : ` (wait ${wait.retry})`}`)
     const isBusy = calls.length > 0 || [...this.delayed.keys()].some(isHandled)
-    return isBusy ? [...calls, `any job (${this.finishedJobs} finished so far)`] : []
+    const isWaiting = running.some(({ wait }) => wait !== null)
+    return isBusy && !isWaiting ? [...calls, `any job (${this.finishedJobs} finished so far)`] : calls
   }
 
   /** Returns how many jobs to fetch now, or null for none. */

@@ -1,7 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import { encodeBatch } from '@millrace/records'
 import { expect, test, vi } from 'vitest'
-import type { GroupConsumer } from '../../src/index.ts'
+import { DependencyError, type GroupConsumer, type HandlerContext } from '../../src/index.ts'
 import { FakeCluster } from '../fake-cluster.ts'
 import { ScriptedGroup } from '../group/scripted-group.ts'
 
@@ -81,3 +81,20 @@ test('a consumer without a group is not live if its loop stops', async () => {
   await consumer[Symbol.asyncIterator]().next()
   await expect.poll(() => consumer.health()).toEqual(STALLED)
 })
+
+test.each(['run', 'runBatches'] as const)(
+  'a wait in %s uses up no attempt, and hides no hanging call',
+  async (mode) => {
+    await using cluster = await setUp()
+    const consumer = cluster.client().consumer(OPTIONS)
+    const errors = [new DependencyError('down'), new Error('invalid'), new DependencyError('down')]
+    const attempts: number[] = []
+    void consumer[mode]({ retry: { ...RETRY, attempts: 2 } }, (_: unknown, { attempt }: HandlerContext) => {
+      attempts.push(attempt)
+      return errors.length > 0 ? Promise.reject(errors.shift()) : new Promise(() => undefined)
+    })
+    await expect.poll(() => attempts).toEqual([1, 1, 2, 2])
+    await expect.poll(() => consumer.health()).toEqual(STALLED)
+    await consumer.close({ timeoutMs: 0 })
+  },
+)

@@ -1,6 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import { expect, test } from 'vitest'
-import { KafkaError, type RecordHandler, text } from '../../src/index.ts'
+import { ClosedError, DependencyError, KafkaError, type RecordHandler, text } from '../../src/index.ts'
 import { TOPIC } from '../cluster/model-cluster.ts'
 import { ShareModel } from '../queue/share-model.ts'
 
@@ -66,4 +66,33 @@ test('the attempts of a job that waits do not add up to a stall', async () => {
     await model.pass(1_000)
     expect(queue.health().live).toBe(true)
   }
+})
+
+test('a wait for a dependency hides no hanging call', async () => {
+  let calls = 0
+  const { model, queue } = start(() =>
+    calls++ < 8 ? Promise.reject(new DependencyError('down')) : new Promise(() => undefined),
+  )
+  model.append(['job'])
+  await model.pass(40_000)
+  expect(queue.health()).toMatchObject({ ready: false, live: true })
+  await model.pass(60_000)
+  expect(queue.health()).toMatchObject({ live: false, reason: expect.stringContaining('attempt 1') })
+})
+
+test('a broken process stops, but its restarts leave a job one delivery for the repaired one', async () => {
+  const model = new ShareModel()
+  model.append(['job'])
+  const live: boolean[] = []
+  const handled: unknown[] = []
+  for (const isBroken of [true, true, true, true, false]) {
+    const queue = model.client().queue({ group: 'workers', topics: [TOPIC], value: text })
+    queue
+      .run(({ value }) => (isBroken ? Promise.reject(new ClosedError('closed')) : handled.push(value)))
+      .catch(() => undefined)
+    await model.pass(30_000)
+    live.push(queue.health().live)
+    await Promise.all([queue.close(), model.pass(5_000)])
+  }
+  expect({ live, handled }).toEqual({ live: [false, false, false, true, true], handled: ['job'] })
 })

@@ -38,6 +38,26 @@ test.concurrent.for(['committed', 'aborted', 'fenced'])('an unknown outcome is r
   expect(await cluster.records('payments')).toHaveLength(outcome === 'committed' ? 1 : 0)
 })
 
+test('transactions that fail for the same reason do not share an outcome', async () => {
+  await using cluster = await createTestCluster({ topics, users: { shop: 'right' }, timeoutMs: 30_000 })
+  const login = { password: 'right' }
+  const sasl = { mechanism: 'SCRAM-SHA-512', username: 'shop', password: () => login.password } as const
+  await using client = createClient({ ...cluster.login('shop').connection, sasl })
+  const producer = client.producer({ transactionalId: 'billing' })
+  const attempt = (options = {}): Promise<unknown> =>
+    producer.transaction((tx) => tx.send(payment), options).catch((thrown: unknown) => thrown)
+  await attempt()
+  await client.admin.listTopics()
+  login.password = 'wrong'
+  cluster.loseResponse('EndTxn')
+  const [undecided, queued] = await Promise.all([attempt(), attempt()])
+  const cancelled = await attempt({ signal: AbortSignal.abort(undecided) })
+  login.password = 'right'
+  expect(undecided).toMatchObject({ maybeCommitted: true, codeName: 'SASL_AUTHENTICATION_FAILED' })
+  await expect.poll(() => producer.wasCommitted(undecided), { timeout: 30_000 }).toBe(true)
+  expect([await producer.wasCommitted(queued), await producer.wasCommitted(cancelled)]).toEqual([false, false])
+})
+
 test.each(['hold', 'loseResponse'] as const)('the example in the manual resumes after a crash: %s', async (how) => {
   await using cluster = await createTestCluster({ topics })
   const { client } = cluster
@@ -81,26 +101,24 @@ test.concurrent.for(['consumer', 'queue'])('a %s waits for a deleted output topi
   await Promise.all([orders.close(), running])
 })
 
-test.concurrent.for(['consumer', 'queue'])(
-  'a %s does not wait for computed topics that never existed',
-  async (kind) => {
-    await using cluster = await createTestCluster({ topics, properties: { 'auto.create.topics.enable': 'false' } })
-    const { client } = cluster
-    const producer = client.producer()
-    const options = { group: 'router', topics: ['orders'], value: text, from: 'earliest' } as const
-    const orders = kind === 'queue' ? client.queue(options) : client.consumer(options)
-    const routes: Record<string, string> = { valid: 'payments', stale: 'nowhere' }
-    const running = orders.run({ concurrency: 1, retry: { attempts: 1 }, deadLetter: 'dead' }, ({ value }) =>
-      producer.send({ topic: routes[value ?? ''] ?? `tenant.${value}`, value }),
-    )
-    await cluster.send('orders', [{ value: 'acme' }, { value: 'valid' }, { value: 'stale' }])
-    const dead = await cluster.records('dead', { count: 2, timeoutMs: 30_000 })
-    expect(dead.map(({ value }) => value)).toEqual(['acme', 'stale'])
-    await Promise.all([orders.close(), running])
-  },
-)
+test.concurrent.for(['consumer', 'queue'])('a %s does not wait for its optional outputs', async (kind) => {
+  await using cluster = await createTestCluster({ topics, properties: { 'auto.create.topics.enable': 'false' } })
+  const { client } = cluster
+  const producer = client.producer()
+  const options = { group: 'router', topics: ['orders'], value: text, from: 'earliest' } as const
+  const orders = kind === 'queue' ? client.queue(options) : client.consumer(options)
+  const routes: Record<string, string> = { valid: 'payments', stale: 'nowhere' }
+  const optionalOutputs = ['nowhere', /tenant\..*/]
+  const running = orders.run({ retry: { attempts: 1 }, deadLetter: 'dead', optionalOutputs }, ({ value }) =>
+    producer.send({ topic: routes[value ?? ''] ?? `tenant.${value}`, value }),
+  )
+  await cluster.send('orders', [{ value: 'acme' }, { value: 'valid' }, { value: 'stale' }])
+  const dead = await cluster.records('dead', { count: 2, timeoutMs: 30_000 })
+  expect(dead.map(({ value }) => value)).toEqual(['acme', 'stale'])
+  await Promise.all([orders.close(), running])
+})
 
-const MISSING = ['consumer', 'queue'].flatMap((kind) => ['named', 'fixed'].map((output) => [kind, output]))
+const MISSING = ['consumer', 'queue'].flatMap((kind) => ['optional', 'fixed'].map((output) => [kind, output]))
 
 test.concurrent.for(MISSING)('a %s starts without its output topic: %s', async ([kind, output], context) => {
   await using cluster = await createTestCluster({ topics, properties: { 'auto.create.topics.enable': 'false' } })
@@ -108,11 +126,12 @@ test.concurrent.for(MISSING)('a %s starts without its output topic: %s', async (
   const producer = client.producer()
   const options = { group: 'router', topics: ['orders'], value: text, from: 'earliest', stallTimeoutMs: 8_000 } as const
   const waiting = { ready: false, live: true, reason: expect.stringContaining('topic nowhere') }
-  const first = output === 'named' ? 'nowhere' : 'valid'
+  const first = 'nowhere'
+  const optionalOutputs = [output === 'optional' ? 'nowhere' : 'elsewhere']
   let calls = 0
   const start = (): { health(): unknown; stop(): Promise<unknown> } => {
     const orders = kind === 'queue' ? client.queue(options) : client.consumer(options)
-    const running = orders.run({ concurrency: 1, deadLetter: 'dead' }, ({ value }) => {
+    const running = orders.run({ deadLetter: 'dead', optionalOutputs }, ({ value }) => {
       calls++
       return producer.send({ topic: value === first ? 'nowhere' : 'payments', value })
     })

@@ -1,7 +1,6 @@
 import { partitionKey } from '@millrace/base'
-import type { PartitionBatch } from '@millrace/client'
+import { type PartitionBatch, scopeOf } from '@millrace/client'
 import { type ClientWorld, STALL_TIMEOUT_MS } from '@millrace/client/internal'
-import { KafkaJSNumberOfRetriesExceeded } from '../errors.ts'
 
 /** Failures are forgotten after this time without another one, as in a broker outage or after a reassignment. */
 const MAX_GAP_MS = 120_000
@@ -34,8 +33,8 @@ export class FailingMessages {
   }
 
   failed(batch: PartitionBatch, error: unknown): void {
-    // A handler that pauses its partition waits on purpose, and one whose send runs out of retries waits for a broker.
-    if (batch.interruption === 'pause' || error instanceof KafkaJSNumberOfRetriesExceeded) return this.forget(batch)
+    // A handler that pauses its partition waits on purpose, and a restart does not bring a dependency back.
+    if (batch.interruption === 'pause' || scopeOf(error) === 'dependency') return this.forget(batch)
     const name = `topic ${batch.topic} partition ${batch.partition} offset ${batch.records[0]?.offset}`
     const lastMs = this.clock.now()
     const earlier = this.byPartition.get(partitionKey(batch))

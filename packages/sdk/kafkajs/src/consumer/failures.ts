@@ -1,3 +1,4 @@
+import { declaredScope } from '@millrace/client/internal'
 import { KafkaJSNonRetriableError, KafkaJSNumberOfRetriesExceeded } from '../errors.ts'
 import type { Logger } from '../logger.ts'
 import { type Retry, retryTime } from '../retry.ts'
@@ -27,9 +28,15 @@ export function isRebalanceError(error: unknown): boolean {
   return type === 'REBALANCE_IN_PROGRESS' || type === 'ILLEGAL_GENERATION' || type === 'UNKNOWN_MEMBER_ID'
 }
 
+/** Whether a consumer restarts after this crash, unless `restartOnFailure` objects. */
+export function mayRestart(error: Error): boolean {
+  if (declaredScope(error) === 'process') return false
+  return error instanceof KafkaJSNumberOfRetriesExceeded || rootCause(error).retriable === true
+}
+
 /** Whether a consumer restarts after a crash. Never rejects. */
 export async function shouldRestart(error: Error, { restartOnFailure }: Retry, logger: Logger): Promise<boolean> {
-  if (!(error instanceof KafkaJSNumberOfRetriesExceeded) && rootCause(error).retriable !== true) return false
+  if (!mayRestart(error)) return false
   try {
     return restartOnFailure ? await restartOnFailure(error) : true
   } catch (thrown) {

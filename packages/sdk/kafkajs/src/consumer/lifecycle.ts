@@ -2,7 +2,7 @@ import type { Health } from '@millrace/client'
 import type { ClientTimer } from '@millrace/client/internal'
 import { refuse } from './arguments.ts'
 import { EVENTS } from './events.ts'
-import { fields, shouldRestart } from './failures.ts'
+import { fields, mayRestart, shouldRestart } from './failures.ts'
 import { Runner, type RunnerDeps } from './runner.ts'
 import type { ConsumerRunConfig } from './types.ts'
 
@@ -39,7 +39,7 @@ export class Lifecycle {
     const { config, failing } = this.deps
     const stall = runner === null && crashed === null ? null : failing.stall
     if (stall !== null) return { ready: false, live: false, reason: `group ${config.groupId}: ${stall}` }
-    if (runner !== null && crashed === null) return runner.consumer.health()
+    if (runner !== null && crashed === null) return runner.health()
     const state = crashed === null ? 'not running' : `crashed: ${crashed.message}`
     return { ready: false, live: crashed?.restart ?? true, reason: `group ${config.groupId}: ${state}` }
   }
@@ -99,7 +99,7 @@ export class Lifecycle {
     const isCancelled = (): boolean => epoch !== this.epoch
     logger.error(`Crash: ${name}: ${message}`, { groupId, retryCount, stack })
     if (!isCancelled()) {
-      this.crashed = { message, restart: true }
+      this.crashed = { message, restart: mayRestart(error) }
       await this.close()
     }
     const restart = (await shouldRestart(error, retry, logger)) && !isCancelled()

@@ -3,12 +3,13 @@ import { ErrorCode, MAX_TIMER_MS } from '@millrace/base'
 import type {
   FetchEvent,
   GroupConsumer,
+  Health,
   MembershipEvent,
   PartitionBatch,
   SkippedOffsets,
   TopicPartition,
 } from '@millrace/client'
-import { StartHandover } from '@millrace/client/internal'
+import { STALL_TIMEOUT_MS, StartHandover } from '@millrace/client/internal'
 import { protocolError } from '../error-mapping.ts'
 import { numberOption, retryTime } from '../retry.ts'
 import type { Session } from '../session.ts'
@@ -18,7 +19,7 @@ import { type Assigner, toAssignment, toAssignor } from './assigners.ts'
 import { Commits } from './commits.ts'
 import { EVENTS } from './events.ts'
 import type { FailingMessages } from './failing-messages.ts'
-import { crashError, fields, isRebalanceError } from './failures.ts'
+import { crashError, fields, isRebalanceError, mayRestart } from './failures.ts'
 import { callHandler, type HandlerDeps } from './handlers.ts'
 import { withHandover } from './handover.ts'
 import { describeBatch } from './messages.ts'
@@ -75,6 +76,7 @@ export class Runner {
   private isStopping = false
   private isStopRequested = false
   private failure: Error | null = null
+  private failedMs: number | null = null
 
   constructor(deps: RunnerDeps, config: ConsumerRunConfig) {
     const { session } = deps
@@ -114,6 +116,18 @@ export class Runner {
     this.joined = this.firstJoin.promise
     this.ended = this.run(concurrency)
     this.started = Promise.race([this.joined, this.ended])
+  }
+
+  /** After an error, the consumer is live if it will restart, unless its other handlers never end. */
+  health(): Health {
+    const { session, config } = this.deps
+    const stopped = this.consumer.failure
+    const failure = this.failure ?? (stopped && session.failure(stopped.error))
+    if (failure === null) return this.consumer.health()
+    this.failedMs ??= session.world.now()
+    const isStalled = session.world.now() - this.failedMs >= STALL_TIMEOUT_MS
+    const reason = `group ${config.groupId}: waiting for its handlers after an error: ${fields(failure).message}`
+    return { ready: false, live: !isStalled && (this.isStopRequested || mayRestart(failure)), reason }
   }
 
   paused(): TopicPartitions[] {
@@ -206,6 +220,7 @@ export class Runner {
    */
   private readonly fail = (error: unknown): void => {
     if (!this.isStopping) this.failure = this.deps.session.failure(error ?? new Error(String(error)))
+    this.failedMs ??= this.deps.session.world.now()
     void this.close()
   }
 

@@ -1,4 +1,11 @@
-import type { FailedAttempt, Health, Producer as NativeProducer, ProducerOptions } from '@millrace/client'
+import {
+  ClosedError,
+  type FailedAttempt,
+  type Health,
+  type Producer as NativeProducer,
+  type ProducerOptions,
+} from '@millrace/client'
+import { withNativeError } from '../error-mapping.ts'
 import { KafkaJSError, KafkaJSNonRetriableError } from '../errors.ts'
 import { commonEvents } from '../events.ts'
 import { numberOption } from '../retry.ts'
@@ -177,7 +184,11 @@ class ProducerAdapter {
   private connected(): Connected {
     if (this.disconnecting !== null) throw disconnectingError()
     // Programs match on the words "The producer is disconnected".
-    if (!this.session.isConnected) throw new KafkaJSError('The producer is disconnected')
+    if (!this.session.isConnected)
+      throw withNativeError(
+        new KafkaJSError('The producer is disconnected'),
+        new ClosedError('the producer was closed'),
+      )
     return (this.current ??= this.open())
   }
 

@@ -6,7 +6,7 @@ import {
   TimeoutError,
   type TopicMetadata,
 } from '@millrace/client'
-import type { ClientWorld } from '@millrace/client/internal'
+import { type ClientWorld, sendError } from '@millrace/client/internal'
 import { toKafkaJSError } from '../error-mapping.ts'
 import { type KafkaJSError, KafkaJSNonRetriableError } from '../errors.ts'
 import { toPartitionMetadata } from '../metadata.ts'
@@ -112,7 +112,7 @@ export class Router {
       this.client
         .metadata(topic, { create: this.options.createsTopics })
         .catch((error: Error) => {
-          const cause = toKafkaJSError(error) as KafkaJSError
+          const cause = toKafkaJSError(sendError(error, false)) as KafkaJSError
           throw cause.retriable ? error : new KafkaJSNonRetriableError(cause, { cause })
         })
         .finally(() => this.lookups.delete(topic)),

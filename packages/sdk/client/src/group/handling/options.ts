@@ -4,6 +4,7 @@ import { abortSignal, callback, topicName } from '../../options.ts'
 import { delayMs } from '../../producer/scheduling.ts'
 import type { ConsumedRecord, Duration } from '../../records/record.ts'
 import type { TopicPartition } from '../../records/topic-partition.ts'
+import { TOPICS } from '../options.ts'
 
 const { listOf, numberAtLeast, objectOf, oneOf, optional, integerAtLeast } = argument
 
@@ -12,7 +13,7 @@ export interface HandlerContext {
   /**
    * The attempt number, starting at 1. In a group consumer, the count resets after a restart or when the partition
    * moves to another member. In a queue, the count includes deliveries to other workers. With `retry.delays`, only
-   * failed attempts raise the count, in both group consumers and queues.
+   * failed attempts raise the count, in both group consumers and queues. A wait for a dependency never does.
    */
   readonly attempt: number
   /**
@@ -63,6 +64,11 @@ export interface RunOptions {
    */
   readonly deadLetter?: string
   /**
+   * Output topics that records choose and that need not exist, such as reply topics. If a send fails because such a
+   * topic is missing, the record is at fault. By default, it waits for the topic. A pattern must match the whole name.
+   */
+  readonly optionalOutputs?: readonly (string | RegExp)[]
+  /**
    * Aborting this signal closes the consumer. `run` then resolves once the records in progress are handled and
    * committed.
    */
@@ -70,6 +76,8 @@ export interface RunOptions {
 }
 
 export const RETRY_DEFAULTS = { attempts: 5, delayMs: 1_000, maxDelayMs: 60_000 }
+/** The backoff while a record of a group consumer waits for a dependency. */
+export const WAIT_BACKOFF = { backoffMs: 100, backoffMaxMs: 5_000 }
 
 const DELAY: argument.Validator = {
   expected: "milliseconds or a duration such as '5m', of at most 366 days",
@@ -99,6 +107,7 @@ export const RUN_FIELDS = {
   ),
   signal: optional(abortSignal),
   deadLetter: optional(topicName),
+  optionalOutputs: optional(TOPICS),
 }
 
 export const RUN_OPTIONS = objectOf<RunOptions>('an options object', {

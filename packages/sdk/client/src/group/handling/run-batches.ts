@@ -1,14 +1,13 @@
 import type { Cursor, OwnedPartition } from '../../consumer/cursor.ts'
 import type { FetchLoop } from '../../consumer/fetch-loop.ts'
 import type { Task } from '../../consumer/scheduler.ts'
-import { isFinal } from '../../errors.ts'
+import { decide, declaredScope, type FailurePolicy } from '../../failure-scope.ts'
 import { withDefaults } from '../../options.ts'
 import { DecodingError } from '../../records/formats.ts'
 import { backoff } from '../../retry.ts'
-import { isAccessError } from '../../security/authorization-error.ts'
 import type { ClientWorld } from '../../world.ts'
 import { BatchPace } from './batch-pace.ts'
-import { logFailedCall } from './failure-log.ts'
+import { logFailedCall, reportHealth } from './failure-log.ts'
 import {
   type HandlerContext,
   RETRY_DEFAULTS,
@@ -16,6 +15,7 @@ import {
   type RetryOptions,
   type RunBatchesOptions,
   type SkippedOffsets,
+  WAIT_BACKOFF,
 } from './options.ts'
 import { type PartitionBatch, TaskBatch } from './partition-batch.ts'
 import type { RunDeps } from './run-handler.ts'
@@ -37,12 +37,12 @@ export async function runBatches<K, V>(
 ): Promise<void> {
   const { world } = cluster
   const { counts } = cluster.options.telemetry
-  const retryDelay = typeof retry === 'function' ? retry : exponentialDelay(world, retry)
+  const { policy, retryDelay } = batchRetries(world, retry)
   /**
    * For each partition whose last handler call failed: the offset of the first unhandled record, and how many times
-   * that record has failed.
+   * that record has failed and waited.
    */
-  const lastFailures = new WeakMap<OwnedPartition, { readonly offset: number; readonly failures: number }>()
+  const lastFailures = new WeakMap<OwnedPartition, Readonly<Record<'offset' | 'failures' | 'waits', number>>>()
   const { maxBatchRecords } = fetchLoop.settings
   const pace = maxBatchRecords === undefined ? new BatchPace(world, fetchLoop.scheduler) : null
   let running = 0
@@ -73,17 +73,25 @@ export async function runBatches<K, V>(
     }
     counts.handlerErrors++
     const failed = records.find(({ offset }) => offset >= cursor.queue.handled)
-    const failures = failed === records[0] ? entry.failures + 1 : 1
-    const delayMs = owner.isHeld ? retryDelay(failure.error, failures) : null
-    if (delayMs === null || !Number.isFinite(delayMs)) throw failure.error
+    const { error } = failure
+    if (!owner.isHeld) throw error
+    const failures = failed === records[0] ? entry.failures : 0
+    const waits = earlier?.offset === failed?.offset ? (earlier?.waits ?? 0) : 0
+    const { action, health } = decide(error, failures + 1, policy)
+    const delayMs = action === 'wait' ? backoff({ world, ...WAIT_BACKOFF }, waits) : retryDelay(error, failures + 1)
+    if (delayMs === null || !Number.isFinite(delayMs)) throw error
     const at = { topic: owner.topic, partition: owner.partition, offset: cursor.queue.handled }
-    logFailedCall({ cluster, group }, { at, attempt: failures, error: failure.error })
-    if (failed !== undefined) lastFailures.set(owner, { offset: failed.offset, failures })
+    logFailedCall({ cluster, group }, { at, attempt: failures + 1, error })
+    const counted = action === 'wait' ? { failures, waits: waits + 1 } : { failures: failures + 1, waits }
+    if (failed !== undefined) lastFailures.set(owner, { offset: failed.offset, ...counted })
     const hasSought = !cursor.isLive || owner.seeking !== null
     // The handler may have modified the records, so fetch them again for the next attempt.
     if (failed !== undefined && cursor.isLive) fetchLoop.refetch(cursor)
     if (hasSought) await fetchLoop.until(() => owner.state !== 'reading', delayMs)
-    else if (failed !== undefined) void delayRetry(fetchLoop, owner.cursor, delayMs)
+    else if (failed !== undefined) {
+      reportHealth(owner.cursor, health, { offset: failed.offset, error })
+      void delayRetry(fetchLoop, owner.cursor, delayMs)
+    }
   }
   const handle = async (task: Task): Promise<void> => {
     await attempt(task).then(
@@ -143,10 +151,19 @@ async function deliver<K, V>(
   }
 }
 
-function exponentialDelay(world: ClientWorld, retry: RetryOptions): RetryDelay {
+/** An application's own `RetryDelay` decides about every error on which it has not set a wider scope. */
+function batchRetries(
+  world: ClientWorld,
+  retry: RetryOptions | RetryDelay,
+): { readonly policy: FailurePolicy; readonly retryDelay: RetryDelay } {
+  if (typeof retry === 'function')
+    return {
+      policy: { attempts: Number.POSITIVE_INFINITY, exhausted: 'stop' },
+      retryDelay: (error, attempt) => (declaredScope(error) === 'process' ? null : retry(error, attempt)),
+    }
   const { attempts, delayMs: backoffMs, maxDelayMs: backoffMaxMs } = withDefaults(RETRY_DEFAULTS, retry)
-  return (error, attempt) =>
-    attempt >= attempts || isFinal(error) || isAccessError(error)
-      ? null
-      : backoff({ world, backoffMs, backoffMaxMs }, attempt - 1)
+  const policy: FailurePolicy = { attempts, exhausted: 'stop' }
+  const retryDelay: RetryDelay = (error, attempt) =>
+    decide(error, attempt, policy).action === 'stop' ? null : backoff({ world, backoffMs, backoffMaxMs }, attempt - 1)
+  return { policy, retryDelay }
 }

@@ -1,10 +1,10 @@
-import { type Cluster, UNKNOWN_TOPIC_TIMEOUT_MS } from '../../cluster/cluster.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
 import type { OwnedPartition } from '../../consumer/cursor.ts'
 import type { FetchLoop } from '../../consumer/fetch-loop.ts'
 import type { Task } from '../../consumer/scheduler.ts'
-import { isFinal, TimeoutError } from '../../errors.ts'
+import { TimeoutError } from '../../errors.ts'
+import { decide, type FailurePolicy } from '../../failure-scope.ts'
 import { withDefaults } from '../../options.ts'
-import { describeOutputWait, isUnavailableOutput } from '../../producer/unavailable-output.ts'
 import type { RecordDecoder } from '../../records/decoder.ts'
 import { DecodingError } from '../../records/formats.ts'
 import type { ConsumedRecord } from '../../records/record.ts'
@@ -12,10 +12,11 @@ import { readRetried, type Retried } from '../../records/retried.ts'
 import { backoff } from '../../retry.ts'
 import { isAccessError } from '../../security/authorization-error.ts'
 import { HANDLED } from '../../telemetry/telemetry.ts'
+import { isSubscribed } from '../membership/subscribed-topics.ts'
 import { DeadLetterWriter } from './dead-letters.ts'
 import type { DelayedRetries } from './delayed-retries.ts'
-import { logFailedCall } from './failure-log.ts'
-import { type HandlerContext, type RecordHandler, RETRY_DEFAULTS, type RunOptions } from './options.ts'
+import { logFailedCall, reportHealth } from './failure-log.ts'
+import { type HandlerContext, type RecordHandler, RETRY_DEFAULTS, type RunOptions, WAIT_BACKOFF } from './options.ts'
 import { RecordBackups } from './record-backups.ts'
 
 /** The parts of a consumer that `run` needs. */
@@ -36,13 +37,17 @@ type Failure = { readonly error: unknown; readonly given: ConsumedRecord }
 
 /** The backoff while an undecodable record waits for the earlier records to be handled. */
 const AWAIT_EARLIER = { backoffMs: 10, backoffMaxMs: 1_000 }
-/** The backoff while a record that has used up its attempts waits for its output topic. */
-const AWAIT_OUTPUT = { backoffMs: 100, backoffMaxMs: 5_000 }
 
 /** Calls a handler for the tasks of a fetch loop, concurrently, until the consumer stops; see `GroupConsumer.run`. */
 export async function runHandler<K, V>(
   deps: RunDeps<K, V> & { readonly retries: DelayedRetries | null },
-  { concurrency = 1, orderBy = 'partition', retry = { attempts: 1 }, deadLetter: topic }: RunOptions,
+  {
+    concurrency = 1,
+    orderBy = 'partition',
+    retry = { attempts: 1 },
+    deadLetter: topic,
+    optionalOutputs = [],
+  }: RunOptions,
   handler: RecordHandler<K, V>,
 ): Promise<void> {
   const { cluster, group, fetchLoop, retries, signal } = deps
@@ -51,8 +56,12 @@ export async function runHandler<K, V>(
   const deadLetters = topic === undefined ? null : new DeadLetterWriter({ cluster, group, topic, signal })
   const observed = observedHandler(deps, handler)
   const backups = attempts > 1 || retries !== null || deadLetters !== null ? new RecordBackups() : null
+  const policy: FailurePolicy = {
+    attempts: retries?.attempts ?? attempts,
+    exhausted: deadLetters === null ? 'stop' : 'dead letter',
+    isOptionalOutput: (name) => isSubscribed(name, optionalOutputs),
+  }
   let running = 0
-  let hasSucceeded = false
 
   /**
    * Handles a failed attempt. Resolves with the time of the next attempt, or with null if the record was written to the
@@ -68,26 +77,28 @@ export async function runHandler<K, V>(
     if (isUndecodable && deadLetters === null && cursor.queue.entries.oldest !== entry)
       return world.now() + backoff({ world, ...AWAIT_EARLIER }, entry.failures)
     telemetry.counts.handlerErrors++
-    // A missing permission is not the record's fault, and would fail every other record, too.
-    if (!cursor.owner.isHeld || isAccessError(error)) throw error
-    const schedule = async (): Promise<boolean> => retries?.scheduleOrRecreate(retried, error) ?? false
-    if (retries !== null && !isFinal(error) && (await outlastOutage(schedule, cursor.owner))) return null
-    if (retries === null && failures + 1 < attempts && !isFinal(error))
-      return world.now() + backoff({ world, backoffMs, backoffMaxMs }, failures)
+    if (!cursor.owner.isHeld) throw error
+    const { action, health } = decide(error, failures + 1, policy)
+    reportHealth(cursor, health, { offset: entry.next - 1, error })
+    if (action === 'wait') return world.now() + backoff({ world, ...WAIT_BACKOFF }, entry.waits++)
+    if (action === 'retry') {
+      if (retries === null) return world.now() + backoff({ world, backoffMs, backoffMaxMs }, failures)
+      if (await outlastOutage(() => retries.scheduleOrRecreate(retried, error), cursor.owner)) return null
+    }
     // Report the position in the retry topic, because that is where the group is stuck.
     if (deadLetters === null && isUndecodable && record !== entry.records[0])
       throw new DecodingError(entry.records[0] as ConsumedRecord, error.part, error.cause)
-    if (deadLetters === null) throw error
+    if (deadLetters === null || isAccessError(error)) throw error
     // The shutdown may have caused the failure, so leave the record for redelivery instead of dead-lettering it.
     if (signal.aborted) return 0
-    if (isUnavailableOutput(error, { decode: () => deps.decoder.decode(record, entry.records[0]), hasSucceeded }))
-      return awaitOutput(cluster, task, error)
+    if (action === 'stop') throw error
     await outlastOutage(() => deadLetters.write(record, { error, attempts: failures + 1 }), cursor.owner)
     return null
   }
   const handle = async (task: Task): Promise<void> => {
     const raw = task.entry.records[0] as ConsumedRecord
-    const retried = retries === null ? { record: raw, failures: task.entry.failures } : readRetried(raw)
+    const retried =
+      retries === null ? { record: raw, failures: task.entry.failures - task.entry.waits } : readRetried(raw)
     const backup = backups?.save(retried.record)
     const given = backup?.copy ?? raw
     let dueMs: number | null = null
@@ -96,7 +107,6 @@ export async function runHandler<K, V>(
         retries?.checkOrigin(retried)
         await observed(given, raw, { attempt: retried.failures + 1, signal: task.cursor.owner.signal })
         telemetry.counts.recordsHandled++
-        hasSucceeded = true
       } catch (error) {
         if (backup !== undefined) backups?.restore(backup)
         dueMs = await afterFailure(task, retried, { error, given })
@@ -122,13 +132,6 @@ export async function runHandler<K, V>(
   // commit.
   void fetchLoop.until(begin)
   await closeWhenStopped(deps, [deadLetters, retries])
-}
-
-/** Shows in `health()` that a record waits for its output topic. Returns the time of its next attempt. */
-function awaitOutput({ world }: Cluster, { cursor, entry }: Task, error: unknown): number {
-  const dueMs = world.now() + backoff({ world, ...AWAIT_OUTPUT }, entry.failures)
-  cursor.owner.outputWait = { reason: describeOutputWait(error), untilMs: dueMs + UNKNOWN_TOPIC_TIMEOUT_MS }
-  return dueMs
 }
 
 /**

@@ -4,16 +4,16 @@ import type { Cursor } from '../../consumer/cursor.ts'
 import type { RecordLoop } from '../../consumer/record-loop.ts'
 import type { Task } from '../../consumer/scheduler.ts'
 import { reactionTo } from '../../error-reactions.ts'
-import { KafkaError } from '../../errors.ts'
+import { KafkaError, TransactionTimeoutError } from '../../errors.ts'
+import { decide, type Decision, scopeOf } from '../../failure-scope.ts'
 import type { Producer } from '../../producer/producer.ts'
 import type { GroupProgress, Transaction } from '../../producer/transactions/transaction.ts'
 import { isUndecided } from '../../producer/transactions/transactions.ts'
 import type { ConsumedRecord } from '../../records/record.ts'
 import { backoff } from '../../retry.ts'
-import { isAccessError } from '../../security/authorization-error.ts'
 import { sleep } from '../../world.ts'
 import { CallSizes } from './call-sizes.ts'
-import { logFailedCall } from './failure-log.ts'
+import { logFailedCall, reportHealth } from './failure-log.ts'
 import type { HandlerContext } from './options.ts'
 import { type Call, TransactionAttempts } from './transaction-attempts.ts'
 
@@ -96,7 +96,8 @@ export async function handleInTransactions<K, V, OutK, OutV>(
     } catch (error) {
       failedAt = world.now()
       sizes.reset()
-      for (const call of calls) attempts.aborted(call)
+      const { action, health } = afterAbort(error, calls)
+      if (action !== 'wait') for (const call of calls) attempts.aborted(call)
       // If it is unknown whether this transaction committed, wait for the outcome.
       //
       // This does not apply if the handler threw the error. The error is then about a transaction that the handler ran
@@ -109,8 +110,8 @@ export async function handleInTransactions<K, V, OutK, OutV>(
       // Report the abort even if the transaction never began.
       progress.aborted()
       if (closed.aborted) continue
-      if (stopsRun(error, calls)) throw error
-      reportRetry({ cluster, group }, calls, { attempt: failures + 1, error })
+      if (action === 'stop') throw error
+      reportRetry({ cluster, group }, calls, { attempt: failures + 1, error, health })
       await sleep(world, backoff({ ...RETRY, world }, failures++), signal)
     }
   }
@@ -120,13 +121,14 @@ export async function handleInTransactions<K, V, OutK, OutV>(
 function reportRetry(
   deps: { readonly cluster: Cluster; readonly group: string },
   calls: readonly Call[],
-  failure: { readonly attempt: number; readonly error: unknown },
+  { health, ...failure }: Pick<Decision, 'health'> & { readonly attempt: number; readonly error: unknown },
 ): void {
   const call = calls.findLast(({ owner }) => owner.isHeld)
   if (call === undefined) return
   const { owner, first: offset } = call
   const { handled } = owner.cursor.queue
   owner.failedOffset = handled <= offset ? handled : -1
+  reportHealth(owner.cursor, health, { offset, error: failure.error })
   logFailedCall(deps, { at: { topic: owner.topic, partition: owner.partition, offset }, ...failure })
 }
 
@@ -143,18 +145,12 @@ function keepSeek({ owner, queue, isLive }: Cursor): void {
   if (!isLive && owner.firstUncommitted?.offset === queue.handled) owner.firstUncommitted = null
 }
 
-/**
- * Whether the error that aborted a transaction also ends `runInTransactions`. If the consumer lost a partition during
- * the transaction, most errors are tolerated, because losing the partition may have caused them.
- */
-function stopsRun(error: unknown, calls: readonly Call[]): boolean {
-  return isAccessError(error) || isUndecided(error) || (!isTransient(error) && calls.every(({ owner }) => owner.isHeld))
-}
-
-/** Whether the transaction was aborted for a temporary reason, so that the next one may succeed. */
-function isTransient(error: unknown): boolean {
-  if (isRetriable(error)) return true
-  const reaction = error instanceof KafkaError ? reactionTo(error.code) : null
-  // The group has assigned partitions to other members, or will do so.
-  return reaction === 'join' || reaction === 'rebalance'
+/** Decides what follows an aborted transaction. A `retriable` error has unlimited attempts, and any other has one. */
+function afterAbort(error: unknown, calls: readonly Call[]): Decision {
+  const isRebalance = error instanceof KafkaError && ['join', 'rebalance'].includes(reactionTo(error.code))
+  // The loss of a partition may have caused the error. A handler that always outlasts its transaction is a stall.
+  const isInterrupted =
+    isRebalance || error instanceof TransactionTimeoutError || calls.some(({ owner }) => !owner.isHeld)
+  if (isInterrupted && scopeOf(error) !== 'process') return { action: 'retry', health: 'working' }
+  return decide(error, 1, { attempts: isRetriable(error) ? Number.POSITIVE_INFINITY : 1, exhausted: 'stop' })
 }

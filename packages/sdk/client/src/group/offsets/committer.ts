@@ -264,14 +264,15 @@ function createCommit(derive: Commit['derive']): Commit {
  * kinds of calls are settled here and removed from `open`:
  *
  * - A call with nothing to commit is resolved.
- * - A call that includes a lost partition is rejected. If it is the only call left, its error is thrown instead.
+ * - A call that includes a partition that has moved is rejected. If it is the only call left, its error is thrown instead.
  */
 function mergeOffsets(open: OpenCommits): ReadonlyMap<string, UncommittedOffset> {
   const merged = new Map<string, UncommittedOffset>()
   for (const commit of open.keys()) {
     let own: readonly UncommittedOffset[] = []
     try {
-      own = commit.derive().filter((pending) => !commit.done.has(partitionKey(pending)) && isAllowed(pending))
+      own = commit.derive().filter((pending) => !commit.done.has(partitionKey(pending)))
+      own.forEach(checkOwned)
       if (own.length === 0) commit.resolve()
     } catch (error) {
       if (open.size === 1) throw error
@@ -299,17 +300,17 @@ function isOfPresentTopic({ owner, topicId }: UncommittedOffset): boolean {
 }
 
 /**
- * Whether this member has owned the offset's partition ever since it read the offset. Throws if the partition was lost.
+ * Throws unless this member has owned the offset's partition ever since it read the offset.
  * The coordinator does not check who owns a partition, so this could otherwise happen:
  *
  * 1. A commit of offset 100 waits for a retry, and the member is fenced.
  * 2. Another member takes over the partition and commits 500.
  * 3. This member rejoins. The retry carries its new, valid generation, and rewinds the group to 100.
  */
-function isAllowed(pending: UncommittedOffset): boolean {
-  if (pending.owner.state !== 'lost') return pending.owner.isHeld
+function checkOwned(pending: UncommittedOffset): void {
+  if (pending.owner.isHeld) return
   throw new KafkaError(
-    ErrorCode.UNKNOWN_MEMBER_ID,
+    pending.owner.state === 'lost' ? ErrorCode.UNKNOWN_MEMBER_ID : ErrorCode.REBALANCE_IN_PROGRESS,
     describeOperation(pending),
     'the group has assigned the partition to another member',
   )

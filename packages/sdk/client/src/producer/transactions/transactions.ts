@@ -1,9 +1,10 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { argument, ErrorCode, isRetriable, MillraceError } from '@millrace/base'
 import { AbortError, ClosedError, KafkaError, SendAllError } from '../../errors.ts'
+import { misuseError, scopeOf } from '../../failure-scope.ts'
 import { abortSignal } from '../../options.ts'
 import { backoff } from '../../retry.ts'
-import { isAccessError } from '../../security/authorization-error.ts'
+import { AuthorizationError } from '../../security/authorization-error.ts'
 import { type ClientWorld, sleep } from '../../world.ts'
 import { type GroupProgress, OpenTransaction, type Transaction, type TransactionRecords } from './transaction.ts'
 import type { TransactionalId } from './transactional-id.ts'
@@ -68,7 +69,7 @@ export class Transactions<K, V> {
   private undecided: readonly GroupProgress[] = []
   /** The error that reported the transaction whose outcome is still unknown. */
   private undecidedError: Error | null = null
-  /** Whether a transaction committed after all, by the error that reported its outcome as unknown. */
+  /** Whether a transaction committed, by the error with which it was rejected. */
   private readonly outcomes = new WeakMap<Error, boolean>()
 
   constructor(deps: TransactionDeps<K, V>) {
@@ -78,18 +79,27 @@ export class Transactions<K, V> {
   /** See `producer.transaction`. */
   async run<T>(work: Work<K, V, T>, { signal, retries = 0 }: TransactionOptions): Promise<T> {
     if (this.inside.getStore()?.isOpen === true)
-      throw new MillraceError('REQUEST_REFUSED', 'Transactions of the same producer cannot be nested.', {
-        fix: 'Use the open transaction, or another producer with its own transactionalId.',
-      })
+      throw misuseError(
+        'Transactions of the same producer cannot be nested.',
+        'Use the open transaction, or another producer with its own transactionalId.',
+      )
     const before = this.last
     const { promise, resolve } = Promise.withResolvers<void>()
     this.last = before.then(() => promise)
     try {
       await unlessAborted(before, signal)
       return await this.runWithRetries(work, retries, signal)
+    } catch (error) {
+      if (error instanceof Error && !isUndecided(error)) this.outcomes.set(error, false)
+      throw error
     } finally {
       resolve()
     }
+  }
+
+  /** Whether the transaction of this error did not commit, even if its cause is the unknown outcome of another. */
+  hasAborted(error: unknown): boolean {
+    return this.outcomes.get(error as Error) === false
   }
 
   /** Finds out whether the transaction of this error committed. Resolves with undefined if that is impossible. */
@@ -126,7 +136,7 @@ export class Transactions<K, V> {
       try {
         return await this.attempt(work, consumers, signal)
       } catch (error) {
-        const isFinal = !isRetriable(error) || isAccessError(error) || isUndecided(error)
+        const isFinal = !isRetriable(error) || scopeOf(error) === 'process'
         if (tries >= retries || isFinal || this.closed || signal?.aborted === true) {
           if (isUndecided(error) && this.deps.id.state.isUndecided) this.undecided = [...consumers]
           else for (const consumer of consumers) consumer.aborted()
@@ -240,12 +250,12 @@ export class Transactions<K, V> {
       if (await id.end()) return
     } catch (error) {
       if (!id.state.isUndecided) throw error
-      this.undecidedError = error as Error
-      throw markUndecided(error as Error)
+      this.undecidedError = toUndecided(error as Error)
+      throw this.undecidedError
     }
     if (!this.isUnresolvable(consumers.size)) throw id.timedOut()
     const why = 'the response to the commit was lost, and the coordinator cannot tell whether the transaction committed'
-    throw markUndecided(new KafkaError(ErrorCode.INVALID_TXN_STATE, `transactionalId ${id.transactionalId}`, why))
+    throw toUndecided(new KafkaError(ErrorCode.INVALID_TXN_STATE, `transactionalId ${id.transactionalId}`, why))
   }
 
   /**
@@ -273,9 +283,16 @@ export class Transactions<K, V> {
   }
 }
 
-/** The error must not be retriable, because running the function again could write everything twice. */
-function markUndecided(error: Error): Error {
-  return Object.defineProperties(error, { maybeCommitted: { value: true }, retriable: { value: false } })
+/**
+ * Returns a copy of an error that stands for one transaction with an unknown outcome. The original may be shared by all
+ * calls that used a connection. The copy is not retriable, because a second run could write everything twice.
+ */
+function toUndecided(error: Error): Error {
+  const copy = error instanceof AuthorizationError ? error.with({}) : new Error(error.message)
+  Object.setPrototypeOf(copy, Object.getPrototypeOf(error) as object)
+  const { stack: _, ...properties } = Object.getOwnPropertyDescriptors(error)
+  Object.defineProperties(copy, { ...properties, maybeCommitted: { value: true } })
+  return Object.assign(copy, { stack: error.stack ?? '', retriable: false })
 }
 
 /** Whether the cluster may have committed the transaction. */
