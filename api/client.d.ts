@@ -1438,7 +1438,7 @@ export interface QueueOptions<K = Uint8Array, V = Uint8Array> extends DecodingOp
   readonly signal?: AbortSignal;
 }
 
-export interface QueueRunOptions {
+export interface QueueRunOptions extends Pick<RunOptions, 'optionalOutputs'> {
   readonly concurrency?: number;
   readonly retry?: RetryOptions;
   readonly deadLetter?: string;
@@ -1673,6 +1673,7 @@ export interface RunOptions {
   readonly orderBy?: 'partition' | 'key';
   readonly retry?: RetryOptions;
   readonly deadLetter?: string;
+  readonly optionalOutputs?: readonly (string | RegExp)[];
   readonly signal?: AbortSignal;
 }
 

@@ -139,7 +139,7 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
   private sample(): HealthSample {
     const { failure, fetchLoop, cluster } = this
     const notReady = this.hasStarted ? null : this.isIterated ? 'looking up the start offsets' : 'not started'
-    return { ...samplePartitions(fetchLoop.owned, cluster.world.now()), failure, notReady }
+    return { failure, notReady, ...samplePartitions(fetchLoop.owned, cluster.world.now()) }
   }
 
   private iterateOnce(): void {

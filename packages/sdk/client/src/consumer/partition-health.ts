@@ -8,14 +8,14 @@ export const RETRY_SLACK_MS = 2_000
 export function samplePartitions(
   owners: readonly OwnedPartition[],
   nowMs: number,
-): Required<Pick<HealthSample, 'notReady' | 'outage' | 'pending'>> {
+): Required<Pick<HealthSample, 'wait' | 'outage' | 'pending'>> {
   const waiting = owners.find(isWaiting)
   const blocked = owners.find(
     ({ isHeld, cursor }) =>
       isHeld && cursor.lastError !== null && (cursor.inFlight || nowMs < cursor.notBefore + RETRY_SLACK_MS),
   )
   return {
-    notReady: waiting === undefined ? null : `${describe(waiting)} waits: ${waiting.cursor.wait?.reason}`,
+    wait: waiting === undefined ? null : `${describe(waiting)} waits: ${waiting.cursor.wait?.reason}`,
     outage: blocked === undefined ? null : `${describe(blocked)} cannot be read: ${blocked.cursor.lastError?.message}`,
     pending: owners.filter(awaitsApplication).map(describeWork),
   }

@@ -470,12 +470,9 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     const { failure } = this.shutdown
     if (this.stopped.aborted) return { failure, notReady: 'closing' }
     if (this.mode === null) return { notReady: 'not started' }
-    const { notReady, outage, pending } = samplePartitions(
-      [...fetchLoop.owned, ...partitions.lost.running],
-      cluster.world.now(),
-    )
+    const { outage, ...work } = samplePartitions([...fetchLoop.owned, ...partitions.lost.running], cluster.world.now())
     this.hasPositions = member.isJoined && (this.hasPositions || fetchLoop.owned.every(hasPosition))
-    return { notReady: this.hasPositions ? notReady : 'joining the group', outage: member.outage ?? outage, pending }
+    return { notReady: this.hasPositions ? null : 'joining the group', outage: member.outage ?? outage, ...work }
   }
 
   private closed(): void {

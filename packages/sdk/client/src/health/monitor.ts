@@ -24,6 +24,8 @@ export interface HealthSample {
   readonly notReady?: string | null
   /** Why it is waiting for a broker or another server. A restart would not help. */
   readonly outage?: string | null
+  /** Why a record waits for a dependency. Unlike an outage, this does not excuse a handler call that hangs. */
+  readonly wait?: string | null
   /** The work that has begun and not ended, such as `topic orders partition 0 offset 7`. See `ProgressTracker`. */
   readonly pending?: readonly string[]
 }
@@ -80,7 +82,7 @@ export class HealthMonitor {
 
   private check(): Health {
     const { world, outages, signal } = this.cluster
-    const { failure = null, notReady = null, outage: own = null, pending = [] } = this.source.sample()
+    const { failure = null, notReady = null, outage: own = null, wait = null, pending = [] } = this.source.sample()
     if (signal.aborted) this.close()
     outages.affected.delete(this)
     if (failure !== null)
@@ -90,12 +92,13 @@ export class HealthMonitor {
     this.sampledMs += elapsedMs
     const outage = (this.isWatched ? outages.probe() : null) ?? own
     if (outage !== null) outages.affected.add(this)
-    this.logOutage(outage, elapsedMs)
+    const awaited = outage ?? wait
+    this.logOutage(awaited, elapsedMs)
     // The time does not count while any part of the client waits for a broker, since a handler may await a producer.
     const oldest = this.progress.observe(pending, outages.affected.size > 0 ? 0 : elapsedMs)
     if (oldest !== null && oldest.pendingMs >= this.stallTimeoutMs && outages.affected.size === 0)
       return this.stalled(`no progress at ${oldest.name} for ${Math.round(oldest.pendingMs)} ms (stallTimeoutMs)`)
-    const problem = notReady === null || outage === null ? (notReady ?? outage) : `${notReady}; ${outage}`
+    const problem = notReady === null || awaited === null ? (notReady ?? awaited) : `${notReady}; ${awaited}`
     return { ready: problem === null, live: true, reason: problem ?? (oldest === null ? 'idle' : 'working') }
   }
 

@@ -2,10 +2,9 @@ import { decide, type FailurePolicy } from '../failure-scope.ts'
 import { DeadLetterWriter, type HandlerFailure } from '../group/handling/dead-letters.ts'
 import { DelayedRetries } from '../group/handling/delayed-retries.ts'
 import { describeWait, logFailedCall } from '../group/handling/failure-log.ts'
-import { type RecordHandler, RETRY_DEFAULTS } from '../group/handling/options.ts'
+import { failurePolicy, type RecordHandler, RETRY_DEFAULTS } from '../group/handling/options.ts'
 import { RecordBackups } from '../group/handling/record-backups.ts'
 import { observedHandler, type RawHandler, type RunDeps } from '../group/handling/run-handler.ts'
-import { isSubscribed } from '../group/membership/subscribed-topics.ts'
 import { withDefaults } from '../options.ts'
 import { readRetried, type Retried } from '../records/retried.ts'
 import { backoff } from '../retry.ts'
@@ -48,16 +47,11 @@ export class Attempts<K, V> {
   private readonly warned = new Set<string>()
 
   constructor(deps: AttemptDeps<K, V>, options: QueueRunOptions, handler: RecordHandler<K, V>) {
-    const { deadLetter: topic, retry = {}, optionalOutputs = [] } = options
+    const { deadLetter: topic, retry = {} } = options
     this.deps = deps
     this.retries = DelayedRetries.of(deps, retry)
     this.retry = withDefaults(RETRY_DEFAULTS, retry)
-    this.policy = {
-      attempts: this.retries?.attempts ?? this.retry.attempts,
-      exhausted: 'dead letter',
-      denied: 'wait',
-      isOptionalOutput: (name) => isSubscribed(name, optionalOutputs),
-    }
+    this.policy = { ...failurePolicy({ ...options, retry }), exhausted: 'dead letter', denied: 'wait' }
     this.handler = observedHandler(deps, handler)
     this.deadLetters = topic === undefined ? null : new DeadLetterWriter({ ...deps, topic })
   }
@@ -172,7 +166,6 @@ export class Attempts<K, V> {
         `group ${group}: ${job.name} is kept and retried, without using up attempts: ${message}`,
       )
     }
-    if (!isAccessError(error)) logFailedCall(this.deps, { at: job.record, attempt: job.attempt, error })
     job.wait = { reason: `${job.name} waits: ${message}`, retry: null }
     await sleep(world, backoff({ world, ...WAIT_BACKOFF }, tries), AbortSignal.any([signal, job.signal]))
     job.wait.retry = tries + 1

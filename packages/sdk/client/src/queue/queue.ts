@@ -239,7 +239,7 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
     if (worker === null) return { notReady: 'not started' }
     const [wait = null] = [...worker.running].flatMap((job) => job.wait?.reason ?? [])
     const outage = member.outage ?? sessions.outage
-    return { notReady: member.isJoined ? wait : 'joining the group', outage, pending: worker.pending }
+    return { notReady: member.isJoined ? null : 'joining the group', outage, wait, pending: worker.pending }
   }
 
   private closed(): void {

@@ -89,10 +89,12 @@ test.each(['run', 'runBatches'] as const)(
     const consumer = cluster.client().consumer(OPTIONS)
     const errors = [new DependencyError('down'), new Error('invalid'), new DependencyError('down')]
     const attempts: number[] = []
-    void consumer[mode]({ retry: { ...RETRY, attempts: 2 } }, (_: unknown, { attempt }: HandlerContext) => {
+    const options = { retry: { ...RETRY, attempts: 2 } }
+    const handler = (_: unknown, { attempt }: HandlerContext): Promise<void> => {
       attempts.push(attempt)
       return errors.length > 0 ? Promise.reject(errors.shift()) : new Promise(() => undefined)
-    })
+    }
+    void (mode === 'run' ? consumer.run(options, handler) : consumer.runBatches(options, handler))
     await expect.poll(() => attempts).toEqual([1, 1, 2, 2])
     await expect.poll(() => consumer.health()).toEqual(STALLED)
     await consumer.close({ timeoutMs: 0 })

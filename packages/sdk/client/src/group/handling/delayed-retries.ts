@@ -66,11 +66,6 @@ export class DelayedRetries {
     })
   }
 
-  /** The number of attempts that a record gets. */
-  get attempts(): number {
-    return this.delays.length + 1
-  }
-
   /**
    * Creates the retry topic if it is missing, and adds it to the subscription. Rejects if no scheduler serves the
    * topic, so that the consumer fails at startup rather than at the first retry.

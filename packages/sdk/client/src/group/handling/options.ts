@@ -1,9 +1,11 @@
 import { MAX_DELAY_MS } from '@millrace/records'
 import { argument } from '@millrace/base'
+import type { FailurePolicy } from '../../failure-scope.ts'
 import { abortSignal, callback, topicName } from '../../options.ts'
 import { delayMs } from '../../producer/scheduling.ts'
 import type { ConsumedRecord, Duration } from '../../records/record.ts'
 import type { TopicPartition } from '../../records/topic-partition.ts'
+import { isSubscribed } from '../membership/subscribed-topics.ts'
 import { TOPICS } from '../options.ts'
 
 const { listOf, numberAtLeast, objectOf, oneOf, optional, integerAtLeast } = argument
@@ -78,6 +80,16 @@ export interface RunOptions {
 export const RETRY_DEFAULTS = { attempts: 5, delayMs: 1_000, maxDelayMs: 60_000 }
 /** The backoff while a record of a group consumer waits for a dependency. */
 export const WAIT_BACKOFF = { backoffMs: 100, backoffMaxMs: 5_000 }
+
+/** Returns the policy for the options of `run`. */
+export function failurePolicy({ retry, deadLetter, optionalOutputs = [] }: RunOptions): FailurePolicy {
+  const { attempts = RETRY_DEFAULTS.attempts, delays } = retry ?? { attempts: 1 }
+  return {
+    attempts: delays === undefined ? attempts : delays.length + 1,
+    exhausted: deadLetter === undefined ? 'stop' : 'dead letter',
+    isOptionalOutput: (topic) => isSubscribed(topic, optionalOutputs),
+  }
+}
 
 const DELAY: argument.Validator = {
   expected: "milliseconds or a duration such as '5m', of at most 366 days",

@@ -1,22 +1,11 @@
-import type { Cursor, OwnedPartition } from '../../consumer/cursor.ts'
+import type { Cursor } from '../../consumer/cursor.ts'
 import type { FetchLoop } from '../../consumer/fetch-loop.ts'
 import type { Task } from '../../consumer/scheduler.ts'
-import { decide, declaredScope, type FailurePolicy } from '../../failure-scope.ts'
-import { withDefaults } from '../../options.ts'
 import { DecodingError } from '../../records/formats.ts'
-import { backoff } from '../../retry.ts'
-import type { ClientWorld } from '../../world.ts'
 import { BatchPace } from './batch-pace.ts'
+import { BatchRetries } from './batch-retries.ts'
 import { logFailedCall, reportHealth } from './failure-log.ts'
-import {
-  type HandlerContext,
-  RETRY_DEFAULTS,
-  type RetryDelay,
-  type RetryOptions,
-  type RunBatchesOptions,
-  type SkippedOffsets,
-  WAIT_BACKOFF,
-} from './options.ts'
+import type { HandlerContext, RunBatchesOptions, SkippedOffsets } from './options.ts'
 import { type PartitionBatch, TaskBatch } from './partition-batch.ts'
 import type { RunDeps } from './run-handler.ts'
 
@@ -37,12 +26,7 @@ export async function runBatches<K, V>(
 ): Promise<void> {
   const { world } = cluster
   const { counts } = cluster.options.telemetry
-  const { policy, retryDelay } = batchRetries(world, retry)
-  /**
-   * For each partition whose last handler call failed: the offset of the first unhandled record, and how many times
-   * that record has failed and waited.
-   */
-  const lastFailures = new WeakMap<OwnedPartition, Readonly<Record<'offset' | 'failures' | 'waits', number>>>()
+  const retries = new BatchRetries(world, retry)
   const { maxBatchRecords } = fetchLoop.settings
   const pace = maxBatchRecords === undefined ? new BatchPace(world, fetchLoop.scheduler) : null
   let running = 0
@@ -52,9 +36,7 @@ export async function runBatches<K, V>(
     const { cursor, entry } = task
     const { owner } = cursor
     const { records } = entry
-    const earlier = lastFailures.get(owner)
-    if (earlier !== undefined && earlier.offset === records[0]?.offset) entry.failures = earlier.failures
-    lastFailures.delete(owner)
+    const earlier = retries.begin(task)
     const failure = await deliver(task, { fetchLoop, decoder }, mark, handler).then(
       () => null,
       (error: unknown) => ({ error }),
@@ -75,15 +57,9 @@ export async function runBatches<K, V>(
     const failed = records.find(({ offset }) => offset >= cursor.queue.handled)
     const { error } = failure
     if (!owner.isHeld) throw error
-    const failures = failed === records[0] ? entry.failures : 0
-    const waits = earlier?.offset === failed?.offset ? (earlier?.waits ?? 0) : 0
-    const { action, health } = decide(error, failures + 1, policy)
-    const delayMs = action === 'wait' ? backoff({ world, ...WAIT_BACKOFF }, waits) : retryDelay(error, failures + 1)
-    if (delayMs === null || !Number.isFinite(delayMs)) throw error
+    const { delayMs, health, attempt: failedAttempt } = retries.failed(owner, { earlier, failed, error })
     const at = { topic: owner.topic, partition: owner.partition, offset: cursor.queue.handled }
-    logFailedCall({ cluster, group }, { at, attempt: failures + 1, error })
-    const counted = action === 'wait' ? { failures, waits: waits + 1 } : { failures: failures + 1, waits }
-    if (failed !== undefined) lastFailures.set(owner, { offset: failed.offset, ...counted })
+    logFailedCall({ cluster, group }, { at, attempt: failedAttempt, error })
     const hasSought = !cursor.isLive || owner.seeking !== null
     // The handler may have modified the records, so fetch them again for the next attempt.
     if (failed !== undefined && cursor.isLive) fetchLoop.refetch(cursor)
@@ -149,21 +125,4 @@ async function deliver<K, V>(
   } finally {
     batch.end()
   }
-}
-
-/** An application's own `RetryDelay` decides about every error on which it has not set a wider scope. */
-function batchRetries(
-  world: ClientWorld,
-  retry: RetryOptions | RetryDelay,
-): { readonly policy: FailurePolicy; readonly retryDelay: RetryDelay } {
-  if (typeof retry === 'function')
-    return {
-      policy: { attempts: Number.POSITIVE_INFINITY, exhausted: 'stop' },
-      retryDelay: (error, attempt) => (declaredScope(error) === 'process' ? null : retry(error, attempt)),
-    }
-  const { attempts, delayMs: backoffMs, maxDelayMs: backoffMaxMs } = withDefaults(RETRY_DEFAULTS, retry)
-  const policy: FailurePolicy = { attempts, exhausted: 'stop' }
-  const retryDelay: RetryDelay = (error, attempt) =>
-    decide(error, attempt, policy).action === 'stop' ? null : backoff({ world, backoffMs, backoffMaxMs }, attempt - 1)
-  return { policy, retryDelay }
 }

@@ -3,7 +3,7 @@ import type { OwnedPartition } from '../../consumer/cursor.ts'
 import type { FetchLoop } from '../../consumer/fetch-loop.ts'
 import type { Task } from '../../consumer/scheduler.ts'
 import { TimeoutError } from '../../errors.ts'
-import { decide, type FailurePolicy } from '../../failure-scope.ts'
+import { decide } from '../../failure-scope.ts'
 import { withDefaults } from '../../options.ts'
 import type { RecordDecoder } from '../../records/decoder.ts'
 import { DecodingError } from '../../records/formats.ts'
@@ -12,11 +12,17 @@ import { readRetried, type Retried } from '../../records/retried.ts'
 import { backoff } from '../../retry.ts'
 import { isAccessError } from '../../security/authorization-error.ts'
 import { HANDLED } from '../../telemetry/telemetry.ts'
-import { isSubscribed } from '../membership/subscribed-topics.ts'
 import { DeadLetterWriter } from './dead-letters.ts'
 import type { DelayedRetries } from './delayed-retries.ts'
 import { logFailedCall, reportHealth } from './failure-log.ts'
-import { type HandlerContext, type RecordHandler, RETRY_DEFAULTS, type RunOptions, WAIT_BACKOFF } from './options.ts'
+import {
+  failurePolicy,
+  type HandlerContext,
+  type RecordHandler,
+  RETRY_DEFAULTS,
+  type RunOptions,
+  WAIT_BACKOFF,
+} from './options.ts'
 import { RecordBackups } from './record-backups.ts'
 
 /** The parts of a consumer that `run` needs. */
@@ -33,7 +39,7 @@ export interface RunDeps<K, V> {
 }
 
 /** An error of an attempt, and the raw record that the attempt was given. */
-type Failure = { readonly error: unknown; readonly given: ConsumedRecord }
+type Failure = { readonly retried: Retried; readonly error: unknown; readonly given: ConsumedRecord }
 
 /** The backoff while an undecodable record waits for the earlier records to be handled. */
 const AWAIT_EARLIER = { backoffMs: 10, backoffMaxMs: 1_000 }
@@ -41,34 +47,24 @@ const AWAIT_EARLIER = { backoffMs: 10, backoffMaxMs: 1_000 }
 /** Calls a handler for the tasks of a fetch loop, concurrently, until the consumer stops; see `GroupConsumer.run`. */
 export async function runHandler<K, V>(
   deps: RunDeps<K, V> & { readonly retries: DelayedRetries | null },
-  {
-    concurrency = 1,
-    orderBy = 'partition',
-    retry = { attempts: 1 },
-    deadLetter: topic,
-    optionalOutputs = [],
-  }: RunOptions,
+  options: RunOptions,
   handler: RecordHandler<K, V>,
 ): Promise<void> {
   const { cluster, group, fetchLoop, retries, signal } = deps
   const { world, telemetry } = cluster.options
-  const { attempts, delayMs: backoffMs, maxDelayMs: backoffMaxMs } = withDefaults(RETRY_DEFAULTS, retry)
+  const { concurrency = 1, orderBy = 'partition', retry = {}, deadLetter: topic } = options
+  const policy = failurePolicy(options)
+  const { delayMs: backoffMs, maxDelayMs: backoffMaxMs } = withDefaults(RETRY_DEFAULTS, retry)
   const deadLetters = topic === undefined ? null : new DeadLetterWriter({ cluster, group, topic, signal })
   const observed = observedHandler(deps, handler)
-  const backups = attempts > 1 || retries !== null || deadLetters !== null ? new RecordBackups() : null
-  const policy: FailurePolicy = {
-    attempts: retries?.attempts ?? attempts,
-    exhausted: deadLetters === null ? 'stop' : 'dead letter',
-    isOptionalOutput: (name) => isSubscribed(name, optionalOutputs),
-  }
+  const backups = policy.attempts > 1 || retries !== null || deadLetters !== null ? new RecordBackups() : null
   let running = 0
 
   /**
    * Handles a failed attempt. Resolves with the time of the next attempt, or with null if the record was written to the
    * retry topic or the dead letter topic. Rejects if the record can be neither retried nor dead-lettered.
    */
-  const afterFailure = async (task: Task, retried: Retried, { error, given }: Failure): Promise<number | null> => {
-    const { cursor, entry } = task
+  const afterFailure = async ({ cursor, entry }: Task, { retried, error, given }: Failure): Promise<number | null> => {
     const { failures, record } = retried
     // Hold back a `DecodingError` until all earlier records are handled. With key order, some may still be in progress.
     // An operator reacts to this error by moving the group past the bad record, which would skip those earlier records
@@ -97,8 +93,7 @@ export async function runHandler<K, V>(
   }
   const handle = async (task: Task): Promise<void> => {
     const raw = task.entry.records[0] as ConsumedRecord
-    const retried =
-      retries === null ? { record: raw, failures: task.entry.failures - task.entry.waits } : readRetried(raw)
+    const retried = retries === null ? withFailures(raw, task) : readRetried(raw)
     const backup = backups?.save(retried.record)
     const given = backup?.copy ?? raw
     let dueMs: number | null = null
@@ -109,7 +104,7 @@ export async function runHandler<K, V>(
         telemetry.counts.recordsHandled++
       } catch (error) {
         if (backup !== undefined) backups?.restore(backup)
-        dueMs = await afterFailure(task, retried, { error, given })
+        dueMs = await afterFailure(task, { retried, error, given })
         logFailedCall(deps, { at: retried.record, attempt: retried.failures + 1, error })
       }
       if (dueMs === null) fetchLoop.markHandled(task)
@@ -132,6 +127,10 @@ export async function runHandler<K, V>(
   // commit.
   void fetchLoop.until(begin)
   await closeWhenStopped(deps, [deadLetters, retries])
+}
+
+function withFailures(record: ConsumedRecord, { entry }: Task): Retried {
+  return { record, failures: entry.failures - entry.waits }
 }
 
 /**
