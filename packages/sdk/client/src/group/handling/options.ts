@@ -15,7 +15,7 @@ export interface HandlerContext {
   /**
    * The attempt number, starting at 1. In a group consumer, the count resets after a restart or when the partition
    * moves to another member. In a queue, the count includes deliveries to other workers. With `retry.delays`, only
-   * failed attempts raise the count, in both group consumers and queues. A wait for a dependency never does.
+   * failed attempts raise the count, in both group consumers and queues. A `DependencyError` never does.
    */
   readonly attempt: number
   /**

@@ -97,7 +97,7 @@ export async function handleInTransactions<K, V, OutK, OutV>(
       failedAt = world.now()
       sizes.reset()
       const { action, health } = afterAbort(error, calls)
-      if (health !== 'waiting') for (const call of calls) attempts.aborted(call)
+      if (action !== 'wait') for (const call of calls) attempts.aborted(call)
       // If it is unknown whether this transaction committed, wait for the outcome.
       //
       // This does not apply if the handler threw the error. The error is then about a transaction that the handler ran
