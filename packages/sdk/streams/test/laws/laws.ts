@@ -43,14 +43,21 @@ function withCopies({ random }: Program, input: readonly Arrival[], change: (val
   )
 }
 
-function idsIn(results: readonly Result[]): Set<string | undefined> {
-  return new Set(results.flatMap(({ value }) => [value?.id, ...(value?.of ?? [])]))
+/** A late record is passed on as it came, so its `of` names the inputs of an earlier step, which need not be late. */
+function lateIds(run: Run, step: string): (string | undefined)[] {
+  return run.read(`late-${step}`).map(({ value }) => value?.id)
+}
+
+/** Returns the IDs of the records that are in a step's results, or late. */
+function accountedIds(run: Run, step: string): Set<string | undefined> {
+  const used = run.read(`out-${step}`).flatMap(({ value }) => [value?.id, ...(value?.of ?? [])])
+  return new Set([...used, ...lateIds(run, step)])
 }
 
 /** Finds the records that have a partner in a stream-stream join, although neither is late and no pair has them. */
 function* lostMatches(run: Run, { name, inputs, within }: Flow): Generator<string> {
   if (within === undefined) return
-  const late = idsIn(run.read(`late-${name}`))
+  const late = new Set(lateIds(run, name))
   const matched = new Set(run.read(`out-${name}`).flatMap(({ value }) => value?.of ?? []))
   const [lefts = [], rights = []] = inputs.map((input) =>
     run.read(`out-${input.name}`).filter(({ key, value }) => key !== null && !late.has(value?.id)),
@@ -66,7 +73,7 @@ function* lostMatches(run: Run, { name, inputs, within }: Flow): Generator<strin
 /** Checks that each record of a stream-stream join is in a result, late, still stored or counted. */
 function* uncountedRecords(run: Run, { name, inputs, within }: Flow): Generator<string> {
   if (within === undefined) return
-  const found = idsIn([...run.read(`out-${name}`), ...run.read(`late-${name}`)])
+  const found = accountedIds(run, name)
   const entries = ['left', 'right'].flatMap((side) => run.worker.entries(`${name}-${side}`))
   const stored = Buffer.concat(entries.map(([, { value }]) => value))
   const ids = inputs
@@ -136,7 +143,7 @@ export const LAWS: Readonly<Record<string, Law>> = {
     for (const error of run.errors) yield `a valid record fails: ${error.message}`
     for (const flow of program.flows) {
       const { name, keeps = [] } = flow
-      const found = idsIn([...run.read(`out-${name}`), ...run.read(`late-${name}`)])
+      const found = accountedIds(run, name)
       const missing = keeps
         .flatMap((input) => run.read(`out-${input.name}`))
         .filter(({ value }) => !found.has(value?.id))
