@@ -45,7 +45,8 @@ function becomesString(value: { readonly toJSON: unknown }): boolean {
   return typeof value.toJSON === 'function' && typeof Reflect.apply(value.toJSON, value, ['']) === 'string'
 }
 
-function wholePart(key: string, given: unknown): unknown {
+/** The replacer function of `stringifyWhole`. */
+export function wholePart(key: string, given: unknown): unknown {
   const part = withoutMap(given)
   if (isInfinite(part) || (hidesContent(part) && !types.isBoxedPrimitive(part)))
     throw new SchemaError(

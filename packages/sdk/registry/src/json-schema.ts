@@ -60,29 +60,31 @@ export async function loadJsonSchema<T>({ checkPatterns = true }: { readonly che
       )
     }
   }
-  const decoderOf = (schema: Schema, engine?: typeof skippedRegExp): Decoder<T> =>
-    decoder(compile(schema, engine), new JsonDoubles((prepare) => compile(schema, engine, prepare)))
   return {
     recordName: (schema) => (parseJson(schema) as { title?: string }).title ?? null,
-    encoder: (schema, id) => encoder(compile(schema), id),
+    encoder: (schema, id, part) => {
+      // The bytes of a key decide on its partition, so they must stay those that other producers write.
+      const doubles = part === 'value' ? new JsonDoubles((prepare) => compile(schema, regExp, prepare)) : undefined
+      return encoder(compile(schema), id, doubles)
+    },
     conversion: (writer, reader) => {
       let encode: Encoder<unknown> | undefined
       let decode: Decoder<unknown> | undefined
       const write = (value: unknown): (() => unknown) => {
         const bytes = (encode ??= encoder(compile(writer.schema), 1))(value) as Buffer
         // A JSON schema changes no value. It only accepts or rejects it.
-        return () => ((decode ??= decoderOf(reader))(bytes), value)
+        return () => ((decode ??= decoder(compile(reader)))(bytes), value)
       }
       return { isTotal: false, write, adapt: (value) => value }
     },
     decoder: (writer, reader) => {
       try {
-        return decoderOf(reader ?? writer, checkPatterns ? regExp : skippedRegExp)
+        return decoder(compile(reader ?? writer, checkPatterns ? regExp : skippedRegExp))
       } catch (error) {
         if (reader !== null) throw error
         // Registries accept some schemas that Ajv cannot compile. Decode records with such a schema as plain JSON,
         // without validation.
-        return (bytes) => parseExactly(bytes.toString('utf8', PREFIX_BYTES)) as T
+        return decoder(null)
       }
     },
   }
@@ -164,12 +166,13 @@ function withoutFragment(uri: string): string {
   return uri.replace(/#.*/, '')
 }
 
-function encoder<T>(validate: ValidateFunction, id: number): Encoder<T> {
+function encoder<T>(validate: ValidateFunction, id: number, doubles?: JsonDoubles): Encoder<T> {
   return (value) => {
-    const text = stringifyWhole(value)
+    const plain = stringifyWhole(value)
     // Validate the serialized JSON rather than the original value, because that is what consumers will validate.
     // Getters, `toJSON`, dates and maps can make the two differ.
-    if (!validate(JSON.parse(text))) throw mismatch('the value does not match its', validate)
+    if (!validate(JSON.parse(plain))) throw mismatch('the value does not match its', validate)
+    const text = doubles?.withExponents(plain, value) ?? plain
     const bytes = Buffer.allocUnsafe(PREFIX_BYTES + Buffer.byteLength(text))
     writePrefix(bytes, id)
     bytes.write(text, PREFIX_BYTES)
@@ -177,17 +180,16 @@ function encoder<T>(validate: ValidateFunction, id: number): Encoder<T> {
   }
 }
 
-function decoder<T>(validate: ValidateFunction, doubles: JsonDoubles): Decoder<T> {
+function decoder<T>(validate: ValidateFunction | null): Decoder<T> {
   return (bytes) => {
     const text = bytes.toString('utf8', PREFIX_BYTES)
     const value: unknown = JSON.parse(text)
     try {
-      if (!validate(value)) throw mismatch('the record does not match the', validate)
-      return doubles.parse(text, value) as T
+      if (validate !== null && !validate(value)) throw mismatch('the record does not match the', validate)
     } catch (error) {
       if (error !== PATTERN_SKIPPED) throw error
-      return parseExactly(text, value) as T
     }
+    return parseExactly(text, value) as T
   }
 }
 

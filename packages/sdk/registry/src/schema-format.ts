@@ -50,7 +50,7 @@ export type Decoder<T> = (bytes: Buffer) => T
 export interface SchemaLanguage<T> {
   /** Returns the full name of the schema's top-level type, which subject name strategies use. */
   recordName(schema: Schema): string | null
-  encoder(schema: Schema, id: number): Encoder<T>
+  encoder(schema: Schema, id: number, part?: FormatContext['part']): Encoder<T>
   /**
    * Builds a decoder for the `writer` schema. `reader` is the schema that the application expects, if it specified one.
    * See `FormatContext.isOwn` for the option.
@@ -195,7 +195,7 @@ export class SchemaFormat<T> implements Format<T> {
   private async newEncoder(context: FormatContext): Promise<Encoder<T>> {
     const { id, schema } = await this.schemaToWrite(context)
     this.checkType(id, schema)
-    return (await this.loadLanguage(schema.type)).encoder(schema, id)
+    return (await this.loadLanguage(schema.type)).encoder(schema, id, context.part)
   }
 
   private async newDecoder(id: SchemaKey, context: FormatContext): Promise<Decoder<T>> {

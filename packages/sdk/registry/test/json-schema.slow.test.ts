@@ -47,8 +47,14 @@ test('a large double stays a number, wherever the schema allows fractions', asyn
   const format = registry.json<object>({ schema: { type: 'object', properties, definitions } })
   const value = { joules: 2.5e16, 'a/b': [1, -(2 ** 62)], id: 25n * 10n ** 15n, long: 2n ** 53n + 1n }
   expect(await decode(format, await encode(format, value))).toStrictEqual(value)
-  const whole = registry.json<number>({ schema: { type: 'number' } })
+  const whole = registry.json<number | bigint>({ schema: { type: 'number' } })
   expect(await decode(whole, await encode(whole, 2.5e16))).toBe(2.5e16)
+  // A double is printed with the digits of this ID, but has another value.
+  expect(await decode(whole, await encode(whole, 1541815603606036500n))).toBe(1541815603606036500n)
+  expect(Buffer.from(await encode(format, { id: 2.5e16 })).toString('utf8', 5)).toBe('{"id":25000000000000000}')
+  const asKey = { topic: 'keyed', part: 'key' } as const
+  await whole.prepareEncode?.(2.5e16, asKey)
+  expect(Buffer.from(whole.encode(2.5e16, asKey)).toString('utf8', 5)).toBe('25000000000000000')
 })
 
 test('integers that a number does not hold exactly are bigints', async () => {
