@@ -166,6 +166,15 @@ function withField(part: readonly Token[]): readonly Token[] {
   return [{ ...column, text: FIELD + name.text }, ...rest]
 }
 
+/** Whether these tokens are a single one, or a negative number. */
+function isSingleValue(tokens: readonly Token[]): boolean {
+  const [sign, number] = tokens
+  return (
+    tokens.length === 1 ||
+    (tokens.length === 2 && sign?.kind === 'sign' && sign.text === '-' && number?.kind === 'number')
+  )
+}
+
 /** Parses `column operator value` and `column between value and value`. Any other form yields no conditions. */
 function parseCondition(part: readonly Token[], all: readonly Token[]): readonly Condition[] {
   const own = withField(part[1]?.text === '.' ? part.slice(2) : part)
@@ -174,15 +183,17 @@ function parseCondition(part: readonly Token[], all: readonly Token[]): readonly
   if (column.kind !== 'name' && column.kind !== 'quoted') return []
   const name = column.text.startsWith(FIELD) ? column.text : column.text.toLowerCase()
   const condition = { column: name, operator: operator.text }
-  const [and, last] = more
-  if (operator.text === 'between' && and?.text === 'and' && last !== undefined && more.length === 2)
-    return [
-      { ...condition, operator: '>=', value: [first] },
-      { ...condition, operator: '<=', value: [last] },
+  const operands = [first, ...more]
+  if (operator.text === 'between') {
+    const [low = [], high = []] = splitAtAnd(operands)
+    const bounds = [
+      { ...condition, operator: '>=', value: low },
+      { ...condition, operator: '<=', value: high },
     ]
+    return isSingleValue(low) && isSingleValue(high) ? bounds : []
+  }
   if (operator.kind !== 'sign' || !Object.hasOwn(OPERATORS, operator.text)) return []
-  const isNegative = first.kind === 'sign' && first.text === '-' && more.length === 1 && more[0]?.kind === 'number'
-  if (more.length === 0 || isNegative) return [{ ...condition, value: [first, ...more] }]
+  if (isSingleValue(operands)) return [{ ...condition, value: operands }]
   // A call appears as `name ( )` here, because `outerTokens` dropped its arguments.
   const isCall = first.kind === 'name' && more.length === 2 && more[0]?.text === '(' && more[1]?.text === ')'
   if (!isCall) return []

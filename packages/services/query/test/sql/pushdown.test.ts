@@ -15,6 +15,7 @@ const DAY = Date.UTC(2026, 0, 31)
 describe('conditions that make a query read less', () => {
   it.each([
     ['select * from t where offset >= 0', { startOffset: 0 }],
+    ['select * from t where offset between -1 and 7', { startOffset: 0, endOffset: 8 }],
     ['select * from t where offset > -1', { startOffset: 0 }],
     ["select * from t where time >= '1969-01-01'", { fromMs: 0 }],
     ['select * from t where offset = 5', { startOffset: 5, endOffset: 6 }],
