@@ -1,6 +1,5 @@
 import type { Acl } from '@millrace/client'
-
-const TOPOLOGY = '-topology'
+import { TOPOLOGY } from './streams-applications.ts'
 
 /** Whether an ACL is of the kind that gives a streams application its internal topics. */
 export function ownsPrefix({ resourceType, patternType, operation, permission }: Acl): boolean {

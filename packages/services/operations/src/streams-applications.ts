@@ -1,7 +1,8 @@
 import { errorMessage, toChunks } from '@millrace/base'
 import type { Client } from '@millrace/client'
 
-const TOPOLOGY = '-topology'
+/** The suffix of the topic in which a streams application stores its topology. */
+export const TOPOLOGY = '-topology'
 const READ_MS = 3_000
 const CONCURRENCY = 8
 

@@ -30,12 +30,15 @@ export async function writeSchemaTypes(
         : await Promise.all([...new Set(subjects)].map((subject) => admin.schema(subject)))
     const schemas: SubjectSchema[] = []
     for (const { subject, id } of latest) {
-      const one = { subject, schema: await admin.schemaWithId(id, subject) }
-      const problem = await findProblem(one)
-      if (problem === null)
-        schemas.push(options.latest === true ? one : { ...one, earlier: await otherVersions(admin, subject, id) })
+      const schema = await readSchema(admin, subject, id)
+      if (!(schema instanceof Error))
+        schemas.push({
+          subject,
+          schema,
+          earlier: options.latest === true ? [] : await otherVersions(admin, subject, id),
+        })
       else {
-        report(new Error(`${displayName(subject)} is skipped: ${problem}`))
+        report(new Error(`${displayName(subject)} is skipped: ${displayName(schema.message)}`))
         commandProcess().exitCode = 1
       }
     }
@@ -54,27 +57,23 @@ async function otherVersions(admin: RegistryAdmin, subject: string, latestId: nu
   const schemas: Schema[] = []
   for (const { id, version } of (await admin.allVersions(subject)).toReversed()) {
     if (id === latestId) continue
-    try {
-      const schema = await admin.schemaWithId(id, subject)
-      await typeScriptOf([{ subject, schema }])
-      schemas.push(schema)
-    } catch (error) {
-      // A deleted version can refer to a schema that no longer exists.
-      if (!(error instanceof SchemaError || (error instanceof RegistryError && error.status === 404))) throw error
-      note(`Version ${version} of ${displayName(subject)} is skipped: ${displayName(error.message)}`)
-    }
+    const schema = await readSchema(admin, subject, id)
+    if (schema instanceof Error)
+      note(`Version ${version} of ${displayName(subject)} is skipped: ${displayName(schema.message)}`)
+    else schemas.push(schema)
   }
   return schemas
 }
 
-/** Returns why a schema has no types, or null. A registry can hold invalid schemas. */
-async function findProblem(schema: SubjectSchema): Promise<string | null> {
+/** Returns a schema, or why it has no types. It may be invalid, or refer to a schema that no longer exists. */
+async function readSchema(admin: RegistryAdmin, subject: string, id: number): Promise<Schema | Error> {
   try {
-    await typeScriptOf([schema])
-    return null
+    const schema = await admin.schemaWithId(id, subject)
+    await typeScriptOf([{ subject, schema }])
+    return schema
   } catch (error) {
-    if (!(error instanceof SchemaError)) throw error
-    return displayName(error.message)
+    if (error instanceof SchemaError || (error instanceof RegistryError && error.status === 404)) return error
+    throw error
   }
 }
 

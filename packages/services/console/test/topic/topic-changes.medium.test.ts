@@ -42,7 +42,7 @@ it('names a streams application that added partitions would stop', async () => {
   for (const name of ['positions', 'mileage-topology']) await cluster.client.admin.createTopic({ name, partitions: 1 })
   await cluster.send('mileage-topology', [{ value: JSON.stringify(app.describe('json')) }])
   const { text } = await openPage(partitionsPage, 'positions', { change: 'partitions', to: '2' })
-  expect(text).toContain('The streams application mileage will stop.')
+  expect(text).toContain(': the streams application mileage will stop.')
 })
 
 describe('a setting', () => {

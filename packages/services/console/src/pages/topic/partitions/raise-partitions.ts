@@ -51,7 +51,7 @@ export async function growthPanel(topic: TopicState, request: PageRequest): Prom
     {
       title: `Add ${pluralize(total - count, 'partition')} to ${name}`,
       rows: [{ name: 'Partitions', from: countText(count), to: countText(total) }],
-      effect: [EFFECT, ...applications.map(({ message }) => `${message.replace(/^the/, 'The')}.`)].join(' '),
+      effect: [EFFECT, ...applications.map(({ message }) => `Topic ${name}: ${message}.`)].join(' '),
       command: `millrace topic alter ${commandText(name)} --partitions ${total}`,
       refusal: await rejectionReason(visitor.client.admin.createPartitions(name, total, { validateOnly: true })),
       action: {
