@@ -7,20 +7,28 @@ import type { TaskScope } from '../input/logs.ts'
 import type { StatePosition } from '../state/state.ts'
 import { storeIds } from './changelog-start-offsets.ts'
 import { type ChangelogEnds, readCommitMetadata, wasSetManually } from './offset-metadata.ts'
+import type { RunSettings } from '../options.ts'
 import type { Progress } from './progress.ts'
 import type { ResumeFacts } from './resume.ts'
 
 /** Returns a function that computes the `ChangelogEnds` of a commit from the state before it. */
 export function changelogEnds(
-  { topology, subTopology }: TaskScope,
+  { topology, subTopology, settings }: TaskScope & { readonly settings: Pick<RunSettings, 'guarantee'> },
   { topicIds }: Progress,
 ): (position: StatePosition, changes: readonly StoreChange[]) => ChangelogEnds | undefined {
   const ids = [...storeIds(subTopology)]
   const topologyId = topicIds[topologyTopic(topology.name)]
+  const written = new Set<string>()
   return (position, changes) => {
     if (ids.length === 0 || topologyId === undefined) return undefined
     const ends = { ...position.changelogs }
     for (const { store } of changes) ends[store] = (ends[store] ?? 0) + 1
+    for (const [store] of settings.guarantee === 'exactlyOnce' ? ids : []) {
+      if (ends[store] === position.changelogs[store]) continue
+      // The marker of the previous transaction lies between the position and the new records.
+      if (written.has(store)) ends[store] = (ends[store] ?? 0) + 1
+      written.add(store)
+    }
     return { topologyId, offsets: Object.fromEntries(ids.map(([store, id]) => [id, ends[store] ?? 0])) }
   }
 }
