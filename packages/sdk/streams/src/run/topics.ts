@@ -18,6 +18,8 @@ import {
   inputsOfGroup,
   type KeyGroup,
   keyGroups,
+  type PlacedSource,
+  placedSources,
   type Placement,
   placementOf,
   topicsOf,
@@ -87,7 +89,11 @@ export async function checkTopics(
   const counts = partitionCounts(topology, existing, placements)
   for (const group of keyGroups(topology.parts)) {
     checkState(topology, group, { existing, counts })
-    checkPlacedAlike(topology.name, group, placements)
+    checkPlacedAlike(
+      topology.name,
+      placedSources(topology, group, counts.get(topicsOf(group)[0] ?? '') ?? 1),
+      placements,
+    )
     for (const { topic } of inputsOfGroup(group))
       checkGrowth(topology.name, { topic, size: existing.get(topic) ?? 0, placement: placementOf(placements, topic) })
   }
@@ -321,24 +327,31 @@ function checkState({ name }: Topology, group: KeyGroup, { existing, counts }: T
   }
 }
 
-/** Throws if a new version brings together inputs whose equal keys have their state in different tasks. */
-function checkPlacedAlike(application: string, group: KeyGroup, placements: TopicPlacements | undefined): void {
-  const [first, ...others] = inputsOfGroup(group).flatMap(({ topic }) => {
-    const { partitioner = 'unknown', encoding, fields } = placementOf(placements, topic) ?? {}
-    return partitioner === 'unknown'
-      ? []
-      : { topic, rule: [partitioner, encoding, encoding === 'json' && fields].join() }
+/** Throws if a new version needs equal keys in one task, although their placements can put them in different ones. */
+function checkPlacedAlike(
+  application: string,
+  sources: readonly PlacedSource[],
+  placements: TopicPlacements | undefined,
+): void {
+  const [first, ...others] = sources.flatMap(({ topic, key, placedAs }) => {
+    const { partitioner = 'unknown', encoding, fields, isForOrder } = placementOf(placements, placedAs) ?? {}
+    if (isForOrder === true && key.schemaIds !== undefined)
+      throw misplaced(
+        `The tasks of ${application} divide ${topic} by the bytes of its keys, so a new key schema would split their state`,
+      )
+    return partitioner === 'unknown' ? [] : { topic, rule: JSON.stringify([partitioner, encoding, fields]) }
   })
   const other = others.find(({ rule }) => rule !== first?.rule)
-  if (first !== undefined && other !== undefined) throw misaligned(application, first.topic, other.topic)
+  if (first === undefined || other === undefined) return
+  throw misplaced(
+    `${application} joins ${first.topic} with ${other.topic}, whose state was placed by another partitioner or key schema, so the join would miss rows`,
+  )
 }
 
-export function misaligned(application: string, topic: string, input: string): MillraceError {
-  return new MillraceError(
-    'CONFIG_INVALID',
-    `${application} joins ${topic} with ${input}, whose state was placed by another partitioner or key schema, so the join would miss rows.`,
-    { fix: `${START_AGAIN} Or return to a version without that join.` },
-  )
+function misplaced(problem: string): MillraceError {
+  return new MillraceError('CONFIG_INVALID', `${problem}.`, {
+    fix: `Give the new step its stream through a repartition(name) of its own. A join of two tables needs a new start. ${START_AGAIN}`,
+  })
 }
 
 /** Throws if partitions were added to an input whose keys cannot be followed. */

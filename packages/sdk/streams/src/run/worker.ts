@@ -118,6 +118,7 @@ export class Worker implements AsyncDisposable {
       version,
       rollout: () => this.rollout.data(),
       unplaced: () => placements.unplaced,
+      hasScattered: () => placements.hasScattered,
       directory: resolveStateDir(settings, topology.name),
       standbys,
       stateful: () => [...this.stateful.keys()],

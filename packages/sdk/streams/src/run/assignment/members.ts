@@ -9,6 +9,7 @@ export interface MembersOptions {
   readonly version: number
   readonly rollout: () => RolloutData
   readonly unplaced: () => readonly string[]
+  readonly hasScattered: () => boolean
   readonly directory: string
   readonly standbys: number
   readonly stateful: () => readonly string[]
@@ -16,8 +17,12 @@ export interface MembersOptions {
   readonly copies: () => Readonly<Record<string, number>>
 }
 
-/** The wire format of `MemberData`, in which `directory` is called `folder`. */
-type SentData = Omit<MemberData, 'directory'> & { readonly folder: string }
+/**
+ * The wire format of `MemberData`, in which `directory` is called `folder`. Releases before 0.4 cannot share a
+ * scattered topic. They yield their tasks to a worker whose `sharesTasksFrom` is above their version, so a worker with
+ * such a topic sends the highest number there, and the true one in `sharesKeysFrom`.
+ */
+type SentData = Omit<MemberData, 'directory'> & { readonly folder: string; readonly sharesKeysFrom?: number }
 
 /** The name of a task: the first topic that it reads, and the partition. */
 export function taskName({ work, part }: WorkPart): string {
@@ -47,7 +52,7 @@ export class Members {
 
   /** Returns the member data that this worker sends to the other workers. */
   data(): string {
-    const { address, version, copies, rollout, unplaced } = this.options
+    const { address, version, copies, rollout, unplaced, hasScattered } = this.options
     const data: SentData = {
       address,
       version,
@@ -57,7 +62,8 @@ export class Members {
       unplaced: unplaced(),
       ...rollout(),
     }
-    return JSON.stringify(data)
+    if (!hasScattered()) return JSON.stringify(data)
+    return JSON.stringify({ ...data, sharesTasksFrom: Number.MAX_SAFE_INTEGER, sharesKeysFrom: data.sharesTasksFrom })
   }
 
   /** Returns the cost of assigning a task to a member. Only the group leader calls this. */
@@ -112,7 +118,11 @@ export class Members {
 
   /** Whether all workers leave the records of a topic to the tasks that have their keys. */
   allFollowKeys(topic: string): boolean {
-    return this.all.every(({ unplaced }) => unplaced?.includes(topic) === false)
+    return this.all.every(({ unplaced, hasYielded }) => hasYielded === true || unplaced?.includes(topic) === false)
+  }
+
+  get isAlone(): boolean {
+    return this.all.length === 1
   }
 
   /** The address of the worker that owns a task; null while it is unassigned. */
@@ -141,8 +151,9 @@ export class Members {
     let found = this.decoded.get(data)
     // Workers of the first release send no data.
     if (found === undefined) {
-      const { folder: directory = data, ...sent } = JSON.parse(data || '{}') as Partial<SentData>
+      const { folder: directory = data, sharesKeysFrom, ...sent } = JSON.parse(data || '{}') as Partial<SentData>
       found = { address: '', version: 0, directory, copies: {}, ...sent }
+      if (sharesKeysFrom !== undefined) found = { ...found, sharesTasksFrom: sharesKeysFrom }
       this.decoded.set(data, found)
     }
     return found

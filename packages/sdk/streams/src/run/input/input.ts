@@ -1,11 +1,14 @@
-import type { Client, ConsumedRecord, Consumer } from '@millrace/client'
+import type { Client, ConsumedRecord } from '@millrace/client'
 import type { Fork } from '../resume/offset-metadata.ts'
 
 export interface InputPosition {
   readonly topic: string
   readonly partition: number
   readonly offset: number
-  /** Set if the task reads all partitions. `tasks` is the number of tasks that do so. The lists are by partition. */
+  /**
+   * Set if the task reads all partitions. `tasks` is the number of tasks that do so. The lists are by partition, and
+   * `offsets` is empty while the task waits for the forks of the others.
+   */
   readonly scattered?: { readonly tasks: number; readonly offsets: readonly number[]; readonly forks: readonly Fork[] }
 }
 
@@ -20,12 +23,30 @@ export type Select = (records: readonly ConsumedRecord[]) => Promise<readonly Co
 
 export interface InputOptions {
   readonly select?: Select | undefined
-  /** The number of partitions that share the prefetch buffer. */
-  readonly sharedBy?: number
   readonly now?: () => number
 }
 
-const PREFETCH_BYTES = 4 << 20
+export const PREFETCH_BYTES = 4 << 20
+
+/** The source of a partition's batches. */
+export interface Feed {
+  /** Resolves with the next batch. After `close`, there is none. */
+  next(): Promise<readonly ConsumedRecord[] | undefined>
+  /** Returns the offset after the delivered records and the transaction markers that follow them, if it is known. */
+  position(): number | undefined
+  close(): void
+}
+
+/** Reads a partition with a consumer of its own. */
+export function openFeed(client: Client, { topic, partition, offset }: InputPosition): Feed {
+  const consumer = client.consumer({ assign: [{ topic, partition, from: { offset } }], prefetchBytes: PREFETCH_BYTES })
+  const batches: AsyncIterator<readonly ConsumedRecord[], undefined> = consumer.batches()[Symbol.asyncIterator]()
+  return {
+    next: async () => (await batches.next()).value,
+    position: () => consumer.position[0]?.offset,
+    close: () => consumer.close(),
+  }
+}
 
 /** A partition that a task reads, with the current batch and the next one being prefetched. */
 export class Input {
@@ -38,8 +59,7 @@ export class Input {
   /** When the current batch arrived. */
   arrivedAt = 0
   private readonly options: InputOptions
-  private readonly consumer: Consumer
-  private readonly batches: AsyncIterator<readonly ConsumedRecord[]>
+  private readonly feed: Feed
   private readonly changed: () => void
   private records: readonly ConsumedRecord[] = []
   private at = 0
@@ -49,19 +69,17 @@ export class Input {
   private failure: { readonly error: unknown } | null = null
 
   constructor(
-    client: Client,
+    feed: Feed,
     { topic, partition, offset }: InputPosition,
     changed: () => void,
     options: InputOptions = {},
   ) {
-    const prefetchBytes = Math.ceil(PREFETCH_BYTES / (options.sharedBy ?? 1))
     this.options = options
     this.topic = topic
     this.partition = partition
     this.offset = offset
     this.changed = changed
-    this.consumer = client.consumer({ assign: [{ topic, partition, from: { offset } }], prefetchBytes })
-    this.batches = this.consumer.batches()[Symbol.asyncIterator]()
+    this.feed = feed
     this.read()
   }
 
@@ -84,21 +102,19 @@ export class Input {
    * a timer callback, when no batch is in flight from the consumer.
    */
   skipMarkers(): number {
-    const [position] = this.consumer.position
-    if (this.head === undefined && !this.isSelecting && position !== undefined)
-      this.offset = Math.max(this.offset, position.offset)
+    if (this.head === undefined && !this.isSelecting) this.offset = Math.max(this.offset, this.feed.position() ?? 0)
     return this.offset
   }
 
   close(): void {
-    this.consumer.close()
+    this.feed.close()
   }
 
   /** Starts reading the next batch. It is called only when no record is buffered, so at most one read is pending. */
   private read(): void {
-    void this.batches
+    void this.feed
       .next()
-      .then(({ value, done }) => (done === true ? undefined : this.receive(value)))
+      .then((batch) => batch && this.receive(batch))
       .then(this.changed, (error: unknown) => {
         this.failure = { error }
         this.changed()

@@ -1,6 +1,7 @@
 import { isRetriable } from '@millrace/base'
 import type { Client, ConsumedRecord } from '@millrace/client'
-import { eachPartition, Input, type InputPosition } from './input.ts'
+import { eachPartition, Input, type InputPosition, openFeed } from './input.ts'
+import { SharedConsumer } from './shared-consumer.ts'
 import type { Reader } from '../partitions/readers.ts'
 import { OutageWatch, type OutageWatchDeps } from '../outage-watch.ts'
 import type { World } from '../world.ts'
@@ -79,8 +80,12 @@ export class Inputs {
     this.topics = positions.map((start) => {
       const reader = deps.readers?.get(start.topic)
       const partitions = eachPartition(start)
-      const options = { select: reader?.select, sharedBy: partitions.length, now: () => world.now() }
-      const inputs = partitions.map((position) => new Input(client, position, () => this.changed(), options))
+      const options = { select: reader?.select, now: () => world.now() }
+      const shared = start.scattered && new SharedConsumer(deps, partitions)
+      const inputs = partitions.map((position) => {
+        const feed = shared?.feed(position.partition) ?? openFeed(client, position)
+        return new Input(feed, position, () => this.changed(), options)
+      })
       return { ...reader, start, inputs }
     })
     this.all = this.topics.flatMap(({ inputs }) => inputs)

@@ -1,13 +1,17 @@
 // Chooses the placement of a key group. It must agree with the state that exists. Among those that do, the best one
 // agrees with the producers, because each task then reads only its own partition.
+import { isDeepStrictEqual } from 'node:util'
 import type { Client, ConsumedRecord } from '@millrace/client'
 import { isEnvironmentError } from '../../errors.ts'
 import type { SinkNode, SourceNode } from '../../graph/node.ts'
 import {
+  hashingSink,
   inputsOfGroup,
   type KeyGroup,
   type Partitioner,
   PARTITIONERS,
+  type PlacedSource,
+  placedSources,
   type Placement,
   placementOf,
   topicsOf,
@@ -18,12 +22,6 @@ import { keyText, withFieldOrder, withSortedFields } from '../../task/keys.ts'
 import type { PartitionCounts } from '../topics.ts'
 import { decodeKeys, hashOf, KeyEncoder } from './key-encoder.ts'
 import { sampleRecords, sampleState, type StoredKey } from './samples.ts'
-
-/**
- * The most tasks for which stray keys alone scatter a topic. The cost grows with the square of their number, and a
- * single record must not overload an application for good.
- */
-export const MAX_TASKS_FOR_STRAYS = 32
 
 export interface ChoiceDeps {
   readonly client: Client
@@ -39,7 +37,7 @@ export interface GroupFacts {
   readonly sizes: PartitionCounts
   /** The number of tasks that the topics of the group allow. */
   readonly partitions: number
-  /** Records that a task is about to process. */
+  /** Records that a task is about to process, or to write to a repartition topic. */
   readonly seen?: readonly ConsumedRecord[]
 }
 
@@ -60,29 +58,33 @@ type WrittenKey = StoredKey & { readonly bytes: Uint8Array | null | undefined }
 type Encoding = Pick<Placement, 'encoding' | 'fields'>
 type Candidate = Placement & { readonly partitioner: Partitioner }
 
-/** Returns the placements of a group's inputs. It reads the topics only if one of them has no partitioner yet. */
+/** Returns the placements of a group's topics. It reads the topics only if one of them has no partitioner yet. */
 export async function choosePlacements(deps: ChoiceDeps, facts: GroupFacts): Promise<TopicPlacements> {
   const { group, stored, sizes, partitions } = facts
-  const inputs = inputsOfGroup(group)
-  const known = inputs.map(({ topic }) => placementOf(stored, topic)).find((found) => found?.partitioner !== undefined)
-  const open = inputs.filter(({ topic }) => placementOf(stored, topic)?.partitioner === undefined)
-  const evidence = await gatherEvidence(deps, facts, partitions === 1 ? [] : open, known === undefined)
+  const sources = placedSources(deps.topology, group, partitions)
+  const storedFor = ({ placedAs }: PlacedSource): Placement | undefined => placementOf(stored, placedAs)
+  const known = sources.map(storedFor).find((found) => found?.partitioner !== undefined)
+  const open = sources.filter((source) => storedFor(source)?.partitioner === undefined)
+  // The records of a repartition topic are not sampled, because the application itself places them.
+  const sampled = open.filter(({ role, topic }) => role !== 'repartition' || facts.seen?.[0]?.topic === topic)
+  const evidence = await gatherEvidence(deps, facts, partitions === 1 ? [] : sampled, known === undefined)
   const { isScattered: _, ...chosen } = known ?? (await choose(deps, facts, evidence))
   const placements: [string, Placement][] = []
-  for (const { topic } of inputs) {
-    const own = open.some((source) => source.topic === topic) ? chosen : (placementOf(stored, topic) as Placement)
-    const sample = evidence.unread.filter(({ source }) => source.topic === topic)
-    const hasStrays =
-      isCandidate(own) && own.partitions <= MAX_TASKS_FOR_STRAYS && (await countStrays(own, sample, own.partitions)) > 0
-    const isScattered = own.partitioner !== 'unknown' && (hasStrays || (sizes.get(topic) ?? 0) > own.partitions)
-    placements.push([topic, isScattered ? { ...own, isScattered } : own])
+  for (const source of sources) {
+    const { topic, role, placedAs } = source
+    const own = open.includes(source) ? chosen : (storedFor(source) as Placement)
+    const sample = evidence.unread.filter((unread) => unread.source.topic === topic)
+    const hasStrays = isCandidate(own) && (await countStrays(own, sample, own.partitions)) > 0
+    const canScatter = role !== 'repartition' && own.partitioner !== 'unknown'
+    const isScattered = canScatter && (hasStrays || (sizes.get(topic) ?? 0) > own.partitions)
+    placements.push([placedAs, isScattered ? { ...own, isScattered } : own])
   }
   return Object.fromEntries(placements)
 }
 
 async function gatherEvidence(
   { client, topology }: ChoiceDeps,
-  { group, sizes, seen = [] }: GroupFacts,
+  { group, sizes, partitions, seen = [] }: GroupFacts,
   sources: readonly SourceNode[],
   needsState: boolean,
 ): Promise<Evidence> {
@@ -91,9 +93,10 @@ async function gatherEvidence(
   const samples: Sample[] = []
   for (const source of sources) {
     const { topic } = source
-    const size = sizes.get(topic) ?? 0
+    const size = sizes.get(topic) ?? partitions
     const own = seen.filter((record) => record.topic === topic && record.key !== null)
-    const records = [...own, ...(await sampleRecords(client, { topic, partitions: size }, from))]
+    const read = source.role === 'repartition' ? [] : await sampleRecords(client, { topic, partitions: size }, from)
+    const records = [...own, ...read]
     if (records.length > 0) samples.push({ source, size, records })
   }
   const isUnread = ({ topic, partition, offset }: ConsumedRecord): boolean =>
@@ -104,18 +107,16 @@ async function gatherEvidence(
 async function choose({ topology, settings }: ChoiceDeps, facts: GroupFacts, evidence: Evidence): Promise<Placement> {
   const { group, stored, partitions } = facts
   const { samples, state } = evidence
-  if (partitions === 1) return { partitions, partitioner: 'murmur2' }
+  const [source = group.sources[0] as SourceNode] = placedSources(topology, group, partitions)
+  const isOwnBytes = source.role === 'repartition' && source.key.schemaIds === undefined
+  if (partitions === 1 || isOwnBytes) return { partitions, partitioner: 'murmur2' }
   // A step of an earlier release that runs without its detour relies on the partitions that the producers have chosen.
   if (topology.bypassed?.some(({ step }) => group.steps.some(({ name }) => name === step)) === true)
     return { partitions, partitioner: 'unknown' }
-  const [source] = inputsOfGroup(group) as [SourceNode]
   // Only a record shows the schema and the field order with which a key is written.
   const needsRecord = source.key.schemaIds !== undefined || state.some(({ key }) => hasFields(key))
   if (samples.length === 0 && (state.length === 0 || needsRecord)) return { partitions }
-  const sink = topology.nodes.find(
-    (node): node is SinkNode =>
-      node.kind === 'sink' && node.role === 'repartition' && !node.partitionOf && topicsOf(group).includes(node.topic),
-  )
+  const [sink] = topicsOf(group).flatMap((topic) => hashingSink(topology, topic) ?? [])
   const isFixed = topicsOf(group).some((topic) => placementOf(stored, topic) !== undefined)
   const canShrink = state.length > 0 && !isFixed && group.sources.length === inputsOfGroup(group).length
   const [sampleKey] = samples[0] ? (await decodeKeys(samples[0].source.key, samples[0].records)).filter(isKey) : []
@@ -131,7 +132,7 @@ async function choose({ topology, settings }: ChoiceDeps, facts: GroupFacts, evi
     // The changelogs of earlier releases have as many partitions as their sub-topology had tasks, which can be more.
     counts: Array.from({ length: canShrink ? partitions : 1 }, (_, fewer) => partitions - fewer),
   })
-  // The rows of a repartition topic are always where murmur2 puts the bytes that the application writes.
+  // An earlier release writes a repartition topic where murmur2 puts the bytes of its keys.
   const likeSink = fitting.find(
     ({ partitioner, encoding }) => partitioner === 'murmur2' && encoding === preferred[0]?.encoding,
   )
@@ -155,15 +156,28 @@ async function findEncodings(
     ),
   )
   if (ids.length === 0) return { preferred: [], others: [{}] }
-  const fields = hasFields(key) ? { fields: Object.keys(key) } : {}
-  const others = [...new Set(ids), 'json' as const].map((encoding) => ({ encoding, ...fields }))
+  const { source } = samples[0] as Sample
+  const others = await Promise.all([...new Set(ids), 'json' as const].map((id) => withOrderOf(key, source, id)))
   if (sink === undefined || key === undefined) return { preferred: [], others }
   const context = { topic: sink.topic, part: 'key' } as const
   const id = await unlessInvalid(async () => {
     await sink.key.prepareEncode?.(key, context)
-    return samples[0]?.source.key.schemaIds?.of(sink.key.encode(key, context), context)
+    return source.key.schemaIds?.of(sink.key.encode(key, context), context)
   })
-  return { preferred: typeof id === 'number' ? [{ encoding: id, ...fields }] : [], others }
+  return { preferred: typeof id === 'number' ? [await withOrderOf(key, source, id)] : [], others }
+}
+
+/** Returns an encoding that has the field order of a key, if that order changes its bytes. */
+async function withOrderOf(key: unknown, source: SourceNode, encoding: number | 'json'): Promise<Encoding> {
+  const ordered = { encoding, fields: withoutValues(key) }
+  const encode = (rule: Encoding) => unlessInvalid(async () => (await KeyEncoder.load(source, rule)).ofKey(key))
+  return isDeepStrictEqual(await encode(ordered), await encode({ encoding })) ? { encoding } : ordered
+}
+
+function withoutValues(key: unknown): unknown {
+  if (Array.isArray(key)) return key.map(withoutValues)
+  if (!hasFields(key) || Object.getPrototypeOf(key) !== Object.prototype) return null
+  return Object.fromEntries(Object.entries(key).map(([name, part]) => [name, withoutValues(part)]))
 }
 
 /**
@@ -215,13 +229,14 @@ async function countStrays(candidate: Candidate, samples: readonly Sample[], par
 
 /** Whether each record is where a known partitioner puts it, or did when the topic had fewer partitions. */
 function isHashed({ size, records }: Sample): boolean {
-  const counts = Array.from({ length: size }, (_, fewer) => size - fewer)
-  return records.every(({ key, partition }) =>
-    PARTITIONERS.some((partitioner) => {
-      const hash = hashOf(partitioner, key as Uint8Array)
-      return counts.some((count) => hash % count === partition)
-    }),
-  )
+  return records.every((record) => PARTITIONERS.some((partitioner) => highestCount(partitioner, record, size) > 0))
+}
+
+/** Returns the highest partition count up to `size` with which a partitioner puts a record where it is, or else 0. */
+export function highestCount(partitioner: Partitioner, { key, partition }: ConsumedRecord, size: number): number {
+  const hash = hashOf(partitioner, key as Uint8Array)
+  for (let count = size; count > partition; count--) if (hash % count === partition) return count
+  return 0
 }
 
 export function isCandidate(placement: Placement): placement is Candidate {

@@ -6,7 +6,7 @@ import { orNothing } from '../../steps/tables.ts'
 import { withFieldOrder, withSortedFields } from '../../task/keys.ts'
 import { extendedJson } from '../../task/state-format.ts'
 
-type Keyed = Pick<ConsumedRecord, 'topic' | 'key'> & Partial<Pick<ConsumedRecord, 'headers'>>
+export type Keyed = Pick<ConsumedRecord, 'topic' | 'key'> & Partial<Pick<ConsumedRecord, 'headers'>>
 
 /** Returns the number whose remainder by the partition count is the partition of a key. */
 export function hashOf(partitioner: Partitioner, key: Uint8Array): number {
@@ -15,6 +15,11 @@ export function hashOf(partitioner: Partitioner, key: Uint8Array): number {
   let hash = 0x811c9dc5 | 0
   for (const byte of key) hash = Math.imul(hash ^ byte, 0x01000193)
   return Math.abs(hash)
+}
+
+/** Returns the partition of a key. Unlike the remainder of `hashOf`, this needs no floating-point division. */
+export function partitionBy(partitioner: Partitioner, key: Uint8Array, partitions: number): number {
+  return partitioner === 'fnv1a' ? hashOf(partitioner, key) % partitions : partitionOfKey(key, partitions, partitioner)
 }
 
 /** Computes the bytes of a topic's keys that a `Placement` hashes. Equal keys get equal bytes. */
@@ -28,13 +33,12 @@ export class KeyEncoder {
     this.encode = encode
   }
 
-  static async load(source: SourceNode, { encoding, fields = [] }: Partial<Placement>): Promise<KeyEncoder> {
+  static async load(source: SourceNode, { encoding, fields }: Partial<Placement>): Promise<KeyEncoder> {
     if (encoding === undefined) return new KeyEncoder(source, null)
     const context = { topic: source.topic, part: 'key' } as const
     const withSchema = encoding === 'json' ? undefined : await source.key.schemaIds?.encoder(encoding, context)
-    const order = Object.fromEntries(fields.map((field) => [field, null]))
     return new KeyEncoder(source, (given) => {
-      const key = withFieldOrder(withSortedFields(given), order)
+      const key = withFieldOrder(withSortedFields(given), fields)
       // A key that the schema cannot represent has never been written with it, so any fixed encoding will do.
       return orNothing(() => withSchema?.(key)).value ?? extendedJson.encode(key)
     })

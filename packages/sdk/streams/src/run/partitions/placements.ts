@@ -1,14 +1,16 @@
 import { isDeepStrictEqual } from 'node:util'
-import { type Logger, MillraceError } from '@millrace/base'
+import type { Logger } from '@millrace/base'
 import type { ConsumedRecord } from '@millrace/client'
 import { describe } from '../../graph/describe.ts'
 import { Lineage } from '../../graph/lineage.ts'
 import { formatList } from '../../graph/difference.ts'
 import type { SourceNode } from '../../graph/node.ts'
 import {
+  hashingSink,
   inputsOfGroup,
   type KeyGroup,
   keyGroups,
+  placedSources,
   type Placement,
   placementOf,
   topicsOf,
@@ -17,11 +19,12 @@ import {
 } from '../../graph/placement.ts'
 import { topologyTopic } from '../../graph/topology.ts'
 import type { CommitRecord } from '../commit/outputs.ts'
-import { checkGrowth, checkTopics, findTopics, misaligned, type PartitionCounts } from '../topics.ts'
+import { checkGrowth, checkTopics, findTopics, type PartitionCounts } from '../topics.ts'
 import { storedVersion, storeProposal } from '../versions/stored-topology.ts'
 import type { World } from '../world.ts'
-import { type ChoiceDeps, choosePlacements, isCandidate, MAX_TASKS_FOR_STRAYS } from './choose-placement.ts'
-import { hashOf, KeyEncoder } from './key-encoder.ts'
+import { type ChoiceDeps, choosePlacements, isCandidate } from './choose-placement.ts'
+import { type Keyed, KeyEncoder, partitionBy } from './key-encoder.ts'
+import { orderedInputs, placeOrdered } from './ordered-inputs.ts'
 
 /** How long a check waits for the end offset of the topology's topic. */
 const CHECK_MS = 1_000
@@ -49,9 +52,13 @@ export async function planPlacements(deps: PlacementsDeps, stored: TopicPlacemen
   const { existing: sizes, counts } = await checkTopics(deps.client, deps.topology, { placements: stored })
   let placements = stored
   for (const group of keyGroups(deps.topology.parts)) {
-    const partitions = counts.get(inputsOfGroup(group)[0]?.topic ?? '')
+    const partitions = counts.get(topicsOf(group)[0] ?? '')
     if (partitions === undefined) continue
     placements = withProposal(placements, await choosePlacements(deps, { group, stored, sizes, partitions }))
+  }
+  for (const topic of orderedInputs(describe(deps.topology), keyGroups(deps.topology.parts))) {
+    const placement = await placeOrdered(deps, { topic, partitions: sizes.get(topic) ?? 1 }, stored)
+    placements = withProposal(placements, { [topic]: placement })
   }
   return { placements, sizes }
 }
@@ -67,9 +74,10 @@ export class Placements {
   private readonly inputs: readonly string[]
   /** The inputs that feed state, directly or through repartition topics. */
   private readonly feeding: readonly string[]
-  /** The repartition topics whose writers follow the placement of an input. See `route`. */
-  private readonly routed: readonly string[]
-  private readonly warnings = new Set<string>()
+  private readonly ordered: readonly string[]
+  /** For each repartition topic, the name of the placement that its writers follow. See `route`. */
+  private readonly routes = new Map<string, string>()
+  private readonly warnedOf = new Set<string>()
   private readonly encoders = new Map<string, KeyEncoder>()
   private all: TopicPlacements = {}
   private sizes: PartitionCounts = new Map()
@@ -86,14 +94,7 @@ export class Placements {
     const lineage = new Lineage(describe(deps.topology))
     this.inputs = lineage.topics.filter((topic) => !lineage.repartitions.has(topic))
     this.feeding = this.inputs.filter((topic) => this.groupOf(topic) !== undefined || lineage.fedBy([topic]).length > 0)
-    // State must stay where it is when a version adds or removes the join. Subscriptions exist only with their join.
-    const placesState = (topic: string): boolean =>
-      lineage
-        .fedBy([topic])
-        .some(({ name, type }) => type !== 'answer' && this.groupOf(topic)?.steps.some((step) => step.name === name))
-    this.routed = lineage.topics.filter(
-      (topic) => lineage.repartitions.has(topic) && this.placedInput(topic) !== undefined && !placesState(topic),
-    )
+    this.ordered = orderedInputs(describe(deps.topology), this.groups)
   }
 
   /**
@@ -104,6 +105,16 @@ export class Placements {
     const placement = placementOf(this.all, topic)
     if (placement === undefined || this.size(topic) < placement.partitions) return undefined
     return placement.isScattered === true || this.groupOf(topic) !== undefined ? placement : undefined
+  }
+
+  /** Whether a task that reads a topic must not commit records that were written after the topic grew. */
+  watches(topic: string): boolean {
+    return this.of(topic) !== undefined || this.ordered.includes(topic)
+  }
+
+  /** Whether the tasks check the keys of an input even before it is scattered. */
+  checksKeys(topic: string): boolean {
+    return this.groupOf(topic) !== undefined
   }
 
   /** The number of partitions that a topic had at the last `adopt`. */
@@ -120,7 +131,9 @@ export class Placements {
       const all = await this.propose(stored, placements)
       // If another worker saw fewer partitions, pretend to see as few. The next check then finds the growth.
       const isBehind = (topic: string): boolean => all[topic]?.partitions !== placements[topic]?.partitions
-      const behind = Object.entries(all).filter(([topic]) => isBehind(topic) && sizes.has(topic))
+      const behind = Object.entries(all).filter(
+        ([topic, own]) => isBehind(topic) && sizes.has(topic) && !own.isProvisional,
+      )
       this.sizes = new Map([
         ...sizes,
         ...behind.map(([topic, own]) => [topic, Math.min(own.partitions, sizes.get(topic) ?? 0)] as const),
@@ -128,13 +141,19 @@ export class Placements {
       this.revision++
       return all
     })
+    const { topology } = this.deps
+    for (const group of this.groups)
+      for (const topic of topicsOf(group).filter((own) => hashingSink(topology, own) !== undefined)) {
+        const sources = placedSources(topology, group, counts.get(topic) ?? 1)
+        const followed = sources.find((source) => source.topic === topic) ?? sources[0]
+        if (followed !== undefined) this.routes.set(topic, followed.placedAs)
+      }
     return new Map(Array.from(counts, ([topic, count]) => [topic, this.of(topic)?.partitions ?? count]))
   }
 
   /** Applies the decisions of other workers. A failed check is repeated by the next call. */
   async refresh(): Promise<void> {
     const { client, topology } = this.deps
-    if (!this.inputs.some((topic) => this.size(topic) > 1 && this.of(topic)?.isScattered !== true)) return
     const partitions = [{ topic: topologyTopic(topology.name), partition: 0 }]
     const [end] = await client.admin.partitionOffsets(partitions, 'latest', { timeoutMs: CHECK_MS }).catch(() => [])
     if (typeof end !== 'number' || end === this.readUntil) return
@@ -145,10 +164,13 @@ export class Placements {
   /**
    * Rejects with `OutdatedTask` unless the inputs are still as they were in a revision. The check begins after the
    * call, so no record that a task has read by then can have overtaken one in a partition that it does not know of.
+   * Unless the worker `isAlone`, the check also asks whether another one has scattered a topic.
    */
-  async confirm(revision: number): Promise<void> {
+  async confirm(revision: number, { isAlone }: { readonly isAlone: boolean }): Promise<void> {
     this.nextCheck ??= this.checking.then(() => {
-      const check = this.hasGrown()
+      const mayScatter = (topic: string): boolean => this.decidesOn(topic) && this.of(topic)?.isScattered !== true
+      const refreshed = !isAlone && this.inputs.some(mayScatter) ? this.refresh() : undefined
+      const check = Promise.all([this.hasGrown(), refreshed]).then(([hasGrown]) => hasGrown)
       this.nextCheck = null
       this.checking = check.catch(() => undefined)
       return check
@@ -158,26 +180,29 @@ export class Placements {
 
   /** The inputs whose records the tasks of this worker process without looking at their keys. */
   get unplaced(): string[] {
-    return this.inputs.filter((topic) => this.of(topic) === undefined)
+    return this.inputs.filter((topic) => !this.watches(topic))
+  }
+
+  /** Whether any input is read by all tasks. */
+  get hasScattered(): boolean {
+    return this.inputs.some((topic) => this.of(topic)?.isScattered === true)
   }
 
   /** Whether the records of a topic must pass `select`. */
   decidesOn(topic: string): boolean {
-    const placed = this.placedInput(topic)
-    return (
-      placed !== undefined &&
-      this.size(placed) > 1 &&
-      (this.of(placed) ?? { partitioner: 'unknown' }).partitioner !== 'unknown'
-    )
+    if (this.routes.has(topic))
+      return this.routeOf(topic) !== undefined && inputsOfGroup(this.groupOf(topic) as KeyGroup).length > 0
+    return this.size(topic) > 1 && (this.of(topic) ?? { partitioner: 'unknown' }).partitioner !== 'unknown'
   }
 
   /** Returns the partition of the task that has a key's state, or undefined if the topic has no such placement. */
   async partitionOfKey(source: SourceNode, key: unknown): Promise<number | undefined> {
-    const placement = this.of(source.topic)
+    const find = (): Placement | undefined => this.of(source.topic) ?? this.routeOf(source.topic)
+    if (isOpen(find())) await this.refresh()
+    const placement = find()
     if (placement === undefined || !isCandidate(placement)) return undefined
-    return (
-      hashOf(placement.partitioner, await (await this.encoder(source, placement)).ofKey(key)) % placement.partitions
-    )
+    const bytes = await (await this.encoder(source, placement)).ofKey(key)
+    return partitionBy(placement.partitioner, bytes, placement.partitions)
   }
 
   /**
@@ -185,56 +210,39 @@ export class Placements {
    * and finds a record of another task, all tasks must read all partitions, and this one is outdated.
    */
   async select(
-    from: string,
+    topic: string,
     records: readonly ConsumedRecord[],
     { partition, readsAll }: { readonly partition: number; readonly readsAll: boolean },
   ): Promise<readonly ConsumedRecord[]> {
-    const [source, group, topic = from] = [this.keySource(from), this.groupOf(from), this.placedInput(from)]
-    const isOpen = topic === from && this.of(topic)?.partitioner === undefined
-    if (group !== undefined && isOpen && records.some(({ key }) => key !== null)) await this.decide(group, records)
+    if (this.routes.has(topic)) return this.checkRouted(topic, records)
+    await this.decide(topic, this.of(topic), records)
     const placement = this.of(topic)
     if (placement === undefined) throw new OutdatedTask()
-    const { partitions } = placement
-    if (!isCandidate(placement)) return records.filter((record) => record.partition % partitions === partition)
-    const keys = await (await this.encoder(source, placement)).ofRecords(records)
-    const own = records.filter((record, at) => {
-      const key = keys[at]
-      return (key ? hashOf(placement.partitioner, key) : record.partition) % partitions === partition
-    })
-    if (readsAll || own.length === records.length) return own
-    if (source.role !== 'repartition') {
-      if (partitions <= MAX_TASKS_FOR_STRAYS || (await this.hasGrown())) return this.scatter(topic, placement)
-      const problem = `${topic} has records outside the partitions of their keys, and too many partitions for each task to read them all`
-      if (this.deps.settings.strictGuards) throw tooManyTasks(problem)
-      this.warnOnce(
-        `${problem}, so these records do not meet the state of their keys: check the producers' partitioners`,
-      )
-    } else if (this.routed.includes(from))
-      // These records were written without `route`. A stop would be permanent, although all later ones are right.
-      this.warnOnce(
-        `an earlier release or version wrote records to other partitions of ${from} than those of their keys in ${topic}, so they miss their rows`,
-      )
-    else throw misaligned(this.deps.topology.name, from, topic)
-    return records
+    const tasks = await this.findTasks(topic, placement, records)
+    const isOwn = (record: ConsumedRecord, at: number): boolean =>
+      (tasks[at] ?? record.partition % placement.partitions) === partition
+    if (readsAll) return records.filter(isOwn)
+    return records.every(isOwn) ? records : this.scatter(topic, placement)
   }
 
-  /**
-   * Sends the records that look up the rows of an input through a repartition topic to the tasks that have these rows.
-   */
+  /** Sends the records of repartition topics to the tasks that have the state of their keys. */
   async route(records: readonly CommitRecord[]): Promise<readonly CommitRecord[]> {
     let all = records
-    for (const topic of this.routed) {
-      const placement = this.of(this.placedInput(topic) as string)
-      if (placement === undefined || !isCandidate(placement) || placement.partitions === 1) continue
-      // The producer chooses the same partitions.
-      if (placement.partitioner === 'murmur2' && placement.encoding === undefined) continue
+    for (const topic of this.routes.keys()) {
+      const before = this.routeOf(topic)
+      if (before === undefined) continue
       const own = all.filter((record) => record.topic === topic)
-      if (own.length === 0) continue
-      const keys = await (await this.encoder(this.keySource(topic), placement)).ofRecords(own)
+      if (isOpen(before))
+        await this.decide(
+          topic,
+          before,
+          own.map((record) => asWritten(record, before)),
+        )
+      const tasks = await this.findTasks(topic, this.routeOf(topic), own)
       let at = 0
       all = all.map((record) => {
-        const key = record.topic === topic ? keys[at++] : null
-        return key ? { ...record, partition: hashOf(placement.partitioner, key) % placement.partitions } : record
+        const partition = record.topic === topic ? tasks[at++] : undefined
+        return partition === undefined ? record : { ...record, partition }
       })
     }
     return all
@@ -252,27 +260,38 @@ export class Placements {
     return sources.find((source) => source.topic === topic) as SourceNode
   }
 
-  /** Returns the input whose placement applies to a topic. For a repartition topic, that is an input that it joins. */
-  private placedInput(topic: string): string | undefined {
-    if (this.inputs.includes(topic)) return topic
-    const hasChosenPartitions = this.deps.topology.nodes.some(
-      (node) => node.kind === 'sink' && node.topic === topic && node.partitionOf !== undefined,
-    )
-    const group = hasChosenPartitions ? undefined : this.groupOf(topic)
-    return group && inputsOfGroup(group)[0]?.topic
+  /** Returns the placement for the records of a repartition topic, unless a producer's own choice is right. */
+  private routeOf(topic: string): Placement | undefined {
+    const placement = placementOf(this.all, this.routes.get(topic) ?? '')
+    if (placement === undefined || placement.partitions === 1 || placement.partitioner === 'unknown') return undefined
+    return placement.partitioner === 'murmur2' && placement.encoding === undefined ? undefined : placement
   }
 
-  private warnOnce(message: string): void {
-    if (!this.warnings.has(message)) this.deps.settings.log.warn({}, message)
-    this.warnings.add(message)
+  /** Returns the task of each record whose key decides on it. */
+  private async findTasks(
+    topic: string,
+    placement: Placement | undefined,
+    records: readonly Keyed[],
+  ): Promise<(number | undefined)[]> {
+    if (placement === undefined || !isCandidate(placement) || records.length === 0) return []
+    const { partitioner, partitions } = placement
+    const keys = await (await this.encoder(this.keySource(topic), placement)).ofRecords(records)
+    return keys.map((key) => (key === null ? undefined : partitionBy(partitioner, key, partitions)))
+  }
+
+  /** Warns of records that were written without `route`. A stop would be permanent, although later ones are right. */
+  private async checkRouted(topic: string, records: readonly ConsumedRecord[]): Promise<readonly ConsumedRecord[]> {
+    const tasks = this.warnedOf.has(topic) ? [] : await this.findTasks(topic, this.routeOf(topic), records)
+    if (tasks.every((task, at) => task === undefined || task === records[at]?.partition)) return records
+    this.warnedOf.add(topic)
+    const message = `an earlier release or version wrote records to other partitions of ${topic} than those of their keys, so they miss their rows`
+    this.deps.settings.log.warn({}, message)
+    return records
   }
 
   private async hasGrown(): Promise<boolean> {
     if (this.feeding.length === 0) return false
-    const [present] = await Promise.all([
-      findTopics(this.deps.client, this.feeding, { timeoutMs: CONFIRM_MS }),
-      this.refresh(),
-    ])
+    const present = await findTopics(this.deps.client, this.feeding, { timeoutMs: CONFIRM_MS })
     return present.some(({ name, partitions }) => partitions.length > this.size(name))
   }
 
@@ -286,12 +305,14 @@ export class Placements {
     return this.encoders.get(id) as KeyEncoder
   }
 
-  /** Chooses the partitioner of a group whose inputs had no keys when the worker started. */
-  private decide(group: KeyGroup, seen: readonly ConsumedRecord[]): Promise<void> {
-    return this.update(async (stored) => {
+  /** Chooses the partitioner of a topic's group, if it has none yet and these records have its first keys. */
+  private async decide(from: string, open: Placement | undefined, seen: readonly ConsumedRecord[]): Promise<void> {
+    const group = isOpen(open) && seen.some(({ key }) => key !== null) ? this.groupOf(from) : undefined
+    if (open === undefined || group === undefined) return
+    await this.update(async (stored) => {
       const { sizes } = this
       const known = withProposal(stored, this.all)
-      const { partitions } = placementOf(known, inputsOfGroup(group)[0]?.topic ?? '') as Placement
+      const { partitions } = open
       const chosen = await choosePlacements(this.deps, { group, stored: known, sizes, partitions, seen })
       for (const [topic, placement] of Object.entries(chosen))
         checkGrowth(this.deps.topology.name, { topic, size: this.size(topic), placement })
@@ -321,12 +342,16 @@ export class Placements {
     if (isDeepStrictEqual(next, stored)) return stored
     const all = await storeProposal(client, topology.name, { id: world.uuid(), proposal })
     const having = (holds: (placement?: Placement) => boolean): string =>
-      formatList(Object.keys(all).filter((topic) => holds(all[topic]) && !holds(placementOf(stored, topic))))
+      formatList(
+        Object.keys(all)
+          .filter((topic) => holds(all[topic]) && !holds(placementOf(stored, topic)))
+          .map((name) => name.replace(/ .*/, '')),
+      )
     const [scattered, unknown] = [having((own) => !!own?.isScattered), having((own) => own?.partitioner === 'unknown')]
     if (scattered !== '')
       settings.log.warn(
         {},
-        `keys of ${scattered} are outside the partitions that have their state, so each task now reads all partitions for its keys`,
+        `keys of ${scattered} are outside the partitions of their tasks, so each task now reads all partitions for its keys`,
       )
     if (unknown !== '')
       settings.log.warn(
@@ -337,8 +362,12 @@ export class Placements {
   }
 }
 
-function tooManyTasks(problem: string): MillraceError {
-  return new MillraceError('CONFIG_INVALID', `${problem}.`, {
-    fix: 'For exact results, process the input again in a renamed application with `repartition` before its first stateful step. To process these records apart from the state of their keys, run without strictGuards.',
-  })
+function isOpen(placement: Placement | undefined): boolean {
+  return placement !== undefined && placement.partitioner === undefined
+}
+
+/** Returns a record as it would be read if a producer chose its partition. */
+function asWritten(record: CommitRecord, { partitions }: Placement): ConsumedRecord {
+  const partition = record.key === null ? 0 : partitionBy('murmur2', record.key, partitions)
+  return { headers: [], ...record, partition, offset: Infinity }
 }

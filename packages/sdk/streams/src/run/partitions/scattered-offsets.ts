@@ -8,8 +8,12 @@ import { leaderless } from '../input/logs.ts'
 import { type Fork, isAbridged, readCommitMetadata, wasSetManually } from '../resume/offset-metadata.ts'
 import { processedTopic, readBackups } from '../resume/processed-offsets.ts'
 import { countingSteps, isOfDeletedTopic, type ResumeFacts, type Resumption, withinLog } from '../resume/resume.ts'
+import { sleep } from '../world.ts'
 import { isCandidate } from './choose-placement.ts'
-import type { Placements } from './placements.ts'
+import { OutdatedTask, type Placements, type PlacementsDeps } from './placements.ts'
+
+const FORKS_POLL_MS = 200
+const FORKS_TIMEOUT_MS = 30_000
 
 interface ScatteredDeps {
   readonly client: Client
@@ -81,10 +85,46 @@ async function findOffsets(
     if (warning !== undefined) warnings.push(warning)
     return { fork, offset }
   })
-  return {
-    ...position,
-    scattered: { tasks, offsets: found.map(({ offset }) => offset), forks: found.map(({ fork }) => fork) },
-  }
+  // A task that checks no keys takes all records of its partition, so its fork is certain only once it is committed.
+  const mustWait = !placements.checksKeys(topic) && known === undefined && !hasAllForks(committed, topic, tasks)
+  const offsets = mustWait ? [] : found.map(({ offset }) => offset)
+  return { ...position, scattered: { tasks, offsets, forks: found.map(({ fork }) => fork) } }
+}
+
+function forkedPartitions(committed: readonly NewOffset[], topic: string): number[] {
+  const own = committed.filter((commit) => commit.topic === topic && !wasSetManually(commit))
+  return own.filter((commit) => readCommitMetadata(commit).fork !== undefined).map(({ partition }) => partition)
+}
+
+function hasAllForks(committed: readonly NewOffset[], topic: string, tasks: number): boolean {
+  return forkedPartitions(committed, topic).filter((partition) => partition < tasks).length === tasks
+}
+
+/** Whether other tasks may be waiting for this one to commit its fork. */
+export function owesFork(
+  { placements, committed }: ScatteredDeps,
+  { topic, partition, scattered }: InputPosition,
+): boolean {
+  return !!scattered && !placements.checksKeys(topic) && !forkedPartitions(committed, topic).includes(partition)
+}
+
+/** Rejects if a position lacks the offsets of the other partitions: with `OutdatedTask` as soon as these are known. */
+export async function awaitForks(
+  { world, client, topology }: Pick<PlacementsDeps, 'world' | 'client' | 'topology'>,
+  positions: readonly InputPosition[],
+  signal: AbortSignal,
+): Promise<void> {
+  const { topic = '', scattered } = positions.find((position) => position.scattered?.offsets.length === 0) ?? {}
+  if (scattered === undefined) return
+  for (
+    const deadline = world.now() + FORKS_TIMEOUT_MS;
+    world.now() < deadline;
+    await sleep(world, FORKS_POLL_MS, signal)
+  )
+    if (signal.aborted || hasAllForks(await client.admin.groups.offsets(topology.name), topic, scattered.tasks))
+      throw new OutdatedTask()
+  const message = `The task waits until the other tasks of ${topic} have started, and have committed how far they had read.`
+  throw new MillraceError('REQUEST_REFUSED', message, { retriable: true })
 }
 
 /** Returns a commit with the task's offsets in all partitions, which is its backup if it was abridged. */

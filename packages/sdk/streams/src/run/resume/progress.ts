@@ -71,9 +71,9 @@ export function offsetsToCommit(
       // keep only one of these inputs.
       ...(startOffsets ? { at, startOffsets } : {}),
       ...(unchecked.includes(topic) ? { isUnchecked: true } : {}),
-      ...(scattered && {
+      ...(scattered && { fork: scattered.forks[partition] }),
+      ...(scattered?.offsets.length && {
         scattered: { offsets: scattered.offsets, resets: scattered.forks.map(([, resets]) => resets) },
-        fork: scattered.forks[partition],
       }),
     })
     // The partitions that were added have no task of their own, so the tasks take turns in committing for them.

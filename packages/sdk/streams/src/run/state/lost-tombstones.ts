@@ -1,9 +1,12 @@
+import { type Logger, pluralize } from '@millrace/base'
 import type { Client, ConsumedRecord } from '@millrace/client'
 import { hasMissingOffset } from '@millrace/client/internal'
 import { isEnvironmentError } from '../../errors.ts'
 import type { SourceNode } from '../../graph/node.ts'
 import { type SubTopology, tableSource } from '../../graph/topology.ts'
+import { orNothing } from '../../steps/tables.ts'
 import { latin1 } from '../../task/keys.ts'
+import { preparation, readRow } from '../../task/source.ts'
 import type { StoreSpec } from '../../task/store.ts'
 import { eachPartition, type InputPosition } from '../input/input.ts'
 import type { Progress } from '../resume/progress.ts'
@@ -20,6 +23,8 @@ export interface LostTombstonesDeps {
   /** `warnings` names the inputs whose offsets `onOutOfRange` has moved. */
   readonly progress: Progress & { readonly warnings?: readonly string[] }
 }
+
+type SearchDeps = LostTombstonesDeps & { readonly log: Logger }
 
 const PAGE_SIZE = 5_000
 
@@ -63,7 +68,7 @@ async function hasGap({ client, progress }: Omit<LostTombstonesDeps, 'partition'
  * Yields a tombstone for each key that is still in a table but is gone from the table's topic. Such keys remain if the
  * topic was recreated, or if the task was down for so long that compaction removed the real tombstones meanwhile.
  */
-export async function* lostTombstones(deps: LostTombstonesDeps): AsyncGenerator<ConsumedRecord> {
+export async function* lostTombstones(deps: SearchDeps): AsyncGenerator<ConsumedRecord> {
   const { subTopology, progress } = deps
   for (const store of subTopology.stores) {
     const start = progress.offsets.find(({ topic }) => topic === store.topic)
@@ -81,10 +86,12 @@ async function isCompacted({ client }: Pick<LostTombstonesDeps, 'client'>, topic
 }
 
 async function* findTombstones(
-  { client, subTopology, partition, state }: LostTombstonesDeps,
+  deps: SearchDeps,
   { name, keys }: StoreSpec,
-  { topic, offset, scattered }: InputPosition,
+  start: InputPosition,
 ): AsyncGenerator<ConsumedRecord> {
+  const { client, subTopology, partition, state, log } = deps
+  const { topic, offset, scattered } = start
   const source = tableSource(subTopology, name)
   if (source === undefined) return
   const context = { topic, part: 'key' } as const
@@ -94,15 +101,51 @@ async function* findTombstones(
     const found = key === null ? undefined : await decodeKey(source, key, headers)
     if (found !== undefined) present.add(latin1(keys.encode(found, context)))
   }
+  const trimmedUntil = await findTrimmedUntil(deps, source, start)
+  let kept = 0
   for await (const entries of state.pages(name, { limit: PAGE_SIZE }))
     for (const { key: stored, timestamp } of entries) {
       if (present.has(latin1(stored))) continue
+      if (timestamp <= trimmedUntil) {
+        kept++
+        continue
+      }
       const lost: unknown = keys.decode(stored, context)
       await source.key.prepareEncode?.(lost, context)
       const key = source.key.encode(lost, context)
       await source.key.prepareDecode?.(key, context)
       yield { topic, partition, offset, key, value: null, timestamp, headers: [] }
     }
+  if (kept === 0) return
+  log.warn(
+    { topic, partition },
+    `the table ${name} keeps ${pluralize(kept, 'row')} from before the start of its topic, although compaction may have removed their tombstones: write these again for the keys that were deleted`,
+  )
+}
+
+/**
+ * Returns the time up to which retention or an operator has removed the beginning of a table's topic. That the topic
+ * lacks a row of that age is no proof that the row was deleted. Compaction alone leaves the start offset at 0.
+ */
+async function findTrimmedUntil(
+  { world, client, state, progress }: LostTombstonesDeps,
+  source: SourceNode,
+  start: InputPosition,
+): Promise<number> {
+  const topicId = progress.topicIds[start.topic]
+  let until = -Infinity
+  if ((state.position.topicIds?.[start.topic] ?? topicId) !== topicId) return until
+  for (const { topic, partition } of eachPartition(start)) {
+    if ((await client.admin.offsets(topic, partition)).earliest === 0) continue
+    let oldest = Infinity
+    for await (const record of client.consumer({ assign: [{ topic, partition }], until: 'end' })) {
+      await preparation([source])?.(record)
+      oldest = orNothing(() => readRow(source, record, world.wallMs())).value?.timestamp ?? Infinity
+      if (oldest < Infinity) break
+    }
+    until = Math.max(until, oldest)
+  }
+  return until
 }
 
 /**

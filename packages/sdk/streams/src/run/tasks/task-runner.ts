@@ -14,7 +14,7 @@ import type { InputWatch } from '../input/input-watch.ts'
 import { AtLeastOnce, type Commit, ExactlyOnce, type Outputs } from '../commit/outputs.ts'
 import { OutdatedTask, type Placements } from '../partitions/placements.ts'
 import { readScattered } from '../partitions/readers.ts'
-import { resumeScattered } from '../partitions/scattered-offsets.ts'
+import { awaitForks, owesFork, resumeScattered } from '../partitions/scattered-offsets.ts'
 import { checkChangelogEnds } from '../resume/changelog-ends.ts'
 import { startOffsetsById } from '../resume/changelog-start-offsets.ts'
 import { checkNoTransaction, checkSameTopics, type TaskScope } from '../input/logs.ts'
@@ -48,7 +48,7 @@ export interface TaskStatus {
 
 export interface RunnerDeps extends TaskDeps, Versions, TaskScope {
   readonly placements: Placements
-  readonly members: Pick<Members, 'allFollowKeys'>
+  readonly members: Pick<Members, 'allFollowKeys' | 'isAlone'>
   readonly group: WorkGroup
   readonly watch: InputWatch
   /** Resolves when nothing else in this process uses the state of the task. */
@@ -214,7 +214,7 @@ export class TaskRunner {
       const records = await placements.route(results)
       await watch.verify(CHECKED_MS)
       this.dropping.signal.throwIfAborted()
-      const confirmed = this.dependsOnPartitions ? placements.confirm(this.revision) : undefined
+      const confirmed = this.dependsOnPartitions ? placements.confirm(this.revision, this.deps.members) : undefined
       // The commit awaits it only if the records can be written.
       confirmed?.catch(() => undefined)
       const copies = offsets
@@ -235,8 +235,7 @@ export class TaskRunner {
   /** Whether the task's results can be wrong if it does not know of all partitions of the application's inputs. */
   private get dependsOnPartitions(): boolean {
     const { subTopology, placements } = this.deps
-    const matters = ({ role, topic }: SourceNode): boolean =>
-      role === 'repartition' || placements.of(topic) !== undefined
+    const matters = ({ role, topic }: SourceNode): boolean => role === 'repartition' || placements.watches(topic)
     return subTopology.sources.some(matters)
   }
 
@@ -315,12 +314,15 @@ export class TaskRunner {
     // - The offsets have expired, and were recovered from the local disk. The task's next owner may not have that disk.
     //   The next application version cannot rely on the disk either, because it may read a different input.
     const mustCommit = (!isTransactional && found.states !== null) || found.offsets.some(({ offset }) => offset > 0)
-    if (mustCommit && found.isCommitMissing === true)
+    const isAwaited = found.offsets.some((position) => owesFork({ client, placements, committed }, position))
+    if (isAwaited || (mustCommit && found.isCommitMissing === true))
       await outputs.commit({
         records: [],
         changes: [],
         offsets: offsetsToCommit(subTopology, progress, world.wallMs()),
       })
+    const ending = AbortSignal.any([signal, this.restarting.signal])
+    await awaitForks(this.deps, found.offsets, ending)
     void snapshots?.begin()
     const hasAll = (): Promise<boolean> => isComplete({ ...restoreContext, storeStarts })
     const saveState = async (): Promise<void> => {
@@ -328,7 +330,6 @@ export class TaskRunner {
       // Restart the task to use a larger batch size, which is fixed when a producer is created.
       if (this.written.maxBatchBytes > batchBytes) this.restarting.abort()
     }
-    const ending = AbortSignal.any([signal, this.restarting.signal])
     const dropped = this.dropping.signal
     using loop = await TaskLoop.create({
       ...this.deps,
@@ -343,7 +344,7 @@ export class TaskRunner {
     })
     this.status = { id: this.status.id, state: 'running', recordsToRestore: 0, error: null }
     this.running = { state, loop }
-    const isChecked = await loop.add(lostTombstones({ ...task, progress }))
+    const isChecked = await loop.add(lostTombstones({ ...task, progress, log }))
     // Store the new topic IDs last, so that a recreated topic is detected again if the task crashes before this point.
     if (isChecked) await state.write([], { topicIds: found.topicIds, offsets: Object.fromEntries(offsets) })
     await loop.run()

@@ -1,28 +1,28 @@
 import type { Description } from '../../graph/describe.ts'
 import { buildOutline } from '../../graph/outline.ts'
 import { type KeyGroup, keyGroups, placementOf, topicsOf } from '../../graph/placement.ts'
+import { orderedInputs } from '../partitions/ordered-inputs.ts'
 
 /** What adding partitions to a topic means for a streams application. */
 export interface AddedPartitionsEffect {
   readonly application: string
-  /** The steps that keep or read state by the partitions of the topic. */
-  readonly steps: readonly string[]
   /** Why the application would stop, and what to do first. It is null if the application continues by itself. */
   readonly obstacle: string | null
 }
 
 /**
  * Tells how an application is affected if a topic gets more partitions. `record` is the value of the latest record in
- * the topic `APPLICATION-topology`, from any release. Returns null if it is no such record, or if the application keeps
- * no state by the partitions of the topic.
+ * the topic `APPLICATION-topology`, from any release. Returns null if it is no such record, or if the application has
+ * no state that depends on the partitions of the topic.
  */
 export function effectOfAddedPartitions(record: Uint8Array | string, topic: string): AddedPartitionsEffect | null {
   const { description, groups = [] } = parse(record) ?? {}
-  const group = groups.find((candidate) => topicsOf(candidate).includes(topic))
-  if (description === undefined || group === undefined) return null
-  // The names of stateless steps contain a space.
-  const steps = group.steps.map(({ name }) => name).filter((name) => !name.includes(' '))
-  return { application: description.application, steps, obstacle: findObstacle(description, topic) }
+  if (description === undefined) return null
+  const { application, placements } = description
+  if (groups.some((group) => topicsOf(group).includes(topic)))
+    return { application, obstacle: findObstacle(description, topic) }
+  const isOrdered = placements?.[topic] !== undefined && orderedInputs(description, groups).includes(topic)
+  return isOrdered ? { application, obstacle: null } : null
 }
 
 function parse(record: Uint8Array | string): { description: Description; groups: KeyGroup[] } | null {

@@ -1,13 +1,14 @@
 import type { Client } from '@millrace/client'
 import { expect, it } from 'vitest'
-import { Input } from '../../../src/run/input/input.ts'
+import { Input, openFeed } from '../../../src/run/input/input.ts'
 
 it('keeps reading when a task consumes a batch in the microtask after it has arrived', async () => {
   async function* batches(): AsyncGenerator<readonly { offset: number }[]> {
     for (let offset = 0; offset < 10; offset++) yield [{ offset }]
   }
   const client = { consumer: () => ({ batches }) } as unknown as Client
-  const input = new Input(client, { topic: 'orders', partition: 0, offset: 0 }, () => undefined)
+  const position = { topic: 'orders', partition: 0, offset: 0 }
+  const input = new Input(openFeed(client, position), position, () => undefined)
   // Consume from microtasks, as a task does when it resumes after loading a schema for another input.
   for (let turn = 0; turn < 1000; turn++) {
     await Promise.resolve()

@@ -235,6 +235,22 @@ it('waits for the workers of an earlier release to stop', async () => {
   await expect.poll(() => results(cluster)).toEqual(each('ab'))
 })
 
+it('takes over the tasks of a worker of the last release when a stray record arrives', async () => {
+  await using cluster = await startCluster({ topics })
+  await cluster.send('events', placed('a', 3))
+  await using earlier = await start(cluster, collecting())
+  // The last release neither sends nor reads the fields that concern placements.
+  const members = earlier['members']
+  const decode = members['decode'].bind(members)
+  Object.assign(members['options'], { unplaced: () => undefined, hasScattered: () => false })
+  members['decode'] = (data) => decode(data.replace('sharesKeysFrom', 'unknown'))
+  await using worker = await start(cluster, collecting())
+  await expect.poll(() => results(cluster)).toEqual(each('a'))
+  await cluster.send('events', placed('b', 3, { partitioner: 'crc32' }))
+  await expect.poll(() => results(cluster)).toEqual(each('ab'))
+  await expect.poll(() => worker.tasks.map(({ state }) => state)).toEqual(['running', 'running', 'running'])
+})
+
 it('continues after a restart if its topology was deleted', async () => {
   await using cluster = await startCluster({ topics })
   const reasons: unknown[] = []

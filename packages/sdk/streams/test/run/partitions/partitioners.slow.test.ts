@@ -1,12 +1,11 @@
-import { json, text } from '@millrace/client'
+import { Client, json, text } from '@millrace/client'
 import { schemaRegistry } from '@millrace/registry'
 import { type App, count, effectOfAddedPartitions, type StreamRecord, streams } from '@millrace/streams'
 import type { TestCluster } from '@millrace/testing'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { type Partitioner, PARTITIONERS } from '../../../src/graph/placement.ts'
 import { hashOf } from '../../../src/run/partitions/key-encoder.ts'
 import { storedVersion } from '../../../src/run/versions/stored-topology.ts'
-import { LOG } from '../application.ts'
 import { startCluster } from '../workers.ts'
 import { collecting, each, expire, forgetPlacements, KEYS, placed, results, start } from './counting.ts'
 
@@ -45,28 +44,17 @@ it('follows a producer that changes its partitioner', async () => {
   await expect.poll(() => results(cluster)).toEqual(each('ab'))
 })
 
-it('does not make many tasks read all partitions for a stray record', async () => {
+it('follows a stray record among many tasks, with one consumer for each', async () => {
   await using cluster = await startCluster({ topics: { ...topics, events: { partitions: 33 } } })
   const [{ key, partition }] = placed('b', 33) as [ReturnType<typeof placed>[number]]
   await cluster.send('events', placed('a', 33))
-  const strict = await start(cluster, collecting(), { strictGuards: true })
+  await using _ = await start(cluster, collecting(), { strictGuards: true })
   await expect.poll(() => results(cluster)).toEqual(each('a'))
+  using opened = vi.spyOn(Client.prototype, 'consumer')
   await cluster.send('events', [{ key, value: 'b', partition: (partition + 1) % 33 }])
-  await expect(strict.finished).rejects.toThrow('too many partitions')
-
-  const warnings: string[] = []
-  const log = { ...LOG, warn: (_: object, message: string) => void warnings.push(message) }
-  await using lenient = await start(cluster, collecting(), { log })
-  await expect.poll(() => results(cluster)).toEqual({ ...each('a'), [key]: 'b' })
-  expect(warnings.join()).toContain('do not meet the state of their keys')
-  expect(await placementOf(cluster)).toEqual({ partitions: 33, partitioner: 'murmur2' })
-  await lenient.close()
-
-  const renamed = streams('renamed')
-  const events = renamed.stream('events', { value: text }).repartition('by-key', { partitions: 3 })
-  events.aggregate('seen', { n: count() })
-  await using exact = await start(cluster, renamed, { strictGuards: true })
-  await expect.poll(() => exact.store('seen').get(key)).toEqual({ n: 2 })
+  await expect.poll(() => results(cluster)).toEqual({ ...each('a'), [key]: 'ab' })
+  const reading = opened.mock.calls.flatMap(([options]) => ('until' in options ? [] : options))
+  expect(reading.at(-1)).toHaveProperty('assign.length', 33)
 })
 
 it('finds the partitioner of state from an earlier release, although its records have expired', async () => {
@@ -75,7 +63,7 @@ it('finds the partitioner of state from an earlier release, although its records
   await using first = await start(cluster, collecting())
   await expect.poll(() => results(cluster)).toEqual(each('a'))
   await first.close()
-  expect(await effectOn(cluster)).toEqual({ application: 'app', steps: ['seen'], obstacle: null })
+  expect(await effectOn(cluster)).toEqual({ application: 'app', obstacle: null })
   expect(await effectOn(cluster, 'out')).toBeNull()
   await forgetPlacements(cluster)
   expect(await effectOn(cluster)).toMatchObject({ obstacle: expect.stringContaining('upgrade the library') as unknown })
@@ -159,13 +147,14 @@ it('adds a repartitioned join to a table of another partitioner', async () => {
 })
 
 /** Counts events, and keeps a table. If `isJoined`, the events meet that table before they are counted. */
-function counting(name: string, { isJoined = false, isRekeyed = false }): App {
+function counting(name: string, { isJoined = false, isRekeyed = false, hasDetour = false }): App {
   const app = streams(name)
   const [read, prices] = [app.stream('events', { value: text }), app.table('prices', { value: text })]
   const events = isRekeyed ? read.repartition('moved') : read
   prices.changes().to('copies')
   events.aggregate('counts', { n: count() })
-  if (isJoined) events.join('priced', prices, { kind: 'left' }, (_, price) => price ?? 'none').to('out')
+  const joined = hasDetour ? events.repartition('to-prices') : events
+  if (isJoined) joined.join('priced', prices, { kind: 'left' }, (_, price) => price ?? 'none').to('out')
   return app
 }
 
@@ -180,16 +169,48 @@ it.each([false, true])(
     await expect.poll(() => first.store('counts').get('key-0')).toEqual({ n: 1 })
     await first.close()
     await cluster.send('events', placed('b', 3))
-    const join = async (): Promise<void> => {
-      await using second = await start(cluster, counting('app', { isJoined: true, isRekeyed }))
-      await second.finished
-    }
-    await expect(join()).rejects.toThrow(/would miss rows/)
-    expect((await cluster.records('out')).map(({ value }) => value)).not.toContain('"none"')
-    await using _ = await start(cluster, counting('renamed', { isJoined: true, isRekeyed }), { strictGuards: true })
+    await expect(start(cluster, counting('app', { isJoined: true, isRekeyed }))).rejects.toThrow(/would miss rows/)
+    await using second = await start(cluster, counting('app', { isJoined: true, isRekeyed, hasDetour: true }))
     await expect.poll(() => results(cluster)).toEqual(each('1'))
+    for (const key of KEYS) await expect.poll(() => second.store('counts').get(key)).toEqual({ n: 2 })
   },
 )
+
+it('places new repartitioned state like the table that it joins, and leaves it there without the join', async () => {
+  await using cluster = await startCluster({ topics: { ...topics, prices: { partitions: 3 }, copies: {} } })
+  await cluster.send('prices', placed('1', 3, { partitioner: 'crc32' }))
+  const copying = streams('app')
+  copying.table('prices', { value: text }).changes().to('copies')
+  await using first = await start(cluster, copying)
+  await cluster.records('copies', { count: KEYS.length })
+  await first.close()
+  for (const n of [1, 2, 3]) {
+    await cluster.send('events', placed('', 3))
+    await using worker = await start(cluster, counting('app', { isJoined: n !== 2, isRekeyed: true }))
+    for (const key of KEYS) await expect.poll(() => worker.store('counts').get(key)).toEqual({ n })
+    await expect.poll(() => results(cluster)).toEqual(each('1'))
+  }
+})
+
+it('counts a repartitioned JSON Schema key together in any order of its fields, also after an upgrade', async () => {
+  await using cluster = await startCluster({ topics, registry: true })
+  const key = schemaRegistry({ url: cluster.registry }).json<object>({ schema: { type: 'object' } })
+  const usual = (id: string): object => ({ zone: { y: 1, x: 2 }, id })
+  const other = (id: string): object => ({ id, zone: { x: 2, y: 1 } })
+  for (const [at, keyOf] of [usual, usual, other].entries()) {
+    if (at === 1) await forgetPlacements(cluster)
+    const app = streams('app')
+    app.stream('events', { key }).repartition('moved').aggregate('counts', { n: count() })
+    await cluster.send(
+      'events',
+      KEYS.map((id) => ({ key: keyOf(id), value: '' })),
+      { key },
+    )
+    await using worker = await start(cluster, app)
+    for (const id of KEYS)
+      await expect.poll(() => worker.store<unknown, object>('counts').get(other(id))).toEqual({ n: at + 1 })
+  }
+})
 
 it('finds the state of an earlier release for JSON keys that their producer writes with spaces', async () => {
   await using cluster = await startCluster({ topics })

@@ -32,3 +32,34 @@ it.each([
   const results = await cluster.records('out', { count: unread + 2 })
   expect(results.map(({ value }) => value)).toEqual(['Ada', ...Array<string>(unread + 1).fill('Bob')])
 })
+
+it('tells a row that retention removed from one whose tombstone was compacted away', async () => {
+  await using cluster = await startCluster({ topics: { users: {} }, properties: { 'log.cleaner.backoff.ms': '100' } })
+  const { now } = Date
+  await cluster.send(
+    'users',
+    ['expired', 'kept', 'deleted'].map((key, at) => ({ key, value: key, timestamp: now() - 10 + at })),
+  )
+  const app = streams('shop')
+  app.table('users', { value: text }).to('out')
+  const options = { stateDir: await stateFolder(), log: { ...LOG, warn: vi.fn<typeof LOG.warn>() } }
+  await using first = await startWorker(cluster, app, options)
+  await cluster.records('out', { count: 3 })
+  await first.close()
+  await cluster.client.admin.deleteRecords('users', 0, 1)
+  const eager = { 'segment.ms': '1', 'min.cleanable.dirty.ratio': '0', 'delete.retention.ms': '1' }
+  await cluster.client.admin.alterTopicConfigs('users', { 'cleanup.policy': 'compact', ...eager })
+  await cluster.send('users', [{ key: 'deleted', value: null }])
+  const keysAfterAnother = async (): Promise<unknown[]> => {
+    await cluster.send('users', [{ key: 'new', value: 'new' }])
+    return (await cluster.records('users')).map(({ key }) => key)
+  }
+  await expect.poll(keysAfterAnother).not.toContain('deleted')
+  using _ = vi.spyOn(Date, 'now').mockImplementation(() => now() + 86_400_000)
+  await using second = await startWorker(cluster, app, options)
+  const users = second.store('users')
+  await expect.poll(() => users.get('new')).toBe('new')
+  const tombstones = (await cluster.records('out')).filter(({ value }) => value === null)
+  expect(tombstones.map(({ key }) => key)).toEqual(['deleted'])
+  expect(options.log.warn.mock.calls.map(([, message]) => message).join()).toContain('keeps 1 row')
+})

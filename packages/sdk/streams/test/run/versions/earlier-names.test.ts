@@ -24,6 +24,7 @@ it('workers exchange their state directory under the name that all releases read
     standbys: 0,
     rollout,
     unplaced: () => [],
+    hasScattered: () => false,
     stateful: () => [],
     copies: () => ({}),
   })
