@@ -109,6 +109,11 @@ it('a streams application stops if a failover has left its offsets behind its st
   await expect.poll(() => second.client.admin.groups.offsets('counter'), EVENTUALLY).toHaveLength(early.length)
   await promoteWithoutSource(second.client, [])
   await expect((await startCounting(second, newDirectory())).finished).rejects.toThrow('at different moments')
+  const { admin } = second.client
+  await admin.groups.delete('counter')
+  await admin.deleteTopics((await admin.listTopics()).flatMap(({ name }) => (name.startsWith('counter-') ? name : [])))
+  await startCounting(second, newDirectory())
+  await order(second, 3)
 })
 
 it('dead letters that were sent back before a migration are not sent again', async () => {

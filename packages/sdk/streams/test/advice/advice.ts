@@ -6,9 +6,7 @@ const SDK = join(import.meta.dirname, '../../..')
 /** The files that have no errors, or reject an argument before anything has run and leave nothing to recover. */
 const ARGUMENTS = /^(api|driver|typescript)\/|(arguments|duration|connection|options|registry-access|metrics)\.ts$/
 /** A sentence that begins with one of these words reports something. Any other sentence counts as advice. */
-const REPORT = /^(An?|The|They|This|It|Its|Cannot|Partition|Reading|Basic|Bearer)\b/
-/** The recoveries from other partition counts have their own tests. */
-const PARTITIONING = /partition count|partitions\b|partitioner|[Rr]epartition(\(| the)/
+const REPORT = /^(An?|The|They|This|It|Its|Cannot|Partition|Topics|Reading|Basic|Bearer)\b/
 
 export function readFiles(directory: string, pattern: RegExp): (readonly [path: string, text: string])[] {
   const paths = readdirSync(join(SDK, directory), { recursive: true, encoding: 'utf8' })
@@ -25,7 +23,7 @@ export function listAdvice(): string[] {
     .flatMap((line) => line.replaceAll(/\$\{(?:[^{}]|\{[^{}]*\})*\}/g, 'X').match(/(['"`])(?:\\.|(?!\1).)*\1/g) ?? [])
     .flatMap((literal) => literal.slice(1, -1).split(/(?<=\.) (?=[A-Z])/))
     .filter((sentence) => /^[A-Z][a-z]+ .*(\.|X|promote)$/.test(sentence))
-  return [...new Set(sentences.filter((sentence) => !REPORT.test(sentence) && !PARTITIONING.test(sentence)))]
+  return [...new Set(sentences.filter((sentence) => !REPORT.test(sentence)))]
 }
 
 /** Matches the messages that contain a piece of advice. */

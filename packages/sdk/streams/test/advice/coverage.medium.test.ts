@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest'
 import { listAdvice, readFiles } from './advice.ts'
-import { FOLLOWED_ELSEWHERE, NO_RECOVERY, NOT_FOLLOWED } from './elsewhere.ts'
+import { FOLLOWED_ELSEWHERE, NO_RECOVERY } from './elsewhere.ts'
 import { FAILURES } from './recoveries.ts'
 import { SERIALIZER_ADVICE } from './serializers.ts'
 
 const ADVICE = listAdvice()
-const LISTED = [...Object.keys(FOLLOWED_ELSEWHERE), ...NO_RECOVERY, ...NOT_FOLLOWED]
+const LISTED = [...Object.keys(FOLLOWED_ELSEWHERE), ...NO_RECOVERY]
 
 it('a test follows each piece of advice in an error', () => {
   const followed = [...Object.values(FAILURES).map(({ advice }) => advice), SERIALIZER_ADVICE].flatMap(Object.keys)

@@ -2,8 +2,18 @@
 export const FOLLOWED_ELSEWHERE: Readonly<Record<string, string>> = {
   'Rename X and the stateful steps after it': 'a released join that misses rows is reported until it is renamed',
   'Rename the application, and run it with strictGuards': 'leaves state per partition if producers choose the',
-  'For exact results, process the input again': 'does not make many tasks read all partitions for a stray record',
-  'To process these records apart from the state': 'does not make many tasks read all partitions for a stray record',
+  'No known partitioner explains': 'leaves state per partition if producers choose the',
+  'Give the new step its stream': 'refuses to join state of two partitioners, and advises a way that works',
+  'Set the offsets of the group in all partitions': 'resumes from the backups of commits that had no room',
+  'Create it with X partitions, or rename the step': 'counts again after its input was recreated with fewer partitions',
+  'Read one of them through': 'joins topics of different partition counts through %s',
+  'Repartition the other side of the join': 'keeps state by object keys if the table of a new join is repartitioned',
+  'Restore it from a backup that has its records.': 'continues from a backup after a changelog has lost records',
+  'Otherwise create the inputs and restart the worker.': 'starts over on an empty cluster',
+  'To start over, delete the group': 'refuses to continue with empty state if the backup lacks the internal topics',
+  'Delete X': 'a streams application stops if a failover has left its offsets behind its state',
+  'If no application uses X, delete it.': 'does not write to the changelog of an application whose topology it may not',
+  'Read the entries again.': 'iterating entries survives a task restart',
   'Stop the workers that run an earlier release': 'waits for the workers of an earlier release to stop',
   'Restart the worker, which stores the topology again.': 'continues after a restart if its topology was deleted',
   'Or X': 'an upgraded application equals a recomputed one, or is refused',
@@ -42,14 +52,4 @@ export const NO_RECOVERY: readonly string[] = [
   'Drafts before 4 are not supported.',
   'Check whether one of their subjects was deleted permanently and recreated.',
   'Undo that change of the schema.',
-]
-
-/** The advice whose errors are tested, but which no test follows from that error. Do not add to this list. */
-export const NOT_FOLLOWED: readonly string[] = [
-  'Restore it from a backup that has its records.',
-  'Otherwise create the inputs and restart the worker.',
-  'To start over, delete the group and all internal topics.',
-  'Delete X',
-  'If no application uses X, delete it.',
-  'Read the entries again.',
 ]

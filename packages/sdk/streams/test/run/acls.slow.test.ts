@@ -208,6 +208,13 @@ it('does not write to the changelog of an application whose topology it may not 
   )
   await using other = await start('shop-eu', 'sums')
   expect(await Promise.race([other.finished, cluster.records('counts', { count: 2 })])).toHaveLength(2)
+
+  await cluster.client.admin.createTopic({ name: 'shop-us-totals-changelog' })
+  await cluster.send('shop-us-totals-changelog', [{ key: 'ada', value: '[7]' }])
+  await expect(start('shop-us', 'totals')).rejects.toThrow('shop-us-totals-changelog has records')
+  await cluster.client.admin.deleteTopic('shop-us-totals-changelog')
+  await using __ = await start('shop-us', 'totals')
+  expect((await cluster.records('counts', { count: 3 })).at(-1)?.value).toBe('{"n":1}')
 })
 
 it('does not start on a changelog that would lose state, if it may not correct its settings', async () => {

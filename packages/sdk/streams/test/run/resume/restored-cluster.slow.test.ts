@@ -151,21 +151,59 @@ it('a running worker starts over if the restore point is older than the applicat
   expect((await cluster.records('shop-topology')).filter(({ key }) => key === 'topology')).toHaveLength(1)
 })
 
-it('refuses to continue with empty state if the backup lacks the internal topics', async () => {
-  const started = await startShop({ 'log.backup.enable': 'false' })
+it.each(['continue', 'start over'])(
+  'refuses to continue with empty state if the backup lacks the internal topics (then: %s)',
+  async (way) => {
+    const started = await startShop({ 'log.backup.enable': 'false' })
+    await using cluster = started.cluster
+    const { admin } = cluster.client
+    for (const topic of ['orders', 'prices']) await admin.alterTopicConfigs(topic, { 'backup.enable': 'true' })
+    const options = { stateDir: await stateFolder(), log: LOG }
+    await using running = await startWorker(cluster, shop(), options)
+    const stopped = running.finished.catch((error: Error) => error.message)
+    const at = await passRestorePoint(cluster, [running])
+    await loseCluster(cluster)
+    await admin.restoreCluster(started.url, { at })
+    await expect(startWorker(cluster, shop(), options)).rejects.toThrow('restored without')
+    await running['watch'].look()
+    expect(await stopped).toContain('restored without')
+    const internal = (await admin.listTopics()).map(({ name }) => name).filter((name) => name.startsWith('shop-'))
+    if (way === 'start over') await admin.groups.delete('shop')
+    await admin.deleteTopics(way === 'start over' ? internal : ['shop-topology'])
+    await using _ = await startWorker(cluster, shop(), options)
+    if (way === 'start over') await cluster.records('totals', { count: 1 })
+    expect(await order(cluster, 1)).toBe(way === 'start over' ? 2 : 1)
+  },
+)
+
+it('starts over on an empty cluster once its inputs exist again', async () => {
+  await using cluster = (await startShop()).cluster
+  const events: string[] = []
+  const options = { stateDir: await stateFolder(), log: logTo(events) }
+  await using first = await startWorker(cluster, shop(), options)
+  expect(await order(cluster, 0)).toBe(1)
+  await loseCluster(cluster)
+  await expect.poll(() => events.join(), LONG_WAIT).toContain('has none of the topics')
+  await first.close()
+  await cluster.client.admin.createTopics([{ name: 'orders' }, { name: 'prices' }])
+  await cluster.send('prices', [{ key: 'tea', value: '5' }])
+  await using _ = await startWorker(cluster, shop(), options)
+  expect(await order(cluster, 1)).toBe(5)
+})
+
+it('continues from a backup after a changelog has lost records', async () => {
+  const started = await startShop()
   await using cluster = started.cluster
   const { admin } = cluster.client
-  for (const topic of ['orders', 'prices']) await admin.alterTopicConfigs(topic, { 'backup.enable': 'true' })
-  const options = { stateDir: await stateFolder(), log: LOG }
-  await using running = await startWorker(cluster, shop(), options)
-  const stopped = running.finished.catch((error: Error) => error.message)
-  const at = await passRestorePoint(cluster, [running])
+  const start = async (): Promise<Worker> => startWorker(cluster, shop(), { stateDir: await stateFolder(), log: LOG })
+  await using first = await start()
+  const at = await passRestorePoint(cluster, [first])
+  await first.close()
+  await admin.deleteTopic('shop-totals-changelog')
+  await admin.undeleteTopic('shop-totals-changelog')
+  await expect(start().then(({ finished }) => finished)).rejects.toThrow('but had reached offset')
   await loseCluster(cluster)
   await admin.restoreCluster(started.url, { at })
-  await expect(startWorker(cluster, shop(), options)).rejects.toThrow('restored without')
-  await running['watch'].look()
-  expect(await stopped).toContain('restored without')
-  await admin.deleteTopic('shop-topology')
-  await using _ = await startWorker(cluster, shop(), options)
-  expect(await order(cluster, 1)).toBe(1)
+  await using _ = await start()
+  await expectRestoredState(cluster)
 })

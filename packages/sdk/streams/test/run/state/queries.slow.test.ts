@@ -162,6 +162,9 @@ it('iterating entries survives a task restart, and rejects if the task moves awa
     message: expect.stringContaining('moved to another worker'),
     retriable: true,
   })
+  await expect.poll(() => second.tasks).toMatchObject([{ state: 'running' }])
+  const again = await Promise.all([first, second].map((worker) => all(worker.store('counts').entries())))
+  expect(again.flatMap((own) => own.map(({ key }) => key)).toSorted()).toEqual(keys.toSorted())
 })
 
 it('a query for a task that cannot start ends after its timeout, or with the worker', async () => {
