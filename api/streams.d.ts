@@ -10,7 +10,6 @@ import { RecordHeader } from './client.js';
 
 export interface AddedPartitionsEffect {
   readonly application: string;
-  readonly steps: readonly string[];
   readonly obstacle: string | null;
 }
 
@@ -553,8 +552,10 @@ interface Placement {
   readonly partitions: number;
   readonly partitioner?: Partitioner | 'unknown';
   readonly encoding?: number | 'json';
-  readonly fields?: readonly string[];
+  readonly fields?: unknown;
   readonly isScattered?: boolean;
+  readonly isForOrder?: boolean;
+  readonly isProvisional?: boolean;
 }
 
 type ProgramClock = 'event' | 'wall';
