@@ -1,4 +1,4 @@
-import { ErrorCode, timerMs } from '@millrace/base'
+import { ErrorCode, partitionKey, timerMs } from '@millrace/base'
 import {
   HeartbeatApi,
   JoinGroupApi,
@@ -93,6 +93,8 @@ export class ClassicProtocolMember implements Membership {
    * rejoin.
    */
   private reason: string | null = null
+  /** When a cooperative revocation times out. The group is stable meanwhile, so the coordinator sets no deadline. */
+  private revokeByMs: number | null = null
   private readonly leader: GroupLeader
   /** Set while the member is giving up its ID. */
   private onIdReleased: (() => void) | null = null
@@ -126,6 +128,7 @@ export class ClassicProtocolMember implements Membership {
 
   /** Rejoins after a revocation, because revoked partitions can be reassigned only in the next generation. */
   onReconcileStep(step: ReconcileStep): void {
+    this.revokeByMs = null
     if (step === 'revoked') this.requestRejoin('the member revoked partitions')
   }
 
@@ -230,6 +233,10 @@ export class ClassicProtocolMember implements Membership {
     if (!this.rejoinOnError(response)) this.notify('heartbeat')
     if (reactionTo(response.errorCode) !== 'join') this.deps.session.confirmed(response.sentMs, this.sessionMs)
     if (this.leader.havePartitionsChanged()) this.requestRejoin('the number of partitions of a topic has changed')
+    if (this.revokeByMs === null || this.deps.cluster.world.now() < this.revokeByMs) return
+    this.revokeByMs = null
+    this.deps.reconciler.loseAll()
+    this.requestRejoin('the member did not release its partitions within rebalanceTimeoutMs')
   }
 
   private async sendHeartbeat(): Promise<ErrorFields & { readonly sentMs: number }> {
@@ -313,6 +320,9 @@ export class ClassicProtocolMember implements Membership {
     // Ignore topics that this member does not subscribe to. KafkaJS assignors distribute the leader's topics to all
     // members, and a static member can be assigned the topics that it read before its restart.
     const subscribed = new Set(this.topics)
+    const kept = new Set(assignment.map(partitionKey))
+    if (this.deps.work === undefined && this.deps.reconciler.owned.some((owned) => !kept.has(partitionKey(owned))))
+      this.revokeByMs ??= this.deps.cluster.world.now() + this.settings.rebalanceTimeoutMs
     this.isStable = true
     this.deps.reconciler.setTarget(assignment.filter(({ topic }) => subscribed.has(topic)))
     this.deps.onMembership?.({
