@@ -72,10 +72,7 @@ test('a consumer of a whole topic reads an added partition while its client keep
   await cluster.send('orders', [{ partition: 3, value: 'new' }])
   let next: unknown
   void records.next().then(({ value }) => (next = value?.value))
-  const refresh = (): Promise<unknown> =>
-    client
-      .consumer({ assign: [{ topic: 'orders', from: 'latest' }], until: 'end' })
-      [Symbol.asyncIterator]()
-      .next()
+  const empty = { assign: [{ topic: 'orders', from: 'latest' }], until: 'end' } as const
+  const refresh = (): Promise<unknown> => client.consumer(empty)[Symbol.asyncIterator]().next()
   await expect.poll(() => refresh().then(() => next), POLL).toBe('new')
 })
