@@ -65,7 +65,7 @@ export class SharedConsumer {
 
   /** The task asks for all partitions in a row, and the consumer lists them all for each call, so the list is kept. */
   private positionOf(wanted: number): number | undefined {
-    if (this.positions === null) queueMicrotask(() => (this.positions = null))
+    if (this.positions === null) void Promise.resolve().then(() => (this.positions = null))
     this.positions ??= new Map(this.consumer.position.map(({ partition, offset }) => [partition, offset]))
     return this.positions.get(wanted)
   }
