@@ -25,6 +25,7 @@ export class Member {
   private readonly client: Client
   private readonly consumer: GroupConsumer
   private closing: { readonly sinceMs: number; readonly untilMs: number } | null = null
+  private drainUntilMs = Number.POSITIVE_INFINITY
   private hasJoined = false
   private isSeeking = false
 
@@ -74,6 +75,7 @@ export class Member {
     const { sinceMs = nowMs, untilMs = Number.POSITIVE_INFINITY } = this.closing ?? {}
     this.trace(`closes within ${timeoutMs} ms`)
     this.closing = { sinceMs, untilMs: Math.min(untilMs, nowMs + timeoutMs) }
+    this.drainUntilMs = Math.min(this.drainUntilMs, nowMs + timeoutMs / 2)
     void this.consumer.close({ timeoutMs }).then(() => this.end(false))
   }
 
@@ -171,6 +173,7 @@ export class Member {
       this.ownership.closed({
         sinceMs: closing?.sinceMs ?? handler.failedMs,
         isLate,
+        isDrainOver: process.now() >= this.drainUntilMs,
         hasFailed: hasFailed || handler.failedMs > 0,
       })
     this.isDisturbed = true

@@ -41,7 +41,8 @@ interface Run {
 /** The program's view of a partition assigned to it. */
 interface OwnedPartition {
   run: Run
-  isPaused: boolean
+  /** When the last pause ended, or Infinity during a pause. */
+  pausedUntilMs: number
   ended: { readonly how: 'revoked' | 'lost'; readonly atMs: number } | null
 }
 
@@ -51,6 +52,8 @@ export interface Closing {
   /** Whether the close timed out, and whether the consumer stopped because of an error. */
   readonly isLate: boolean
   readonly hasFailed: boolean
+  /** Whether half of the close timeout has passed, after which the consumer starts no more handlers. */
+  readonly isDrainOver: boolean
 }
 
 /**
@@ -80,7 +83,7 @@ export class OwnershipChecks {
   rebalanced({ assigned, revoked, reason }: RebalanceEvent): void {
     this.end(revoked, reason === 'fenced' ? 'lost' : 'revoked')
     for (const topicPartition of assigned)
-      this.partitions.set(nameOf(topicPartition), { run: newRun(), isPaused: false, ended: null })
+      this.partitions.set(nameOf(topicPartition), { run: newRun(), pausedUntilMs: -1, ended: null })
   }
 
   end(partitions: readonly TopicPartition[], how: 'revoked' | 'lost'): void {
@@ -89,7 +92,9 @@ export class OwnershipChecks {
   }
 
   paused(topicPartition: TopicPartition, isPaused: boolean): void {
-    this.change(topicPartition, (owned) => (owned.isPaused = isPaused))
+    this.change(topicPartition, (owned) => {
+      owned.pausedUntilMs = isPaused ? Number.POSITIVE_INFINITY : Math.min(owned.pausedUntilMs, this.process.now())
+    })
   }
 
   recreated(topicPartition: TopicPartition): void {
@@ -132,15 +137,15 @@ export class OwnershipChecks {
    * Checks that a closed consumer committed every record that it handled, so that none is redelivered. Applies only if
    * the consumer could reach its coordinator.
    */
-  closed({ sinceMs, isLate, hasFailed }: Closing): void {
+  closed({ sinceMs, isLate, hasFailed, isDrainOver }: Closing): void {
     const { context, plan, process, traffic } = this
     if (traffic.wasRemoved || (isLate && plan.commit === 'manual')) return
     const untilMs = process.now() - (isLate ? COMMITTED_MS : 0)
-    for (const { run, isPaused, ended } of this.partitions.values()) {
+    for (const { run, pausedUntilMs, ended } of this.partitions.values()) {
       if (ended !== null && (ended.how === 'lost' || ended.atMs < sinceMs)) continue
       // With `orderBy: 'key'`, records can finish out of offset order, and the consumer cannot commit past an
       // unfinished record. Skip the check if such a record may remain.
-      if (plan.orderBy === 'key' && (isLate || hasFailed || isPaused || run.open.size > 0)) continue
+      if (plan.orderBy === 'key' && (isDrainOver || hasFailed || pausedUntilMs >= sinceMs || run.open.size > 0)) continue
       const due = run.handled.filter((record) => record.atMs <= untilMs && record.offset >= run.repeatsBelow)
       const repeated = due.find(({ log, offset }) => !log.isDeleted && offset >= (traffic.stored.get(log) ?? 0))
       if (due.length > 0) context.count('close after handled records')
@@ -153,7 +158,7 @@ export class OwnershipChecks {
   private findProblem(owned: OwnedPartition | undefined, log: Log, offset: number): string | null {
     if (owned === undefined) return 'the partition was not assigned to it'
     if (owned.ended !== null) return `the partition was ${owned.ended.how}`
-    if (owned.isPaused) return 'it has paused the partition'
+    if (owned.pausedUntilMs === Number.POSITIVE_INFINITY) return 'it has paused the partition'
     const { overdueMs } = this.traffic
     if (overdueMs > SLACK_MS) return `its session has been over for ${Math.round(overdueMs)} ms`
     const { sought } = owned.run
