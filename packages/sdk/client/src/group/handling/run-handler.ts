@@ -1,8 +1,7 @@
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { OwnedPartition } from '../../consumer/cursor.ts'
 import type { FetchLoop } from '../../consumer/fetch-loop.ts'
 import type { Task } from '../../consumer/scheduler.ts'
-import { TimeoutError } from '../../errors.ts'
+import { mayContinue } from '../../errors.ts'
 import { decide } from '../../failure-scope.ts'
 import { withDefaults } from '../../options.ts'
 import type { RecordDecoder } from '../../records/decoder.ts'
@@ -13,7 +12,7 @@ import { backoff } from '../../retry.ts'
 import { isAccessError } from '../../security/authorization-error.ts'
 import { HANDLED } from '../../telemetry/telemetry.ts'
 import { DeadLetterWriter } from './dead-letters.ts'
-import type { DelayedRetries } from './delayed-retries.ts'
+import { type DelayedRetries, isUnknownTopic } from './delayed-retries.ts'
 import { logFailedCall, reportHealth } from './failure-log.ts'
 import {
   failurePolicy,
@@ -64,7 +63,8 @@ export async function runHandler<K, V>(
    * Handles a failed attempt. Resolves with the time of the next attempt, or with null if the record was written to the
    * retry topic or the dead letter topic. Rejects if the record can be neither retried nor dead-lettered.
    */
-  const afterFailure = async ({ cursor, entry }: Task, { retried, error, given }: Failure): Promise<number | null> => {
+  const afterFailure = async (task: Task, { retried, error, given }: Failure): Promise<number | null> => {
+    const { cursor, entry } = task
     const { failures, record } = retried
     // Hold back a `DecodingError` until all earlier records are handled. With key order, some may still be in progress.
     // An operator reacts to this error by moving the group past the bad record, which would skip those earlier records
@@ -79,7 +79,8 @@ export async function runHandler<K, V>(
     if (action === 'wait') return world.now() + backoff({ world, ...WAIT_BACKOFF }, entry.waits++)
     if (action === 'retry') {
       if (retries === null) return world.now() + backoff({ world, backoffMs, backoffMaxMs }, failures)
-      if (await outlastOutage(() => retries.scheduleOrRecreate(retried, error), cursor.owner)) return null
+      const scheduled = await outlastOutage(deps, task, () => retries.scheduleOrRecreate(retried, error))
+      if (scheduled !== false) return scheduled === 'interrupted' ? 0 : null
     }
     // Report the position in the retry topic, because that is where the group is stuck.
     if (deadLetters === null && isUndecodable && record !== entry.records[0])
@@ -88,8 +89,8 @@ export async function runHandler<K, V>(
     // The shutdown may have caused the failure, so leave the record for redelivery instead of dead-lettering it.
     if (signal.aborted) return 0
     if (action === 'stop') throw error
-    await outlastOutage(() => deadLetters.write(record, { error, attempts: failures + 1 }), cursor.owner)
-    return null
+    const written = await outlastOutage(deps, task, () => deadLetters.write(record, { error, attempts: failures + 1 }))
+    return written === 'interrupted' ? 0 : null
   }
   const handle = async (task: Task): Promise<void> => {
     const raw = task.entry.records[0] as ConsumedRecord
@@ -134,15 +135,23 @@ function withFailures(record: ConsumedRecord, { entry }: Task): Retried {
 }
 
 /**
- * Repeats the write of a dead letter or a delayed retry while it times out and the partition is being read. A broker
- * outage would otherwise stop the consumer.
+ * Repeats the write of a dead letter or a delayed retry until a broker accepts or refuses it. Resolves with
+ * `interrupted` if the partition is no longer read, in which case the record is left to its next owner.
  */
-async function outlastOutage<T>(write: () => Promise<T>, owner: OwnedPartition): Promise<T> {
-  for (;;)
+async function outlastOutage<T>(
+  { cluster: { world }, fetchLoop }: Pick<RunDeps<unknown, unknown>, 'cluster' | 'fetchLoop'>,
+  { cursor, entry }: Task,
+  write: () => Promise<T>,
+): Promise<T | 'interrupted'> {
+  const isInterrupted = (): boolean => cursor.owner.state !== 'reading'
+  for (let waits = 0; ; waits++)
     try {
       return await write()
     } catch (error) {
-      if (!(error instanceof TimeoutError) || owner.state !== 'reading') throw error
+      if (!mayContinue(error) || isUnknownTopic(error)) throw error
+      reportHealth(cursor, 'waiting', { offset: entry.next - 1, error })
+      await fetchLoop.until(isInterrupted, backoff({ world, ...WAIT_BACKOFF }, waits))
+      if (isInterrupted()) return 'interrupted'
     }
 }
 

@@ -264,7 +264,7 @@ function createCommit(derive: Commit['derive']): Commit {
  * kinds of calls are settled here and removed from `open`:
  *
  * - A call with nothing to commit is resolved.
- * - A call that includes a partition that has moved is rejected. If it is the only call left, its error is thrown instead.
+ * - A call that includes a moved partition is rejected. If it is the only call left, its error is thrown instead.
  */
 function mergeOffsets(open: OpenCommits): ReadonlyMap<string, UncommittedOffset> {
   const merged = new Map<string, UncommittedOffset>()
