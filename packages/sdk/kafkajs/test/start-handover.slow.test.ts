@@ -2,14 +2,19 @@
 import { PROCESS } from '@millrace/client/internal'
 import { createTestCluster } from '@millrace/testing'
 import { expect, onTestFinished, test } from 'vitest'
-import type { Consumer } from '../src/index.ts'
+import { AssignerProtocol, type Consumer, type PartitionAssigner, PartitionAssigners } from '../src/index.ts'
 import { simulatedKafka } from './simulated.ts'
 
 const LONG = { timeout: 30_000 }
 const topic = 'orders'
 const properties = { 'group.initial.rebalance.delay.ms': '0', 'offsets.topic.num.partitions': '1' }
 
-async function setUp({ commits }: { readonly commits: boolean }) {
+interface Program {
+  readonly commits: boolean
+  readonly assigner?: PartitionAssigner
+}
+
+async function setUp({ commits, assigner = PartitionAssigners.roundRobin }: Program) {
   const cluster = await createTestCluster({ topics: { orders: { partitions: 2 } }, properties, timeoutMs: 30_000 })
   onTestFinished(() => cluster.close())
   const clock = { skippedMs: 0 }
@@ -17,7 +22,8 @@ async function setUp({ commits }: { readonly commits: boolean }) {
   const seen: string[] = []
   const start = async (): Promise<Consumer> => {
     const kafka = simulatedKafka(world, { brokers: cluster.bootstrap, connectionTimeout: 30_000, logLevel: 0 })
-    const consumer = kafka.consumer({ groupId: 'g', heartbeatInterval: 100, maxWaitTimeInMs: 100, metadataMaxAge: 200 })
+    const quick = { heartbeatInterval: 100, maxWaitTimeInMs: 100, metadataMaxAge: 200 }
+    const consumer = kafka.consumer({ groupId: 'g', partitionAssigners: [assigner], ...quick })
     onTestFinished(() => consumer.disconnect())
     await consumer.subscribe({ topic })
     await consumer.run({
@@ -52,6 +58,35 @@ test.each([
   await first.disconnect()
   if (commits) await start()
   await expect.poll(() => [...new Set(seen)].sort(), LONG).toEqual(['0@1', '1@1'])
+})
+
+test.each([
+  [0, ''],
+  [1, '{"zone":"a"}'],
+])('a custom assigner of version %i skips nothing, and gets its metadata unchanged', async (version, text) => {
+  const metadata = AssignerProtocol.MemberMetadata.encode({ version, topics: [topic], userData: Buffer.from(text) })
+  const received = new Set<string>()
+  const assigner: PartitionAssigner = (context) => ({
+    name: 'zones',
+    version,
+    protocol: () => ({ name: 'zones', metadata }),
+    assign(group) {
+      for (const { memberMetadata } of group.members) received.add(memberMetadata.toString('hex'))
+      return PartitionAssigners.roundRobin(context).assign(group)
+    },
+  })
+  const { seen, start, send } = await setUp({ commits: false, assigner })
+  await send(0, 1)
+  const first = await start()
+  first.pause([{ topic }])
+  await send(0, 1)
+  await start()
+  // A leader that knows no handover decodes these bytes.
+  for (const { memberMetadata } of (await first.describeGroup()).members)
+    expect(AssignerProtocol.MemberMetadata.decode(memberMetadata)?.userData.toString()).toBe(text)
+  await first.disconnect()
+  await expect.poll(() => [...new Set(seen)].sort(), LONG).toEqual(['0@1', '1@1'])
+  expect([...received]).toEqual([metadata.toString('hex')])
 })
 
 test('a group that never commits reads added partitions once, whichever member has them', async () => {

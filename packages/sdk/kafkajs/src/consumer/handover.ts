@@ -1,4 +1,4 @@
-// Passes the start offsets of uncommitted partitions to their next owners, in the user data of a rebalance.
+// Passes the start offsets of uncommitted partitions to their next owners, in the messages of a rebalance.
 import type { Assignor } from '@millrace/client'
 import { type Handover, mergeHandovers, type StartHandover } from '@millrace/client/internal'
 import { AssignerProtocol, type ISerializer } from './assigner-protocol.ts'
@@ -7,41 +7,60 @@ const { MemberMetadata, MemberAssignment } = AssignerProtocol
 const PREFIX = 'millrace.starts='
 const START = /(\S+) (\S+) (\d+) (\d+);/gy
 const TOPIC = /(\S+) (\S+) (\d+|Infinity) (\d+|Infinity) (\d+) (\d+);/gy
+/** Versions 1 to 3 of a subscription add these fields: no owned partitions, no generation and no rack. */
+const LATER_FIELDS = Buffer.from('00000000ffffffffffff', 'hex')
+const TRAILER = Buffer.concat([LATER_FIELDS, Buffer.from(PREFIX)])
 
-/** Adds the handover to the default assigner. Other assigners own their user data, so they are returned unchanged. */
+/** Adds the handover to an assigner, which still receives the metadata that it has written. */
 export function withHandover(assignor: Assignor, handover: StartHandover | null): Assignor {
-  if (handover === null || assignor.name !== 'RoundRobinAssigner') return assignor
+  if (handover === null) return assignor
   return {
     name: assignor.name,
-    metadata: (topics) => attach(MemberMetadata, assignor.metadata?.(topics) as Uint8Array, () => handover.offered),
+    metadata: (topics) => addOffer(assignor.metadata?.(topics) as Uint8Array, assignor.name, handover.offered),
     async assign(input) {
-      const offers = input.members.map(({ metadata }) => parse(decode(MemberMetadata, metadata)?.userData))
-      const { topics, starts } = mergeHandovers(offers, (topic) => input.partitions.get(topic)?.length ?? 0)
-      const withStarts = (bytes: Uint8Array): Uint8Array =>
-        attach(MemberAssignment, bytes, ({ assignment }) => {
-          const own = new Map(Object.entries(assignment))
-          return { topics, starts: starts.filter(({ topic, partition }) => own.get(topic)?.includes(partition)) }
-        })
-      return new Map(Array.from(await assignor.assign(input), ([id, bytes]) => [id, withStarts(bytes as Uint8Array)]))
+      const members = input.members.map((member) => ({ ...member, ...takeOffer(Buffer.from(member.metadata)) }))
+      const offers = members.map(({ offer }) => offer)
+      const merged = mergeHandovers(offers, (topic) => input.partitions.get(topic)?.length ?? 0)
+      const assignments = await assignor.assign({ ...input, members })
+      return new Map(Array.from(assignments, ([id, bytes]) => [id, addStarts(bytes as Uint8Array, merged)]))
     },
     onUserData: (userData) => handover.inherit(parse(userData)),
   }
 }
 
-/** Stores start offsets in a subscription or an assignment, unless it already has user data. */
-function attach<T extends { userData: Buffer }>(
-  serializer: ISerializer<T>,
-  bytes: Uint8Array,
-  handoverFor: (value: T) => Handover,
-): Uint8Array {
-  const value = decode(serializer, bytes)
-  if (value === null || value.userData?.length > 0) return bytes
-  return serializer.encode({ ...value, userData: Buffer.from(format(handoverFor(value))) })
+/**
+ * A custom assigner owns the user data of its subscription, so the offer follows the last field, where decoders ignore
+ * it. Metadata in another format stays unchanged.
+ */
+function addOffer(bytes: Uint8Array, assigner: string, offer: Handover): Uint8Array {
+  const value = decode(MemberMetadata, bytes)
+  if (value === null) return bytes
+  const userData = Buffer.from(format(offer))
+  if (assigner !== 'RoundRobinAssigner' || value.userData?.length > 0)
+    return Buffer.concat([bytes, LATER_FIELDS, userData])
+  return MemberMetadata.encode({ ...value, userData })
 }
 
+function takeOffer(bytes: Buffer): { readonly metadata: Buffer; readonly offer: Handover } {
+  const at = bytes.lastIndexOf(TRAILER)
+  if (at < 0) return { metadata: bytes, offer: parse(decode(MemberMetadata, bytes)?.userData) }
+  return { metadata: bytes.subarray(0, at), offer: parse(bytes.subarray(at + LATER_FIELDS.length)) }
+}
+
+/** Stores the starts of its partitions in an assignment, unless it already has user data. */
+function addStarts(bytes: Uint8Array, { topics, starts }: Handover): Uint8Array {
+  const value = decode(MemberAssignment, bytes)
+  if (value === null || value.userData?.length > 0) return bytes
+  const assigned = new Map(Object.entries(value.assignment))
+  const own = starts.filter(({ topic, partition }) => assigned.get(topic)?.includes(partition))
+  return MemberAssignment.encode({ ...value, userData: Buffer.from(format({ topics, starts: own })) })
+}
+
+/** Returns null unless the bytes have exactly the serializer's format. */
 function decode<T>(serializer: ISerializer<T>, bytes: Uint8Array): T | null {
   try {
-    return serializer.decode(Buffer.from(bytes))
+    const value = serializer.decode(Buffer.from(bytes))
+    return value !== null && serializer.encode(value).equals(bytes) ? value : null
   } catch {
     return null
   }
