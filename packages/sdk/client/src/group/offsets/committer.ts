@@ -235,8 +235,7 @@ export class Committer {
       const name = partitionKey(pending)
       const result = refused.get(name)
       if (result === undefined) commit.done.add(name)
-      // An unknown topic does not fail the commit. Its offset is not marked as committed either, because the topic may
-      // still exist.
+      // A deleted topic does not fail the commit. Its offset is not marked as committed, because the topic may return.
       if (result === undefined || UNKNOWN_TOPIC_ERRORS.has(result.errorCode)) continue
       const code = result.errorCode
       // Retry ILLEGAL_GENERATION, because this member may be about to learn of a new generation. If the member was
@@ -277,6 +276,7 @@ function mergeOffsets(open: OpenCommits): ReadonlyMap<string, UncommittedOffset>
     } catch (error) {
       if (open.size === 1) throw error
       commit.reject(error)
+      own = []
     }
     if (own.length === 0) open.delete(commit)
     else open.set(commit, own)

@@ -13,6 +13,7 @@ import {
 } from '../../cluster/committed-offsets.ts'
 import type { Connection } from '../../cluster/connection.ts'
 import { COORDINATOR_ERRORS, type Coordinators } from '../../cluster/coordinators.ts'
+import { UNKNOWN_TOPIC_ERRORS } from '../../consumer/cursor.ts'
 import { KafkaError } from '../../errors.ts'
 import { needing } from '../../security/authorization-error.ts'
 
@@ -73,9 +74,11 @@ export class GroupOffsets {
     member: () => ConsumerGroupMetadata,
   ): Promise<ReadonlyMap<string, ErrorFields>> {
     let offsets = open()
-    const committing = this.coordinators.queryOne(this.groupId, (connection) => {
+    const committing = this.coordinators.queryOne(this.groupId, async (connection) => {
       offsets = open()
-      return this.send(connection, offsets, member)
+      const refused = await this.send(connection, offsets, member)
+      if (refused.size > 0) await this.checkDeleted(offsets, refused)
+      return refused
     })
     return this.report(committing, () => offsets)
   }
@@ -96,6 +99,19 @@ export class GroupOffsets {
     // Set `answered`, so that an attempt that is still connecting does not send the commit after this call returns.
     answered ??= Promise.resolve(true)
     return answered
+  }
+
+  /** Throws a retriable error if a partition exists although the coordinator, whose metadata may lag, has denied it. */
+  private async checkDeleted(offsets: readonly OffsetInTopic[], refused: Refused): Promise<void> {
+    const { cluster } = this
+    const exists = (offset: OffsetInTopic): boolean =>
+      !cluster.isRecreated(offset) && cluster.cachedTopic(offset.topic)?.partitions[offset.partition] !== undefined
+    const unknown = offsets
+      .filter((offset) => UNKNOWN_TOPIC_ERRORS.has(refused.get(partitionKey(offset))?.errorCode ?? ErrorCode.NONE))
+      .filter(exists)
+    if (unknown.length > 0) await cluster.update([...new Set(unknown.map(({ topic }) => topic))])
+    const [name] = unknown.filter(exists).map(partitionKey)
+    if (name !== undefined) throw responseError(refused.get(name), `commit for ${name}`)
   }
 
   private async report(committing: Promise<Refused>, offsets: () => readonly OffsetInTopic[]): Promise<Refused> {

@@ -69,6 +69,36 @@ describe('commits that share a request', () => {
     expect(Object.fromEntries(group.committed)).toEqual({ 'orders/1': 1 })
   })
 
+  it('do not rewind the next owner of a lost partition', async () => {
+    await using cluster = await FakeCluster.with(topic, 2)
+    let isAway = true
+    cluster.script(OffsetCommitApi, () => (isAway ? 'close' : 'pass'), Number.POSITIVE_INFINITY)
+    const group = ScriptedGroup.on(cluster)
+    const consumer = await join(cluster)
+    const stale = Promise.allSettled([consumer.commit([at(0, 1)]), consumer.commit([at(0, 2)])])
+    await expect.poll(() => cluster.count(OffsetCommitApi)).toBeGreaterThan(0)
+    group.refusal = ErrorCode.FENCED_MEMBER_EPOCH
+    group.assign([1])
+    group.committed.set('orders/0', 500)
+    await expect.poll(() => consumer.assignment).toHaveLength(1)
+    isAway = false
+    expect((await stale).map(({ status }) => status)).toEqual(['rejected', 'rejected'])
+    await consumer.close()
+    expect(group.committed.get('orders/0')).toBe(500)
+  })
+
+  it('are retried while the coordinator does not know an existing topic, but not for a deleted one', async () => {
+    await using cluster = await FakeCluster.with(topic, 2)
+    refuseOnce(cluster, ErrorCode.UNKNOWN_TOPIC_ID)
+    const group = ScriptedGroup.on(cluster)
+    const consumer = await join(cluster)
+    await consumer.commit([at(1, 1)])
+    expect(group.committed.get('orders/1')).toBe(1)
+    cluster.topics.delete(topic)
+    await consumer.commit([at(1, 2)])
+    expect(cluster.count(OffsetCommitApi)).toBe(3)
+  })
+
   it('do not undo a later one when they are retried', async () => {
     await using cluster = await FakeCluster.with(topic, 2)
     refuseOnce(cluster, ErrorCode.STALE_MEMBER_EPOCH)
