@@ -237,6 +237,20 @@ describe('a dead-letter topic', () => {
     })
   })
 
+  it.each(['ends', 'outlasts the assignment'])('does not stop the consumer in an outage that %s', async (end) => {
+    await using at = await scene()
+    fill(at.cluster, ['a1'])
+    at.cluster.script(ProduceApi, refusing(ErrorCode.UNKNOWN_SERVER_ERROR), end === 'ends' ? 1 : 1_000)
+    const consumer = at.cluster.client().consumer(options)
+    const running = consumer.run({ deadLetter: DEAD }, () => Promise.reject(new Error('no such customer')))
+    await expect.poll(() => at.cluster.count(ProduceApi), { timeout: 10_000 }).toBeGreaterThan(1)
+    at.group.assign([])
+    await expect.poll(() => consumer.assignment).toEqual([])
+    await Promise.all([consumer.close(), running])
+    expect(at.cluster.values(DEAD)).toEqual(end === 'ends' ? ['a1'] : [])
+    expect(at.group.committed.get(`${TOPIC}/0`) ?? 0).toBe(end === 'ends' ? 1 : 0)
+  })
+
   it('that cannot be written stops the consumer, and the record is redelivered', async () => {
     await using at = await scene()
     fill(at.cluster, ['a1'])

@@ -145,7 +145,8 @@ export class OwnershipChecks {
       if (ended !== null && (ended.how === 'lost' || ended.atMs < sinceMs)) continue
       // With `orderBy: 'key'`, records can finish out of offset order, and the consumer cannot commit past an
       // unfinished record. Skip the check if such a record may remain.
-      if (plan.orderBy === 'key' && (isDrainOver || hasFailed || pausedUntilMs >= sinceMs || run.open.size > 0)) continue
+      if (plan.orderBy === 'key' && (isDrainOver || hasFailed || pausedUntilMs >= sinceMs || run.open.size > 0))
+        continue
       const due = run.handled.filter((record) => record.atMs <= untilMs && record.offset >= run.repeatsBelow)
       const repeated = due.find(({ log, offset }) => !log.isDeleted && offset >= (traffic.stored.get(log) ?? 0))
       if (due.length > 0) context.count('close after handled records')
