@@ -19,6 +19,7 @@ import {
   ProtocolError,
   TimeoutError,
 } from './errors.ts'
+import { MissingSchemaError } from './records/encoder.ts'
 import { causes, isAccessError } from './security/authorization-error.ts'
 
 /**
@@ -153,9 +154,12 @@ function ownScope(error: object, isOptionalOutput?: FailurePolicy['isOptionalOut
   if (scope !== null) return scope
   // After an unknown outcome, a retry could write everything twice, and a dead letter could lose the record.
   if ((error as ClientError).maybeCommitted === true || error instanceof ClosedError) return 'process'
+  if (error instanceof MillraceError || (error as Error).name === 'RegistryError')
+    return isRetriable(error) ? 'dependency' : null
   if (!(error instanceof ClientError) || error instanceof BatchError) return null
   if (error instanceof InvalidPartitionError) return 'record'
   if (error instanceof MissingTopicError && isOptionalOutput?.(error.topic) === true) return 'record'
+  if (error instanceof MissingSchemaError && isOptionalOutput?.(error.topic) !== true) return 'dependency'
   if (error instanceof KafkaError) return brokerScope(error)
   // A transaction's signal is aborted with the error of the send that has failed it.
   if (error instanceof AbortError) return 'maybeWritten' in Object(error.cause) ? null : 'dependency'

@@ -26,6 +26,9 @@ export class EncodingError extends ClientError {
   }
 }
 
+/** The `EncodingError` of a topic whose schema cannot be loaded or registered, whatever the record contains. */
+export class MissingSchemaError extends EncodingError {}
+
 /** A record whose key and value are bytes, with the original record. */
 class EncodedRecord<K, V> implements ProducerRecord {
   /** The application's record, or a snapshot of it if the encoded record cannot be batched immediately. */
@@ -169,7 +172,9 @@ function prepare<T>(
   const value = record[part] ?? null
   if (value === null || format?.prepareEncode === undefined) return undefined
   const context = { topic: record.topic, part }
-  const failed = (error: unknown): Promise<never> => Promise.reject(new EncodingError(context, error))
+  // A registry's format loads the schema of the topic. Any other format may have failed because of the value.
+  const Failure = format.schemaIds === undefined ? EncodingError : MissingSchemaError
+  const failed = (error: unknown): Promise<never> => Promise.reject(new Failure(context, error))
   try {
     return format.prepareEncode(value as T, context)?.catch(failed)
   } catch (error) {
