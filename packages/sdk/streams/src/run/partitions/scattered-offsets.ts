@@ -52,11 +52,14 @@ async function findOffsets(
     topic,
     partition,
   }))
-  const commits = all.map(({ partition }) => committed.find((at) => at.topic === topic && at.partition === partition))
-  const needsBackups = commits[own] === undefined || commits.some((commit) => commit && wasSetManually(commit))
+  const ofTopic = committed.filter((commit) => commit.topic === topic)
+  const needsBackups = ofTopic.every(({ partition }) => partition !== own) || ofTopic.some(wasSetManually)
   const backups = (
     needsBackups && facts.lineage.fedBy([topic]).length > 0 ? await readBackups(client, facts) : []
   ).filter((backup) => backup.topic === topic && !isOfDeletedTopic(facts, backup))
+  // Other tasks may have committed meanwhile. A backup that is newer than the group's offset would look like a reset.
+  const current = backups.length > 0 ? await client.admin.groups.offsets(facts.topology.name) : committed
+  const commits = all.map(({ partition }) => current.find((at) => at.topic === topic && at.partition === partition))
   const backupOf = (partition: number) => backups.find((backup) => backup.partition === partition)
   const last = commits[own] === undefined || wasSetManually(commits[own]) ? backupOf(own) : inFull(facts, commits[own])
   const known = last && readCommitMetadata(last).scattered

@@ -1,9 +1,9 @@
 import { json, text } from '@millrace/client'
 import { type App, count, streams } from '@millrace/streams'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { abridge } from '../../../src/run/resume/offset-metadata.ts'
 import { LOG } from '../application.ts'
-import { startCluster } from '../workers.ts'
+import { startCluster, stateFolder } from '../workers.ts'
 import { collecting, each, expire, KEYS, placed, results, start } from './counting.ts'
 
 const topics = { events: { partitions: 3 }, out: {} }
@@ -146,6 +146,36 @@ it('follows the offsets that an operator sets after the input has grown', async 
   await runUntil('abd', collecting())
   await setOffsets('earliest')
   await runUntil('abcd', collecting('app', 'again'), ['seen'])
+})
+
+it('follows a reset only once, although another task commits while this one starts', async () => {
+  await using cluster = await startCluster({ topics: { events: { partitions: 2 }, out: {} } })
+  const { client } = cluster
+  const app = streams('app')
+  app.table('events', { value: text }).to('out')
+  const runUntil = async (value: string): Promise<void> => {
+    await using _ = await app.run({ client, stateDir: await stateFolder(), log: LOG })
+    await cluster.send('events', placed(JSON.stringify(value), value === 'a' ? 2 : 3))
+    await expect.poll(() => results(cluster)).toEqual(each(value))
+  }
+  await runUntil('a')
+  await client.admin.createPartitions('events', 3)
+  await runUntil('b')
+  await client.admin.groups.alterOffsets(
+    'app',
+    [0, 1, 2].map((partition) => ({ topic: 'events', partition, offset: 0 })),
+  )
+  const offsets = client.admin.offsets.bind(client.admin)
+  vi.spyOn(client.admin, 'offsets').mockImplementation(async (topic, partition) => {
+    if (topic === 'events' && partition === 1)
+      await expect.poll(async () => Object.values(await results(cluster))).toContain('c')
+    return offsets(topic, partition)
+  })
+  await runUntil('c')
+  vi.restoreAllMocks()
+  const { length } = await cluster.records('out')
+  await runUntil('d')
+  expect(await cluster.records('out')).toHaveLength(length + KEYS.length)
 })
 
 it('resumes from the backups of commits that had no room for the offsets of all partitions', async () => {
