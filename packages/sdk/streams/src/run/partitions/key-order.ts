@@ -19,6 +19,8 @@ interface Explanation {
   readonly partitioner: Partitioner
   /** For each count that was inferred, the values that are still possible. */
   readonly inferred: number[][]
+  /** Whether a record needs an inferred count, and cannot instead come from a producer with another partitioner. */
+  isProven: boolean
 }
 
 export interface KeyOrderOptions {
@@ -38,7 +40,11 @@ export interface KeyOrderOptions {
 export class KeyOrder {
   private readonly options: KeyOrderOptions
   private readonly size: number
-  private explanations: Explanation[] = PARTITIONERS.map((partitioner) => ({ partitioner, inferred: [] }))
+  private explanations: Explanation[] = PARTITIONERS.map((partitioner) => ({
+    partitioner,
+    inferred: [],
+    isProven: false,
+  }))
   /** For each partition, the last offset of each key that has moved away from it, by the hash of the key. */
   private readonly moved = new Map<number, { readonly keys: Map<number, number>; last: number }>()
   private movedKeys = 0
@@ -84,10 +90,13 @@ export class KeyOrder {
   }
 
   /** Adds a record to an explanation, and returns false if it does not fit. */
-  private explain({ partitioner, inferred }: Explanation, key: Uint8Array, partition: number): boolean {
+  private explain(explanation: Explanation, key: Uint8Array, partition: number): boolean {
+    const { partitioner, inferred } = explanation
     const hash = hashOf(partitioner, key)
     const fits = (count: number): boolean => hash % count === partition
-    if (this.options.counts.some(fits) || inferred.some((counts) => counts.every(fits))) return true
+    if (this.options.counts.some(fits)) return true
+    explanation.isProven ||= PARTITIONERS.every((other) => hashOf(other, key) % this.size !== partition)
+    if (inferred.some((counts) => counts.every(fits))) return true
     const at = inferred.findIndex((counts) => counts.some(fits))
     const possible = (inferred[at] ?? Array.from({ length: this.size - 1 }, (_, less) => less + 1)).filter(fits)
     inferred[at < 0 ? inferred.length : at] = possible
@@ -115,7 +124,7 @@ export class KeyOrder {
     const best = this.explanations.toSorted((a, b) => a.inferred.length - b.inferred.length)[0]
     if (key === null || best === undefined) return undefined
     const [hash, id] = [hashOf(best.partitioner, key), murmur2(key)]
-    const counts = [...this.options.counts, ...best.inferred.flat()].sort((a, b) => a - b)
+    const counts = [...this.options.counts, ...(best.isProven ? best.inferred.flat() : [])].sort((a, b) => a - b)
     const since = counts.find((count) => hash % count === partition) ?? 0
     const isOlder = (other: number): boolean =>
       (this.moved.get(other)?.keys.get(id) ?? -1) >= (cursors[other]?.offset ?? 0) &&

@@ -44,6 +44,17 @@ it('follows a producer that changes its partitioner', async () => {
   await expect.poll(() => results(cluster)).toEqual(each('ab'))
 })
 
+it('does not mistake a stray record in a backlog for one from a time with fewer partitions', async () => {
+  await using cluster = await startCluster({ topics: { events: { partitions: 3 }, out: {} } })
+  const usual = placed('a', 3, { timestamp: Date.now() - 1_000 })
+  const strays = placed('b', 3, { partitioner: 'crc32' })
+    .filter(({ partition }, at) => partition === 0 && usual[at]?.partition !== 0)
+    .slice(0, 1)
+  await cluster.send('events', [...usual, ...strays])
+  await using _ = await start(cluster, collecting())
+  await expect.poll(() => results(cluster)).toEqual({ ...each('a'), [`${strays[0]?.key}`]: 'ab' })
+})
+
 it('follows a stray record among many tasks, with one consumer for each', async () => {
   await using cluster = await startCluster({ topics: { ...topics, events: { partitions: 33 } } })
   const [{ key, partition }] = placed('b', 33) as [ReturnType<typeof placed>[number]]
