@@ -1,18 +1,21 @@
 // An input that reaches state only through a repartition topic has independent tasks. Added partitions move a key from
 // one of them to another, and its records could then overtake each other. If a step depends on their order, growth
-// therefore scatters the input. Its tasks have no state by these keys, so any hash can divide the keys among them.
-import type { Client } from '@millrace/client'
+// therefore scatters the input. Each key stays with its task, whose watermark has not passed the key's unread records.
+import type { Client, ConsumedRecord, NewOffset } from '@millrace/client'
 import type { Description, NodeDescription } from '../../graph/describe.ts'
 import { Lineage } from '../../graph/lineage.ts'
 import {
   type KeyGroup,
+  type Partitioner,
   PARTITIONERS,
   type Placement,
   placementOf,
   topicsOf,
   type TopicPlacements,
 } from '../../graph/placement.ts'
+import { wasSetManually } from '../resume/offset-metadata.ts'
 import { type ChoiceDeps, highestCount } from './choose-placement.ts'
+import { partitionBy } from './key-encoder.ts'
 import { sampleRecords } from './samples.ts'
 
 const COMMUTATIVE: ReadonlySet<string> = new Set(['count', 'sum', 'avg', 'min', 'max'])
@@ -40,31 +43,50 @@ export async function placeOrdered(deps: ChoiceDeps, input: Topic, stored: Topic
   const fixed = placementOf(stored, topic)
   if (fixed !== undefined)
     return partitions > fixed.partitions ? { partitioner: 'murmur2', ...fixed, isScattered: true } : fixed
+  const { client, topology } = deps
+  const provisional = { partitions, isProvisional: true }
   const before = stored[topic]?.partitions
-  const hasMoved =
-    before === undefined
-      ? partitions > 1 && (await hasMovedKeys(deps, input))
-      : partitions > before && !(await isKeyless(deps.client, input))
-  return hasMoved
-    ? { partitions, partitioner: 'murmur2', isForOrder: true, isScattered: true }
-    : { partitions, isProvisional: true }
+  const commits = (await client.admin.groups.offsets(topology.name)).filter((commit) => commit.topic === topic)
+  // A reset of the offsets can lead back to records from before the recorded partition count.
+  const isUnchanged = before === partitions && commits.length > 0 && !commits.some(wasSetManually)
+  if (partitions === 1 || isUnchanged) return provisional
+  // A version that needs no order records no count, but its commits show that it had tasks for the added partitions.
+  const isRecorded =
+    before !== undefined && commits.every((commit) => commit.partition < before || wasSetManually(commit))
+  const tasks = isRecorded ? Math.min(before, partitions) : partitions
+  const wasEmpty = await isEmpty(client, input)
+  const sample = await sampleRecords(client, input, commits)
+  const hasMoved = tasks < partitions ? wasEmpty || sample.length > 0 : hasMovedKeys(sample, commits, partitions)
+  if (!hasMoved) return provisional
+  return {
+    partitions: tasks,
+    partitioner: findPartitioner(sample, [tasks, partitions]),
+    isForOrder: true,
+    isScattered: true,
+  }
 }
 
 /** Whether a partitioner explains the unread records, but only if the topic once had fewer partitions. */
-async function hasMovedKeys({ client, topology }: ChoiceDeps, input: Topic): Promise<boolean> {
-  const from = (await client.admin.groups.offsets(topology.name)).filter(({ topic }) => topic === input.topic)
-  const starts = new Map(from.map(({ partition, offset }) => [partition, offset]))
-  const sample = await sampleRecords(client, input, from)
+function hasMovedKeys(sample: readonly ConsumedRecord[], commits: readonly NewOffset[], partitions: number): boolean {
+  const starts = new Map(commits.map(({ partition, offset }) => [partition, offset]))
   const unread = sample.filter(({ partition, offset }) => offset >= (starts.get(partition) ?? 0))
   const areHashed = (minCount: number): boolean =>
-    PARTITIONERS.some((hash) => unread.every((record) => highestCount(hash, record, input.partitions) >= minCount))
-  return !areHashed(input.partitions) && areHashed(1)
+    PARTITIONERS.some((hash) => unread.every((record) => highestCount(hash, record, partitions) >= minCount))
+  return !areHashed(partitions) && areHashed(1)
 }
 
-/** Whether a topic has records, but no keys among the first and the last ones. */
-async function isKeyless(client: Client, input: Topic): Promise<boolean> {
+/** Returns the partitioner that explains most records with one of these partition counts. */
+function findPartitioner(sample: readonly ConsumedRecord[], counts: readonly number[]): Partitioner {
+  const fits = (hash: Partitioner, { key, partition }: ConsumedRecord): boolean =>
+    counts.some((count) => partitionBy(hash, key as Uint8Array, count) === partition)
+  const explained = PARTITIONERS.map((hash) => sample.filter((record) => fits(hash, record)).length)
+  return PARTITIONERS[explained.indexOf(Math.max(...explained))] ?? 'murmur2'
+}
+
+/** Whether a topic has no records, so that nothing shows whether its producers write keys. */
+async function isEmpty(client: Client, input: Topic): Promise<boolean> {
   const all = Array.from({ length: input.partitions }, (_, partition) => ({ topic: input.topic, partition }))
   const starts = await client.admin.partitionOffsets(all, 'earliest')
   const ends = await client.admin.partitionOffsets(all, 'last-stable')
-  return ends.some((end, at) => end !== starts[at]) && (await sampleRecords(client, input)).length === 0
+  return ends.every((end, at) => end === starts[at])
 }

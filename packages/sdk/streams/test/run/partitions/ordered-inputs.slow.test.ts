@@ -1,3 +1,4 @@
+import { setTimeout } from 'node:timers/promises'
 import { text } from '@millrace/client'
 import { schemaRegistry } from '@millrace/registry'
 import { type App, collect, count, streams } from '@millrace/streams'
@@ -9,11 +10,11 @@ import { each, KEYS, placed, results, start } from './counting.ts'
 
 const topics = { events: { partitions: 3 }, out: {} }
 
-function collecting(via: 'keyBy' | 'repartition' = 'keyBy'): App {
+function collecting(via: 'keyBy' | 'repartition' = 'keyBy', step = 'seen'): App {
   const app = streams('app')
   const events = app.stream('events', { value: text })
   ;(via === 'keyBy' ? events.keyBy((_, { key }) => `${key}`) : events.repartition('moved'))
-    .aggregate('seen', { all: collect((value: string) => value) })
+    .aggregate(step, { all: collect((value: string) => value) })
     .map(({ all }) => all.join(''))
     .to('out')
   return app
@@ -51,6 +52,61 @@ it.each([true, false])('keeps the order of a backlog across growth (has run befo
   await using _ = await start(cluster, collecting())
   await expect.poll(() => results(cluster)).toEqual(each('ab'))
 })
+
+it('keeps the order when it reprocesses records from before a growth that it has not seen', async () => {
+  await using cluster = await startCluster({ topics })
+  const { admin } = cluster.client
+  await grow(cluster, [3, 5], 'ab')
+  const all = [0, 1, 2, 3, 4].map((partition) => ({ topic: 'events', partition, offset: 0 }))
+  const ends = await admin.partitionOffsets(
+    all.map(({ topic, partition }) => ({ topic, partition })),
+    'latest',
+  )
+  await admin.groups.alterOffsets(
+    'app',
+    all.map((own) => ({ ...own, offset: ends[own.partition] ?? 0 })),
+  )
+  await (await start(cluster, collecting())).close()
+  expect(await isScattered(cluster)).toBe(false)
+  await admin.groups.alterOffsets('app', all)
+  await using _ = await start(cluster, collecting('keyBy', 'again'), { dropState: ['seen'] })
+  expect(await isScattered(cluster)).toBe(true)
+  await expect.poll(() => results(cluster)).toEqual(each('ab'))
+})
+
+it.each(['murmur2', 'crc32'] as const)(
+  'makes no record late if one task lags at the growth, with %s',
+  async (partitioner) => {
+    await using cluster = await startCluster({ topics: { events: { partitions: 2 }, out: {} } })
+    const at = (minute: number, partitions: number) =>
+      placed(`${minute}`, partitions, { partitioner, timestamp: Date.UTC(2025, 0, 1, 0, minute) })
+    // If another hash gave these keys to task 0, its watermark would let the other tasks close their window.
+    const slow = placed('', partitioner === 'murmur2' ? 3 : 2).filter(({ partition }) => partition === 0)
+    const app = streams('app', { idle: '1h' })
+    app
+      .stream('events', { value: text })
+      .mapAsync((minute, { key }) =>
+        setTimeout(minute === '1' && slow.some((own) => own.key === key) ? 2_500 : 0, minute),
+      )
+      .keyBy((_, { key }) => `${key}`)
+      .window({ tumbling: '1m' })
+      .aggregate('minutes', { all: collect((value: string) => value) }, { emit: 'onChange' })
+      .to('out')
+    const processed = [...at(0, 2), ...at(10, 2).filter(({ partition }) => partition === 0)]
+    await cluster.send('events', processed)
+    await using first = await start(cluster, app)
+    await cluster.records('out', { count: processed.length })
+    await first.close()
+    await cluster.send(
+      'events',
+      at(1, 2).filter(({ partition }) => partition === 1),
+    )
+    await cluster.client.admin.createPartitions('events', 3)
+    await cluster.send('events', at(11, 3))
+    await using _ = await start(cluster, app)
+    await expect.poll(() => cluster.records('out')).toHaveLength(3 * KEYS.length)
+  },
+)
 
 it('reads an input once if its producers only differ in their partitioners', async () => {
   await using cluster = await startCluster({ topics })
