@@ -111,6 +111,27 @@ test.each([
   expect(seen).toEqual(expected)
 })
 
+test('without autoCommit, the restart after a crash does not skip the first message', async () => {
+  const { start, send } = await setUp(1)
+  const seen: string[] = []
+  let isDown = true
+  await send(0)
+  const consumer = await start(() => ({
+    autoCommit: false,
+    async eachMessage({ message }) {
+      if (isDown) throw new Error('the database is down')
+      seen.push(message.offset)
+    },
+  }))
+  consumer.on(consumer.events.CRASH, () => (isDown = false))
+  const rejoined = new Promise((resolve) => consumer.on(consumer.events.GROUP_JOIN, resolve))
+  await send(0)
+  await rejoined
+  await send(0)
+  await expect.poll(() => seen, LONG).toContain('2')
+  expect(seen).toEqual(['1', '2'])
+})
+
 test('a crash at the first message does not skip it', async () => {
   const { start, send } = await setUp(1)
   const first = await start(() => ({ eachMessage: () => Promise.reject(new TypeError('a bug')) }))

@@ -172,6 +172,8 @@ export class GroupPartitions implements RebalanceListener {
     await committer.ended
     // Also send the commits that have queued up behind those. Later ones reject, so that they cannot block the group.
     await committer.ended
+    // A closing consumer does not remove its partitions, but its successor may inherit the handover.
+    for (const owned of held()) this.deps.groupStart.handover?.onReleased(owned)
   }
 
   /**

@@ -55,7 +55,7 @@ export class Runner {
   private readonly config: ConsumerRunConfig
   private readonly commits: Commits
   /** Replaces the commit of start offsets if `autoCommit` is off. */
-  private readonly handover: StartHandover | null
+  readonly handover: StartHandover | null
   private readonly handlerDeps: HandlerDeps
   private readonly firstJoin = Promise.withResolvers<void>()
   /** Resolves when commits no longer have to wait for the first join. */
@@ -78,7 +78,7 @@ export class Runner {
   private failure: Error | null = null
   private failedMs: number | null = null
 
-  constructor(deps: RunnerDeps, config: ConsumerRunConfig) {
+  constructor(deps: RunnerDeps, config: ConsumerRunConfig, inherited: StartHandover | null) {
     const { session } = deps
     const { groupId } = deps.config
     const concurrency = Math.max(
@@ -90,7 +90,7 @@ export class Runner {
     this.joinStartMs = session.world.wallMs()
     this.member = { groupId, memberId: '', groupGenerationId: -1 }
     const readsLatest = [...deps.subscriptions.values()].includes('latest')
-    this.handover = config.autoCommit === false && readsLatest ? new StartHandover(session.world) : null
+    this.handover = config.autoCommit === false && readsLatest ? (inherited ?? new StartHandover(session.world)) : null
     const consumer = this.createConsumer(concurrency)
     consumer.useHandover(this.handover)
     const onCommit = (topics: unknown): void => session.emitter.emit(EVENTS.COMMIT_OFFSETS, { ...this.member, topics })

@@ -69,7 +69,8 @@ export class GroupStart {
   /** Records which partitions exist. Called before the member joins its group. */
   async recordPartitions(topics: readonly string[], signal: AbortSignal): Promise<void> {
     if (this.settings.from === 'earliest') return
-    this.beganMs = Math.floor(this.cluster.world.wallMs())
+    this.beganMs = this.handover?.beganMs ?? Math.floor(this.cluster.world.wallMs())
+    if (this.handover !== null) this.handover.beganMs = this.beganMs
     const errors = await withRetries('topics', this.cluster.retryPolicy(signal), () => this.cluster.update(topics))
     for (const topic of topics) {
       const { topicId = ZERO_UUID, partitions = null } = this.cluster.cachedTopic(topic) ?? {}

@@ -64,6 +64,8 @@ function mergeStarts(starts: readonly PartitionStart[]): Map<string, PartitionSt
 export class StartHandover {
   /** Returns the origins that the member knows. `GroupStart` sets it. */
   origins: () => readonly (IdentifiedTopic & Origin)[] = () => []
+  /** When the first consumer with this handover started, in milliseconds since the Unix epoch. */
+  beganMs: number | null = null
   private readonly clock: Pick<ClientWorld, 'now'>
   private starts = new Map<string, PartitionStart>()
   private topics = new Map<string, TopicStart>()
