@@ -12,6 +12,8 @@ export interface System {
   readonly syncsOnWrite: boolean
   /** Whether a process can turn off the kernel's readahead for a file, and count the bytes it reads from devices. */
   readonly controlsReadahead: boolean
+  /** Whether a large file is removed in steps, by truncating it after it has lost its name. */
+  readonly removesGradually: boolean
   /** Whether a file or directory can be synced only through a descriptor that is open for writing. */
   readonly syncNeedsWriteAccess: boolean
   /**
@@ -54,6 +56,7 @@ const LINUX: System = {
   name: 'linux',
   syncsOnWrite: true,
   controlsReadahead: true,
+  removesGradually: true,
   syncNeedsWriteAccess: false,
   noDirectorySync: [],
   openFilesBlockRenames: false,
@@ -69,6 +72,7 @@ const MACOS: System = {
   name: 'macos',
   syncsOnWrite: false,
   controlsReadahead: false,
+  removesGradually: false,
   ignoresCase: true,
   levelFlushesDrive: false,
 }
@@ -77,6 +81,7 @@ const WINDOWS: System = {
   name: 'windows',
   syncsOnWrite: false,
   controlsReadahead: false,
+  removesGradually: false,
   syncNeedsWriteAccess: true,
   // EISDIR is libuv's name for ERROR_INVALID_FUNCTION.
   noDirectorySync: ['EISDIR', 'EINVAL', 'ENOTSUP', 'EPERM'],

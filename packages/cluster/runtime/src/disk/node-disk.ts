@@ -9,6 +9,8 @@ import type { FileCalls } from './file-calls.ts'
 import { Listing } from './listing.ts'
 import { Renamer } from './renamer.ts'
 import { NodeFile } from './node-file.ts'
+import { OpenInodes } from './open-inodes.ts'
+import { beginRemoval } from './unlinked-file.ts'
 
 const { O_CREAT, O_DSYNC, O_RDONLY, O_RDWR, O_TRUNC } = nodeFs.constants
 /** The open flags for each mode. `append` avoids O_APPEND, which would ignore the explicit write position. */
@@ -38,6 +40,8 @@ function isReadOnly(error: NodeJS.ErrnoException | null, mode: OpenMode, flags: 
  * {@link System}.
  */
 export class NodeDisk implements Disk {
+  readonly removeGradually?: NonNullable<Disk['removeGradually']>
+  private readonly inodes = new OpenInodes()
   private readonly calls: FileCalls
   private readonly system: System
   private readonly names: Renamer
@@ -47,16 +51,24 @@ export class NodeDisk implements Disk {
     this.calls = calls
     this.system = system
     this.names = new Renamer(calls, system)
+    if (system.removesGradually)
+      this.removeGradually = (path, maxBytes, done) =>
+        callbackify(beginRemoval(path, maxBytes, this.inodes), path, done)
   }
 
-  open(path: string, mode: OpenMode, done: Done<File>): void {
+  open(path: string, mode: OpenMode, opened: Done<File>): void {
     const { calls } = this
+    const ended = this.inodes.opening()
+    const done: Done<File> = (error, file) => {
+      ended()
+      opened(error, file)
+    }
     const attempt = (flags: number): void =>
       calls.open(path, flags, 0o644, (error, fd) => {
         if (isReadOnly(error, mode, flags)) return attempt(O_RDONLY)
         if (error !== null) return done(ioError(path, error), NO_FILE)
         nodeFs.fstat(fd, (failed, stats) => {
-          if (failed === null && stats.isFile()) done(null, this.file(path, fd, stats.size, mode))
+          if (failed === null && stats.isFile()) done(null, this.file(path, fd, stats, mode))
           else calls.close(fd, () => done(ioError(path, failed ?? noFile(path)), NO_FILE))
         })
       })
@@ -69,7 +81,7 @@ export class NodeDisk implements Disk {
       fd = this.descriptor(path, mode, this.flags(mode))
       const stats = nodeFs.fstatSync(fd)
       if (!stats.isFile()) throw noFile(path)
-      return this.file(path, fd, stats.size, mode)
+      return this.file(path, fd, stats, mode)
     } catch (cause) {
       if (fd !== -1) nodeFs.closeSync(fd)
       throw ioError(path, cause)
@@ -94,8 +106,9 @@ export class NodeDisk implements Disk {
     return mode === 'overwrite' && !this.system.syncsOnWrite ? FLAGS.append : FLAGS[mode]
   }
 
-  private file(path: string, fd: number, size: number, mode: OpenMode): File {
-    return new NodeFile(path, fd, size, mode, { calls: this.calls, system: this.system })
+  private file(path: string, fd: number, stats: nodeFs.Stats, mode: OpenMode): File {
+    const closed = this.inodes.opened(stats)
+    return new NodeFile(path, fd, stats.size, mode, { calls: this.calls, system: this.system, closed })
   }
 
   list(path: string, done: Done<readonly DirEntry[]>, progressed?: () => void): void {

@@ -18,6 +18,7 @@ export class NodeFile implements File {
   private readonly mode: OpenMode
   private readonly calls: FileCalls
   private readonly system: System
+  private readonly closed: () => void
   private length: number
   /** The error that fails all later writes, set after a failure that leaves the file's state on disk unknown. */
   private poison: IoError | null = null
@@ -30,7 +31,7 @@ export class NodeFile implements File {
     fd: number,
     size: number,
     mode: OpenMode,
-    { calls, system }: { calls: FileCalls; system: System },
+    { calls, system, closed }: { calls: FileCalls; system: System; closed: () => void },
   ) {
     this.path = path
     this.fd = fd
@@ -38,6 +39,7 @@ export class NodeFile implements File {
     this.mode = mode
     this.calls = calls
     this.system = system
+    this.closed = closed
   }
 
   get size(): number {
@@ -146,6 +148,7 @@ export class NodeFile implements File {
   closeBlocking(): void {
     if (this.closing !== null || this.inFlight > 0) return this.close(() => undefined)
     this.closing = () => undefined
+    this.closed()
     try {
       this.calls.closeSync(this.fd)
     } catch {
@@ -228,6 +231,7 @@ export class NodeFile implements File {
    * immediately reuse the descriptor for another file.
    */
   private release(): void {
+    this.closed()
     const done = this.closing as Done<void>
     this.calls.close(this.fd, (error) => done(error === null || error === undefined ? null : ioError(this.path, error)))
   }

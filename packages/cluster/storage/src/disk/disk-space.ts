@@ -9,6 +9,8 @@ const POLL_WHEN_FULL_US = 1_000_000
 const HYSTERESIS = 1.25
 /** The fraction of the minimum free space that is held in a reserve file. */
 const RESERVED_SHARE = 1 / 4
+/** The fraction of the disk, beyond the minimum, that must be free for its space not to count as low. */
+const LOW_SHARE = 1 / 20
 const MIB = 2 ** 20
 
 export interface DiskSpaceOptions {
@@ -30,6 +32,8 @@ export class DiskSpace {
   freeBytes = Number.MAX_SAFE_INTEGER
   /** The size of the disk at the last check. */
   totalBytes = Number.MAX_SAFE_INTEGER
+  /** The bytes appended since the start. */
+  writtenBytes = 0
   private readonly options: DiskSpaceOptions
   private readonly reserved: ReservedSpace
   private timer: Timer | null = null
@@ -61,6 +65,7 @@ export class DiskSpace {
    * once.
    */
   wrote(bytes: number): void {
+    this.writtenBytes += bytes
     this.freeBytes -= bytes
     if (!this.full && this.freeBytes < this.options.reserveBytes) this.poll()
   }
@@ -113,6 +118,11 @@ export class DiskSpace {
   get neededBytes(): number {
     const { reserved, options } = this
     return options.reserveBytes * HYSTERESIS + (reserved.held ? 0 : reserved.bytes)
+  }
+
+  /** Whether the disk is about to fill up. */
+  get isLow(): boolean {
+    return this.full || this.freeBytes < this.neededBytes + this.totalBytes * LOW_SHARE
   }
 
   private poll(): void {

@@ -1,9 +1,21 @@
-import { baseName, type DirEntry, type Done, IoError, LIMITS, type Steps, type Timer, type World } from '@millrace/base'
+import {
+  baseName,
+  type DirEntry,
+  type Done,
+  IoError,
+  LIMITS,
+  type Removal,
+  type Steps,
+  sum,
+  type Timer,
+  type World,
+} from '@millrace/base'
 import { isOwn } from '../segment/dir-listing.ts'
 import type { DiskSpace } from './disk-space.ts'
 import { DELETED_SUFFIX, isDeletedDir } from './file-names.ts'
 import { tryIo, eachLimited } from './flow.ts'
 import { reportForeign } from './foreign-files.ts'
+import { type PaceReading, RemovalPace, STEP_BYTES } from './removal-pace.ts'
 
 /**
  * The maximum number of concurrent file removals. Without a limit, syncs could queue behind thousands of removals, both
@@ -13,11 +25,13 @@ const PARALLEL_REMOVALS = 3
 /** The maximum number of deleted files with the same original name that can be open at once. */
 const MAX_SUFFIXES = 8
 const RETRY_MS = 1_000
+/** How often a step that is ahead of its pace checks again. */
+const PACE_US = 10_000
 
 /**
  * Removes files and directories that were renamed for deletion. Removal is delayed so that reads in progress can
- * finish, unless the disk is full. If a directory also contains unrecognized files, only the log's own files are
- * removed.
+ * finish, and paced so that producers do not wait, unless the disk is full. If a directory also contains unrecognized
+ * files, only the log's own files are removed.
  */
 export class FileRemover {
   private readonly world: World
@@ -27,6 +41,10 @@ export class FileRemover {
   private readonly retried = new Set<string>()
   private due: (readonly string[])[] = []
   private readonly waiters: (() => void)[] = []
+  /** The pace of the current series of removals. */
+  private pace: RemovalPace | null = null
+  /** Whether the current series is not paced, because something waits for the space. */
+  private isAwaited = false
   private isRemoving = false
   private ended = false
 
@@ -49,7 +67,8 @@ export class FileRemover {
     const renamed: string[] = []
     for (const path of paths) {
       const rejected = tryIo(() => renamed.push(this.renameForDeletion(path, DELETED_SUFFIX) ?? path + DELETED_SUFFIX))
-      if (rejected !== null) this.remove(path, () => undefined)
+      if (rejected !== null && !this.ended)
+        this.world.disk.remove(path, (error) => this.afterRemove(path, error, () => {}))
       yield
     }
     this.removeLater(renamed, 0)
@@ -65,6 +84,7 @@ export class FileRemover {
 
   /** Calls `done` once all files that are due for removal are gone. */
   afterDueRemovals(done: () => void): void {
+    this.isAwaited = this.isRemoving
     if (this.isRemoving) this.waiters.push(done)
     else done()
   }
@@ -87,6 +107,8 @@ export class FileRemover {
     const waiters = this.waiters.splice(0)
     this.due = []
     this.isRemoving = paths.length > 0
+    this.isAwaited = waiters.length > 0
+    this.pace = null
     const one = (path: string, done: Done<void>): void =>
       isDeletedDir(baseName(path)) ? this.removeDir(path, done) : this.remove(path, done)
     eachLimited(paths, PARALLEL_REMOVALS, one, () => {
@@ -100,7 +122,9 @@ export class FileRemover {
     this.world.disk.list(path, (error, entries) => {
       if (error !== null) return this.afterRemove(path, error, done)
       // A recursive removal deletes all files concurrently, so use it only for small directories.
-      if (entries.length <= LIMITS.removedDirectoryFiles && entries.every(isOwn)) return this.remove(path, done)
+      const isPaced = this.world.disk.removeGradually !== undefined && sum(entries.map(({ size }) => size)) > STEP_BYTES
+      if (!isPaced && entries.length <= LIMITS.removedDirectoryFiles && entries.every(isOwn))
+        return this.remove(path, done)
       const foreign: string[] = []
       const one = (entry: DirEntry, ended: Done<void>): void => {
         if (this.ended || isOwn(entry)) return this.remove(`${path}/${entry.name}`, ended)
@@ -116,8 +140,39 @@ export class FileRemover {
   }
 
   private remove(path: string, done: Done<void>): void {
-    if (this.ended) done(null)
-    else this.world.disk.remove(path, (error) => this.afterRemove(path, error, done))
+    if (this.ended) return done(null)
+    const { disk } = this.world
+    const ended: Done<void> = (error) => this.afterRemove(path, error, done)
+    if (disk.removeGradually === undefined) return disk.remove(path, ended)
+    disk.removeGradually(path, this.isUrgent ? Infinity : STEP_BYTES, this.afterStep(0, ended))
+  }
+
+  private get isUrgent(): boolean {
+    return this.ended || this.isAwaited || this.space.isLow
+  }
+
+  /** Returns the callback for a step that has taken `takenBytes` from the pace. */
+  private afterStep(takenBytes: number, done: Done<void>): Done<Removal> {
+    return (error, removal) => {
+      if (error !== null) return done(error)
+      const pace = (this.pace ??= new RemovalPace(this.reading()))
+      // An urgent step leaves no debt.
+      pace.settle(Math.max(-STEP_BYTES, takenBytes - removal.freedBytes))
+      this.continueWhenDue(pace, removal, done)
+    }
+  }
+
+  private continueWhenDue(pace: RemovalPace, removal: Removal, done: Done<void>): void {
+    const { isUrgent } = this
+    if (!isUrgent && !pace.isDue(this.reading()))
+      return void this.world.timers.after(PACE_US, () => this.continueWhenDue(pace, removal, done))
+    if (removal.next === null) return done(null)
+    const bytes = pace.take()
+    removal.next(isUrgent ? Infinity : bytes, this.afterStep(bytes, done))
+  }
+
+  private reading(): PaceReading {
+    return { nowUs: this.world.clock.monotonicUs(), writtenBytes: this.space.writtenBytes }
   }
 
   private afterRemove(path: string, error: IoError | null, done: Done<void>): void {

@@ -1,4 +1,4 @@
-import type { DirEntry, Disk, DiskCall, Done, File, OpenMode, Volume } from '@millrace/base'
+import type { DirEntry, Disk, DiskCall, Done, File, OpenMode, Removal, Volume } from '@millrace/base'
 import type { IoScheduler } from './io-scheduler.ts'
 import { type IoPolicy, NO_BYTES, ScheduledFile, type ViewState } from './scheduled-file.ts'
 
@@ -7,12 +7,17 @@ import { type IoPolicy, NO_BYTES, ScheduledFile, type ViewState } from './schedu
  * disk is stalled, synchronous calls throw `DiskStalled`.
  */
 export class ScheduledDisk implements Disk {
+  readonly removeGradually?: NonNullable<Disk['removeGradually']>
   readonly #disk: Disk
   readonly #view: ViewState
 
   constructor(disk: Disk, io: IoScheduler, policy: IoPolicy) {
     this.#disk = disk
     this.#view = { io, policy, outputs: new Set() }
+    const { removeGradually } = disk
+    if (removeGradually !== undefined)
+      this.removeGradually = (path, maxBytes, done) =>
+        this.#step(path, (ended) => removeGradually(path, maxBytes, ended), done)
   }
 
   open(path: string, how: OpenMode, done: Done<File>): void {
@@ -46,8 +51,7 @@ export class ScheduledDisk implements Disk {
   }
 
   remove(path: string, done: Done<void>): void {
-    const run = (ended: Done<void>): void => this.#disk.remove(path, ended)
-    this.#view.io.run({ ioClass: this.#view.policy.removals, isBackground: true, path, bytes: NO_BYTES, run, done })
+    this.#runRemoval(path, (ended) => this.#disk.remove(path, ended), done)
   }
 
   syncDir(path: string, done: Done<void>): void {
@@ -56,6 +60,18 @@ export class ScheduledDisk implements Disk {
 
   volume(path: string, done: Done<Volume>): void {
     this.#run(path, (ended) => this.#disk.volume(path, ended), done)
+  }
+
+  #step(path: string, run: DiskCall<Removal>['run'], done: Done<Removal>): void {
+    this.#runRemoval(path, run, (error, removal) => {
+      const next = error === null ? removal.next : null
+      if (next === null) return done(error, removal)
+      done(null, { ...removal, next: (maxBytes, later) => this.#step(path, (ended) => next(maxBytes, ended), later) })
+    })
+  }
+
+  #runRemoval<T>(path: string, run: DiskCall<T>['run'], done: Done<T>): void {
+    this.#view.io.run({ ioClass: this.#view.policy.removals, isBackground: true, path, bytes: NO_BYTES, run, done })
   }
 
   #run<T>(path: string, run: DiskCall<T>['run'], done: Done<T>): void {

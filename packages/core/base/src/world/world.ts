@@ -113,6 +113,11 @@ export interface Disk {
   renameBlocking(from: string, to: string): void
   /** Deletes a file, or a directory with its contents. The deletion is not durable until `syncDir`. */
   remove(path: string, done: Done<void>): void
+  /**
+   * Like `remove`, but frees the space of a file above `maxBytes` in further steps. A file that is open or has another
+   * hard link keeps its content. A disk lacks this method if it cannot do that, or if removals cost nothing.
+   */
+  readonly removeGradually?: (path: string, maxBytes: number, done: Done<Removal>) => void
   syncDir(path: string, done: Done<void>): void
   /** Reports the space on the file system that contains `path`. */
   volume(path: string, done: Done<Volume>): void
@@ -121,6 +126,13 @@ export interface Disk {
    * this method.
    */
   mountPoint?(path: string, done: Done<string>): void
+}
+
+/** The result of one step of `Disk.removeGradually`. */
+export interface Removal {
+  readonly freedBytes: number
+  /** Frees up to `maxBytes` more, and must be called once. It is null after the last step. */
+  readonly next: ((maxBytes: number, done: Done<Removal>) => void) | null
 }
 
 /** The space of a file system. */
