@@ -176,6 +176,7 @@ describe('an LZ4 frame in reused memory', () => {
   const size = (descriptor: number[], ...blocks: number[][]): number | undefined =>
     inflateBorrowed('lz4', lz4Frame(descriptor, lz4Blocks(...blocks)), LIMIT)?.length
   const ONE_BYTE = [0x10, 97]
+  const ENDING = [0x50, 97, 97, 97, 97, 97]
 
   it('may come from the reference tool, with linked blocks', () => {
     const frame = readFileSync(join(import.meta.dirname, 'golden', 'linked-blocks.lz4'))
@@ -183,7 +184,7 @@ describe('an LZ4 frame in reused memory', () => {
   })
 
   it('may refer to an earlier block only if its blocks are linked', () => {
-    expect([0x40, 0x60].map((flags) => size([flags, 0x40], ONE_BYTE, [0, 1, 0, ...ONE_BYTE]))).toEqual([6, undefined])
+    expect([0x40, 0x60].map((flags) => size([flags, 0x40], ONE_BYTE, [0, 1, 0, ...ENDING]))).toEqual([10, undefined])
   })
 
   it('must have the content size that it states', () => {
@@ -191,8 +192,8 @@ describe('an LZ4 frame in reused memory', () => {
   })
 
   it('must keep to its block size', () => {
-    const block = [0x1f, 97, 1, 0, ...Buffer.alloc(300, 255), 0, ...ONE_BYTE]
-    expect([0x50, 0x40].map((code) => size([0x60, code], block))).toEqual([76_521, undefined])
+    const block = [0x1f, 97, 1, 0, ...Buffer.alloc(300, 255), 0, ...ENDING]
+    expect([0x50, 0x40].map((code) => size([0x60, code], block))).toEqual([76_525, undefined])
   })
 
   it('must have no reserved bit, no empty block, and no block that ends with a match', () => {
@@ -224,13 +225,14 @@ it('the LZ4 decoder is exact on both sides of each limit of its shortcut', () =>
         const matched = counting(0, HISTORY + literals)
         const isValid = distance > 0 && distance <= matched.length
         for (let i = 0; i < length; i++) matched.push(matched.at(-distance) ?? 0)
-        for (const last of [[], counting(100, 20)]) {
+        for (const last of [0, 4, 5, 8, 20].map((count) => counting(100, count))) {
           const block = [...sequence, ...literalRun(last, 0)]
           const output = [...matched, ...last]
-          const expected = isValid ? output.join() : null
+          const expected = isValid && last.length >= 5 ? output.join() : null
+          const whenFull = length + last.length >= 12 ? expected : null
           const results = [200, output.length, output.length - 1, HISTORY].map((limit) => decode(block, limit))
           results.push(decode(sequence, 200), decode(block.slice(0, -1), 200))
-          expect(results, `block ${block.join()}`).toEqual([expected, expected, null, null, null, null])
+          expect(results, `block ${block.join()}`).toEqual([expected, whenFull, null, null, null, null])
         }
       }
 })

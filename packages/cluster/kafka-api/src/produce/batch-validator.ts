@@ -15,6 +15,7 @@ import {
   inflateBorrowed,
   InvalidBatch,
   isLogAppendTime,
+  isPortable,
   isTransactional,
   lastOffsetDelta,
   maxTimestamp,
@@ -81,8 +82,8 @@ interface ProducedBatch {
 }
 
 /**
- * Validates the batches of a Produce request and converts them to the topic's codec if necessary. A batch that needs no
- * conversion is stored as it arrived.
+ * Validates the batches of a Produce request. A batch is stored as it arrived, unless the topic has another codec or
+ * some clients could not decompress it.
  *
  * As in Kafka, every record is checked, even in compressed batches, for two reasons. A batch whose records do not match
  * its header would stop every consumer. And some clients write a wrong maximum timestamp into the header, which would
@@ -160,9 +161,8 @@ export class BatchValidator {
     // Correct the header's maximum timestamp, as Kafka does, because the time index is built from it.
     if (topic.limits.timestampType === 'CreateTime' && maxTimestamp(batch, 0) !== result.maxTimestamp)
       setMaxTimestamp(batch, 0, result.maxTimestamp)
-    const current = codec(batch, 0) ?? 'none'
-    const stored = storedCodec(destination, current)
-    if (stored !== current) return this.recompress({ ...produced, topic: destination }, records, stored)
+    const stored = recompressionCodec(batch, destination, records)
+    if (stored !== null) return this.recompress({ ...produced, topic: destination }, records, stored)
     accept(partition, batch, topic)
     return false
   }
@@ -214,9 +214,8 @@ export class BatchValidator {
    */
   private acceptUnchecked({ partition, batch, topic }: ProducedBatch, { cause, message }: IoError): void {
     const isTooLarge = cause instanceof InvalidBatch && cause.code === ErrorCode.MESSAGE_TOO_LARGE
-    const current = codec(batch, 0) ?? 'none'
     const mustCheck = topic.limits.compacted || topic.limits.maxDecompressedMessageBytes !== undefined
-    if (isTooLarge && !mustCheck && storedCodec(topic, current) === current) accept(partition, batch, topic)
+    if (isTooLarge && !mustCheck && recompressionCodec(batch, topic, null) === null) accept(partition, batch, topic)
     else
       partition.fail(
         isTooLarge ? ErrorCode.MESSAGE_TOO_LARGE : ErrorCode.INVALID_RECORD,
@@ -250,11 +249,12 @@ function firstBatch(records: Uint8Array): Uint8Array {
   return size === records.length ? records : records.subarray(0, size)
 }
 
-/** The codec with which the topic stores a batch that arrived with the codec `current`. */
-function storedCodec({ config }: TopicSettings, current: Codec): Codec {
-  const { compressionType } = config
-  if (compressionType === 'producer') return current
-  return compressionType === 'uncompressed' ? 'none' : compressionType
+/** Returns the codec with which a batch must be compressed again, or null if the topic can store it as it is. */
+function recompressionCodec(batch: Uint8Array, { config }: TopicSettings, records: Uint8Array | null): Codec | null {
+  const current = codec(batch, 0) ?? 'none'
+  const wanted = config.compressionType === 'uncompressed' ? 'none' : config.compressionType
+  if (wanted !== 'producer' && wanted !== current) return wanted
+  return current === 'none' || isPortable(current, recordsSection(batch, 0), records) ? null : current
 }
 
 /** The batch with its records in another codec. */

@@ -28,10 +28,12 @@
     (call $copy (local.get $from) (local.get $to) (local.get $end)))
 
   ;; An LZ4 block alternates between literals and matches, and ends with literals. No match may begin before $window.
+  ;; As in the reference decoder, a match begins at least 12 bytes before $limit, and at least 5 literals end the block.
   (func (export "lz4")
     (param $at i32) (param $end i32) (param $to i32) (param $limit i32) (param $window i32) (result i32)
     (local $token i32) (local $byte i32) (local $length i32) (local $from i32) (local $next i32)
-    (local $last i32) (local $distance i32)
+    (local $last i32) (local $distance i32) (local $start i32)
+    (local.set $start (local.get $to))
     (block $invalid
       (loop $sequence
         ;; This shortcut saves a third of the time. It takes sequences of up to 14 literals and a match of up to 48
@@ -84,9 +86,13 @@
         (v128.store (local.get $to) (v128.load (local.get $from)))
         (if (i32.gt_u (local.get $length) (i32.const 16))
           (then (call $copy (local.get $from) (local.get $to) (local.get $next))))
-        (local.set $to (local.get $next))
         (if (i32.eq (local.get $at) (local.get $end))
-          (then (return (local.get $to))))
+          (then
+            (br_if $invalid
+              (i32.and (i32.lt_u (local.get $length) (i32.const 5)) (i32.ne (local.get $to) (local.get $start))))
+            (return (local.get $next))))
+        (local.set $to (local.get $next))
+        (br_if $invalid (i32.gt_u (i32.add (local.get $to) (i32.const 12)) (local.get $limit)))
 
         ;; A match has a two-byte distance. The token's lower half is its length minus 4, and is extended likewise.
         (local.set $from (i32.sub (local.get $to) (i32.load16_u (local.get $at))))

@@ -34,3 +34,8 @@ export function inflateBorrowed(codec: Codec, bytes: Uint8Array, limit: number):
     throw error
   }
 }
+
+/** Whether these bytes are a result of {@link inflateBorrowed}. */
+export function isBorrowed({ buffer }: Uint8Array): boolean {
+  return buffer === arena?.bytes.buffer
+}

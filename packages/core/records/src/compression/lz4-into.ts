@@ -1,12 +1,8 @@
 // Decodes LZ4 frames into reused memory, which the LZ4 library cannot do.
 import { type Arena, dataView, INPUT_AT } from './arena.ts'
-import { type Frame, parseFrame } from './lz4.ts'
+import { BLOCK_CHECKSUMS, CONTENT_CHECKSUM, CONTENT_SIZE, type Frame, INDEPENDENT_BLOCKS, parseFrame } from './lz4.ts'
 import { xxhash32 } from './xxhash.ts'
 
-const INDEPENDENT_BLOCKS = 0x20
-const BLOCK_CHECKSUMS = 0x10
-const CONTENT_SIZE = 0x08
-const CONTENT_CHECKSUM = 0x04
 /** The reserved bits of the flags byte and the block size byte, read together as one big-endian number. */
 const RESERVED_BITS = 0x028f
 const FAILED = -1

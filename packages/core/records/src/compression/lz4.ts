@@ -11,6 +11,10 @@ const UNCOMPRESSED_BIT = 0x80000000
  */
 const FRAME_HEADER = Uint8Array.of(0x04, 0x22, 0x4d, 0x18, 0x60, 0x40, 0x82)
 const END_MARK_BYTES = 4
+export const INDEPENDENT_BLOCKS = 0x20
+export const BLOCK_CHECKSUMS = 0x10
+export const CONTENT_SIZE = 0x08
+export const CONTENT_CHECKSUM = 0x04
 
 /** Compresses to one LZ4 frame with independent blocks and without checksums, as Kafka's own clients do. */
 export function compressLz4(bytes: Uint8Array): Uint8Array {
@@ -47,7 +51,7 @@ export function inflateLz4(bytes: Uint8Array, limit: number): Uint8Array {
   let bound = frame.blocks.reduce((sum, block) => sum + (block.stored ? block.end - block.from : frame.blockBytes), 0)
   if (bound > limit)
     bound = frame.blocks.reduce(
-      (sum, block) => sum + (block.stored ? block.end - block.from : inflatedBlockBytes(bytes, block)),
+      (sum, block) => sum + (block.stored ? block.end - block.from : scanBlock(bytes, block).size),
       0,
     )
   if (bound > limit)
@@ -60,6 +64,25 @@ export function inflateLz4(bytes: Uint8Array, limit: number): Uint8Array {
   } catch (error) {
     throw corrupt('the frame cannot be decompressed', error)
   }
+}
+
+/** Whether valid data is exactly one frame of independent blocks. */
+export function isPortableLz4(bytes: Uint8Array): boolean {
+  const { flags, end } = parseFrame(bytes)
+  return (flags & INDEPENDENT_BLOCKS) !== 0 && end + ((flags & CONTENT_CHECKSUM) === 0 ? 0 : 4) === bytes.length
+}
+
+/**
+ * Whether the blocks of a valid frame obey the rules that only some decoders enforce: a block is not empty, ends with
+ * five literals, and has no match that begins in the last twelve bytes of the block size.
+ */
+export function hasPortableLz4Blocks(bytes: Uint8Array): boolean {
+  const { blocks, blockBytes } = parseFrame(bytes)
+  return blocks.every((block) => {
+    if (block.stored) return block.end > block.from
+    const { size, matchFrom, matchEnd } = scanBlock(bytes, block)
+    return size > 0 && size - matchEnd >= 5 && blockBytes - matchFrom >= 12
+  })
 }
 
 export interface Frame {
@@ -85,9 +108,9 @@ export function parseFrame(bytes: Uint8Array): Frame {
   if ((flags & 1) !== 0) throw corrupt('dictionaries are not supported')
   const sizeCode = ((bytes[5] as number) >>> 4) & 7
   if (sizeCode < 4) throw corrupt(`block size code ${sizeCode} is not valid`)
-  const checksumBytes = (flags & 0x10) === 0 ? 0 : 4
+  const checksumBytes = (flags & BLOCK_CHECKSUMS) === 0 ? 0 : 4
   const blocks: Block[] = []
-  for (let at = (flags & 8) === 0 ? 7 : 15; ;) {
+  for (let at = (flags & CONTENT_SIZE) === 0 ? 7 : 15; ;) {
     if (at + 4 > bytes.length) throw corrupt('the frame is incomplete')
     const word = readUint32Le(bytes, at)
     if (word === 0) return { flags, end: at + END_MARK_BYTES, blockBytes: 4 ** (sizeCode + 4), blocks }
@@ -98,9 +121,11 @@ export function parseFrame(bytes: Uint8Array): Frame {
   }
 }
 
-/** The decompressed size of a block, computed from its tokens. */
-function inflatedBlockBytes(bytes: Uint8Array, block: Block): number {
+/** Computes from a block's tokens its decompressed size, and the range that its last match fills. */
+function scanBlock(bytes: Uint8Array, block: Block): { size: number; matchFrom: number; matchEnd: number } {
   let size = 0
+  let matchFrom = -Infinity
+  let matchEnd = -Infinity
   for (let at = block.from; at < block.end;) {
     const token = bytes[at++] as number
     let literals = token >>> 4
@@ -112,9 +137,11 @@ function inflatedBlockBytes(bytes: Uint8Array, block: Block): number {
     at += 2
     let match = (token & 15) + 4
     if (match === 19) for (let more = 255; more === 255 && at < block.end; match += more) more = bytes[at++] as number
+    matchFrom = size
     size += match
+    matchEnd = size
   }
-  return size
+  return { size, matchFrom, matchEnd }
 }
 
 function readUint32Le(bytes: Uint8Array, at: number): number {

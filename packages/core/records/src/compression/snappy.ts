@@ -68,6 +68,13 @@ export function splitBlocks(bytes: Uint8Array): Uint8Array[] {
   return blocks
 }
 
+/** Whether valid data is a raw block, or a snappy-java stream of the only known version and without empty chunks. */
+export function isPortableSnappy(bytes: Uint8Array): boolean {
+  if (!isXerial(bytes)) return true
+  const hasVersion = readInt32(bytes, 8) === XERIAL_VERSION && readInt32(bytes, 12) === XERIAL_VERSION
+  return hasVersion && splitBlocks(bytes).every((block) => preamble(block).length > 0)
+}
+
 function isXerial(bytes: Uint8Array): boolean {
   return bytes.length >= XERIAL_HEADER_BYTES && XERIAL_MAGIC.every((byte, i) => bytes[i] === byte)
 }
