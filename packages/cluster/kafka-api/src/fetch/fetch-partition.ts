@@ -1,9 +1,9 @@
 import { ErrorCode } from '@millrace/base'
 import type { FetchRequest } from '@millrace/protocol'
-import { batchBytes, recordCount } from '@millrace/records'
 import type { EpochEnd, LogSlice } from '@millrace/storage'
 import type { AbortedRange, FetchState, ReadLimits, Replica, ReplicaSelector, ReplicaSlice } from '@millrace/broker'
 import type { TopicError } from '../connections/exchange.ts'
+import { lastEmptyBatch, withoutAdjacentEmpty } from './empty-batches.ts'
 import type { FetchedPartition } from './fetch-response.ts'
 import { PartitionWaiter } from './partition-watches.ts'
 
@@ -218,7 +218,7 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
    * response without records. Returns false, and changes nothing, for any other slice.
    */
   skipIfEmpty(slice: LogSlice): boolean {
-    const last = this.bytes === 0 ? lastEmptyBatch(slice) : null
+    const last = this.bytes === 0 ? lastEmptyBatch(slice.parts) : null
     if (last === null) return false
     this.skipped = last
     this.advancePast(slice)
@@ -226,14 +226,14 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
   }
 
   /**
-   * If no records were read, adds the last skipped empty batch to the response. Clients that track batch offsets can
-   * then move past the gap.
+   * Settles which empty batches the response has. If no records were read, it gets the last skipped one, so that
+   * clients that track batch offsets can move past the gap.
    */
-  addSkippedBatch(): void {
-    const { skipped } = this
-    if (skipped === null || this.bytes > 0 || this.needsResponse) return
-    this.parts = [skipped]
-    this.bytes = skipped.length
+  endReading(): void {
+    const read = this.parts
+    if (this.bytes > 0) this.parts = withoutAdjacentEmpty(read)
+    else if (this.skipped !== null && !this.needsResponse) this.parts = [this.skipped]
+    if (this.parts !== read) this.bytes = this.parts.reduce((bytes, { length }) => bytes + length, 0)
   }
 
   private advancePast(slice: LogSlice): void {
@@ -279,16 +279,4 @@ function mergeAborted(earlier: readonly AbortedRange[], later: readonly AbortedR
   return [...earlier, ...later.filter(({ lastOffset }) => !markers.has(lastOffset))].sort(
     (a, b) => a.lastOffset - b.lastOffset,
   )
-}
-
-/** A copy of the last batch when no batch of the slice has records; otherwise null. */
-function lastEmptyBatch({ parts }: LogSlice): Uint8Array | null {
-  let last: Uint8Array | null = null
-  for (const part of parts)
-    for (let at = 0; at < part.length; at += batchBytes(part, at)) {
-      if (recordCount(part, at) > 0) return null
-      last = part.subarray(at, at + batchBytes(part, at))
-    }
-  // Return a copy, because the read buffer is reused.
-  return last === null ? null : new Uint8Array(last)
 }

@@ -254,7 +254,7 @@ export class PendingFetch extends Deadline implements PartitionFetch {
     if (!foundNothing || oversized !== null) this.withholdRemoteErrors()
     this.state = 'ended'
     for (const partition of partitions) {
-      partition.addSkippedBatch()
+      partition.endReading()
       partition.error = errorForVersion(partition.error, version)
     }
     this.init.done()
