@@ -229,3 +229,12 @@ const RESTRICTIONS: ReadonlyMap<string, string> = new Map([
 function restrictionProblem(name: string, value: string): string | null {
   return value.trim() === '' ? null : (RESTRICTIONS.get(withoutListener(name)) ?? null)
 }
+
+/**
+ * Returns the size with which a broker asks for a topic that it creates automatically. As in Kafka, a setting in the
+ * broker's own file applies. Without one the value is -1, which stands for the controller's default.
+ */
+export function autoCreatedSize(file: Properties): { numPartitions: number; replicationFactor: number } {
+  const size = (name: string): number => parseInteger(file.get(name) ?? '-1')
+  return { numPartitions: size('num.partitions'), replicationFactor: size('default.replication.factor') }
+}

@@ -1,5 +1,5 @@
 import { originalReplicas } from '@millrace/metadata'
-import { mirrorSource } from '@millrace/settings'
+import { autoCreatedSize, mirrorSource } from '@millrace/settings'
 import {
   companionConfigs,
   ErrorCode,
@@ -127,12 +127,12 @@ export class TopicCreation {
 
   /**
    * Builds a topic's CreateTopics entry. A schedule topic gets the same durability settings as the topic that it
-   * delivers to. Other topics get the broker's default partition count and replication factor (-1).
+   * delivers to.
    */
   private newTopic(name: string): CreateTopicsRequest['topics'][number] {
     const target = scheduleTarget(name)
-    if (target === null) return { name, numPartitions: -1, replicationFactor: -1, assignments: [], configs: [] }
-    const { image } = this.broker
+    const { image, config } = this.broker
+    if (target === null) return { name, ...autoCreatedSize(config.properties), assignments: [], configs: [] }
     const first = image.topicByName(target)?.partitions[0]
     const minInSync = image.configs({ kind: 'topic', name: target }).get('min.insync.replicas')
     const { maxMessageBytes } = this.settings.topic(target).config

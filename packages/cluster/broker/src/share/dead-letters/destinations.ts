@@ -2,7 +2,13 @@ import { ErrorCode, errorName } from '@millrace/base'
 import { decode, encodeToBytes } from '@millrace/codec'
 import { DEAD_LETTERS_LEVEL, deadLetterTopicProblem, type PartitionImage, shareVersion } from '@millrace/metadata'
 import { CreateTopicsApi } from '@millrace/protocol'
-import { effectiveShareSettings, effectiveTopicConfig, type Properties, type ShareSettings } from '@millrace/settings'
+import {
+  autoCreatedSize,
+  effectiveShareSettings,
+  effectiveTopicConfig,
+  type Properties,
+  type ShareSettings,
+} from '@millrace/settings'
 import type { SharePartitionKey } from '@millrace/share'
 import { brokerProperties } from '../../replicas/topic-settings.ts'
 import type { BrokerContext } from '../../types.ts'
@@ -79,7 +85,7 @@ export class Destinations {
       apiKey: CreateTopicsApi.key,
       apiVersion: CREATE_VERSION,
       clientId: `broker-${this.broker.config.nodeId}`,
-      body: encodeCreateRequest(topic),
+      body: encodeCreateRequest(topic, this.broker.config.properties),
       timeoutMs: CREATE_TIMEOUT_MS,
     }
     this.broker.controller.forward(request, (failure, body) => {
@@ -93,13 +99,13 @@ export class Destinations {
   }
 }
 
-function encodeCreateRequest(name: string): Uint8Array {
+function encodeCreateRequest(name: string, properties: Properties): Uint8Array {
   const configs = [
     { name: 'errors.deadletterqueue.group.enable', value: 'true' },
     { name: 'cleanup.policy', value: 'delete' },
   ]
   return encodeToBytes(CreateTopicsApi.request, CREATE_VERSION, {
-    topics: [{ name, numPartitions: -1, replicationFactor: -1, assignments: [], configs }],
+    topics: [{ name, ...autoCreatedSize(properties), assignments: [], configs }],
     timeoutMs: CREATE_TIMEOUT_MS,
     validateOnly: false,
   })
