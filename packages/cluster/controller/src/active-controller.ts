@@ -111,6 +111,7 @@ export class ActiveController {
       log: world.log,
       clock: world.clock,
       health: this.health,
+      brokerProgress: () => this.sessions.progress(),
     })
     this.sessions = new BrokerSessions({
       relief: new ReliefDeadlines(world, properties),

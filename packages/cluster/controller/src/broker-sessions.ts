@@ -1,4 +1,4 @@
-import { ErrorCode, errorName } from '@millrace/base'
+import { ErrorCode, errorName, ZERO_UUID } from '@millrace/base'
 import type { PeerStream, World } from '@millrace/base'
 import { type ControllerMachine, findPeerEndpoint, type ResponseOf } from '@millrace/metadata'
 import { type BrokerFrame, type ControllerFrame, type Hello, type Register } from '@millrace/rpc'
@@ -13,7 +13,7 @@ import { hasUnknownEntry } from './metadata-feed.ts'
 import type { Liveness } from './liveness.ts'
 import type { Proposals } from './proposals.ts'
 import { unreadableRefusal } from './readable-metadata.ts'
-import type { Quorum } from './quorum/types.ts'
+import type { Quorum, QuorumReplica } from './quorum/types.ts'
 import { flatAddresses } from './quorum/voters-codec.ts'
 import { commitTiers, locateTier } from './tier-requests.ts'
 import type { ReliefDeadlines } from './relief-deadlines.ts'
@@ -43,6 +43,8 @@ export class BrokerSessions implements SessionHandler {
   private readonly sessions = new Set<BrokerSession>()
   /** The current session of each broker. */
   private readonly byBroker = new Map<number, BrokerSession>()
+  /** The position in the metadata log that each session's last heartbeat reported. */
+  private readonly positions = new WeakMap<BrokerSession, QuorumReplica>()
   /** Brokers that were reported to the others as lost, and have not registered again. They may be fenced by now. */
   private readonly reportedLost = new Set<number>()
   /** Whether this controller took over existing metadata, which may come from a backup. */
@@ -88,6 +90,10 @@ export class BrokerSessions implements SessionHandler {
     }
     this.sessions.clear()
     this.byBroker.clear()
+  }
+
+  progress(): readonly QuorumReplica[] {
+    return [...this.byBroker.values()].flatMap((session) => this.positions.get(session) ?? [])
   }
 
   recordContact(session: BrokerSession): void {
@@ -169,6 +175,7 @@ export class BrokerSessions implements SessionHandler {
   heartbeat(session: BrokerSession, frame: Frame<'heartbeat'>): void {
     const { proposals } = this.deps
     const { brokerEpoch, generations, missingAtLeaders } = frame
+    this.recordPosition(session, frame.appliedIndex)
     this.deps.clocks.record(session.brokerId, frame.clock)
     this.deps.health.record(session.brokerId, frame)
     for (const peer of frame.health?.peers ?? []) if (peer.isUnreachable) this.deps.liveness.probe(peer.brokerId)
@@ -183,6 +190,20 @@ export class BrokerSessions implements SessionHandler {
       if (frame.disks !== null)
         proposals.submit({ ...frame.disks, kind: 'reportDisks', brokerId: session.brokerId, brokerEpoch }, () => {})
       if (missingAtLeaders.length > 0) this.replaceLeaders(session, frame)
+    })
+  }
+
+  private recordPosition(session: BrokerSession, appliedIndex: number): void {
+    const { world, committed, quorum } = this.deps
+    const nowMs = world.clock.wallMs()
+    const isCaughtUp = appliedIndex >= committed.index
+    this.positions.set(session, {
+      id: session.brokerId,
+      directoryId: ZERO_UUID,
+      // Brokers are not sent the entries without metadata records, so these do not count as lag.
+      logEnd: (isCaughtUp ? quorum.status.commitIndex : appliedIndex) + 1,
+      lastFetchMs: nowMs,
+      lastCaughtUpMs: isCaughtUp ? nowMs : (this.positions.get(session)?.lastCaughtUpMs ?? -1),
     })
   }
 

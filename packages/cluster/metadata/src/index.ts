@@ -98,3 +98,4 @@ export {
   sparedReplicas,
 } from './partitions/isr-floor.ts'
 export { isOutsideTerms, latestTermId } from './controller-terms.ts'
+export { METADATA_TOPIC } from './topics/topics.ts'

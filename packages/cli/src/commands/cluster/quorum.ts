@@ -1,6 +1,6 @@
-import { durationText, MillraceError } from '@millrace/base'
+import { durationText, MillraceError, ZERO_UUID } from '@millrace/base'
 import { parseList } from '@millrace/settings'
-import type { Admin } from '@millrace/client'
+import type { Admin, QuorumDescription, QuorumReplica } from '@millrace/client'
 import { quorumMembers, quorumWithout, readQuorumStatus, removeVote } from '@millrace/operations'
 import { confirm, type ConfirmOptions } from '../../confirm.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
@@ -9,7 +9,7 @@ import { print, printJson, printTable } from '../../output.ts'
 /** Lists the controllers: the leader, the other voters, and the observers. */
 export async function describeQuorum(options: ClusterOptions): Promise<void> {
   await withClient(options, async ({ admin }) => {
-    const rows = quorumMembers(await admin.quorum.describe())
+    const rows = quorumMembers(await describeControllers(admin))
     if (options.json === true) return rows.forEach((row) => printJson({ ...row, idleMs: undefined }))
     printTable(
       ['CONTROLLER', 'ROLE', 'LAG', 'LAST-ANSWER', 'ADDRESS', 'DIRECTORY-ID'],
@@ -25,10 +25,17 @@ export async function describeQuorum(options: ClusterOptions): Promise<void> {
   })
 }
 
+/** Describes the quorum without Millrace's brokers, which are observers that store no metadata log. */
+async function describeControllers(admin: Admin): Promise<QuorumDescription> {
+  const quorum = await admin.quorum.describe()
+  const hasLog = ({ directoryId }: QuorumReplica): boolean => directoryId !== ZERO_UUID
+  return quorum.voters.some(hasLog) ? { ...quorum, observers: quorum.observers.filter(hasLog) } : quorum
+}
+
 /** Promotes a running controller to voter, using the directory ID and address that it has advertised. */
 export async function addController(id: number, options: ClusterOptions): Promise<void> {
   await withClient(options, async ({ admin }) => {
-    const { voters, observers, nodes } = await admin.quorum.describe()
+    const { voters, observers, nodes } = await describeControllers(admin)
     const observer = observers.find((member) => member.id === id)
     const voter = voters.find((member) => member.id === id)
     // An earlier, interrupted command may already have added the voter.
@@ -68,7 +75,7 @@ async function isOnlyBroker(admin: Admin, id: number): Promise<boolean> {
 /** Removes a controller from the voters, whether it runs or not. */
 export async function removeController(id: number, options: ClusterOptions & ConfirmOptions): Promise<void> {
   await withClient(options, async ({ admin }) => {
-    const { voters, observers, nodes } = await admin.quorum.describe()
+    const { voters, observers, nodes } = await describeControllers(admin)
     const voter = voters.find((member) => member.id === id)
     const observer = observers.find((member) => member.id === id)
     // An earlier, interrupted command may already have removed the voter, which then keeps running as an observer.

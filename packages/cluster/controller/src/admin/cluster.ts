@@ -1,5 +1,5 @@
 import { ErrorCode } from '@millrace/base'
-import type { Outcome } from '@millrace/metadata'
+import { METADATA_TOPIC, type Outcome } from '@millrace/metadata'
 import type {
   DescribeQuorumRequest,
   DescribeQuorumResponse,
@@ -26,31 +26,35 @@ export const unregisterBroker: AdminHandler<UnregisterBrokerRequest, UnregisterB
 type Topics = DescribeQuorumResponse['topics']
 type ReplicaState = Topics[number]['partitions'][number]['currentVoters'][number]
 
-const METADATA_TOPIC = '__cluster_metadata'
-
-/** Describes the controllers as Kafka's tools expect: as voters of the only partition of one topic. */
+/** Describes the nodes as Kafka's tools expect: as voters and observers of the only partition of one topic. */
 export const describeQuorum: AdminHandler<DescribeQuorumRequest, DescribeQuorumResponse> = (deps, request, reply) => {
   const { status } = deps.quorum
+  // A controller that died while it was regaining its vote is neither a voter nor a learner, but is still listed.
+  const ids = new Set([...status.voters, ...status.learners, ...deps.quorum.controllers].map(({ id }) => id))
+  const brokers = deps.brokerProgress().filter(({ id }) => !ids.has(id))
   const topics = request.topics.map(({ topicName, partitions }) => ({
     topicName,
     partitions: partitions.map(({ partitionIndex }) =>
-      topicName === METADATA_TOPIC && partitionIndex === 0 ? describePartition(status) : unknown(partitionIndex),
+      topicName === METADATA_TOPIC && partitionIndex === 0
+        ? describePartition(status, brokers)
+        : unknown(partitionIndex),
     ),
   }))
-  // A controller that died while it was regaining its vote is neither a voter nor a learner, but is still listed.
-  const ids = new Set([...status.voters, ...status.learners, ...deps.quorum.controllers].map(({ id }) => id))
   const nodes = [...ids].flatMap((id) => {
     const address = deps.quorum.addressOf(id)
     return address === null ? [] : [{ nodeId: id, listeners: [{ name: 'CONTROLLER', ...address }] }]
   })
-  reply({ errorCode: ErrorCode.NONE, errorMessage: null, topics, nodes }, -1)
+  reply({ errorCode: ErrorCode.NONE, errorMessage: '', topics, nodes }, -1)
 }
 
-function describePartition(status: QuorumStatus): Topics[number]['partitions'][number] {
+function describePartition(
+  status: QuorumStatus,
+  brokers: readonly QuorumReplica[],
+): Topics[number]['partitions'][number] {
   return {
     partitionIndex: 0,
     errorCode: ErrorCode.NONE,
-    errorMessage: null,
+    errorMessage: '',
     leaderId: status.leader ?? -1,
     leaderEpoch: status.term,
     // Add one, because Kafka's high watermark is the offset after the last committed entry.
@@ -58,7 +62,7 @@ function describePartition(status: QuorumStatus): Topics[number]['partitions'][n
     currentVoters: status.voters.map((voter) =>
       replicaState(voter.id === status.leader && status.diskStalled ? { ...voter, lastCaughtUpMs: -1 } : voter),
     ),
-    observers: status.learners.map(replicaState),
+    observers: [...status.learners, ...brokers].map(replicaState),
   }
 }
 

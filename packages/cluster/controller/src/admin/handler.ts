@@ -2,7 +2,7 @@ import type { Clock, Logger } from '@millrace/base'
 import type { Properties } from '@millrace/settings'
 import type { ClusterImage } from '@millrace/metadata'
 import type { Proposals } from '../proposals.ts'
-import type { Quorum } from '../quorum/types.ts'
+import type { Quorum, QuorumReplica } from '../quorum/types.ts'
 import type { MutationQuota } from './mutation-quota.ts'
 import type { HealthReport } from '../health/report.ts'
 
@@ -13,6 +13,8 @@ export interface AdminDeps {
   readonly log: Logger
   readonly clock: Clock
   readonly health: { report(): HealthReport }
+  /** Returns how far each connected broker has applied the metadata log. */
+  readonly brokerProgress: () => readonly QuorumReplica[]
 }
 
 /** The context that is passed to the handler of one admin request. */

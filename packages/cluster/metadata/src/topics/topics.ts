@@ -36,6 +36,9 @@ import { forgetDeletions, rememberDeletion } from '../tiering/recoverable-topics
  */
 export const MAX_UNSPLIT_PARTITIONS = 100_000
 
+/** The name under which Kafka's tools know the metadata log. */
+export const METADATA_TOPIC = '__cluster_metadata'
+
 /** Validates each topic independently, and creates all valid topics. */
 export function* createTopics(
   context: MachineContext,
@@ -49,6 +52,8 @@ export function* createTopics(
     try {
       if (twice.has(topic.name)) throw new Rejected(ErrorCode.INVALID_REQUEST, 'the request names this topic twice')
       checkName(context, topic.name, created)
+      if (topic.name === METADATA_TOPIC)
+        throw new Rejected(ErrorCode.INVALID_REQUEST, `${METADATA_TOPIC} is the metadata log: choose another name`)
       const plan = planTopic(context, topic, budget)
       created.set(topicCollisionKey(topic.name), topic.name)
       context.splitter.visited += plan.records.length
