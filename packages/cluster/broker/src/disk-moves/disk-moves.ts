@@ -12,14 +12,13 @@ import { brokerProperties } from '../replicas/topic-settings.ts'
 import type { FutureReplica, LogDirMoves, LogDirTarget } from '../types.ts'
 import { CopyThrottle } from './copy-throttle.ts'
 import { DiskBalancer } from './disk-balancer.ts'
+import { ARRIVAL_TIMEOUT_US, EarlyTargets } from './early-targets.ts'
 import type { MoveList, RequestedMove } from './move-list.ts'
 import { type MoveOutcome, ReplicaMove, type ReplicaMoveDeps } from './replica-move.ts'
 
 const PARALLEL_MOVES = 4
 const TICK_US = 1_000_000
 const RETRY_US = 5_000_000
-/** How long a requested target directory is remembered for a replica that has not arrived on this broker yet. */
-const ARRIVAL_TIMEOUT_US = 3_600_000_000
 
 interface DiskMovesDeps {
   readonly membership: Membership
@@ -35,6 +34,7 @@ export class DiskMoves implements LogDirMoves {
   private readonly deps: DiskMovesDeps
   private readonly moveDeps: ReplicaMoveDeps
   private readonly balancer: DiskBalancer
+  private readonly early: EarlyTargets
   private readonly running = new Map<ReplicaSlot, ReplicaMove>()
   /**
    * The replicas whose log is outside its assigned directory. An operator may have moved the log by hand, or it may be
@@ -53,6 +53,7 @@ export class DiskMoves implements LogDirMoves {
     const throttle = new CopyThrottle(world, () => this.bytesPerSecond)
     const ended = (move: ReplicaMove, outcome: MoveOutcome): void => this.ended(move, outcome)
     this.moveDeps = { world, brokerId: config.nodeId, membership, directories, throttle, replicaSet, ended }
+    this.early = new EarlyTargets(world.clock)
     this.balancer = new DiskBalancer({ world, config, image: membership.image, directories, slots })
   }
 
@@ -116,8 +117,11 @@ export class DiskMoves implements LogDirMoves {
     if (target.failure !== null) return ErrorCode.KAFKA_STORAGE_ERROR
     if (!membership.serving()) return ErrorCode.REPLICA_NOT_AVAILABLE
     const topicId = membership.image.topicByName(topic)?.id
-    if (topicId === undefined || membership.image.partition(topicId, partition) === null)
+    this.early.forget({ topic, partition, path })
+    if (topicId === undefined || membership.image.partition(topicId, partition) === null) {
+      if (directories.list.length > 1) this.early.remember({ topic, partition, path: target.path })
       return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    }
     const slot = slots.get(topicId, partition)
     if (slot?.phase === 'offline') return ErrorCode.KAFKA_STORAGE_ERROR
     const found = slot?.found ?? null
@@ -146,6 +150,8 @@ export class DiskMoves implements LogDirMoves {
     const { membership, replicaSet, moveList, slots } = this.deps
     this.timer = world.timers.after(TICK_US, () => this.tick())
     if (!membership.serving() || replicaSet.isFollowing) return
+    const created = this.early.takeCreated(membership.image)
+    if (created.length > 0) this.alter(created, () => {})
     for (const wanted of moveList.all()) this.advance(wanted)
     for (const slot of slots.slots()) if (this.isMisplaced(slot)) this.corrections.add(slot)
     // Do not balance until the controllers support disk moves. A move could not complete before then, so it would take

@@ -9,7 +9,8 @@ import type { HandlerDeps } from '../handler-deps.ts'
  * Starts moving replicas between this broker's log directories. Naming a replica's current directory cancels its move.
  *
  * As in Kafka, a cordoned directory fails with INVALID_REPLICA_ASSIGNMENT (KIP-1066). A replica that is not on this
- * broker yet fails with REPLICA_NOT_AVAILABLE, but is placed in the requested directory when it arrives.
+ * broker yet fails with REPLICA_NOT_AVAILABLE, but is placed in the requested directory when it arrives. So is a
+ * partition that does not exist yet, which fails with UNKNOWN_TOPIC_OR_PARTITION.
  */
 export function alterReplicaLogDirs(
   exchange: Exchange<AlterReplicaLogDirsResponse>,
