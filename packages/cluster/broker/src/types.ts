@@ -205,8 +205,8 @@ export interface Replica {
    * advanced its log start. On timeout, the caller must cancel the returned timer.
    */
   deleteRecords(offset: number, done: (error: ErrorCode, lowWatermark: number) => void): Timer
-  /** The idempotent producers that the leader knows; an error if this replica doesn't lead. */
-  activeProducers(): Iterable<ProducerView> | ErrorCode
+  /** The idempotent producers in this replica's log, or the reason why it cannot report them. */
+  activeProducers(limits: Pick<ReadLimits, 'leaderOnly'>): Iterable<ProducerView> | ErrorCode
   /**
    * Calls `moved` at the end of each turn in which the high watermark, the log start or the leadership changed, or a
    * download ended. Returns a function that unsubscribes.

@@ -104,11 +104,13 @@ describe('an idempotent producer', () => {
     await using cluster = await Cluster.started('told', 2)
     await cluster.topic('t', [1, 2])
     await sendUpTo(cluster.broker(1), 3)
-    const reported = [...(cluster.broker(1).replica('t').activeProducers() as Iterable<ProducerView>)]
+    const reported = [
+      ...(cluster.broker(1).replica('t').activeProducers({ leaderOnly: true }) as Iterable<ProducerView>),
+    ]
     expect(reported).toMatchObject([
       { producerId: 7, producerEpoch: 0, lastSequence: 2, coordinatorEpoch: -1, txnStartOffset: -1 },
     ])
-    expect(cluster.broker(2).replica('t').activeProducers()).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    expect(cluster.broker(2).replica('t').activeProducers({ leaderOnly: true })).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
   })
 
   it('may send and repeat several batches in one turn', async () => {

@@ -131,6 +131,12 @@ test.each([
   ).toEqual([[ErrorCode.TOPIC_AUTHORIZATION_FAILED, -1, 0]])
 })
 
+test('a fetch of an empty topic name is denied like that of any other', () => {
+  const { connect } = controlled([['allow', Operation.READ, 'open']])
+  const { responses } = connect().ask(FetchApi, 12, fetchRequest([{ topic: '' }], { maxWaitMs: 0 }))
+  expect(responses[0]?.partitions[0]?.errorCode).toBe(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+})
+
 test('a fetch session loses the topics that a new ACL denies', () => {
   const { broker, connect } = controlled([['allow', Operation.READ, 'open']])
   const client = connect()

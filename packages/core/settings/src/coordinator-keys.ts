@@ -95,7 +95,7 @@ export const COORDINATOR_KEYS: Readonly<Record<string, Declared>> = {
   ],
   'group.max.size': [int({ min: 1 }), '2147483647', 'The maximum number of members in a consumer group.'],
   'group.min.session.timeout.ms': [
-    int({ min: 1 }),
+    int({ min: 0 }),
     '6000',
     'The minimum session timeout that a group member may request.',
   ],

@@ -273,8 +273,8 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     return this.logStartWaiters.add(start, done)
   }
 
-  activeProducers(): Iterable<ProducerView> | ErrorCode {
-    const error = this.leaderError()
+  activeProducers({ leaderOnly }: Pick<ReadLimits, 'leaderOnly'>): Iterable<ProducerView> | ErrorCode {
+    const error = leaderOnly ? this.leaderError() : this.serviceError()
     return error === ErrorCode.NONE ? this.producers.all() : error
   }
 

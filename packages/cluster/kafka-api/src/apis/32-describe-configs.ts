@@ -140,6 +140,13 @@ function tooLargeResult(resource: NamedResource, { isReduced }: ResponseSize): R
 
 const TOO_LARGE = 'the response would be too large: request fewer resources at a time, or omit the documentation'
 
+/** Kafka lists these settings only while they are set, and tools take their presence for a throttle. */
+const THROTTLE_RATES: ReadonlySet<string> = new Set([
+  'leader.replication.throttled.rate',
+  'follower.replication.throttled.rate',
+  'replica.alter.log.dirs.io.max.bytes.per.second',
+])
+
 /** The settings that come from one config source. */
 interface Layer {
   readonly source: number
@@ -226,8 +233,10 @@ class ConfigDescriber {
     const error = otherBrokerError(name, this.deps)
     if (error !== null) return errorResult(resource, error.errorCode, error.errorMessage)
     const layers = this.brokerLayers(name)
+    const isListed = (key: ConfigKey): boolean =>
+      !THROTTLE_RATES.has(key.name) || resource.keys !== null || findSynonyms(key, layers).length > 0
     const keys = [
-      ...requestedKeys(resource, BROKER_KEYS),
+      ...requestedKeys(resource, BROKER_KEYS).filter(isListed),
       ...(isRequested(resource, VERSION_KEY.name) ? [VERSION_KEY] : []),
       ...(isRequested(resource, SOURCE_KEY.name) ? this.sourceKeys() : []),
       ...(isRequested(resource, BALANCER_KEY.name) ? this.balancerKeys() : []),

@@ -1,4 +1,5 @@
 import { ErrorCode } from '@millrace/base'
+import type { ReadLimits, Replica } from '@millrace/broker'
 import type { DescribeProducersRequest, DescribeProducersResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
 import { type AccessRule, splitByAccess, TOPIC_DENIED } from '../access/access.ts'
@@ -14,8 +15,8 @@ const MAX_PRODUCERS = 10_000
 const TRUNCATED = `the partition has more than ${MAX_PRODUCERS} producers; only that many are listed, those with an open transaction first`
 
 /**
- * Describes the idempotent producers of partitions that this broker leads. Other partitions get an error, which sends
- * the client to the right leader.
+ * Describes the idempotent producers of this broker's replicas. As in Kafka, a follower responds too. The exception is
+ * Millrace's client, which always means the leader: it gets an error that sends it there.
  *
  * The response size is limited. Partitions that do not fit get NOT_LEADER_OR_FOLLOWER, because that error makes clients
  * request them again.
@@ -37,8 +38,9 @@ export function describeProducers(
   const items = results.flatMap(({ name, indexes, partitions }) =>
     Array.from(indexes, (index) => ({ name, index, partitions })),
   )
+  const leaderOnly = exchange.connection.software === 'millrace'
   const take = ({ name, index, partitions }: (typeof items)[number]): void => {
-    const described = size.isReached ? null : describe(name, index, deps)
+    const described = size.isReached ? null : describe(deps.broker.replicas.find(name, index), index, { leaderOnly })
     const fits = described !== null && size.tryAdd(described.activeProducers)
     partitions.push(fits ? described : failedPartition(index, ErrorCode.NOT_LEADER_OR_FOLLOWER))
   }
@@ -48,9 +50,12 @@ export function describeProducers(
   forEachSliced(exchange, { items, take, done }, deps.broker.world)
 }
 
-function describe(topic: string, partitionIndex: number, { broker }: HandlerDeps): PartitionResponse {
-  const replica = broker.replicas.find(topic, partitionIndex)
-  const producers = typeof replica === 'number' ? replica : replica.activeProducers()
+function describe(
+  replica: Replica | ErrorCode,
+  partitionIndex: number,
+  limits: Pick<ReadLimits, 'leaderOnly'>,
+): PartitionResponse {
+  const producers = typeof replica === 'number' ? replica : replica.activeProducers(limits)
   if (typeof producers === 'number') return failedPartition(partitionIndex, producers)
   const activeProducers: PartitionResponse['activeProducers'][number][] = []
   const described = { partitionIndex, errorCode: ErrorCode.NONE, errorMessage: null, activeProducers }

@@ -185,7 +185,7 @@ function findReplica(
   const { replicas, image } = deps.broker
   if (byId && topic.name === '') topic.name = image.topics.get(topic.id)?.name ?? ''
   // An unknown topic id needs no authorization, because its error reveals nothing.
-  const denied = topic.name === '' ? ErrorCode.NONE : (topicError?.(topic.name) ?? ErrorCode.NONE)
+  const denied = byId && topic.name === '' ? ErrorCode.NONE : (topicError?.(topic.name) ?? ErrorCode.NONE)
   if (denied !== ErrorCode.NONE) return denied
   if (!byId) return replicas.find(topic.name, partition)
   const found = replicas.findById(topic.id, partition)

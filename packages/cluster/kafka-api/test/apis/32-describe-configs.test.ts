@@ -141,7 +141,11 @@ describe('DescribeConfigs', () => {
     })
     broker.image.set({ kind: 'broker', name: '1' }, 'fetch.max.bytes', '1048576')
     const result = ask(connect(), 4, '1')
-    for (const name of BROKER_KEYS.keys()) expect(entry(result, name)).toBeDefined()
+    expect([...BROKER_KEYS.keys()].filter((name) => entry(result, name) === undefined)).toEqual([
+      'follower.replication.throttled.rate',
+      'leader.replication.throttled.rate',
+      'replica.alter.log.dirs.io.max.bytes.per.second',
+    ])
     expect(entry(result, 'default.replication.factor')).toMatchObject({ value: '1', configSource: 5 })
     expect(entry(result, 'log.dirs')).toMatchObject({ value: '/data', configSource: 4, readOnly: true })
     expect(entry(result, 'fetch.max.bytes')).toMatchObject({ value: '1048576', configSource: 2 })
