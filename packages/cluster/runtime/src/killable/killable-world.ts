@@ -64,12 +64,11 @@ export function killableWorld(
 
 function killableTls({ streams }: World, tls: Tls, gate: CallbackGate, lifecycle: Lifecycle): Tls {
   return {
-    streams: async (settings) =>
-      killableStreams(
-        { connect: (to, handler) => streams.connect(to, handler), ...(await tls.streams(settings)) },
-        gate,
-        lifecycle,
-      ),
+    async streams(settings) {
+      const secure = await tls.streams(settings)
+      const both = { connect: streams.connect.bind(streams), listen: secure.listen.bind(secure) }
+      return killableStreams(both, gate, lifecycle)
+    },
     peers: (settings, nodes) => tls.peers(settings, nodes),
     certificates: () => tls.certificates(),
   }
