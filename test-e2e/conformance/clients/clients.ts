@@ -1,5 +1,5 @@
 import type { ClientSpec } from '../core/client.ts'
-import { franzGo } from './franz-go.ts'
+import { franzGo } from './go-clients.ts'
 import { java39, java4 } from './java-clients.ts'
 import { kcat } from './kcat.ts'
 import { kafkajs, platformatic } from './node-clients.ts'

@@ -18,8 +18,8 @@ export async function missingJava(needs: { compiler?: boolean } = {}): Promise<s
 }
 
 /**
- * Downloads Maven artifacts (group:name:version) with their run-time dependencies into a directory of the cache, and
- * compiles `sources` there.
+ * Downloads Maven artifacts (group:name:version[:classifier]) with their run-time dependencies into a directory of the
+ * cache, and compiles `sources` there.
  */
 export function jars(name: string, artifacts: readonly string[], sources: readonly string[] = []): Promise<string> {
   const contents = [...artifacts, sources.map((file) => readFileSync(file, 'utf8')).join('\n')].join('\n')
@@ -39,8 +39,8 @@ export function jars(name: string, artifacts: readonly string[], sources: readon
 
 function pomOf(artifacts: readonly string[]): string {
   const dependencies = artifacts.map((artifact) => {
-    const [group, name, version] = artifact.split(':')
-    return `<dependency><groupId>${group}</groupId><artifactId>${name}</artifactId><version>${version}</version></dependency>`
+    const [group, name, version, classifier = ''] = artifact.split(':')
+    return `<dependency><groupId>${group}</groupId><artifactId>${name}</artifactId><version>${version}</version><classifier>${classifier}</classifier></dependency>`
   })
   const own =
     '<modelVersion>4.0.0</modelVersion><groupId>local</groupId><artifactId>jars</artifactId><version>1</version>'

@@ -61,7 +61,7 @@ export async function has(command: string, ...args: string[]): Promise<boolean> 
 export async function cached(
   name: string,
   contents: string,
-  fill: (directory: string) => Promise<void>,
+  fill: (directory: string) => Promise<unknown>,
 ): Promise<string> {
   const directory = join(CACHE, name)
   const stamp = join(directory, 'complete')
@@ -75,8 +75,9 @@ export async function cached(
   return directory
 }
 
-/** Runs a step of an installation. If it fails, throws an error with the end of its output. */
-export async function step(command: string, args: readonly string[]): Promise<void> {
+/** Runs a step of an installation, and returns its output. If it fails, throws an error with the end of that. */
+export async function step(command: string, args: readonly string[]): Promise<string> {
   const { status, out, err } = await runProgram(command, args, { timeoutMs: INSTALL_MS })
   if (status !== 0) throw new Error(`${command} ${args.slice(0, 3).join(' ')}… failed: ${`${out}${err}`.slice(-300)}`)
+  return out
 }
