@@ -105,6 +105,9 @@ function describeConfigs(
   })
 }
 
+/** The first version of DeleteTopics that has the error TOPIC_DELETION_DISABLED. */
+const DELETION_DISABLED_SINCE = 3
+
 export const deleteTopics: AdminHandler<DeleteTopicsRequest, DeleteTopicsResponse> = (
   { image, mutationQuota, clock, proposals },
   request,
@@ -124,7 +127,10 @@ export const deleteTopics: AdminHandler<DeleteTopicsRequest, DeleteTopicsRespons
     const responses = all.map(({ name, topicId, error, message }) => ({
       name,
       topicId,
-      errorCode: error,
+      errorCode:
+        error === ErrorCode.TOPIC_DELETION_DISABLED && version < DELETION_DISABLED_SINCE
+          ? ErrorCode.INVALID_REQUEST
+          : error,
       errorMessage: message,
     }))
     reply({ throttleTimeMs: mutationQuota.throttleTimeMs, responses }, index)
