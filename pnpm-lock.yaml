@@ -1514,6 +1514,9 @@ importers:
       '@millrace/runtime':
         specifier: workspace:*
         version: link:../packages/cluster/runtime
+      '@millrace/server':
+        specifier: workspace:*
+        version: link:../packages/node/server
       '@millrace/sim-world':
         specifier: workspace:*
         version: link:../packages/verify/sim-world
@@ -1553,6 +1556,9 @@ importers:
       testcontainers:
         specifier: ^12.2.0
         version: 12.2.0(bare-buffer@3.7.1)(supports-color@8.1.1)
+      yaml:
+        specifier: ^2.9.1
+        version: 2.9.1
     devDependencies:
       '@platformatic/kafka':
         specifier: 2.12.1

@@ -11,6 +11,7 @@ import { aclTable } from './references/acls.ts'
 import { benchmarkCharts, withResults } from './references/benchmarks.ts'
 import { clusterFileKeys } from './references/cluster-file.ts'
 import { commandReference } from './references/commands.ts'
+import { kafkaSuiteCounts, kafkaSuiteDifferences } from './references/kafka-suite.ts'
 import { withGenerated } from './references/markdown.ts'
 import { protoFiles } from './references/proto.ts'
 import { settingsReference } from './references/settings.ts'
@@ -20,9 +21,12 @@ import { ROOT, workspacePackages } from './workspace.ts'
 
 /** Maps each generated page to a function that takes the page's current text and returns the new text. */
 const GENERATED: Readonly<Record<string, (text: string) => string>> = {
+  'README.md': (text) => withGenerated(withResults(withSources('README.md', text)), kafkaSuiteCounts()),
   'docs/reference/acls.md': (text) => withGenerated(text, aclTable()),
   'docs/reference/cli.md': commandReference,
   'docs/reference/cluster-file.md': (text) => withGenerated(text, clusterFileKeys()),
+  'docs/reference/kafka-compatibility.md': (text) =>
+    withGenerated(text, `${kafkaSuiteCounts()}\n\n${kafkaSuiteDifferences(text)}`),
   'docs/reference/settings.md': settingsReference,
 }
 

@@ -1,0 +1,548 @@
+# The tests of Apache Kafka that do not pass on Millrace, with the reasons. The reasons are model-labelled.
+#
+# kind      difference: Millrace behaves differently. `manual` quotes the sentence of kafka-compatibility.md that says so,
+#             or `row` adds a situation, Kafka's behavior and Millrace's to that page.
+#           internals: the test needs the objects, files, metrics, private requests or timing of Kafka's servers.
+#           wording: the test needs the text of Kafka's messages.
+#           client: the test is about the client's own logic, and needs nothing of a broker that other tests do not.
+# failed    These cases must fail. A pattern is Class or Class#method, with * for any text, and optional case numbers.
+# wording   These cases must run to their end, and differ only in texts.
+# leftOut   These methods do not run.
+
+- kind: difference
+  manual: Kerberos (GSSAPI), delegation tokens
+  leftOut:
+    - "*DelegationToken*"
+    - "*#*DelegationToken*"
+    - "*Gssapi*"
+    - SaslSslAdminIntegrationTest
+    - SaslSslConsumerTest
+    - SaslPlaintextConsumerTest
+    - SaslMultiMechanismConsumerTest
+    - MultipleListenersWith*
+    - UserQuotaTest
+
+- kind: difference
+  manual: Streams groups, two-phase commit
+  failed:
+    - KStreamRepartitionIntegrationTest 2,4
+    - StreamsUncaughtExceptionHandlerIntegrationTest 2
+    - SmokeTestDriverIntegrationTest* 1
+    - EosIntegrationTest#shouldBeAbleToCommitMultiplePartitionOffsets 2
+    - EosIntegrationTest#shouldBeAbleToCommitToMultiplePartitions 2
+    - EosIntegrationTest#shouldBeAbleToPerformMultipleTransactions 2
+    - EosIntegrationTest#shouldBeAbleToRestartAfterClose 2
+    - EosIntegrationTest#shouldBeAbleToRunWithEosEnabled 2
+    - EosIntegrationTest#shouldBeAbleToRunWithTwoSubtopologies 2
+    - EosIntegrationTest#shouldBeAbleToRunWithTwoSubtopologiesAndMultiplePartitions 2
+    - EosIntegrationTest#shouldCheckpointRestoredOffsetsWhenClosingCleanDuringRestoring 3,4
+    - EosIntegrationTest#shouldCommitCorrectOffsetIfInputTopicIsTransactional 2
+    - EosIntegrationTest#shouldNotCommitActiveTasksWithPendingInputIfRevokedTaskDidNotMakeProgress 2
+    - EosIntegrationTest#shouldNotViolateEosIfOneTaskFails 3,4
+    - EosIntegrationTest#shouldNotViolateEosIfOneTaskFailsWithState 3,4
+    - EosIntegrationTest#shouldNotViolateEosIfOneTaskGetsFencedUsingIsolatedAppInstances 3,4
+    - EosIntegrationTest#shouldWriteLatestOffsetsToCheckpointOnShutdown 3,4
+    - HandlingSourceTopicDeletionIntegrationTest#shouldThrowErrorAfterSourceTopicDeleted 2
+    - InternalTopicIntegrationTest#shouldCompactAndDeleteTopicsForWindowStoreChangelogs 1
+    - InternalTopicIntegrationTest#shouldCompactTopicsForKeyValueStoreChangelogs 1
+    - InternalTopicIntegrationTest#shouldGetToRunningWithWindowedTableInFKJ 1
+    - JoinWithIncompleteMetadataIntegrationTest#testShouldAutoShutdownOnJoinWithIncompleteMetadata 2
+    - RestoreIntegrationTest#shouldInvokeUserDefinedGlobalStateRestoreListener 1
+    - RestoreIntegrationTest#shouldProcessDataFromStoresWithLoggingDisabled 1
+    - RestoreIntegrationTest#shouldRecordRestoreMetrics 1
+    - RestoreIntegrationTest#shouldRecycleStateFromStandbyTaskPromotedToActiveTaskAndNotRestore 1
+    - RestoreIntegrationTest#shouldRestoreNullRecord 1
+    - RestoreIntegrationTest#shouldRestoreStateFromChangelogTopic 1
+    - RestoreIntegrationTest#shouldRestoreStateFromSourceTopicForGlobalTable 1
+    - RestoreIntegrationTest#shouldRestoreStateFromSourceTopicForReadOnlyStore 1
+    - RestoreIntegrationTest#shouldSuccessfullyStartWhenLoggingDisabled 1
+    - StandbyTaskCreationIntegrationTest#shouldCreateStandByTasksForMaterializedAndOptimizedSourceTables 1
+    - StandbyTaskCreationIntegrationTest#shouldNotCreateAnyStandByTasksForStateStoreWithLoggingDisabled 1
+    - GroupsCommandTest#testGroupCommand
+    - PlaintextAdminIntegrationTest#testListGroups
+  leftOut:
+    - "*StreamsGroup*"
+    - "*#*StreamsGroup*"
+    - RebalanceProtocolMigrationIntegrationTest*
+
+- kind: difference
+  reason: These tests expect every API of Kafka.
+  manual: The APIs are not advertised.
+  failed:
+    - api.AuthorizerIntegrationTest#testAuthorizationWithTopicExisting
+    - api.AuthorizerIntegrationTest#testAuthorizationWithTopicNotExisting
+    - ApiVersionsRequestTest#testApiVersionsRequestValidationV0
+    - SaslApiVersionsRequestTest#testApiVersionsRequestBeforeSaslHandshakeRequest
+    - SaslApiVersionsRequestTest#testApiVersionsRequestWithUnsupportedVersion
+  wording:
+    - BrokerApiVersionsCommandTest#testBrokerApiVersionsCommandOutput
+
+- kind: difference
+  manual: brokers do not collect client metrics
+  failed:
+    - PlaintextAdminIntegrationTest#testListClientMetricsResources
+    - PlaintextAdminIntegrationTest#testListConfigResources
+    - ConfigCommandIntegrationTest#testClientMetricsConfigUpdate
+    - ConfigCommandIntegrationTest#testNullStatusOnKraftCommandAlterClientMetrics
+  leftOut:
+    - ClientTelemetryTest
+    - KafkaStreamsTelemetryIntegrationTest
+
+- kind: difference
+  manual: Loggers of Java classes
+  failed:
+    - PlaintextAdminIntegrationTest#testDescribeConfigsForLog4jLogLevels
+    - PlaintextAdminIntegrationTest#testIncrementalAlterConfigsForLog4jLogLevels
+    - PlaintextAdminIntegrationTest#testIncrementalAlterConfigsForLog4jLogLevelsCanResetLoggerToCurrentRoot
+    - PlaintextAdminIntegrationTest#testIncrementalAlterConfigsForLog4jLogLevelsDoesNotWorkWithInvalidConfigs
+    - ConfigCommandIntegrationTest#testBrokerLoggerConfigUpdate
+
+- kind: difference
+  manual: "`--bootstrap-controller`"
+  failed:
+    - DescribeFeaturesTest#testSendRequestToWrongNodeType
+    - DescribeFeaturesTest#testUnstableApiVersions
+    - StaticBrokerConfigTest#testInternalConfigsDoNotReturnForDescribeConfigs
+    - StaticBrokerConfigTest#testTopicConfigsGetImpactedIfStaticConfigsAddToBroker
+    - StaticBrokerConfigTest#testTopicConfigsGetImpactedIfStaticConfigsAddToController
+    - ApiVersionsRequestTest#testApiVersionsRequestThroughControllerListener
+    - ApiVersionsRequestTest#testApiVersionsRequestValidationV0ThroughControllerListener
+    - CordonedLogDirsIntegrationTest#testUpdateCordonedDirsViaController
+    - FeatureCommandTest#testDescribeWithUnstableApiVersions
+    - MetadataQuorumCommandTest#testOnlyOneBrokerAndOneController
+    - MetadataQuorumCommandTest#testDescribeQuorumStatusSuccessful
+  leftOut:
+    - BootstrapControllersIntegrationTest
+    - "*#*BootstrapController*"
+
+- kind: difference
+  manual: Java plugins in the broker
+  failed:
+    - EndToEndClusterIdTest
+    - ConsumerIntegrationTest#testRackAwareAssignment
+  leftOut:
+    - "*WithPolic*"
+    - CustomQuotaCallbackTest
+    - MonitorablePluginsIntegrationTest
+    - Group*Authoriz*Test
+    - Ssl*EndToEndAuthorizationTest
+    - SaslPlainSslEndToEndAuthorizationTest
+    - SaslOAuthBearerSslEndToEndAuthorizationTest
+    - SslAdminIntegrationTest
+    - "*NotAuthorizedTest"
+    - ShareConsumerRackAwareTest*
+    - RemoteTopicCrudTest
+    - ListOffsetsRequestWithRemoteStoreTest
+    - GetOffsetShellTest#testGetOffsetsBy*TieredSpec
+    - GetOffsetShellTest#testGetOffsetsByEarliestLocalSpec
+
+- kind: difference
+  manual: The feature `metadata.version`
+  failed:
+    - MetadataVersionIntegrationTest
+    - AlterUserScramCredentialsRequestTest#testMetadataVersionTooLow
+    - ApiVersionsRequestTest#testApiVersionsRequest
+    - ApiVersionsRequestTest#testApiVersionsRequestIncludesUnreleasedApis
+    - ApiVersionsResponseIntegrationTest
+    - CordonedLogDirsIntegrationTest#testFeatureNotEnabled*
+    - FeatureCommandTest#testDescribeWithKRaft
+    - FeatureCommandTest#testDescribeWithUnstableFeatureVersions
+    - FeatureCommandTest#test*WithReleaseVersion
+    - FeatureCommandTest#testUpgradeMetadataVersionWithKraft
+  wording:
+    - FeatureCommandTest#testDowngradeMetadataVersionWithKRaft
+
+- kind: difference
+  manual: Turning off a group protocol
+  failed:
+    - ConsumerIntegrationTest#testAsyncConsumerWithConsumerProtocolDisabled
+    - ConsumerGroupDescribeRequestTest#*WhenFeatureFlagNotEnabled
+    - ConsumerGroupHeartbeatRequestTest*#*IsInaccessibleWhen*
+    - Share*#*IsInAccessibleWhenConfigsDisabled
+
+- kind: difference
+  manual: Security settings cannot be changed with `kafka-configs`
+  failed:
+    - ConfigCommandIntegrationTest#testDynamicBrokerConfigUpdateUsingKraft
+    - ConfigCommandIntegrationTest#testUpdatePerBrokerConfigWithListenerNameInKRaftThenShouldSuccessful
+  leftOut:
+    - DynamicBrokerReconfigurationTest
+
+- kind: difference
+  manual: It is computed immediately.
+  failed:
+    - api.AuthorizerIntegrationTest#testConsumerGroupHeartbeatWithRegex
+    - api.AuthorizerIntegrationTest#testConsumerGroupHeartbeatWithRegexWithDifferentMemberAcls
+    - ConsumerGroupHeartbeatRequestTest*#testConsumerGroupHeartbeatRebalance
+    - ConsumerGroupHeartbeatRequestTest*#testConsumerGroupHeartbeatWithRegularExpression
+    - ConsumerProtocolMigrationTest$WithAssignmentBatchingDisabledTest#testUpgradeMigrationPolicy
+
+- kind: difference
+  reason: The runner sets Kafka's default, which the test then finds to be a static setting.
+  manual: Default heartbeat interval
+  failed:
+    - PlaintextAdminIntegrationTest#testIncrementalAlterAndDescribeGroupConfigs
+
+- kind: difference
+  manual: "`transaction.version=2`"
+  failed:
+    - TransactionsExpirationTest#testTransactionAfterProducerIdExpiresWithTV1
+
+- kind: difference
+  manual: A commit without a group ID is rejected.
+  failed:
+    - OffsetCommitRequestTest
+
+- kind: difference
+  manual: "`ListTransactions` with a duration above 0"
+  failed:
+    - PlaintextAdminIntegrationTest#testListTransactions
+
+- kind: difference
+  row:
+    - A Metadata request starts the automatic creation of a topic
+    - "`UNKNOWN_TOPIC_OR_PARTITION`"
+    - "`LEADER_NOT_AVAILABLE`, which every client retries"
+  failed:
+    - MetadataRequestTest#testAutoTopicCreation
+    - MetadataRequestTest#testAutoCreateTopicWithInvalidReplicationFactor
+
+- kind: difference
+  reason: The result depends on whether the broker stops before it has created the log.
+  row:
+    - Unclean elections are enabled, and the only running replica has never had a log
+    - It is elected, and all records are lost.
+    - Only `millrace topic elect --unclean` elects it.
+  leftOut:
+    - ClientRebootstrapTest#testProducerRebootstrap
+
+- kind: difference
+  reason: The tests draw a directory at random, and look at once.
+  row:
+    - A log directory was requested for a partition before it existed
+    - The partition is created there.
+    - It moves there about a second after its creation.
+  leftOut:
+    - PlaintextAdminIntegrationTest#testAlterReplicaLogDirs
+    - AlterReplicaLogDirsRequestTest#testAlterReplicaLogDirsRequest
+
+- kind: difference
+  row:
+    - A replica of a topic with a very long name is moved to another log directory
+    - "`INVALID_TOPIC_EXCEPTION`"
+    - It is treated like any other.
+  failed:
+    - PlaintextAdminIntegrationTest#testLongTopicNames
+
+- kind: difference
+  row:
+    - A dynamic broker setting is invalid, such as an unknown path in `cordoned.log.dirs`
+    - "`INVALID_REQUEST`"
+    - "`INVALID_CONFIG`"
+  failed:
+    - CordonedLogDirsIntegrationTest#testCordonUnknownLogDirs
+
+- kind: difference
+  row:
+    - A broker's settings are listed
+    - They are Kafka's.
+    - Millrace's own settings are listed too.
+  failed:
+    - PlaintextAdminIntegrationTest#testDescribeAndAlterConfigs
+
+- kind: difference
+  row:
+    - The level of the root logger is deleted
+    - "`INVALID_REQUEST`"
+    - It returns to the configured level.
+  failed:
+    - PlaintextAdminIntegrationTest#testIncrementalAlterConfigsForLog4jLogLevelsCannotResetRootLogger
+
+- kind: difference
+  row:
+    - A throttled replica lacks only a few records
+    - It copies `replica.fetch.max.bytes` at a time.
+    - It can copy them all before the throttle applies.
+  failed:
+    - TopicCommandTest#testDescribeUnderReplicatedPartitionsWhenReassignmentIsInProgress
+
+- kind: difference
+  row:
+    - A truststore has several self-signed client certificates with the same subject
+    - Each is accepted.
+    - Only one is accepted. Use a CA, or different subjects.
+  leftOut:
+    - UserClientIdQuotaTest
+
+- kind: difference
+  row:
+    - "`ApiVersions` is sent during a SASL exchange"
+    - "`ILLEGAL_SASL_STATE`"
+    - It is served.
+  failed:
+    - SaslApiVersionsRequestTest#testApiVersionsRequestAfterSaslHandshakeRequest
+
+- kind: difference
+  row:
+    - A fetch reaches its size limit inside a batch
+    - The response ends with a part of that batch.
+    - The response has only whole batches.
+  failed:
+    - FetchRequestTest#testBrokerRespectsPartitionsOrderAndSizeLimits
+
+- kind: difference
+  row:
+    - "`ListOffsets` is sent to a follower with the replica ID -2"
+    - The follower responds.
+    - "`NOT_LEADER_OR_FOLLOWER`"
+  failed:
+    - ListOffsetsRequestTest#testListOffsetsErrorCodes
+
+- kind: difference
+  reason: The result depends on how soon the topic is created.
+  row:
+    - A group request arrives before `__consumer_offsets` exists
+    - "`NOT_COORDINATOR`, until a client looks for the coordinator"
+    - The request also creates the topic.
+  leftOut:
+    - OffsetFetchRequestTest#testGroupErrors
+
+- kind: difference
+  row:
+    - A response lists groups, members or topics
+    - They are in the order of a hash table.
+    - They are in another order.
+  failed:
+    - ConsumerGroupDescribeRequestTest#testConsumerGroupDescribeWithNewGroupCoordinator
+    - ListGroupsRequestTest#testListGroupsWithNewConsumerGroupProtocol
+    - OffsetFetchRequestTest#testMultiGroupsOffsetFetch*
+
+- kind: difference
+  row:
+    - A KIP-848 member waits for partitions
+    - It keeps its heartbeat interval.
+    - It is told to send heartbeats every 500 ms.
+  failed:
+    - ConsumerProtocolMigrationTest*#testOnlineMigrationWith*AssignmentStrategy*
+
+- kind: difference
+  row:
+    - A classic member joins a KIP-848 group without a valid subscription
+    - It gets a member ID first.
+    - It is rejected at once.
+  failed:
+    - ConsumerProtocolMigrationTest*#testDowngradeMigrationPolicy
+
+- kind: difference
+  row:
+    - A classic group is created
+    - Its first record in `__consumer_offsets` has no protocol type.
+    - That record has the protocol type of its first member.
+  failed:
+    - ConsoleConsumerTest#testGroupMetadataMessageFormatter
+
+- kind: difference
+  row:
+    - A share group gains members or topics
+    - Its epoch rises by Kafka's steps.
+    - The epoch also rises, but can have other values.
+  failed:
+    - ShareGroupHeartbeatRequestTest#testPartitionAssignmentWithChangingTopics
+    - ShareGroupHeartbeatRequestTest#testShareGroupHeartbeatWithMultipleMembers
+    - ShareGroupHeartbeatRequestTest$WithAssignmentBatchingDisabledTest#testGroupCoordinatorChange
+    - ShareGroupHeartbeatRequestTest$WithAssignmentBatchingDisabledTest#testMemberLeavingAndRejoining
+    - ShareGroupHeartbeatRequestTest$WithAssignmentBatchingDisabledTest#testPartitionAssignmentWithChangingTopics
+    - ShareGroupHeartbeatRequestTest$WithAssignmentBatchingDisabledTest#testShareGroupHeartbeatIsAccessibleWhenShareGroupIsEnabled
+    - ShareGroupHeartbeatRequestTest$WithAssignmentBatchingDisabledTest#testShareGroupHeartbeatWithMultipleMembers
+
+- kind: difference
+  row:
+    - A share group has fetched from a partition that is still empty
+    - It has no start offset there.
+    - It has the start offset 0.
+  failed:
+    - ShareConsumerTest#testDescribeShareGroupOffsetsForEmptySharePartition
+
+- kind: difference
+  row:
+    - A share fetch acquires adjacent batches
+    - It returns one range per `batchSize`.
+    - It returns one range.
+  failed:
+    - ShareFetchAcknowledgeRequestTest#testShareFetchRequestMultipleBatchesWithMaxRecordsAndBatchSize
+
+- kind: difference
+  row:
+    - A share fetch reaches a transaction marker
+    - The consumer acquires and acknowledges its offset.
+    - The broker skips it.
+  failed:
+    - ShareConsumerTest#testAlterReadCommittedToReadUncommittedIsolationLevelWithRe*Ack
+
+- kind: internals
+  reason: The test calls methods of the broker's Java objects.
+  failed:
+    - DeleteTopicTest#testDeleteTopicWithCleaner
+    - ProducerIdExpirationTest#testDynamicProducerIdExpirationMs
+    - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithConsumerGroupDeleted
+    - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithConsumerGroupMemberJoiningAndLeaving
+    - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithUpgradedConsumerGroup
+    - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithUpgradedConsumerGroupAndTombstoneRemoved
+    - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithUpgradedSimpleConsumerGroup
+    - GroupCoordinatorIntegrationTest#testCoordinatorFailoverCompactingPartitionWithManualOffsetCommitsAndConsumerGroupMemberUnsubscribingAndResubscribing
+    - GroupCoordinatorIntegrationTest#testGroupCoordinatorPropagatesOffsetsTopicCompressionCodec
+    - PlaintextAdminIntegrationTest#testCreateTopicsReturnsConfigs
+    - PlaintextAdminIntegrationTest#testGroupConfigEvaluatedAfterBrokerRestart
+    - TransactionsTest#testBumpTransactionalEpochWithTV2Disabled
+    - TransactionsTest#testBumpTransactionalEpochWithTV2Enabled
+    - TransactionsTest#testFailureToFenceEpoch
+    - TransactionsTest#testRecoveryFromEpochOverflow
+    - AlterReplicaLogDirsRequestTest#testAlterReplicaLogDirsRequestErrorCode
+    - DescribeLogDirsRequestTest#testDescribeLogDirsRequest
+    - DynamicConfigChangeTest#testBrokerIdConfigChangeAndDelete
+    - DynamicConfigChangeTest#testClientIdQuotaConfigChange
+    - DynamicConfigChangeTest#testDefaultAndBrokerIdConfigChange
+    - DynamicConfigChangeTest#testDefaultBrokerIdConfigChangeAndDelete
+    - DynamicConfigChangeTest#testDefaultClientIdQuotaConfigChange
+    - DynamicConfigChangeTest#testDefaultUserClientIdQuotaConfigChange
+    - DynamicConfigChangeTest#testDefaultUserQuotaConfigChange
+    - DynamicConfigChangeTest#testDynamicGroupConfigChange
+    - DynamicConfigChangeTest#testDynamicShareGroupConfigChange
+    - DynamicConfigChangeTest#testDynamicTopicConfigChange
+    - DynamicConfigChangeTest#testIpQuotaConfigChange
+    - DynamicConfigChangeTest#testIpQuotaInitialization
+    - DynamicConfigChangeTest#testUserClientIdQuotaChange
+    - DynamicConfigChangeTest#testUserQuotaConfigChange
+    - LogOffsetTest#testFetchOffsetByTimestampForMaxTimestampAfterTruncate
+    - LogOffsetTest#testFetchOffsetByTimestampForMaxTimestampWithEmptyLog
+    - LogOffsetTest#testFetchOffsetByTimestampForMaxTimestampWithUnorderedTimestamps
+    - LogOffsetTest#testGetOffsetsAfterDeleteRecords
+    - LogOffsetTest#testGetOffsetsBeforeEarliestTime
+    - LogOffsetTest#testGetOffsetsBeforeLatestTime
+    - LeaderEpochIntegrationTest#shouldAddCurrentLeaderEpochToMessagesAsTheyAreWrittenToLeader
+    - LeaderEpochIntegrationTest#shouldIncreaseLeaderEpochBetweenLeaderRestarts
+    - MinInSyncReplicasConfigTest#testDefaultKafkaConfig
+    - ClientQuotasRequestTest#testAlterIpQuotasRequest
+    - DynamicConfigChangeTest#testDynamic*CoordinatorConfigChange
+    - ConfigCommandIntegrationTest#testUpdateBrokerConfigNotAffectedByInvalidConfig
+  leftOut:
+    - AuthorizerTest
+    - ControllerMutationQuotaTest#testSetUnsetQuota
+    - DynamicConnectionQuotaTest
+    - DynamicNumNetworkThreadsTest
+    - ReplicationQuotasTest
+    - SocketServerMemoryPoolTest
+    - ServerShutdownTest
+    - ConsumerWithLegacyMessageFormatIntegrationTest
+
+- kind: internals
+  reason: The test reads JMX metrics.
+  failed:
+    - ConsumerIntegrationTest#testSingleCoordinatorOwnershipAfterPartitionReassignment
+    - PlaintextConsumerTest#testAsyncConsumerQuotaMetricsNotCreatedIfNoQuotasConfigured
+    - PlaintextConsumerTest#testClassicConsumerQuotaMetricsNotCreatedIfNoQuotasConfigured
+    - SaslScramSslEndToEndAuthorizationTest#testAuthentications
+    - ControllerMutationQuotaTest#testQuotaMetric
+    - ProduceRequestTest#testCorruptLz4ProduceRequest
+  leftOut:
+    - "*Metric*Test"
+    - RequestQuotaTest
+    - ClientIdQuotaTest#testThrottledRequest
+
+- kind: internals
+  reason: The test reads or damages the broker's files.
+  failed:
+    - EligibleLeaderReplicasIntegrationTest#testElrMemberShouldBeKickOutWhenUncleanShutdown
+    - EligibleLeaderReplicasIntegrationTest#testLastKnownLeaderShouldBeElectedIfEmptyElr
+  leftOut:
+    - LogDirFailureTest
+    - LogRecoveryTest
+    - LogManagerIntegrationTest
+
+- kind: internals
+  reason: The test sends requests that only Kafka's brokers send.
+  failed:
+    - api.AuthorizerIntegrationTest#testFetchFollowerRequest
+    - AddPartitionsToTxnRequestServerTest#shouldReceiveOperationNotAttemptedWhenOtherPartitionHasError 5,6
+    - AddPartitionsToTxnRequestServerTest#testOneSuccessOneErrorInBatchedRequest
+    - AddPartitionsToTxnRequestServerTest#testVerifyOnly
+  leftOut:
+    - api.AuthorizerIntegrationTest#*ShareGroupState*
+    - AllocateProducerIdsRequestTest
+    - BrokerRegistrationRequestTest
+
+- kind: internals
+  reason: The test sets internal.segment.bytes.
+  failed:
+    - PlaintextAdminIntegrationTest#testDeleteRecordsAfterCorruptRecords
+    - AlterReplicaLogDirsRequestTest#testAlterReplicaLogDirsRequestWithRetention
+    - TopicCommandTest#testCreateWithInternalConfig
+    - PurgeRepartitionTopicIntegrationTest
+
+- kind: internals
+  reason: The test creates a topic and then waits for it to be absent, so it passes only if the creation is slow.
+  leftOut:
+    - ProducerFailureHandlingTest#testCannotSendToInternalTopic
+
+- kind: internals
+  reason: The test passes only if a stopped broker has left the metadata of the others before its shutdown returns.
+  leftOut:
+    - ClientRebootstrapTest#testAdminRebootstrapDisabled
+
+- kind: internals
+  reason: The class needs a mock OAuth server or Kafka Connect, which the runner does not install.
+  leftOut:
+    - ClientOAuthIntegrationTest
+    - ConnectPluginPathTest
+
+- kind: wording
+  reason: The test compares a message, or searches it for a phrase.
+  failed:
+    - AddPartitionsTest#testMissingPartitionsInCreate*
+    - PlaintextAdminIntegrationTest#testElectPreferredLeaders
+    - PlaintextConsumerAssignorsTest#testRemoteAssignorInvalid
+    - ClientQuotasRequestTest#testAlterClientQuotasBadIp
+    - ClientQuotasRequestTest#testAlterClientQuotasInvalidEntityCombination
+    - ClientQuotasRequestTest#testDescribeClientQuotasInvalidFilterCombination
+    - ConfigCommandIntegrationTest#testExitWithNonZeroStatusOnUpdatingUnallowedConfig
+  wording:
+    - PlaintextAdminIntegrationTest#testConsumerGroupsDeprecatedConsumerGroupState
+    - PlaintextAdminIntegrationTest#testCreatePartitions
+    - PlaintextAdminIntegrationTest#testDescribeGroups
+    - PlaintextAdminIntegrationTest#testInvalidAlterPartitionReassignments
+    - PlaintextAdminIntegrationTest#testInvalidIncrementalAlterConfigs
+    - PlaintextAdminIntegrationTest#testNullConfigs
+    - PlaintextAdminIntegrationTest#testShareGroups
+    - PlaintextAdminIntegrationTest#testValidIncrementalAlterConfigs
+    - AlterUserScramCredentialsRequestTest#testAlterEmptyUser
+    - AlterUserScramCredentialsRequestTest#testAlterTooFewIterations
+    - AlterUserScramCredentialsRequestTest#testAlterTooManyIterations
+    - AlterUserScramCredentialsRequestTest#testAlterUnknownMechanism
+    - ConsumerGroupHeartbeatRequestTest#testEmptyConsumerGroupId
+    - ConsumerGroupHeartbeatRequestTest$WithAssignmentBatchingDisabledTest#testEmptyConsumerGroupId
+    - ConsumerProtocolMigrationTest#testOnlineMigrationWithNonEmptyUserDataInAssignment
+    - ConsumerProtocolMigrationTest$WithAssignmentBatchingDisabledTest#testOnlineMigrationWithNonEmptyUserDataInAssignment
+    - CreateTopicsRequestTest#testCreateClusterMetadataTopic
+    - CreateTopicsRequestTest#testErrorCreateTopicsRequests
+    - DescribeUserScramCredentialsRequestTest#testDescribeSameUserTwice
+    - DescribeUserScramCredentialsRequestTest#testUnknownUser
+    - ProduceRequestTest#testProduceWithInvalidTimestamp
+    - DescribeConsumerGroupTest#testDescribeNonExistingGroup
+    - ReassignPartitionsCommandTest#testDisallowReplicationFactorChange
+
+- kind: client
+  reason: The test is about the local stores, queries or threads of Kafka Streams.
+  leftOut:
+    - streams.*IQv2*
+    - streams.*Store*
+    - streams.*Query*
+    - ConsistencyVector*
+    - PositionRestart*
+    - NamedTopology*
+    - AdjustStreamThread*
+    - StateDirectory*
+
+- kind: client
+  reason: The test generates keys for 50 producers, which takes minutes. It runs without TLS in PlaintextProducerSendTest.
+  leftOut:
+    - SslProducerSendTest#testCloseWithZeroTimeoutFrom*
