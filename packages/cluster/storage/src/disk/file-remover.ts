@@ -22,7 +22,7 @@ import { type PaceReading, RemovalPace, STEP_BYTES } from './removal-pace.ts'
  * at the disk and in the thread pool.
  */
 const PARALLEL_REMOVALS = 3
-/** The maximum number of deleted files with the same original name that can be open at once. */
+/** The maximum number of deleted files with the same original name that can exist at once. */
 const MAX_SUFFIXES = 8
 const RETRY_MS = 1_000
 /** How often a step that is ahead of its pace checks again. */
@@ -39,6 +39,9 @@ export class FileRemover {
   private readonly waiting = new Map<Timer, readonly string[]>()
   /** The directories whose removal has failed once. */
   private readonly retried = new Set<string>()
+  /** The paths that wait for a paced removal. */
+  private readonly queued = new Set<string>()
+  private lastNumber = 0
   private due: (readonly string[])[] = []
   private readonly waiters: (() => void)[] = []
   /** The pace of the current series of removals. */
@@ -53,8 +56,14 @@ export class FileRemover {
     this.space = space
   }
 
+  /** Returns a number for a file name that no queued removal can have, not even one from a deleted log. */
+  uniqueNumber(): number {
+    return ++this.lastNumber
+  }
+
   removeLater(paths: readonly string[], delayMs: number): void {
     if (this.ended) return
+    if (this.world.disk.removeGradually !== undefined) for (const path of paths) this.queued.add(path)
     const delayUs = this.space.full ? 0 : delayMs * 1000
     const timer = this.world.timers.after(delayUs, () => this.removeAll(timer))
     this.waiting.set(timer, paths)
@@ -109,8 +118,14 @@ export class FileRemover {
     this.isRemoving = paths.length > 0
     this.isAwaited = waiters.length > 0
     this.pace = null
-    const one = (path: string, done: Done<void>): void =>
-      isDeletedDir(baseName(path)) ? this.removeDir(path, done) : this.remove(path, done)
+    const one = (path: string, done: Done<void>): void => {
+      const ended: Done<void> = (error) => {
+        this.queued.delete(path)
+        done(error)
+      }
+      if (isDeletedDir(baseName(path))) this.removeDir(path, ended)
+      else this.remove(path, ended)
+    }
     eachLimited(paths, PARALLEL_REMOVALS, one, () => {
       if (paths.length > 0) this.removeDue()
       for (const waiter of waiters) waiter()
@@ -203,6 +218,9 @@ export class FileRemover {
    * Renames a file that is to be removed. Returns its new path, or null if the file does not exist. Throws `IoError`.
    */
   renameForDeletion(path: string, suffix: string): string | null {
+    const canExtend = suffix.length < MAX_SUFFIXES * DELETED_SUFFIX.length
+    // A rename over a queued file would free all of it at once, on the event loop.
+    if (canExtend && this.queued.has(path + suffix)) return this.renameForDeletion(path, suffix + DELETED_SUFFIX)
     try {
       this.space.withReserve(() => this.world.disk.renameBlocking(path, path + suffix))
       return path + suffix
@@ -211,8 +229,7 @@ export class FileRemover {
       if (error.code === 'ENOENT') return null
       // Windows cannot replace an open file, and an earlier deleted file with this name may still be open. Try a longer
       // suffix.
-      if (error.code === 'EBUSY' && suffix.length < MAX_SUFFIXES * DELETED_SUFFIX.length)
-        return this.renameForDeletion(path, suffix + DELETED_SUFFIX)
+      if (error.code === 'EBUSY' && canExtend) return this.renameForDeletion(path, suffix + DELETED_SUFFIX)
       throw error
     }
   }

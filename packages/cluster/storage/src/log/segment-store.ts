@@ -43,7 +43,6 @@ export class SegmentStore implements BufferedLog {
    * in their place, and startup would cut the log there.
    */
   readonly #holes = new Set<Segment>()
-  #provisionalCount = 0
 
   constructor(log: StoredLog, segments: Segment[]) {
     this.#log = log
@@ -189,7 +188,7 @@ export class SegmentStore implements BufferedLog {
   private emptySegment(base: number, nowMs: number): Segment {
     const { dir, config, deps, truncation } = this.#log
     const segment = Segment.empty(dir, base, nowMs, {
-      provisionalNumber: truncation.isDelayed ? ++this.#provisionalCount : null,
+      provisionalNumber: truncation.isDelayed ? deps.remover.uniqueNumber() : null,
       jitter: config.segmentJitterMs > 0 ? deps.world.random.below(2 ** 31) / 2 ** 31 : 0,
     })
     segment.activate()
