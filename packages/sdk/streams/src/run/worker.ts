@@ -20,6 +20,7 @@ import { metricsAsText, type StreamsMetrics, workerMetrics } from './metrics.ts'
 import { type RunOptions, runSettings } from './options.ts'
 import { type Plan, Placements, planPlacements } from './partitions/placements.ts'
 import { Queries } from './state/queries.ts'
+import { RemovedTasks } from './versions/removed-tasks.ts'
 import { Rollout } from './versions/rollout.ts'
 import { Standby, Standbys } from './state/standby.ts'
 import { prepareSchemas } from './versions/schema-check.ts'
@@ -80,6 +81,7 @@ export class Worker implements AsyncDisposable {
   private readonly group: WorkGroup
   private readonly members: Members
   private readonly rollout: Rollout
+  private readonly removedTasks: RemovedTasks
   private readonly copies: StateCleaner
   private readonly standbys: Standbys
   private readonly queries: Queries
@@ -112,6 +114,7 @@ export class Worker implements AsyncDisposable {
       share: () => this.group.share(this.rollout.works),
       pause: () => void this.restartTasks(),
     })
+    this.removedTasks = new RemovedTasks(deps)
     this.members = new Members({
       world,
       address,
@@ -257,6 +260,7 @@ export class Worker implements AsyncDisposable {
         const workers = members.assigned(all, memberId)
         if (all.length === 0 || this.closing !== null) return
         this.rollout.assigned(workers)
+        this.removedTasks.assigned(workers)
         this.standbys.assign(members.standbys(this.standbys.all.map(({ id }) => id)))
         this.assigned.resolve()
         void this.watch.look()
@@ -293,6 +297,7 @@ export class Worker implements AsyncDisposable {
   private shutDown(): Promise<void> {
     this.monitor.close()
     this.watch.close()
+    this.removedTasks.close()
     this.queries.close()
     this.closing ??= Promise.all([this.group.close(), this.standbys.close()])
       .then(() => this.globals?.close())

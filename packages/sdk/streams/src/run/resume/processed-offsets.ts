@@ -29,17 +29,12 @@ export function processedRecord(application: string, offset: ProcessedOffset, ti
   return { topic: processedTopic(application).name, partition: 0, key, value, timestamp }
 }
 
-export interface ProcessedScope extends TaskScope {
-  /** Called with the input partition of the task whose open transaction blocks the read. */
-  readonly onBlocked: (input: NewOffset) => Promise<void>
-}
-
 /**
  * Reads the backups of a task's committed offsets, keyed by input topic. All tasks write their backups to one
  * partition, so another task's open transaction can block the reading of this task's latest backup. The function then
  * rejects with a retriable error.
  */
-export async function readProcessed(client: Client, task: ProcessedScope): Promise<Map<string, ProcessedOffset>> {
+export async function readProcessed(client: Client, task: TaskScope): Promise<Map<string, ProcessedOffset>> {
   const topic = processedTopic(task.topology.name).name
   const keys = inputTopics(task.subTopology).map((input) => `${input}-${task.partition}`)
   const isOwn = (key: Uint8Array | null): boolean => key !== null && keys.includes(Buffer.from(key).toString())
@@ -47,13 +42,9 @@ export async function readProcessed(client: Client, task: ProcessedScope): Promi
   if (typeof stable !== 'number') throw leaderless(topic, 0)
   const assign = [{ topic, partition: 0, from: { offset: stable } }]
   const hidden = `Cannot read the last commit of the task from ${topic}: a transaction at offset ${stable} is still open.`
-  let blocking: ProcessedOffset | null = null
-  for await (const { key, value } of client.consumer({ assign, until: 'end', committedOnly: false })) {
-    blocking ??= decode(value)
-    if (!isOwn(key)) continue
-    if (blocking !== null) await task.onBlocked(blocking)
-    throw new MillraceError('REQUEST_REFUSED', hidden, { retriable: true, fix: 'The task retries automatically.' })
-  }
+  for await (const { key } of client.consumer({ assign, until: 'end', committedOnly: false }))
+    if (isOwn(key))
+      throw new MillraceError('REQUEST_REFUSED', hidden, { retriable: true, fix: 'The task retries automatically.' })
   const own = (await readBackups(client, task)).filter((last) => keys.includes(`${last.topic}-${last.partition}`))
   return new Map(own.map((last) => [last.topic, last]))
 }

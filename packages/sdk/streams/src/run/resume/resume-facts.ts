@@ -4,14 +4,14 @@ import { type TopicOrigin, topicOrigin } from '@millrace/client/internal'
 import { describe } from '../../graph/describe.ts'
 import { Lineage } from '../../graph/lineage.ts'
 import { changelogTopic, topologyTopic } from '../../graph/topology.ts'
-import { inputTopics, type Logs, readLogs } from '../input/logs.ts'
+import { inputTopics, type Logs, readLogs, type TaskScope } from '../input/logs.ts'
 import { findTopics } from '../topics.ts'
 import { storedVersion } from '../versions/stored-topology.ts'
 import { isAbridged, readCommitMetadata, wasSetManually } from './offset-metadata.ts'
-import { type ProcessedOffset, type ProcessedScope, readProcessed } from './processed-offsets.ts'
+import { type ProcessedOffset, readProcessed } from './processed-offsets.ts'
 import { ownTopics, reachedChangelogs, type ResumeFacts } from './resume.ts'
 
-type Known = ProcessedScope & Pick<ResumeFacts, 'since' | 'onOutOfRange' | 'committed' | 'position'>
+type Known = TaskScope & Pick<ResumeFacts, 'since' | 'onOutOfRange' | 'committed' | 'position'>
 
 /**
  * Gathers the input for `decideResumption`. Facts that are expensive to read, or need more ACLs, are read only if the

@@ -1,12 +1,5 @@
 import { ErrorCode, exponentialBackoff, isRetriable, MillraceError } from '@millrace/base'
-import {
-  BatchError,
-  findAuthorizationError,
-  KafkaError,
-  type NewOffset,
-  SendAllError,
-  type WorkGroup,
-} from '@millrace/client'
+import { BatchError, findAuthorizationError, KafkaError, SendAllError, type WorkGroup } from '@millrace/client'
 import type { SourceNode } from '../../graph/node.ts'
 import { type SubTopology, taskId } from '../../graph/topology.ts'
 import type { Members } from '../assignment/members.ts'
@@ -30,7 +23,7 @@ import type { State } from '../state/state.ts'
 import type { Versions } from '../versions/stored-topology.ts'
 import { TaskLoop, type TaskDeps } from './task-loop.ts'
 import { openTaskState, type TaskState } from '../state/task-state.ts'
-import { checkTask, findRemovedTask } from '../versions/task-version.ts'
+import { checkTask } from '../versions/task-version.ts'
 import { restoreLogger } from '../worker-log.ts'
 import { writtenBy, WrittenTopics } from '../commit/written-topics.ts'
 import { sleep } from '../world.ts'
@@ -262,15 +255,6 @@ export class TaskRunner {
     }
   }
 
-  /**
-   * Aborts the open transaction of a task that an upgrade has removed. Such a task never starts again, so a transaction
-   * that its crashed worker left behind would stay open until it times out.
-   */
-  private async fenceIfRemoved(input: NewOffset): Promise<void> {
-    const task = findRemovedTask(this.deps, input)
-    if (task !== null) await this.fence(task)
-  }
-
   private async runWith({ state, snapshots }: TaskState, given: Outputs, batchBytes: number): Promise<void> {
     const { world, client, topology, subTopology, partition, settings, version, history, placements } = this.deps
     const { signal } = this.ending
@@ -283,7 +267,7 @@ export class TaskRunner {
       (commit) => commit.partition < (placements.of(commit.topic)?.partitions ?? Infinity),
     )
     const known = { ...task, committed: ofTasks, position: state.position, since: history.since, onOutOfRange }
-    const facts = await readResumeFacts(client, { ...known, onBlocked: (input) => this.fenceIfRemoved(input) })
+    const facts = await readResumeFacts(client, known)
     if (!isTransactional) checkNoTransaction(task, facts.logs)
     const decided = await resumeScattered({ client, placements, committed }, facts, decideResumption(facts))
     checkChangelogEnds(facts, decided)

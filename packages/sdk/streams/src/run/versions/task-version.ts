@@ -72,19 +72,6 @@ function otherReaders({ subTopology, history }: TaskVersionDeps, last: number, n
   )
 }
 
-/**
- * Returns the task that read this input partition in an earlier application version, if this version has removed that
- * task. Otherwise returns null.
- */
-export function findRemovedTask(
-  { topology, history }: TaskVersionDeps,
-  { topic, partition }: NewOffset,
-): string | null {
-  const name = history.readers[topic]
-  const isRemoved = name !== undefined && topology.parts.every((subTopology) => subTopologyName(subTopology) !== name)
-  return isRemoved ? `${name}-${partition}` : null
-}
-
 /** Repeats the startup compatibility check, limited to the steps that the task's inputs feed in either version. */
 async function taskIncompatibilities(
   { client, subTopology, version, settings: { dropState } }: TaskVersionDeps,
