@@ -103,12 +103,14 @@ function hasAllForks(committed: readonly NewOffset[], topic: string, tasks: numb
   return forkedPartitions(committed, topic).filter((partition) => partition < tasks).length === tasks
 }
 
-/** Whether other tasks may be waiting for this one to commit its fork. */
-export function owesFork(
-  { placements, committed }: ScatteredDeps,
-  { topic, partition, scattered }: InputPosition,
-): boolean {
-  return !!scattered && !placements.checksKeys(topic) && !forkedPartitions(committed, topic).includes(partition)
+/**
+ * Whether the group lacks the fork of a partition for which this task commits. The task must commit it before it
+ * processes anything, because other tasks wait for it, or tell one reset from the next by it.
+ */
+export function owesFork(committed: readonly NewOffset[], { topic, partition, scattered }: InputPosition): boolean {
+  if (scattered === undefined) return false
+  const forked = new Set(forkedPartitions(committed, topic))
+  return scattered.forks.some((_, other) => other % scattered.tasks === partition && !forked.has(other))
 }
 
 /** Rejects if a position lacks the offsets of the other partitions: with `OutdatedTask` as soon as these are known. */

@@ -298,7 +298,7 @@ export class TaskRunner {
     // - The offsets have expired, and were recovered from the local disk. The task's next owner may not have that disk.
     //   The next application version cannot rely on the disk either, because it may read a different input.
     const mustCommit = (!isTransactional && found.states !== null) || found.offsets.some(({ offset }) => offset > 0)
-    const isAwaited = found.offsets.some((position) => owesFork({ client, placements, committed }, position))
+    const isAwaited = found.offsets.some((position) => owesFork(committed, position))
     if (isAwaited || (mustCommit && found.isCommitMissing === true))
       await outputs.commit({
         records: [],
