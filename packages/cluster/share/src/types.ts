@@ -51,4 +51,6 @@ export interface Acknowledgement {
   readonly firstOffset: number
   readonly lastOffset: number
   readonly acknowledgeTypes: readonly number[]
+  /** Whether the released records get their delivery back, because they are not at fault. Other types ignore it. */
+  readonly isUncounted?: boolean
 }

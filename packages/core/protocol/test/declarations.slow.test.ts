@@ -50,7 +50,11 @@ const DROPPED_ON_PURPOSE = new Set([
 ])
 
 /** Tagged fields that Kafka does not have. */
-const OWN_FIELDS = new Set(['DescribeLogDirsResponse.results.topics.partitions.remote'])
+const OWN_FIELDS = new Set([
+  'ShareFetchRequest.topics.partitions.acknowledgementBatches.isUncounted',
+  'ShareAcknowledgeRequest.topics.partitions.acknowledgementBatches.isUncounted',
+  'DescribeLogDirsResponse.results.topics.partitions.remote',
+])
 
 /**
  * One line of a message's description. Our declaration and Kafka's schema are both converted to such lines for

@@ -14,10 +14,10 @@ export const [GAP, ACCEPT, RELEASE, REJECT, RENEW] = [0, 1, 2, 3, 4]
 export const TOPIC_ID = idOf('jobs')
 
 /** The partitions of the topic `jobs` that a request names, with their acknowledgements. */
-export type Named = Readonly<Record<number, readonly Acknowledgement[]>>
+export type Named = Readonly<Record<number, readonly Required<Acknowledgement>[]>>
 
-export function ack(firstOffset: number, lastOffset: number, ...acknowledgeTypes: number[]): Acknowledgement {
-  return { firstOffset, lastOffset, acknowledgeTypes }
+export function ack(firstOffset: number, lastOffset: number, ...acknowledgeTypes: number[]): Required<Acknowledgement> {
+  return { firstOffset, lastOffset, acknowledgeTypes, isUncounted: false }
 }
 
 export interface Scene extends Harness {

@@ -279,7 +279,7 @@ test('a session belongs to the principal that opened it', () => {
 test('a broker whose disk has failed names the new leader as soon as there is one', () => {
   const { first, member, broker } = scene()
   const one = member('a')
-  const accepted = { 0: [{ firstOffset: 0, lastOffset: 0, acknowledgeTypes: [1] }] }
+  const accepted = { 0: [{ firstOffset: 0, lastOffset: 0, acknowledgeTypes: [1], isUncounted: false }] }
   one.fetch({ 0: [] })
   first.error = ErrorCode.KAFKA_STORAGE_ERROR
   expect(one.fetch().responses).toMatchObject([{ partitions: [{ errorCode: ErrorCode.KAFKA_STORAGE_ERROR }] }])

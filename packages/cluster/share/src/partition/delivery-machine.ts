@@ -5,6 +5,7 @@
 //   acquired   --gap-->                             archived
 //   acquired   --renew-->                           acquired, with a new lock
 //   acquired   --release, expiry, member leaves-->  available, or exhausted at the delivery limit
+//   acquired   --uncounted release-->               available, and the delivery count falls
 //   acquired   --reject-->                          rejected
 //   available  --not in the log, not deliverable--> archived
 //   rejected, exhausted  --dead letter written-->   archived; at once in a group without dead letters
@@ -154,12 +155,15 @@ export class DeliveryMachine {
   acknowledge(member: string, acknowledgements: readonly Acknowledgement[], nowMs: number): ErrorCode {
     const error = this.acknowledgementError(member, acknowledgements)
     if (error !== ErrorCode.NONE) return error
-    for (const { firstOffset, lastOffset, acknowledgeTypes: types } of acknowledgements)
+    for (const { firstOffset, lastOffset, acknowledgeTypes: types, isUncounted = false } of acknowledgements)
       for (let from = 0, to = 1; from < types.length; from = to++) {
         const type = types[from] as number
         while (types[to] === type) to++
         const last = to === types.length ? lastOffset : firstOffset + to - 1
-        this.runs.update({ firstOffset: firstOffset + from, lastOffset: last }, (run) => this.apply(run, type, nowMs))
+        this.runs.update({ firstOffset: firstOffset + from, lastOffset: last }, (run) => {
+          if (isUncounted && type === RELEASE) run.deliveryCount--
+          this.apply(run, type, nowMs)
+        })
       }
     this.archiveDeleted()
     return ErrorCode.NONE

@@ -59,14 +59,16 @@ export class Model {
 
   acknowledge(member: string, acknowledgements: readonly Acknowledgement[], nowMs: number): ErrorCode {
     const held = this.heldBy(member)
-    const all = acknowledgements.flatMap(({ acknowledgeTypes: types, ...range }) =>
+    const all = acknowledgements.flatMap(({ acknowledgeTypes: types, isUncounted = false, ...range }) =>
       offsetsOf(range).map((offset, at) => ({
         record: this.records[offset] as ModelRecord,
         type: (types[at] ?? types[0]) as number,
+        isUncounted,
       })),
     )
     if (all.some(({ record, type }) => !held.includes(record) || (type === RENEW && !this.options.mayRenew)))
       return ErrorCode.INVALID_RECORD_STATE
+    this.revert(all.filter(({ type, isUncounted }) => isUncounted && type === RELEASE).map(({ record }) => record))
     for (const { record, type } of all) this.apply(record, type, nowMs)
     return ErrorCode.NONE
   }

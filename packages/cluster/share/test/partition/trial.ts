@@ -123,7 +123,8 @@ export class Trial {
       const range = { firstOffset: offset, lastOffset: offset }
       while (held.some((next) => next.offset === range.lastOffset + 1) && this.random.below(5) > 0) range.lastOffset++
       if (this.random.below(20) === 0) range.lastOffset++
-      list.push({ ...range, acknowledgeTypes: this.flip() ? [type()] : offsetsOf(range).map(type) })
+      const isUncounted = this.random.below(4) === 0
+      list.push({ ...range, isUncounted, acknowledgeTypes: this.flip() ? [type()] : offsetsOf(range).map(type) })
     }
     this.send(member, list)
   }

@@ -1,4 +1,4 @@
-import { array, int32, int64, int8, nullableString, string, struct, tagged } from '@millrace/codec'
+import { array, bool, int32, int64, int8, nullableString, string, struct, tagged } from '@millrace/codec'
 
 /**
  * The value of an authorized-operations field if the client did not request the operations. It cannot be 0, because 0
@@ -25,4 +25,9 @@ export const acknowledgementBatch = struct({
    * gap (0), accept (1), release (2), reject (3) and renew (4).
    */
   acknowledgeTypes: array(int8),
+  /**
+   * A Millrace extension: the releases in this range do not use up a delivery. Other brokers skip the unknown tag, and
+   * count them.
+   */
+  isUncounted: tagged(19_794, 2, bool, false),
 })

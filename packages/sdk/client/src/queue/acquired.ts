@@ -13,6 +13,7 @@ export interface OffsetRange {
   readonly firstOffset: number
   lastOffset: number
   readonly acknowledgeTypes: [number]
+  readonly isUncounted: boolean
 }
 
 /** The offsets of a partition that a response has locked for this worker. */
@@ -57,7 +58,7 @@ export function readAcquired(
 function findGaps(ranges: PartitionData['acquiredRecords'], jobs: readonly Job[], end: number): OffsetRange[] {
   const gaps: OffsetRange[] = []
   const add = (firstOffset: number, lastOffset: number, type: number): void => {
-    if (firstOffset <= lastOffset) gaps.push({ firstOffset, lastOffset, acknowledgeTypes: [type] })
+    if (firstOffset <= lastOffset) gaps.push({ firstOffset, lastOffset, acknowledgeTypes: [type], isUncounted: false })
   }
   let at = 0
   for (const { firstOffset, lastOffset } of ranges) {

@@ -29,10 +29,10 @@ const MAX_WARNINGS = 100
 /**
  * Calls the handler, and decides what happens to the record.
  *
- * Releasing a record uses up one of its deliveries, and the broker silently drops a record that reaches the delivery
- * limit without being accepted or rejected. Near the limit, a worker therefore keeps a failed record and retries it
- * locally. The remaining deliveries are reserved in case workers crash, and the final delivery is used only to write
- * the record to `deadLetter`.
+ * Releasing a record can use up one of its deliveries, and the broker silently drops a record that reaches the
+ * delivery limit without being accepted or rejected. Near the limit, a worker therefore keeps a failed record and
+ * retries it locally. The remaining deliveries are reserved in case workers crash, and the final delivery is used only
+ * to write the record to `deadLetter`.
  */
 export class Attempts<K, V> {
   private readonly policy: FailurePolicy
@@ -74,6 +74,7 @@ export class Attempts<K, V> {
   /** Rejects if this process cannot handle any job, which stops the worker and releases its jobs. */
   async run(job: Job): Promise<Verdict> {
     const { cluster, decoder, signal } = this.deps
+    job.isAtFault = false
     if (this.isDeadLetter(job)) return this.giveUp(job, job.failure ?? exhausted(job))
     const loading = decoder.prepare([job.record], cluster.options.retryTimeoutMs)
     if (loading !== undefined && !(await this.awaitFormats(job, loading))) return 'release'
@@ -95,7 +96,7 @@ export class Attempts<K, V> {
         job.wait = null
         const { action } = decide(error, retried.failures + 1, this.policy)
         if (action === 'stop' && signal.aborted) return 'release'
-        // Each restart uses up a delivery, so a job that has only one left waits instead.
+        // On Apache Kafka, a restart uses up a delivery, so a job near the limit waits until it counts as a stall.
         if (action === 'stop' && !this.isSuspect(job)) throw error
         if (action === 'retry' || action === 'dead letter') return this.afterFailure(job, error, action)
         if (!(await this.wait(job, error, waits))) return 'release'
@@ -151,7 +152,7 @@ export class Attempts<K, V> {
 
   /**
    * Waits before retrying a job after an authorization error or the failure of a dependency, which does not count as an
-   * attempt. The job stays locked, because releasing it or restarting the worker would use up a delivery. The job also
+   * attempt. The job stays locked, because releasing it or restarting the worker could use up a delivery. The job also
    * keeps its concurrency slot, so that the worker does not go on to acquire every other job. Resolves with false if
    * the job should no longer be handled.
    */
@@ -166,7 +167,8 @@ export class Attempts<K, V> {
         `group ${group}: ${job.name} is kept and retried, without using up attempts: ${message}`,
       )
     }
-    job.wait = { reason: `${job.name} waits: ${message}`, retry: null }
+    const needsRestart = decide(error, job.attempt, this.policy).health === 'stopped'
+    job.wait = { reason: `${job.name} waits: ${message}`, needsRestart, retry: null }
     await sleep(world, backoff({ world, ...WAIT_BACKOFF }, tries), AbortSignal.any([signal, job.signal]))
     job.wait.retry = tries + 1
     return !signal.aborted && job.loss === null
@@ -175,6 +177,7 @@ export class Attempts<K, V> {
   private afterFailure(job: Job, error: unknown, action: 'retry' | 'dead letter'): Verdict | Promise<Verdict> {
     const { cluster, signal } = this.deps
     const { delayMs: backoffMs, maxDelayMs: backoffMaxMs } = this.retry
+    job.isAtFault = true
     // The shutdown may have caused the failure, so release the job to another worker.
     if (signal.aborted && this.mayRelease(job)) return 'release'
     const { record, failures } = this.retried(job)
@@ -194,6 +197,7 @@ export class Attempts<K, V> {
     } catch (cause) {
       const problem = `group ${group}: the retry of ${job.name} cannot be scheduled, so it is attempted again soon: ${String(cause)}`
       if (!signal.aborted && job.attempt === 1) cluster.world.warn('MILLRACE_RETRY_WAITS', problem)
+      job.isAtFault = false
       return { delayMs: WRITE_RETRY_MS, next: 'retry' }
     }
     return this.giveUp(job, { error, attempts: retried.failures + 1 })
@@ -223,9 +227,10 @@ export class Attempts<K, V> {
     if (job.failure === null && job.loss === null && !signal.aborted)
       cluster.world.warn(
         'MILLRACE_DEAD_LETTER_WAITS',
-        `group ${group}: the dead letter of ${job.name} cannot be written. The worker keeps the record and retries. Repair the deadLetter topic before you restart the worker, because each restart uses up a delivery. ${String(error)}`,
+        `group ${group}: the dead letter of ${job.name} cannot be written. The worker keeps the record and retries. Repair the deadLetter topic before you restart the worker, because a restart can use up a delivery. ${String(error)}`,
       )
     job.failure = failure
+    job.isAtFault = false
     return { delayMs: WRITE_RETRY_MS, next: 'dead letter' }
   }
 

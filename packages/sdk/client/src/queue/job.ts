@@ -37,8 +37,16 @@ export class Job {
   outcome: Acknowledgement['type'] | null = null
   /** Set if writing the job's dead letter has failed. It keeps the handler's error for the next attempt to write it. */
   failure: HandlerFailure | null = null
-  /** Why the job waits for a dependency. `retry` numbers the call in progress, and is null between two calls. */
-  wait: { readonly reason: string; retry: number | null } | null = null
+  /**
+   * Whether the job awaits a retry after a failure of its own. Only then does its release use up a delivery, except on
+   * brokers that ignore `isUncounted`.
+   */
+  isAtFault = false
+  /**
+   * Why the job waits, and whether the failure concerns this process. `retry` numbers the call in progress, and is null
+   * between two calls.
+   */
+  wait: { readonly reason: string; readonly needsRestart?: boolean; retry: number | null } | null = null
   /** Why the lock was lost; null while it is held. */
   loss: Error | null = null
   private losing: AbortController | null = null

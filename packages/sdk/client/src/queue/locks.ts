@@ -129,11 +129,13 @@ function lockError(job: Job, why: string): KafkaError {
 /** Builds the acknowledgement ranges in ascending offset order, as the protocol requires. */
 function toAckRanges(jobs: Job[], gaps: readonly OffsetRange[]): readonly OffsetRange[] {
   const ranges: OffsetRange[] = []
-  for (const { record, outcome } of jobs.sort((a, b) => a.record.offset - b.record.offset)) {
+  for (const { record, outcome, isAtFault } of jobs.sort((a, b) => a.record.offset - b.record.offset)) {
     const type = TYPES[outcome ?? 'renew']
     const last = ranges.at(-1)
-    if (last?.lastOffset === record.offset - 1 && last.acknowledgeTypes[0] === type) last.lastOffset++
-    else ranges.push({ firstOffset: record.offset, lastOffset: record.offset, acknowledgeTypes: [type] })
+    const isUncounted = outcome === 'release' && !isAtFault
+    const isAlike = last?.acknowledgeTypes[0] === type && last.isUncounted === isUncounted
+    if (isAlike && last.lastOffset === record.offset - 1) last.lastOffset++
+    else ranges.push({ firstOffset: record.offset, lastOffset: record.offset, acknowledgeTypes: [type], isUncounted })
   }
   return gaps.length === 0 ? ranges : [...ranges, ...gaps].sort((a, b) => a.firstOffset - b.firstOffset)
 }

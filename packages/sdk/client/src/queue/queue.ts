@@ -22,7 +22,7 @@ import { Worker } from './worker.ts'
 
 /**
  * How long a closing worker continues to start jobs that it has already acquired. Running them is better than releasing
- * them, because a release uses up one of a job's deliveries.
+ * them, because a release can use up one of a job's deliveries.
  */
 const DRAIN_MS = 1_000
 

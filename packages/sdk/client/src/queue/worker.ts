@@ -82,9 +82,9 @@ export class Worker {
   }
 
   /**
-   * The work in progress, for the `HealthMonitor`. A restart uses up a delivery of each job, so failing jobs count only
+   * The work in progress, for the `HealthMonitor`. A restart can cost each job a delivery, so failing jobs count only
    * while no other job finishes, and a job that waits to write its dead letter does not count. A job that waits for a
-   * dependency counts only during a call of its handler.
+   * dependency counts only during a call of its handler, but one that waits for a restart always counts.
    */
   get pending(): readonly string[] {
     const isHandled = ({ failure }: Job): boolean => failure === null
@@ -92,6 +92,8 @@ export class Worker {
     const calls = running
       .filter(({ wait }) => wait?.retry !== null)
       .map(({ name, attempt, wait }) => `${name} attempt ${attempt}${wait === null ? '' : ` (wait ${wait.retry})`}`)
+    for (const { name, wait } of running)
+      if (wait?.needsRestart === true) calls.push(`${name} (its process has failed)`)
     const isBusy = calls.length > 0 || [...this.delayed.keys()].some(isHandled)
     const isWaiting = running.some(({ wait }) => wait !== null)
     return isBusy && !isWaiting ? [...calls, `any job (${this.finishedJobs} finished so far)`] : calls
@@ -139,7 +141,7 @@ export class Worker {
 
   /**
    * Ends the drain and halts the worker. Waiting jobs that are suspected of crashing a worker (see `Isolation`) are
-   * started first, if slots are free. Running such a job risks nothing extra, because a release would use up a delivery
+   * started first, if slots are free. Running such a job risks nothing extra, because a release can use up a delivery
    * just as a crash does.
    */
   endDrain(): void {

@@ -1,4 +1,4 @@
-import { type Acknowledgement, json, NonRetriableError, text } from '@millrace/client'
+import { type Acknowledgement, DependencyError, json, NonRetriableError, text } from '@millrace/client'
 import { expect, test } from 'vitest'
 import { connectTarget } from './target.ts'
 
@@ -25,6 +25,20 @@ test.concurrent('three workers share the existing records of one partition, and 
   await Promise.all([...queues.map((queue) => queue.close()), ...runs])
   expect(new Set(confirmed.map(({ offset }) => offset)).size).toBe(500)
   expect(new Set(confirmed.map(({ type, attempt }) => `${type} ${attempt}`))).toEqual(new Set(['accept 1']))
+})
+
+test.skipIf(cluster === null)('restarts during an outage use up no delivery', async () => {
+  const [group, topic] = [newName(), await newTopic()]
+  await client.producer().send({ topic, value: 'job' })
+  for (let restarts = 0; restarts < 7; restarts++) {
+    const { confirmed, onAcknowledged } = confirmations()
+    const queue = client.queue({ group, topics: [topic], onAcknowledged })
+    await queue.run(() => {
+      void queue.close()
+      throw new DependencyError('the database is down')
+    })
+    expect(confirmed).toMatchObject([{ type: 'release', attempt: 1 }])
+  }
 })
 
 test.concurrent('short jobs overtake a backlog of long ones in another topic, and each is accepted once', async (context) => {

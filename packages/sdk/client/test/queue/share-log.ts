@@ -21,6 +21,8 @@ interface ShareSettings {
   readonly lockMs: number
   readonly deliveryLimit: number
   readonly mayRenew: boolean
+  /** Whether the broker knows `isUncounted`, unlike Apache Kafka. */
+  readonly hasUncountedRelease: boolean
 }
 
 /** Models a share group's state in one partition, following Kafka's rules. */
@@ -77,16 +79,17 @@ export class ShareLog {
 
   /** Applies acknowledgements atomically. Throws if they violate the protocol. */
   acknowledge(owner: unknown, ranges: readonly OffsetRange[], nowMs: number): number {
-    const typed = ranges.flatMap(({ firstOffset, lastOffset, acknowledgeTypes: [type] }, at) => {
+    const typed = ranges.flatMap(({ firstOffset, lastOffset, acknowledgeTypes: [type], isUncounted }, at) => {
       if (firstOffset <= (ranges[at - 1]?.lastOffset ?? -1)) throw new Error('the acknowledgements do not ascend')
-      return this.slots.slice(firstOffset, lastOffset + 1).map((slot) => ({ slot, type }))
+      return this.slots.slice(firstOffset, lastOffset + 1).map((slot) => ({ slot, type, isUncounted }))
     })
     if (typed.some(({ slot, type }) => (type === 0) !== (slot.value === null))) throw new Error('a wrong gap')
     const isForbidden = !this.options.mayRenew && typed.some(({ type }) => type === RENEW)
     if (isForbidden && !this.mayRenewAtFirst) throw new Error('a forbidden renewal')
     if (isForbidden || typed.some(({ slot }) => slot.state !== 'acquired' || slot.owner !== owner))
       return ErrorCode.INVALID_RECORD_STATE
-    for (const { slot, type } of typed) {
+    for (const { slot, type, isUncounted } of typed) {
+      if (isUncounted && this.options.hasUncountedRelease) slot.deliveries--
       const state = FINAL_STATES[type]
       if (type === RENEW) slot.untilMs = nowMs + this.options.lockMs
       else if (state) slot.state = state

@@ -21,7 +21,15 @@ const FINE = { throttleTimeMs: 0, errorCode: 0, errorMessage: null }
 const CONFIG = { readOnly: false, isSensitive: false, synonyms: [], configType: 0, documentation: null }
 const SHARE_APIS = new Set([76, 78, 79])
 const BROKER_RESOURCE = 4
-const DEFAULTS = { seed: 1, brokers: 1, lockMs: 30_000, deliveryLimit: 5, mayRenew: true, deadLetterTopic: '' }
+const DEFAULTS = {
+  seed: 1,
+  brokers: 1,
+  lockMs: 30_000,
+  deliveryLimit: 5,
+  mayRenew: true,
+  deadLetterTopic: '',
+  hasUncountedRelease: false,
+}
 
 /** A connection, with the share session that it has opened. */
 interface Link {

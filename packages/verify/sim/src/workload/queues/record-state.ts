@@ -15,6 +15,8 @@ interface Lock {
   readonly delivery: Delivery
   readonly writtenUs: number
   untilUs: number
+  /** The lowest delivery count that the record can have after this lock. */
+  count: number
 }
 
 /**
@@ -52,7 +54,7 @@ export class RecordState {
         'finished-stays-finished',
         `${what}, although its ${finished.type} was confirmed at ${finished.atUs / 1e6} s`,
       )
-    const lock = { call, delivery, writtenUs: nowUs, untilUs: this.endOf(call) }
+    const lock = { call, delivery, writtenUs: nowUs, untilUs: this.endOf(call), count: delivery.count }
     if (before !== null && this.isLive(lock) && this.isLive(before) && haveOneLeader(call, before))
       fail('one-lock', `${what}, while ${describe(before)}`)
     const min = this.countBefore(call) + 1
@@ -69,7 +71,8 @@ export class RecordState {
    * Called when a broker reads an acknowledgement. The returned function receives the error code if the broker
    * responds.
    */
-  acknowledging(call: ShareCall, { type }: Ack): (error: number) => void {
+  acknowledging(call: ShareCall, { type, isUncounted = false }: Ack): (error: number) => void {
+    if (isUncounted && this.lock?.call.session === call.session) this.lock.count = this.lock.delivery.count - 1
     const own = this.lock?.call.session === call.session && this.isLive(this.lock) ? this.lock : null
     if (own !== null && type !== 'renew') own.untilUs = 0
     if (type === 'accept' || type === 'reject') this.asked[type]++
@@ -78,7 +81,7 @@ export class RecordState {
       if (error !== ErrorCode.NONE || type === 'gap') return
       this.checkHolder(call, type)
       if (type === 'accept' || type === 'reject') this.finish(call, type)
-      else if (own !== null && type === 'release') this.released = { count: own.delivery.count, atUs: this.nowUs }
+      else if (own !== null && type === 'release') this.released = { count: own.count, atUs: this.nowUs }
       else if (own !== null && this.isLive(own)) own.untilUs = this.endOf(call)
     }
   }
@@ -110,10 +113,7 @@ export class RecordState {
   private countBefore(call: ShareCall): number {
     const { lock, released } = this
     const inMemory = lock !== null && lock.writtenUs < call.readUs && haveOneLeader(call, lock)
-    return Math.max(
-      inMemory ? lock.delivery.count : 0,
-      released !== null && released.atUs < call.readUs ? released.count : 0,
-    )
+    return Math.max(inMemory ? lock.count : 0, released !== null && released.atUs < call.readUs ? released.count : 0)
   }
 
   private isLive({ call, delivery: { log, offset }, untilUs }: Lock): boolean {

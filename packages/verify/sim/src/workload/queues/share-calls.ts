@@ -21,6 +21,7 @@ export interface Ack {
   readonly log: JobLog
   readonly offset: number
   readonly type: AckType
+  readonly isUncounted?: boolean
 }
 
 /** One offset acquired through a ShareFetch response. */
@@ -64,10 +65,10 @@ export function parseAcks({ topics }: ShareRequest, jobs: Jobs): Ack[] {
     for (const { partitionIndex, acknowledgementBatches } of partitions) {
       const log = jobs.logOf(topicId, partitionIndex)
       if (log === undefined) continue
-      for (const { firstOffset, lastOffset, acknowledgeTypes } of acknowledgementBatches)
+      for (const { firstOffset, lastOffset, acknowledgeTypes, isUncounted } of acknowledgementBatches)
         for (let offset = firstOffset; offset <= lastOffset; offset++) {
           const type = acknowledgeTypes[acknowledgeTypes.length === 1 ? 0 : offset - firstOffset] as number
-          acks.push({ log, offset, type: ACK_TYPES[type] as AckType })
+          acks.push({ log, offset, type: ACK_TYPES[type] as AckType, isUncounted })
         }
     }
   return acks

@@ -170,12 +170,14 @@ export class WireSession {
 }
 
 /** Groups consecutive offsets into batches. A batch lists a single type if all its acknowledgements are the same. */
-function toAckBatches(acks: readonly Ack[]): { firstOffset: number; lastOffset: number; acknowledgeTypes: number[] }[] {
+function toAckBatches(
+  acks: readonly Ack[],
+): { firstOffset: number; lastOffset: number; acknowledgeTypes: number[]; isUncounted: boolean }[] {
   const runs = Map.groupBy(acks, ({ offset }, at) => offset - at).values()
   return Array.from(runs, (run) => {
     const types = run.map(({ type }) => ACK_TYPES.indexOf(type))
     const firstOffset = (run[0] as Ack).offset
     const acknowledgeTypes = new Set(types).size === 1 ? types.slice(0, 1) : types
-    return { firstOffset, lastOffset: firstOffset + run.length - 1, acknowledgeTypes }
+    return { firstOffset, lastOffset: firstOffset + run.length - 1, acknowledgeTypes, isUncounted: false }
   })
 }
