@@ -337,7 +337,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
    * If `offsets` is given, commits those offsets instead. This is for applications that use `commit: 'manual'` and
    * store records later. An offset is skipped in these cases:
    *
-   * - The partition has been lost.
+   * - The partition has been lost, or is revoked before the commit is sent.
    * - The partition was lost and reassigned to this member, and the offset is below the position at which this member
    *   resumed. Other members have consumed past it. To commit such an offset, `seek` back first.
    * - The offset was read before the partition was lost, and this member has not read that far again.

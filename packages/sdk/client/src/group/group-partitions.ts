@@ -170,7 +170,7 @@ export class GroupPartitions implements RebalanceListener {
     await Promise.all(held().map(async (owned) => this.onRevokeCalls.get(owned)))
     // Wait for pending commits. A retry after the partition has moved would overwrite the new owner's commits.
     await committer.ended
-    // Also send the commits that have queued up behind those. Later ones reject, so that they cannot block the group.
+    // Also send the commits that have queued up behind those. Waiting for later ones could block the group.
     await committer.ended
     // A closing consumer does not remove its partitions, but its successor may inherit the handover.
     for (const owned of held()) this.deps.groupStart.handover?.onReleased(owned)

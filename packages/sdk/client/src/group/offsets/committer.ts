@@ -78,7 +78,7 @@ export class Committer {
    * member, in which case other members resume its partitions from the last commit.
    */
   commit(owners: readonly OwnedPartition[]): Promise<void> {
-    return this.enqueue(owners, () => this.uncommittedOffsets(owners))
+    return this.enqueue(owners, () => this.uncommittedOffsets(owners.filter(isUnreleased)))
   }
 
   /**
@@ -123,7 +123,7 @@ export class Committer {
         batchEpoch: owner.epochs.before(offset),
         ...(metadata === undefined ? {} : { metadata }),
       },
-      isNew: () => force || owner.committed !== offset || metadata !== undefined,
+      isNew: () => force || (isUnreleased(owner) && (owner.committed !== offset || metadata !== undefined)),
     }))
     const owners = given.map(([owner]) => owner)
     return this.enqueue(owners, () =>
@@ -293,6 +293,14 @@ function mergeOffsets(open: OpenCommits): ReadonlyMap<string, UncommittedOffset>
 export function withoutOwner(pending: UncommittedOffset): OffsetInTopic {
   const { owner: _, ...offset } = pending
   return offset
+}
+
+/**
+ * A commit without `force` skips a partition that is revoked while it waits, as it skips one that was revoked before
+ * the call. An ordinary rebalance thus fails neither the caller nor the commit of its other partitions.
+ */
+function isUnreleased({ state }: OwnedPartition): boolean {
+  return state !== 'released'
 }
 
 function isOfPresentTopic({ owner, topicId }: UncommittedOffset): boolean {

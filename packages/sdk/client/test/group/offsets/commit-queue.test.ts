@@ -87,6 +87,26 @@ describe('commits that share a request', () => {
     expect(group.committed.get('orders/0')).toBe(500)
   })
 
+  it.each(['positions', 'offsets'])('still store the kept partitions if their %s race a revocation', async (kind) => {
+    await using cluster = await FakeCluster.with(topic, 2)
+    const group = ScriptedGroup.on(cluster)
+    const consumer = await join(cluster)
+    for (const partition of [0, 1]) consumer.pause({ topic, partition })
+    let offset = 0
+    // The chains overlap, so that a commit is always waiting when the partition is released.
+    const chain = async (): Promise<void> => {
+      while (consumer.assignment.length === 2) {
+        const offsets = [at(0, ++offset), at(1, offset)]
+        if (kind === 'positions')
+          await Promise.all([0, 1].map((partition) => consumer.seek({ topic, partition }, { offset })))
+        await consumer.commit(kind === 'offsets' ? offsets : undefined)
+      }
+    }
+    group.assign([1])
+    await Promise.all([chain(), nextTurn().then(chain)])
+    expect(group.committed.get('orders/1')).toBe(offset)
+  })
+
   it('are retried while the coordinator does not know an existing topic, but not for a deleted one', async () => {
     await using cluster = await FakeCluster.with(topic, 2)
     refuseOnce(cluster, ErrorCode.UNKNOWN_TOPIC_ID)
