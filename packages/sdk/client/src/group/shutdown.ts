@@ -2,6 +2,8 @@ import { CloseDeadline, closeOnAbort, closingSignal } from '../closing.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 
 const CLOSE_MS = 30_000
+/** The fraction of the close timeout after which `beforeTimeout` runs. */
+const NEARLY = 0.9
 
 /** The steps of a consumer's shutdown. */
 export interface ShutdownSteps {
@@ -12,6 +14,8 @@ export interface ShutdownSteps {
    * later ones can be committed.
    */
   readonly stopDispatching: () => void
+  /** Called shortly before the close timeout, while a last request can still be sent. */
+  readonly beforeTimeout?: () => void
   /** Called when the close timeout expires. Records that are still being handled will be redelivered. */
   readonly abandon: () => void
   /** The final step of the shutdown. */
@@ -29,6 +33,7 @@ export class Shutdown {
   private readonly timedOut = new AbortController()
   private readonly limit: CloseDeadline
   private readonly drainLimit: CloseDeadline
+  private readonly nearLimit: CloseDeadline | undefined
   private readonly forgetSignals: (() => void)[] = []
   private closing: Promise<void> | null = null
 
@@ -36,6 +41,7 @@ export class Shutdown {
     this.steps = steps
     this.stopped = closingSignal(this.stopping, signal)
     this.drainLimit = new CloseDeadline(world, () => steps.stopDispatching())
+    this.nearLimit = steps.beforeTimeout && new CloseDeadline(world, steps.beforeTimeout)
     this.limit = new CloseDeadline(world, () => {
       this.timedOut.abort()
       steps.abandon()
@@ -60,9 +66,11 @@ export class Shutdown {
     this.closing ??= this.shutDown()
     if (timeoutMs === undefined) {
       this.drainLimit.addDefault(CLOSE_MS / 2)
+      this.nearLimit?.addDefault(CLOSE_MS * NEARLY)
       this.limit.addDefault(CLOSE_MS)
     } else {
       this.drainLimit.add(timeoutMs / 2)
+      this.nearLimit?.add(timeoutMs * NEARLY)
       this.limit.add(timeoutMs)
     }
     return this.closing
@@ -89,6 +97,7 @@ export class Shutdown {
     )
     await Promise.race([this.steps.finish(this.timedOut.signal), inTime])
     this.drainLimit.end()
+    this.nearLimit?.end()
     this.limit.end()
     this.steps.closed()
   }

@@ -4,6 +4,7 @@ import type { Cluster } from '../cluster/cluster.ts'
 import { ConnectionPool } from '../cluster/connection-pool.ts'
 import { Coordinators } from '../cluster/coordinators.ts'
 import { FETCHING_DEFAULTS } from '../consumer/options.ts'
+import { ClosedError } from '../errors.ts'
 import type { RecordHandler } from '../group/handling/options.ts'
 import { SubscribedTopics } from '../group/membership/subscribed-topics.ts'
 import { Shutdown } from '../group/shutdown.ts'
@@ -55,6 +56,7 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
     this.ending = new Shutdown(cluster, {
       finish: () => this.finishAndLeave(),
       stopDispatching: () => this.worker?.halt(),
+      beforeTimeout: () => this.releaseBlocked(),
       abandon: () => this.sessions.close(),
       closed: () => {
         this.closed()
@@ -231,6 +233,20 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
     })
     draining.cancel()
     await Promise.all([sessions.end(), left])
+  }
+
+  /**
+   * Releases the running jobs that an outage holds up, because the end of the session would use up their deliveries. A
+   * handler that hangs without an outage still uses one up. As for liveness, any outage of the client excuses it.
+   */
+  private releaseBlocked(): void {
+    for (const job of this.worker?.running ?? []) {
+      if (job.loss !== null || (job.wait === null && this.cluster.outages.affected.size === 0)) continue
+      job.lose(new ClosedError('the queue was closed during an outage'))
+      job.isAtFault = false
+      job.outcome = 'release'
+    }
+    this.sessions.changed()
   }
 
   private sample(): HealthSample {

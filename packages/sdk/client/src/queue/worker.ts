@@ -260,6 +260,8 @@ export class Worker {
 
   private finish(job: Job, outcome: Acknowledgement['type']): void {
     this.bytes -= job.bytes
+    // A closing queue may have released the job while its handler was running.
+    if (job.outcome !== null) return
     if (outcome !== 'release') this.finishedJobs++
     job.outcome = outcome
     this.deps.finished(job)

@@ -47,3 +47,22 @@ test.each([
   expect(queue.health()).toMatchObject({ ready: false, live })
   expect(model.slots).toMatchObject([{ state: 'acquired', deliveries: 4 }])
 })
+
+test.each([
+  ['no delivery if an outage blocks its send', ErrorCode.NOT_ENOUGH_REPLICAS, 0],
+  ['a delivery if it hangs', ErrorCode.NONE, 1],
+])('a handler that outlasts the close uses up %s', async (_, errorCode, deliveries) => {
+  const model = new ShareModel({ hasUncountedRelease: true })
+  model.errors.set('Produce', errorCode)
+  model.append(['job'])
+  const client = model.client()
+  const producer = client.producer()
+  void client.queue({ group: 'workers', topics: [TOPIC] }).run(async () => {
+    await producer.send({ topic: TOPIC, value: 'result' })
+    await model.sleep(3_600_000)
+  })
+  await model.pass(5_000)
+  void client.close()
+  await model.pass(35_000)
+  expect(model.slots).toMatchObject([{ state: 'available', deliveries, owner: expect.anything() }])
+})
