@@ -151,7 +151,10 @@ export class Compactor {
   private passSucceeded(log: SegmentedLog, stats: PassStats, us: number): void {
     const { world } = this.deps
     const { dir: path, cleanedEnd } = log
-    if (hasMaxLag(log) && stats.segments > 0) this.deps.journal?.eraseSoon()
+    if (hasMaxLag(log) && stats.segments > 0) {
+      this.deps.journal?.eraseSoon()
+      log.deps.remover.eraseSoon()
+    }
     this.counts.recordPass(log, stats, world.clock.wallMs())
     world.log.info({ path, cleanedEnd, ...stats, ms: Math.round(us / 1000) }, 'log compacted')
   }

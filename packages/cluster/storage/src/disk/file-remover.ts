@@ -27,6 +27,8 @@ const MAX_SUFFIXES = 8
 const RETRY_MS = 1_000
 /** How often a step that is ahead of its pace checks again. */
 const PACE_US = 10_000
+/** How long pacing may delay an erasure. */
+const ERASURE_US = 60_000_000
 
 /**
  * Removes files and directories that were renamed for deletion. Removal is delayed so that reads in progress can
@@ -48,6 +50,8 @@ export class FileRemover {
   private pace: RemovalPace | null = null
   /** Whether the current series is not paced, because something waits for the space. */
   private isAwaited = false
+  /** When pacing ends, because files in the queue must be erased. */
+  private eraseByUs = Infinity
   private isRemoving = false
   private ended = false
 
@@ -91,6 +95,11 @@ export class FileRemover {
     }
   }
 
+  /** Makes sure that the files that are due now do not wait long behind a large backlog. */
+  eraseSoon(): void {
+    if (this.isRemoving) this.eraseByUs = Math.min(this.eraseByUs, this.world.clock.monotonicUs() + ERASURE_US)
+  }
+
   /** Calls `done` once all files that are due for removal are gone. */
   afterDueRemovals(done: () => void): void {
     this.isAwaited = this.isRemoving
@@ -118,6 +127,7 @@ export class FileRemover {
     this.isRemoving = paths.length > 0
     this.isAwaited = waiters.length > 0
     this.pace = null
+    if (!this.isRemoving) this.eraseByUs = Infinity
     const one = (path: string, done: Done<void>): void => {
       const ended: Done<void> = (error) => {
         this.queued.delete(path)
@@ -163,7 +173,7 @@ export class FileRemover {
   }
 
   private get isUrgent(): boolean {
-    return this.ended || this.isAwaited || this.space.isLow
+    return this.ended || this.isAwaited || this.space.isLow || this.world.clock.monotonicUs() >= this.eraseByUs
   }
 
   /** Returns the callback for a step that has taken `takenBytes` from the pace. */

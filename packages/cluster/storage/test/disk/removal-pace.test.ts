@@ -68,3 +68,13 @@ it.each<[string, (started: ReturnType<typeof removing>) => unknown]>([
   started.world.run(SECOND_US / 10)
   expect(sum(started.steps)).toBe(3_000 * MB)
 })
+
+it('a backlog delays an erasure by a minute at most', () => {
+  const { world, remover, steps } = removing(100, 1_000 * MB)
+  world.run(SECOND_US)
+  remover.eraseSoon()
+  world.run(59 * SECOND_US)
+  expect(Math.max(...steps)).toBeLessThan(5 * MB)
+  world.run(2 * SECOND_US)
+  expect(sum(steps)).toBe(100_000 * MB)
+})
