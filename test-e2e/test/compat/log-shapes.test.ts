@@ -45,7 +45,11 @@ async function writeTransactions({ client }: TestCluster, topic: string) {
       await open.send(toRecord(topic, text))
       if (text.endsWith('aborted')) throw new Error('abort')
     })
-    await (text.endsWith('aborted') ? expect(transaction).rejects.toThrow('abort') : transaction)
+    const outcome = await transaction.then(
+      () => 'commit',
+      ({ message }: Error) => message,
+    )
+    expect(outcome).toBe(text.endsWith('aborted') ? 'abort' : 'commit')
   }
 }
 

@@ -1,6 +1,6 @@
 // Hosts the Millrace nodes of one JVM. Requests and responses are lines of JSON on the standard streams (`Nodes.java`).
 import { createInterface } from 'node:readline'
-import { getOrInsert, overrideLimits } from '@millrace/base'
+import { getOrInsert, overrideLimits, unreachable } from '@millrace/base'
 import type { Acl } from '@millrace/client'
 import type { ClusterImage } from '@millrace/metadata'
 import { apiByKey } from '@millrace/protocol'
@@ -62,6 +62,8 @@ async function handle(request: Request): Promise<unknown> {
       await using client = (await node.openCluster()).client()
       return request.acls.length > 0 && (await client.admin.acls[request.verb](request.acls))
     }
+    default:
+      return unreachable(request, 'operation')
   }
 }
 

@@ -27,7 +27,8 @@ function createFile() {
 
 /** Returns the bytes that each step has freed. */
 async function remove(path: string, maxBytes = 100) {
-  let removal = await promisify(disk.removeGradually ?? expect.unreachable())(path, maxBytes)
+  if (disk.removeGradually === undefined) throw new Error('the disk cannot remove gradually')
+  let removal = await promisify(disk.removeGradually)(path, maxBytes)
   expect(existsSync(path)).toBe(false)
   const freed = [removal.freedBytes]
   while (removal.next !== null) freed.push((removal = await promisify(removal.next)(maxBytes)).freedBytes)
