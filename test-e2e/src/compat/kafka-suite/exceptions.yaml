@@ -85,7 +85,8 @@
     - ConfigCommandIntegrationTest#testClientMetricsConfigUpdate
     - ConfigCommandIntegrationTest#testNullStatusOnKraftCommandAlterClientMetrics
   leftOut:
-    - ClientTelemetryTest
+    - ClientTelemetryTest#testClientInstanceId
+    - ClientTelemetryTest#testIntervalMsParser
     - KafkaStreamsTelemetryIntegrationTest
 
 - kind: difference
@@ -110,10 +111,21 @@
     - CordonedLogDirsIntegrationTest#testUpdateCordonedDirsViaController
     - FeatureCommandTest#testDescribeWithUnstableApiVersions
     - MetadataQuorumCommandTest#testOnlyOneBrokerAndOneController
-    - MetadataQuorumCommandTest#testDescribeQuorumStatusSuccessful
   leftOut:
-    - BootstrapControllersIntegrationTest
-    - "*#*BootstrapController*"
+    - BootstrapControllersIntegrationTest#test*By*Controller*
+    - BootstrapControllersIntegrationTest#testDescribeConfigs
+    - BootstrapControllersIntegrationTest#testPutControllersInBootstrapBrokersConfig
+    - BootstrapControllersIntegrationTest#testQuotaConfigsIsReadOnlyShouldBeFalse
+    - BootstrapControllersIntegrationTest#testUsingBootstrapControllersOnUnsupportedAdminApi
+    - "*#*WithBootstrapController*"
+    - "*#*AndBootstrapController*"
+    - AclCommandTest#testAclCliWithMisusingBootstrapControllerToServer
+
+- kind: difference
+  reason: The test expects voters without directory IDs. Its second half needs --bootstrap-controller.
+  manual: "`kraft.version` is always 1"
+  failed:
+    - MetadataQuorumCommandTest#testDescribeQuorumStatusSuccessful
 
 - kind: difference
   manual: Java plugins in the broker
@@ -127,9 +139,11 @@
     - Group*Authoriz*Test
     - Ssl*EndToEndAuthorizationTest
     - SaslPlainSslEndToEndAuthorizationTest
-    - SaslOAuthBearerSslEndToEndAuthorizationTest
     - SslAdminIntegrationTest
-    - "*NotAuthorizedTest"
+    - AlterUserScramCredentialsRequestNotAuthorizedTest
+    - KafkaMetric*Reporter*Test
+    - DynamicBrokerReconfigurationTest#testMetricsReporterUpdate
+    - DynamicBrokerReconfigurationTest#testUpdatesUsingConfigProvider
     - ShareConsumerRackAwareTest*
     - RemoteTopicCrudTest
     - ListOffsetsRequestWithRemoteStoreTest
@@ -137,9 +151,18 @@
     - GetOffsetShellTest#testGetOffsetsByEarliestLocalSpec
 
 - kind: difference
+  row:
+    - "`OAUTHBEARER` is enabled without a way to verify tokens"
+    - Unsigned tokens are accepted.
+    - The node requires `sasl.oauthbearer.jwks.endpoint.url`.
+  leftOut:
+    - SaslOAuthBearerSslEndToEndAuthorizationTest
+
+- kind: difference
   manual: The feature `metadata.version`
   failed:
     - MetadataVersionIntegrationTest
+    - BootstrapControllersIntegrationTest#testDescribeFeatures
     - AlterUserScramCredentialsRequestTest#testMetadataVersionTooLow
     - ApiVersionsRequestTest#testApiVersionsRequest
     - ApiVersionsRequestTest#testApiVersionsRequestIncludesUnreleasedApis
@@ -166,16 +189,21 @@
     - ConfigCommandIntegrationTest#testDynamicBrokerConfigUpdateUsingKraft
     - ConfigCommandIntegrationTest#testUpdatePerBrokerConfigWithListenerNameInKRaftThenShouldSuccessful
   leftOut:
-    - DynamicBrokerReconfigurationTest
+    - DynamicBrokerReconfigurationTest#testConfigDescribeUsingAdminClient
+    - DynamicBrokerReconfigurationTest#test*StoreAlter
 
 - kind: difference
   manual: It is computed immediately.
   failed:
     - api.AuthorizerIntegrationTest#testConsumerGroupHeartbeatWithRegex
     - api.AuthorizerIntegrationTest#testConsumerGroupHeartbeatWithRegexWithDifferentMemberAcls
-    - ConsumerGroupHeartbeatRequestTest*#testConsumerGroupHeartbeatRebalance
     - ConsumerGroupHeartbeatRequestTest*#testConsumerGroupHeartbeatWithRegularExpression
     - ConsumerProtocolMigrationTest$WithAssignmentBatchingDisabledTest#testUpgradeMigrationPolicy
+
+- kind: difference
+  manual: The assignors may choose other partitions than Kafka's.
+  failed:
+    - ConsumerGroupHeartbeatRequestTest*#testConsumerGroupHeartbeatRebalance
 
 - kind: difference
   reason: The runner sets Kafka's default, which the test then finds to be a static setting.
@@ -210,11 +238,20 @@
 - kind: difference
   reason: The result depends on whether the broker stops before it has created the log.
   row:
-    - Unclean elections are enabled, and the only running replica has never had a log
+    - Unclean elections are enabled, and the only running replica has lost its log directory or never had a log
     - It is elected, and all records are lost.
-    - Only `millrace topic elect --unclean` elects it.
+    - An operator must request the election, as with `millrace topic elect --unclean`.
   leftOut:
     - ClientRebootstrapTest#testProducerRebootstrap
+
+- kind: difference
+  reason: The result depends on whether the client connects within that time.
+  row:
+    - A broker has stopped or is fenced
+    - Metadata responses omit it.
+    - They list it for 3 more seconds, so that librdkafka finds the new leaders sooner.
+  leftOut:
+    - ClientRebootstrapTest#testAdminRebootstrapDisabled
 
 - kind: difference
   reason: The tests draw a directory at random, and look at once.
@@ -227,6 +264,7 @@
     - AlterReplicaLogDirsRequestTest#testAlterReplicaLogDirsRequest
 
 - kind: difference
+  reason: The test names a relative directory. Kafka rejects the topic first, and Millrace does not find the directory.
   row:
     - A replica of a topic with a very long name is moved to another log directory
     - "`INVALID_TOPIC_EXCEPTION`"
@@ -260,9 +298,9 @@
 
 - kind: difference
   row:
-    - A throttled replica lacks only a few records
-    - It copies `replica.fetch.max.bytes` at a time.
-    - It can copy them all before the throttle applies.
+    - "`replica.fetch.max.bytes` is lowered to slow down a throttled reassignment"
+    - It limits each fetch.
+    - It has no effect, so a small partition can be copied before the throttle applies.
   failed:
     - TopicCommandTest#testDescribeUnderReplicatedPartitionsWhenReassignmentIsInProgress
 
@@ -303,15 +341,15 @@
   row:
     - A group request arrives before `__consumer_offsets` exists
     - "`NOT_COORDINATOR`, until a client looks for the coordinator"
-    - The request also creates the topic.
+    - The request starts the creation of the topic.
   leftOut:
     - OffsetFetchRequestTest#testGroupErrors
 
 - kind: difference
   row:
     - A response lists groups, members or topics
-    - They are in the order of a hash table.
-    - They are in another order.
+    - Their order is unspecified.
+    - Their order can differ from Kafka's.
   failed:
     - ConsumerGroupDescribeRequestTest#testConsumerGroupDescribeWithNewGroupCoordinator
     - ListGroupsRequestTest#testListGroupsWithNewConsumerGroupProtocol
@@ -319,9 +357,9 @@
 
 - kind: difference
   row:
-    - A KIP-848 member waits for partitions
-    - It keeps its heartbeat interval.
-    - It is told to send heartbeats every 500 ms.
+    - A KIP-848 group is rebalancing
+    - Members keep their heartbeat interval.
+    - The interval drops to 500 ms, or to 10 ms per member in groups of over 50.
   failed:
     - ConsumerProtocolMigrationTest*#testOnlineMigrationWith*AssignmentStrategy*
 
@@ -383,6 +421,7 @@
   reason: The test calls methods of the broker's Java objects.
   failed:
     - DeleteTopicTest#testDeleteTopicWithCleaner
+    - BootstrapControllersIntegrationTest#testIncrementalAlterConfigs
     - ProducerIdExpirationTest#testDynamicProducerIdExpirationMs
     - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithConsumerGroupDeleted
     - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithConsumerGroupMemberJoiningAndLeaving
@@ -430,6 +469,14 @@
     - ControllerMutationQuotaTest#testSetUnsetQuota
     - DynamicConnectionQuotaTest
     - DynamicNumNetworkThreadsTest
+    - DynamicBrokerReconfigurationTest#testConsecutiveConfigChange
+    - DynamicBrokerReconfigurationTest#testDefaultTopicConfig
+    - DynamicBrokerReconfigurationTest#testLogCleanerConfig
+    - DynamicBrokerReconfigurationTest#testReconfigureRemovedListener
+    - DynamicBrokerReconfigurationTest#testServersCanStartWithInvalidStaticConfigsAndValidDynamicConfigs
+    - DynamicBrokerReconfigurationTest#testSocketServerConfigTest
+    - DynamicBrokerReconfigurationTest#testThreadPoolResize
+    - DynamicBrokerReconfigurationTest#testTransactionVerificationEnable
     - ReplicationQuotasTest
     - SocketServerMemoryPoolTest
     - ServerShutdownTest
@@ -445,7 +492,9 @@
     - ControllerMutationQuotaTest#testQuotaMetric
     - ProduceRequestTest#testCorruptLz4ProduceRequest
   leftOut:
-    - "*Metric*Test"
+    - MetricsTest
+    - MetricsDuringTopicCreationDeletionTest
+    - BrokerMetricNamesTest
     - RequestQuotaTest
     - ClientIdQuotaTest#testThrottledRequest
 
@@ -485,11 +534,6 @@
     - ProducerFailureHandlingTest#testCannotSendToInternalTopic
 
 - kind: internals
-  reason: The test passes only if a stopped broker has left the metadata of the others before its shutdown returns.
-  leftOut:
-    - ClientRebootstrapTest#testAdminRebootstrapDisabled
-
-- kind: internals
   reason: The class needs a mock OAuth server or Kafka Connect, which the runner does not install.
   leftOut:
     - ClientOAuthIntegrationTest
@@ -499,6 +543,7 @@
   reason: The test compares a message, or searches it for a phrase.
   failed:
     - AddPartitionsTest#testMissingPartitionsInCreate*
+    - BootstrapControllersIntegrationTest#testUpdateFeatures
     - PlaintextAdminIntegrationTest#testElectPreferredLeaders
     - PlaintextConsumerAssignorsTest#testRemoteAssignorInvalid
     - ClientQuotasRequestTest#testAlterClientQuotasBadIp
@@ -529,12 +574,14 @@
     - ProduceRequestTest#testProduceWithInvalidTimestamp
     - DescribeConsumerGroupTest#testDescribeNonExistingGroup
     - ReassignPartitionsCommandTest#testDisallowReplicationFactorChange
+    - BootstrapControllersIntegrationTest#testPutBrokersInBootstrapControllersConfig
 
 - kind: client
-  reason: The test is about the local stores, queries or threads of Kafka Streams.
+  reason: The test is about the local stores, queries, metrics or threads of Kafka Streams.
   leftOut:
     - streams.*IQv2*
-    - streams.*Store*
+    - streams.*StoreUpgrade*
+    - streams.*Metrics*
     - streams.*Query*
     - ConsistencyVector*
     - PositionRestart*
