@@ -1,6 +1,8 @@
+import { isDeepStrictEqual } from 'node:util'
 import type { Field, Type } from 'protobufjs'
 import { type Conversion, refuseConversion } from './conversion.ts'
-import { fieldNumbers, marked, messageOf, restoreProtobuf } from './protobuf-other-fields.ts'
+import { SchemaError } from './errors.ts'
+import { fieldVersions, marked, messageOf, restoreProtobuf } from './protobuf-other-fields.ts'
 import type { MessageMappings } from './protobuf-values.ts'
 import { isPlain, mapValues, resolveProtobuf } from './stored-values.ts'
 
@@ -12,38 +14,53 @@ export interface Messages {
 
 /** Converts stored values by the numbers of their fields and enum values. */
 export function protobufConversion(writer: Messages, reader: Messages, history: readonly Type[]): Conversion {
-  const numberOf = fieldNumbers([...history, ...writer.types, ...reader.types])
+  const versionsOf = fieldVersions([...history, ...writer.types, ...reader.types])
   const pairs = writer.types.map((from) => {
     const to = reader.types.find(({ name }) => name === from.name) ?? reader.types[0]!
     const changes = changedFields(from, to, new Set())
     return { from, to, changes, broken: changes.find(([old, next]) => old && wireType(old) !== wireType(next)) }
   })
-  // A stored value does not name its message, so take the first one that has the most of the value's fields.
-  const pairOf = (value: unknown): (typeof pairs)[number] | undefined => {
-    const counts = pairs.map(({ from }) => Object.keys(value ?? {}).filter((name) => name in from.fields).length)
-    return pairs[counts.indexOf(Math.max(...counts))]
-  }
+  const names = writer.types.flatMap(({ fields }) => Object.keys(fields))
   const emptyOf = (type: Type): unknown => reader.mappings.of(type).read(type.decode(Buffer.alloc(0)))
   return {
-    isTotal: pairs.every(({ changes }) => changes.length === 0),
+    isTotal: pairs.every(({ changes }) => changes.length === 0) && new Set(names).size === names.length,
     write(value) {
-      const { from, to, broken } = pairOf(value) ?? refuseConversion('no message has its fields')
+      const { from, to, broken } = pairOf(pairs, value) ?? refuseConversion('no message has its fields')
       const bytes = from.encode(writer.mappings.of(from).write(marked(from, value)) as object).finish()
       // A decoder would skip such a field, or misread it. A registry refuses the change, but state has no subject.
       if (broken) return () => refuseConversion(`the field ${broken[1].name} has changed its type`)
       return () => reader.mappings.of(to).read(to.decode(bytes))
     },
     adapt(value) {
-      const pair = pairOf(value)
+      const pair = pairOf(pairs, value)
       return pair === undefined ? value : resolveProtobuf(pair.to, renamed(pair.from, pair.to, value), emptyOf)
     },
     restore(value, converted, keepsRemoved) {
-      const { from, to } = pairOf(value) ?? {}
+      const { from, to } = pairOf(pairs, value) ?? {}
       if (from === undefined || to === undefined) return
-      restoreProtobuf([from, value], [to, converted], { keepsRemoved, numberOf, mappings: reader.mappings })
+      const options = { keepsRemoved, versionsOf, rename: renamedField, mappings: reader.mappings }
+      restoreProtobuf([from, value], [to, converted], options)
       if (keepsRemoved) marked(to, converted)
     },
   }
+}
+
+/**
+ * A stored value does not name its message, so it belongs to the one that has the most of its fields. Throws if that
+ * leaves several messages, and the choice would matter.
+ */
+function pairOf<T extends Record<'from' | 'to', Type>>(pairs: readonly T[], value: unknown): T | undefined {
+  const counts = pairs.map(({ from }) => Object.keys(value ?? {}).filter((name) => name in from.fields).length)
+  const best = pairs.filter((_, at) => counts[at] === Math.max(...counts))
+  const [first = best[0], ...others] = best.filter(({ from, to }) => from.name === to.name)
+  if (first === undefined) return undefined
+  const result = ({ from, to }: T): unknown => renamed(from, to, value)
+  const other = others.find((pair) => !isDeepStrictEqual(result(pair), result(first)))
+  if (other === undefined) return first
+  throw new SchemaError(
+    `the value fits the messages ${first.from.name} and ${other.from.name}, whose fields have changed differently`,
+    'Name its message with the option `message`, or change both messages alike.',
+  )
 }
 
 /** Returns the fields, at any depth, that have another type than before or have become required. */
@@ -62,14 +79,18 @@ function changedFields(from: Type, to: Type, seen: Set<string>): (readonly [old:
 
 /** Returns a name that two fields share if each can read the bytes of the other. */
 function wireType(field: Field): string {
-  if (messageOf(field) !== null) return field.map ? 'map of messages' : 'message'
-  const type = field.resolvedType === null ? field.type : 'int32'
-  if (type === 'string' || type === 'bytes') return field.map ? 'map of bytes' : 'bytes'
-  const encoding = type
+  const type = field.resolve().resolvedType === null ? field.type : 'int32'
+  const encoding = messageOf(field) === null ? encodingOf(type) : 'message'
+  if ('keyType' in field) return `map of ${encoding} by ${encodingOf(String(field.keyType))}`
+  return field.repeated && encoding !== 'message' && encoding !== 'bytes' ? `list of ${encoding}` : encoding
+}
+
+function encodingOf(scalar: string): string {
+  return scalar
     .replace(/^(u?int\d+|bool)$/, 'varint')
     .replace(/^sint\d+/, 'zigzag')
     .replace('sfixed', 'fixed')
-  return `${field.map ? 'map of ' : field.repeated ? 'list of ' : ''}${encoding}`
+    .replace('string', 'bytes')
 }
 
 /** Gives fields and enum values the names that their numbers have now. A property that is no field is kept. */
@@ -80,12 +101,14 @@ function renamed(from: Type, to: Type, value: unknown): unknown {
     const old = from.fieldsArray.find((field) => field.name === name)
     if (old === undefined) return isTaken(name) ? [] : [[name, part] as const]
     const next = to.fieldsById[old.id]
-    if (next === undefined) return []
-    const one = (item: unknown): unknown => renamedItem(old, next, item)
-    const all = Array.isArray(part) ? part.map(one) : old.map && isPlain(part) ? mapValues(part, one) : one(part)
-    return [[next.name, all] as const]
+    return next === undefined ? [] : [[next.name, renamedField(old, next, part)] as const]
   })
   return Object.fromEntries(fields)
+}
+
+function renamedField(old: Field, next: Field, part: unknown): unknown {
+  const one = (item: unknown): unknown => renamedItem(old, next, item)
+  return Array.isArray(part) ? part.map(one) : old.map && isPlain(part) ? mapValues(part, one) : one(part)
 }
 
 function renamedItem(old: Field, next: Field, item: unknown): unknown {

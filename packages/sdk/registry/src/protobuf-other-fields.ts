@@ -4,12 +4,14 @@ import { attempt } from './conversion.ts'
 import { KEPT, type MessageMappings } from './protobuf-values.ts'
 import { isPlain } from './stored-values.ts'
 
-/** Returns the number of a message's field, if all versions that have the field's name agree on it. */
-export type FieldNumbers = (message: Type, name: string) => number | undefined
+/** Returns a message's field in each version that has its name, or in none if they disagree on its number. */
+export type FieldVersions = (message: Type, name: string) => readonly Field[]
 
 interface RestoreOptions {
   readonly keepsRemoved: boolean
-  readonly numberOf: FieldNumbers
+  readonly versionsOf: FieldVersions
+  /** Gives the parts of a field's value the names that they have in another version of the field. */
+  readonly rename: (old: Field, next: Field, part: unknown) => unknown
   /** The mappings of the current schema. */
   readonly mappings: MessageMappings
 }
@@ -21,25 +23,28 @@ export function messageOf(field: Field): Type | null {
   return resolvedType !== null && 'fieldsArray' in resolvedType ? resolvedType : null
 }
 
-export function fieldNumbers(versions: readonly Type[]): FieldNumbers {
-  const numbers = new Map<string, number | undefined>()
+export function fieldVersions(versions: readonly Type[]): FieldVersions {
   const types = new Set(versions)
-  for (const type of types)
-    for (const field of type.fieldsArray) {
-      const id = `${type.name} ${field.name}`
-      numbers.set(id, numbers.has(id) && numbers.get(id) !== field.id ? undefined : field.id)
-      types.add(messageOf(field) ?? type)
-    }
-  return (message, name) => numbers.get(`${message.name} ${name}`)
+  for (const type of types) for (const field of type.fieldsArray) types.add(messageOf(field) ?? type)
+  const byPath = Map.groupBy(types, pathOf)
+  return (message, name) => {
+    const fields = (byPath.get(pathOf(message)) ?? []).flatMap((type) => fieldOf(type, name) ?? [])
+    return fields.every(({ id }) => id === fields[0]?.id) ? fields : []
+  }
+}
+
+/** Returns the name of a message with those of the messages around it. The package may change between versions. */
+function pathOf({ name, parent }: Type): string {
+  return parent !== null && 'fieldsArray' in parent ? `${pathOf(parent as Type)}.${name}` : name
 }
 
 /** Adds the properties of a stored value that its conversion has left out. */
 export function restoreProtobuf([from, value]: Typed, [to, result]: Typed, options: RestoreOptions): void {
   if (!isMessage(from, value) || !isMessage(to, result)) return
-  const { keepsRemoved, numberOf, mappings } = options
+  const { keepsRemoved, versionsOf } = options
   for (const [name, part] of Object.entries(value)) {
     const old = fieldOf(from, name)
-    const next = to.fieldsById[old?.id ?? numberOf(to, name) ?? 0]
+    const next = to.fieldsById[old?.id ?? versionsOf(to, name)[0]?.id ?? 0]
     if (next === undefined) {
       if (fieldOf(to, name) === undefined && (old === undefined || keepsRemoved)) result[name] = part
     } else if (old !== undefined) {
@@ -47,27 +52,41 @@ export function restoreProtobuf([from, value]: Typed, [to, result]: Typed, optio
       if (before === null || now === null) continue
       for (const [at, item] of itemsOf(old, part)) restoreProtobuf([before, item], [now, converted.get(at)], options)
     } else if (!Object.hasOwn(value, from.fieldsById[next.id]?.name ?? '')) {
-      const mapping = mappings.of(to)
-      const bytes = (): Uint8Array =>
-        to.encode(mapping.write(marked(to, { ...result, [next.name]: part })) as object).finish()
+      // Another field of the `oneof` was set after this one had become unknown, and so replaces it.
+      if (next.partOf?.oneof.some((other) => Object.hasOwn(result, other))) continue
+      const writer = versionsOf(to, name).findLast((field) => hasNames(field, part)) ?? next
+      const given = marked(to, { ...result, [next.name]: options.rename(writer, next, part) })
+      const mapping = options.mappings.of(to)
+      const bytes = (): Uint8Array => to.encode(mapping.write(given) as object).finish()
       const read = attempt(() => mapping.read(to.decode(bytes())) as Record<string, unknown>)?.result
       if (read !== undefined && next.name in read) result[next.name] = read[next.name]
     }
   }
 }
 
+/** Whether a version of a field knows all names of fields and enum values in a value. */
+function hasNames(field: Field | undefined, part: unknown): boolean {
+  if (field === undefined) return false
+  const { resolvedType: type } = field.resolve()
+  return [...itemsOf(field, part).values()].every((item) => {
+    if (type === null) return true
+    if ('values' in type) return typeof item !== 'string' || item in type.values
+    return !isMessage(type, item) || Object.entries(item).every(([name, own]) => hasNames(fieldOf(type, name), own))
+  })
+}
+
 /** Marks the properties that are no fields as `KEPT`, at any depth. Returns the value, which it mutates. */
-export function marked<T>(type: Type, value: T): T {
+export function marked<T>(type: Type, value: T, { isNested = false } = {}): T {
   if (!isMessage(type, value)) return value
   const others: string[] = []
   for (const [name, part] of Object.entries(value)) {
     const field = fieldOf(type, name)
     const inner = field && messageOf(field)
     if (field === undefined) others.push(name)
-    else if (inner) for (const item of itemsOf(field, part).values()) marked(inner, item)
+    else if (inner) for (const item of itemsOf(field, part).values()) marked(inner, item, { isNested: true })
   }
-  // A value without any of the fields is another message, which an encoder must still refuse.
-  if (others.length > 0 && others.length < Object.keys(value).length) Reflect.set(value, KEPT, others)
+  // An outermost value without any of the fields is another message, which an encoder must still refuse.
+  if (others.length > 0 && (isNested || others.length < Object.keys(value).length)) Reflect.set(value, KEPT, others)
   return value
 }
 

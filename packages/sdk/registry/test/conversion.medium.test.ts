@@ -1,15 +1,18 @@
 import type { Format, ReaderSchema } from '@millrace/client'
 import { expect, it } from 'vitest'
 import { SchemaError, type SchemaRegistry, schemaRegistry } from '../src/index.ts'
+import { loadProtobuf } from '../src/protobuf.ts'
 
 const CONTEXT = { topic: 'orders', part: 'value' } as const
 
 type Version = (registry: SchemaRegistry) => Format<unknown>
 
 const proto =
-  (fields: string): Version =>
+  (fields: string, options = {}): Version =>
   (registry) =>
-    registry.protobuf({ schema: `syntax = "proto3"; message Account { ${fields} }` })
+    registry.protobuf({ schema: `syntax = "proto3"; message Account { ${fields} }`, ...options })
+const withRefund = (own: string, other: string, options = {}): Version =>
+  proto(`int32 a = 1; int32 ${own} = 2; } message Refund { int32 ${other} = 1;`, options)
 const record = (name: string, ...fields: object[]): object => ({ type: 'record', name, fields })
 const avro =
   (...fields: object[]): Version =>
@@ -71,6 +74,66 @@ const CHANGES: Readonly<Record<string, readonly [readonly Version[], unknown, un
     { a: 1, b: 2 },
     { a: 1, b: 0 },
     true,
+  ],
+  'a Protobuf field outlived a rollback, and another message has the same short name': [
+    ['', 'int32 b = 2;'].map((added) =>
+      proto(`message I { int32 a = 1; ${added} } message R { message I { int32 b = 1; } I i = 1; } I i = 1; R r = 2;`),
+    ),
+    { i: { a: 1, b: 2 } },
+    { i: { a: 1, b: 2 } },
+    true,
+  ],
+  'the parts of Protobuf fields that outlived a rollback are renamed': [
+    [
+      proto('int32 a = 1;'),
+      proto('enum E { A = 0; B = 1; } message I { int32 x = 1; int32 y = 2; } int32 a = 1; I i = 2; E e = 3;'),
+      proto('enum E { A = 0; C = 1; } message I { int32 x = 1; int32 z = 2; } int32 a = 1; I i = 2; E e = 3;'),
+    ],
+    { a: 1, i: { x: 2, y: 3 }, e: 'B' },
+    { a: 1, i: { x: 2, z: 3 }, e: 'C' },
+    true,
+  ],
+  'another field of a Protobuf oneof was set during a rollback': [
+    ['', 'string frozen = 2;'].map((added) => proto(`message C {} oneof status { C closed = 1; ${added} }`)),
+    { frozen: 'fraud', closed: {} },
+    { closed: {} },
+    true,
+  ],
+  'Protobuf fields move into a oneof': [
+    [proto('int32 a = 1; int32 b = 2;'), proto('oneof one { int32 a = 1; int32 b = 2; }')],
+    { a: 1, b: 0 },
+    { a: 1 },
+    true,
+  ],
+  'the keys of a Protobuf map change their type': [
+    [proto('map<int32, int32> a = 1;'), proto('map<sint32, int32> a = 1;')],
+    { a: { 4: 1 } },
+    { a: { 4: 1 } },
+    false,
+  ],
+  'a rename in one of two messages that it fits': [
+    [withRefund('b', 'b'), withRefund('b', 'c')],
+    { b: 5 },
+    REFUSED,
+    false,
+  ],
+  'a rename in a message that it does not fit': [
+    [withRefund('b', 'b'), withRefund('b', 'c')],
+    { a: 1, b: 5 },
+    { a: 1, b: 5 },
+    false,
+  ],
+  'a rename in both messages that it fits': [
+    [withRefund('b', 'b'), withRefund('c', 'c')],
+    { b: 5 },
+    { a: 0, c: 5 },
+    false,
+  ],
+  'a rename in the message that the format now names': [
+    [withRefund('b', 'b'), withRefund('b', 'c', { message: 'Refund' })],
+    { b: 5 },
+    { c: 5 },
+    false,
   ],
   'an earlier library release stored a nested Avro field that the recorded schema lacks': [
     [
@@ -160,6 +223,14 @@ it.each(Object.entries(CHANGES))(
     expect(await converted.catch((error: unknown) => error instanceof SchemaError && REFUSED)).toEqual(expected)
   },
 )
+
+it('encodes state after a rollback has removed the only field that a nested message has set', async () => {
+  const text = 'syntax = "proto3"; message Account { message By { oneof one { string card = 1; } } By by = 1; }'
+  const schema = { type: 'PROTOBUF', text, references: [] } as const
+  const language = await loadProtobuf<unknown>({})
+  const encode = language.encoder(schema, 1, 'value')
+  expect(encode(language.resolver?.(schema)({ by: { bank: 'x' } }, { keepsRemoved: true }))).toEqual(encode({ by: {} }))
+})
 
 it('a definition has the schemas that it refers to', async () => {
   const registry = schemaRegistry({ url: 'http://registry.invalid' })
