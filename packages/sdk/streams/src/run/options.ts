@@ -46,7 +46,8 @@ export interface RunOptions extends StreamsConnection {
   readonly dropState?: readonly string[]
   /**
    * Whether the worker refuses to do what it otherwise warns about: to run a step whose inputs may not be
-   * co-partitioned, to store a value that its format would change, and to re-create a deleted topic. Default: false.
+   * co-partitioned, to store a value that its format would change, to keep table rows that may have been deleted, and
+   * to re-create a deleted topic. Default: false.
    */
   readonly strictGuards?: boolean
   /**

@@ -1,14 +1,13 @@
-import { type Logger, pluralize } from '@millrace/base'
+import { MillraceError, pluralize } from '@millrace/base'
 import type { Client, ConsumedRecord } from '@millrace/client'
 import { hasMissingOffset } from '@millrace/client/internal'
 import { isEnvironmentError } from '../../errors.ts'
 import type { SourceNode } from '../../graph/node.ts'
 import { type SubTopology, tableSource } from '../../graph/topology.ts'
-import { orNothing } from '../../steps/tables.ts'
-import { latin1 } from '../../task/keys.ts'
-import { preparation, readRow } from '../../task/source.ts'
+import { keyText, latin1 } from '../../task/keys.ts'
 import type { StoreSpec } from '../../task/store.ts'
 import { eachPartition, type InputPosition } from '../input/input.ts'
+import type { RunSettings } from '../options.ts'
 import type { Progress } from '../resume/progress.ts'
 import { isTooOld, tombstoneRetentionMs } from './restore.ts'
 import type { State } from './state.ts'
@@ -24,9 +23,10 @@ export interface LostTombstonesDeps {
   readonly progress: Progress & { readonly warnings?: readonly string[] }
 }
 
-type SearchDeps = LostTombstonesDeps & { readonly log: Logger }
+type SearchDeps = LostTombstonesDeps & { readonly settings: Pick<RunSettings, 'log' | 'strictGuards'> }
 
 const PAGE_SIZE = 5_000
+const MAX_NAMED_KEYS = 20
 
 /**
  * Returns the table topics from which tombstones may have disappeared before the task read them. See
@@ -90,7 +90,7 @@ async function* findTombstones(
   { name, keys }: StoreSpec,
   start: InputPosition,
 ): AsyncGenerator<ConsumedRecord> {
-  const { client, subTopology, partition, state, log } = deps
+  const { client, subTopology, partition, state } = deps
   const { topic, offset, scattered } = start
   const source = tableSource(subTopology, name)
   if (source === undefined) return
@@ -101,51 +101,47 @@ async function* findTombstones(
     const found = key === null ? undefined : await decodeKey(source, key, headers)
     if (found !== undefined) present.add(latin1(keys.encode(found, context)))
   }
-  const trimmedUntil = await findTrimmedUntil(deps, source, start)
-  let kept = 0
+  const isProven = await provesDeletion(deps, start)
+  const kept = { table: name, topic, count: 0, keys: [] as string[] }
   for await (const entries of state.pages(name, { limit: PAGE_SIZE }))
     for (const { key: stored, timestamp } of entries) {
       if (present.has(latin1(stored))) continue
-      if (timestamp <= trimmedUntil) {
-        kept++
+      const lost: unknown = keys.decode(stored, context)
+      if (!isProven) {
+        if (kept.count++ < MAX_NAMED_KEYS) kept.keys.push(keyText(lost))
         continue
       }
-      const lost: unknown = keys.decode(stored, context)
       await source.key.prepareEncode?.(lost, context)
       const key = source.key.encode(lost, context)
       await source.key.prepareDecode?.(key, context)
       yield { topic, partition, offset, key, value: null, timestamp, headers: [] }
     }
-  if (kept === 0) return
-  log.warn(
-    { topic, partition },
-    `the table ${name} keeps ${pluralize(kept, 'row')} from before the start of its topic, although compaction may have removed their tombstones: write these again for the keys that were deleted`,
-  )
+  if (kept.count > 0) reportKept(deps, kept)
 }
 
 /**
- * Returns the time up to which retention or an operator has removed the beginning of a table's topic. That the topic
- * lacks a row of that age is no proof that the row was deleted. Compaction alone leaves the start offset at 0.
+ * Whether a row that its topic lacks must have been deleted. Compaction alone leaves the start offset at 0. Above that,
+ * retention or an operator may have removed a valid row, and the state does not record the offsets of its rows.
  */
-async function findTrimmedUntil(
-  { world, client, state, progress }: LostTombstonesDeps,
-  source: SourceNode,
-  start: InputPosition,
-): Promise<number> {
+async function provesDeletion({ client, state, progress }: LostTombstonesDeps, start: InputPosition): Promise<boolean> {
   const topicId = progress.topicIds[start.topic]
-  let until = -Infinity
-  if ((state.position.topicIds?.[start.topic] ?? topicId) !== topicId) return until
-  for (const { topic, partition } of eachPartition(start)) {
-    if ((await client.admin.offsets(topic, partition)).earliest === 0) continue
-    let oldest = Infinity
-    for await (const record of client.consumer({ assign: [{ topic, partition }], until: 'end' })) {
-      await preparation([source])?.(record)
-      oldest = orNothing(() => readRow(source, record, world.wallMs())).value?.timestamp ?? Infinity
-      if (oldest < Infinity) break
-    }
-    until = Math.max(until, oldest)
-  }
-  return until
+  if ((state.position.topicIds?.[start.topic] ?? topicId) !== topicId) return true
+  for (const { topic, partition } of eachPartition(start))
+    if ((await client.admin.offsets(topic, partition)).earliest > 0) return false
+  return true
+}
+
+function reportKept(
+  { settings, partition }: SearchDeps,
+  { table, topic, count, keys }: { table: string; topic: string; count: number; keys: readonly string[] },
+): void {
+  const named = `${keys.join(', ')}${count > keys.length ? ', …' : ''}`
+  const problem = `table ${table} keeps ${pluralize(count, 'row')} that the topic ${topic} lacks (${named}), and cannot tell a removal by retention from a deletion whose tombstone has expired`
+  if (settings.strictGuards)
+    throw new MillraceError('REQUEST_REFUSED', `The ${problem}.`, {
+      fix: 'Write each of these keys to the topic again, with its value or as a tombstone. To keep all these rows, run the application once without strictGuards.',
+    })
+  settings.log.warn({ topic, partition }, `the ${problem}: write a tombstone for each key that was deleted`)
 }
 
 /**

@@ -328,7 +328,7 @@ export class TaskRunner {
     })
     this.status = { id: this.status.id, state: 'running', recordsToRestore: 0, error: null }
     this.running = { state, loop }
-    const isChecked = await loop.add(lostTombstones({ ...task, progress, log }))
+    const isChecked = await loop.add(lostTombstones({ ...task, progress, settings }))
     // Store the new topic IDs last, so that a recreated topic is detected again if the task crashes before this point.
     if (isChecked) await state.write([], { topicIds: found.topicIds, offsets: Object.fromEntries(offsets) })
     await loop.run()

@@ -33,12 +33,16 @@ it.each([
   expect(results.map(({ value }) => value)).toEqual(['Ada', ...Array<string>(unread + 1).fill('Bob')])
 })
 
-it('tells a row that retention removed from one whose tombstone was compacted away', async () => {
+it.each(['rewrites', 'keeps'])('deletes no row that retention may have removed, and the user %s them', async (way) => {
   await using cluster = await startCluster({ topics: { users: {} }, properties: { 'log.cleaner.backoff.ms': '100' } })
   const { now } = Date
   await cluster.send(
     'users',
-    ['expired', 'kept', 'deleted'].map((key, at) => ({ key, value: key, timestamp: now() - 10 + at })),
+    Object.entries({ expired: 20, kept: 10, deleted: 30 }).map(([key, at]) => ({
+      key,
+      value: key,
+      timestamp: now() - 100 + at,
+    })),
   )
   const app = streams('shop')
   app.table('users', { value: text }).to('out')
@@ -56,10 +60,20 @@ it('tells a row that retention removed from one whose tombstone was compacted aw
   }
   await expect.poll(keysAfterAnother).not.toContain('deleted')
   using _ = vi.spyOn(Date, 'now').mockImplementation(() => now() + 86_400_000)
-  await using second = await startWorker(cluster, app, options)
-  const users = second.store('users')
-  await expect.poll(() => users.get('new')).toBe('new')
-  const tombstones = (await cluster.records('out')).filter(({ value }) => value === null)
-  expect(tombstones.map(({ key }) => key)).toEqual(['deleted'])
-  expect(options.log.warn.mock.calls.map(([, message]) => message).join()).toContain('keeps 1 row')
+  await cluster.client.admin.alterTopicConfigs('users', { 'delete.retention.ms': '86400000' })
+  const strict = { ...options, strictGuards: true }
+  const problem = /keeps 2 rows .*deleted.*expired.*cannot tell/
+  await expect(startWorker(cluster, app, strict).then(({ finished }) => finished)).rejects.toThrow(problem)
+  if (way === 'rewrites') await cluster.send('users', [{ key: 'expired', value: 'expired', timestamp: now() }])
+  else {
+    await using _lenient = await startWorker(cluster, app, options)
+    await cluster.records('out', { count: 4 })
+  }
+  await cluster.send('users', [{ key: 'deleted', value: null, timestamp: now() }])
+  await using last = await startWorker(cluster, app, strict)
+  const deleted = async (): Promise<unknown[]> =>
+    (await cluster.records('out')).filter(({ value }) => value === null).map(({ key }) => key)
+  await expect.poll(deleted).toEqual(['deleted'])
+  expect(await last.store('users').get('expired')).toBe('expired')
+  expect(options.log.warn.mock.calls.some(([, message]) => problem.test(String(message)))).toBe(way === 'keeps')
 })
