@@ -1,5 +1,9 @@
 /** For each piece of advice that another test follows, the beginning of that test's name. */
 export const FOLLOWED_ELSEWHERE: Readonly<Record<string, string>> = {
+  'Write each of these keys to the topic again': 'deletes no row that retention may have removed',
+  'Give the new step the records of X': 'a new join with a table of %i partitions makes no record late',
+  'Name its message with the option': 'a rename in the message that the format now names',
+  'To keep all these rows': 'deletes no row that retention may have removed',
   'Rename X and the stateful steps after it': 'a released join that misses rows is reported until it is renamed',
   'Rename the application, and run it with strictGuards': 'leaves state per partition if producers choose the',
   'No known partitioner explains': 'leaves state per partition if producers choose the',

@@ -24,6 +24,7 @@ import { storedVersion, storeProposal } from '../versions/stored-topology.ts'
 import type { World } from '../world.ts'
 import { type ChoiceDeps, choosePlacements, isCandidate } from './choose-placement.ts'
 import { type Keyed, KeyEncoder, partitionBy } from './key-encoder.ts'
+import { checkMergedTasks } from './merged-tasks.ts'
 import { orderedInputs, placeOrdered } from './ordered-inputs.ts'
 
 /** How long a check waits for the end offset of the topology's topic. */
@@ -54,7 +55,9 @@ export async function planPlacements(deps: PlacementsDeps, stored: TopicPlacemen
   for (const group of keyGroups(deps.topology.parts)) {
     const partitions = counts.get(topicsOf(group)[0] ?? '')
     if (partitions === undefined) continue
-    placements = withProposal(placements, await choosePlacements(deps, { group, stored, sizes, partitions }))
+    const facts = { group, stored, sizes, partitions }
+    await checkMergedTasks(deps, facts)
+    placements = withProposal(placements, await choosePlacements(deps, facts))
   }
   for (const topic of orderedInputs(describe(deps.topology), keyGroups(deps.topology.parts))) {
     const placement = await placeOrdered(deps, { topic, partitions: sizes.get(topic) ?? 1 }, stored)

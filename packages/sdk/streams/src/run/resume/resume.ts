@@ -286,7 +286,21 @@ export function countingSteps(
  * The repartition topic's watermark never moves back, so that step would treat the records as late. An unused
  * repartition topic is safe, because it has no watermark yet.
  */
-function checkRepartitions({ topology, lineage, committed }: ResumeFacts, topic: string): void {
+function checkRepartitions(facts: ResumeFacts, topic: string): void {
+  const { repartitions: kept, steps } = findWatermarked(facts, topic)
+  if (kept.length === 0) return
+  const names = formatList(steps)
+  refuse(
+    `The offsets of topic ${topic} were reset, but the replayed records would be late for ${names}, because of the watermark of ${formatList(kept)}.`,
+    `Rename each step that gives its name to ${formatList(kept)}. Also rename ${names} again, and add the old names of stateful steps to dropState. Or undo the reset.`,
+  )
+}
+
+/** Returns the repartition topics behind an input that already have a watermark, and the steps that depend on it. */
+export function findWatermarked(
+  { topology, lineage, committed }: Pick<ResumeFacts, 'topology' | 'lineage' | 'committed'>,
+  topic: string,
+): Record<'repartitions' | 'steps', string[]> {
   const steps = topology.parts.flatMap((subTopology) => subTopology.steps)
   const timed = new Set(
     steps.filter((step) => (step.lateMs ?? step.keepMs ?? step.delayMs) !== undefined).map(({ name }) => name),
@@ -298,16 +312,11 @@ function checkRepartitions({ topology, lineage, committed }: ResumeFacts, topic:
       .filter((name) => timed.has(name))
   const isUsed = (commit: NewOffset): boolean =>
     wasSetManually(commit) || readWatermarks(commit).some(([, times]) => '' in times)
-  const replayed = timedFrom(topic)
+  const fed = timedFrom(topic)
   const kept = topicsReadBy(lineage.downstream([topic]))
-    .filter((repartition) => repartition !== topic && timedFrom(repartition).some((name) => replayed.includes(name)))
+    .filter((repartition) => repartition !== topic && timedFrom(repartition).some((name) => fed.includes(name)))
     .filter((repartition) => committed.some((commit) => commit.topic === repartition && isUsed(commit)))
-  if (kept.length === 0) return
-  const names = formatList(replayed.filter((name) => kept.some((repartition) => timedFrom(repartition).includes(name))))
-  refuse(
-    `The offsets of topic ${topic} were reset, but the replayed records would be late for ${names}, because of the watermark of ${formatList(kept)}.`,
-    `Rename each step that gives its name to ${formatList(kept)}. Also rename ${names} again, and add the old names of stateful steps to dropState. Or undo the reset.`,
-  )
+  return { repartitions: kept, steps: fed.filter((name) => kept.some((own) => timedFrom(own).includes(name))) }
 }
 
 /**

@@ -168,7 +168,7 @@ it('follows a reset only once, although another task commits while this one star
   const offsets = client.admin.offsets.bind(client.admin)
   vi.spyOn(client.admin, 'offsets').mockImplementation(async (topic, partition) => {
     if (topic === 'events' && partition === 1)
-      await expect.poll(async () => Object.values(await results(cluster))).toContain('c')
+      await vi.waitUntil(async () => Object.values(await results(cluster)).includes('c'), { timeout: 30_000 })
     return offsets(topic, partition)
   })
   await runUntil('c')
