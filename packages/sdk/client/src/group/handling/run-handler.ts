@@ -50,48 +50,15 @@ export async function runHandler<K, V>(
   handler: RecordHandler<K, V>,
 ): Promise<void> {
   const { cluster, group, fetchLoop, retries, signal } = deps
-  const { world, telemetry } = cluster.options
-  const { concurrency = 1, orderBy = 'partition', retry = {}, deadLetter: topic } = options
-  const policy = failurePolicy(options)
-  const { delayMs: backoffMs, maxDelayMs: backoffMaxMs } = withDefaults(RETRY_DEFAULTS, retry)
+  const { telemetry } = cluster.options
+  const { concurrency = 1, orderBy = 'partition', deadLetter: topic } = options
   const deadLetters = topic === undefined ? null : new DeadLetterWriter({ cluster, group, topic, signal })
   const observed = observedHandler(deps, handler)
-  const backups = policy.attempts > 1 || retries !== null || deadLetters !== null ? new RecordBackups() : null
+  const afterFailure = failureHandler(deps, options, deadLetters)
+  const needsBackups = failurePolicy(options).attempts > 1 || retries !== null || deadLetters !== null
+  const backups = needsBackups ? new RecordBackups() : null
   let running = 0
 
-  /**
-   * Handles a failed attempt. Resolves with the time of the next attempt, or with null if the record was written to the
-   * retry topic or the dead letter topic. Rejects if the record can be neither retried nor dead-lettered.
-   */
-  const afterFailure = async (task: Task, { retried, error, given }: Failure): Promise<number | null> => {
-    const { cursor, entry } = task
-    const { failures, record } = retried
-    // Hold back a `DecodingError` until all earlier records are handled. With key order, some may still be in progress.
-    // An operator reacts to this error by moving the group past the bad record, which would skip those earlier records
-    // too.
-    const isUndecodable = error instanceof DecodingError && error.record === given
-    if (isUndecodable && deadLetters === null && cursor.queue.entries.oldest !== entry)
-      return world.now() + backoff({ world, ...AWAIT_EARLIER }, entry.failures)
-    telemetry.counts.handlerErrors++
-    if (!cursor.owner.isHeld) throw error
-    const { action, health } = decide(error, failures + 1, policy)
-    reportHealth(cursor, health, { offset: entry.next - 1, error })
-    if (action === 'wait') return world.now() + backoff({ world, ...WAIT_BACKOFF }, entry.waits++)
-    if (action === 'retry') {
-      if (retries === null) return world.now() + backoff({ world, backoffMs, backoffMaxMs }, failures)
-      const scheduled = await outlastOutage(deps, task, () => retries.scheduleOrRecreate(retried, error))
-      if (scheduled !== false) return scheduled === 'interrupted' ? 0 : null
-    }
-    // Report the position in the retry topic, because that is where the group is stuck.
-    if (deadLetters === null && isUndecodable && record !== entry.records[0])
-      throw new DecodingError(entry.records[0] as ConsumedRecord, error.part, error.cause)
-    if (deadLetters === null || isAccessError(error)) throw error
-    // The shutdown may have caused the failure, so leave the record for redelivery instead of dead-lettering it.
-    if (signal.aborted) return 0
-    if (action === 'stop') throw error
-    const written = await outlastOutage(deps, task, () => deadLetters.write(record, { error, attempts: failures + 1 }))
-    return written === 'interrupted' ? 0 : null
-  }
   const handle = async (task: Task): Promise<void> => {
     const raw = task.entry.records[0] as ConsumedRecord
     const retried = retries === null ? withFailures(raw, task) : readRetried(raw)
@@ -128,6 +95,51 @@ export async function runHandler<K, V>(
   // commit.
   void fetchLoop.until(begin)
   await closeWhenStopped(deps, [deadLetters, retries])
+}
+
+/**
+ * Returns the function that handles a failed attempt. It resolves with the time of the next attempt, or with null if
+ * the record was written to the retry topic or the dead letter topic. It rejects if neither is possible.
+ */
+function failureHandler<K, V>(
+  deps: RunDeps<K, V> & { readonly retries: DelayedRetries | null },
+  options: RunOptions,
+  deadLetters: DeadLetterWriter | null,
+): (task: Task, failure: Failure) => Promise<number | null> {
+  const { cluster, retries, signal } = deps
+  const { world, telemetry } = cluster.options
+  const { retry = {} } = options
+  const policy = failurePolicy(options)
+  const { delayMs: backoffMs, maxDelayMs: backoffMaxMs } = withDefaults(RETRY_DEFAULTS, retry)
+  return async (task, { retried, error, given }) => {
+    const { cursor, entry } = task
+    const { failures, record } = retried
+    // Hold back a `DecodingError` until all earlier records are handled. With key order, some may still be in progress.
+    // An operator reacts to this error by moving the group past the bad record, which would skip those earlier records
+    // too.
+    const isUndecodable = error instanceof DecodingError && error.record === given
+    if (isUndecodable && deadLetters === null && cursor.queue.entries.oldest !== entry)
+      return world.now() + backoff({ world, ...AWAIT_EARLIER }, entry.failures)
+    telemetry.counts.handlerErrors++
+    if (!cursor.owner.isHeld) throw error
+    const { action, health } = decide(error, failures + 1, policy)
+    reportHealth(cursor, health, { offset: entry.next - 1, error })
+    if (action === 'wait') return world.now() + backoff({ world, ...WAIT_BACKOFF }, entry.waits++)
+    if (action === 'retry') {
+      if (retries === null) return world.now() + backoff({ world, backoffMs, backoffMaxMs }, failures)
+      const scheduled = await outlastOutage(deps, task, () => retries.scheduleOrRecreate(retried, error))
+      if (scheduled !== false) return scheduled === 'interrupted' ? 0 : null
+    }
+    // Report the position in the retry topic, because that is where the group is stuck.
+    if (deadLetters === null && isUndecodable && record !== entry.records[0])
+      throw new DecodingError(entry.records[0] as ConsumedRecord, error.part, error.cause)
+    if (deadLetters === null || isAccessError(error)) throw error
+    // The shutdown may have caused the failure, so leave the record for redelivery instead of dead-lettering it.
+    if (signal.aborted) return 0
+    if (action === 'stop') throw error
+    const written = await outlastOutage(deps, task, () => deadLetters.write(record, { error, attempts: failures + 1 }))
+    return written === 'interrupted' ? 0 : null
+  }
 }
 
 function withFailures(record: ConsumedRecord, { entry }: Task): Retried {
