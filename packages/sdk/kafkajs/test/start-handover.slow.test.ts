@@ -2,7 +2,7 @@
 import { PROCESS } from '@millrace/client/internal'
 import { createTestCluster } from '@millrace/testing'
 import { expect, onTestFinished, test } from 'vitest'
-import { AssignerProtocol, type Consumer, type PartitionAssigner, PartitionAssigners } from '../src/index.ts'
+import { AssignerProtocol, type Consumer, type ConsumerRunConfig, type PartitionAssigner, PartitionAssigners } from '../src/index.ts'
 import { simulatedKafka } from './simulated.ts'
 
 const LONG = { timeout: 30_000 }
@@ -18,9 +18,9 @@ async function setUp({ commits, assigner = PartitionAssigners.roundRobin }: Prog
   const cluster = await createTestCluster({ topics: { orders: { partitions: 2 } }, properties, timeoutMs: 30_000 })
   onTestFinished(() => cluster.close())
   const clock = { skippedMs: 0 }
-  const world = { ...PROCESS, now: () => PROCESS.now() + clock.skippedMs, warn: () => undefined }
+  const world = { ...PROCESS, now: () => PROCESS.now() + clock.skippedMs, wallMs: () => PROCESS.wallMs() + clock.skippedMs, warn: () => undefined }
   const seen: string[] = []
-  const start = async (): Promise<Consumer> => {
+  const start = async (config: ConsumerRunConfig = {}): Promise<Consumer> => {
     const kafka = simulatedKafka(world, { brokers: cluster.bootstrap, connectionTimeout: 30_000, logLevel: 0 })
     const quick = { heartbeatInterval: 100, maxWaitTimeInMs: 100, metadataMaxAge: 200 }
     const consumer = kafka.consumer({ groupId: 'g', partitionAssigners: [assigner], ...quick })
@@ -32,6 +32,7 @@ async function setUp({ commits, assigner = PartitionAssigners.roundRobin }: Prog
         if (commits) await consumer.commitOffsets([{ topic, partition, offset: String(Number(offset) + 1) }])
         seen.push(`${partition}@${offset}`)
       },
+      ...config,
     })
     return consumer
   }
@@ -57,6 +58,38 @@ test.each([
   if (commits) await second.disconnect()
   await first.disconnect()
   if (commits) await start()
+  await expect.poll(() => [...new Set(seen)].sort(), LONG).toEqual(['0@1', '1@1'])
+})
+
+test('with commitStart, a restart of all members before the first commit skips nothing', async () => {
+  const { seen, start, send } = await setUp({ commits: true })
+  await send(0, 1)
+  await (await start({ commitStart: true })).disconnect()
+  await send(0, 1)
+  await start({ commitStart: true })
+  await expect.poll(() => seen.toSorted(), LONG).toEqual(['0@1', '1@1'])
+})
+
+test.each(['handler', 'commit'])('nothing is skipped if the first %s fails for an hour', async (failing) => {
+  const { cluster, clock, seen, start, send } = await setUp({ commits: true })
+  await send(0, 1)
+  let calls = 0
+  const first = await start({
+    async eachMessage({ pause }) {
+      calls++
+      pause()
+      if (failing === 'handler') throw new Error('the database is down')
+    },
+  })
+  await send(0, 1)
+  await expect.poll(() => calls, LONG).toBe(2)
+  if (failing === 'commit') {
+    cluster.reject('OffsetCommit', 'UNKNOWN_SERVER_ERROR')
+    await expect(first.commitOffsets([{ topic, partition: 0, offset: '2' }])).rejects.toThrow()
+  }
+  clock.skippedMs = 3_600_000
+  await start({ eachMessage: async ({ partition, message }) => void seen.push(`${partition}@${message.offset}`) })
+  await first.disconnect()
   await expect.poll(() => [...new Set(seen)].sort(), LONG).toEqual(['0@1', '1@1'])
 })
 

@@ -6,7 +6,7 @@ import { AssignerProtocol, type ISerializer } from './assigner-protocol.ts'
 const { MemberMetadata, MemberAssignment } = AssignerProtocol
 const PREFIX = 'millrace.starts='
 const START = /(\S+) (\S+) (\d+) (\d+);/gy
-const TOPIC = /(\S+) (\S+) (\d+|Infinity) (\d+|Infinity) (\d+) (\d+);/gy
+const TOPIC = /(\S+) (\S+) (\d+|Infinity) (\d+|Infinity) (\d+) (\d+) (\d+) ([01]);/gy
 /** Versions 1 to 3 of a subscription add these fields: no owned partitions, no generation and no rack. */
 const LATER_FIELDS = Buffer.from('00000000ffffffffffff', 'hex')
 const TRAILER = Buffer.concat([LATER_FIELDS, Buffer.from(PREFIX)])
@@ -71,7 +71,9 @@ function format({ topics, starts }: Handover): string {
   const lines = [
     starts.map(({ topic, topicId, partition, offset }) => [topic, topicId, partition, offset]),
     starts.map(({ first }) => [first]),
-    topics.map((own) => [own.topic, own.topicId, own.partitions, own.sinceMs, own.assigned, own.readMs]),
+    topics.map(({ topic, topicId, partitions, sinceMs, assigned, readMs, handledMs, triesToCommit }) => {
+      return [topic, topicId, partitions, sinceMs, assigned, readMs, handledMs, Number(triesToCommit)]
+    }),
   ]
   return PREFIX + lines.map((entries) => entries.map((fields) => `${fields.join(' ')};`).join('')).join('\n')
 }
@@ -91,8 +93,8 @@ function parse(userData: Uint8Array | null | undefined): Handover {
       }
     }),
     topics: Array.from(topics.matchAll(TOPIC), ([, topic = '', topicId = '', ...numbers]) => {
-      const [partitions = 0, sinceMs = 0, assigned = 0, readMs = 0] = numbers.map(Number)
-      return { topic, topicId, partitions, sinceMs, assigned, readMs }
+      const [partitions = 0, sinceMs = 0, assigned = 0, readMs = 0, handledMs = 0, tries] = numbers.map(Number)
+      return { topic, topicId, partitions, sinceMs, assigned, readMs, handledMs, triesToCommit: tries === 1 }
     }),
   }
 }

@@ -54,7 +54,7 @@ export class Runner {
   private readonly deps: RunnerDeps
   private readonly config: ConsumerRunConfig
   private readonly commits: Commits
-  /** Replaces the commit of start offsets if `autoCommit` is off. */
+  /** Replaces the commit of start offsets if `autoCommit` and `commitStart` are off. */
   readonly handover: StartHandover | null
   private readonly handlerDeps: HandlerDeps
   private readonly firstJoin = Promise.withResolvers<void>()
@@ -90,11 +90,13 @@ export class Runner {
     this.joinStartMs = session.world.wallMs()
     this.member = { groupId, memberId: '', groupGenerationId: -1 }
     const readsLatest = [...deps.subscriptions.values()].includes('latest')
-    this.handover = config.autoCommit === false && readsLatest ? (inherited ?? new StartHandover(session.world)) : null
+    const needsHandover = readsLatest && config.autoCommit === false && config.commitStart !== true
+    const handover = needsHandover ? (inherited ?? new StartHandover(session.world)) : null
+    this.handover = handover
     const consumer = this.createConsumer(concurrency)
-    consumer.useHandover(this.handover)
+    consumer.useHandover(handover)
     const onCommit = (topics: unknown): void => session.emitter.emit(EVENTS.COMMIT_OFFSETS, { ...this.member, topics })
-    const commits = new Commits({ session, groupId, consumer, onCommit, fail: this.fail }, config)
+    const commits = new Commits({ session, groupId, consumer, handover, onCommit, fail: this.fail }, config)
     const controls = new PartitionControls({
       consumer,
       commitsSeeks: commits.isAutomatic,
@@ -110,6 +112,7 @@ export class Runner {
       logger: session.logger,
       commits,
       controls,
+      handover,
       heartbeat: this.heartbeat,
       isStopRequested: () => this.isStopRequested,
     }
@@ -185,7 +188,7 @@ export class Runner {
         from,
         onOutOfRange: from,
         // Without this commit, a rebalance or crash before a partition's first commit would skip to its new end.
-        commitStart: (topic) => this.commits.isAutomatic && from(topic) === 'latest',
+        commitStart: (topic) => (this.commits.isAutomatic || this.config.commitStart === true) && from(topic) === 'latest',
         assignor: assigners.map((assigner) => withHandover(toAssignor(assigner, topics, this.fail), this.handover)),
         onMembership: (event) => this.onMembership(event),
         onFetch: (event) => this.onFetch(event),
@@ -261,7 +264,7 @@ export class Runner {
     await this.announced
     if (batch.interruption !== null) return
     if (!this.config.eachMessage && !this.config.eachBatch) return this.consumer.pause(batch)
-    this.handover?.onDelivered(batch)
+    this.handover?.firstDelivered.record(batch.topic)
     const description = describeBatch(batch)
     const startMs = this.deps.session.world.wallMs()
     emitter.emit(EVENTS.START_BATCH_PROCESS, description)

@@ -123,6 +123,11 @@ export type ConsumerRunConfig = {
   partitionsConsumedConcurrently?: number
   /** Commits after each batch. Default true. */
   autoCommit?: boolean
+  /**
+   * Commits each partition's start position even with `autoCommit: false`, so that no restart or outage before the
+   * application's first commit skips messages. Default false. KafkaJS does not have this option.
+   */
+  commitStart?: boolean
   /** Also commits within a batch, after this many milliseconds. */
   autoCommitInterval?: number | null
   /** Also commits within a batch, after this many messages. */

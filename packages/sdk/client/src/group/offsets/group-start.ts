@@ -106,12 +106,13 @@ export class GroupStart {
     // The group's start time applies to all topics, because one may have been created while no member was running.
     const groupSinceMs = this.since.group < this.since.member ? this.since.group : Infinity
     const hasCommits = groupSinceMs < Infinity || this.committed.has(topicKey(topicPartition))
-    const isOverdue = (this.handover?.findTopic(topicPartition)?.readMs ?? 0) > FIRST_COMMIT_MS
+    const { readMs = 0, handledMs = 0, triesToCommit = false } = this.handover?.findTopic(topicPartition) ?? {}
     return startOf({
       partition,
       partitions,
       sinceMs: Math.min(sinceMs, groupSinceMs),
-      commits: hasCommits ? 'yes' : isOverdue ? 'never' : 'not yet',
+      commits: hasCommits || triesToCommit ? 'yes' : handledMs > FIRST_COMMIT_MS ? 'never' : 'not yet',
+      readMs,
       handedOver: this.handover?.find(topicPartition),
       hasLeader: this.cluster.leader(topic, partition) >= 0,
       wallMs: Math.floor(this.cluster.world.wallMs()),

@@ -1,7 +1,6 @@
 import { getOrInsert } from '@millrace/base'
 import type { IdentifiedPartition } from '../../cluster/committed-offsets.ts'
 import type { OwnedPartition } from '../../consumer/cursor.ts'
-import type { TopicPartition } from '../../records/topic-partition.ts'
 import type { ClientWorld } from '../../world.ts'
 import { earlierOrigin, FIRST_COMMIT_MS, type Origin, type StartFacts } from './start-rule.ts'
 
@@ -13,6 +12,10 @@ interface TopicStart extends IdentifiedTopic, Origin {
   readonly assigned: number
   /** How long ago the group's application got its first record of the topic, or 0 if it has got none. */
   readonly readMs: number
+  /** How long ago the application first handled a record of the topic successfully, or 0 if it has handled none. */
+  readonly handledMs: number
+  /** Whether the application has tried to commit an offset of the topic, with or without success. */
+  readonly triesToCommit: boolean
 }
 
 /** What a member tells the leader in a rebalance, and what it gets back. */
@@ -31,14 +34,16 @@ export function mergeHandovers(offers: readonly Handover[], countOf: (topic: str
   const topics = Array.from(Map.groupBy(offered, topicKey).values(), (all) => {
     const { topic, topicId } = all[0] as TopicStart
     const { partitions, sinceMs } = all.reduce<Origin>(earlierOrigin, all[0] as TopicStart)
-    const highest = (field: 'assigned' | 'readMs'): number => Math.max(...all.map((entry) => entry[field]))
+    const highest = (field: 'assigned' | 'readMs' | 'handledMs'): number => Math.max(...all.map((entry) => entry[field]))
     const assigned = highest('assigned')
     for (let partition = Math.max(partitions, assigned); partition < countOf(topic); partition++) {
       const added = { topic, topicId, partition, first: 0, offset: 0 }
       getOrInsert(starts, startKey(added), () => added)
     }
     const origin = { partitions, sinceMs: assigned === 0 ? Infinity : sinceMs }
-    return { topic, topicId, ...origin, assigned: Math.max(assigned, countOf(topic)), readMs: highest('readMs') }
+    const ages = { readMs: highest('readMs'), handledMs: highest('handledMs') }
+    const triesToCommit = all.some((entry) => entry.triesToCommit)
+    return { topic, topicId, ...origin, ...ages, triesToCommit, assigned: Math.max(assigned, countOf(topic)) }
   })
   return { topics, starts: [...starts.values()] }
 }
@@ -66,27 +71,37 @@ export class StartHandover {
   origins: () => readonly (IdentifiedTopic & Origin)[] = () => []
   /** When the first consumer with this handover started, in milliseconds since the Unix epoch. */
   beganMs: number | null = null
-  private readonly clock: Pick<ClientWorld, 'now'>
+  readonly firstDelivered: FirstTimes
+  readonly firstHandled: FirstTimes
+  /** The topics in which the application has tried to commit. */
+  readonly committing = new Set<string>()
   private starts = new Map<string, PartitionStart>()
   private topics = new Map<string, TopicStart>()
-  private readonly firstDeliveryMs = new Map<string, number>()
 
   constructor(clock: Pick<ClientWorld, 'now'>) {
-    this.clock = clock
+    this.firstDelivered = new FirstTimes(clock)
+    this.firstHandled = new FirstTimes(clock)
   }
 
   get offered(): Handover {
-    const topics = this.origins().map((origin) => {
-      return { ...origin, assigned: this.findTopic(origin)?.assigned ?? 0, readMs: this.readMs(origin.topic) }
-    })
+    const topics = this.origins().map((origin) => ({
+      ...origin,
+      assigned: this.findTopic(origin)?.assigned ?? 0,
+      readMs: this.firstDelivered.ageMs(origin.topic),
+      handledMs: this.firstHandled.ageMs(origin.topic),
+      triesToCommit: this.committing.has(origin.topic),
+    }))
     return { topics, starts: [...this.starts.values()] }
   }
 
   inherit({ topics, starts }: Handover): void {
     this.starts = mergeStarts(starts)
     this.topics = new Map(topics.map((topic) => [topicKey(topic), topic]))
-    for (const { topic, readMs } of topics)
-      if (readMs > this.readMs(topic)) this.firstDeliveryMs.set(topic, this.clock.now() - readMs)
+    for (const { topic, readMs, handledMs, triesToCommit } of topics) {
+      this.firstDelivered.inherit(topic, readMs)
+      this.firstHandled.inherit(topic, handledMs)
+      if (triesToCommit) this.committing.add(topic)
+    }
   }
 
   find(topicPartition: IdentifiedPartition): PartitionStart | undefined {
@@ -97,10 +112,6 @@ export class StartHandover {
     return this.topics.get(topicKey(topic))
   }
 
-  onDelivered({ topic }: TopicPartition): void {
-    getOrInsert(this.firstDeliveryMs, topic, () => this.clock.now())
-  }
-
   /** Uncommitted records are delivered again, except to an application that never commits. */
   onReleased({ startOffset, committed, cursor }: OwnedPartition): void {
     const { topic, partition, topicId, queue, range } = cursor
@@ -108,11 +119,30 @@ export class StartHandover {
     if (startOffset === null || range.unresolvedStart !== null) return
     const start = Math.min(startOffset, queue.handled)
     const first = Math.min(start, this.find(cursor)?.first ?? start)
-    const offset = this.readMs(topic) > FIRST_COMMIT_MS ? queue.handled : start
+    const neverCommits = !this.committing.has(topic) && this.firstHandled.ageMs(topic) > FIRST_COMMIT_MS
+    const offset = neverCommits ? queue.handled : start
     this.starts.set(startKey(cursor), { topic, partition, topicId, first, offset })
   }
+}
 
-  private readMs(topic: string): number {
-    return Math.max(0, Math.ceil(this.clock.now() - (this.firstDeliveryMs.get(topic) ?? Infinity)))
+/** When an event first happened in each topic. Members exchange ages, because their clocks differ. */
+class FirstTimes {
+  private readonly clock: Pick<ClientWorld, 'now'>
+  private readonly timesMs = new Map<string, number>()
+
+  constructor(clock: Pick<ClientWorld, 'now'>) {
+    this.clock = clock
+  }
+
+  record(topic: string): void {
+    if (!this.timesMs.has(topic)) this.timesMs.set(topic, this.clock.now())
+  }
+
+  inherit(topic: string, ageMs: number): void {
+    if (ageMs > this.ageMs(topic)) this.timesMs.set(topic, this.clock.now() - ageMs)
+  }
+
+  ageMs(topic: string): number {
+    return Math.max(0, Math.ceil(this.clock.now() - (this.timesMs.get(topic) ?? Infinity)))
   }
 }

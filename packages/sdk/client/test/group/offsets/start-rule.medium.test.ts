@@ -121,7 +121,9 @@ test.each(Array.from({ length: 300 * inject('depth') }, (_, seed) => seed))(
     const draw = new Draw(new SeededRandom(`starts/${seed}`))
     const group = new Group(draw)
     const { partitions, members } = group
-    const commits = draw.chance(60)
+    const outage = draw.weighted({ none: 4, handlers: 1, commits: 1 })
+    const isFailing = outage === 'handlers'
+    const commits = outage === 'none' && draw.chance(60)
     for (let step = 0; step < 60; step++, group.nowMs += 10) {
       const action = draw.weighted({ write: 10, read: 5, commit: 1, join: 3, stop: 2, grow: 1, wait: 1 })
       const partition = draw.pick(partitions)
@@ -132,12 +134,17 @@ test.each(Array.from({ length: 300 * inject('depth') }, (_, seed) => seed))(
       if (action === 'stop' && members.length > 0) members.splice(draw.between(0, members.length - 1), 1)
       if (action === 'join' || action === 'stop') await group.rebalance()
       if (owner === undefined || !['read', 'commit', 'wait'].includes(action)) continue
-      partition.handled = partition.timestamps.length
-      owner.handover.onDelivered(partition.id)
+      if (!isFailing) partition.handled = partition.timestamps.length
+      owner.handover.firstDelivered.record(TOPIC.topic)
+      if (!isFailing) owner.handover.firstHandled.record(TOPIC.topic)
       if (action === 'wait') {
-        for (const { handover } of members) handover.onDelivered(partition.id)
+        for (const { handover } of members) {
+          handover.firstDelivered.record(TOPIC.topic)
+          if (!isFailing) handover.firstHandled.record(TOPIC.topic)
+          if (outage === 'commits') handover.committing.add(TOPIC.topic)
+        }
         group.nowMs += 3_600_000
-        group.isOverdue = true
+        group.isOverdue = outage === 'none'
         if (draw.chance(50)) await group.rebalance()
       }
       if (action !== 'read' && commits)
