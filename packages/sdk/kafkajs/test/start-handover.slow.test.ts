@@ -2,7 +2,13 @@
 import { PROCESS } from '@millrace/client/internal'
 import { createTestCluster } from '@millrace/testing'
 import { expect, onTestFinished, test } from 'vitest'
-import { AssignerProtocol, type Consumer, type ConsumerRunConfig, type PartitionAssigner, PartitionAssigners } from '../src/index.ts'
+import {
+  AssignerProtocol,
+  type Consumer,
+  type ConsumerRunConfig,
+  type PartitionAssigner,
+  PartitionAssigners,
+} from '../src/index.ts'
 import { simulatedKafka } from './simulated.ts'
 
 const LONG = { timeout: 30_000 }
@@ -18,7 +24,12 @@ async function setUp({ commits, assigner = PartitionAssigners.roundRobin }: Prog
   const cluster = await createTestCluster({ topics: { orders: { partitions: 2 } }, properties, timeoutMs: 30_000 })
   onTestFinished(() => cluster.close())
   const clock = { skippedMs: 0 }
-  const world = { ...PROCESS, now: () => PROCESS.now() + clock.skippedMs, wallMs: () => PROCESS.wallMs() + clock.skippedMs, warn: () => undefined }
+  const world = {
+    ...PROCESS,
+    now: () => PROCESS.now() + clock.skippedMs,
+    wallMs: () => PROCESS.wallMs() + clock.skippedMs,
+    warn: () => undefined,
+  }
   const seen: string[] = []
   const start = async (config: ConsumerRunConfig = {}): Promise<Consumer> => {
     const kafka = simulatedKafka(world, { brokers: cluster.bootstrap, connectionTimeout: 30_000, logLevel: 0 })

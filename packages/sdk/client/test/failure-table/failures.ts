@@ -67,6 +67,33 @@ export const FAILURES = {
       return () => producer.transaction((transaction) => transaction.sendAll(records))
     },
   },
+  'a deadline that passes before the send': {
+    kind: 'record',
+    async prepare(host, topic) {
+      const producer = host.client.producer()
+      return async () => {
+        const signal = host.timeout(100)
+        await host.process.sleep(200)
+        await producer.send({ topic, value }, { signal })
+      }
+    },
+  },
+  'a deadline that the function of a transaction outlasts': {
+    kind: 'record',
+    async prepare(host, topic) {
+      const producer = host.client.producer({ transactionalId: topic })
+      await producer.transaction(() => undefined)
+      return () => producer.transaction(() => host.process.sleep(600), { signal: host.timeout(500) })
+    },
+  },
+  'a deadline that an earlier send has used up': {
+    kind: 'dependency',
+    prepare: inOutage((producer, topic, host) => {
+      const signal = host.timeout(500)
+      const send = (): Promise<unknown> => producer.send({ topic, value }, { signal })
+      return send().catch(send)
+    }),
+  },
   'a missing optional output': {
     kind: 'record',
     prepare: sending((producer) => producer.send({ topic: 'replies.7', value })),

@@ -188,7 +188,8 @@ export class Runner {
         from,
         onOutOfRange: from,
         // Without this commit, a rebalance or crash before a partition's first commit would skip to its new end.
-        commitStart: (topic) => (this.commits.isAutomatic || this.config.commitStart === true) && from(topic) === 'latest',
+        commitStart: (topic) =>
+          (this.commits.isAutomatic || this.config.commitStart === true) && from(topic) === 'latest',
         assignor: assigners.map((assigner) => withHandover(toAssignor(assigner, topics, this.fail), this.handover)),
         onMembership: (event) => this.onMembership(event),
         onFetch: (event) => this.onFetch(event),

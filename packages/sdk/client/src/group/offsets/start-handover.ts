@@ -34,7 +34,8 @@ export function mergeHandovers(offers: readonly Handover[], countOf: (topic: str
   const topics = Array.from(Map.groupBy(offered, topicKey).values(), (all) => {
     const { topic, topicId } = all[0] as TopicStart
     const { partitions, sinceMs } = all.reduce<Origin>(earlierOrigin, all[0] as TopicStart)
-    const highest = (field: 'assigned' | 'readMs' | 'handledMs'): number => Math.max(...all.map((entry) => entry[field]))
+    const highest = (field: 'assigned' | 'readMs' | 'handledMs'): number =>
+      Math.max(...all.map((entry) => entry[field]))
     const assigned = highest('assigned')
     for (let partition = Math.max(partitions, assigned); partition < countOf(topic); partition++) {
       const added = { topic, topicId, partition, first: 0, offset: 0 }
