@@ -94,10 +94,9 @@ test.each(['handler', 'commit'])('nothing is skipped if the first %s fails for a
   })
   await send(0, 1)
   await expect.poll(() => calls, LONG).toBe(2)
-  if (failing === 'commit') {
-    cluster.reject('OffsetCommit', 'UNKNOWN_SERVER_ERROR')
-    await expect(first.commitOffsets([{ topic, partition: 0, offset: '2' }])).rejects.toThrow()
-  }
+  cluster.reject('OffsetCommit', 'UNKNOWN_SERVER_ERROR')
+  const commits = failing === 'commit' ? [first.commitOffsets([{ topic, partition: 0, offset: '2' }])] : []
+  expect(await Promise.allSettled(commits)).toMatchObject(commits.map(() => ({ status: 'rejected' })))
   clock.skippedMs = 3_600_000
   await start({ eachMessage: async ({ partition, message }) => void seen.push(`${partition}@${message.offset}`) })
   await first.disconnect()
