@@ -340,6 +340,7 @@ export type ConsumerRunConfig = {
   eachBatchAutoResolve?: boolean;
   partitionsConsumedConcurrently?: number;
   autoCommit?: boolean;
+  commitStart?: boolean;
   autoCommitInterval?: number | null;
   autoCommitThreshold?: number | null;
 };
