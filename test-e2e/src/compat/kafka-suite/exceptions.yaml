@@ -417,6 +417,15 @@
   failed:
     - ShareConsumerTest#testAlterReadCommittedToReadUncommittedIsolationLevelWithRe*Ack
 
+- kind: difference
+  reason: Only the test's brokers have an authorizer, and its setup creates a topic without the permission to do so.
+  row:
+    - A broker forwards a request to the controller
+    - The controller's authorizer checks it.
+    - The broker's authorizer checks it.
+  failed:
+    - DescribeUserScramCredentialsRequestNotAuthorizedTest
+
 - kind: internals
   reason: The test calls methods of the broker's Java objects.
   failed:
