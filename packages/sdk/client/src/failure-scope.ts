@@ -19,9 +19,8 @@ import {
   ProtocolError,
   TimeoutError,
 } from './errors.ts'
-import { isOverrun } from './producer/overrun.ts'
 import { MissingSchemaError } from './records/encoder.ts'
-import { causes, findCause, isAccessError } from './security/authorization-error.ts'
+import { causes, isAccessError } from './security/authorization-error.ts'
 
 /**
  * Whom a failure concerns. An application can set it as the property `failureScope` of any error.
@@ -108,9 +107,7 @@ export function decide(error: unknown, attempt: number, policy: FailurePolicy): 
     if (mayDiscard || declaredScope(error) === scope) return WAIT
     return attempt < policy.attempts ? { action: 'retry', health: 'waiting' } : STOP
   }
-  // An expired signal is final for its call, but the next attempt has a new one.
-  const maySucceed = !isFinal(error) || (error instanceof ClientError && findCause(error, isOverrun) !== null)
-  if (attempt < policy.attempts && maySucceed) return { action: 'retry', health: 'working' }
+  if (attempt < policy.attempts && !isFinal(error)) return { action: 'retry', health: 'working' }
   return mayDiscard ? { action: 'dead letter', health: 'working' } : STOP
 }
 
@@ -160,7 +157,7 @@ function ownScope(error: object, isOptionalOutput?: FailurePolicy['isOptionalOut
   if (error instanceof MillraceError || (error as Error).name === 'RegistryError')
     return isRetriable(error) ? 'dependency' : null
   if (!(error instanceof ClientError) || error instanceof BatchError) return null
-  if (error instanceof InvalidPartitionError || isOverrun(error)) return 'record'
+  if (error instanceof InvalidPartitionError) return 'record'
   if (error instanceof MissingTopicError && isOptionalOutput?.(error.topic) === true) return 'record'
   if (error instanceof MissingSchemaError && isOptionalOutput?.(error.topic) !== true) return 'dependency'
   if (error instanceof KafkaError) return brokerScope(error)

@@ -1,5 +1,4 @@
 import type { PendingRecord } from './batch.ts'
-import { noteAbortInCall } from './overrun.ts'
 
 /**
  * Tracks the records that an abort signal can withdraw. It adds only one listener per signal, because applications
@@ -28,7 +27,6 @@ export class AbortableRecords {
 
   private readonly aborted = ({ target }: Event): void => {
     const signal = target as AbortSignal
-    noteAbortInCall(signal)
     for (const record of this.bySignal.get(signal) ?? []) this.withdraw(record, signal)
   }
 

@@ -24,7 +24,6 @@ import {
   SEND_OPTIONS,
   type SendOptions,
 } from './options.ts'
-import { hasExpiredOutside, markOverrun } from './overrun.ts'
 import { AllOutcomes, type DeliveryReport, OneOutcome, ReportedOutcome } from './outcomes.ts'
 import type { PartitionLog } from './partition-queue.ts'
 import { PartitionChooser } from './partitioner.ts'
@@ -396,10 +395,8 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
       return start((record, waiter, index) => this.accept(record, waiter, index, { track: null, delivery }))
     const all: PendingRecord[] = []
     const sent = start((record, waiter, index) => {
-      if (signal.aborted) {
-        const error = sendError(new AbortError('the record was not sent', signal), false)
-        return waiter.failed(index, hasExpiredOutside(signal) ? markOverrun(error) : error)
-      }
+      if (signal.aborted)
+        return waiter.failed(index, sendError(new AbortError('the record was not sent', signal), false))
       const accepted = this.accept(record, waiter, index, { track: { batch: null, topic: '', ended: false }, delivery })
       if (accepted !== null) all.push(accepted)
     })

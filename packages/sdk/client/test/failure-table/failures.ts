@@ -67,23 +67,16 @@ export const FAILURES = {
       return () => producer.transaction((transaction) => transaction.sendAll(records))
     },
   },
-  'a deadline that passes before the send': {
+  'a deadline that the handler checks before the send': {
     kind: 'record',
     async prepare(host, topic) {
       const producer = host.client.producer()
       return async () => {
         const signal = host.timeout(100)
         await host.process.sleep(200)
+        signal.throwIfAborted()
         await producer.send({ topic, value }, { signal })
       }
-    },
-  },
-  'a deadline that the function of a transaction outlasts': {
-    kind: 'record',
-    async prepare(host, topic) {
-      const producer = host.client.producer({ transactionalId: topic })
-      await producer.transaction(() => undefined)
-      return () => producer.transaction(() => host.process.sleep(600), { signal: host.timeout(500) })
     },
   },
   'a deadline that an earlier send has used up': {

@@ -2,7 +2,6 @@ import { argument, MillraceError } from '@millrace/base'
 import { NEW_OFFSETS, type NewOffset } from '../../cluster/committed-offsets.ts'
 import { check, nonEmpty } from '../../options.ts'
 import type { Cancellation, Data, ProducerRecord, SentRecord } from '../../records/record.ts'
-import type { ClientWorld } from '../../world.ts'
 import type { SendOptions } from '../options.ts'
 import { cancellationRecord } from '../scheduling.ts'
 import type { TransactionState } from './transaction-state.ts'
@@ -77,15 +76,9 @@ export class OpenTransaction<K, V> implements Transaction<K, V> {
   private readonly rejectBroken: (error: Error) => void
   private readonly state: TransactionState
   private readonly isLatest: () => boolean
-  private readonly clock: Pick<ClientWorld, 'now'>
-  private readonly openedMs: number
-  /** The calls that wait for brokers, since when there have been any, and how long earlier waits took. */
-  private readonly waits = { count: 0, sinceMs: 0, totalMs: 0 }
 
   /** Opens a transaction locally. Nothing is sent to the cluster until the transaction has records or offsets. */
-  constructor(state: TransactionState, records: TransactionRecords<K, V>, clock: Pick<ClientWorld, 'now'>) {
-    this.clock = clock
-    this.openedMs = clock.now()
+  constructor(state: TransactionState, records: TransactionRecords<K, V>) {
     this.state = state
     this.isLatest = state.open()
     this.records = records
@@ -107,20 +100,6 @@ export class OpenTransaction<K, V> implements Transaction<K, V> {
   /** The error that first failed the transaction, or null. */
   get failure(): Error | null {
     return this.signal.aborted ? (this.signal.reason as Error) : null
-  }
-
-  /** How long the application's function has run while nothing waited for a broker. */
-  get ownMs(): number {
-    const { count, sinceMs, totalMs } = this.waits
-    return (count > 0 ? sinceMs : this.clock.now()) - this.openedMs - totalMs
-  }
-
-  beginWait(): void {
-    if (this.waits.count++ === 0) this.waits.sinceMs = this.clock.now()
-  }
-
-  private readonly endWait = (): void => {
-    if (--this.waits.count === 0) this.waits.totalMs += this.clock.now() - this.waits.sinceMs
   }
 
   send(record: ProducerRecord<K, V>, options?: SendOptions): Promise<SentRecord> {
@@ -168,8 +147,7 @@ export class OpenTransaction<K, V> implements Transaction<K, V> {
     const failure = this.isOpen ? null : this.failure
     if (failure === null && this.isSealed) return Promise.reject(endedError())
     const sent = failure === null ? send() : Promise.reject(failure)
-    this.beginWait()
-    sent.then(this.endWait, (error: Error) => this.fail(error))
+    sent.catch((error: Error) => this.fail(error))
     return sent
   }
 }

@@ -1,12 +1,11 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { argument, ErrorCode, isRetriable, MillraceError } from '@millrace/base'
-import { AbortError, ClosedError, KafkaError, SendAllError, TransactionTimeoutError } from '../../errors.ts'
+import { AbortError, ClosedError, KafkaError, SendAllError } from '../../errors.ts'
 import { misuseError, scopeOf } from '../../failure-scope.ts'
 import { abortSignal } from '../../options.ts'
 import { backoff } from '../../retry.ts'
 import { AuthorizationError } from '../../security/authorization-error.ts'
 import { type ClientWorld, sleep } from '../../world.ts'
-import { hasExpiredOutside, isTimeout, markOverrun, noteAbortInCall } from '../overrun.ts'
 import { type GroupProgress, OpenTransaction, type Transaction, type TransactionRecords } from './transaction.ts'
 import type { TransactionalId } from './transactional-id.ts'
 
@@ -56,8 +55,6 @@ const RETRY = { backoffMs: 50, backoffMaxMs: 1_000 }
 
 type Work<K, V, T> = (transaction: Transaction<K, V>) => T | Promise<T>
 
-type Call = { readonly signal: AbortSignal | undefined; readonly calledMs: number }
-
 /** Runs the transactions of a producer sequentially. */
 export class Transactions<K, V> {
   private readonly deps: TransactionDeps<K, V>
@@ -86,19 +83,16 @@ export class Transactions<K, V> {
         'Transactions of the same producer cannot be nested.',
         'Use the open transaction, or another producer with its own transactionalId.',
       )
-    if (signal !== undefined && hasExpiredOutside(signal)) throw markOverrun(new AbortError('the transaction', signal))
-    const calledMs = this.deps.world.now()
     const before = this.last
     const { promise, resolve } = Promise.withResolvers<void>()
     this.last = before.then(() => promise)
     try {
       await unlessAborted(before, signal)
-      return await this.runWithRetries(work, retries, { signal, calledMs })
+      return await this.runWithRetries(work, retries, signal)
     } catch (error) {
       if (error instanceof Error && !isUndecided(error)) this.outcomes.set(error, false)
       throw error
     } finally {
-      if (signal !== undefined) noteAbortInCall(signal)
       resolve()
     }
   }
@@ -135,15 +129,15 @@ export class Transactions<K, V> {
     this.inside.disable()
   }
 
-  private async runWithRetries<T>(work: Work<K, V, T>, retries: number, call: Call): Promise<T> {
+  private async runWithRetries<T>(work: Work<K, V, T>, retries: number, signal: AbortSignal | undefined): Promise<T> {
     const { world } = this.deps
     const consumers = new Set<GroupProgress>()
     for (let tries = 0; ; tries++) {
       try {
-        return await this.attempt(work, consumers, call)
+        return await this.attempt(work, consumers, signal)
       } catch (error) {
         const isFinal = !isRetriable(error) || scopeOf(error) === 'process'
-        if (tries >= retries || isFinal || this.closed || call.signal?.aborted === true) {
+        if (tries >= retries || isFinal || this.closed || signal?.aborted === true) {
           if (isUndecided(error) && this.deps.id.state.isUndecided) this.undecided = [...consumers]
           else for (const consumer of consumers) consumer.aborted()
           throw error
@@ -154,8 +148,12 @@ export class Transactions<K, V> {
   }
 
   /** Runs the transaction once. Each consumer whose offsets are part of the transaction is added to `consumers`. */
-  private async attempt<T>(work: Work<K, V, T>, consumers: Set<GroupProgress>, { signal, calledMs }: Call): Promise<T> {
-    const { id, records, world } = this.deps
+  private async attempt<T>(
+    work: Work<K, V, T>,
+    consumers: Set<GroupProgress>,
+    signal: AbortSignal | undefined,
+  ): Promise<T> {
+    const { id, records } = this.deps
     this.throwIfClosedOrAborted(signal)
     this.ready = this.becomeReady()
     // Ignore the abort signal while the outcome of the previous transaction is unknown. If that transaction turns out
@@ -163,8 +161,7 @@ export class Transactions<K, V> {
     await unlessAborted(this.ready, this.undecided.length === 0 ? signal : undefined)
     this.throwIfClosedOrAborted(signal)
     this.deps.begin()
-    const transaction = new OpenTransaction(id.state, records, world)
-    const openedMs = world.now()
+    const transaction = new OpenTransaction(id.state, records)
     const stop = (): void => transaction.break(new AbortError('the transaction', signal as AbortSignal))
     this.current = transaction
     signal?.addEventListener('abort', stop, { once: true })
@@ -178,13 +175,9 @@ export class Transactions<K, V> {
       for (const consumer of transaction.consumers) consumers.add(consumer)
       // Abort unless this transaction may have committed. Check the state rather than the error's `maybeCommitted`,
       // because the application's function may have thrown an error from another producer.
-      if (id.state.isUndecided || this.isUnresolvable(transaction.consumers.size)) throw error
-      const hasExpired = error instanceof AbortError && isTimeout(error.cause) && error.cause === signal?.reason
-      // A timeout is the fault of whoever has used most of the time: the application's function or the brokers.
-      const isSlow = 2 * transaction.ownMs > world.now() - (hasExpired ? calledMs : openedMs)
-      const reported = await this.abort(transaction, error)
-      const isLate = hasExpired ? reported === error : reported instanceof TransactionTimeoutError
-      throw isLate && isSlow ? markOverrun(reported as Error) : reported
+      throw id.state.isUndecided || this.isUnresolvable(transaction.consumers.size)
+        ? error
+        : await this.abort(transaction, error)
     } finally {
       this.current = null
       signal?.removeEventListener('abort', stop)
@@ -222,7 +215,6 @@ export class Transactions<K, V> {
   /** Runs the application's function, then flushes its records and offsets, ready for the commit. */
   private async prepare<T>(transaction: OpenTransaction<K, V>, work: Work<K, V, T>): Promise<T> {
     const result = await this.inside.run(transaction, async () => work(transaction))
-    transaction.beginWait()
     // Stop if this transaction was aborted while the application's function ran. The steps below could otherwise affect
     // a newer transaction.
     transaction.signal.throwIfAborted()
