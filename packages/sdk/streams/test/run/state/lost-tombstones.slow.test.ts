@@ -75,5 +75,5 @@ it.each(['rewrites', 'keeps'])('deletes no row that retention may have removed, 
     (await cluster.records('out')).filter(({ value }) => value === null).map(({ key }) => key)
   await expect.poll(deleted).toEqual(['deleted'])
   expect(await last.store('users').get('expired')).toBe('expired')
-  expect(options.log.warn.mock.calls.some(([, message]) => problem.test(String(message)))).toBe(way === 'keeps')
+  expect(options.log.warn.mock.calls.some(([, message]) => problem.test(message))).toBe(way === 'keeps')
 })
