@@ -77,11 +77,13 @@ function inKafkaJS(handler: 'eachMessage' | 'eachBatch'): Mode {
     const retry = { restartOnFailure: () => Promise.resolve(false) }
     const consumer = (await host.kafka()).consumer({ groupId: topic, retry, maxWaitTimeInMs: 500 })
     const { promise: ended, resolve, reject } = Promise.withResolvers<void>()
-    let hasCrashed = false
-    const close = async (): Promise<void> => (hasCrashed ? undefined : consumer.disconnect().then(resolve))
+    // `disconnect` makes the consumer live again, also while it is crashing. So whichever comes first is the outcome.
+    let outcome: 'closed' | 'crashed' | undefined
+    const close = async (): Promise<void> => {
+      if ((outcome ??= 'closed') === 'closed') await consumer.disconnect().then(resolve)
+    }
     consumer.on(consumer.events.CRASH, ({ payload }) => {
-      hasCrashed = true
-      reject(payload.error)
+      if ((outcome ??= 'crashed') === 'crashed') reject(payload.error)
     })
     signal.addEventListener('abort', () => void close())
     await consumer.subscribe({ topic, fromBeginning: true })
