@@ -102,10 +102,15 @@ class Delay extends Deadline {
   }
 }
 
-function acquire(call: Call, { maxWaitMs, maxBytes, maxRecords, shareAcquireMode }: ShareFetchRequest): void {
+function acquire(
+  call: Call,
+  { maxWaitMs, maxBytes, maxRecords, batchSize, shareAcquireMode }: ShareFetchRequest,
+): void {
   const { exchange, session, deps, acknowledgements } = call
   const isRecordLimit = shareAcquireMode === RECORD_LIMIT
-  const fetch = new PendingShareFetch(exchange, session, deps, { maxWaitMs, maxBytes, maxRecords, isRecordLimit })
+  const rangeRecords = isRecordLimit || batchSize <= 0 ? Infinity : batchSize
+  const limits = { maxWaitMs, maxBytes, maxRecords, isRecordLimit, rangeRecords }
+  const fetch = new PendingShareFetch(exchange, session, deps, limits)
   acknowledgements.whenCommitted(() => {
     if (acknowledgements.hasFailed) fetch.stopWaiting()
   })

@@ -12,6 +12,7 @@ export interface ShareFetchLimits {
   readonly maxBytes: number
   readonly maxRecords: number
   readonly isRecordLimit: boolean
+  readonly rangeRecords: number
 }
 
 /** What a fetch has acquired in one partition. */
@@ -184,7 +185,7 @@ export class PendingShareFetch extends Deadline implements SessionFetch {
     let isLate = false
     let isDone = false
     this.charge(this.bytes + maxBytes)
-    reader.acquire({ maxRecords, maxBytes, isRecordLimit: limits.isRecordLimit }, (acquired) => {
+    reader.acquire({ ...limits, maxRecords, maxBytes }, (acquired) => {
       isDone = true
       this.add(partition, acquired)
       if (isLate && this.state !== 'ended') this.exchange.connection.guard(() => this.acquireNext())

@@ -23,6 +23,8 @@ export interface AcquireLimits {
   readonly maxBytes: number
   /** Whether `maxRecords` also applies inside a batch (acquire mode 1). */
   readonly isRecordLimit: boolean
+  /** A range ends with the batch in which it reaches this many records. By default, adjacent batches share a range. */
+  readonly rangeRecords?: number
 }
 
 export interface SelectionOptions {
@@ -76,7 +78,7 @@ export class Selection<Batch extends LogBatch> {
       if (batch === undefined) return
       const isGap = firstOffset < batch.firstOffset
       const lastOffset = Math.min(run?.lastOffset ?? Infinity, isGap ? batch.firstOffset - 1 : batch.lastOffset)
-      if (isGap || !batch.isDeliverable) append(this.skipped, firstOffset, lastOffset, 0)
+      if (isGap || !batch.isDeliverable) append(this.skipped, { firstOffset, lastOffset, deliveryCount: 0 })
       else if (!this.take(batch, run, firstOffset, lastOffset)) return
       offset = lastOffset + 1
     }
@@ -101,8 +103,15 @@ export class Selection<Batch extends LogBatch> {
     this.records += records
     if (run === undefined) this.newRecords += records
     else if (this.isSuspect(run)) this.suspectCount = run.deliveryCount
-    append(this.ranges, firstOffset, firstOffset + records - 1, (run?.deliveryCount ?? 0) + 1)
-    return firstOffset + records > lastOffset
+    const range = { firstOffset, lastOffset: firstOffset + records - 1, deliveryCount: (run?.deliveryCount ?? 0) + 1 }
+    if (isNewBatch && this.isRangeFull()) this.ranges.push(range)
+    else append(this.ranges, range)
+    return range.lastOffset === lastOffset
+  }
+
+  private isRangeFull(): boolean {
+    const last = this.ranges.at(-1)
+    return last !== undefined && last.lastOffset - last.firstOffset + 1 >= (this.limits.rangeRecords ?? Infinity)
   }
 
   private hasCapacityFor(batch: Batch): boolean {
@@ -134,7 +143,7 @@ export class Selection<Batch extends LogBatch> {
   }
 }
 
-function append(ranges: MutableRange[], firstOffset: number, lastOffset: number, deliveryCount: number): void {
+function append(ranges: MutableRange[], { firstOffset, lastOffset, deliveryCount }: AcquiredRange): void {
   const last = ranges.at(-1)
   if (last?.lastOffset === firstOffset - 1 && last.deliveryCount === deliveryCount) last.lastOffset = lastOffset
   else ranges.push({ firstOffset, lastOffset, deliveryCount })

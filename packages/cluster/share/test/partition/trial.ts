@@ -84,7 +84,10 @@ export class Trial {
     const lastOffset = batches.at(-1)?.lastOffset
     if (lastOffset === undefined) return
     const limits = { maxRecords: 1 + random.below(12), maxBytes: this.pick([1, 90, 1000]), isRecordLimit: this.flip() }
-    const result = machine.acquire({ member, limits, batches, from }, nowMs)
+    const rangeRecords = this.pick([1, 5, Infinity])
+    const result = machine.acquire({ member, limits: { ...limits, rangeRecords }, batches, from }, nowMs)
+    for (const surplus of result.ranges.map((range) => offsetsOf(range).slice(rangeRecords)))
+      assert.ok(!batches.some(({ firstOffset }) => surplus.includes(firstOffset)), 'a full range takes another batch')
     const got = result.ranges.flatMap((range) => offsetsOf(range).map((offset) => [offset, range.deliveryCount]))
     const taken = model.acquire(member, { firstOffset: from, lastOffset, count: got.length }, nowMs)
     assert.deepEqual(
