@@ -30,7 +30,7 @@ export async function startNodeConsole(context: ServiceContext, settings: NodeSe
       port: 0,
       cluster,
       peers: consolePeers(context, serviceCluster),
-      watch: new ClusterWatch(cluster),
+      watch: new ClusterWatch({ ...cluster, clientAddress: (broker) => context.node.call('clientAddressOf', broker) }),
       log: context.world.log,
       serve: (server) => context.serve(server, { limits: LIMITS, socket: { encrypted: settings.hasTls } }),
     })

@@ -34,6 +34,8 @@ export interface HttpProtection extends ListenerProtection {
    * able to connect without a certificate.
    */
   readonly needsCertificate: boolean
+  /** The client listener from which these settings come, if there is a secured one. */
+  readonly listenerName?: string | undefined
 }
 
 /**
@@ -42,8 +44,8 @@ export interface HttpProtection extends ListenerProtection {
  */
 export function httpProtection({ security, listeners }: Pick<NodeConfig, 'security' | 'listeners'>): HttpProtection {
   const { peers } = security
-  const first = [...security.listeners.values()].find(({ protocol }) => protocol !== 'PLAINTEXT')
-  if (first !== undefined) return { ...first, ...forHttp(first.tls) }
+  const [listenerName, first] = [...security.listeners].find(([, { protocol }]) => protocol !== 'PLAINTEXT') ?? []
+  if (first !== undefined) return { ...first, ...forHttp(first.tls), listenerName }
   const certificates = { principalName: (subject: string): string | null => subject }
   if (listeners.length > 0 || peers === null)
     return { protocol: 'PLAINTEXT', ...forHttp(null), login: null, certificates }

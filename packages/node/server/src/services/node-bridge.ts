@@ -15,7 +15,7 @@ type Reports = Pick<NodeMethods, 'changed' | 'registryResponded' | 'registryFoun
  * data are the only work that the two services add to the broker's thread.
  */
 export function nodeBridge(
-  { broker: { context, nodeStreams }, httpAuthenticator }: NodeCluster,
+  { broker: { context, nodeStreams }, httpAuthenticator, protection }: NodeCluster,
   reports: Reports,
 ): NodeBridge {
   const snapshots = new Map<string, readonly Acl[]>()
@@ -31,6 +31,11 @@ export function nodeBridge(
         return { name: caller.principal === ANONYMOUS ? null : caller.principal.name, host: caller.host }
       },
       addressOf: (nodeId) => nodeStreams.addressOf(nodeId),
+      clientAddressOf(nodeId) {
+        const name = protection.listenerName ?? context.config.listeners[0]?.name
+        const endpoint = context.image.brokers.get(nodeId)?.endpoints.find((candidate) => candidate.name === name)
+        return endpoint === undefined ? null : { host: endpoint.host, port: endpoint.port }
+      },
       hasSchemasTopic: () => context.image.topicByName(SCHEMAS_TOPIC) !== null,
       aclVersion: () => context.image.acls.version,
       aclPage(reader, from) {

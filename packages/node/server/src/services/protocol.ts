@@ -54,6 +54,8 @@ export interface LogMethods {
 export interface NodeMethods {
   authenticate(request: HttpCaller): Promise<HelloUser | AuthenticationProblem>
   addressOf(nodeId: number): Address | null
+  /** The address that a broker advertises for the listener on which the console's users authenticate. */
+  clientAddressOf(nodeId: number): Address | null
   hasSchemasTopic(): boolean
   aclVersion(): number
   /**

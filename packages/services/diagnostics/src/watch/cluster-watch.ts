@@ -1,3 +1,4 @@
+import type { Address } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import type { Finding } from '../finding.ts'
 import type { ClusterSnapshot } from '../snapshot.ts'
@@ -29,6 +30,8 @@ export interface ClusterWatchOptions {
   readonly client: Client
   /** The nodes' HTTP endpoints, or null for clusters that have none, such as Apache Kafka. */
   readonly nodes: NodeEndpoints | null
+  /** Returns a broker's address for applications, if `client` uses a listener that they cannot use. */
+  readonly clientAddress?: (broker: number) => Promise<Address | null>
   /** The clocks and timers. Default: the real ones. */
   readonly world?: WatchWorld
   /** The refresh interval while pages are being viewed. A large cluster is read less often. Default 10 s. */
@@ -44,6 +47,7 @@ export class ClusterWatch implements ClusterView {
   problem: ClusterView['problem'] = null
   readonly history: History
   private readonly client: Client
+  private readonly clientAddress: ClusterWatchOptions['clientAddress']
   private readonly world: WatchWorld
   private readonly everyMs: number
   private readonly cluster = new BrokersReader()
@@ -59,8 +63,9 @@ export class ClusterWatch implements ClusterView {
   private wake: () => void = () => undefined
   private viewedMs: number
 
-  constructor({ client, nodes, world = PROCESS, everyMs = 10_000 }: ClusterWatchOptions) {
+  constructor({ client, nodes, clientAddress, world = PROCESS, everyMs = 10_000 }: ClusterWatchOptions) {
     this.client = client
+    this.clientAddress = clientAddress
     this.world = world
     this.everyMs = everyMs
     this.groups = new GroupsReader(nodes)
@@ -164,8 +169,11 @@ export class ClusterWatch implements ClusterView {
       { cluster, topics, groups: groups.trackers, memory, reported, missing },
       context,
     )
+    const brokers = await Promise.all(
+      snapshot.brokers.map(async (broker) => ({ ...broker, ...(await this.clientAddress?.(broker.id)) })),
+    )
     if (signal.aborted) return
-    this.snapshot = snapshot
+    this.snapshot = { ...snapshot, brokers }
     this.written.add(snapshot.takenMs, totalTraffic(snapshot, 'writtenPerSecond'))
     this.read.add(snapshot.takenMs, totalTraffic(snapshot, 'readPerSecond'))
   }
