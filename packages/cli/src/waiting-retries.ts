@@ -19,7 +19,7 @@ import { getJson, type HttpEndpoint } from './http-endpoints.ts'
 const READ_MS = 10_000
 
 export interface RetryCheckOptions {
-  /** Whether to include error messages, which may quote record contents. */
+  /** Whether to include error messages and hot keys, which reveal record contents. */
   readonly errorMessages?: boolean
 }
 

@@ -10,6 +10,11 @@ const MAX_COMPLETED = 20
 /** Reasons are truncated to this length, because a client may send a reason of any length. */
 const MAX_DETAIL_CHARACTERS = 255
 
+/** Returns the part of a member's reason that is kept. */
+export function causeDetail(reason: string | null | undefined): string {
+  return truncateText(reason ?? '', MAX_DETAIL_CHARACTERS)
+}
+
 interface RebalanceInProgress {
   readonly startedMs: number
   readonly causes: readonly RebalanceCause[]
@@ -52,7 +57,7 @@ export class RebalanceHistory {
   addCause(cause: RebalanceCause, nowMs: number): void {
     const { startedMs, causes } = this.current ?? { startedMs: nowMs, causes: [] }
     if (causes.length >= MAX_CAUSES) return
-    const detail = truncateText(cause.detail, MAX_DETAIL_CHARACTERS)
+    const detail = causeDetail(cause.detail)
     this.current = { startedMs, causes: [...causes, { ...cause, detail }] }
   }
 

@@ -273,6 +273,12 @@ class View implements GroupView {
     return this.committed?.count ?? 0
   }
 
+  get isAbandoned(): boolean {
+    const { group } = this
+    if (group.state !== 'Empty' || this.protocolType === '') return false
+    return group.type === 'share' || (this.committed?.lastCommitMs ?? -1) <= group.emptyMs
+  }
+
   get idleSinceMs(): number | null {
     const { group } = this
     if (group.state !== 'Empty' || this.pending.hasGroup(this.groupId)) return null

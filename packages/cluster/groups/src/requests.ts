@@ -255,6 +255,8 @@ export interface ConsumerHeartbeat extends ClientInfo, TopicAccess {
   readonly topicRegex: string | null
   readonly serverAssignor: string | null
   readonly owned: readonly TopicPartitions[] | null
+  /** Why the member leaves. */
+  readonly reason?: string | null
   readonly reply: Reply<ConsumerHeartbeatResponse>
 }
 

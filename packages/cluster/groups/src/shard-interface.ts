@@ -125,6 +125,8 @@ export interface GroupView {
    * last assignment, which its last member caused by leaving.
    */
   readonly idleSinceMs: number | null
+  /** Whether the group has lost its members, and nobody has committed offsets for it since. */
+  readonly isAbandoned: boolean
   offsets(): Iterable<CommittedOffset>
   /** Returns the committed offset of a partition, or null if there is none. */
   offset(topic: string, partition: number): CommittedOffset | null

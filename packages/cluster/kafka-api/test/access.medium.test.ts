@@ -100,6 +100,7 @@ test('a member with a regular expression gets only topics that it may describe',
     rebalanceTimeoutMs: 1000,
     subscribedTopicNames: null,
     subscribedTopicRegex: '.*',
+    reason: null,
     serverAssignor: null,
     topicPartitions: [],
   })

@@ -27,6 +27,7 @@ const HEARTBEAT = {
   memberEpoch: 0,
   instanceId: null,
   rackId: null,
+  reason: null,
   serverAssignor: null,
   rebalanceTimeoutMs: 1000,
   subscribedTopicNames: [],

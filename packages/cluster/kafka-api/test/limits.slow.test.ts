@@ -169,6 +169,7 @@ test("the coordinator is told a member's size before it admits the member", () =
     rebalanceTimeoutMs: 10_000,
     subscribedTopicNames: ['t', 'long-name'],
     subscribedTopicRegex: null,
+    reason: null,
     serverAssignor: null,
     topicPartitions: [],
   })

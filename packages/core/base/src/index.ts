@@ -65,6 +65,7 @@ export {
   significantDigits,
 } from './text/exact-json.ts'
 export * from './text/exposition.ts'
+export * from './text/leave-reason.ts'
 export { html, Markup, type MarkupPart, scriptData } from './text/markup.ts'
 export { bySimilarity, nearestName } from './text/nearest-name.ts'
 export { patternCost } from './text/pattern-cost.ts'

@@ -51,6 +51,7 @@ const DROPPED_ON_PURPOSE = new Set([
 
 /** Tagged fields that Kafka does not have. */
 const OWN_FIELDS = new Set([
+  'ConsumerGroupHeartbeatRequest.reason',
   'ShareFetchRequest.topics.partitions.acknowledgementBatches.isUncounted',
   'ShareAcknowledgeRequest.topics.partitions.acknowledgementBatches.isUncounted',
   'DescribeLogDirsResponse.results.topics.partitions.remote',

@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { request } from 'node:https'
 import { text } from 'node:stream/consumers'
+import { json } from '@millrace/client'
 import { schemaRegistry } from '@millrace/registry'
 import { expect, onTestFinished, test } from 'vitest'
 import { createTestCluster, type TestCluster } from '../src/index.ts'
@@ -41,6 +42,20 @@ test('a node without logins shows the cluster in its console, and lets nobody ch
   expect([change.status, await change.text()]).toEqual([403, expect.stringContaining('is read-only')])
   await cluster.stop(1)
   await expect(fetch(url)).rejects.toThrow('fetch failed')
+})
+
+test('the console leads from a failed group to its record, with commands that use the client listener', async () => {
+  const { port, properties } = await consoleListener()
+  const topics = { orders: { partitions: 1, records: [{ value: '1' }, { value: 'not JSON' }] } }
+  await using cluster = await createTestCluster({ secured: false, properties, topics })
+  const consumer = cluster.client.consumer({ group: 'billing', topics: ['orders'], from: 'earliest', value: json() })
+  await expect(consumer.run(() => undefined)).rejects.toThrow('cannot be decoded')
+  const page = async (path: string): Promise<string> =>
+    (await fetch(`http://127.0.0.1:${port}${path}`, { headers: { accept: 'text/html' } })).text()
+  await expect
+    .poll(() => page('/groups/billing'), { interval: 500, timeout: 60_000 })
+    .toMatch(/<h1>Group billing has stopped: .* failed with DecodingError at offset 1[^]*orders\?open=0%3A1/)
+  expect(await page('/topics/orders?open=0%3A1')).toContain(`consume orders -b ${cluster.connection.bootstrap[0]} `)
 })
 
 test('a node with rules, but without logins, shows in its console only what everybody may see', async () => {

@@ -7,6 +7,7 @@ export const FINDING_KINDS = [
   'topic-closed',
   'coordinator-unloaded',
   'disk-fills',
+  'group-failed',
   'group-stands-still',
   'task-failed',
   'broker-down',

@@ -1,4 +1,5 @@
 // The responses of a node's HTTP endpoint at `/groups` and below.
+import type { MemberFailure } from '@millrace/base'
 
 export interface LagStatus {
   readonly status: string
@@ -8,12 +9,26 @@ export interface LagStatus {
 
 export interface GroupSummary extends LagStatus {
   readonly group: string
+  readonly type: string
   readonly state: string
   readonly members: number
   readonly sumLag: number | null
   readonly maxLag: number | null
   readonly maxLagSeconds: number | null
   readonly rebalances: number
+  /** When and why the group lost its members; null if it has not. Older nodes do not report it. */
+  readonly stop?: {
+    readonly since: string | null
+    readonly cause: RebalanceCause | null
+    readonly failure: MemberFailure | null
+  } | null
+}
+
+/** The response of `/groups`. Older nodes send only the groups. */
+export interface NodeGroups {
+  readonly groups: readonly GroupSummary[]
+  readonly unmonitored?: number
+  readonly unloadedPartitions?: number
 }
 
 export interface GroupLag extends GroupSummary {

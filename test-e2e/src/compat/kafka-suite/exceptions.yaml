@@ -365,14 +365,6 @@
 
 - kind: difference
   row:
-    - A classic member joins a KIP-848 group without a valid subscription
-    - It gets a member ID first.
-    - It is rejected at once.
-  failed:
-    - ConsumerProtocolMigrationTest*#testDowngradeMigrationPolicy
-
-- kind: difference
-  row:
     - A classic group is created
     - Its first record in `__consumer_offsets` has no protocol type.
     - That record has the protocol type of its first member.
@@ -400,14 +392,6 @@
     - It has the start offset 0.
   failed:
     - ShareConsumerTest#testDescribeShareGroupOffsetsForEmptySharePartition
-
-- kind: difference
-  row:
-    - A share fetch acquires adjacent batches
-    - It returns one range per `batchSize`.
-    - It returns one range.
-  failed:
-    - ShareFetchAcknowledgeRequestTest#testShareFetchRequestMultipleBatchesWithMaxRecordsAndBatchSize
 
 - kind: difference
   row:

@@ -83,7 +83,7 @@ async function vanishedMember({ cluster, name: groupId, turn }: CycleContext): P
   const protocols = [{ name: 'range', metadata: Buffer.from(groupId) }]
   const classic = { ...common, sessionTimeoutMs: SESSION_MS, protocolType: 'soak', protocols, reason: null }
   const subscription = { subscribedTopicNames: [STEADY_TOPIC], subscribedTopicRegex: null, topicPartitions: [] }
-  const consumer = { ...common, ...subscription, instanceId: null, rackId: null, serverAssignor: null }
+  const consumer = { ...common, ...subscription, instanceId: null, rackId: null, reason: null, serverAssignor: null }
   await onWire(port, async (wire) =>
     turn % 2 === 0
       ? expectSuccess(await wire.ask(JoinGroupApi, 3, { ...classic, memberId: '', groupInstanceId: null }))

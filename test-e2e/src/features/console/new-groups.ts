@@ -75,6 +75,7 @@ export async function makeNewGroups(bootstrap: string, name: string, topic: stri
     rebalanceTimeoutMs: 60_000,
     subscribedTopicNames: [topic],
     subscribedTopicRegex: null,
+    reason: null,
     serverAssignor: null,
     topicPartitions: [],
   })

@@ -27,6 +27,7 @@ import { commandProcess } from '../../command-process.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { httpAccess, httpGet } from '../../http-access.ts'
 import { httpEndpoints, type HttpEndpoint } from '../../http-endpoints.ts'
+import { checkGroups } from '../../lag-causes.ts'
 import { wrapText, print, printJson, displayName, terminalWidth } from '../../output.ts'
 import { checkRetries, type RetryCheckOptions } from '../../waiting-retries.ts'
 
@@ -98,6 +99,7 @@ async function examine(
     ['disks', async () => checkDisks(await logDirs, await ofDisks())],
     ['requests', async () => checkRequests(await reports, await knownHealth)],
     ['budgets', async () => checkBudgets(await reports)],
+    ['groups', async () => checkGroups(details.errorMessages === true ? client : null, await reports)],
     ['retries', async () => checkRetries(client, await reports, details)],
     ['bucket', async () => checkBucket(await ofDisks())],
     ['backups', async () => checkBackups(await ofDisks())],

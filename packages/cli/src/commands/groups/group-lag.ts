@@ -3,14 +3,19 @@ import { pluralize, durationText, MillraceError } from '@millrace/base'
 import { retryTopic } from '@millrace/client'
 import type { WaitingRetries } from '@millrace/client/internal'
 import {
+  diagnoseStop,
+  findSkew,
   type GroupLag,
   type GroupRebalances,
   type GroupSummary,
   type LagStatus,
   lastErrorText,
+  type NodeGroups,
   type RebalanceCause,
   type RebalanceMove,
   releaseCommand,
+  type Skew,
+  skewText,
   waitingRetriesText,
   withErrorMessages,
 } from '@millrace/diagnostics'
@@ -18,6 +23,7 @@ import { connectionSettings } from '../../client-settings.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { httpAccess } from '../../http-access.ts'
 import { getJson, type HttpEndpoint, httpEndpoints, HttpRejection, namedEndpoints } from '../../http-endpoints.ts'
+import { mayBeSkewed } from '../../lag-causes.ts'
 import { note, print, printError, printJson, printTable, displayName, watchReader } from '../../output.ts'
 import { withProgramName } from '../../program-name.ts'
 import { secondsCell } from '../../times.ts'
@@ -45,10 +51,17 @@ export async function groupLag(names: readonly string[], options: LagOptions): P
       note(
         `Group ${displayName(name)} is not monitored for lack of memory, so its status is unknown. For its lag, run millrace group describe.`,
       )
-    const group = { ...lag, retries: retries.get(name) }
+    const group = { ...lag, retries: retries.get(name), skew: await readSkew(lag, options) }
     if (options.json === true) printJson(group)
     else showGroup(group)
   }
+}
+
+/** Looks for a hot key. With `--http`, keys are omitted, because reading them needs a broker connection. */
+async function readSkew(group: GroupLag, options: LagOptions): Promise<Skew | null> {
+  if (!mayBeSkewed(group)) return null
+  if (options.http !== undefined) return findSkew(null, group.partitions)
+  return withClient(options, (client) => findSkew(client, group.partitions))
 }
 
 /** Shows the last rebalances of a group: cause, duration, and the partitions that moved. */
@@ -129,13 +142,6 @@ async function findRetries(
   return new Map(found.map((retries) => [retries.group, retries]))
 }
 
-/** The response of `/groups`. Older nodes send only the groups. */
-interface NodeGroups {
-  readonly groups: readonly GroupSummary[]
-  readonly unmonitored?: number
-  readonly unloadedPartitions?: number
-}
-
 /** Returns an error if the groups of a node are missing, in whole or in part. */
 function listingErrors(response: PromiseSettledResult<NodeGroups>): readonly MillraceError[] {
   if (response.status === 'rejected') return [response.reason as MillraceError]
@@ -194,10 +200,12 @@ function summaryCells(group: GroupSummary): readonly (string | number)[] {
   ]
 }
 
-/** Prints the lag table and the pending retries. Retries are listed separately, because they do not count as lag. */
+/** Prints the lag table, why groups have stopped, and the pending retries, which do not count as lag. */
 function printSummaries(groups: readonly WithRetries<GroupSummary>[]): void {
   printTable(SUMMARY, groups.map(summaryCells))
   const nowMs = Date.now()
+  for (const { message, fix } of groups.flatMap((group) => diagnoseStop(group, nowMs) ?? []))
+    print(`\n${displayName(message)}\n  ${displayName(withProgramName(fix ?? ''))}\n`)
   for (const { group, retries } of groups) {
     if (retries === undefined) continue
     const inMs = (retries.nextDueMs ?? 0) - nowMs
@@ -208,8 +216,9 @@ function printSummaries(groups: readonly WithRetries<GroupSummary>[]): void {
   }
 }
 
-function showGroup(group: WithRetries<GroupLag>): void {
+function showGroup(group: WithRetries<GroupLag> & { readonly skew: Skew | null }): void {
   printSummaries([group])
+  if (group.skew !== null) print(`\n${displayName(skewText(group.skew))}\n`)
   print('\n')
   const titles = [
     'TOPIC',

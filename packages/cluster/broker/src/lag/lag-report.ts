@@ -1,4 +1,5 @@
 import { type GroupMemberView, type GroupView, type LagStatus, type LogHistory, worstStatus } from '@millrace/groups'
+import { findStop } from './group-stop.ts'
 import { NO_REBALANCES } from './rebalance-counter.ts'
 import type { GroupLag, PartitionLag, Position } from './types.ts'
 import type { WatchedGroup } from './watched-group.ts'
@@ -52,13 +53,15 @@ interface Sources {
  */
 export function buildReport(group: GroupView, { positions, watched, nowMs, logInfo }: Sources): GroupLag {
   const owners = partitionOwners(group)
+  const stop = findStop(group)
   const partitions: PartitionLag[] = []
   for (const commit of positions) {
     const { topic, partition } = commit
     const window = watched?.window(topic, partition) ?? null
     const member = owners.get(topic)?.get(partition) ?? null
     const status = window?.status(nowMs) ?? 'OK'
-    partitions.push(partitionLag({ commit, logInfo: logInfo(topic, partition), status, member, nowMs }))
+    const report = partitionLag({ commit, logInfo: logInfo(topic, partition), status, member, nowMs })
+    partitions.push(stop !== null && (report.lag ?? 0) > 0 ? { ...report, status: 'STOP' } : report)
   }
   const { groupId, type, state, generation, members } = group
   return {
@@ -67,7 +70,8 @@ export function buildReport(group: GroupView, { positions, watched, nowMs, logIn
     state,
     generation,
     members,
-    status: worstStatus(partitions.map(({ status }) => status)),
+    stop,
+    status: stop?.failure ? 'STOP' : worstStatus(partitions.map(({ status }) => status)),
     sumLag: aggregate(partitions, 'lag', (a, b) => a + b),
     maxLag: aggregate(partitions, 'lag', Math.max),
     maxLagSeconds: aggregate(partitions, 'lagSeconds', Math.max),

@@ -1,10 +1,11 @@
-import type { ErrorCode } from '@millrace/base'
+import type { ErrorCode, MemberFailure } from '@millrace/base'
 import type {
   CommittedOffset,
   GroupMemberView,
   GroupState,
   GroupView,
   LagStatus,
+  RebalanceCause,
   RebalanceReason,
 } from '@millrace/groups'
 import type { SharePartitionKey } from '../share/types.ts'
@@ -77,6 +78,15 @@ export interface RebalanceStats {
   readonly reasons: ReadonlyMap<RebalanceReason, number>
 }
 
+/** When and why a group lost its members. */
+export interface GroupStop {
+  readonly sinceMs: number | null
+  /** The departure that explains the stop. Null if it happened under another coordinator. */
+  readonly cause: RebalanceCause | null
+  /** The error that the member reported, if any. */
+  readonly failure: MemberFailure | null
+}
+
 /** A group and its lag. Sums and maxima cover only the partitions with known lag, and are null if there are none. */
 export interface GroupLag {
   readonly groupId: string
@@ -84,8 +94,9 @@ export interface GroupLag {
   readonly state: GroupState
   readonly generation: number
   readonly members: number
-  /** The worst status of all partitions. */
+  /** The worst status of all partitions. A failed group is STOP even if it has not committed anything. */
   readonly status: LagStatus
+  readonly stop: GroupStop | null
   readonly sumLag: number | null
   readonly maxLag: number | null
   readonly maxLagSeconds: number | null

@@ -17,6 +17,7 @@ import type {
 } from '../requests.ts'
 import type { CallContext } from '../decision.ts'
 import type { GroupReconciler } from './group-reconciler.ts'
+import { causeDetail } from '../rebalance-history.ts'
 import type { Member } from './member.ts'
 import { classicMetadata } from './member-metadata.ts'
 import { MemberState } from './reconciliation.ts'
@@ -40,10 +41,10 @@ function joinOutcome(reconciler: GroupReconciler, request: JoinGroup, call: Call
   if (error !== ErrorCode.NONE) return joinFailed('', error)
   // Reject a subscription that would not fit into the member's record.
   if (!fitsRecord(request.protocols)) return joinFailed('', ErrorCode.INVALID_REQUEST)
-  if (subscription === null) return joinFailed('', ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
   const id = memberId === '' ? randomUuid(reconciler.context.random) : memberId
   if (memberId === '' && groupInstanceId === null && request.requireKnownMemberId)
     return joinFailed(id, ErrorCode.MEMBER_ID_REQUIRED)
+  if (subscription === null) return joinFailed('', ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
   const member = addOrUpdate(reconciler, request, { id, subscription }, call)
   return joinResponse(member)
 }
@@ -186,9 +187,10 @@ function findMember(
 /** LeaveGroup, all versions. Operators can also use this API to remove members that use the consumer protocol. */
 export function leaveClassic(reconciler: GroupReconciler, request: LeaveGroup, call: CallContext): void {
   const leaving = new Set<Member>()
-  const members = request.members.map(({ memberId, groupInstanceId }) => {
+  const members = request.members.map(({ memberId, groupInstanceId, reason }) => {
     const member = leavingMember(reconciler, memberId, groupInstanceId)
     if (typeof member === 'number') return { memberId, groupInstanceId, error: member }
+    member.leaveReason = causeDetail(reason)
     leaving.add(member)
     return { memberId, groupInstanceId, error: ErrorCode.NONE }
   })

@@ -142,8 +142,8 @@ export class GroupReconciler {
   }
 
   remove(members: readonly Member[], reason: RebalanceReason, call: CallContext): void {
-    for (const { memberId, metadata } of members) {
-      this.recordCause({ reason, memberId, clientId: metadata.clientId, detail: '' }, call.nowMs)
+    for (const { memberId, metadata, leaveReason } of members) {
+      this.recordCause({ reason, memberId, clientId: metadata.clientId, detail: leaveReason }, call.nowMs)
       for (const record of memberTombstones(this.memberKey(memberId))) call.out.record(record)
       this.subscriptions.permissions.forget(memberId)
     }

@@ -7,6 +7,7 @@ import { currentRecord } from './group-records.ts'
 import { validateHeartbeat, LEAVE, LEAVE_TEMPORARILY, notMember } from './heartbeat-checks.ts'
 import type { Rejection } from './heartbeat-checks.ts'
 import { NOTHING, samePartitions, topicPartitions } from './owned-partitions.ts'
+import { causeDetail } from '../rebalance-history.ts'
 import type { Member } from './member.ts'
 import { mergeMetadata } from './member-metadata.ts'
 import { MemberState } from './reconciliation.ts'
@@ -45,7 +46,9 @@ export function errorResponse({ error, message }: Rejection): ConsumerHeartbeatR
 function leave(reconciler: GroupReconciler, request: ConsumerHeartbeat, call: CallContext): ConsumerHeartbeatResponse {
   const problem = validateMembership(reconciler.replayed, request)
   if (problem !== null) return errorResponse(problem)
-  reconciler.remove([reconciler.replayed.members.get(request.memberId) as Member], 'left', call)
+  const member = reconciler.replayed.members.get(request.memberId) as Member
+  member.leaveReason = causeDetail(request.reason)
+  reconciler.remove([member], 'left', call)
   return leaveResponse(request)
 }
 
@@ -61,6 +64,7 @@ function leaveTemporarily(
   const problem = validateMembership(reconciler.replayed, request)
   if (problem !== null) return errorResponse(problem)
   const member = reconciler.replayed.members.get(request.memberId) as Member
+  member.leaveReason = causeDetail(request.reason)
   const departed = { memberEpoch: LEAVE_TEMPORARILY, state: MemberState.stable, revoking: NOTHING }
   call.out.record(currentRecord(reconciler.memberKey(member.memberId), { ...member.current, ...departed }))
   reconciler.restartTimers(member, call.nowMs)
@@ -94,6 +98,7 @@ function regularHeartbeat(
 
 function update(reconciler: GroupReconciler, request: ConsumerHeartbeat, memberId: string, call: CallContext): void {
   const member = reconciler.replayed.members.get(memberId) ?? null
+  if (member !== null) member.leaveReason = ''
   const metadata = mergeMetadata(member?.metadata ?? null, request)
   if (request.memberEpoch === 0) reconciler.subscriptions.permissions.forget(memberId)
   reconciler.subscriptions.authorize({ memberId, metadata }, request, call.nowMs)

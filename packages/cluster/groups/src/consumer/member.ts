@@ -39,6 +39,8 @@ export class Member {
   rejoinDueMs = Number.POSITIVE_INFINITY
   /** The deadline for a classic member to send SyncGroup. */
   syncDueMs = Number.POSITIVE_INFINITY
+  /** The reason that the member gave for leaving. A static member is removed only when its session expires. */
+  leaveReason = ''
 
   constructor(memberId: string) {
     this.memberId = memberId

@@ -275,6 +275,13 @@ describe('a classic member of a consumer group', () => {
     expect(harness.shard.group('g')?.members).toBe(2)
   })
 
+  test('gets a member ID before its subscription is read, as on Kafka', () => {
+    const harness = withTopic()
+    harness.beat('m')
+    const protocols = [{ name: 'range', metadata: new Uint8Array() }]
+    expect(harness.join({ protocols, requireKnownMemberId: true }).response.error).toBe(ErrorCode.MEMBER_ID_REQUIRED)
+  })
+
   test('commits and reads offsets with its generation, in every version', () => {
     const harness = withTopic()
     harness.beat('m')

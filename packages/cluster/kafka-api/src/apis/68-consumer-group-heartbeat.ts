@@ -54,6 +54,7 @@ function toHeartbeat(
     serverAssignor,
     topicNames: request.subscribedTopicNames,
     topicRegex: request.subscribedTopicRegex,
+    reason: request.reason,
     owned: request.topicPartitions,
     clientId: exchange.clientId ?? '',
     clientHost: clientHost(exchange),

@@ -14,6 +14,7 @@ describe('ConsumerGroupHeartbeat', () => {
     rebalanceTimeoutMs: 1000,
     subscribedTopicNames: ['t'],
     subscribedTopicRegex: null,
+    reason: null,
     serverAssignor: null,
     topicPartitions: [],
     ...change,

@@ -9,6 +9,7 @@ import {
   since,
   string,
   struct,
+  tagged,
   uuid,
 } from '@millrace/codec'
 import type { TypeOf } from '@millrace/codec'
@@ -39,6 +40,8 @@ export const ConsumerGroupHeartbeatRequest = message({
     subscribedTopicRegex: since(1, nullableString, null),
     serverAssignor: nullableString,
     topicPartitions: nullableArray(topicPartitions),
+    /** A Millrace extension: why the member leaves, as in LeaveGroup. Other brokers skip the unknown tag. */
+    reason: tagged(19_794, 0, nullableString, null),
   },
 })
 export type ConsumerGroupHeartbeatRequest = TypeOf<typeof ConsumerGroupHeartbeatRequest>

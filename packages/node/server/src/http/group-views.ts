@@ -20,7 +20,7 @@ function retention(seconds: number | null): { secondsToRetention: number | null;
 
 /** The summary of a group in the list of all groups. */
 export function groupSummary(group: GroupLag): object {
-  const { groupId, type, state, generation, members, status, sumLag, maxLag, maxLagSeconds, rebalances } = group
+  const { groupId, type, state, generation, members, status, sumLag, maxLag, maxLagSeconds, rebalances, stop } = group
   return {
     group: groupId,
     type,
@@ -33,6 +33,7 @@ export function groupSummary(group: GroupLag): object {
     maxLagSeconds,
     ...retention(group.secondsToRetention),
     rebalances: rebalances.count,
+    stop: stop && { since: isoTime(stop.sinceMs), cause: stop.cause, failure: stop.failure },
   }
 }
 

@@ -39,6 +39,7 @@ function group(partitions: readonly PartitionLag[]): GroupLag {
     maxLagSeconds: 2,
     secondsToRetention: null,
     partitions,
+    stop: null,
     sinceMs: 1_700_000_000_000,
     rebalances: { count: 1, totalMs: 30, reasons: new Map([['joined', 1]]) },
   }

@@ -314,6 +314,7 @@ for (const subscribedTopicNames of [null, TOPICS])
       rebalanceTimeoutMs: -1,
       subscribedTopicNames,
       subscribedTopicRegex: null,
+      reason: null,
       serverAssignor: null,
       topicPartitions: null,
     },

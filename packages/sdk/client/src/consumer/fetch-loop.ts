@@ -20,7 +20,7 @@ interface FetchLoopDeps {
   /** Aborted when the consumer begins to close. */
   readonly signal: AbortSignal
   /** Closes the consumer. */
-  readonly fail: (error: unknown) => void
+  readonly fail: (error: unknown, record?: TopicPartition & { readonly offset: number }) => void
   /** The hooks of the consumer group, or null for a consumer without a group. */
   readonly group: {
     /**
@@ -212,7 +212,7 @@ export class FetchLoop {
    * are redelivered.
    */
   failed(task: Task, error: unknown): void {
-    if (task.cursor.owner.state !== 'lost') this.deps.fail(error)
+    if (task.cursor.owner.state !== 'lost') this.deps.fail(error, task.entry.records[0])
     this.end(task)
   }
 

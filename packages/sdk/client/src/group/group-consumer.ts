@@ -181,6 +181,11 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     if (handover !== null) this.groupStart.useHandover(handover)
   }
 
+  /** @internal Records an error as the reason for leaving the group. Call it before `close`. */
+  reportFailure(error: unknown): void {
+    this.shutdown.reportFailure(error)
+  }
+
   /** @internal The error that has stopped the consumer, which may still be waiting for its other handlers. */
   get failure(): { readonly error: unknown } | null {
     return this.shutdown.failure
@@ -450,7 +455,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     return current === null ? [] : [current.cursor.owner]
   }
 
-  private readonly fail = (error: unknown): void => this.shutdown.fail(error)
+  private readonly fail: Shutdown['fail'] = (error, record) => this.shutdown.fail(error, record)
   private readonly rethrow = (): Promise<void> => this.shutdown.closeAndRethrow()
   private readonly knownLag = (): readonly MemberLag[] =>
     knownLag(this.fetchLoop.owned).map((lag) => ({ group: this.settings.group, ...lag }))
@@ -494,7 +499,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     this.leaving.abort()
     // Abort any JoinGroup request that is waiting for the other members.
     this.joinPool.close()
-    await this.member.leave()
+    await this.member.leave(this.shutdown.leaveReason)
   }
 }
 

@@ -1,5 +1,6 @@
 import { CloseDeadline, closeOnAbort, closingSignal } from '../closing.ts'
 import type { Cluster } from '../cluster/cluster.ts'
+import { type FailedRecord, failureReason } from './membership/failure-reason.ts'
 
 const CLOSE_MS = 30_000
 /** The fraction of the close timeout after which `beforeTimeout` runs. */
@@ -28,6 +29,8 @@ export class Shutdown {
   readonly stopped: AbortSignal
   /** The error that has stopped the consumer. */
   failure: { readonly error: unknown } | null = null
+  /** What the coordinator is told about the first error. */
+  leaveReason: string | null = null
   private readonly steps: ShutdownSteps
   private readonly stopping = new AbortController()
   private readonly timedOut = new AbortController()
@@ -76,8 +79,15 @@ export class Shutdown {
     return this.closing
   }
 
+  /** Records an error as the reason for leaving the group. */
+  reportFailure(error: unknown, record?: FailedRecord): void {
+    this.leaveReason ??= failureReason(error, record)
+  }
+
   /** Closes the consumer because of an error. */
-  fail(error: unknown): void {
+  fail(error: unknown, record?: FailedRecord): void {
+    // A handler that fails because it was interrupted is not the reason for the shutdown.
+    if (this.closing === null) this.reportFailure(error, record)
     this.failure ??= { error }
     this.steps.stopDispatching()
     void this.close()

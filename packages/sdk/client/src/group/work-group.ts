@@ -12,6 +12,7 @@ import type { TopicPartition } from '../records/topic-partition.ts'
 import { AssignmentReconciler } from './membership/assignment-reconciler.ts'
 import type { Assignments, AssignorMember, SharedWork } from './membership/assignors.ts'
 import { ClassicProtocolMember } from './membership/classic-protocol.ts'
+import { failureReason } from './membership/failure-reason.ts'
 import { HeartbeatWatch } from './membership/heartbeat-watch.ts'
 import { GroupOffsets } from './offsets/group-offsets.ts'
 import {
@@ -48,6 +49,7 @@ export class WorkGroup implements AsyncDisposable {
   private readonly stopping = new Map<TopicPartition, Promise<void>>()
   private isJoined = false
   private hasFailed = false
+  private leaveReason: string | null = null
   private closed: Promise<void> | null = null
   /** Settles when the close timeout expires. */
   private readonly late = Promise.withResolvers<void>()
@@ -172,6 +174,11 @@ export class WorkGroup implements AsyncDisposable {
     await this.close()
   }
 
+  /** @internal Records an error as the reason for leaving the group. Call it before `close`. */
+  reportFailure(error: unknown): void {
+    if (this.closed === null) this.leaveReason ??= failureReason(error)
+  }
+
   private async shutDown(): Promise<void> {
     await Promise.race([this.leave(), this.late.promise])
     this.closeLimit.end()
@@ -192,7 +199,7 @@ export class WorkGroup implements AsyncDisposable {
     if (running.length > 0) ends.push(this.stop(running))
     if (ends.length > 0) await Promise.allSettled(ends)
     this.endMembership()
-    if (this.isJoined) await this.member.leave()
+    if (this.isJoined) await this.member.leave(this.leaveReason)
   }
 
   private async stop(parts: readonly TopicPartition[]): Promise<void> {
@@ -208,6 +215,7 @@ export class WorkGroup implements AsyncDisposable {
   /** Drops the parts and leaves the group. If `onFailed` calls `close`, the parts are stopped gracefully instead. */
   private fail(error: Error): void {
     this.hasFailed = true
+    this.reportFailure(error)
     try {
       this.options.onFailed(error)
     } finally {
@@ -215,7 +223,7 @@ export class WorkGroup implements AsyncDisposable {
         this.endMembership()
         this.reconciler.loseAll()
         this.lost()
-        void this.member.leave()
+        void this.member.leave(this.leaveReason)
       }
     }
   }

@@ -224,6 +224,7 @@ export class Runner {
    */
   private readonly fail = (error: unknown): void => {
     if (!this.isStopping) this.failure = this.deps.session.failure(error ?? new Error(String(error)))
+    if (this.failure !== null) this.consumer.reportFailure(this.failure)
     this.failedMs ??= this.deps.session.world.now()
     void this.close()
   }

@@ -290,6 +290,7 @@ export class Worker implements AsyncDisposable {
     const error = unwrapDenial(thrown, topology, settings.deadLetterTopic)
     settings.log.error({ error }, 'stopping the worker')
     this.failure ??= { error }
+    this.group.reportFailure(error)
     this.queries.close(error)
     void this.shutDown().then(() => this.end.reject(error))
   }

@@ -10,6 +10,7 @@ export interface CheckResult {
     | 'disks'
     | 'requests'
     | 'budgets'
+    | 'groups'
     | 'retries'
     | 'bucket'
     | 'backups'

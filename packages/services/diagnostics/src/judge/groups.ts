@@ -37,6 +37,8 @@ export interface GroupFacts extends Pick<GroupState, 'name' | 'members' | 'unrea
    * monitoring began.
    */
   readonly emptySinceMs: number | null
+  /** The finding about the error that made the last members leave, if the coordinator knows one. */
+  readonly failure?: Finding | null
   /** How many members timed out in the last hour, by reason; null if unknown. */
   readonly timeouts: Timeouts | null
 }
@@ -56,6 +58,7 @@ export interface Diagnosis {
 
 /** Whether a group falls behind, and why. */
 export function diagnoseGroup(group: GroupFacts, nowMs: number): Diagnosis {
+  if (group.members === 0 && group.failure) return { finding: group.failure, because: group.failure.brief }
   if (group.unread === null || group.unread === 0) return { finding: timeoutFinding(group), because: null }
   if (group.members === 0) return emptyGroupFinding(group, nowMs)
   const stalled = group.positions.filter(

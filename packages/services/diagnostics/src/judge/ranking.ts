@@ -27,6 +27,7 @@ const TOGETHER: Readonly<Partial<Record<FindingKind, readonly [what: string, mes
   'one-replica': ['topic', 'have only one replica: a disk failure loses their records'],
   'shared-rack': ['topic', 'have partitions whose replicas share a rack'],
   'no-spare-replica': ['topic', 'reject writes with acks=all as soon as one of their brokers is down'],
+  'group-failed': ['group', 'have stopped after an error'],
   'group-stands-still': ['group', 'are stuck at a record'],
   'retries-waiting': ['group', 'have records waiting for a retry, because consecutive records have failed'],
   'group-behind': ['group', 'are behind'],

@@ -1,6 +1,7 @@
 import { partitionKey, sum } from '@millrace/base'
 import type { CommittedOffset, FirstRecord, GroupListing, ShareOffset } from '@millrace/client'
 import type { WaitingRetries } from '@millrace/client/internal'
+import type { Finding } from '../finding.ts'
 import type { GroupFacts, Position, Timeouts } from '../judge/groups.ts'
 import type { GroupState, TopicLag } from '../snapshot.ts'
 import { Samples } from './samples.ts'
@@ -51,6 +52,7 @@ export class GroupTracker {
   listing: GroupListing
   membership: GroupMembership | null = null
   timeouts: Timeouts | null = null
+  failure: Finding | null = null
   retries: WaitingRetries | undefined
   readonly unreadSamples = new Samples(MINUTE_MS)
   readonly behindSamples = new Samples(MINUTE_MS)
@@ -182,6 +184,7 @@ export class GroupTracker {
       positions: this.lagging,
       unreadGrowth: this.growth,
       emptySinceMs: this.emptySinceMs,
+      failure: this.failure,
       timeouts: this.timeouts,
     }
   }

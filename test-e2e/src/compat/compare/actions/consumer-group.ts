@@ -8,6 +8,7 @@ const NOTHING_NEW = {
   rebalanceTimeoutMs: -1,
   subscribedTopicNames: null,
   subscribedTopicRegex: null,
+  reason: null,
   serverAssignor: null,
   topicPartitions: null,
 }

@@ -245,6 +245,7 @@ describe("a consumer group (KIP-848) over Kafka's protocol", () => {
     rebalanceTimeoutMs: memberEpoch === 0 ? 10_000 : -1,
     subscribedTopicNames: memberEpoch === 0 ? ['t'] : null,
     subscribedTopicRegex: null,
+    reason: null,
     serverAssignor: null,
     topicPartitions: memberEpoch === 0 ? [] : null,
     ...change,

@@ -146,11 +146,11 @@ export class ClassicProtocolMember implements Membership {
     this.requestRejoin(UNANSWERED_COMMIT)
   }
 
-  leave(): Promise<void> {
+  leave(reason: string | null): Promise<void> {
     return leaveWithTimeout(this.deps.cluster, async (signal) => {
       await this.loop
       await this.idRequest
-      await this.sendLeave('the consumer is closing', signal)
+      await this.sendLeave(reason ?? 'the consumer is closing', signal)
     })
   }
 

@@ -63,6 +63,7 @@ export class ConsumerProtocolMember implements Membership {
   /** Set while the member is giving up its ID. */
   private onIdReleased: (() => void) | null = null
   private loop: Promise<void> = Promise.resolve()
+  private leaveReason: string | null = null
 
   constructor(deps: MembershipDeps, settings: GroupSettings, topics: readonly string[]) {
     this.deps = deps
@@ -105,7 +106,8 @@ export class ConsumerProtocolMember implements Membership {
     this.deps.reconciler.setTarget([])
   }
 
-  leave(): Promise<void> {
+  leave(reason: string | null): Promise<void> {
+    this.leaveReason = reason
     return leaveWithTimeout(this.deps.cluster, async (signal) => {
       await this.loop
       if (this.epoch === JOIN && this.unconfirmedJoins === 0) return
@@ -238,6 +240,7 @@ export class ConsumerProtocolMember implements Membership {
       // Clear the pattern. Apache Kafka would otherwise keep the pattern of the previous client with this instance ID.
       subscribedTopicRegex: epoch === JOIN && instanceId !== null && version >= 1 ? '' : null,
       serverAssignor: null,
+      reason: epoch < JOIN ? this.leaveReason : null,
       topicPartitions: before?.owned === current.owned ? null : this.byId(owned),
     }
   }

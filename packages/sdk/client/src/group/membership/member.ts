@@ -131,8 +131,8 @@ export class Member {
     this.hasRevokedAll = true
   }
 
-  async leave(): Promise<void> {
-    await this.membership?.leave()
+  async leave(reason: string | null): Promise<void> {
+    await this.membership?.leave(reason)
   }
 
   private start(protocol: 'classic' | 'consumer'): void {

@@ -56,8 +56,11 @@ export interface Membership {
   fenced(): void
   /** Revokes all partitions, gives up the member ID, calls `done`, and joins with a new ID. */
   replaceIdentity(done: () => void): void
-  /** Leaves the group, so that the others need not wait for the session to expire. Never rejects. */
-  leave(): Promise<void>
+  /**
+   * Leaves the group, so that the others need not wait for the session to expire. `reason` is null unless an error has
+   * stopped the member. Never rejects.
+   */
+  leave(reason: string | null): Promise<void>
 }
 
 /**

@@ -1,5 +1,5 @@
 import { commandText, pluralize, html, type Markup } from '@millrace/base'
-import { diagnoseRetries, type GroupState } from '@millrace/diagnostics'
+import { diagnoseRetries, findSkew, type GroupState, type Skew } from '@millrace/diagnostics'
 import { changePanel } from '../change-panel.ts'
 import { buildUrl, type Page, type PageRequest, type PageView, PageError } from '../page.ts'
 import { offsetsDigest } from './group-changes.ts'
@@ -36,7 +36,11 @@ export const groupPage: Page = {
       const visible = (await visitor.seesCluster()) ? group : withoutCauseDetails(group)
       const details = group.isShare ? { ...visible, share: await readShareDetails(group, request) } : visible
       const retries = await readGroupRetries(group, request)
-      return buildView({ ...details, retries }, await readReset(request, group), request)
+      return buildView(
+        { ...details, retries, skew: await readSkew(group, request) },
+        await readReset(request, group),
+        request,
+      )
     }
     const known = snapshot.groups.get(name)
     // The admin client cannot describe streams groups, so show them from the snapshot. For any other group type, a
@@ -48,6 +52,18 @@ export const groupPage: Page = {
       'A group disappears when it has neither members nor offsets.',
     )
   },
+}
+
+/** Looks for a hot key, with the user's own permissions. */
+async function readSkew(
+  { isShare, members, partitions }: GroupDetails,
+  { visitor }: PageRequest,
+): Promise<Skew | null> {
+  if (isShare || members.length === 0) return null
+  return findSkew(
+    visitor.client,
+    partitions.map((partition) => ({ ...partition, logEnd: partition.end })),
+  )
 }
 
 /**

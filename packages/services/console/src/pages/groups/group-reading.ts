@@ -1,7 +1,7 @@
 import { type Client, type Coordinator, type GroupMember, KafkaError, type PartitionLag } from '@millrace/client'
 import { ErrorCode } from '@millrace/base'
 import type { WaitingRetries } from '@millrace/client/internal'
-import type { GroupLag, GroupRebalances, NodeEndpoints, RebalanceCause } from '@millrace/diagnostics'
+import type { GroupLag, GroupRebalances, NodeEndpoints, RebalanceCause, Skew } from '@millrace/diagnostics'
 
 export interface GroupDetails {
   readonly name: string
@@ -14,6 +14,7 @@ export interface GroupDetails {
   readonly partitions: readonly GroupPartition[]
   /** The recent rebalances, newest first, or null if the cluster does not report them. */
   readonly rebalances: readonly Rebalance[] | null
+  readonly skew?: Skew | null
   /** The waiting retries, or undefined if the group uses no delayed retries. */
   readonly retries?: WaitingRetries | 'unknown' | undefined
 }

@@ -1,5 +1,5 @@
 import { pluralize, countText, durationText, html, type Markup, momentText } from '@millrace/base'
-import { type Finding, type GroupState, waitingRetriesText } from '@millrace/diagnostics'
+import { type Finding, type GroupState, skewText, waitingRetriesText } from '@millrace/diagnostics'
 import type { GroupDetails, GroupPartition } from './group-reading.ts'
 import { isTimeout } from './rebalances.ts'
 
@@ -54,6 +54,7 @@ export function renderExplanation(group: GroupDetails, { finding, state }: Group
   const parts = [
     more,
     timeoutsText(group, nowMs),
+    group.skew ? skewText(group.skew) : '',
     othersText(group.partitions),
     finding?.fix ?? '',
     finding === null && group.members.length > 0 ? causeText(state?.because ?? '') : '',

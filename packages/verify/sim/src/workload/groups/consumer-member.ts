@@ -69,6 +69,7 @@ export class ConsumerMember extends Member {
       rebalanceTimeoutMs: all ? REBALANCE_MS : -1,
       subscribedTopicNames: all ? this.subscription : null,
       subscribedTopicRegex: null,
+      reason: null,
       serverAssignor: all ? this.assignor : null,
       topicPartitions: joins ? [] : all ? this.owned() : null,
     }

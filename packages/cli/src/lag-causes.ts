@@ -1,0 +1,85 @@
+// Finds out why groups lag, for `doctor` and `group lag`.
+import { commandText, pluralize } from '@millrace/base'
+import type { Client } from '@millrace/client'
+import {
+  type CheckResult,
+  diagnoseStop,
+  findSkew,
+  type GroupLag,
+  type GroupSummary,
+  MIN_SKEWED_LAG,
+  type NodeGroups,
+  skewText,
+} from '@millrace/diagnostics'
+import { getJson, type HttpEndpoint } from './http-endpoints.ts'
+
+/** `doctor` explains this many groups, and counts the others. */
+const MAX_EXPLAINED = 10
+/** A running group whose status is OK is examined once its first unread record is this old. */
+const BEHIND_SECONDS = 60
+
+interface CoordinatedGroup extends GroupSummary {
+  readonly coordinator: HttpEndpoint
+}
+
+/** Whether a hot key could explain the lag. Members of a share group share a partition's records, whatever their keys. */
+export function mayBeSkewed({ type, members, maxLag }: GroupSummary): boolean {
+  return type !== 'share' && members > 0 && (maxLag ?? 0) >= MIN_SKEWED_LAG
+}
+
+/** Reports the groups that have stopped or are stuck, with the cause. Keys are read only if there is a `client`. */
+export async function checkGroups(
+  client: Client | null,
+  nodes: readonly HttpEndpoint[],
+): Promise<readonly CheckResult[]> {
+  const endpoints = nodes.filter(({ url }) => url !== null)
+  if (endpoints.length === 0) return []
+  const responses = await Promise.allSettled(endpoints.map(listGroups))
+  const suspects = responses
+    .flatMap((response) => (response.status === 'fulfilled' ? response.value : []))
+    .filter((group) => isStuck(group) || (mayBeSkewed(group) && (group.maxLagSeconds ?? 0) >= BEHIND_SECONDS))
+    .toSorted((a, b) => urgency(b) - urgency(a) || (b.stop?.since ?? '').localeCompare(a.stop?.since ?? ''))
+  const results = (await Promise.all(suspects.slice(0, MAX_EXPLAINED).map((group) => explain(client, group)))).flat()
+  const more = suspects.length - MAX_EXPLAINED
+  if (more > 0)
+    results.push(
+      warning(`${pluralize(more, 'more group is', 'more groups are')} behind.`, 'List them: millrace group lag'),
+    )
+  const failed = responses.find((response) => response.status === 'rejected')
+  if (failed !== undefined)
+    results.push(warning(`Not checked: ${(failed.reason as Error).message}`, 'For details: millrace group lag'))
+  if (results.length > 0) return results
+  return [{ check: 'groups', severity: 'ok', message: 'No group has stopped or is stuck.', fix: null }]
+}
+
+async function listGroups(coordinator: HttpEndpoint): Promise<readonly CoordinatedGroup[]> {
+  return (await getJson<NodeGroups>(coordinator, '/groups')).groups.map((group) => ({ ...group, coordinator }))
+}
+
+function isStuck({ status }: GroupSummary): boolean {
+  return status === 'STOP' || status === 'STALL'
+}
+
+/** Failures come first, and groups that may simply be retired come last. */
+function urgency({ stop, members }: GroupSummary): number {
+  return stop?.failure ? 2 : Math.min(1, members)
+}
+
+async function explain(client: Client | null, summary: CoordinatedGroup): Promise<readonly CheckResult[]> {
+  const stop = diagnoseStop(summary, Date.now())
+  if (stop !== null) return [{ check: 'groups', severity: stop.severity, message: stop.message, fix: stop.fix }]
+  const { group, coordinator, sumLag } = summary
+  if (isStuck(summary)) {
+    const message = `Group ${group} makes no progress in a partition, and ${pluralize(sumLag ?? 0, 'record is', 'records are')} unread.`
+    return [warning(message, `Find the partition and its member: millrace group lag ${commandText(group)}`)]
+  }
+  const { partitions } = await getJson<GroupLag>(coordinator, `/groups/${encodeURIComponent(group)}`)
+  const skew = await findSkew(client, partitions)
+  const fix =
+    'More members do not help. Spread the records over more keys, or speed up the member that has this partition.'
+  return skew === null ? [] : [warning(`Group ${group} is behind. ${skewText(skew)}`, fix)]
+}
+
+function warning(message: string, fix: string): CheckResult {
+  return { check: 'groups', severity: 'warning', message, fix }
+}

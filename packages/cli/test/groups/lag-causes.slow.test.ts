@@ -1,0 +1,99 @@
+import { json } from '@millrace/client'
+import type { CheckResult, GroupLag, Skew } from '@millrace/diagnostics'
+import { createTestCluster, type TestCluster } from '@millrace/testing'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { connectTo, jsonLines, run } from '../command.ts'
+
+const WAIT = { interval: 100, timeout: 60_000 }
+let cluster: TestCluster
+
+beforeAll(async () => {
+  cluster = await createTestCluster({ http: true, properties: { 'group.lag.interval.ms': '50' } })
+})
+afterAll(() => cluster?.close())
+
+const millrace = (...args: string[]) => run([...args, ...connectTo(cluster)])
+const lag = async (group: string) =>
+  jsonLines<GroupLag & { skew: Skew | null }>(await millrace('group', 'lag', group, '--json'))[0]
+const doctor = async (group: string) =>
+  jsonLines<CheckResult>(await millrace('doctor', '--json')).filter(({ message }) =>
+    message.includes(`Group ${group} `),
+  )
+
+async function fill(topic: string, values: readonly string[]): Promise<void> {
+  await cluster.client.admin.createTopic({ name: topic, partitions: 1 })
+  await cluster.send(
+    topic,
+    values.map((value) => ({ value })),
+  )
+}
+
+describe.each(['classic', 'consumer'] as const)('with the %s protocol', (protocol) => {
+  const consumer = (name: string) =>
+    cluster.client.consumer({ group: name, topics: [name], from: 'earliest', protocol, value: json<number>() })
+
+  test.each([0, 2])('a group names the undecodable record at offset %i, but not its content', async (offset) => {
+    const name = `${protocol}-undecodable-${offset}`
+    await fill(name, ['1', '2', '3'].with(offset, 'secret'))
+    await expect(consumer(name).run(() => undefined)).rejects.toThrow('cannot be decoded')
+    const message = `failed with DecodingError at offset ${offset} of partition 0 of topic ${name}`
+    expect((await millrace('group', 'lag')).stdout).toContain(message)
+    expect(await doctor(name)).toMatchObject([{ severity: 'problem', message: expect.stringContaining(message) }])
+    expect(JSON.stringify(await lag(name))).not.toContain('secret')
+
+    await cluster.client.admin.groups.alterOffsets(name, [{ topic: name, partition: 0, offset: 3 }])
+    expect(await doctor(name)).toEqual([])
+  })
+
+  test('a group names the error of its handler, until it runs again', async () => {
+    const name = `${protocol}-handler`
+    await fill(name, ['1', '2'])
+    const failing = consumer(name).run({ retry: { attempts: 1 } }, ({ value }) => {
+      if (value === 2) throw new RangeError('secret')
+    })
+    await expect(failing).rejects.toThrow('secret')
+    const failure = { error: 'RangeError', record: { topic: name, partition: 0, offset: 1 } }
+    expect(await lag(name)).toMatchObject({ status: 'STOP', stop: { failure } })
+
+    const fixed = consumer(name)
+    const running = fixed.run(() => undefined)
+    await cluster.caughtUp(name)
+    await fixed.close()
+    await running
+    await expect.poll(() => lag(name), WAIT).toMatchObject({ status: 'OK', sumLag: 0, stop: { failure: null } })
+
+    await cluster.send(name, [{ value: '3' }])
+    expect(await lag(name)).toMatchObject({ status: 'STOP', partitions: [{ status: 'STOP' }] })
+    expect(await doctor(name)).toMatchObject([
+      { severity: 'warning', message: expect.stringContaining('1 record is unread') },
+    ])
+  })
+})
+
+test.each([
+  [
+    'hot',
+    (at: number) => ({ partition: 0, key: at % 4 === 0 ? `${at}` : 'acme' }),
+    { hotKey: { key: '"acme"', records: 300 } },
+  ],
+  ['spread', (at: number) => ({ partition: 0, key: `${at}` }), { sampled: 400, hotKey: null }],
+  ['keyless', () => ({ partition: 0 }), { sampled: 400, hotKey: null }],
+  ['even', (at: number) => ({ partition: at % 2, key: 'acme' }), null],
+])('a backlog of %s records has a hot key only if one key fills one partition', async (name, place, skew) => {
+  const { client } = cluster
+  await client.admin.createTopic({ name, partitions: 2 })
+  const timestamp = Date.now() - 600_000
+  await cluster.send(
+    name,
+    Array.from({ length: 400 }, (_, at) => ({ ...place(at), value: 'x', timestamp })),
+  )
+  await client.admin.groups.alterOffsets(
+    name,
+    [0, 1].map((partition) => ({ topic: name, partition, offset: 0 })),
+  )
+  await using consumer = client.consumer({ group: name, topics: [name], commit: 'manual' })
+  void consumer.run(() => undefined)
+  await expect.poll(() => lag(name), WAIT).toMatchObject({ members: 1, sumLag: 400, skew })
+  await expect.poll(async () => (await lag(name))?.maxLagSeconds, WAIT).toBeGreaterThan(500)
+  expect(JSON.stringify(await doctor(name)).includes('acme')).toBe(name === 'hot')
+})
