@@ -51,7 +51,10 @@ export class Committer {
   ended: Promise<unknown> = Promise.resolve()
   private readonly deps: CommitterDeps
   private readonly queue = new CommitQueue<Commit>((commits) => this.send(commits))
-  private readonly commitTimes = new WeakMap<OwnedPartition, number>()
+  private readonly lastCommits = new WeakMap<
+    OwnedPartition,
+    { readonly offset: UncommittedOffset; readonly atMs: number }
+  >()
   /** The value of `unansweredCommits` before the first attempt to commit each partition's start offset. */
   private readonly unansweredAtStart = new WeakMap<OwnedPartition, number>()
 
@@ -159,7 +162,13 @@ export class Committer {
    * since it was assigned. Commits by `renew` do not count.
    */
   committedAt(owner: OwnedPartition): number {
-    return this.commitTimes.get(owner) ?? Number.NEGATIVE_INFINITY
+    return this.lastCommits.get(owner)?.atMs ?? Number.NEGATIVE_INFINITY
+  }
+
+  /** Returns the partition's last commit, or null if there was none or a later one has an unknown outcome. */
+  lastCommit(owner: OwnedPartition): UncommittedOffset | null {
+    const last = this.lastCommits.get(owner)?.offset
+    return last?.offset === owner.committed ? last : null
   }
 
   /** Records that the group has committed an offset. */
@@ -167,7 +176,7 @@ export class Committer {
     if (!isOfPresentTopic(pending)) return
     pending.owner.committed = pending.offset
     pending.owner.mustCommitStart = false
-    this.commitTimes.set(pending.owner, this.deps.world.now())
+    this.lastCommits.set(pending.owner, { offset: pending, atMs: this.deps.world.now() })
     this.fenceLateStart(pending.owner)
   }
 

@@ -17,6 +17,9 @@ import { UNKNOWN_TOPIC_ERRORS } from '../../consumer/cursor.ts'
 import { KafkaError } from '../../errors.ts'
 import { needing } from '../../security/authorization-error.ts'
 
+/** The number of unanswered offsets that are remembered for each partition. */
+const MAX_UNANSWERED = 16
+
 /** An offset together with the ID of its topic. */
 export type OffsetInTopic = ReadOffset & IdentifiedPartition
 
@@ -28,6 +31,8 @@ export class GroupOffsets {
   private readonly groupId: string
   private readonly coordinators: Coordinators
   private unanswered = 0
+  /** The offsets of each partition's last commits that got no response. */
+  private readonly unansweredOffsets = new Map<string, readonly number[]>()
 
   constructor(cluster: Cluster, groupId: string, coordinators: Coordinators) {
     this.cluster = cluster
@@ -101,6 +106,11 @@ export class GroupOffsets {
     return answered
   }
 
+  /** Whether a commit of this offset got no response. It may have reached the coordinator after later commits. */
+  wasUnanswered(partition: TopicPartition, offset: number): boolean {
+    return this.unansweredOffsets.get(partitionKey(partition))?.includes(offset) === true
+  }
+
   /** Throws a retriable error if a partition exists although the coordinator, whose metadata may lag, has denied it. */
   private async checkDeleted(offsets: readonly OffsetInTopic[], refused: Refused): Promise<void> {
     const { cluster } = this
@@ -146,6 +156,10 @@ export class GroupOffsets {
     const names = new Map(own.map(({ topicId, topic }) => [topicId, topic]))
     const response = await connection.send(api, commitRequest(this.groupId, member(), own)).catch((error: unknown) => {
       this.unanswered++
+      for (const sent of own) {
+        const earlier = this.unansweredOffsets.get(partitionKey(sent)) ?? []
+        this.unansweredOffsets.set(partitionKey(sent), [...new Set([sent.offset, ...earlier])].slice(0, MAX_UNANSWERED))
+      }
       throw error
     })
     for (const { name, topicId, partitions } of response.topics)

@@ -34,6 +34,7 @@ export interface OffsetRenewalDeps {
  *
  * The offsets to renew are read from the coordinator, not taken from the member's position. The application may have
  * committed a different offset, added its own metadata, or committed in a transaction that the consumer does not see.
+ * Only an offset that a late request of this member has stored is replaced by the commit that it has overwritten.
  */
 export class OffsetRenewal {
   private readonly deps: OffsetRenewalDeps
@@ -78,6 +79,8 @@ export class OffsetRenewal {
       const stored = due.flatMap((target) => {
         const found = responses.get(partitionKey(target))
         if (found === undefined || found instanceof KafkaError || found.offset < 0) return []
+        const overwritten = offsets.wasUnanswered(target, found.offset) ? committer.lastCommit(target.owner) : null
+        if (overwritten !== null && overwritten.offset !== found.offset) return overwritten
         return {
           ...target,
           offset: found.offset,

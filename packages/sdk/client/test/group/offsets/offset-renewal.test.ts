@@ -96,6 +96,20 @@ describe('the renewal of offsets', () => {
     expect(cluster.count(OffsetCommitApi)).toBe(requests)
   })
 
+  it.each([
+    { writer: 'an unanswered commit of its own', stored: 2, renewed: 3 },
+    { writer: 'somebody else', stored: 1, renewed: 1 },
+  ])('commits $renewed if $writer has replaced 3 with $stored', async ({ stored, renewed }) => {
+    await using cluster = await FakeCluster.with(topic, 2)
+    cluster.script(OffsetCommitApi, () => 'close')
+    const { group, consumer } = await join(cluster)
+    for (const offset of [2, 3]) await consumer.commit([{ topic, partition: 0, offset }])
+    group.committed.set('refunds/0', stored)
+    await skipUntil(cluster, group, () => cluster.count(OffsetCommitApi) > 3)
+    await consumer.close()
+    expect(group.committed.get('refunds/0')).toBe(renewed)
+  })
+
   it('rejoins after the rebalance timeout if it gets no response while a handler hangs', async () => {
     await using cluster = await FakeCluster.with(topic, 2)
     cluster.script(OffsetCommitApi, () => 'close')
