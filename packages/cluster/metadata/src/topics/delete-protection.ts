@@ -4,6 +4,7 @@ import {
   effectiveTopicConfig,
   hasStrictGuards,
   mergeLayers,
+  mirrorSource,
   parseBoolean,
   type Properties,
   TOPIC_KEYS,
@@ -67,6 +68,8 @@ export function checkProtection(
   const isTopic = resource.kind === 'topic'
   if ((isTopic ? CLEANUP_SETTINGS : CLEANUP_DEFAULTS).every((name) => before(resource).get(name) === next.get(name)))
     return null
+  // A mirror topic removes only what its source has removed, and must follow the source's settings.
+  if (isTopic && mirrorSource(next) !== null) return null
   const topics = (isTopic ? [resource.name] : [...state.configured('topic').keys()]).filter(staysProtected)
   const loss = topics.length === 0 ? null : findLoss(context, topics, { before, after })
   if (loss === null) return null
