@@ -1,10 +1,13 @@
-import { setImmediate } from 'node:timers/promises'
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
 import type { Limits } from '../subjects/limits.ts'
 import { ParsedSchemas } from '../subjects/parsed-schemas.ts'
-import { RestError } from '../subjects/rest-error.ts'
+import { RestError, restErrors } from '../subjects/rest-error.ts'
 import type { RegistryState } from '../subjects/state.ts'
 import type { Work } from '../subjects/work.ts'
 import type { Decision, RegistryLog } from '../topic/registry-log.ts'
+
+/** The pauses between the lookups of a schema that a mirror topic may not have received yet. */
+const COPY_PAUSES_MS = [50, 100, 200, 400, 800, 1_600]
 
 /** The client that waits for a response. Work for a client that has disconnected is aborted. */
 interface Client {
@@ -46,6 +49,24 @@ export class Requests {
     } catch (error) {
       if (!(error instanceof RestError) || ![403, 404].includes(error.status)) throw error
       return this.readLatest(read)
+    }
+  }
+
+  /**
+   * Looks up a schema by its ID. In a migration, a record can be copied before its schema. So if `mayBeNewer` is true
+   * for a missing one, this waits for it, and then fails with a retriable error.
+   */
+  async readSchema<T>(read: () => T, mayBeNewer: () => boolean): Promise<T> {
+    for (let attempt = 0; ; attempt++) {
+      try {
+        return await this.readImmutable(read)
+      } catch (error) {
+        if (!(error instanceof RestError) || error.status !== 404 || !mayBeNewer()) throw error
+        // Look once more, because the schema may have arrived just before the promotion.
+        if ((await this.log.isMirrored?.()) !== true) return this.readLatest(read)
+        if (attempt === COPY_PAUSES_MS.length) throw restErrors.notCopied(error.message)
+        await sleep(COPY_PAUSES_MS[attempt])
+      }
     }
   }
 

@@ -81,8 +81,10 @@ function addIdRoutes(server: FastifyInstance, requests: Requests): void {
     return permissionsOf(request).filterReadable([schemaWithId(state, parameters.id, subject)], subject)[0]
   }
   const find = async (request: FastifyRequest): Promise<StoredSchema> => {
-    const schema = await requests.readImmutable(() => schemaFor(request))
-    const subject = new Parameters(request).text('subject')
+    const parameters = new Parameters(request)
+    const subject = parameters.text('subject')
+    const mayBeNewer = (): boolean => parameters.id > state.schemas.highestId(parseSubject(subject).context)
+    const schema = await requests.readSchema(() => schemaFor(request), mayBeNewer)
     return isFallback(state, schema, subject) ? requests.readLatest(() => schemaFor(request)) : schema
   }
   const findUses = async (request: FastifyRequest): Promise<readonly Version[]> => {
@@ -118,12 +120,15 @@ function addIdRoutes(server: FastifyInstance, requests: Requests): void {
 function addGuidRoutes(server: FastifyInstance, requests: Requests): void {
   const { state, schemas } = requests
   const find = (request: FastifyRequest): Promise<readonly [StoredSchema, ...StoredSchema[]]> =>
-    requests.readImmutable(() => {
-      const guid = new Parameters(request).inPath('guid')
-      const found = state.schemas.findByGuid(guid.toLowerCase())
-      if (found.length === 0) throw restErrors.noSchema(guid)
-      return permissionsOf(request).filterReadable(found)
-    })
+    requests.readSchema(
+      () => {
+        const guid = new Parameters(request).inPath('guid')
+        const found = state.schemas.findByGuid(guid.toLowerCase())
+        if (found.length === 0) throw restErrors.noSchema(guid)
+        return permissionsOf(request).filterReadable(found)
+      },
+      () => true,
+    )
   server.get('/schemas/guids/:guid', async (request) => {
     return schemaResponse(schemas, (await find(request))[0], parseOutputFormat(new Parameters(request)))
   })

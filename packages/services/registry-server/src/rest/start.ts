@@ -60,7 +60,7 @@ export interface Registry {
 export async function startRegistry(options: RegistryOptions): Promise<Registry> {
   const { topic, log, host, port, info, limits, access = null, isPassive = false, serve } = options
   const state = new RegistryState((record) => log.warn({ ...record }, 'a record of the schema registry cannot be used'))
-  const opened = await topic(state.apply, state.markBroken, state.restart, state.preview, state.restoreGaps.opened)
+  const opened = await topic(state.apply, state.markBroken, state.restart, state.preview, state.idGaps.opened)
   const records = isPassive ? opened : reservingIds(opened, state, log)
   const requests = new Requests(state, records, { ...DEFAULT_LIMITS, ...limits })
   const server = createRestServer(requests, { info, log, access, hasClusterAccess: options.hasClusterAccess })
@@ -117,6 +117,7 @@ function reservingIds(records: RegistryLog, state: RegistryState, log: Logger): 
       checked = state.restarts
       keep()
     },
+    isMirrored: async () => (await records.isMirrored?.()) === true,
     write: (decide) => records.write(decide),
     close: () => records.close(),
   }

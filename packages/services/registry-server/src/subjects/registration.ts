@@ -147,13 +147,13 @@ function decideVersion(deps: RegistrationDeps, request: Registration, given: Sch
  * schema still uses, even in a soft-deleted version.
  */
 function assignId(
-  { schemas, restoreGaps }: RegistryState,
+  { schemas, idGaps }: RegistryState,
   context: string,
   { id: chosen, content }: { readonly id: number | null; readonly content: SchemaContent },
 ): Decision<number> {
   const identity = computeIdentity(content)
   const given = chosen ?? schemas.findByIdentity(context, identity)?.id
-  const { gap, records } = restoreGaps.next(context)
+  const { gap, records } = idGaps.next(context)
   const id = given ?? schemas.highestId(context) + gap + 1
   if (id > HIGHEST_ID) throw restErrors.notPermitted(`Context '${context}' has no ids left.`)
   const known = schemas.findById(context, id)

@@ -27,6 +27,12 @@ export const restErrors = {
   noContext: (context: string) => missing(40401, `Context '${context}' not found.`),
   noVersion: (version: number | 'latest') => missing(40402, `Version ${version} not found.`),
   noSchema: (id?: number | string) => missing(40403, id === undefined ? 'Schema not found' : `Schema ${id} not found`),
+  notCopied: (problem: string) =>
+    new RestError(
+      50003,
+      503,
+      `${problem}, but it may still be copied from the source cluster. See millrace migrate status.`,
+    ),
   subjectDeleted: (subject: string) => missing(40404, `Subject '${subject}' is already deleted. ${PERMANENT}`),
   subjectNotDeleted: (subject: string) => missing(40405, `Subject '${subject}' ${SOFT_FIRST}`),
   versionDeleted: (subject: string, version: number) =>

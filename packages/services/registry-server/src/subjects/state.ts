@@ -2,21 +2,10 @@ import { LANGUAGES, type SchemaType } from '../languages/language.ts'
 import type { LoggedRecord, NewRecord } from '../topic/registry-log.ts'
 import { encodeKey, type SchemaKey } from '../topic/schema-key.ts'
 import { type Config, type Mode, storedConfig, storedMode } from './config.ts'
+import { IdGaps } from './id-gaps.ts'
 import { parseSubject, plainSubject } from './names.ts'
 import { SchemaIndex } from './schema-index.ts'
 import { validateReferences, type SchemaContent, type Version } from './stored-schema.ts'
-
-/**
- * How many schema IDs to skip after a restore from backup. This is more than a context could have assigned since the
- * restore point.
- */
-const IDS_PER_RESTORE = 1_000_000
-
-/**
- * The key of the record that stores the state of `RestoreGaps`. It is a `NOOP` record, so other registries ignore it.
- * The `restores` member keeps compaction from replacing it with other `NOOP` records.
- */
-const RESTORE_GAPS_KEY = { keytype: 'NOOP', restores: true, magic: 0 } as const
 
 /** A record of `_schemas` that could not be applied. */
 export interface BrokenRecord {
@@ -35,7 +24,7 @@ const MAX_BROKEN = 1000
  */
 export class RegistryState {
   readonly schemas = new SchemaIndex()
-  readonly restoreGaps = new RestoreGaps()
+  readonly idGaps = new IdGaps()
   /** The configs by subject or context. The empty name is the default context. */
   readonly configs = new Map<string, Config>()
   readonly modes = new Map<string, Mode>()
@@ -69,7 +58,7 @@ export class RegistryState {
   readonly restart = (): void => {
     this.restarts++
     this.schemas.clear()
-    this.restoreGaps.clear()
+    this.idGaps.clear()
     for (const known of [this.configs, this.modes, this.namedContexts, this.recordedIds, this.otherKeys]) known.clear()
     this.broken.length = 0
   }
@@ -147,7 +136,7 @@ export class RegistryState {
       case 'CONTEXT':
         return this.applyContext(key.context, value !== null)
       case 'NOOP':
-        if (key.restores === true) return this.restoreGaps.apply(value)
+        if (key.restores === true) return this.idGaps.apply(value)
         return this.applyIds(key.context ?? null, (value?.['highestIds'] ?? {}) as Record<string, unknown>)
     }
   }
@@ -210,42 +199,5 @@ function parseContent(value: Record<string, unknown>): SchemaContent {
     references: validateReferences(references ?? []),
     metadata: metadata ?? null,
     ruleSet: ruleSet ?? null,
-  }
-}
-
-/**
- * Skips a range of schema IDs in each context after the cluster is restored from a backup. Clients may have cached the
- * IDs of schemas that were lost in the restore, so those IDs must not be assigned again.
- *
- * The skipped range starts above the context's current highest ID, even if an import has raised that ID. Every restore
- * skips another range, including a second restore to the same point.
- */
-class RestoreGaps {
-  private restores = 0
-  /** How many gaps each context has skipped. */
-  private skipped = new Map<string, number>()
-
-  readonly opened = (restores: number): void => {
-    this.restores = restores
-  }
-
-  /** Applies the value of a record with `RESTORE_GAPS_KEY`. */
-  apply(value: Readonly<Record<string, unknown>> | null): void {
-    const counts = Object.entries(value ?? {})
-    this.skipped = new Map(counts.filter((entry): entry is [string, number] => Number.isSafeInteger(entry[1])))
-  }
-
-  clear(): void {
-    this.skipped.clear()
-  }
-
-  /** Returns how many IDs the next schema must skip, and the records to write with that schema. */
-  next(context: string): { readonly gap: number; readonly records: readonly NewRecord[] } {
-    const pending = this.restores - (this.skipped.get(context) ?? 0)
-    if (pending === 0) return { gap: 0, records: [] }
-    const value = { ...Object.fromEntries(this.skipped), [context]: this.restores }
-    // `pending` can be negative if the topic was copied from a cluster that had been restored more often than this
-    // cluster.
-    return { gap: Math.abs(pending) * IDS_PER_RESTORE, records: [{ key: RESTORE_GAPS_KEY, value }] }
   }
 }

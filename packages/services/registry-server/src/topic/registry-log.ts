@@ -33,6 +33,8 @@ export interface Decision<T> {
 export interface RegistryLog {
   /** Resolves once all records written before this call have been applied. */
   current(): Promise<void>
+  /** Whether the records are being copied from another cluster, which may have newer ones. */
+  isMirrored?(): Promise<boolean>
   /**
    * Calls `decide` once the state is up to date and no other instance can write. The records that `decide` returns are
    * written atomically, and the call resolves with its `answer` once they are applied locally. If `decide` throws,
@@ -61,12 +63,12 @@ export type Preview = (records: readonly NewRecord[], offset: number) => (() => 
  * - `restarted` resets the state before a full replay. It is called if the topic was recreated or lost applied records,
  *   or if tombstones may have been missed. If it is omitted, all later calls fail instead.
  * - `preview` lets changes share a transaction. If it is omitted, each is written separately.
- * - `opened` receives the topic's `restoreCount` before any record.
+ * - `opened` receives the topic's `restoreCount` before any record, and its ID if it is or was a mirror topic.
  */
 export type OpenRegistryLog = (
   apply: (record: LoggedRecord) => void,
   broken: BrokenListener,
   restarted?: () => void,
   preview?: Preview,
-  opened?: (restores: number) => void,
+  opened?: (restores: number, mirrorId?: string | null) => void,
 ) => Promise<RegistryLog>

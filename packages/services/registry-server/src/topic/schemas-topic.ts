@@ -1,5 +1,6 @@
 import { ErrorCode, type Logger, MillraceError, RESTORE_COUNT_SETTING, restoreCount } from '@millrace/base'
 import { type Admin, BatchError, type CallOptions, KafkaError, type TopicMetadata } from '@millrace/client'
+import { type TopicOrigin, topicOrigin } from '@millrace/client/internal'
 
 /** The end of the log, and the ID of its topic. */
 export interface LogEnd {
@@ -11,7 +12,15 @@ export interface LogEnd {
 export interface OpenedTopic {
   readonly topicId: string
   readonly restores: number
+  /** The topic's ID if it is or was a mirror topic. */
+  readonly mirrorId: string | null
   readonly deleteRetentionMs: number
+}
+
+interface Settings {
+  readonly policy: string
+  readonly deleteRetentionMs: number
+  readonly origin: TopicOrigin | null
 }
 
 interface Deps {
@@ -30,6 +39,8 @@ export class SchemasTopic {
   private readonly admin: Admin
   private readonly transactionalId: string
   private readonly log: Logger | null
+  /** Whether the topic was an unpromoted mirror when it was opened. An existing topic cannot become one. */
+  private wasMirrored = false
 
   constructor(name: string, { admin, transactionalId, log }: Deps) {
     this.log = log
@@ -48,11 +59,18 @@ export class SchemasTopic {
     const topic = await this.describe(limits)
     const { partitions } = topic
     if (partitions.length !== 1) throw this.unusable(`has ${partitions.length} partitions instead of one`, OTHER_TOPIC)
-    const { policy, deleteRetentionMs } = await this.settings(limits)
+    const { policy, deleteRetentionMs, origin } = await this.settings(limits)
+    this.wasMirrored = origin?.isPromoted === false
+    const mirrorId = origin && topic.topicId
     const restores = Math.max(restoreCount(topic), await this.clusterRestores(limits))
-    if (policy === 'compact') return { topicId: logId(topic), restores, deleteRetentionMs }
+    if (policy === 'compact') return { topicId: logId(topic), restores, mirrorId, deleteRetentionMs }
     const fix = `Set it to compact: millrace topic alter ${this.name} --config cleanup.policy=compact.`
     throw this.unusable(`has cleanup.policy=${policy}, which deletes schemas after some time`, fix)
+  }
+
+  /** Whether the topic is a mirror that has not been promoted. */
+  async isMirrored(limits: CallOptions): Promise<boolean> {
+    return this.wasMirrored && (await this.settings(limits)).origin?.isPromoted !== true
   }
 
   /** Creates the topic unless it exists. */
@@ -105,13 +123,14 @@ export class SchemasTopic {
     return Math.min(replicas, brokers.length)
   }
 
-  /** Reads the topic's cleanup settings, or returns the defaults if access is denied. */
-  private async settings(limits: CallOptions): Promise<{ policy: string; deleteRetentionMs: number }> {
+  /** Reads the topic's settings, or returns the defaults if access is denied. */
+  private async settings(limits: CallOptions): Promise<Settings> {
     const configs = await this.admin.topicConfigs(this.name, limits).catch(nullFor(UNSEEN))
-    const valueOf = (wanted: string): string | null => configs?.find(({ name }) => name === wanted)?.value ?? null
+    const values = new Map(configs?.map(({ name, value }) => [name, value]))
     return {
-      policy: valueOf('cleanup.policy') ?? 'compact',
-      deleteRetentionMs: Number(valueOf('delete.retention.ms') ?? DEFAULT_DELETE_RETENTION_MS),
+      origin: topicOrigin(values),
+      policy: values.get('cleanup.policy') ?? 'compact',
+      deleteRetentionMs: Number(values.get('delete.retention.ms') ?? DEFAULT_DELETE_RETENTION_MS),
     }
   }
 

@@ -50,6 +50,7 @@ class TopicLog implements RegistryLog {
   private readonly timeoutMs: number
   private readonly openTimeoutMs: number
   private readonly clock: Clock
+  private readonly schemasTopic: SchemasTopic
   private readonly reader: TopicReader
   private readonly writer: TopicWriter
   private readonly closing = new AbortController()
@@ -62,11 +63,12 @@ class TopicLog implements RegistryLog {
     this.timeoutMs = timeoutMs
     this.openTimeoutMs = options.openTimeoutMs ?? timeoutMs
     this.clock = clock
+    this.schemasTopic = new SchemasTopic(topic, { admin: client.admin, transactionalId, log })
     this.reader = new TopicReader({
       client,
       clock,
       log,
-      topic: new SchemasTopic(topic, { admin: client.admin, transactionalId, log }),
+      topic: this.schemasTopic,
       listener: {
         opened: listener.opened,
         apply: (record) => {
@@ -114,6 +116,10 @@ class TopicLog implements RegistryLog {
 
   current(): Promise<void> {
     return this.withTimeout((signal) => this.reader.readToEnd(signal))
+  }
+
+  isMirrored(): Promise<boolean> {
+    return this.withTimeout((signal) => this.schemasTopic.isMirrored({ signal }))
   }
 
   write<T>(decide: () => Decision<T>): Promise<T> {

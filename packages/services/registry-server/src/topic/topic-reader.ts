@@ -20,7 +20,7 @@ export interface ReaderListener {
   readonly broken: BrokenListener
   /** Resets the state before the log is replayed. Throws if that is impossible. */
   readonly restarted: (cause: RestartCause) => void
-  readonly opened: (restores: number) => void
+  readonly opened: (restores: number, mirrorId: string | null) => void
 }
 
 /**
@@ -219,7 +219,7 @@ export class TopicReader {
     const limits = { signal: this.closing.signal }
     // Create the topic only at startup. Recreating a deleted topic would lead to schema IDs being reused.
     if (this.topicId === null) await topic.create(limits)
-    const { topicId, restores, deleteRetentionMs } = await topic.open(limits)
+    const { topicId, restores, mirrorId, deleteRetentionMs } = await topic.open(limits)
     const cause = this.topicId !== null && this.topicId !== topicId ? 'replaced' : this.restartCause
     if (cause !== null) {
       listener.restarted(cause)
@@ -228,7 +228,7 @@ export class TopicReader {
       this.consumer = null
       this.hasReachedEnd = false
     }
-    listener.opened(restores)
+    listener.opened(restores, mirrorId)
     this.staleness.retentionMs = deleteRetentionMs
     if (this.next === 0) this.staleness.rewound()
     this.restartCause = null
