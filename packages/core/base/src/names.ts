@@ -30,6 +30,9 @@ export const INTERNAL_TOPICS: ReadonlySet<string> = new Set([OFFSETS_TOPIC, TRAN
 /** The audit log topic, in which the nodes record who changed what. */
 export const CHANGES_TOPIC = '__changes'
 
+/** The topic in which a migration's target records which ACLs, quotas and offsets came from its source. */
+export const MIGRATION_TOPIC = '__migration'
+
 /** The topic of the nodes' schema registry. */
 export const SCHEMAS_TOPIC = '_schemas'
 

@@ -136,6 +136,8 @@ async function warnOfGroups(source: Client, target: Client, topics: readonly Mov
       note(`Group ${group} has members at the source. What they read after the promotion is reread here.`)
     else if (state === 'further at the source')
       note(`Group ${group} is further at the source than here, so it will reprocess some records.`)
+    else if (state === 'rewound')
+      note(`Group ${group} lost its offsets here when a copy was recreated, so it will reprocess some records.`)
     else if (state === 'set back at the source')
       note(`Group ${group} was set back at the source, so here it would skip records. Reset its offsets here too.`)
   const names = topics.map((topic) => topic.source)

@@ -1,3 +1,4 @@
+import { MIGRATION_TOPIC } from '@millrace/base'
 import { type Authorizer, type Caller, CLUSTER_NAME, Operation, ResourceType } from '@millrace/security'
 
 /** The operations that exist for each type of resource, as bits: `1 << operation`. */
@@ -57,6 +58,8 @@ export class Permissions {
   }
 
   mayTopic(operation: Operation, name: string): boolean {
+    // The records of this topic make brokers delete ACLs, so only a user who may do that can write them.
+    if (name === MIGRATION_TOPIC && operation === Operation.WRITE && !this.mayCluster(Operation.ALTER)) return false
     return this.may(operation, ResourceType.TOPIC, name)
   }
 

@@ -13,6 +13,12 @@ export interface SeenAccess {
   readonly quotas?: SeenQuotas | undefined
 }
 
+/** What the source had at an earlier poll of any node. The quotas are keyed by entity and quota name. */
+export interface SourceAccess {
+  readonly acls: readonly Acl[]
+  readonly quotas: ReadonlyMap<string, number>
+}
+
 interface SeenAcls {
   /**
    * The source's ACLs. An ACL that the source has revoked stays in this list until it has been removed from the target
@@ -69,11 +75,12 @@ export interface AccessProblem {
  * - Changes and revocations made at the target are kept, because the source's entry may be a stale copy.
  */
 export async function copyAccess(clusters: AccessClusters, before: SeenAccess = {}): Promise<CopiedAccess> {
-  const { source, target, confirmSource } = clusters
+  const { source, target, confirmSource, stored = { acls: [], quotas: new Map() } } = clusters
   const problems: AccessProblem[] = []
   const failed = (what: Kind) => (error: Error) => void problems.push(accessProblem(what, error))
   const pollOf = (what: Kind): Poll => ({
     target,
+    stored,
     succeeds: (call) => call.then(() => true, failed(what)).then((isDone) => isDone === true),
   })
   const sourceAcls = await listAcls(source).catch(failed('ACLs'))
@@ -115,16 +122,18 @@ interface AccessClusters {
    * cluster other than the expected source.
    */
   readonly confirmSource?: () => Promise<void>
+  readonly stored?: SourceAccess | undefined
 }
 
 interface Poll {
+  readonly stored: SourceAccess
   readonly target: Client
   /** Awaits a call, reports any failure, and returns whether it succeeded. */
   readonly succeeds: (call: Promise<unknown>) => Promise<boolean>
 }
 
 async function syncAcls(
-  { target, succeeds }: Poll,
+  { target, stored, succeeds }: Poll,
   wanted: readonly Acl[] | null,
   before: SeenAcls | undefined,
 ): Promise<SeenAcls> {
@@ -135,7 +144,7 @@ async function syncAcls(
   const missing = without(wanted, [...own, ...held])
   const waiting = without(missing, theirs)
   const due = without(missing, waiting)
-  const removed = without(theirs, wanted)
+  const removed = without([...theirs, ...without(stored.acls, theirs)], wanted)
   const isCreated = due.length === 0 || (await succeeds(target.admin.acls.create(due)))
   const isRemoved = removed.length === 0 || (await succeeds(target.admin.acls.delete(removed)))
   return {
@@ -145,7 +154,7 @@ async function syncAcls(
 }
 
 async function syncQuotas(
-  { target, succeeds }: Poll,
+  { target, stored, succeeds }: Poll,
   wanted: readonly ClientQuotas[],
   before: SeenQuotas | undefined,
 ): Promise<SeenQuotas> {
@@ -159,7 +168,8 @@ async function syncQuotas(
     // that was waiting to be copied, treat the quota as unchanged: another node may have copied it first.
     const isUntouched = now.own === last.own || (last.isWaiting && now.own === last.theirs)
     const isNews = (isChanged || last.isWaiting) && isUntouched
-    const isWaiting = now.theirs !== now.own && (before === undefined ? isChanged : isNews)
+    const isRemoved = now.theirs === null && stored.quotas.get(key) === now.own
+    const isWaiting = now.theirs !== now.own && (isRemoved || (before === undefined ? isChanged : isNews))
     seen.set(key, { ...now, isWaiting })
     if (isWaiting && (before === undefined || !isChanged || now.theirs === null)) due.push([key, now])
   }
@@ -190,7 +200,7 @@ function without<T>(all: readonly T[], present: readonly T[]): readonly T[] {
 }
 
 /** Serializes a value with sorted keys, so that comparisons ignore field order. */
-function canonicalText(value: unknown): string {
+export function canonicalText(value: unknown): string {
   return JSON.stringify(value, (_name, member: unknown) =>
     typeof member === 'object' && member !== null && !Array.isArray(member)
       ? Object.fromEntries(Object.entries(member).toSorted(([one], [other]) => (one < other ? -1 : 1)))

@@ -9,6 +9,7 @@ import {
   type OffsetCopy,
 } from '@millrace/client'
 import { type Clusters, outcomes } from '../clusters.ts'
+import { GroupOrigins, type MirrorReader } from './group-origins.ts'
 
 /**
  * The group types whose offsets are copied. Share groups are excluded, because their offsets are not read positions.
@@ -60,13 +61,19 @@ export interface CopiedGroups {
 /** The offsets that a group has in the new cluster. */
 export class TargetOffsets {
   private readonly byPartition: ReadonlyMap<string, MarkedOffset>
-  /** The topics that the group's members have already read in this cluster. */
-  private readonly moved: ReadonlySet<string>
+  private readonly hasRun: boolean
+  /** The topics in which the group has offsets that were not copied. */
+  private readonly own: ReadonlySet<string>
 
   constructor(offsets: readonly MarkedOffset[], listing: GroupListing | undefined) {
-    const hasRun = listing !== undefined && hasHadMembers(listing)
+    this.hasRun = listing !== undefined && hasHadMembers(listing)
     this.byPartition = new Map(offsets.map((offset) => [partitionKey(offset), offset]))
-    this.moved = new Set(hasRun ? offsets.filter(isOwn).map(({ topic }) => topic) : [])
+    this.own = new Set(offsets.filter(isOwn).map(({ topic }) => topic))
+  }
+
+  /** What the group has done in this cluster with a topic. */
+  activity(topic: string): Pick<MirrorReader, 'topic' | 'hasRun' | 'hasOwnOffsets'> {
+    return { topic, hasRun: this.hasRun, hasOwnOffsets: this.own.has(topic) }
   }
 
   get(topicPartition: PartitionId): MarkedOffset | undefined {
@@ -79,7 +86,7 @@ export class TargetOffsets {
    */
   follows(topicPartition: PartitionId): boolean {
     const offset = this.get(topicPartition)
-    return !this.moved.has(topicPartition.topic) && (offset === undefined || !isOwn(offset))
+    return !(this.hasRun && this.own.has(topicPartition.topic)) && (offset === undefined || !isOwn(offset))
   }
 }
 
@@ -131,6 +138,7 @@ async function copyOnce(
   isRenewal: boolean,
 ): Promise<{ readonly groups: CopiedGroups; readonly hasWritten: boolean }> {
   const ids = (await copyableGroups(source)).map(({ groupId }) => groupId)
+  const mirrors = await readMirrorIds({ source, target, topics })
   // Read the target before the source, so that the source offsets are always at least as recent as the target offsets
   // that they replace.
   const present = await readTargetOffsets(target, ids)
@@ -166,9 +174,43 @@ async function copyOnce(
         }),
       ),
     )
+  const readers = ids.flatMap((group, at) =>
+    mirrorReaders(mirrors, { group, here: present[at], offsets: offsets[at] ?? [] }),
+  )
+  if (readers.length > 0) await (await GroupOrigins.read(target)).write(readers)
   const problems = new Set(failed.map(({ group }) => group))
   const copied = ids.filter((group, at) => (offsets[at]?.length ?? 0) > 0 && !problems.has(group))
   return { groups: { copied, failed }, hasWritten: changes.length > 0 }
+}
+
+type MirrorIds = ReadonlyMap<string, Pick<MirrorReader, 'topicId' | 'sourceId'>>
+
+async function readMirrorIds({ source, target, topics }: Clusters): Promise<MirrorIds> {
+  const [theirs, own] = await Promise.all([source.admin.listTopics(), target.admin.listTopics()])
+  const sources = new Map(
+    theirs.flatMap(({ name, topicId }) => (topics.get(name) ?? []).map((copy) => [copy, topicId])),
+  )
+  return new Map(
+    own.flatMap(({ name, topicId }) => {
+      const sourceId = sources.get(name)
+      return sourceId === undefined ? [] : [[name, { topicId, sourceId }]]
+    }),
+  )
+}
+
+interface GroupOffsets {
+  readonly group: string
+  readonly here: TargetOffsets | Error | undefined
+  /** The group's offsets at the source, with the names of the mirror topics. */
+  readonly offsets: readonly PartitionId[]
+}
+
+function mirrorReaders(mirrors: MirrorIds, { group, here, offsets }: GroupOffsets): readonly MirrorReader[] {
+  if (!(here instanceof TargetOffsets)) return []
+  return [...new Set(offsets.map(({ topic }) => topic))].flatMap((topic) => {
+    const ids = mirrors.get(topic)
+    return ids === undefined ? [] : { group, ...ids, ...here.activity(topic) }
+  })
 }
 
 /**

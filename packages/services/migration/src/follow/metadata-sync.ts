@@ -5,6 +5,7 @@ import type { MirrorSource } from '@millrace/settings'
 import type { Clusters } from '../clusters.ts'
 import { readClusterId } from '../move/identity.ts'
 import { copyAccess, type SeenAccess } from './access.ts'
+import { AccessOrigins } from './access-origins.ts'
 import { copyOffsets } from './groups.ts'
 import { copySettings } from './settings.ts'
 
@@ -86,10 +87,7 @@ export class MetadataSync {
     })
   }
 
-  /**
-   * Copies ACLs and quotas. To detect that an ACL was revoked, a node must remember it from an earlier poll. Every node
-   * runs this copy, so that the others still remember when one node restarts.
-   */
+  /** Copies ACLs and quotas. Every node does this, so that revocations do not depend on any partition's leader. */
   private syncAccess(): Promise<void> {
     return this.attempt('ACLs and quotas', async () => {
       const { source, target } = this.deps
@@ -102,8 +100,16 @@ export class MetadataSync {
       // Ignore the previous poll if it read a different cluster. Otherwise that cluster's ACLs would appear to have
       // been revoked.
       const before = this.seen?.clusterId === clusterId ? this.seen.access : undefined
-      const { problems, ...access } = await copyAccess({ source, target, confirmSource }, before)
+      const mirrors = Array.from(
+        copiesFrom(clusterId, this.deps.copies()),
+        ([name, { topicId }]) => `${name}:${topicId}`,
+      )
+      const origins = AccessOrigins.read(target, mirrors)
+      // A failure to read them is reported below, after this node has revoked what it remembers.
+      const stored = await origins.catch(() => undefined)
+      const { problems, ...access } = await copyAccess({ source, target, confirmSource, stored }, before)
       this.seen = { clusterId, access }
+      await (await origins).write(access, { isComplete: !problems.some(({ blocksPromotion }) => blocksPromotion) })
       return problems.length === 0 ? [] : [problems.map(({ message }) => message).join('; ')]
     })
   }

@@ -23,7 +23,8 @@ export interface ChosenTopics extends Chosen<TopicWithSettings> {
  * The brokers' own state topics, which are meaningless in another cluster. Not every Kafka version marks them as
  * internal.
  */
-const OF_BROKERS = /^__(consumer_offsets|transaction_state|share_group_state|cluster_metadata|remote_log_metadata)$/
+const OF_BROKERS =
+  /^__(consumer_offsets|transaction_state|share_group_state|cluster_metadata|remote_log_metadata|migration)$/
 /**
  * Matches the topic prefixes that vendors reserve for cluster state. Such topics are skipped by default. They can be
  * selected explicitly, because MSK Connect and ksqlDB use the same prefixes for application state.

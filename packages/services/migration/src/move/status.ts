@@ -1,5 +1,6 @@
 import type { Client, GroupListing, MarkedOffset } from '@millrace/client'
 import { outcomes } from '../clusters.ts'
+import { GroupOrigins } from '../follow/group-origins.ts'
 import { copyableGroups, isOwn, readTargetOffsets, type TargetOffsets } from '../follow/groups.ts'
 import { readEnds, movedPartitionName, findOrigins, type PartitionEnds } from './ends.ts'
 import { type MovedTopic, movedTopics } from './moved-topics.ts'
@@ -49,6 +50,7 @@ export interface GroupProgress {
    * - `copying`: it has no members at the source, but some offsets have not been copied yet.
    * - `ready`: it would resume at the target exactly where it stopped.
    * - `moved`: it consumes or has committed offsets at the target.
+   * - `rewound`: it had moved, but a mirror topic was recreated, so it has the source's offsets again.
    * - `further at the source`: it has advanced at the source since the copying of its offsets ended.
    * - `set back at the source`: it has been rewound at the source since the copying of its offsets ended.
    * - `unknown`: its offsets cannot be read.
@@ -58,6 +60,7 @@ export interface GroupProgress {
     | 'copying'
     | 'ready'
     | 'moved'
+    | 'rewound'
     | 'further at the source'
     | 'set back at the source'
     | 'unknown'
@@ -84,6 +87,7 @@ export async function groupProgress(
     outcomes(source.admin.groups.markedOffsets(ids)),
     readTargetOffsets(target, ids),
   ])
+  const origins = await GroupOrigins.read(target)
   const originOf = await findOrigins(source, topics)
   const fromThere = topics.filter((topic) => typeof originOf(topic) !== 'string')
   const copies = Map.groupBy(fromThere, (topic) => topic.source)
@@ -95,11 +99,13 @@ export async function groupProgress(
     if (here instanceof Error) return [{ group, state: 'unknown', problem: here.message }]
     if (hasMembers(listing)) return [{ group, state: 'at the source' }]
     const states = new Set(read.map(({ offset, copy }) => groupState(offset, copy, here)))
+    if (read.some(({ copy }) => origins.isRewound({ group, ...copy, ...here.activity(copy.name) })))
+      states.add('rewound')
     return [{ group, state: WORST_FIRST.find((state) => states.has(state)) ?? 'ready' }]
   })
 }
 
-const WORST_FIRST = ['set back at the source', 'further at the source', 'copying', 'moved'] as const
+const WORST_FIRST = ['set back at the source', 'further at the source', 'copying', 'rewound', 'moved'] as const
 
 /** Returns the migration state of one partition, for a group that has no members at the source. */
 function groupState(
