@@ -2,6 +2,7 @@ import { pino } from 'pino'
 import type { DestinationStream, Logger as Pino } from 'pino'
 import { IoError, MillraceError, terminalText } from '@millrace/base'
 import type { LogFields, Logger } from '@millrace/base'
+import { LogOutput } from './log-output.ts'
 import { PrettyLines } from './pretty-lines.ts'
 
 /** The lowest level that is written. */
@@ -18,10 +19,13 @@ export interface LoggerOptions {
 
 /**
  * A logger that writes one JSON object per line to standard output, with `level`, `time` (ISO 8601), `event` and
- * the fields. It writes synchronously, so that no line is lost when the process exits.
+ * the fields. It writes synchronously unless a pipe is full.
  */
 export function processLogger(options: LoggerOptions = {}): Logger {
-  const out = destination(options.write)
+  const { write } = options
+  const onDropped = (lines: number): void =>
+    logger.warn({ lines }, 'log lines were dropped because standard output was not read; check the log collector')
+  const out = write === undefined ? new LogOutput(onDropped) : { write }
   const stream = options.pretty === true ? new PrettyLines((line) => out.write(line)) : plainLines(out)
   const settings = {
     level: options.level ?? 'info',
@@ -30,20 +34,13 @@ export function processLogger(options: LoggerOptions = {}): Logger {
     timestamp: pino.stdTimeFunctions.isoTime,
     formatters: { level: (label: string) => ({ level: label }), log: readableErrors },
   }
-  return new PinoLogger(pino(settings, stream))
+  const logger = new PinoLogger(pino(settings, stream))
+  return logger
 }
 
 /** Escapes the terminal control characters that JSON serialization leaves unescaped. */
 function plainLines(out: DestinationStream): DestinationStream {
   return { write: (line) => out.write(terminalText(line, '\n')) }
-}
-
-function destination(write: ((line: string) => void) | undefined): DestinationStream {
-  if (write !== undefined) return { write }
-  const stdout = pino.destination({ fd: 1, sync: true })
-  // Ignore write errors, so that the node keeps running if the reader of its output exits.
-  stdout.on('error', () => {})
-  return stdout
 }
 
 /**
