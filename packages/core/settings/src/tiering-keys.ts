@@ -20,6 +20,12 @@ export function storageLocation(url: string): string {
 
 /** The broker settings of tiered storage and restore points. */
 export const TIERING_KEYS: Readonly<Record<string, Declared>> = {
+  'backup.full.interval.ms': [
+    long({ min: 0 }),
+    '0',
+    'How often a restore point uploads all untiered records again, so that deleted records leave the bucket. The next restore points wait for that upload. 0 disables it.',
+    'dynamic',
+  ],
   'backup.interval.ms': [
     long({ min: 1 }),
     '60000',

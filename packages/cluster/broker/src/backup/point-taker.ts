@@ -70,6 +70,8 @@ export class PointTaker {
    * The time since which the object store has refused every restore point (for example, because it is full), or null.
    */
   private refusedSinceUs: number | null = null
+  /** When the last successful attempt decided whether to be a full backup. */
+  private decidedMs: number | null = null
 
   constructor(world: Pick<World, 'clock' | 'random' | 'log'>, deps: PointTakerDeps) {
     this.world = world
@@ -88,9 +90,15 @@ export class PointTaker {
       const marks = await this.prepare(brokers, { coversAll })
       const isSame = marks.length === this.marks.length && marks.every((mark, at) => mark === this.marks[at])
       if (isRequested) await this.writer.verify()
+      const nowMs = this.world.clock.wallMs()
+      const isFull = this.isFullDue(nowMs)
+      if (isFull) await this.deps.bucket.runInTurns(this.writer.dropOlderExtents())
       const point =
-        isSame && !isRequested && this.writer.newest !== null ? null : await this.write(brokers, { coversAll })
+        isSame && !isRequested && !isFull && this.writer.newest !== null
+          ? null
+          : await this.write(brokers, { coversAll })
       this.marks = marks
+      this.decidedMs = nowMs
       this.refusedSinceUs = null
       return point
     } catch (thrown) {
@@ -155,6 +163,13 @@ export class PointTaker {
         )
     const marks = await bucket.runInTurns(metadataMarks(image))
     return [...marks, ...(await Promise.all(brokers.map((id) => call(id, 'prepare', coverage))))]
+  }
+
+  /** The first restore point in each period of `backup.full.interval.ms` is a full backup. */
+  private isFullDue(nowMs: number): boolean {
+    const intervalMs = parseInteger(brokerConfigValue(this.deps.properties(), 'backup.full.interval.ms'))
+    const lastMs = this.decidedMs ?? this.writer.newest?.takenMs ?? nowMs
+    return intervalMs > 0 && Math.floor(nowMs / intervalMs) > Math.floor(lastMs / intervalMs)
   }
 
   private async write(brokers: readonly number[], { coversAll }: { coversAll: boolean }): Promise<TakenPoint> {

@@ -62,6 +62,8 @@ const RETRY_US = 1_000_000
  * replaces the journal files, and new files are slower to write than reused files.
  */
 const ERASE_DELAY_US = 60_000_000
+/** How long the journal of an idle directory may keep a copy of a record, which retention may have deleted. */
+const MAX_COPY_AGE_US = 86_400_000_000
 /** An entry that belongs to no log, so a replay ignores it. */
 const NO_OP = { key: journalKey(ZERO_UUID, 0), op: 'trim', from: 0, end: 0, log: null, generation: 0 } as const
 
@@ -91,6 +93,7 @@ export class Journal {
   /** The backoff timer after a shortage. */
   private timer: Timer | null = null
   private eraseTimer: Timer | null = null
+  private ageTimer: Timer | null = null
   private writing: Group | null = null
   private ended = false
   /** The resource shortage that is blocking the current group's write, if any. */
@@ -239,6 +242,11 @@ export class Journal {
     if (!this.ended) this.eraseTimer ??= this.options.world.timers.after(ERASE_DELAY_US, () => this.erase())
   }
 
+  private readonly eraseAged = (): void => {
+    this.ageTimer = null
+    this.eraseSoon()
+  }
+
   /**
    * Replaces all journal files. A no-op write starts a new file, and a checkpoint then makes the old files obsolete. A
    * second no-op write records that checkpoint, so that the old files can be removed.
@@ -262,6 +270,7 @@ export class Journal {
     this.ended = true
     this.timer?.cancel()
     this.eraseTimer?.cancel()
+    this.ageTimer?.cancel()
     this.backlog.end()
     this.checkpoints.end(this.endedError())
     const abandoned = [...(this.writing?.entries ?? []), ...this.queue.entries]
@@ -284,6 +293,7 @@ export class Journal {
   private push(entry: PendingEntry): void {
     if (this.ended) return
     this.queue.add(entry)
+    if (entry.log !== null) this.ageTimer ??= this.options.world.timers.after(MAX_COPY_AGE_US, this.eraseAged)
     if (entry.log !== null && this.queue.isLarge(entry.log)) this.large.add(entry.log)
     this.backlog.add(entry.bytes)
     this.checkpoints.changed()

@@ -133,6 +133,15 @@ export class PointWriter {
     this.base = EMPTY_CATALOG
   }
 
+  /** Makes the next point reuse only what was uploaded for it. Older packs may also hold records that were deleted. */
+  *dropOlderExtents(): Steps<void> {
+    const isNew = ({ pack }: Extent): boolean => pack.startsWith(`${this.sequence}-`)
+    for (const chunk of toChunks(this.logs, LOGS_PER_STEP)) {
+      for (const [key, log] of chunk) this.logs.set(key, savedLog(log, log.extents.filter(isNew)))
+      yield
+    }
+  }
+
   /** Decides what a leader must upload, from its summaries of its logs. */
   *plan(notes: readonly LogSummary[]): Steps<UploadPlan> {
     const { sparsePacks, sources } = this
