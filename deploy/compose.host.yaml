@@ -21,5 +21,6 @@ services:
       MILLRACE_LOG_DIRS: /var/lib/millrace/data
       MILLRACE_DEFAULT_REPLICATION_FACTOR: 3
       MILLRACE_MIN_INSYNC_REPLICAS: 2
+      MILLRACE_STRICT_GUARDS_ENABLE: ${STRICT_GUARDS:-true}
 volumes:
   data:

@@ -1,3 +1,7 @@
+import { mkdtempDisposableSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { streams } from '@millrace/streams'
 import { createTestCluster, freePorts, type TestCluster } from '@millrace/testing'
 import { describe, expect, it } from 'vitest'
 import { connectTo, jsonLines, run } from '../command.ts'
@@ -32,6 +36,22 @@ describe('millrace doctor', () => {
         message: expect.stringMatching(/1 batch of client .*\(user .* for orders with INVALID_RECORD/),
       },
     ])
+  })
+
+  it.each([
+    [false, [/off for broker 1,/, /off for streams application copy,/]],
+    [true, [/^No broker/]],
+  ])('lists what lacks strict guards (strict: %s)', async (strictGuards, messages) => {
+    const properties = { 'strict.guards.enable': String(strictGuards) }
+    await using cluster = await createTestCluster({ properties, topics: { in: {}, out: {} } })
+    using state = mkdtempDisposableSync(join(tmpdir(), 'millrace-doctor-'))
+    const app = streams('copy')
+    app.stream('in').to('out')
+    await using _ = await app.run({ ...cluster.connection, stateDir: state.path, strictGuards })
+    const at = ['doctor', '--json', ...(await asMonitor(cluster))]
+    await expect
+      .poll(async () => jsonLines(await run(at)).filter(({ check }) => check === 'guards'))
+      .toMatchObject(messages.map((message) => ({ message: expect.stringMatching(message) })))
   })
 
   it('checks who owns the bucket, also without an HTTP endpoint', async () => {

@@ -21,3 +21,4 @@ export { type Handover, mergeHandovers, StartHandover } from './group/offsets/st
 export { PROCESS } from './process-world.ts'
 export { sleep } from './world.ts'
 export type { LeaderEpochs } from './consumer/leader-epochs.ts'
+export { decodeSubscription } from './group/membership/subscription-messages.ts'

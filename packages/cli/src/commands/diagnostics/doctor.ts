@@ -19,6 +19,7 @@ import {
   checkSettings,
   checkTopics,
   checkVersions,
+  checkGuards,
   messageAndCommand,
   type NodeReport,
 } from '@millrace/diagnostics'
@@ -105,6 +106,7 @@ async function examine(
     ['backups', async () => checkBackups(await ofDisks())],
     ['backups', async () => checkExcludedState(client.admin, await ofDisks())],
     ['settings', async () => checkSettings(await settings)],
+    ['guards', async () => checkGuards(client.admin, await settings)],
     ['clocks', async () => checkClocks(await reports)],
     ['permissions', () => checkPermissions(client.admin)],
   ]

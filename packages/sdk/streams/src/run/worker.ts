@@ -124,6 +124,7 @@ export class Worker implements AsyncDisposable {
       hasScattered: () => placements.hasScattered,
       directory: resolveStateDir(settings, topology.name),
       standbys,
+      strictGuards: settings.strictGuards,
       stateful: () => [...this.stateful.keys()],
       copies: () => this.changes,
     })

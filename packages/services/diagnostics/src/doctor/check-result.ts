@@ -15,6 +15,7 @@ export interface CheckResult {
     | 'bucket'
     | 'backups'
     | 'settings'
+    | 'guards'
     | 'versions'
     | 'clocks'
     | 'permissions'

@@ -12,6 +12,7 @@ export interface MembersOptions {
   readonly hasScattered: () => boolean
   readonly directory: string
   readonly standbys: number
+  readonly strictGuards?: boolean
   readonly stateful: () => readonly string[]
   /** Returns, for each task, the number of changes applied to this worker's copy of the state. */
   readonly copies: () => Readonly<Record<string, number>>
@@ -22,7 +23,12 @@ export interface MembersOptions {
  * scattered topic. They yield their tasks to a worker whose `sharesTasksFrom` is above their version, so a worker with
  * such a topic sends the highest number there, and the true one in `sharesKeysFrom`.
  */
-type SentData = Omit<MemberData, 'directory'> & { readonly folder: string; readonly sharesKeysFrom?: number }
+type SentData = Omit<MemberData, 'directory'> & {
+  readonly folder: string
+  readonly sharesKeysFrom?: number
+  /** Whether the worker has strict guards, for `millrace doctor`. */
+  readonly strict: boolean
+}
 
 /** The name of a task: the first topic that it reads, and the partition. */
 export function taskName({ work, part }: WorkPart): string {
@@ -58,6 +64,7 @@ export class Members {
       version,
       folder: this.directory,
       start: this.start,
+      strict: this.options.strictGuards === true,
       copies: copies(),
       unplaced: unplaced(),
       ...rollout(),

@@ -1,0 +1,61 @@
+import { asBuffer, listText } from '@millrace/base'
+import type { Admin, ConfigEntry, GroupDescription, GroupMember } from '@millrace/client'
+import { decodeSubscription } from '@millrace/client/internal'
+import { type CheckResult, orOk } from './check-result.ts'
+
+const SETTING = 'strict.guards.enable'
+
+/** What a streams or Connect worker tells its group about its guards. Releases before 0.4 tell nothing. */
+interface WorkerGuards {
+  readonly strict?: boolean
+  /** The connectors without strict guards. */
+  readonly lenient?: readonly string[]
+}
+
+/** Lists the brokers, running streams applications and connectors that only warn where data can be lost. */
+export async function checkGuards(
+  admin: Admin,
+  settings: ReadonlyMap<number, readonly ConfigEntry[]>,
+): Promise<readonly CheckResult[]> {
+  const brokers = [...settings].flatMap(([id, entries]) =>
+    entries.some(({ name, value }) => name === SETTING && value?.trim().toLowerCase() !== 'true') ? id : [],
+  )
+  const ids = (await admin.groups.list({ describableOnly: true }))
+    .filter(({ protocolType, type }) => ['streams', 'connect'].includes(protocolType) && type !== 'streams')
+    .map(({ groupId }) => groupId)
+  const groups = ids.length === 0 ? [] : await admin.groups.describe(ids, { raw: true })
+  const found = [...lenient('broker', brokers, `Set ${SETTING}=true in their files.`), ...groups.flatMap(checkWorkers)]
+  return orOk('guards', found, 'No broker, running streams application or connector lacks strict guards.')
+}
+
+function checkWorkers({ groupId, protocolType, members }: GroupDescription): readonly CheckResult[] {
+  const workers = members.map(readGuards)
+  if (workers.some(({ strict }) => strict === false))
+    return lenient('streams application', [groupId], 'Run it with strictGuards: true.')
+  const connectors = [...new Set(workers.flatMap((worker) => worker.lenient ?? []))]
+  if (connectors.length > 0)
+    return lenient(
+      'connector',
+      connectors,
+      `Set ${SETTING}=true for the workers of group ${groupId}, and do not override it.`,
+    )
+  if (workers.every((worker) => (worker.strict ?? worker.lenient) !== undefined)) return []
+  const message = `Not checked: the ${protocolType} workers of group ${groupId} are rebalancing, or do not report their guards.`
+  return [{ check: 'guards', severity: 'warning', message, fix: null }]
+}
+
+function readGuards({ raw }: GroupMember): WorkerGuards {
+  try {
+    const { userData } = decodeSubscription(raw?.metadata ?? new Uint8Array())
+    return { ...(JSON.parse(asBuffer(userData ?? new Uint8Array()).toString()) as WorkerGuards) }
+  } catch {
+    // Kafka Connect has another format, and a rebalancing group has no metadata.
+    return {}
+  }
+}
+
+function lenient(kind: string, names: readonly (string | number)[], fix: string): readonly CheckResult[] {
+  if (names.length === 0) return []
+  const message = `Strict guards are off for ${kind}${names.length === 1 ? '' : 's'} ${listText(names)}, so actions that can lose data only cause a warning.`
+  return [{ check: 'guards', severity: 'warning', message, fix }]
+}
