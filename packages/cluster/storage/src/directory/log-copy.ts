@@ -1,6 +1,7 @@
 import { type DirEntry, type Disk, type Done, type File, IoError, replaceSmallFile, type Steps } from '@millrace/base'
 import {
   EARLIER_PRODUCERS,
+  DELETED_SUFFIX,
   FUTURE_REPLICAS,
   LEADER_EPOCHS,
   PARTITION_METADATA,
@@ -18,6 +19,7 @@ import { randomHex } from './dir-claims.ts'
 import { NO_LOG } from './log-creation.ts'
 import type { CopiedLog } from './log-installation.ts'
 import type { PartitionDirs, PartitionDirDeps } from './partition-dirs.ts'
+import { hasMaxLag } from '../compaction/plan.ts'
 
 const TRUNCATION_POLL_US = 10_000
 
@@ -106,7 +108,7 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
   close(): void {
     this.isClosed = true
     this.resumeCompaction()
-    if (!this.isRunning) this.target.remover.removeLater([this.dir], 0)
+    if (!this.isRunning) this.target.remover.removeLater([this.dir], 0, { erases: hasMaxLag(this.source) })
   }
 
   private run(steps: readonly Step[], done: Done<void>): void {
@@ -221,8 +223,12 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
 
   private remove(name: string, done: Done<void>): void {
     if (!this.copied.has(name)) return done(null)
-    this.target.world.disk.remove(`${this.dir}/${name}`, (error) => {
+    const { world, path, remover } = this.target
+    // The file leaves the copy's directory, because that may be renamed before the paced removal begins.
+    const discarded = `${path}/${FUTURE_REPLICAS}/${remover.uniqueNumber()}${DELETED_SUFFIX}`
+    world.disk.rename(`${this.dir}/${name}`, discarded, (error) => {
       if (error !== null && error.code !== 'ENOENT') return done(error)
+      remover.removeLater([discarded], 0, { erases: hasMaxLag(this.source) })
       this.copied.delete(name)
       done(null)
     })

@@ -180,7 +180,7 @@ export class PartitionDirs {
       directory.retryOnExhaustion((ended) => ended(rename())),
       (ended: Done<void>) => {
         this.claims.release(own.dir)
-        remover.removeLater([target], own.config.fileDeleteDelayMs)
+        remover.removeLater([target], own.config.fileDeleteDelayMs, { erases: hasMaxLag(own) })
         ended(null)
       },
       directory.retryOnExhaustion(this.syncDirEntries),

@@ -12,10 +12,10 @@ import {
 } from '@millrace/base'
 import { isOwn } from '../segment/dir-listing.ts'
 import type { DiskSpace } from './disk-space.ts'
-import { DELETED_SUFFIX, isDeletedDir } from './file-names.ts'
+import { DELETED_SUFFIX, FUTURE_REPLICAS, isDeletedDir } from './file-names.ts'
 import { tryIo, eachLimited } from './flow.ts'
 import { reportForeign } from './foreign-files.ts'
-import { type PaceReading, RemovalPace, STEP_BYTES } from './removal-pace.ts'
+import { RemovalPace, STEP_BYTES } from './removal-pace.ts'
 
 /**
  * The maximum number of concurrent file removals. Without a limit, syncs could queue behind thousands of removals, both
@@ -27,8 +27,6 @@ const MAX_SUFFIXES = 8
 const RETRY_MS = 1_000
 /** How often a step that is ahead of its pace checks again. */
 const PACE_US = 10_000
-/** How long pacing may delay an erasure. */
-const ERASURE_US = 60_000_000
 
 /**
  * Removes files and directories that were renamed for deletion. Removal is delayed so that reads in progress can
@@ -46,18 +44,14 @@ export class FileRemover {
   private lastNumber = 0
   private due: (readonly string[])[] = []
   private readonly waiters: (() => void)[] = []
-  /** The pace of the current series of removals. */
-  private pace: RemovalPace | null = null
-  /** Whether the current series is not paced, because something waits for the space. */
-  private isAwaited = false
-  /** When pacing ends, because files in the queue must be erased. */
-  private eraseByUs = Infinity
+  private readonly pace: RemovalPace
   private isRemoving = false
   private ended = false
 
   constructor(world: World, space: DiskSpace) {
     this.world = world
     this.space = space
+    this.pace = new RemovalPace(() => ({ nowUs: world.clock.monotonicUs(), writtenBytes: space.writtenBytes }))
   }
 
   /** Returns a number for a file name that no queued removal can have, not even one from a deleted log. */
@@ -65,11 +59,15 @@ export class FileRemover {
     return ++this.lastNumber
   }
 
-  removeLater(paths: readonly string[], delayMs: number): void {
+  /** Removes the paths after the delay. With `erases`, `eraseSoon` applies to them once they are due. */
+  removeLater(paths: readonly string[], delayMs: number, { erases = false } = {}): void {
     if (this.ended) return
     if (this.world.disk.removeGradually !== undefined) for (const path of paths) this.queued.add(path)
     const delayUs = this.space.full ? 0 : delayMs * 1000
-    const timer = this.world.timers.after(delayUs, () => this.removeAll(timer))
+    const timer = this.world.timers.after(delayUs, () => {
+      this.removeAll(timer)
+      if (erases) this.eraseSoon()
+    })
     this.waiting.set(timer, paths)
   }
 
@@ -97,14 +95,14 @@ export class FileRemover {
 
   /** Makes sure that the files that are due now do not wait long behind a large backlog. */
   eraseSoon(): void {
-    if (this.isRemoving) this.eraseByUs = Math.min(this.eraseByUs, this.world.clock.monotonicUs() + ERASURE_US)
+    if (this.isRemoving) this.pace.eraseSoon()
   }
 
   /** Calls `done` once all files that are due for removal are gone. */
   afterDueRemovals(done: () => void): void {
-    this.isAwaited = this.isRemoving
-    if (this.isRemoving) this.waiters.push(done)
-    else done()
+    if (!this.isRemoving) return done()
+    this.pace.hurry()
+    this.waiters.push(done)
   }
 
   /** Stops removing files. The next startup removes what is left. */
@@ -125,15 +123,15 @@ export class FileRemover {
     const waiters = this.waiters.splice(0)
     this.due = []
     this.isRemoving = paths.length > 0
-    this.isAwaited = waiters.length > 0
-    this.pace = null
-    if (!this.isRemoving) this.eraseByUs = Infinity
+    this.pace.restart()
+    if (waiters.length > 0) this.pace.hurry()
+    if (!this.isRemoving) this.pace.drained()
     const one = (path: string, done: Done<void>): void => {
       const ended: Done<void> = (error) => {
         this.queued.delete(path)
         done(error)
       }
-      if (isDeletedDir(baseName(path))) this.removeDir(path, ended)
+      if (isDeletedLog(path)) this.removeDir(path, ended)
       else this.remove(path, ended)
     }
     eachLimited(paths, PARALLEL_REMOVALS, one, () => {
@@ -173,31 +171,25 @@ export class FileRemover {
   }
 
   private get isUrgent(): boolean {
-    return this.ended || this.isAwaited || this.space.isLow || this.world.clock.monotonicUs() >= this.eraseByUs
+    return this.ended || this.space.isLow || this.pace.isUrgent
   }
 
   /** Returns the callback for a step that has taken `takenBytes` from the pace. */
   private afterStep(takenBytes: number, done: Done<void>): Done<Removal> {
     return (error, removal) => {
       if (error !== null) return done(error)
-      const pace = (this.pace ??= new RemovalPace(this.reading()))
-      // An urgent step leaves no debt.
-      pace.settle(Math.max(-STEP_BYTES, takenBytes - removal.freedBytes))
-      this.continueWhenDue(pace, removal, done)
+      this.pace.settle(takenBytes - removal.freedBytes)
+      this.continueWhenDue(removal, done)
     }
   }
 
-  private continueWhenDue(pace: RemovalPace, removal: Removal, done: Done<void>): void {
-    const { isUrgent } = this
-    if (!isUrgent && !pace.isDue(this.reading()))
-      return void this.world.timers.after(PACE_US, () => this.continueWhenDue(pace, removal, done))
+  private continueWhenDue(removal: Removal, done: Done<void>): void {
+    const { isUrgent, pace } = this
+    if (!isUrgent && !pace.isDue())
+      return void this.world.timers.after(PACE_US, () => this.continueWhenDue(removal, done))
     if (removal.next === null) return done(null)
     const bytes = pace.take()
     removal.next(isUrgent ? Infinity : bytes, this.afterStep(bytes, done))
-  }
-
-  private reading(): PaceReading {
-    return { nowUs: this.world.clock.monotonicUs(), writtenBytes: this.space.writtenBytes }
   }
 
   private afterRemove(path: string, error: IoError | null, done: Done<void>): void {
@@ -205,7 +197,7 @@ export class FileRemover {
     if (error === null || error.code === 'ENOENT') return done(null)
     // Retry once for a deleted log's directory, so that a transient error does not leave a whole log behind. Other
     // paths are not retried, because their names may be reused.
-    if (!isRetry && isDeletedDir(baseName(path))) {
+    if (!isRetry && isDeletedLog(path)) {
       this.retried.add(path)
       this.removeLater([path], RETRY_MS)
     } else this.world.log.warn({ path, error }, 'cannot remove a deleted file; the next startup will retry')
@@ -243,4 +235,10 @@ export class FileRemover {
       throw error
     }
   }
+}
+
+/** Whether the path is the directory of a deleted log, or of a copy that a disk move has abandoned. */
+function isDeletedLog(path: string): boolean {
+  const name = baseName(path)
+  return isDeletedDir(name) || (path.endsWith(`/${FUTURE_REPLICAS}/${name}`) && !name.endsWith(DELETED_SUFFIX))
 }

@@ -5,6 +5,8 @@ const BYTES_PER_US = 64
 const GROWTH_US = 10_000_000
 /** Removals may also free this multiple of the bytes written, so that they keep up with any write rate. */
 const WRITTEN_FACTOR = 1.25
+/** How long pacing may delay an erasure. */
+const ERASURE_US = 60_000_000
 
 /** A reading of the clock, and of a counter of the bytes that were written to the disk. */
 export interface PaceReading {
@@ -17,22 +19,54 @@ export interface PaceReading {
  * of milliseconds, in which producers wait for their syncs.
  */
 export class RemovalPace {
-  readonly #beganUs: number
-  #last: PaceReading
+  readonly #read: () => PaceReading
+  /** The readings at the first and the latest step of the current series, or null before its first step has ended. */
+  #series: { readonly first: PaceReading; last: PaceReading } | null = null
   #creditBytes = 0
+  #isAwaited = false
+  #eraseByUs = Infinity
 
-  constructor(start: PaceReading) {
-    this.#beganUs = start.nowUs
-    this.#last = start
+  constructor(read: () => PaceReading) {
+    this.#read = read
+  }
+
+  /** Whether pacing is off, because something waits for the space or an erasure is overdue. */
+  get isUrgent(): boolean {
+    return this.#isAwaited || this.#read().nowUs >= this.#eraseByUs
+  }
+
+  /** Returns to the base rate for the next series of removals. */
+  restart(): void {
+    this.#series = null
+    this.#creditBytes = 0
+    this.#isAwaited = false
+  }
+
+  /** Turns pacing off for the current series. */
+  hurry(): void {
+    this.#isAwaited = true
+  }
+
+  /** Turns pacing off after a minute, unless `drained` is called first. */
+  eraseSoon(): void {
+    this.#eraseByUs = Math.min(this.#eraseByUs, this.#read().nowUs + ERASURE_US)
+  }
+
+  /** Call this when no file is left to remove. */
+  drained(): void {
+    this.#eraseByUs = Infinity
   }
 
   /** Whether the next step may begin. */
-  isDue(now: PaceReading): boolean {
-    const rate = BYTES_PER_US * (1 + (now.nowUs - this.#beganUs) / GROWTH_US)
-    // Time saves up only one step, or a large file after many small ones would be freed at once.
-    this.#creditBytes += Math.min(rate * (now.nowUs - this.#last.nowUs), Math.max(0, STEP_BYTES - this.#creditBytes))
-    this.#creditBytes += WRITTEN_FACTOR * (now.writtenBytes - this.#last.writtenBytes)
-    this.#last = now
+  isDue(): boolean {
+    const now = this.#read()
+    const series = (this.#series ??= { first: now, last: now })
+    const rate = BYTES_PER_US * (1 + (now.nowUs - series.first.nowUs) / GROWTH_US)
+    // Elapsed time earns credit for at most one step. Small files use less credit than their removal earns, so without
+    // this cap a large file that follows many small ones would be freed at once.
+    this.#creditBytes += Math.min(rate * (now.nowUs - series.last.nowUs), Math.max(0, STEP_BYTES - this.#creditBytes))
+    this.#creditBytes += WRITTEN_FACTOR * (now.writtenBytes - series.last.writtenBytes)
+    series.last = now
     return this.#creditBytes >= 0
   }
 
@@ -45,6 +79,8 @@ export class RemovalPace {
 
   /** Corrects the credit by what a step has taken but not freed. */
   settle(unusedBytes: number): void {
-    this.#creditBytes += unusedBytes
+    // An urgent step frees a whole file, which is far more than it has taken. At most one step of that is charged, so
+    // that the next paced removal does not have to wait until the whole file is paid for.
+    this.#creditBytes += Math.max(-STEP_BYTES, unusedBytes)
   }
 }
