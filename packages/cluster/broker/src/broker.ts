@@ -47,6 +47,7 @@ import { topicMemory } from './topic-memory.ts'
 import { Turn } from './turn.ts'
 import type { BrokerConfig, BrokerContext } from './types.ts'
 import { demotedFollowers, StandbyQueries } from './replicas/demoted-followers.ts'
+import { Integrity } from './integrity/integrity.ts'
 
 /** The broker role of one node. */
 export interface Broker {
@@ -133,6 +134,7 @@ class BrokerNode implements Broker, BrokerInspection {
   private readonly coordinators: Coordinators
   private readonly handovers: Handovers
   private readonly replicaSet: ReplicaSet
+  private readonly integrity: Integrity
   private readonly diskMoves: DiskMoves
   private readonly ignoredSettings: IgnoredSettings
   private readonly lifecycle: Lifecycle
@@ -196,6 +198,7 @@ class BrokerNode implements Broker, BrokerInspection {
 
     // The replicas.
     const handovers = (this.handovers = new Handovers(env, slots, disks.acknowledged))
+    const integrity = (this.integrity = new Integrity(env, { image, slots, directories, requests }))
     const replicaDeps: ReplicaDeps = {
       world,
       brokerId: config.nodeId,
@@ -209,6 +212,7 @@ class BrokerNode implements Broker, BrokerInspection {
       verifier,
       acknowledged: disks.acknowledged,
       hanging,
+      repairs: integrity.repairs,
       handovers,
       ticks,
       pending,
@@ -220,7 +224,12 @@ class BrokerNode implements Broker, BrokerInspection {
         this.coordinators.replicaChanged(replica)
       },
     }
-    const replicaSet = (this.replicaSet = new ReplicaSet(env, { slots, disks, replicaDeps }))
+    const replicaSet = (this.replicaSet = new ReplicaSet(env, {
+      slots,
+      disks,
+      retired: integrity.retired,
+      replicaDeps,
+    }))
     this.diskMoves = new DiskMoves(env, { membership, directories, slots, moveList: disks.moveList, replicaSet })
 
     // These steps run in order at the end of each event loop turn.
@@ -247,12 +256,14 @@ class BrokerNode implements Broker, BrokerInspection {
       handovers,
       replicaSet,
       diskMoves: this.diskMoves,
+      integrity,
     })
     this.connect()
     this.context = {
       world: host,
       config,
       image,
+      integrity,
       logDirMoves: this.diskMoves,
       replicas,
       controller: membership,
@@ -317,6 +328,7 @@ class BrokerNode implements Broker, BrokerInspection {
     this.ignoredSettings.imageChanged(changes)
     this.coordinators.groups.imageChanged(changes)
     this.coordinators.share.imageChanged(changes)
+    this.integrity.imageChanged()
     yield* this.replicaSet.imageChanged(changes)
     this.streams.brokersChanged(changes.all ? image.brokers.keys() : changes.brokers)
     if (changes.all || changes.brokers.size > 0) this.health.brokersChanged()
@@ -382,6 +394,7 @@ class BrokerNode implements Broker, BrokerInspection {
       streams: streams.counts,
       share: this.coordinators.sharePartitions.status(),
       tiering: this.tiering?.status() ?? null,
+      integrity: this.integrity.status(),
       counters: { ...counters },
     }
   }

@@ -40,6 +40,7 @@ interface LifecycleDeps {
   readonly coordinators: Coordinators
   readonly requests: BrokerRequests
   readonly lags: LagService
+  readonly integrity: { start(): void; stop(): void }
   readonly backups: { stop(): void } | null
   readonly tiering: { start(): void; stop(): void } | null
 }
@@ -141,6 +142,7 @@ export class Lifecycle {
     this.phase = 'running'
     disks.generations.start()
     this.deps.diskMoves.start()
+    this.deps.integrity.start()
     membership.ready()
   }
 
@@ -205,6 +207,7 @@ export class Lifecycle {
     disks.directories.stop()
     tasks.end()
     this.deps.diskMoves.stop()
+    this.deps.integrity.stop()
     lags.end()
     this.deps.backups?.stop()
     this.deps.tiering?.stop()

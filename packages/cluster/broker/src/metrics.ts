@@ -3,6 +3,7 @@ import type { ClockStatus } from './clock/trusted-clock.ts'
 import type { Isolation } from './controller-link/broker-failures.ts'
 import type { ShareStatus } from './share/share-partitions.ts'
 import type { TieringStatus } from './tiering/status.ts'
+import type { IntegrityStatus } from './integrity/types.ts'
 
 /** Counters since the broker started. The byte counters measure the size of record batches. */
 export interface BrokerCounters {
@@ -33,6 +34,9 @@ export interface BrokerCounters {
   /** The acknowledged records that truncations have dropped. */
   lostAcknowledgedRecords: number
   quarantines: number
+  scrubbedBytes: number
+  repairedSegments: number
+  rebuiltIndexes: number
   /** Event loop stalls: their count, the longest duration and the total duration. */
   stalls: number
   worstStallUs: number
@@ -59,6 +63,9 @@ export function brokerCounters(): BrokerCounters {
     truncations: 0,
     lostAcknowledgedRecords: 0,
     quarantines: 0,
+    scrubbedBytes: 0,
+    repairedSegments: 0,
+    rebuiltIndexes: 0,
     stalls: 0,
     worstStallUs: 0,
     stalledUs: 0,
@@ -117,6 +124,7 @@ export interface BrokerStatus {
   /** The number of acks=all produce requests that are waiting for the high watermark. */
   readonly waitingProduces: number
   readonly streams: { readonly toLeaders: number; readonly ofFollowers: number; readonly inFlightBytes: number }
+  readonly integrity: IntegrityStatus
   readonly share: ShareStatus
   /** The tiered storage status, or null if `remote.log.storage.url` is not set. */
   readonly tiering: TieringStatus | null

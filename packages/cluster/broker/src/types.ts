@@ -14,6 +14,7 @@ import type { StateLedgers } from './state-ledgers.ts'
 import type { ShareOffsets } from './lag/types.ts'
 import type { ProducedTransaction, ReplicaTransactions, Transactions } from './transactions/types.ts'
 import type { RemoteSizes } from './tiering/status.ts'
+import type { BrokerIntegrity } from './integrity/types.ts'
 
 /** The configuration of a broker. Values are validated already; times are in milliseconds. */
 export interface BrokerConfig {
@@ -452,6 +453,7 @@ export interface BrokerContext {
   readonly config: BrokerConfig
   readonly image: ClusterImage
   readonly replicas: Replicas
+  readonly integrity: BrokerIntegrity
   /** The lag of the demoted brokers in the partitions that this broker leads. */
   demotedFollowers(): readonly DemotedFollower[]
   readonly logDirMoves: LogDirMoves

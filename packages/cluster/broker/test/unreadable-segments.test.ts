@@ -40,7 +40,11 @@ describe('a leader that cannot read its records', () => {
     await eventually(() => expect(broker.replica('t').latestOffset(-1, 0).error).toBe(ErrorCode.NONE))
     sector.isBad = true
     await expect(broker.read('t')).rejects.toThrow(/./)
-    await eventually(async () => expect(await cluster.broker(2).read('t')).toEqual(['a', 'b']))
+    // The repaired file is unreadable too, which the consumer's retries reveal.
+    await eventually(async () => {
+      await expect(broker.read('t')).rejects.toThrow(/./)
+      expect(await cluster.broker(2).read('t')).toEqual(['a', 'b'])
+    })
   })
 
   it('stays leader and keeps them if it is the only replica', async () => {

@@ -58,6 +58,8 @@ import {
   OffsetForLeaderEpochApi,
   ProduceApi,
   PruneStateApi,
+  DescribeIntegrityApi,
+  VerifyReplicasApi,
   RemoveRaftVoterApi,
   RestoreClusterApi,
   SaslAuthenticateApi,
@@ -161,6 +163,7 @@ import {
   describeDemotedLagAccess,
 } from './apis/broker-health.ts'
 import { pruneState, pruneStateAccess } from './apis/prune-state.ts'
+import { describeIntegrity, describeIntegrityAccess, verifyReplicas, verifyReplicasAccess } from './apis/integrity.ts'
 
 type Versions = readonly [min: number, max: number]
 
@@ -276,6 +279,8 @@ export const API_TABLE: readonly ServedApi[] = [
   forwarded(AlterDemotionApi, [0, 0], onCluster(Operation.ALTER, alterDemotionError), alterDemotionError),
   served(DescribeDemotedLagApi, [0, 1], describeDemotedLagAccess, describeDemotedLag),
   served(PruneStateApi, [0, 0], pruneStateAccess, pruneState),
+  served(VerifyReplicasApi, [0, 0], verifyReplicasAccess, verifyReplicas),
+  served(DescribeIntegrityApi, [0, 0], describeIntegrityAccess, describeIntegrity),
 ]
 
 /** The APIs of a broker with remote storage. */

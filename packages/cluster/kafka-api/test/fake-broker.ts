@@ -81,6 +81,18 @@ const NO_SHARE_STATES: BrokerContext['shareStates'] = {
 }
 
 export class FakeBroker implements BrokerContext {
+  readonly integrity: BrokerContext['integrity'] = {
+    verify: () => ({ errorCode: ErrorCode.NONE, errorMessage: null, partitions: [] }),
+    status: () => ({
+      intervalMs: 0,
+      oldestCheckAgeMs: 0,
+      repairedSegments: 0,
+      damagedSegments: 0,
+      retiredLogs: 0,
+      damaged: [],
+      repaired: [],
+    }),
+  }
   readonly demotedFollowers = (): [] => []
   readonly load = { lag: { shareOf: () => 0 }, counters: { stalls: 0, stalledUs: 0 }, disks: [] }
   readonly remoteSizes = (): null => null

@@ -27,3 +27,13 @@ export type {
   TimestampHit,
   TornLog,
 } from './types.ts'
+export type {
+  Damage,
+  Donor,
+  LogIdentity,
+  LogIntegrity,
+  RepairFailure,
+  Scrubbed,
+  ScrubOptions,
+} from './integrity/types.ts'
+export { findDonation } from './integrity/patch.ts'

@@ -1,5 +1,6 @@
 import type { Disk, DiskDelay, Done, Histogram, IoError, Steps, Uuid } from '@millrace/base'
 import type { TimestampHit } from '@millrace/records'
+import type { Donor, LogIdentity, LogIntegrity } from './integrity/types.ts'
 
 export type { BatchVerdict, TimestampHit } from '@millrace/records'
 
@@ -88,10 +89,10 @@ export interface LogEvents {
    */
   quarantined?(reason: string): void
   /**
-   * Whether this is the only in-sync replica. If so, an unreadable range does not quarantine the log. Only the reads of
-   * that range fail.
+   * Called when a segment may be damaged. The log stays in service, only reads of damaged batches fail, and the owner
+   * must use `LogIntegrity` to repair them. Without this method, the log is quarantined instead.
    */
-  isLastCopy?(): boolean
+  damaged?(): void
 }
 
 /** An allocator for read results. The caller must not reuse its memory until the read completes. */
@@ -264,16 +265,15 @@ export interface PartitionLog extends CompactedLog {
    * later. A disk read stops at the end of its segment or after 8 MiB. The result is empty only if `from` has reached
    * `below` or the log end.
    *
+   * Batches from the disk are checked. The result ends before a damaged batch, and a read that begins at one fails.
+   *
    * The result is allocated from `memory`, and stays valid until that memory is reused. By default, new memory is
    * allocated.
    */
   read(from: number, maxBytes: number, below: number, done: Done<LogSlice>, memory?: ReadMemory): LogSlice | null
-  /**
-   * Like `read`, but verifies the CRCs of batches that come from disk. Use it when the batches will be stored
-   * elsewhere, as in replication. A CRC mismatch fails the read and quarantines the log.
-   */
-  readVerified(from: number, maxBytes: number, below: number, done: Done<LogSlice>): LogSlice | null
-  /** Like `readVerified`, but can also read below the log start offset, as long as those segments still exist. */
+  /** Like `read`, but in the I/O class of followers and uploads. */
+  readForCopy(from: number, maxBytes: number, below: number, done: Done<LogSlice>): LogSlice | null
+  /** Like `readForCopy`, but can also read below the log start offset, as long as those segments still exist. */
   readPinned(from: number, maxBytes: number, below: number, done: Done<LogSlice>, memory: ReadMemory): LogSlice | null
   /**
    * Reads only from the tail cache, without a copy. The parts are valid until the next append to any log of the
@@ -392,6 +392,10 @@ export interface LogDirectory {
   delete(log: PartitionLog): void
   /** Begins to copy a log of another directory into this one. */
   copy(log: PartitionLog, options: CopyOptions): LogCopy<PartitionLog>
+  /** Returns the operations that scrub and repair one of this directory's logs. */
+  integrity(log: PartitionLog): LogIntegrity
+  /** Provides donors that read a log's former copies in `stray/`. */
+  readonly strays: { donor(log: LogIdentity): Donor }
   /** Closes a log and moves its directory to `stray/`. */
   moveAside(log: PartitionLog, done: Done<void>): void
   /** Moves the directory of a quarantined or diverged log to `stray/`, and creates an empty log at `offset`. */

@@ -207,4 +207,13 @@ export {
   DescribeDemotedLagResponse,
   standbysIn,
 } from './messages/broker-health.ts'
+export {
+  DescribeIntegrityApi,
+  DescribeIntegrityResponse,
+  DIGEST_RANGES,
+  digestWidth,
+  VerifyReplicasApi,
+  VerifyReplicasRequest,
+  VerifyReplicasResponse,
+} from './messages/integrity.ts'
 export { PruneStateApi, PruneStateRequest, PruneStateResponse } from './messages/prune-state.ts'

@@ -64,6 +64,7 @@ import { DescribeShareGroupOffsetsApi } from './messages/90-describe-share-group
 import { AlterShareGroupOffsetsApi } from './messages/91-alter-share-group-offsets.ts'
 import { DeleteShareGroupOffsetsApi } from './messages/92-delete-share-group-offsets.ts'
 import { BackUpClusterApi } from './messages/backup.ts'
+import { DescribeIntegrityApi, VerifyReplicasApi } from './messages/integrity.ts'
 import { PruneStateApi } from './messages/prune-state.ts'
 import { DebugNodeApi } from './messages/debug.ts'
 import { RestoreClusterApi, RestoreMetadataApi } from './messages/restore.ts'
@@ -148,6 +149,8 @@ const BY_KEY: ReadonlyMap<number, Api> = new Map(
     DescribeBrokerHealthApi,
     DescribeDemotedLagApi,
     PruneStateApi,
+    DescribeIntegrityApi,
+    VerifyReplicasApi,
   ].map((api) => [api.key, api]),
 )
 

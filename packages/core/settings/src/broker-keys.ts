@@ -216,6 +216,12 @@ const OWN: Readonly<Record<string, Declared>> = {
     '300000',
     'The interval at which the broker checks for log segments that retention allows it to delete.',
   ],
+  'log.scrub.interval.ms': [
+    long({ min: 0 }),
+    '604800000',
+    'The time within which every replica is read and checked for damage in the background. 0 turns this off.',
+    'dynamic',
+  ],
   'max.incremental.fetch.session.cache.slots': [
     int({ min: 0 }),
     '1000',

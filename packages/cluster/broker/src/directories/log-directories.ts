@@ -266,9 +266,14 @@ export class LogDirectories {
    */
   dropDuplicate(duplicate: FoundLog, kept: FoundLog): void {
     if (kept.directory.failure === null && kept.log.quarantined === null) return this.delete(duplicate)
-    duplicate.directory.replicas--
+    this.setAside(duplicate)
+  }
+
+  /** Moves a log that no replica uses any more to stray/. */
+  setAside(found: FoundLog): void {
+    found.directory.replicas--
     this.moveAside(
-      duplicate,
+      found,
       () => true,
       () => {},
     )

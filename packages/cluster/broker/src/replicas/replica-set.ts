@@ -14,10 +14,12 @@ import { LOG_MISSING, NOT_IN_BACKUP, REPAIRED, ReplicaReports } from './replica-
 import type { Quarantine, ReplicaSlot, ReplicaSlots } from './replica-slots.ts'
 import type { BrokerReplica, ReplicaOwner, ReplicaDeps } from './replica.ts'
 import { TierAlignment } from './tier-alignment.ts'
+import type { RetiredLogs } from '../integrity/retired-logs.ts'
 
 interface ReplicaSetDeps {
   readonly slots: ReplicaSlots
   readonly disks: Disks
+  readonly retired: RetiredLogs
   readonly replicaDeps: ReplicaDeps
 }
 
@@ -35,6 +37,7 @@ export class ReplicaSet implements ReplicaOwner {
   private readonly slots: ReplicaSlots
   private readonly directories: LogDirectories
   private readonly generations: DirectoryGenerations
+  private readonly retired: RetiredLogs
   private readonly moveList: MoveList
   private readonly replicaDeps: ReplicaDeps
   private readonly factory: ReplicaFactory
@@ -50,11 +53,12 @@ export class ReplicaSet implements ReplicaOwner {
   private started = false
   private ended = false
 
-  constructor({ config }: BrokerEnv, { slots, disks, replicaDeps }: ReplicaSetDeps) {
+  constructor({ config }: BrokerEnv, { slots, disks, retired, replicaDeps }: ReplicaSetDeps) {
     this.nodeId = config.nodeId
     this.slots = slots
     this.directories = disks.directories
     this.generations = disks.generations
+    this.retired = retired
     this.moveList = disks.moveList
     this.replicaDeps = replicaDeps
     this.factory = new ReplicaFactory(config, replicaDeps)
@@ -479,6 +483,6 @@ export class ReplicaSet implements ReplicaOwner {
     this.replicaDeps.partitionLogger.info({ topic, partition, epoch: leaderEpoch }, 'replica removed')
     // If the log is still being created, the creation callback will delete it.
     const isCreating = slot.phase === 'creating' || slot.phase === 'replacing'
-    if (slot.found !== null && !isCreating) this.directories.delete(slot.found)
+    if (slot.found !== null && !isCreating) this.retired.retire(slot.found, slot.image)
   }
 }

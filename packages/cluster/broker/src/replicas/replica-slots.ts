@@ -79,6 +79,12 @@ export class ReplicaSlots {
     return replica?.outOfService === ErrorCode.NONE ? replica : null
   }
 
+  /** The replica that is in service with this log, or null. */
+  withLog(log: FoundLog['log']): BrokerReplica | null {
+    const replica = this.local(log.topicId, log.partition)
+    return replica?.log === log ? replica : null
+  }
+
   get(topicId: Uuid, partition: number): ReplicaSlot | undefined {
     return this.topics.get(topicId)?.get(partition)
   }

@@ -51,6 +51,7 @@ export interface ReplicaDeps extends LeaderAppendsDeps, FollowerAppendsDeps, Tra
   readonly membership: Membership
   readonly directories: LogDirectories
   readonly streams: { send(replica: BrokerReplica, message: PartitionMessage): void }
+  readonly repairs: { request(replica: BrokerReplica): void }
   readonly handovers: { readonly isLeaving: boolean }
   readonly fullDirectories: {
     writeRefused(replica: BrokerReplica, error: IoError): void
@@ -384,7 +385,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   }
 
   readonly purgeLimit = (): number => Math.min(this.machine.purgeLimit, this.pin?.readOffset ?? Infinity)
-  readonly isLastCopy = (): boolean => this.image.isr.every((id) => id === this.deps.brokerId)
+  readonly damaged = (): void => this.deps.repairs.request(this)
 
   compactionLimit(): number {
     return this.pin?.stableEnd ?? Infinity

@@ -237,8 +237,7 @@ export class SendQueue {
       return null
     }
     session.reading = true
-    // Verify the CRC here, because the follower would reject a corrupt batch again and again.
-    const slice = log.readVerified(session.next, partitionShareBytes(), log.endOffset, (error, late) => {
+    const slice = log.readForCopy(session.next, partitionShareBytes(), log.endOffset, (error, late) => {
       session.reading = false
       this.reads.set(directory, this.countReads(session) - 1)
       this.wakeIfWaiting()

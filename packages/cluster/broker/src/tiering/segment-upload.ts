@@ -96,7 +96,7 @@ export class SegmentUpload implements ObjectCall {
       this.timer = deps.throttle(slice.bytes, () => supply(null, slice.parts))
     }
     this.timer = deadline
-    const cached = log.readVerified(this.next, LIMITS.uploadPieceBytes, this.request.below, wasRead)
+    const cached = log.readForCopy(this.next, LIMITS.uploadPieceBytes, this.request.below, wasRead)
     if (cached !== null) wasRead(null, cached)
   }
 

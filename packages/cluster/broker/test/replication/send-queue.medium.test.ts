@@ -20,7 +20,7 @@ class Partition {
     endOffset: 0,
     logStart: 0,
     peek: (from: number, maxBytes: number) => (from < this.cachedFrom ? null : this.slice(from, maxBytes)),
-    readVerified: (from: number, maxBytes: number, _below: number, done: Done<LogSlice>) =>
+    readForCopy: (from: number, maxBytes: number, _below: number, done: Done<LogSlice>) =>
       this.read(from, maxBytes, done),
   }
   /** Whether disk reads complete immediately. */
@@ -490,8 +490,8 @@ describe('what a follower gets', () => {
     const partition = new Partition()
     partition.append(5, 1000)
     partition.evict()
-    const read = partition.log.readVerified
-    partition.log.readVerified = (_from, _max, _below, done) => {
+    const read = partition.log.readForCopy
+    partition.log.readForCopy = (_from, _max, _below, done) => {
       partition.late.push(() => done({ code: 'EIO' } as never, undefined as never))
       return null
     }
@@ -499,7 +499,7 @@ describe('what a follower gets', () => {
     queue.add(one)
     drain()
     for (const answer of partition.late.splice(0)) answer()
-    partition.log.readVerified = read
+    partition.log.readForCopy = read
     expect(drain().sent.size).toBe(0)
     for (const timer of timers.splice(0)) timer()
     expect(drain().sent.get(1)).toEqual(upTo(5))

@@ -4,6 +4,7 @@ import { IoError } from '@millrace/base'
 import type { Done, File, OpenMode } from '@millrace/base'
 import { closedError, ioError } from '../io-error.ts'
 import type { System } from '../system.ts'
+import { readDirect } from './direct-reads.ts'
 import type { FileCalls } from './file-calls.ts'
 import { advise, deviceReadBytes } from './page-cache.ts'
 
@@ -87,6 +88,16 @@ export class NodeFile implements File {
     if (this.closing !== null) return void setImmediate(() => done(closedError(this.path), 0))
     this.inFlight++
     this.readPiece(at, into, 0, done)
+  }
+
+  readUncached(at: number, into: Uint8Array, done: Done<number>): void {
+    if (this.closing !== null || !this.system.controlsReadahead) return this.read(at, into, done)
+    this.inFlight++
+    readDirect(this.calls, { fd: this.fd, at, into }, (error, count) => {
+      if (error === null && count === null) return this.readPiece(at, into, 0, done)
+      this.ended()
+      done(error === null ? null : ioError(this.path, error), count ?? 0)
+    })
   }
 
   readBlocking(at: number, into: Uint8Array): number {

@@ -25,6 +25,7 @@ export class Compactor {
    */
   private mayRoll = false
   private readonly pauses = new Set<{ readonly log: SegmentedLog }>()
+  private current: SegmentedLog | null = null
   private ended = false
   private onStopped: (() => void) | null = null
 
@@ -46,6 +47,10 @@ export class Compactor {
     const pause = { log }
     this.pauses.add(pause)
     return () => void this.pauses.delete(pause)
+  }
+
+  isCompacting(log: SegmentedLog): boolean {
+    return log === this.current
   }
 
   /** Stops the compactor. Calls `done` asynchronously, once the running pass has ended. */
@@ -102,7 +107,9 @@ export class Compactor {
       nowMs,
       clock: settings.tombstoneClock?.(),
     })
+    this.current = plan.log
     inOrder([(ended) => this.releaseJournalRecords(plan, ended), (ended) => pass.run(ended)], (error) => {
+      this.current = null
       if (error !== null) this.passFailed(plan.log, error)
       else this.passSucceeded(plan.log, pass.stats, world.clock.monotonicUs() - startedUs)
       world.timers.after(0, () => this.begin(settings))

@@ -11,6 +11,7 @@ import { CompactedFile } from './compacted-file.ts'
 import { OffsetMap } from './offset-map.ts'
 import { abortSwap, swapIn } from './swap.ts'
 import { CompactedTransactions } from './transactions.ts'
+import { BatchCheck } from '../segment/batch-check.ts'
 
 export interface PassStats {
   /** The segments that were replaced, and their size. */
@@ -23,7 +24,7 @@ export interface PassStats {
  * One compaction pass over a log. The pass first builds the offset map from the dirty part of the log. It then rewrites
  * the segments from the log start up to the last offset in the map, in groups. Each group is swapped in before the next
  * starts, so that a key's old records leave the disk before its tombstone does. The pass stops at once if the log is
- * truncated, closed or quarantined, or if its settings change so that it must keep more.
+ * truncated, closed or damaged, or if its settings change so that it must keep more.
  *
  * If retention deletes some segments of the current group, the rest of the group is rewritten from scratch. Skipping
  * the group would be unsafe: its obsolete records would survive, while the pass removed the corresponding tombstones
@@ -83,7 +84,7 @@ export class CompactionPass {
 
   private readonly alive = (): boolean => {
     const { log } = this.plan
-    this.isRevoked ||= isRevoked(this.plan)
+    this.isRevoked ||= isRevoked(this.plan) || !log.findings.isEmpty
     return !this.isRevoked && log.isUsable && !this.throttler.ended && log.generation === this.generation
   }
 
@@ -110,6 +111,8 @@ export class CompactionPass {
         throttler: this.throttler,
         path: segment.logPath,
         size: segment.size,
+        check: new BatchCheck(segment.baseOffset, this.plan.log.epochs),
+        endOffset: this.plan.log.writtenEndOf(segment),
         visitor,
         alive,
       },

@@ -64,7 +64,7 @@ export function isRevoked({ log: { config }, config: planned }: CompactionPlan):
 /** Plans the compaction of a log. Returns null if compaction is off for the log, or its dirty part is too small. */
 function planCompaction(log: SegmentedLog, nowMs: number): CompactionPlan | null {
   const { config } = log
-  const isUnavailable = log.closed || log.quarantined !== null || log.truncation.isDelayed
+  const isUnavailable = log.closed || log.quarantined !== null || log.truncation.isDelayed || !log.findings.isEmpty
   if (!config.cleanupPolicy.includes('compact') || isUnavailable) return null
   const dirtyFrom = firstDirtyOffset(log)
   const count = countCleanable(log, dirtyFrom, nowMs)

@@ -20,6 +20,8 @@ import { NO_LOG } from './log-creation.ts'
 import type { CopiedLog } from './log-installation.ts'
 import type { PartitionDirs, PartitionDirDeps } from './partition-dirs.ts'
 import { hasMaxLag } from '../compaction/plan.ts'
+import { ChunkCheck } from '../segment/batch-check.ts'
+import { CorruptLogError, isLostFile, UnreadableError } from '../segment/segment-file.ts'
 
 const TRUNCATION_POLL_US = 10_000
 
@@ -31,8 +33,10 @@ interface FileState {
    */
   readonly segment: Segment | null
   /** The file's version. As long as the version and the segment are unchanged, the file only grows. */
-  readonly version: string
+  version: string
   size: number
+  /** The check of the batches that have been copied. */
+  check?: ChunkCheck
 }
 
 /**
@@ -128,6 +132,7 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
     return (done) => {
       if (this.isClosed || !source.isUsable)
         return done(new IoError('ECLOSED', source.dir, 'the log is out of service'))
+      if (!source.findings.isEmpty) return done(new IoError('EAGAIN', source.dir, 'the log awaits a repair'))
       if (target.failed !== null) return done(target.failed)
       if (target.space.full) return done(new IoError('ENOSPC', target.path, 'the disk is full'))
       step(done)
@@ -256,7 +261,10 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
     this.guard((ended) => inOrder(steps, ended))((error) => {
       // A file that was removed or replaced is not an error. The next pass copies its replacement.
       const mayBeGone = records === null || records.removed || records.logPath !== path
-      done(error?.code === 'ENOENT' && error.path === path && mayBeGone ? null : error)
+      if (error?.path !== path || !isLostFile(error)) return done(error)
+      if (mayBeGone) return done(error.code === 'ENOENT' ? null : error)
+      source.reportCorruption(new UnreadableError(path, copy.size, error))
+      done(new IoError('EAGAIN', path, 'the segment cannot be read', error))
     })
   }
 
@@ -276,12 +284,12 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
         this.read(transfer, Math.min(maxBytes, end - copy.size), (error, bytes) => {
           if (isObsolete()) return ended(null)
           if (error !== null) return ended(error)
-          if (bytes.length === 0)
-            return ended(
-              new IoError(records === null ? 'EAGAIN' : 'EIO', transfer.from.path, 'the file is shorter than expected'),
-            )
-          const rejected = tryIo(() => to.appendBlocking([bytes]))
-          if (rejected !== null) return ended(rejected)
+          const rejected = this.check(transfer, bytes) ?? tryIo(() => to.appendBlocking([bytes]))
+          if (rejected !== null) {
+            // The check has seen bytes that the file lacks, so the next pass must start this file over.
+            copy.version = ''
+            return ended(rejected)
+          }
           copy.size += bytes.length
           this.target.space.wrote(bytes.length)
           // Sync a large file in parts, so that the target's journal writes never queue behind a lot of data.
@@ -289,6 +297,16 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
           else ended(null)
         })
     this.options.acquire(end - copy.size, (maxBytes) => this.guard(copyChunk(maxBytes))(next))
+  }
+
+  /** Checks the next bytes of a file. Damage fails the pass with EAGAIN, because the move can go on after a repair. */
+  private check({ from, copy, end, records }: Transfer, bytes: Uint8Array): IoError | null {
+    const short = bytes.length === 0 ? 'the file is shorter than expected' : null
+    if (records !== null) copy.check ??= new ChunkCheck({ position: 0, offset: records.baseOffset }, this.source.epochs)
+    const problem = short ?? copy.check?.push(bytes, end) ?? null
+    if (problem === null) return null
+    if (records !== null) this.source.reportCorruption(new CorruptLogError(records.logPath, problem))
+    return new IoError('EAGAIN', from.path, problem)
   }
 
   /**

@@ -50,6 +50,9 @@ import type { SegmentedLog } from '../log/partition-log.ts'
 import { FileLogCopy } from './log-copy.ts'
 import { DirectoryLoader, type StartupDeps } from './directory-loader.ts'
 import { SettledLogs } from './settled-logs.ts'
+import { SegmentedLogIntegrity } from '../integrity/log-integrity.ts'
+import type { LogIntegrity } from '../integrity/types.ts'
+import { StrayCopies } from '../integrity/stray-copies.ts'
 
 /**
  * How long startup waits for file descriptors or memory before it fails. This keeps a node whose limits are too low
@@ -101,6 +104,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
   readonly checkpoints: DirectoryCheckpoints
   readonly dirs: PartitionDirs
   readonly compactor: Compactor
+  readonly strays: StrayCopies
 
   constructor(base: World, options: LogDirectoryOptions) {
     const { path, flushMode, backgroundFlushMs, stallTimeoutMs: timeoutMs = Infinity } = options
@@ -131,6 +135,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
     this.observe = options.observe ?? null
     this.checkpoints = new DirectoryCheckpoints(world, options.path, () => this.dirs.logs())
     this.dirs = new PartitionDirs(this)
+    this.strays = new StrayCopies(this, path)
     this.compactor = new Compactor(this, () => this.dirs.logs())
     this.scheduler = new SyncScheduler({
       timers: world.timers,
@@ -297,6 +302,10 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
     return new FileLogCopy(log as SegmentedLog, this, options)
   }
 
+  integrity(log: PartitionLog): LogIntegrity {
+    return new SegmentedLogIntegrity(log as SegmentedLog)
+  }
+
   delete(log: PartitionLog): void {
     this.dirs.delete(log)
   }
@@ -381,14 +390,8 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
   }
 
   private onStallChanged(stalled: boolean, file: string): void {
-    const { world, path, options } = this
-    if (stalled)
-      world.log.error(
-        { path, file },
-        `log directory ${path} is stalled: its disk has not responded for more than ${options.stallTimeoutMs} ms (broker.session.timeout.ms); check the disk and its mount`,
-      )
-    else world.log.info({ path }, `log directory ${path} is no longer stalled: its disk responds again`)
-    world.timers.after(0, () => options.availabilityChanged?.())
+    this.shortages.reportStall(stalled ? { file, timeoutMs: this.options.stallTimeoutMs } : null)
+    this.world.timers.after(0, () => this.options.availabilityChanged?.())
   }
 
   /**

@@ -13,7 +13,6 @@ const GROUP_LOGS = 128
 
 /** The parent log directory. */
 export interface PartitionDirDeps extends CreationDeps {
-  readonly closing: boolean
   /**
    * Returns a step that removes a deleted log of this name from the directory's metadata files, or null if nothing
    * needs to be removed.

@@ -1,6 +1,7 @@
 import { type Disk, type Done, LIMITS } from '@millrace/base'
 import { BATCH_HEADER_BYTES, baseOffset, isGap, leaderEpoch, magic, nextOffset } from '@millrace/records'
-import { headerProblem, walkBatches } from '../segment/batch-walk.ts'
+import { headerProblem } from '../segment/batch-check.ts'
+import { walkBatches } from '../segment/batch-walk.ts'
 
 /** The max number of offsets in a segment. */
 export const MAX_OFFSETS = 2 ** 31

@@ -7,7 +7,7 @@ import type { IoPolicy } from './scheduled-file.ts'
 
 /** One view of a log directory's disk for each kind of work, each with its own I/O scheduling policy. */
 export type DiskViews = Readonly<
-  Record<'general' | 'journal' | 'segments' | 'compaction' | 'moves' | 'handover' | 'remover', Disk>
+  Record<'general' | 'journal' | 'segments' | 'compaction' | 'moves' | 'handover' | 'remover' | 'scrub', Disk>
 >
 
 export interface DiskViewsOptions {
@@ -37,6 +37,7 @@ export function diskViews(disk: Disk, io: IoScheduler, { flushMode, failed }: Di
       syncs: () => 'compaction',
       writeback: { ioClass: 'compaction', pacesReads: true },
     }),
+    scrub: view({ reads: 'scrub' }),
     moves: view({ reads: 'copy', syncs: () => 'copy' }),
     // The last copy pass of a move between disks is not throttled. Appends are blocked while it runs, and it copies
     // only a small amount of recent data.

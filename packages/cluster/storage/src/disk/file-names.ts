@@ -80,6 +80,7 @@ const KNOWN_ENTRIES: ReadonlySet<string> = new Set([
   REMOTE_CACHE,
   FUTURE_REPLICAS,
   'replica-moves',
+  'scrub-checkpoint',
   'meta.properties',
   '.millrace-lock',
   'reserved-space',

@@ -20,6 +20,8 @@ const CLASSES = {
   /** Reads for followers and uploads, disk moves, and the cache of tiered storage. */
   copy: { weight: 2, threads: 4, isRead: true },
   compaction: { weight: 1, threads: 2 },
+  /** The reads of the scrubber, which also rests while other classes are at work. */
+  scrub: { weight: 0.25, threads: 1 },
   /** Reads that the page cache is expected to serve. They have a limit of their own, `IoWindow.cachedBytes`. */
   cached: { weight: 0, threads: 6 },
   /** File name and directory operations, and the small syncs that clients wait for. */
@@ -86,6 +88,7 @@ export class IoQueues<Request extends IoRequest> {
    */
   #commitLoadBytes = 0
   #isCommitUrgent = true
+  #workedUs = -Infinity
   readonly #minShare = this.window.minBytes / 8
   #sharedThreads = MAX_THREADS - IO_CLASSES.length
 
@@ -128,6 +131,11 @@ export class IoQueues<Request extends IoRequest> {
   ageUs(ioClass: IoClass, nowUs: number): number {
     for (const { request, beganUs } of this.#running) if (request.ioClass === ioClass) return nowUs - beganUs
     return 0
+  }
+
+  /** Whether a class other than `scrub` has transferred data since this time. */
+  hasWorkedSince(sinceUs: number): boolean {
+    return this.#workedUs >= sinceUs || this.#bytes > this.#queue('scrub').bytes
   }
 
   queueLength(ioClass: IoClass): number {
@@ -180,6 +188,7 @@ export class IoQueues<Request extends IoRequest> {
     if (--queue.calls > 0) this.#sharedThreads++
     queue.bytes -= call.bytes
     if (queue.weight > 0) this.#bytes -= call.bytes
+    if (queue.weight > 0 && request.ioClass !== 'scrub') this.#workedUs = nowUs
     if (queue === this.#cached) this.window.onCachedRead(nowUs - call.beganUs, call.bytes)
     if (request.ioClass === 'commit' && request.bytes() > 0)
       this.window.onCommit(nowUs - call.beganUs, this.#commitLoadBytes, nowUs)

@@ -18,8 +18,10 @@ export class IoScheduler {
   readonly fsyncs = new Histogram()
   readonly #queues = new IoQueues<ScheduledCall<unknown>>()
   /** Exposes each class's share of the I/O window, so that callers can size their calls to fit. */
-  readonly shares: Pick<IoQueues<IoRequest>, 'fit' | 'piece' | 'queueLength' | 'setDebt' | 'expectCommit'> =
-    this.#queues
+  readonly shares: Pick<
+    IoQueues<IoRequest>,
+    'fit' | 'piece' | 'queueLength' | 'setDebt' | 'expectCommit' | 'hasWorkedSince'
+  > = this.#queues
   #timer: Timer | null = null
   #isCompleting = false
   #isEnded = false

@@ -3,6 +3,7 @@ import { FileReads } from './file-reads.ts'
 import { FileSyncs, type Writeback } from './file-syncs.ts'
 import type { IoClass } from './io-queues.ts'
 import type { IoScheduler } from './io-scheduler.ts'
+import { scrubRead } from './scrub-read.ts'
 
 /**
  * Pages are evicted in aligned steps of this fraction of the bytes that are kept, because the kernel skips a large page
@@ -142,6 +143,7 @@ export class ScheduledFile implements File {
   }
 
   #read(ioClass: IoClass, at: number, into: Uint8Array, done: Done<number>): void {
+    if (ioClass === 'scrub') return scrubRead(this.#file, this.#view.io, { at, into }, done)
     for (const output of this.#view.outputs)
       if (output.isFull(ioClass)) return output.awaitWriteback(() => this.#read(ioClass, at, into, done))
     this.#reader().read({ ioClass, at, into }, done)

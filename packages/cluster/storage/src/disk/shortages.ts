@@ -50,6 +50,17 @@ export class ShortageReporter {
     })
   }
 
+  /** Logs that the disk has stalled, or with null that it responds again. */
+  reportStall(stall: { readonly file: string; readonly timeoutMs: number | undefined } | null): void {
+    const { world, path } = this
+    if (stall === null)
+      return world.log.info({ path }, `log directory ${path} is no longer stalled: its disk responds again`)
+    world.log.error(
+      { path, file: stall.file },
+      `log directory ${path} is stalled: its disk has not responded for more than ${stall.timeoutMs} ms (broker.session.timeout.ms); check the disk and its mount`,
+    )
+  }
+
   end(): void {
     this.timer?.cancel()
   }

@@ -1,13 +1,12 @@
 import { type Done, type IoError, isResourceShortage } from '@millrace/base'
-import { baseOffset, nextOffset } from '@millrace/records'
-import type { VisitBatch } from '../segment/batch-walk.ts'
 import { type Segment, walkSegment } from '../segment/segment.ts'
 import { CorruptLogError } from '../segment/segment-file.ts'
 import type { LogState } from './log-state.ts'
+import { BatchCheck } from '../segment/batch-check.ts'
 
 /**
  * Verifies the end of a log that crash recovery skipped because the log looked unchanged since its last sync. It checks
- * the last index entry and all later batches, and quarantines the log if they are damaged. The check runs before the
+ * the last index entry and all later batches, and reports them if they are damaged. The check runs before the
  * files are first read or compacted.
  */
 export class LogEndCheck {
@@ -41,19 +40,10 @@ export class LogEndCheck {
     log.deps.indexes.load(segment, log.config.indexIntervalBytes, (error) => {
       if (error !== null) return this.end(error)
       const from = segment.index.lookup(segment.relative(endOffset - 1))?.position ?? 0
-      let next = from === 0 ? segment.baseOffset : -1
-      let problem: string | null = null
-      const visit: VisitBatch = (bytes, at) => {
-        const base = baseOffset(bytes, at)
-        problem =
-          next >= 0 && base !== next
-            ? `a batch begins at offset ${base} instead of ${next}`
-            : log.epochs.checkBatch(bytes, at)
-        next = nextOffset(bytes, at)
-        return problem === null && next < endOffset
-      }
-      walkSegment(log.deps.world.disk, segment, { from, to, checkCrc: true, visit }, (failed, end) => {
-        const detail = problem ?? end.detail
+      const check = new BatchCheck(from === 0 ? segment.baseOffset : -1, log.epochs)
+      const visit = (): boolean => check.next < endOffset
+      walkSegment(log.deps.world.disk, segment, { from, to, checkCrc: true, check, visit }, (failed, end) => {
+        const { detail } = end
         this.end(
           failed ?? (detail === '' ? null : new CorruptLogError(segment.logPath, `${detail}, at byte ${end.position}`)),
         )

@@ -16,7 +16,8 @@ import type { MaxTimestampScanner } from './max-timestamp-scanner.ts'
 
 /** What all logs of one directory share. */
 export interface LogDeps {
-  readonly compactor: { pause(log: object): () => void }
+  readonly compactor: { pause(log: object): () => void; isCompacting(log: object): boolean }
+  readonly closing: boolean
   readonly world: World
   readonly io: IoScheduler
   /** The disk views for each kind of work. `world.disk` is the `general` view. */

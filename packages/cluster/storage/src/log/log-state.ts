@@ -3,17 +3,18 @@ import type { EpochEnd, Generation, LogConfig, LogEvents, LogInspection, StoredM
 import { dirName } from '../disk/file-names.ts'
 import { tryIo } from '../disk/flow.ts'
 import type { SyncTarget } from '../disk/sync-scheduler.ts'
-import type { Segment, SegmentDeps } from '../segment/segment.ts'
-import { CorruptLogError, UnreadableError } from '../segment/segment-file.ts'
+import { indexAfter, type Segment, type SegmentDeps } from '../segment/segment.ts'
+import { CorruptLogError } from '../segment/segment-file.ts'
 import { LogTail } from '../segment/tail-cache.ts'
 import { journalKey } from '../journal/format.ts'
 import type { JournaledLog } from '../journal/group.ts'
 import type { LeaderEpochCache } from './leader-epoch-cache.ts'
 import type { LogDeps } from './log-deps.ts'
 import { type InitialOffsets, LogOffsets } from './offsets.ts'
-import { lastCopyWarning, markQuarantined, type QuarantineMarker } from './quarantine.ts'
+import { markQuarantined, type QuarantineMarker } from './quarantine.ts'
 import { SegmentStore } from './segment-store.ts'
 import { TruncationState } from './truncation-state.ts'
+import { Findings } from '../integrity/findings.ts'
 
 /** The initial state of a log, from its creation or its recovery. */
 export interface InitialState extends InitialOffsets {
@@ -50,6 +51,7 @@ export abstract class LogState implements JournaledLog, LogInspection {
   readonly store: SegmentStore
   readonly truncation: TruncationState
   readonly tail: LogTail
+  readonly findings = new Findings()
   readonly journalKey: Uint8Array
   /** The methods that sync this log. The directory's sync scheduler and journal call them. */
   abstract readonly sync: SyncTarget & JournaledLog['sync']
@@ -58,7 +60,6 @@ export abstract class LogState implements JournaledLog, LogInspection {
   #phase: 'open' | 'stopped' | 'closed' = 'open'
   #quarantined: string | null
   #quarantineMark: QuarantineMarker | null
-  #warnOfLastCopy: ((reason: string) => void) | null = null
 
   constructor(deps: LogDeps, state: InitialState, config: LogConfig) {
     this.deps = deps
@@ -251,19 +252,18 @@ export abstract class LogState implements JournaledLog, LogInspection {
     this.events.quarantined?.(reason)
   }
 
-  /**
-   * Quarantines the log after a read has found damage. There is one exception: if part of a file is unreadable and this
-   * is the last in-sync replica, the log keeps serving its readable records.
-   */
+  /** Reports that a reader has found damage in the segment at the error's path. See `LogEvents.damaged`. */
   reportCorruption(error: CorruptLogError): void {
-    if (error instanceof UnreadableError) this.quarantineUnlessLastCopy(error.message)
-    else this.quarantine(error.message)
+    if (this.events.damaged === undefined || error.path === this.dir) return this.quarantine(error.message)
+    const segment = this.segments.find(({ logPath }) => logPath === error.path)
+    if (segment === undefined || !this.isUsable) return
+    this.findings.suspect(segment)
+    this.events.damaged()
   }
 
-  quarantineUnlessLastCopy(reason: string): void {
-    if (this.events.isLastCopy?.() !== true) return this.quarantine(reason)
-    this.#warnOfLastCopy ??= lastCopyWarning(this.deps.world, this.dir)
-    if (!this.closed) this.#warnOfLastCopy(reason)
+  /** Returns the offset at which the batches in a segment's file must end. */
+  writtenEndOf(segment: Segment): number {
+    return this.segments[indexAfter(this.segments, segment.baseOffset)]?.baseOffset ?? this.writtenEnd
   }
 
   /** Quarantines the log if `run` finds damage, and rethrows the error. */

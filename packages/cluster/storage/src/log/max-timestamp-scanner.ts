@@ -5,11 +5,14 @@ import { Throttler } from '../disk/throttler.ts'
 import { type BatchVisitor, type BatchWork, visitBatches } from '../segment/record-reader.ts'
 import type { Segment } from '../segment/segment.ts'
 import { CorruptLogError } from '../segment/segment-file.ts'
+import { BatchCheck, type KnownEpochs } from '../segment/batch-check.ts'
 
 interface ScannedLog {
   readonly deps: { readonly world: World; readonly background: BackgroundWork }
   readonly generation: number
   readonly isUsable: boolean
+  readonly epochs: KnownEpochs
+  writtenEndOf(segment: Segment): number
   reportCorruption(error: CorruptLogError): void
 }
 
@@ -41,7 +44,8 @@ function scanSegment(log: ScannedLog, segment: Segment, done: Done<void>): void 
   const alive = (): boolean => !segment.removed && log.isUsable && log.generation === generation
   const visitor = new MaxTimestampVisitor()
   const throttler = new Throttler(world, background, Number.POSITIVE_INFINITY)
-  visitBatches({ world, throttler, path: segment.logPath, size, visitor, alive }, (error) => {
+  const expected = { check: new BatchCheck(segment.baseOffset, log.epochs), endOffset: log.writtenEndOf(segment) }
+  visitBatches({ world, throttler, path: segment.logPath, size, ...expected, visitor, alive }, (error) => {
     if (error === null && alive()) segment.cacheNewestRecord(visitor.timestamp, size)
     else if (error instanceof CorruptLogError && alive()) log.reportCorruption(error)
     done(error)

@@ -267,15 +267,15 @@ export class SegmentedLog extends LogState implements PartitionLog {
   }
 
   read(from: number, maxBytes: number, below: number, done: Done<LogSlice>, memory?: ReadMemory): LogSlice | null {
-    return this.reader.read({ from, maxBytes, below, done, checkCrc: false, memory: memory ?? UNPOOLED_MEMORY })
+    return this.reader.read({ from, maxBytes, below, done, isCopy: false, memory: memory ?? UNPOOLED_MEMORY })
   }
 
-  readVerified(from: number, maxBytes: number, below: number, done: Done<LogSlice>): LogSlice | null {
-    return this.reader.read({ from, maxBytes, below, done, checkCrc: true, memory: UNPOOLED_MEMORY })
+  readForCopy(from: number, maxBytes: number, below: number, done: Done<LogSlice>): LogSlice | null {
+    return this.reader.read({ from, maxBytes, below, done, isCopy: true, memory: UNPOOLED_MEMORY })
   }
 
   readPinned(from: number, maxBytes: number, below: number, done: Done<LogSlice>, memory: ReadMemory): LogSlice | null {
-    return this.reader.read({ from, maxBytes, below, done, checkCrc: true, isPinned: true, memory })
+    return this.reader.read({ from, maxBytes, below, done, isCopy: true, isPinned: true, memory })
   }
 
   peek(from: number, maxBytes: number, below: number): LogSlice | null {

@@ -45,22 +45,3 @@ export function markQuarantined(world: World, dir: string, reason: string): Quar
   })
   return mark
 }
-
-/** The minimum interval between two messages from `lastCopyWarning`. */
-const REPEAT_US = 60_000_000
-
-/**
- * Returns a rate-limited logging function. Its message says that part of the log is unreadable, but that the log stays
- * in service as the last in-sync replica.
- */
-export function lastCopyWarning({ clock, log }: World, dir: string): (reason: string) => void {
-  let loggedUs = Number.NEGATIVE_INFINITY
-  return (reason) => {
-    if (clock.monotonicUs() - loggedUs < REPEAT_US) return
-    loggedUs = clock.monotonicUs()
-    log.error(
-      { path: dir, reason },
-      `records in ${dir} cannot be read, and no other replica is in sync: the rest is still served; check the disk, and restore the file or repair the log (millrace log repair)`,
-    )
-  }
-}

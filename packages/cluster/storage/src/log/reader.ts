@@ -3,7 +3,6 @@ import {
   BATCH_HEADER_BYTES,
   baseOffset,
   batchBytes,
-  crcMatches,
   isGap,
   lastOffset,
   repairCompacted,
@@ -13,7 +12,7 @@ import {
 import type { LogSlice, ReadMemory } from '../types.ts'
 import { tryIo } from '../disk/flow.ts'
 import { scheduled } from '../disk/scheduled-file.ts'
-import { headerProblem } from '../segment/batch-walk.ts'
+import { BatchCheck, headerProblem } from '../segment/batch-check.ts'
 import { indexAfter, type Segment, segmentAt } from '../segment/segment.ts'
 import { isLostFile, CorruptLogError, readSegment, UnreadableError } from '../segment/segment-file.ts'
 import { UNPOOLED_MEMORY } from '../segment/tail-cache.ts'
@@ -38,8 +37,8 @@ export interface LogRead {
   readonly below: number
   readonly done: Done<LogSlice>
   readonly memory: ReadMemory
-  /** Whether to check the CRC of batches that come from disk. */
-  readonly checkCrc: boolean
+  /** Whether the reader copies the log, and therefore uses the `copy` I/O class. */
+  readonly isCopy: boolean
   /** Whether the read may return deleted records that are still in the segments. */
   readonly isPinned?: boolean
 }
@@ -63,6 +62,8 @@ interface Window {
   readonly generation: number
   /** The last offset of the batch at `position` according to the index; -1 if the index was not used. */
   readonly indexedOffset: number
+  /** The base offset that the batch at `position` must have; -1 if the index was used. */
+  readonly firstOffset: number
 }
 
 /** What to find in the bytes of a window. */
@@ -76,7 +77,7 @@ interface SearchContext {
 type SearchResult =
   | { readonly kind: 'slice'; readonly from: number; readonly to: number; readonly nextOffset: number }
   /** The buffer ends inside the batch at this position; read this many bytes from there. */
-  | { readonly kind: 'more'; readonly position: number; readonly bytes: number }
+  | { readonly kind: 'more'; readonly position: number; readonly firstOffset: number; readonly bytes: number }
   /** The offset is after this segment. */
   | { readonly kind: 'past' }
   | { readonly kind: 'damage'; readonly position: number; readonly detail: string }
@@ -179,7 +180,9 @@ export class LogReader {
   private onIndexLoaded(request: ReadRequest, segment: Segment, error: IoError | null): void {
     if (segment.removed || error === null) return this.start(request)
     if (error instanceof CorruptLogError) this.log.reportCorruption(error)
-    this.retryOrFail(request, segment, error)
+    // A damaged segment cannot be indexed, but the batches before the damage can still be read.
+    if (error instanceof CorruptLogError && this.log.isUsable) this.begin(request, segment, 0)
+    else this.retryOrFail(request, segment, error)
   }
 
   /**
@@ -191,7 +194,9 @@ export class LogReader {
     const rejected = segment === log.active ? tryIo(() => log.store.writeBuffered()) : null
     const end = segment.size - segment.bufferedBytes
     if (rejected !== null && (!isResourceShortage(rejected) || position >= end)) return this.reject(request, rejected)
-    this.open(request, { segment, position, end, generation: log.generation, indexedOffset })
+    // A position that is neither indexed nor the segment's start is where an earlier read of this offset ended.
+    const firstOffset = position === 0 ? segment.baseOffset : indexedOffset < 0 ? request.from : -1
+    this.open(request, { segment, position, end, generation: log.generation, indexedOffset, firstOffset })
   }
 
   private reject(request: ReadRequest, error: IoError): void {
@@ -210,9 +215,7 @@ export class LogReader {
       if (error !== null) return this.onOpenError(request, window, error)
       if (request.into.length < wanted) request.into = request.memory.take(wanted)
       const into = request.into.subarray(0, wanted)
-      // Only readers that copy the log (followers and uploads) request CRC checks, so those reads use the `copy` I/O
-      // class.
-      readSegment(request.checkCrc ? scheduled(file).readingAs('copy') : file, window.position, into, (readError) => {
+      readSegment(request.isCopy ? scheduled(file).readingAs('copy') : file, window.position, into, (readError) => {
         if (readError === null) this.onRead(request, window, into)
         else if (readError instanceof UnreadableError) this.onUnreadable(request, window, readError)
         else this.retryOrFail(request, window.segment, readError)
@@ -261,10 +264,7 @@ export class LogReader {
     const { log } = this
     // Restart the read if the log was truncated or the segment was removed meanwhile.
     if (window.generation !== log.generation || window.segment.removed) return this.start(request)
-    const found = this.verifyCrcs(findBatches(bytes, { window, request, epochs: log.epochs }), bytes, {
-      request,
-      window,
-    })
+    const found = findBatches(bytes, { window, request, epochs: log.epochs })
     switch (found.kind) {
       case 'slice':
         this.cachePosition(found.nextOffset, window.segment, window.position + found.to)
@@ -275,7 +275,11 @@ export class LogReader {
         for (let at = found.from; at < found.to; at += batchBytes(bytes, at)) repairCompacted(bytes, at)
         return request.done(null, toSlice(bytes, found, request.memory))
       case 'more':
-        return this.open(request, { ...window, position: found.position, indexedOffset: -1 }, found.bytes)
+        return this.open(
+          request,
+          { ...window, position: found.position, firstOffset: found.firstOffset, indexedOffset: -1 },
+          found.bytes,
+        )
       case 'past':
         return this.nextSegment(request, window.segment)
       case 'wrongIndex':
@@ -283,8 +287,10 @@ export class LogReader {
           this.onIndexLoaded(request, window.segment, error),
         )
       case 'damage':
-        log.quarantine(`${window.segment.logPath}: ${found.detail}, at byte ${found.position}`)
-        return this.start(request)
+        return this.onDamage(
+          request,
+          new CorruptLogError(window.segment.logPath, `${found.detail}, at byte ${found.position}`),
+        )
     }
   }
 
@@ -295,17 +301,9 @@ export class LogReader {
     })
   }
 
-  /** Checks the CRCs of the batches that were found, if the reader requested it. */
-  private verifyCrcs(
-    found: SearchResult,
-    bytes: Uint8Array,
-    of: { request: ReadRequest; window: Window },
-  ): SearchResult {
-    if (found.kind !== 'slice' || !of.request.checkCrc) return found
-    for (let at = found.from; at < found.to; at += batchBytes(bytes, at))
-      if (!crcMatches(bytes, at))
-        return { kind: 'damage', position: of.window.position + at, detail: 'a batch does not match its CRC' }
-    return found
+  private onDamage(request: ReadRequest, error: CorruptLogError): void {
+    this.log.reportCorruption(error)
+    request.done(this.rejection(request.from, request) ?? error, EMPTY_SLICE)
   }
 
   private nextSegment(request: ReadRequest, segment: Segment): void {
@@ -320,8 +318,11 @@ export class LogReader {
           'the disk is full: these records are not in the segment file yet and cannot be read from it',
         ),
       )
-    if (next === undefined || next.baseOffset >= request.below)
-      return request.done(null, { parts: [], bytes: 0, nextOffset: request.from })
+    if (next !== undefined && next.baseOffset > request.from) {
+      const error = new CorruptLogError(segment.logPath, `the segment ends before offset ${request.from}`)
+      return void this.log.deps.world.timers.after(0, () => this.onDamage(request, error))
+    }
+    if (next === undefined) return request.done(null, { parts: [], bytes: 0, nextOffset: request.from })
     this.begin(request, next, 0)
   }
 
@@ -353,46 +354,37 @@ function findBatches(bytes: Uint8Array, { window, request, epochs }: SearchConte
   const { from, below, maxBytes } = request
   const problemAt = (at: number): string | null => headerProblem(bytes, at, window.end - window.position - at)
   const isWholeHeader = (at: number): boolean => bytes.length - at >= BATCH_HEADER_BYTES
+  const check = new BatchCheck(window.firstOffset, epochs)
+  const damage = (detail: string): SearchResult => ({ kind: 'damage', position: window.position + at, detail })
   let at = 0
   for (;;) {
     const position = window.position + at
     if (position === window.end) return { kind: 'past' }
     if (!isWholeHeader(at) && window.end - position >= BATCH_HEADER_BYTES)
-      return { kind: 'more', position, bytes: BATCH_HEADER_BYTES }
+      return { kind: 'more', position, firstOffset: check.next, bytes: BATCH_HEADER_BYTES }
     const problem = problemAt(at)
     if (at === 0 && window.indexedOffset >= 0 && (problem !== null || lastOffset(bytes, 0) !== window.indexedOffset))
       return { kind: 'wrongIndex' }
-    if (problem !== null) return { kind: 'damage', position, detail: problem }
+    if (problem !== null) return damage(problem)
     if (nextOffset(bytes, at) > from) break
+    const misplaced = check.header(bytes, at)
+    if (misplaced !== null) return damage(misplaced)
     at += batchBytes(bytes, at)
   }
-  const splitsGap = baseOffset(bytes, at) < from && isGap(bytes, at)
-  if (splitsGap) bytes.set(restOfGap(bytes, at, from), at)
-  // A log has no holes, so the first batch found must contain the requested offset. If the batch starts later, records
-  // are missing.
-  if (baseOffset(bytes, at) > from)
-    return {
-      kind: 'damage',
-      position: window.position + at,
-      detail: `a batch begins at offset ${baseOffset(bytes, at)} instead of ${from}`,
-    }
-  const wrongEpoch = epochs.checkBatch(bytes, at)
-  if (wrongEpoch !== null) return { kind: 'damage', position: window.position + at, detail: wrongEpoch }
   const size = batchBytes(bytes, at)
-  if (baseOffset(bytes, at) >= below) return { kind: 'slice', from: at, to: at, nextOffset: from }
-  if (at + size > bytes.length) return { kind: 'more', position: window.position + at, bytes: size }
+  if (at + size > bytes.length)
+    return { kind: 'more', position: window.position + at, firstOffset: check.next, bytes: size }
+  const problem = check.whole(bytes, at)
+  if (problem !== null) return damage(problem)
+  if (baseOffset(bytes, at) < from && isGap(bytes, at)) bytes.set(restOfGap(bytes, at, from), at)
   let to = at + size
-  let next = nextOffset(bytes, at)
-  while (window.position + to < window.end && isWholeHeader(to)) {
-    // Stop before a damaged batch, or one with a wrong offset or epoch. The next read begins there and reports it.
-    if (problemAt(to) !== null || baseOffset(bytes, to) !== next || next >= below) break
-    if (epochs.checkBatch(bytes, to) !== null) break
+  // Stop before a damaged batch. The next read begins there and reports it.
+  while (window.position + to < window.end && isWholeHeader(to) && check.next < below && problemAt(to) === null) {
     const more = batchBytes(bytes, to)
-    if (to + more > bytes.length || to + more - at > maxBytes) break
-    next = nextOffset(bytes, to)
+    if (to + more > bytes.length || to + more - at > maxBytes || check.whole(bytes, to) !== null) break
     to += more
   }
-  return { kind: 'slice', from: at, to, nextOffset: next }
+  return { kind: 'slice', from: at, to, nextOffset: check.next }
 }
 
 function toSlice(
@@ -401,7 +393,6 @@ function toSlice(
   memory: ReadMemory,
 ): LogSlice {
   const used = found.to - found.from
-  if (used === 0) return { parts: [], bytes: 0, nextOffset: found.nextOffset }
   // If the result is only a small part of the read buffer, copy it. A view would keep the whole buffer in memory until
   // the response is sent.
   const copied = memory === UNPOOLED_MEMORY && used * 4 < bytes.length

@@ -252,9 +252,8 @@ export class LogRetention implements RetentionQuery {
   /**
    * Returns the max timestamp of a segment's last batches, or Infinity if the segment must be kept for now.
    *
-   * If the segment is damaged, the log is quarantined and copied again from another replica, so that the damage does
-   * not block retention forever. If there is no other copy, the result is the indexed max timestamp or the file's
-   * modification time, whichever is later.
+   * Damage must not block retention forever. The result for a damaged segment is therefore the indexed max timestamp or
+   * the file's modification time, whichever is later.
    */
   private lastTimestamp(segment: Segment): number {
     const { log } = this
@@ -263,7 +262,7 @@ export class LogRetention implements RetentionQuery {
       return segment.readLastTimestamp(disk)
     } catch (error) {
       if (!(error instanceof CorruptLogError)) throw error
-      log.quarantineUnlessLastCopy(error.message)
+      log.reportCorruption(error)
       return log.isUsable ? Math.max(segment.readMaxTimestamp(disk), segment.modifiedMs) : Number.POSITIVE_INFINITY
     }
   }

@@ -19,6 +19,7 @@ import { indexAfter, indexAt, type Segment, walkSegment } from '../segment/segme
 import { CorruptLogError, readSegment, UnreadableError } from '../segment/segment-file.ts'
 import type { IndexedPosition } from '../segment/segment-index.ts'
 import type { LogState } from './log-state.ts'
+import { BatchCheck } from '../segment/batch-check.ts'
 
 /** How many times a search may rebuild an index. If the rebuilt index still contradicts the log, the log is damaged. */
 const MAX_REBUILDS = 1
@@ -278,15 +279,14 @@ export class LogSearch {
     let straddling: BatchLocation | null = null
     let previous: BatchLocation | null = null
     let matchesIndex = start.lastOffset < 0
-    let expected = -1
+    const check = new BatchCheck(start.position === 0 ? segment.baseOffset : -1, this.log.epochs)
     let problem: string | null = null
     const visit: VisitBatch = (bytes, at, position, size) => {
       if (position === start.position) matchesIndex ||= segment.relative(lastOffset(bytes, at)) === start.lastOffset
       // The index ruled out this batch, so a match means that the time index has lost entries.
       if (position === rise.position && position > 0 && maxTimestamp(bytes, at) >= timestamp) matchesIndex = false
-      problem = this.checkHeader(bytes, at, expected)
+      problem = check.header(bytes, at)
       if (problem !== null) return false
-      expected = nextOffset(bytes, at)
       const { logStart } = this.log
       const matches = recordCount(bytes, at) > 0 && batchMaxTimestamp(bytes, at) >= timestamp
       if (matches && baseOffset(bytes, at) >= logStart) {
@@ -328,17 +328,6 @@ export class LogSearch {
     else done(null, null)
   }
 
-  /**
-   * Checks the offset and leader epoch of a batch, which its CRC does not cover. `expected` is the expected offset, or
-   * -1 for the first batch.
-   */
-  private checkHeader(bytes: Uint8Array, at: number, expected: number): string | null {
-    const base = baseOffset(bytes, at)
-    return expected >= 0 && base !== expected
-      ? `a batch begins at offset ${base} instead of ${expected}`
-      : this.log.epochs.checkBatch(bytes, at)
-  }
-
   /** Continues the search after the segment's index was loaded or rebuilt. */
   private withIndex(how: 'load' | 'rebuild', segmentQuery: SegmentQuery): void {
     const { segment, done } = segmentQuery
@@ -350,7 +339,7 @@ export class LogSearch {
   }
 
   /**
-   * Returns an error handler for an operation that starts now. It quarantines the log on damage, unless the log has
+   * Returns an error handler for an operation that starts now. It reports damage, unless the log has
    * changed meanwhile.
    */
   private checkDamage(segment: Segment): (error: IoError) => IoError {

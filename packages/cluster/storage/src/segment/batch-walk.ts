@@ -1,22 +1,10 @@
 import { type Disk, type Done, type File, LIMITS } from '@millrace/base'
-import {
-  BATCH_HEADER_BYTES,
-  batchBytes,
-  continueCrc32c,
-  crc32c,
-  crcMatches,
-  lastOffsetDelta,
-  MALFORMED,
-  nextOffset,
-  readUint32,
-  wholeBatchBytes,
-} from '@millrace/records'
+import { BATCH_HEADER_BYTES, batchBytes, continueCrc32c, crc32c, crcMatches, readUint32 } from '@millrace/records'
 import { readSegment, readSegmentBlocking, UnreadableError } from './segment-file.ts'
+import { type BatchCheck, CRC_FROM, CRC_MISMATCH, headerProblem } from './batch-check.ts'
 
 /** Batches up to this size are passed to `visit` with their records. All transaction markers are smaller. */
 const SMALL_BATCH_BYTES = 512
-/** The CRC covers a batch from this position on. */
-const CRC_FROM = 21
 
 /** Where a scan stopped, and why: at the end of the range, at a damaged batch, or because `visit` returned false. */
 export interface WalkEnd {
@@ -38,21 +26,9 @@ export interface WalkRequest {
   readonly to: number
   /** Whether to check the CRC of every batch. */
   readonly checkCrc: boolean
+  /** Checks the offset and leader epoch of every batch. Recovery does without, because it has yet to learn them. */
+  readonly check?: BatchCheck
   readonly visit: VisitBatch
-}
-
-/**
- * Describes what is wrong with the batch header at `at`, or returns null. `remaining` is the number of bytes to the end
- * of the range.
- */
-export function headerProblem(bytes: Uint8Array, at: number, remaining: number): string | null {
-  if (remaining < BATCH_HEADER_BYTES) return 'the file ends inside a batch'
-  const size = wholeBatchBytes(bytes, at)
-  if (size === MALFORMED) return 'there is no valid record batch'
-  if (batchBytes(bytes, at) > remaining) return 'the file ends inside a batch'
-  if (lastOffsetDelta(bytes, at) < 0 || !Number.isSafeInteger(nextOffset(bytes, at)))
-    return 'a batch has an invalid last offset'
-  return null
 }
 
 /** Reads the batches of a file asynchronously. Memory use is bounded, whatever sizes the batch headers claim. */
@@ -113,9 +89,8 @@ class BatchWalk {
       const whole = at + size <= this.filled
       if (!whole && at > 0 && (request.checkCrc || size <= SMALL_BATCH_BYTES)) return this.fill(position)
       if (!whole && request.checkCrc) return this.checkLarge(size)
-      if (request.checkCrc && !crcMatches(buffer, at))
-        return this.end('damage', position, 'a batch does not match its CRC')
-      if (!request.visit(buffer, at, position, size)) return this.end('stopped', position, '')
+      if (request.checkCrc && !crcMatches(buffer, at)) return this.end('damage', position, CRC_MISMATCH)
+      if (!this.visit(buffer, at, position)) return
       if (!whole) return this.fill(position + size)
       at += size
     }
@@ -136,11 +111,18 @@ class BatchWalk {
       })
     }
     const finish = (): void => {
-      if (crc !== readUint32(header, 17)) return this.end('damage', begin, 'a batch does not match its CRC')
-      if (!this.request.visit(header, 0, begin, size)) return this.end('stopped', begin, '')
-      this.fill(begin + size)
+      if (crc !== readUint32(header, 17)) return this.end('damage', begin, CRC_MISMATCH)
+      if (this.visit(header, 0, begin)) this.fill(begin + size)
     }
     more(begin + this.filled)
+  }
+
+  /** Returns false if the walk has ended at this batch. */
+  private visit(bytes: Uint8Array, at: number, position: number): boolean {
+    const problem = this.request.check?.header(bytes, at) ?? null
+    if (problem === null && this.request.visit(bytes, at, position, batchBytes(bytes, at))) return true
+    this.end(problem === null ? 'stopped' : 'damage', position, problem ?? '')
+    return false
   }
 
   private end(why: WalkEnd['why'], position: number, detail: string): void {

@@ -6,6 +6,7 @@ import { IndexTable } from './index-table.ts'
 import { SegmentIndex } from './segment-index.ts'
 import { type Segment, walkSegment } from './segment.ts'
 import { CorruptLogError } from './segment-file.ts'
+import { BatchCheck } from './batch-check.ts'
 
 /** How many times a load may restart because the index changed under it. */
 const MAX_ATTEMPTS = 8
@@ -141,6 +142,8 @@ export class IndexCache {
       from: 0,
       to,
       checkCrc: false,
+      // An entry for a batch with a wrong offset would make readers trust that offset.
+      check: new BatchCheck(segment.baseOffset, null),
       visit: (bytes: Uint8Array, at: number, position: number, size: number): boolean => {
         const last = lastOffset(bytes, at) - segment.baseOffset
         fresh.add({ position, size, lastOffset: last, maxTimestamp: maxTimestamp(bytes, at) }, intervalBytes)

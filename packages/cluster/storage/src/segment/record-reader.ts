@@ -8,18 +8,10 @@ import {
   LIMITS,
   type World,
 } from '@millrace/base'
-import {
-  BATCH_HEADER_BYTES,
-  batchBytes,
-  codec,
-  crcMatches,
-  inflateStored,
-  InvalidBatch,
-  recordsSection,
-} from '@millrace/records'
+import { BATCH_HEADER_BYTES, batchBytes, codec, inflateStored, InvalidBatch, recordsSection } from '@millrace/records'
 import type { Throttler } from '../disk/throttler.ts'
-import { headerProblem } from './batch-walk.ts'
-import { isLostFile, CorruptLogError, readSegment, UnreadableError } from './segment-file.ts'
+import { type BatchCheck, headerProblem } from './batch-check.ts'
+import { openSegment, CorruptLogError, readSegment } from './segment-file.ts'
 
 /** The number of records to process between two checks of the time slice. */
 const RECORDS_PER_STEP = 128
@@ -52,6 +44,9 @@ export interface ReadRequest {
   readonly throttler: Throttler
   readonly path: string
   readonly size: number
+  readonly check: BatchCheck
+  /** The offset at which the batches must end. */
+  readonly endOffset: number
   readonly visitor: BatchVisitor
   /** Returns false when the result is not needed any more. */
   alive(): boolean
@@ -63,14 +58,9 @@ export interface ReadRequest {
  */
 export function visitBatches(request: ReadRequest, done: Done<void>): void {
   const { disk = request.world.disk } = request
-  const open = (isLast: boolean): void =>
-    disk.open(request.path, 'read', (error, file) => {
-      if (error === null) new BatchReader(request, file, (failed) => file.close(() => done(failed))).start()
-      else if (!isLostFile(error)) done(error)
-      else if (isLast) done(new UnreadableError(request.path, 0, error))
-      else open(true)
-    })
-  open(false)
+  openSegment(disk, request.path, (error, file) =>
+    error === null ? new BatchReader(request, file, (failed) => file.close(() => done(failed))).start() : done(error),
+  )
 }
 
 /** The error of a compaction that was cancelled. */
@@ -117,12 +107,13 @@ class BatchReader {
     const { request } = this
     for (;;) {
       if (!request.alive()) return this.done(cancelledError(request.path))
-      if (request.visitor.full || this.position + this.at === request.size) return this.done(null)
+      if (request.visitor.full) return this.done(null)
+      if (this.position + this.at === request.size) return this.finish()
       if (!request.throttler.mayContinue()) return request.throttler.next(() => this.run())
       const size = this.nextBatchSize()
       if (size <= 0) return this.fill(-size)
       const batch = this.buffer.subarray(this.at, this.at + size)
-      const problem = crcMatches(batch, 0) ? null : 'a batch does not match its CRC'
+      const problem = request.check.whole(batch, 0)
       if (problem !== null) return this.failCorrupt(problem)
       this.at += size
       const wanted = this.attempt(() => request.visitor.header(batch))
@@ -204,6 +195,12 @@ class BatchReader {
   private resume(work: BatchWork): void {
     if (!this.request.alive()) return this.done(cancelledError(this.request.path))
     if (this.work(work)) this.run()
+  }
+
+  private finish(): void {
+    const problem = this.request.check.end(this.request.endOffset)
+    if (problem === null) this.done(null)
+    else this.failCorrupt(problem)
   }
 
   private failCorrupt(problem: string): void {

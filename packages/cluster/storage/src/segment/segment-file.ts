@@ -1,4 +1,4 @@
-import { type Done, type File, IoError } from '@millrace/base'
+import { type Disk, type Done, type File, IoError } from '@millrace/base'
 
 /** A log is damaged: its bytes contradict what was written, or cannot be read. */
 export class CorruptLogError extends IoError {
@@ -47,4 +47,14 @@ export function readSegmentBlocking(file: File, at: number, into: Uint8Array): n
  */
 export function isLostFile(error: IoError | null): boolean {
   return error !== null && !(error instanceof CorruptLogError) && (error.code === 'EIO' || error.code === 'ENOENT')
+}
+
+/** Opens a segment file for reading. Fails with {@link UnreadableError} if two attempts find it missing or damaged. */
+export function openSegment(disk: Disk, path: string, done: Done<File>): void {
+  disk.open(path, 'read', (first, opened) => {
+    if (!isLostFile(first)) return done(first, opened)
+    disk.open(path, 'read', (error, file) =>
+      done(isLostFile(error) ? new UnreadableError(path, 0, error) : error, file),
+    )
+  })
 }

@@ -90,7 +90,7 @@ describe('compaction', () => {
     expect(cleaned.map(({ key }) => key)).toEqual([...new Set(cleaned.map(({ key }) => key))])
     expect(cleaned.map(({ value }) => value)).not.toContain('secret')
     expect(of.log.peek(0, 1, 1)).toBeNull()
-    expect(of.log.readVerified(0, 1, 1, () => undefined)).toBeNull()
+    expect(of.log.readForCopy(0, 1, 1, () => undefined)).toBeNull()
     // Later records did not change, and are still read from the cache.
     expect(of.log.peek(of.log.endOffset - 1, 1, of.log.endOffset)?.bytes).toBeGreaterThan(0)
   })

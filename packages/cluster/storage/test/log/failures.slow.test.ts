@@ -258,9 +258,10 @@ describe('a read that fails', () => {
     const { content } = world.disk.file('/data/topic-0/00000000000000000000.log')
     const second = batchAt({ at: 0, records: 2, bytes: 300 }).length
     content[second + 100]! ^= 0x04
-    const readVerified = (from: number): LogSlice =>
-      world.awaitCall<LogSlice>((done) => log.readVerified(from, 1 << 20, 100, done))
-    expect(() => readVerified(0)).toThrow('quarantined')
+    const readForCopy = (from: number): LogSlice =>
+      world.awaitCall<LogSlice>((done) => log.readForCopy(from, 1 << 20, 100, done))
+    expect(readForCopy(0).nextOffset).toBe(2)
+    expect(() => readForCopy(2)).toThrow('quarantined')
     expect(log.quarantined).toContain('does not match its CRC')
   })
 
@@ -309,7 +310,7 @@ describe('a read that fails', () => {
     const first = later.awaitCall<LogSlice>((done) => opened.read(0, 1 << 20, 1_000, done))
     expect(first.nextOffset).toBeLessThanOrEqual(hole)
     expect(() => later.awaitCall<LogSlice>((done) => opened.read(hole, 1 << 20, 1_000, done))).toThrow('quarantined')
-    expect(opened.quarantined).toMatch(new RegExp(`offset \\d+ instead of ${hole}, at byte 0`))
+    expect(opened.quarantined).toContain(`the segment ends before offset ${hole}`)
   })
 
   it.each<[string, (content: Uint8Array) => Uint8Array]>([

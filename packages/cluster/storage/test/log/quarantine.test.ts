@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { type LogSlice, type PartitionLog, repairLog, type RepairOutcome } from '../../src/index.ts'
-import { batchAt, createLog, type Opened, openDirectory } from '../log-fixture.ts'
+import { type PartitionLog, repairLog, type RepairOutcome } from '../../src/index.ts'
+import { batchAt, createLog, type Opened, openDirectory, readAll } from '../log-fixture.ts'
 import { SimWorld } from '../sim-world.ts'
 
 const DIR = '/data/topic-0'
@@ -24,7 +24,7 @@ describe('the damage that caused a quarantine', () => {
     commit(opened, log, 1)
     world.disk.file(FIRST_SEGMENT).overwrite(600, new Uint8Array(50))
     world.disk.fault = (_, path) => (path.includes('quarantined') ? 'EMFILE' : undefined)
-    expect(() => world.awaitCall<LogSlice>((done) => log.readVerified(0, 4096, 40, done))).toThrow(/CRC/)
+    expect(() => readAll(world, log)).toThrow(/CRC/)
     world.run(100_000)
     world.disk.fault = () => undefined
     world.awaitCall<void>((done) => directory.checkpoint(done))

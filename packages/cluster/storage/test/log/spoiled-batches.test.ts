@@ -45,7 +45,7 @@ describe('malformed batches from an older release', () => {
   it('can be read from disk', () => {
     const { world, log } = old()
     expectReadable(readAll(world, log))
-    const late = world.awaitCall<{ parts: readonly Uint8Array[] }>((done) => log.readVerified(0, 1, 1, done))
+    const late = world.awaitCall<{ parts: readonly Uint8Array[] }>((done) => log.readForCopy(0, 1, 1, done))
     expect(codec(late.parts[0]!, 0)).toBe('none')
   })
 

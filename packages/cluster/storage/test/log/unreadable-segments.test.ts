@@ -32,7 +32,7 @@ const FAULTS: Record<string, (world: SimWorld) => void> = {
 
 const READERS: Record<string, (one: Reopened) => unknown> = {
   'a fetch': ({ log }) => log.read(10, 1000, 100, () => {}),
-  replication: ({ log }) => log.readVerified(10, 1000, 100, () => {}),
+  replication: ({ log }) => log.readForCopy(10, 1000, 100, () => {}),
   'a search by time': ({ log }) => log.offsetForTimestamp(T0 + 10, () => {}),
   retention: ({ log }) => log.applyRetention(100, 2 * T0),
   compaction: ({ log, directory }) => {
@@ -50,16 +50,17 @@ describe.each(Object.entries(FAULTS))('a segment that %s', (_, spoil) => {
     expect(one.reports).toMatchObject({ rot: expect.stringContaining(FILE), error: null })
   })
 
-  it('fails only its own reads if no other replica is in sync, and is reported once', () => {
+  it('fails only its own reads if its owner repairs damage, and is reported', () => {
     const { world, log, reports } = reopened()
-    log.attach(Object.assign(reports, { isLastCopy: () => true }))
+    let isReported = false
+    log.attach(Object.assign(reports, { damaged: () => (isReported = true) }))
     spoil(world)
     for (const from of [10, 11])
       expect(() => world.awaitCall<LogSlice>((done) => log.read(from, 1000, 100, done))).toThrow('EIO')
     log.append([batchAt({ at: 100 })], T0)
     expect(offsetsOf(readAll(world, log, 1500, 50))).toHaveLength(51)
     expect([log.quarantined, reports.error]).toEqual([null, null])
-    expect(world.lines.filter(({ event }) => event.includes('no other replica is in sync'))).toHaveLength(1)
+    expect(isReported).toBe(true)
   })
 })
 
@@ -78,7 +79,7 @@ it.each([
 
 it('the last copy serves the batches before the part that cannot be read', () => {
   const { world, log, reports } = reopened()
-  log.attach(Object.assign(reports, { isLastCopy: () => true }))
+  log.attach(Object.assign(reports, { damaged: () => {} }))
   world.disk.file(FILE).resize(5 * batchAt({ at: 0 }).length + 7)
   expect([0, 1, 2, 3, 4].map((from) => readLog(world, log, from).nextOffset)).toEqual([1, 2, 3, 4, 5])
   expect(() => readLog(world, log, 5)).toThrow('shorter than expected')
@@ -86,7 +87,7 @@ it('the last copy serves the batches before the part that cannot be read', () =>
 
 it('the last copy is quarantined if the first append after a start cannot read the last segment', () => {
   const { world, log, reports } = reopened()
-  log.attach(Object.assign(reports, { isLastCopy: () => true }))
+  log.attach(Object.assign(reports, { damaged: () => {} }))
   world.disk.fault = (call, path) => (call === 'read' && path.endsWith('.log') ? 'EIO' : undefined)
   expect(() => log.append([batchAt({ at: 100 })], T0)).toThrow('EIO')
   expect(reports).toMatchObject({ rot: expect.stringContaining('cannot be read'), error: null })
@@ -106,13 +107,14 @@ describe('damage in an old segment does not end retention', () => {
     'because the last copy deletes a segment that %s once its last write has expired',
     (_, spoil) => {
       const { world, log, reports } = reopened()
-      log.attach(Object.assign(reports, { isLastCopy: () => true }))
+      let isReported = false
+      log.attach(Object.assign(reports, { damaged: () => (isReported = true) }))
       spoil(world)
       expect(log.applyRetention(100, world.clock.wallMs())).toBe(0)
       expect(log.applyRetention(100, 2 * T0)).toBe(100)
       world.run(1_000_000)
       expect([log.quarantined, reports.error]).toEqual([null, null])
-      expect(world.lines.filter(({ event }) => event.includes('no other replica is in sync'))).toHaveLength(1)
+      expect(isReported).toBe(true)
     },
   )
 })

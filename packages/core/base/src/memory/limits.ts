@@ -53,6 +53,8 @@ export const LIMIT_TABLE = {
   wastedReadBytes: limit(64 * KIB, 1),
   /** The read size for checking, copying or salvaging a segment. */
   segmentChunkBytes: limit(MIB, 512),
+  /** The read size for scrubbing and repairing a segment. A producer may have to wait for one such read. */
+  scrubChunkBytes: limit(128 * KIB, 512),
   /** The initial size of the blocking reads that search for a batch. */
   headerChunkBytes: limit(64 * KIB, 512),
   /**

@@ -174,6 +174,8 @@ export interface File {
    * buffer's length only at the end of the file.
    */
   read(at: number, into: Uint8Array, done: Done<number>): void
+  /** Like `read`, but reads from the device and leaves the page cache alone, where the system allows that. */
+  readUncached?(at: number, into: Uint8Array, done: Done<number>): void
   /** The synchronous version of `read`, for a few bytes that are needed immediately. Throws `IoError`. */
   readBlocking(at: number, into: Uint8Array): number
   /** Asks the operating system to read no more of this file than is requested. Returns false if it cannot be asked. */

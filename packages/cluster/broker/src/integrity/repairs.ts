@@ -1,0 +1,194 @@
+import { exponentialBackoff, getOrInsert, type Timer } from '@millrace/base'
+import type { Damage, LogIntegrity, PartitionLog, RepairFailure } from '@millrace/storage'
+import type { BrokerEnv } from '../env.ts'
+import type { BrokerReplica } from '../replicas/replica.ts'
+import type { ReplicaSlots } from '../replicas/replica-slots.ts'
+import type { Peers } from './peers.ts'
+
+const RETRY_US = { first: 250_000, max: 10_000_000 }
+/** After a failed attempt, the next waits at least this many times as long as the attempt took. */
+const REST_FACTOR = 4
+const TICK_US = 250_000
+const RECENT_REPAIRS = 20
+const STUCK =
+  'a damaged segment cannot be repaired yet, and reads of its damaged records fail: start the other replicas, and run "millrace topic verify" for the next steps'
+
+/** The repair of one log, which lasts until it has no damage left. */
+interface Repair {
+  readonly log: PartitionLog
+  readonly directory: object
+  readonly integrity: LogIntegrity
+  isRunning: boolean
+  attempts: number
+  dueUs: number
+  /** Why the last attempt has left damage, and how many attempts have ended that way. */
+  failure: RepairFailure | null
+  failures: number
+  seekIntact: (() => void) | null
+}
+
+export interface RepairedSegment extends Omit<Damage, 'reason'> {
+  readonly topic: string
+  readonly partition: number
+  readonly atUs: number
+}
+
+/**
+ * Repairs damaged segments from other replicas, one log per directory at a time. A damaged replica stays in service and
+ * in the ISR, because it may hold the only intact copy of other records.
+ */
+export class Repairs {
+  /** The latest repairs, oldest first. */
+  readonly recent: RepairedSegment[] = []
+  private readonly env: BrokerEnv
+  private readonly slots: ReplicaSlots
+  private readonly peers: Peers
+  private readonly repairs = new Map<PartitionLog, Repair>()
+  private readonly counts = new WeakMap<PartitionLog, number>()
+  private timer: Timer | null = null
+  private isStopped = false
+
+  constructor(env: BrokerEnv, slots: ReplicaSlots, peers: Peers) {
+    this.env = env
+    this.slots = slots
+    this.peers = peers
+  }
+
+  get damaged(): readonly (Damage & { readonly topic: string; readonly partition: number })[] {
+    return [...this.repairs.values()].flatMap(({ log: { topic, partition }, integrity }) =>
+      integrity.damage.map((damage) => ({ topic, partition, ...damage })),
+    )
+  }
+
+  /** Returns the state of a log's repair, or undefined if it needs none. */
+  of(log: PartitionLog): Readonly<Pick<Repair, 'failure' | 'failures'>> | undefined {
+    return this.repairs.get(log)
+  }
+
+  countRepaired(log: PartitionLog): number {
+    return this.counts.get(log) ?? 0
+  }
+
+  /** Called when a segment of the log is suspect or damaged. */
+  request({ log, directory }: Pick<BrokerReplica, 'log' | 'directory'>): void {
+    const initial = { isRunning: false, attempts: 0, dueUs: 0, failure: null, failures: 0, seekIntact: null }
+    getOrInsert(this.repairs, log, () => ({ log, directory, integrity: directory.logs.integrity(log), ...initial }))
+    this.schedule(0)
+  }
+
+  /** Makes the next attempts follow quickly, because an operator waits for their outcome. */
+  hurry(log: PartitionLog): void {
+    const repair = this.repairs.get(log)
+    if (repair !== undefined) repair.dueUs = repair.attempts = 0
+  }
+
+  stop(): void {
+    this.isStopped = true
+    this.timer?.cancel()
+  }
+
+  private schedule(delayUs: number): void {
+    if (!this.isStopped && this.repairs.size > 0) this.timer ??= this.env.world.timers.after(delayUs, () => this.tick())
+  }
+
+  private tick(): void {
+    this.timer = null
+    for (const log of this.repairs.keys()) {
+      const slot = this.slots.get(log.topicId, log.partition)
+      if (slot?.found?.log !== log || slot.phase !== 'serving') this.repairs.delete(log)
+    }
+    const all = [...this.repairs.values()].sort((a, b) => a.dueUs - b.dueUs)
+    const busy = new Set(all.filter(({ isRunning }) => isRunning).map(({ directory }) => directory))
+    for (const repair of all) {
+      repair.seekIntact?.()
+      if (busy.has(repair.directory) || repair.dueUs > this.env.world.clock.monotonicUs()) continue
+      busy.add(repair.directory)
+      this.attempt(repair)
+    }
+    this.schedule(TICK_US)
+  }
+
+  private attempt(repair: Repair): void {
+    const { clock } = this.env.world
+    const beganUs = clock.monotonicUs()
+    const failures: RepairFailure[] = []
+    const next = ([damage, ...rest]: readonly Damage[]): void => {
+      const replica = this.slots.withLog(repair.log)
+      if (damage !== undefined && replica !== null)
+        return this.repairSegment(repair, replica, damage, (failure) => {
+          if (failure !== null) failures.push(failure)
+          this.env.world.timers.after(0, () => next(rest))
+        })
+      const restUs = failures.length === 0 ? 0 : REST_FACTOR * (clock.monotonicUs() - beganUs)
+      repair.dueUs = clock.monotonicUs() + Math.max(exponentialBackoff(RETRY_US, repair.attempts++), restUs)
+      repair.isRunning = false
+      this.conclude(repair, failures)
+    }
+    repair.isRunning = true
+    repair.integrity.confirm(() => next(repair.integrity.damage))
+  }
+
+  private repairSegment(
+    repair: Repair,
+    replica: BrokerReplica,
+    damage: Damage,
+    done: (failure: RepairFailure | null) => void,
+  ): void {
+    const { world, counters } = this.env
+    const { topic, partition, log } = replica
+    // A disk that damages a log again may not keep the repaired segment either.
+    if (this.countRepaired(log) > 0) this.handOver(replica, damage)
+    // Each attempt begins with another donor, because the batches of one may fit where those of another do not.
+    const donors = this.peers.donors(log, repair.failures)
+    repair.integrity.repair(damage, donors, (failure) => {
+      if (failure !== null) return done(failure)
+      const { offset, below, reason } = damage
+      counters.repairedSegments++
+      this.counts.set(log, this.countRepaired(log) + 1)
+      if (this.recent.push({ topic, partition, offset, below, atUs: world.clock.monotonicUs() }) > RECENT_REPAIRS)
+        this.recent.shift()
+      world.log.warn({ topic, partition, offset, reason }, 'a damaged segment was repaired; check the disk')
+      done(null)
+    })
+  }
+
+  private conclude(repair: Repair, failures: readonly RepairFailure[]): void {
+    const { log, integrity } = repair
+    if (integrity.suspects.length === 0) return void this.repairs.delete(log)
+    const failure = failures.find(({ kind }) => kind === 'mismatch') ?? failures[0]
+    const replica = this.slots.withLog(log)
+    const damage = integrity.damage.at(-1)
+    if (failure === undefined || replica === null || damage === undefined) return
+    const { topic, partition } = log
+    if (failure.kind !== 'busy' && failure.kind !== repair.failure?.kind)
+      this.env.world.log.error(
+        { topic, partition, offset: damage.offset, reason: `${damage.reason}; ${failure.reason}` },
+        STUCK,
+      )
+    repair.failure = failure
+    repair.failures++
+    // If no donor's batches fit, the whole log is copied again, but only once another replica has proved to be intact.
+    if (failure.kind === 'mismatch' && repair.failures >= replica.image.replicas.length)
+      repair.seekIntact ??= this.peers.intactSearch(log, () => {
+        if (this.repairs.get(log) === repair && this.slots.withLog(log) !== null) integrity.quarantine(damage.reason)
+      })
+    if (failure.kind === 'noCopy' && this.blocksCommits(replica, damage)) integrity.quarantine(damage.reason)
+    else if (failure.kind !== 'busy') this.handOver(replica, damage)
+  }
+
+  /** Whether the damage is in uncommitted records of a leader. In-sync followers could never get past them. */
+  private blocksCommits({ log, machine }: BrokerReplica, { offset }: Damage): boolean {
+    const isUncommitted = machine.role === 'leader' && machine.canServeLatest && offset >= machine.highWatermark
+    return isUncommitted && this.peers.inSync(log).length > 0
+  }
+
+  /** Lets another replica lead if it can serve what this leader cannot. */
+  private handOver(replica: BrokerReplica, { offset, below }: Damage): void {
+    const { log, machine } = replica
+    if (machine.role !== 'leader') return
+    for (const successor of this.peers.inSync(log))
+      this.peers.mayServe(log, successor, { from: Math.max(offset, log.logStart), below, maxBytes: 1 }, () => {
+        if (machine.role === 'leader') replica.step({ kind: 'handOver', successor })
+      })
+  }
+}

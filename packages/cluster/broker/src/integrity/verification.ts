@@ -1,0 +1,131 @@
+import { DIGEST_RANGES, digestWidth } from '@millrace/protocol'
+import { baseOffset, crc32c, isGap } from '@millrace/records'
+import type { Damage, LogIntegrity, PartitionLog, Scrubbed, ScrubOptions } from '@millrace/storage'
+import type { BrokerEnv } from '../env.ts'
+import type { BrokerReplica } from '../replicas/replica.ts'
+import type { ReplicaSlots } from '../replicas/replica-slots.ts'
+import type { Repairs } from './repairs.ts'
+
+/** A verification ends if nobody has asked for its result for this long. */
+export const UNPOLLED_US = 30_000_000
+const WAIT_US = 100_000
+/** After this many failed attempts at a repair, the verification goes on and reports the damage. */
+const AWAITED_FAILURES = 4
+/** A segment that is still damaged after this many repairs is on a disk that keeps nothing. */
+const MAX_REPAIRS = 3
+/** A batch is identified by its offset, length, leader epoch, magic byte and CRC. */
+const IDENTITY_BYTES = 21
+
+/** The offsets that are compared with other replicas. */
+export interface ComparedRange {
+  readonly from: number
+  readonly below: number
+}
+
+export interface VerificationDeps {
+  readonly slots: ReplicaSlots
+  readonly repairs: Repairs
+}
+
+/** One requested scrub of a replica. It waits for the repair of what it finds, and computes digests of the batches. */
+export class Verification {
+  readonly log: PartitionLog
+  polledUs = 0
+  isDone = false
+  checkedBytes = 0
+  rebuiltIndexes = 0
+  /** The digests, or null once damage has been skipped. */
+  digests: Int32Array | null = new Int32Array(DIGEST_RANGES)
+  /** The damage that came back after each repair. */
+  readonly recurring: Damage[] = []
+  private readonly env: BrokerEnv
+  private readonly deps: VerificationDeps
+  private readonly integrity: LogIntegrity
+  private readonly range: ComparedRange
+  private readonly endOffset: number
+  private readonly repairedBefore: number
+  private next = 0
+  /** The batches below this offset are in the digests. A segment may be read more than once. */
+  private digestedEnd: number
+
+  constructor(env: BrokerEnv, deps: VerificationDeps, { log, directory }: BrokerReplica, range: ComparedRange) {
+    this.env = env
+    this.deps = deps
+    this.log = log
+    this.integrity = directory.logs.integrity(log)
+    this.range = range
+    this.digestedEnd = range.from
+    this.endOffset = log.endOffset
+    this.repairedBefore = deps.repairs.countRepaired(log)
+    // A log that was replaced meanwhile may not have all of the range yet.
+    if (log.endOffset < range.below) this.digests = null
+  }
+
+  get isWanted(): boolean {
+    return (
+      this.deps.slots.withLog(this.log) !== null && this.env.world.clock.monotonicUs() - this.polledUs < UNPOLLED_US
+    )
+  }
+
+  get repairedSegments(): number {
+    return this.deps.repairs.countRepaired(this.log) - this.repairedBefore
+  }
+
+  /** Calls `ended` when the verification is done or no longer wanted. */
+  run(ended: () => void, repairs = 0): void {
+    if (!this.isWanted) return ended()
+    const { log, checkedBytes } = this
+    const again = (repaired = 0): void => {
+      this.checkedBytes = checkedBytes
+      this.run(ended, repairs + repaired)
+    }
+    const advance = ({ endOffset, hasRebuiltIndex, isDamaged }: Scrubbed): void => {
+      if (isDamaged) this.digests = null
+      this.rebuiltIndexes += Number(hasRebuiltIndex)
+      this.env.counters.rebuiltIndexes += Number(hasRebuiltIndex)
+      this.next = endOffset
+      this.isDone = endOffset >= Math.min(this.endOffset, log.endOffset)
+      if (this.isDone) ended()
+      else this.run(ended)
+    }
+    this.integrity.scrub(Math.max(this.next, log.logStart), this.options, (error, scrubbed) => {
+      if (error !== null) return void this.env.world.timers.after(WAIT_US, () => again())
+      const { isDamaged, baseOffset: offset, endOffset: below } = scrubbed
+      if (isDamaged && repairs < MAX_REPAIRS)
+        return this.awaitRepair(scrubbed, (isRepaired) => (isRepaired ? again(1) : advance(scrubbed)))
+      if (isDamaged)
+        this.recurring.push({ offset, below, reason: 'the damage returns after each repair: replace the disk' })
+      advance(scrubbed)
+    })
+  }
+
+  private awaitRepair({ baseOffset: segment }: Scrubbed, done: (isRepaired: boolean) => void): void {
+    const { repairs } = this.deps
+    const failures = (): number => repairs.of(this.log)?.failures ?? 0
+    const limit = failures() + AWAITED_FAILURES
+    const check = (): void => {
+      if (!this.integrity.suspects.includes(segment)) done(true)
+      else if (failures() >= limit || !this.isWanted) done(false)
+      else this.env.world.timers.after(WAIT_US, check)
+    }
+    repairs.hurry(this.log)
+    check()
+  }
+
+  private readonly options: ScrubOptions = {
+    pace: (bytes, resume) => {
+      this.checkedBytes += bytes
+      this.env.counters.scrubbedBytes += bytes
+      resume(this.isWanted)
+    },
+    onBatch: (bytes, at) => {
+      const { digests, range } = this
+      const offset = baseOffset(bytes, at)
+      // Gaps are left out, because replicas may split them at different offsets.
+      if (digests === null || offset < this.digestedEnd || offset >= range.below || isGap(bytes, at)) return
+      const index = Math.floor((offset - range.from) / digestWidth(range))
+      digests[index] = (digests[index] as number) + crc32c(bytes, at, at + IDENTITY_BYTES)
+      this.digestedEnd = offset + 1
+    },
+  }
+}

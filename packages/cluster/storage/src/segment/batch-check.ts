@@ -1,0 +1,147 @@
+// The check of stored batches. A batch's CRC covers neither its base offset, length, leader epoch nor magic byte, so
+// these fields are compared with what the log knows from elsewhere.
+import {
+  BATCH_HEADER_BYTES,
+  baseOffset,
+  batchBytes,
+  continueCrc32c,
+  crc32c,
+  crcMatches,
+  lastOffsetDelta,
+  MALFORMED,
+  nextOffset,
+  storedCrc,
+  wholeBatchBytes,
+} from '@millrace/records'
+
+/** The CRC covers a batch from this position on. */
+export const CRC_FROM = 21
+export const CRC_MISMATCH = 'a batch does not match its CRC'
+
+/** The leader epochs of a log. */
+export interface KnownEpochs {
+  checkBatch(bytes: Uint8Array, at: number): string | null
+}
+
+/**
+ * Describes what is wrong with the batch header at `at`, or returns null. `remaining` is the number of bytes to the end
+ * of the range.
+ */
+export function headerProblem(bytes: Uint8Array, at: number, remaining: number): string | null {
+  if (remaining < BATCH_HEADER_BYTES) return 'the file ends inside a batch'
+  if (wholeBatchBytes(bytes, at) === MALFORMED) return 'there is no valid record batch'
+  if (batchBytes(bytes, at) > remaining) return 'the file ends inside a batch'
+  if (lastOffsetDelta(bytes, at) < 0 || !Number.isSafeInteger(nextOffset(bytes, at)))
+    return 'a batch has an invalid last offset'
+  return null
+}
+
+/**
+ * Checks consecutive batches that have passed {@link headerProblem}. Each method describes what is wrong, or returns
+ * null and moves past the batch.
+ */
+export class BatchCheck {
+  readonly #epochs: KnownEpochs | null
+  #next: number
+
+  /** `first` is the offset of the first batch, or -1 if an index entry vouches for that batch. */
+  constructor(first: number, epochs: KnownEpochs | null) {
+    this.#next = first
+    this.#epochs = epochs
+  }
+
+  /** The offset after the last batch that has passed. */
+  get next(): number {
+    return this.#next
+  }
+
+  /** Checks a batch whose records are skipped, or whose CRC has been verified. */
+  header(bytes: Uint8Array, at: number): string | null {
+    const base = baseOffset(bytes, at)
+    if (this.#next >= 0 && base !== this.#next) return `a batch begins at offset ${base} instead of ${this.#next}`
+    const problem = this.#epochs?.checkBatch(bytes, at) ?? null
+    if (problem === null) this.#next = nextOffset(bytes, at)
+    return problem
+  }
+
+  whole(bytes: Uint8Array, at: number): string | null {
+    return crcMatches(bytes, at) ? this.header(bytes, at) : CRC_MISMATCH
+  }
+
+  /** Checks that no batches are missing at the end of a segment. */
+  end(endOffset: number): string | null {
+    return this.#next === endOffset ? null : `the segment ends at offset ${this.#next} instead of ${endOffset}`
+  }
+}
+
+/** The start of a batch in a segment file. */
+export interface BatchStart {
+  readonly position: number
+  readonly offset: number
+}
+
+/** Receives an intact batch, whose header is at index `at` of `bytes`, and which begins at `position` of its file. */
+export type OnBatch = (bytes: Uint8Array, at: number, position: number) => void
+
+/** Applies {@link BatchCheck} to a file that is read in chunks of any size. It keeps at most one batch header. */
+export class ChunkCheck {
+  readonly batches: BatchCheck
+  readonly #onBatch: OnBatch | undefined
+  readonly #header = new Uint8Array(BATCH_HEADER_BYTES)
+  #position: number
+  /** How many bytes of the current batch earlier chunks contained. */
+  #seen = 0
+  #crc = 0
+
+  constructor({ position, offset }: BatchStart, epochs: KnownEpochs, onBatch?: OnBatch) {
+    this.batches = new BatchCheck(offset, epochs)
+    this.#position = position
+    this.#onBatch = onBatch
+  }
+
+  /** The start of the first batch that has not passed. */
+  get reached(): BatchStart {
+    return { position: this.#position, offset: this.batches.next }
+  }
+
+  /** Checks the next bytes of a file in which a batch ends at position `end`. Returns the first problem, or null. */
+  push(chunk: Uint8Array, end: number): string | null {
+    for (let at = 0; at < chunk.length;) {
+      const wholeBytes = this.#seen === 0 ? wholeBatchBytes(chunk, at) : 0
+      const bytes = wholeBytes > 0 ? wholeBytes : Math.min(this.#missingBytes, chunk.length - at)
+      const problem = wholeBytes > 0 ? this.#whole(chunk, at, end) : this.#part(chunk.subarray(at, at + bytes), end)
+      if (problem !== null) return problem
+      at += bytes
+    }
+    return null
+  }
+
+  /** The bytes that complete the current header, or else the current batch. */
+  get #missingBytes(): number {
+    return (this.#seen < BATCH_HEADER_BYTES ? BATCH_HEADER_BYTES : batchBytes(this.#header, 0)) - this.#seen
+  }
+
+  #whole(chunk: Uint8Array, at: number, end: number): string | null {
+    return headerProblem(chunk, at, end - this.#position) ?? this.batches.whole(chunk, at) ?? this.#pass(chunk, at)
+  }
+
+  #part(part: Uint8Array, end: number): string | null {
+    const header = this.#header
+    const remaining = end - this.#position
+    if (this.#seen < BATCH_HEADER_BYTES) header.set(part, this.#seen)
+    else this.#crc = continueCrc32c(this.#crc, part)
+    this.#seen += part.length
+    if (this.#seen < Math.min(BATCH_HEADER_BYTES, remaining)) return null
+    if (this.#seen === BATCH_HEADER_BYTES) this.#crc = crc32c(header, CRC_FROM, BATCH_HEADER_BYTES)
+    const problem = headerProblem(header, 0, remaining)
+    if (problem !== null || this.#missingBytes > 0) return problem
+    return this.#crc === storedCrc(header, 0) ? (this.batches.header(header, 0) ?? this.#pass(header, 0)) : CRC_MISMATCH
+  }
+
+  #pass(bytes: Uint8Array, at: number): null {
+    this.#onBatch?.(bytes, at, this.#position)
+    this.#position += batchBytes(bytes, at)
+    this.#seen = 0
+    return null
+  }
+}
