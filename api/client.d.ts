@@ -51,6 +51,7 @@ export declare class Admin extends BackupAdmin {
   readonly scram: ScramAdmin;
   readonly features: FeatureAdmin;
   readonly health: HealthAdmin;
+  readonly integrity: IntegrityAdmin;
   readonly quorum: QuorumAdmin;
   readonly logDirs: LogDirAdmin;
   readonly nodes: NodeAdmin;
@@ -247,6 +248,18 @@ export interface BrokerHealth {
   readonly peerDelayMs: number;
   readonly witnesses: readonly number[];
   readonly notDemotedBecause: 'disabled' | 'exempt' | 'unfinalized' | 'overloaded' | 'limit' | 'backoff' | null;
+}
+
+export interface BrokerIntegrity {
+  readonly broker: number;
+  readonly intervalMs: number;
+  readonly oldestCheckAgeMs: number;
+  readonly repairedSegments: number;
+  readonly repaired: readonly (DamagedSegment & {
+    readonly ageMs: number;
+  })[];
+  readonly damagedSegments: number;
+  readonly damaged: readonly DamagedSegment[];
 }
 
 export interface BucketOptions extends CallOptions {
@@ -596,6 +609,13 @@ export declare function customSasl(custom: SaslMechanism): CustomSasl;
 
 export interface CustomSasl extends TokenOptions {
   readonly custom: SaslMechanism;
+}
+
+export interface DamagedSegment {
+  readonly topic: string | null;
+  readonly partition: number;
+  readonly offset: number;
+  readonly below: number;
 }
 
 export type Data = string | Uint8Array;
@@ -1011,6 +1031,11 @@ export declare class HealthAdmin {
   promote(brokers: readonly number[], options?: CallOptions): Promise<void>;
 }
 
+export declare class IntegrityAdmin {
+  verify(topic: string, options?: VerifyTopicOptions): Promise<readonly PartitionVerification[]>;
+  describe(broker: number, options?: CallOptions): Promise<BrokerIntegrity | null>;
+}
+
 export declare function isAccessError(error: unknown): boolean;
 
 export declare function isAuthorizationError(error: unknown): boolean;
@@ -1318,6 +1343,19 @@ export interface PartitionTransaction extends OpenTransaction {
   readonly lastTimestamp: number;
 }
 
+export interface PartitionVerification {
+  readonly topic: string;
+  readonly partition: number;
+  readonly status: 'intact' | 'repaired' | 'unverified' | 'different' | 'damaged';
+  readonly replicas: readonly ReplicaVerification[];
+  readonly compared: (VerifiedRange & {
+    readonly brokers: readonly number[];
+  }) | null;
+  readonly differences: readonly (VerifiedRange & {
+    readonly groups: readonly (readonly number[])[];
+  })[];
+}
+
 export interface PasswordOptions {
   readonly mechanism: 'PLAIN' | 'SCRAM-SHA-256' | 'SCRAM-SHA-512';
   readonly username: string;
@@ -1558,6 +1596,19 @@ export interface RemoteLog {
   readonly logBytes: number;
   readonly pendingBytes: number;
   readonly pendingMs: number;
+}
+
+export interface ReplicaVerification {
+  readonly broker: number;
+  readonly unavailable: string | null;
+  readonly checkedBytes: number;
+  readonly repairedSegments: number;
+  readonly rebuiltIndexes: number;
+  readonly damage: readonly {
+    readonly offset: number;
+    readonly below: number;
+    readonly reason: string;
+  }[];
 }
 
 export interface RequestEvent {
@@ -1983,6 +2034,21 @@ export interface UndeleteReport {
     readonly type: 'consumer' | 'share';
   }[];
   readonly notes: readonly string[];
+}
+
+export interface VerificationProgress {
+  readonly checkedBytes: number;
+  readonly totalBytes: number;
+}
+
+export interface VerifiedRange {
+  readonly from: number;
+  readonly below: number;
+}
+
+export interface VerifyTopicOptions extends CallOptions {
+  readonly partitions?: readonly number[];
+  readonly onProgress?: (progress: VerificationProgress) => void;
 }
 
 export interface Voter {

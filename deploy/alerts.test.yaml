@@ -196,6 +196,25 @@ tests:
       - { expr: *firing, eval_time: 90m }
       - { expr: *firing, eval_time: 110m, exp_samples: [{ labels: '{alertname="MillraceReplicasDamaged", instance="n1"}', value: 1 }] }
       - { expr: *firing, eval_time: 170m }
+  - name: a damaged segment is repaired after a quarter of an hour
+    interval: 1m
+    input_series:
+      - { series: 'millrace_broker_damaged_segments{instance="n1"}', values: 1x15 0x80 }
+      - { series: 'millrace_broker_repaired_segments_total{instance="n1"}', values: 0x15 1x80 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 5m }
+      - { expr: *firing, eval_time: 12m, exp_samples: [{ labels: '{alertname="MillraceSegmentsDamaged", instance="n1"}', value: 1 }] }
+      - { expr: *firing, eval_time: 20m, exp_samples: [{ labels: '{alertname="MillraceSegmentsRepaired", instance="n1"}', value: 1 }] }
+      - { expr: *firing, eval_time: 90m }
+  - name: scrubbing is behind on one node, and turned off on another
+    interval: 1m
+    input_series:
+      - { series: 'millrace_broker_scrub_age_seconds{instance="n1"}', values: 1300000x70 }
+      - { series: 'millrace_broker_scrub_interval_seconds{instance="n1"}', values: 604800x70 }
+      - { series: 'millrace_broker_scrub_age_seconds{instance="n2"}', values: 1300000x70 }
+      - { series: 'millrace_broker_scrub_interval_seconds{instance="n2"}', values: 0x70 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 65m, exp_samples: [{ labels: '{alertname="MillraceScrubOverdue", instance="n1"}', value: 1 }] }
   - name: a former leader drops acknowledged records when it starts again
     interval: 1m
     input_series:

@@ -286,6 +286,29 @@ groups:
           summary: "{{ $labels.instance }} has found corrupt or missing logs"
           description: "{{ printf \"%.0f\" $value }} in the last hour."
           runbook_url: docs/operate/runbooks.md#millracereplicasdamaged
+      - alert: MillraceSegmentsDamaged
+        expr: millrace_broker_damaged_segments > 0
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot repair damaged segments"
+          description: "{{ $value }} await a repair."
+          runbook_url: docs/operate/runbooks.md#millracesegmentsdamaged
+      - alert: MillraceSegmentsRepaired
+        expr: increase(millrace_broker_repaired_segments_total[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has repaired damaged segments"
+          description: "Its disk may be failing."
+          runbook_url: docs/operate/runbooks.md#millracesegmentsrepaired
+      - alert: MillraceScrubOverdue
+        expr: millrace_broker_scrub_age_seconds > 2 * (millrace_broker_scrub_interval_seconds > 0)
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is behind with scrubbing"
+          description: "A replica has not been checked for {{ $value | humanizeDuration }}."
+          runbook_url: docs/operate/runbooks.md#millracescruboverdue
       - alert: MillraceAcknowledgedRecordsLost
         # A truncation often happens during startup. See MillraceReplicasDamaged for the expression.
         expr: >-

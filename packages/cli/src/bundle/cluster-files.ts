@@ -20,6 +20,7 @@ const QUOTABLE_CHECKS: ReadonlySet<CheckResult['check']> = new Set([
   'clocks',
   'controllers',
   'disks',
+  'integrity',
   'partitions',
   'permissions',
   'requests',

@@ -56,6 +56,10 @@ export function addTopic(program: Command): void {
     .option('-p, --partition <number>', 'only this partition; may be repeated', collectIntegers)
     .option('--unclean', 'allow out-of-sync replicas to lead offline partitions; records they lack are lost')
     .action(async (name, options) => (await import('../commands/topics/topic-elect.ts')).electLeaders(name, options))
+  withCluster(topic.command('verify <name>'))
+    .description('check all replicas for damage, repair and compare them; exit code 1 unless all are intact in the end')
+    .option('-p, --partition <number>', 'only this partition; may be repeated', collectIntegers)
+    .action(async (name, options) => (await import('../commands/topics/topic-verify.ts')).verifyTopic(name, options))
   addDeletions(topic)
 }
 

@@ -9,6 +9,8 @@ import {
   DescribeBrokerHealthApi,
   DescribeDemotedLagApi,
   PruneStateApi,
+  DescribeIntegrityApi,
+  VerifyReplicasApi,
   RestoreClusterApi,
 } from '@millrace/protocol'
 import type { TestCluster, TestClusterOptions } from '@millrace/testing'
@@ -71,6 +73,11 @@ const TASKS: Readonly<Record<string, Task>> = {
     apis: [DescribeBrokerHealthApi, DescribeDemotedLagApi],
     calls: [({ health }) => health.describe(), ({ health }) => health.standbys([1])],
   },
+  'See what a broker has scrubbed and repaired': {
+    apis: [DescribeIntegrityApi],
+    calls: [({ integrity }) => integrity.describe(1)],
+  },
+  'Verify a topic': { apis: [VerifyReplicasApi], calls: [({ integrity }) => integrity.verify('carts')] },
   'Demote or promote a broker': { apis: [AlterDemotionApi], calls: [({ health }) => health.promote([1])] },
   'Prune groups or transactional IDs': {
     apis: [PruneStateApi],

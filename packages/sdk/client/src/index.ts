@@ -21,6 +21,14 @@ export { FeatureAdmin } from './admin/features.ts'
 export type { Feature, FeatureOptions, Finalization } from './admin/features.ts'
 export type { GroupLag, OffsetReset, PartitionLag } from './admin/group-lag.ts'
 export type { PruneKind, PruneOptions, PruneResult } from './admin/prune.ts'
+export { IntegrityAdmin } from './admin/integrity.ts'
+export type { BrokerIntegrity, DamagedSegment, VerifyTopicOptions } from './admin/integrity.ts'
+export type {
+  PartitionVerification,
+  ReplicaVerification,
+  VerificationProgress,
+  VerifiedRange,
+} from './admin/topic-verification.ts'
 export { HealthAdmin } from './admin/health.ts'
 export type { BrokerDemotion, BrokerHealth, ClusterHealth, SlownessCause } from './admin/health.ts'
 export { GroupAdmin } from './admin/groups.ts'

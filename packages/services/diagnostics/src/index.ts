@@ -14,6 +14,7 @@ export {
   checkTopics,
   checkVersions,
 } from './doctor/cluster.ts'
+export { checkIntegrity } from './doctor/integrity.ts'
 export { type ActivityReport, checkBudgets, checkRequests } from './doctor/requests.ts'
 export { checkControllers } from './doctor/controllers.ts'
 export { aclMissing, checkPermissions, messageAndCommand, missingAcls } from './doctor/permissions.ts'

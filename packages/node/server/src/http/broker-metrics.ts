@@ -105,6 +105,14 @@ export const METRICS = {
     [],
     'Number of partitions that this broker leads and that reject acks=all writes, because fewer replicas than min.insync.replicas are in sync.',
   ),
+  damagedSegments: gauge('millrace_broker_damaged_segments', [], 'Number of damaged segments that await a repair.'),
+  scrubAge: gauge('millrace_broker_scrub_age_seconds', [], 'The longest time for which a replica has gone unchecked.'),
+  scrubInterval: gauge('millrace_broker_scrub_interval_seconds', [], 'The value of log.scrub.interval.ms.'),
+  retiredLogs: gauge(
+    'millrace_broker_retired_logs',
+    [],
+    'Number of removed logs that are kept until a remaining replica is verified.',
+  ),
   leaderless: gauge(
     'millrace_cluster_leaderless_partitions',
     ['cluster_name'],
@@ -185,6 +193,9 @@ const COUNTERS: readonly BrokerCounter[] = [
     'Acknowledged records that truncations dropped.',
   ),
   counter('quarantines', 'quarantines_total', 'Damaged logs that were quarantined.'),
+  counter('scrubbedBytes', 'scrubbed_bytes_total', 'Bytes that were read to check them for damage.'),
+  counter('repairedSegments', 'repaired_segments_total', 'Damaged segments that were repaired.'),
+  counter('rebuiltIndexes', 'rebuilt_indexes_total', 'Segments whose indexes the scrubber found wrong and rebuilt.'),
   counter('stalledUs', 'stalled_seconds_total', 'Time for which the event loop was blocked.', 1e-6),
 ]
 
@@ -235,6 +246,10 @@ export async function addBrokerMetrics(into: Exposition, broker: Broker, invalid
   const nowMs = broker.context.world.clock.wallMs()
   addTransactions(into, broker, nowMs)
   for (const directory of status.directories) addDirectory(into, directory, nowMs)
+  into.add(METRICS.damagedSegments, [], status.integrity.damagedSegments)
+  into.add(METRICS.scrubAge, [], status.integrity.oldestCheckAgeMs / 1000)
+  into.add(METRICS.scrubInterval, [], status.integrity.intervalMs / 1000)
+  into.add(METRICS.retiredLogs, [], status.integrity.retiredLogs)
   into.add(METRICS.leaderless, [cluster], status.leaderlessPartitions)
 }
 

@@ -58,6 +58,7 @@ import {
 } from './topics.ts'
 import { TransactionAdmin } from './transactions.ts'
 import { HealthAdmin } from './health.ts'
+import { IntegrityAdmin } from './integrity.ts'
 
 /**
  * Describes and changes a cluster. The last argument of each method accepts `signal` and `timeoutMs`.
@@ -86,6 +87,8 @@ export class Admin extends BackupAdmin {
   readonly features: FeatureAdmin
   /** Slow brokers and their demotion. */
   readonly health: HealthAdmin
+  /** Damage on the brokers' disks, and its repair. */
+  readonly integrity: IntegrityAdmin
   /** The controller quorum, which stores the metadata. */
   readonly quorum: QuorumAdmin
   /** The directories in which brokers store their logs. */
@@ -109,6 +112,7 @@ export class Admin extends BackupAdmin {
     this.scram = new ScramAdmin(this.calls)
     this.features = new FeatureAdmin(this.calls)
     this.health = new HealthAdmin(this.calls)
+    this.integrity = new IntegrityAdmin(this.calls)
     this.quorum = new QuorumAdmin(this.calls)
     this.logDirs = new LogDirAdmin(this.calls)
     this.nodes = new NodeAdmin(this.calls)

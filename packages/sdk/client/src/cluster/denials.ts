@@ -10,6 +10,8 @@ import {
   DescribeBrokerHealthApi,
   DescribeDemotedLagApi,
   PruneStateApi,
+  DescribeIntegrityApi,
+  VerifyReplicasApi,
   MetadataApi,
   RestoreClusterApi,
 } from '@millrace/protocol'
@@ -66,6 +68,8 @@ const OPERATIONS: Readonly<Record<number, Denial['operation'] | Partial<Record<R
   [DescribeBrokerHealthApi.key]: 'describe',
   [DescribeDemotedLagApi.key]: 'describe',
   [AlterDemotionApi.key]: 'alter',
+  [VerifyReplicasApi.key]: 'read',
+  [DescribeIntegrityApi.key]: 'describe',
   [PruneStateApi.key]: 'alter',
   [DebugNodeApi.key]: 'alter-configs',
   [RestoreClusterApi.key]: 'alter',

@@ -6,6 +6,7 @@ export interface CheckResult {
     | 'controllers'
     | 'brokers'
     | 'partitions'
+    | 'integrity'
     | 'topics'
     | 'disks'
     | 'requests'

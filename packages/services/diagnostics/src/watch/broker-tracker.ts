@@ -1,5 +1,5 @@
 import { type BrokerActivity, ErrorCode, getOrInsert, PRODUCE_PHASES } from '@millrace/base'
-import type { ConfigEntry, LogDir } from '@millrace/client'
+import type { ConfigEntry, LogDir, BrokerIntegrity } from '@millrace/client'
 import { isCordoned } from '@millrace/operations'
 import type { DirectoryState } from '../snapshot.ts'
 import type { Series } from '../view.ts'
@@ -16,6 +16,7 @@ const FORECAST_MS = 365 * 24 * HOUR_MS
 
 /** Tracks the disk usage and traffic of a broker. */
 export class BrokerTracker {
+  integrity: BrokerIntegrity | null = null
   readonly usedSamples = new Samples(MINUTE_MS)
   readonly phaseSamples = new Map(PRODUCE_PHASES.map((phase) => [phase, new Samples(10_000)]))
   activity: BrokerActivity | null = null

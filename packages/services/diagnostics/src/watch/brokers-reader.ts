@@ -73,6 +73,7 @@ export class BrokersReader {
           const directories = await admin.logDirs.describe([id], { ...limits, partitions: [] })
           const tracker = this.trackers.get(id) ?? new BrokerTracker()
           tracker.recordDirectories(directories, world.wallMs())
+          tracker.integrity = await admin.integrity.describe(id, limits)
           // Ignore errors: free space can be reported even without permission to describe configs.
           const settings = await admin.brokerConfigs(id, limits).catch(() => null)
           if (settings !== null) tracker.minFreeBytes = parseMinFreeBytes(settings)

@@ -18,6 +18,7 @@ import type { TopicsReader } from './topics-reader.ts'
 import type { TopicTracker } from './topic-tracker.ts'
 import { diagnoseRequests } from '../judge/requests.ts'
 import { diagnoseUpgrade } from '../judge/upgrade.ts'
+import { diagnoseIntegrity } from '../judge/integrity.ts'
 import { diagnoseHealth } from '../judge/health.ts'
 
 export interface SnapshotSources {
@@ -51,6 +52,7 @@ export async function takeSnapshot(
   })
   const activities = [...cluster.trackers.values()].flatMap(({ activity }) => activity ?? [])
   ofBrokers.push(
+    ...cluster.running.flatMap((id) => cluster.trackers.get(id)?.integrity ?? []).flatMap(diagnoseIntegrity),
     ...diagnoseHealth(cluster.health),
     ...diagnoseRequests(activities, cluster.health),
     ...diagnoseBudgets(activities),

@@ -10,6 +10,7 @@ import { phaseChart, trafficTable, visibleActivity } from './activity.ts'
 import { budgetsTable } from './budgets.ts'
 import { fullText, growthText } from './broker-table.ts'
 import { needsCluster } from './brokers-page.ts'
+import { integrityFacts } from './integrity.ts'
 import { jobOf } from './moves/move-changes.ts'
 import { planPane } from './moves/plan-pane.ts'
 import { planFor } from './moves/plans.ts'
@@ -33,9 +34,12 @@ export const brokerPage: Page = {
         'The list of brokers has those that are registered.',
       )
     const purpose = { kind: 'drain', broker: broker.id } as const
-    const [settings, planning] = await Promise.all([
+    const [settings, planning, integrity] = await Promise.all([
       broker.isRunning ? readSettings(visitor.client, broker.id) : NO_SETTINGS,
       query['change'] === 'drain' ? planFor(visitor, purpose) : null,
+      broker.isRunning
+        ? visitor.client.admin.integrity.describe(broker.id, { timeoutMs: ANSWER_MS }).catch(() => null)
+        : null,
     ])
     const partitions = largestOn(snapshot, broker.id)
     const activity = visibleActivity(broker.id, request)
@@ -55,12 +59,14 @@ export const brokerPage: Page = {
           <section>${diskChart([broker], request)}</section>
           <section>${directoriesTable(broker.directories)}</section>
           <section>${partitionsTable(partitions, broker.id)}</section>
+          ${integrity !== null && html`<section>${integrityFacts(integrity)}</section>`}
           ${activity?.budgets !== undefined && html`<section>${budgetsTable(activity.budgets)}</section>`}
         </div>`,
       data: {
         ...broker,
         ...settings,
         activity,
+        integrity,
         largest: partitions,
         plan: planning?.state === 'made' ? planning.made.plan : null,
       },

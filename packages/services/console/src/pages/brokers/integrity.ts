@@ -1,0 +1,31 @@
+import { countText, durationText, html, type Markup } from '@millrace/base'
+import type { BrokerIntegrity, DamagedSegment } from '@millrace/client'
+
+/** Shows how old a broker's oldest check is, and which segments are damaged or were repaired. */
+export function integrityFacts({
+  intervalMs,
+  oldestCheckAgeMs,
+  repairedSegments,
+  damaged,
+  repaired,
+}: BrokerIntegrity): Markup {
+  const facts = [
+    ['Interval', intervalMs === 0 ? 'off' : durationText(intervalMs)],
+    ['Oldest check', `${durationText(oldestCheckAgeMs)} ago`],
+    ['Repaired segments', countText(repairedSegments)],
+    ...damaged.map((segment) => ['Awaits a repair', segmentText(segment)]),
+    ...repaired.toReversed().map((segment) => [`Repaired ${durationText(segment.ageMs)} ago`, segmentText(segment)]),
+  ]
+  return html`<h2>Scrubbing</h2>
+    <dl class="facts">
+      ${facts.map(
+        ([name = '', value = '']) =>
+          html`<dt>${name}</dt>
+            <dd>${value}</dd>`,
+      )}
+    </dl>`
+}
+
+function segmentText({ topic, partition, offset }: DamagedSegment): string {
+  return topic === null ? 'a hidden topic' : `${topic}-${partition} at offset ${offset}`
+}
