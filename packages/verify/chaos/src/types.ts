@@ -17,6 +17,7 @@ export const FAULTS = [
   'full-disk',
   'hanging-disk',
   'damaged-files',
+  'bit-rot',
   'wiped-node',
   'power-cut',
   'rolling-restart',
@@ -63,6 +64,8 @@ export interface ChaosNode {
   delayDisk(delayMs: number): Promise<void>
   /** Deletes all files of a stopped node. */
   wipe(): Promise<void>
+  /** Flips bits in old batches of a running node, at offsets that `mayRot` allows. Returns how many. */
+  rot(random: { below(limit: number): number }, mayRot: (offset: number) => boolean): Promise<number>
   /** Flips bits in files of a stopped node. Returns what was damaged. */
   damage(random: { below(limit: number): number }): Promise<readonly string[]>
   /** Moves the wall clock of the node. */

@@ -184,9 +184,10 @@ export interface PersistentFault {
 
 /**
  * How a file is damaged: all reads fail (`unreadable`), at least half is cut off (`shortened`), the first byte is wrong
- * (`garbled`), or the last write's content is lost (`torn`).
+ * (`garbled`), the last write's content is lost (`torn`), any bit is wrong (`flipped`), a bit that the first batch's
+ * CRC does not cover is wrong (`flipped-header`), or the file is gone (`lost`).
  */
-export type Corruption = 'unreadable' | 'shortened' | 'garbled' | 'torn'
+export type Corruption = 'unreadable' | 'shortened' | 'garbled' | 'torn' | 'flipped' | 'flipped-header' | 'lost'
 
 /** The disk and the Raft store of one node. Their content survives restarts of the node's process. */
 export interface SimStorage {
@@ -209,6 +210,8 @@ export interface SimStorage {
   damage(kind: 'bit-rot' | 'misdirected-write' | 'lost-file' | 'lost-vote'): string | null
   /** Damages this file. Its node is then treated as damaged. Returns false if there is no such file. */
   corrupt(path: string, how: Corruption): boolean
+  /** Whether all reads of this file fail. */
+  isUnreadable(path: string): boolean
   /** The paths of the files that nodes have written and that are not empty, in ascending order. */
   readonly files: readonly string[]
   /**

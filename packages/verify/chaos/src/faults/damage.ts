@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { closeSync, openSync, readdirSync, readFileSync, readSync, statSync, writeFileSync, writeSync } from 'node:fs'
 import { join, relative } from 'node:path'
 
 interface Random {
@@ -6,6 +6,10 @@ interface Random {
 }
 
 const CHUNK = 4_096
+/** Bit rot hits only the start of a segment. */
+const ROT_BYTES = 1 << 20
+/** A batch begins with its base offset and its remaining length. */
+const FRAME_BYTES = 12
 
 /**
  * The kinds of files that may be corrupted. A kind is picked first and then a file, because picking among all files
@@ -49,4 +53,45 @@ function damageFile(path: string, random: Random): string {
 function flipBit(bytes: Buffer, random: Random): void {
   const at = random.below(bytes.length)
   bytes[at] = (bytes[at] as number) ^ (1 << random.below(8))
+}
+
+/** Flips a bit in the oldest segment of each partition of the clients' topics. Returns how many it has damaged. */
+export function rotSegments(data: string, random: Random, mayRot: (offset: number) => boolean): number {
+  const partitions = readdirSync(data, { withFileTypes: true }).filter(
+    (entry) => entry.isDirectory() && /^(?!__).*-\d+$/.test(entry.name),
+  )
+  return partitions.filter(({ name }) => {
+    try {
+      const [oldest] = readdirSync(join(data, name))
+        .filter((file) => file.endsWith('.log'))
+        .toSorted()
+      return oldest !== undefined && rotSegment(join(data, name, oldest), random, mayRot)
+    } catch (error) {
+      // The node is running, and may have deleted the file.
+      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return false
+      throw error
+    }
+  }).length
+}
+
+function rotSegment(path: string, random: Random, mayRot: (offset: number) => boolean): boolean {
+  const fd = openSync(path, 'r+')
+  try {
+    const bytes = Buffer.alloc(ROT_BYTES)
+    const size = readSync(fd, bytes, 0, bytes.length, 0)
+    const positions: number[] = []
+    // The newer half is spared, because its batches may not be replicated yet.
+    for (let at = 0; at + FRAME_BYTES < size / 2;) {
+      const length = FRAME_BYTES + bytes.readUInt32BE(at + 8)
+      if (mayRot(Number(bytes.readBigInt64BE(at)))) positions.push(at + random.below(Math.min(length, size - at)))
+      at += length
+    }
+    if (positions.length === 0) return false
+    const position = positions[random.below(positions.length)] as number
+    const byte = bytes.subarray(position, position + 1)
+    flipBit(byte, random)
+    return writeSync(fd, byte, 0, 1, position) === 1
+  } finally {
+    closeSync(fd)
+  }
 }

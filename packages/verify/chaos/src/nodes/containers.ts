@@ -36,6 +36,7 @@ const IMPOSSIBLE: Machines['impossible'] = {
   'hanging-disk': IN_VOLUME,
   'power-cut': IN_VOLUME,
   'damaged-files': IN_VOLUME,
+  'bit-rot': IN_VOLUME,
 }
 const NO_RULES = 'only root on the Linux machine that runs the containers can do that'
 

@@ -4,7 +4,7 @@ import { appendFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFile
 import { join } from 'node:path'
 import type { ChaosNode } from '../types.ts'
 import { NodeClock } from '../faults/clock.ts'
-import { damageFiles } from '../faults/damage.ts'
+import { damageFiles, rotSegments } from '../faults/damage.ts'
 import { SlowSyncs } from '../faults/slow-syncs.ts'
 import { isListening, KillableProcess } from './killable-process.ts'
 import type { ClusterSettings } from './machines.ts'
@@ -79,6 +79,10 @@ export class ProcessNode extends KillableProcess implements ChaosNode {
     assert(!this.running, `node ${this.id} is running, so its files cannot be deleted`)
     for (const name of readdirSync(this.files.disk))
       rmSync(join(this.files.disk, name), { recursive: true, force: true, maxRetries: 10 })
+  }
+
+  async rot(random: { below(limit: number): number }, mayRot: (offset: number) => boolean): Promise<number> {
+    return rotSegments(this.files.data, random, mayRot)
   }
 
   async damage(random: { below(limit: number): number }): Promise<readonly string[]> {

@@ -56,7 +56,7 @@ function delayedDisk(delayMs: number): Effect {
 }
 
 /** These faults leave their nodes available. */
-const HARMLESS: ReadonlySet<FaultKind> = new Set(['clock-jump', 'rolling-restart'])
+const HARMLESS: ReadonlySet<FaultKind> = new Set(['clock-jump', 'bit-rot', 'rolling-restart'])
 
 /** Injects the faults of a schedule, and keeps a record of them. */
 export class FaultRunner {
@@ -109,6 +109,8 @@ export class FaultRunner {
     switch (kind) {
       case 'rolling-restart':
         return this.restart(active)
+      case 'bit-rot':
+        return this.rot(active)
       case 'clock-jump':
         return this.onNodes(active, { begin: (node) => node.shiftClock(byMs), end: (node) => node.shiftClock(-byMs) })
       case 'pause':
@@ -170,6 +172,16 @@ export class FaultRunner {
     if (kind === 'wiped-node') await node.wipe()
     if (kind === 'damaged-files')
       active.detail += `: ${(await node.damage(this.deps.random)).join(', ') || 'no file could be damaged'}`
+  }
+
+  /** Damages leaders and followers at once. Each node gets other offsets, so every batch keeps an intact copy. */
+  private async rot(active: ActiveFault): Promise<void> {
+    const { nodes, forMs } = active.fault
+    let batches = 0
+    for (const [at, id] of nodes.entries())
+      batches += await this.node(id).rot(this.deps.random, (offset) => nodes.length > 1 && offset % nodes.length === at)
+    active.detail += `: ${batches} old batches`
+    await this.wait(forMs)
   }
 
   /** Performs a rolling restart: each node waits until the replicas of the previous one are in sync again. */

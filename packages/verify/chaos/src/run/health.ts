@@ -63,6 +63,15 @@ export class Health implements AsyncDisposable {
     }
   }
 
+  /** Verifies the clients' topics. Resolves with the problem, or null if all replicas are intact and equal. */
+  async verify(signal: AbortSignal): Promise<string | null> {
+    const { admin } = this.client
+    const topics = (await admin.listTopics({ signal })).filter(({ name }) => name.startsWith(this.prefix))
+    const results = await Promise.all(topics.map(({ name }) => admin.integrity.verify(name, { signal })))
+    const bad = results.flat().find(({ status }) => status !== 'intact' && status !== 'repaired')
+    return bad === undefined ? null : `partition ${bad.partition} of topic ${bad.topic} is ${bad.status}`
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await this.client.close({ timeoutMs: 1_000 })
   }

@@ -89,6 +89,7 @@ class ContainerNode implements ChaosNode {
   readonly delayDisk = impossible
   readonly wipe = impossible
   readonly damage = impossible
+  readonly rot = impossible
   readonly shiftClock = impossible
 
   private async docker(...args: readonly string[]): Promise<string> {

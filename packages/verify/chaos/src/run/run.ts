@@ -90,6 +90,8 @@ class ChaosRun {
   /** Aborted when the faults have to end. */
   private readonly ending = new AbortController()
   private readonly progressTimer: NodeJS.Timeout
+  /** The number of `bit-rot` faults whose repair has been verified. */
+  private verifiedRots = 0
   private phase: ChaosProgress['phase'] = 'starting'
 
   constructor(options: ChaosOptions) {
@@ -201,7 +203,7 @@ class ChaosRun {
       if (signal.aborted) break
       // No fault is active between two phases of the schedule, so the cluster must recover here. If it does not, stop
       // injecting faults, because further faults would hide the cause.
-      if (mix.needsSync) missing = await this.health.waitUntilHealthy(withRecoveryTimeout(signal))
+      if (mix.needsSync) missing = await this.waitUntilWhole(withRecoveryTimeout(signal))
       if (missing !== null) break
       await this.runner.run(mix)
       if (untilViolation && checkClients(this.workload, false).length > 0) break
@@ -221,8 +223,18 @@ class ChaosRun {
     const stopped = environment.nodes.filter(({ running }) => !running)
     const starts = await Promise.allSettled(stopped.map((node) => node.start()))
     const failures = starts.flatMap((result) => (result.status === 'rejected' ? [String(result.reason)] : []))
-    const missing = failures[0] ?? (await this.health.waitUntilHealthy(late))
+    const missing = failures[0] ?? (await this.waitUntilWhole(late))
     return missing === null ? [] : [violation('not-whole', `${RECOVERED} the cluster has not recovered: ${missing}`)]
+  }
+
+  /** Waits until all replicas are in sync, and have repaired any bit rot. Returns what is still wrong, or null. */
+  private async waitUntilWhole(signal: AbortSignal): Promise<string | null> {
+    const rots = this.runner.records.filter(({ kind }) => kind === 'bit-rot').length
+    const missing = await this.health.waitUntilHealthy(signal)
+    if (missing !== null || rots === this.verifiedRots) return missing
+    const problem = await this.health.verify(signal).catch(({ message }: Error) => message)
+    if (problem === null) this.verifiedRots = rots
+    return problem
   }
 
   /** Lets the clients finish, and reads everything as new clients. */

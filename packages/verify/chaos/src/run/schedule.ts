@@ -60,6 +60,7 @@ const LASTS: Readonly<Record<FaultKind, readonly [number, number]>> = {
   'full-disk': [10 * S, 20 * S],
   'hanging-disk': [15 * S, 30 * S],
   'damaged-files': [2 * S, 10 * S],
+  'bit-rot': [5 * S, 10 * S],
   'wiped-node': [2 * S, 10 * S],
   'power-cut': [2 * S, 10 * S],
   'rolling-restart': [25 * S, 30 * S],
@@ -75,7 +76,7 @@ const LASTS: Readonly<Record<FaultKind, readonly [number, number]>> = {
 /** Faults that occur alone and begin with all replicas in sync, so that their time to recover is their own. */
 const SICK: ReadonlySet<FaultKind> = new Set(SICK_FAULTS)
 /** Faults that can destroy data, including data that no other replica has. */
-const HARMFUL: ReadonlySet<FaultKind> = new Set(['full-disk', 'damaged-files', 'wiped-node', 'power-cut'])
+const HARMFUL: ReadonlySet<FaultKind> = new Set(['full-disk', 'damaged-files', 'bit-rot', 'wiped-node', 'power-cut'])
 /** Faults that occur at most once per schedule phase, and are combined only with `MILD` faults. */
 const DEMANDING: ReadonlySet<FaultKind> = new Set([...HARMFUL, ...SICK, 'hanging-disk', 'rolling-restart'])
 /** Faults that leave all nodes available. */
@@ -167,7 +168,7 @@ interface FaultSlot {
 function drawFault(kind: FaultKind, { fromMs, nodes, busy }: FaultSlot, draw: Draw): PlannedFault {
   const fault = { kind, fromMs, forMs: draw.between(...LASTS[kind]) }
   if (isNetworkFault(kind)) return { ...fault, nodes: [], network: drawNetwork(kind, nodes, draw) }
-  if (kind === 'rolling-restart') return { ...fault, nodes: shuffle(nodes, draw) }
+  if (kind === 'rolling-restart' || kind === 'bit-rot') return { ...fault, nodes: shuffle(nodes, draw) }
   const idle = nodes.filter((node) => !busy.includes(node))
   // Prefer a node without an active fault. Fall back to any node if all are affected, as happens for a clock jump
   // during a rolling restart.

@@ -46,6 +46,7 @@ class RecordingMachines implements Environment {
       hangDisk: (hangs) => this.note(`${hangs ? 'hang' : 'release'} ${id}`),
       delayDisk: (delayMs) => this.note(`delay ${id} ${delayMs}`),
       shiftClock: (byMs) => this.note(`clock ${id} ${byMs}`),
+      rot: () => this.note(`rot ${id}`).then(() => 1),
       damage: () => this.note(`damage ${id}`).then(() => ['a.log']),
     }
   }
@@ -80,6 +81,7 @@ describe('a fault', () => {
     [fault('pause', [1, 3]), ['pause 1', 'pause 3', 'resume 1', 'resume 3']],
     [fault('full-disk', [1]), ['fill 1', 'empty 1']],
     [fault('hanging-disk', [3]), ['hang 3', 'release 3']],
+    [fault('bit-rot', [1, 2]), ['rot 1', 'rot 2']],
     [fault('damaged-files', [1]), ['kill 1', 'damage 1', 'start 1']],
     [fault('wiped-node', [1]), ['kill 1', 'wipe 1', 'start 1']],
     [fault('power-cut', [1]), ['cut power of 1', 'start 1']],

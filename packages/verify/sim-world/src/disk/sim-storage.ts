@@ -235,6 +235,11 @@ class MachineStorage implements SimStorage {
     faultBudget.damaged(node)
   }
 
+  isUnreadable(path: string): boolean {
+    const found = this.machine.names.find(path)
+    return found instanceof FileContent && found.isUnreadable
+  }
+
   peek(path: string, at: number, into: Uint8Array): number {
     const found = this.machine.names.find(path)
     return found instanceof FileContent ? found.read(at, into) : -1

@@ -29,6 +29,8 @@ const SEGMENT_SHARE = 2
 const END_BYTES = 2_048
 /** The maximum size of a torn write. */
 const TORN_BYTES = 32_768
+/** The base offset, length, leader epoch and magic byte of a batch. */
+const UNCHECKED_HEADER_BYTES = 17
 
 /** Damages the durable data of a machine, and tracks which damage remains. */
 export class Damager {
@@ -72,11 +74,22 @@ export class Damager {
       unreadable: () => (content.isUnreadable = true),
       shortened: () => this.resize(content, this.random.below(2) * this.random.below(1 + Math.floor(size / 2))),
       garbled: () => content.writeThrough(0, Uint8Array.of(0xff)),
+      flipped: () => this.flipWithin(content, size),
+      'flipped-header': () => this.flipWithin(content, Math.min(size, UNCHECKED_HEADER_BYTES)),
+      lost: () => this.lose(names.allFiles().find((file) => file.content === content) as FileAt),
       torn: () => this.resize(content, size + 1 + this.random.below(TORN_BYTES)),
     }
     ways[how]()
     this.damages.push(() => names.find(path) === content)
     return true
+  }
+
+  private flipWithin(content: FileContent, bytes: number): void {
+    if (bytes === 0) return
+    const at = this.random.below(bytes)
+    const byte = new Uint8Array(1)
+    content.read(at, byte)
+    content.writeThrough(at, Uint8Array.of((byte[0] as number) ^ (1 << this.random.below(8))))
   }
 
   private resize(content: FileContent, size: number): void {

@@ -23,6 +23,7 @@ import { STREAMS_BUGS } from './streams-bugs.ts'
 import { TIERED_BUGS } from './tiered-bugs.ts'
 import { TRANSACTION_BUGS } from './transaction-bugs.ts'
 import { UNDELETE_BUGS } from './undelete-bugs.ts'
+import { SCRUB_BUGS } from './scrub-bugs.ts'
 
 /** The planted bugs, grouped by the component that they break. */
 export const BUG_GROUPS: ReadonlyMap<string, readonly PlantedBug[]> = new Map([
@@ -51,6 +52,7 @@ export const BUG_GROUPS: ReadonlyMap<string, readonly PlantedBug[]> = new Map([
   ['sick', SICK_BUGS],
   ['comparison', COMPARISON_BUGS],
   ['maintenance', MAINTENANCE_BUGS],
+  ['scrub', SCRUB_BUGS],
   ['limits', LIMIT_BUGS],
 ])
 

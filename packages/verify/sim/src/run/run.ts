@@ -74,13 +74,17 @@ async function compare(plan: Plan, comparison: ComparisonPlan, { traceLines = 0 
 }
 
 async function simulationOf(plan: Plan): Promise<Simulation> {
-  const { restores, undeletes, schedules, streams, keepUp, sick, maintenance, services } = plan
+  const { restores, undeletes, schedules, streams, keepUp, sick, maintenance, scrub, services } = plan
   const drivenBy = (newRun: (deps: ScenarioDeps) => ScenarioRun): Simulation =>
     new Simulation(
       plan,
       async () => undefined,
       (_, deps) => newRun(deps),
     )
+  if (scrub !== undefined) {
+    const { ScrubRun } = await import('./scenarios/scrub-run.ts')
+    return drivenBy((deps) => new ScrubRun(scrub, deps))
+  }
   if (maintenance !== undefined) {
     const { MaintenanceRun } = await import('./scenarios/maintenance-run.ts')
     return drivenBy((deps) => new MaintenanceRun(maintenance, deps))

@@ -43,6 +43,7 @@ import { ServerFiles } from './cluster/server-files.ts'
 import { RarePaths } from './checks/rare-paths.ts'
 import { Trace } from './trace.ts'
 import { finalizeRequest } from './operations/finalization.ts'
+import { isFalseFinding } from './checks/found-damage.ts'
 
 const S = 1_000_000
 /** All replicas must be equal within this time after the last write. */
@@ -338,6 +339,8 @@ export class Simulation implements NodeWatcher {
     // This error leaves a replica offline. Detect it from the log message, because the next topic deletion or restart
     // usually fixes the problem before clients notice.
     if (text.includes('the log already exists')) this.driver.fail(new Violation('LogNameIsFree', text))
+    if (isFalseFinding(text) && !this.faultBudget.isCorrupt(node.id))
+      this.driver.fail(new Violation('no-false-finding', text))
     if (level === 'warn' || level === 'error') this.workload.warned?.(text)
     this.trace.add(hostOf(node.id), level === 'info' ? text : `${level}: ${text}`)
   }

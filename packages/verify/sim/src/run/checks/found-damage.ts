@@ -1,5 +1,5 @@
 import { logName, type Operation } from '@millrace/history-checker'
-import { DAMAGED } from '../../workload/values.ts'
+import { DISK_FAILED } from '@millrace/sim-world'
 
 interface Origin {
   readonly log: string
@@ -7,8 +7,8 @@ interface Origin {
 }
 
 /**
- * Removes the effects of disk damage from a history. A poll is cut off at the first batch that has a bad CRC or was
- * misdirected from another partition's log. The client's next poll is then treated as following a seek.
+ * Removes the effects of disk damage from a history. A poll is cut off at the first batch that was misdirected from
+ * another partition's log, which no checksum reveals. The client's next poll is then treated as following a seek.
  *
  * All group operations are removed too, because a coordinator may also have read a damaged batch.
  */
@@ -24,7 +24,7 @@ export function withoutDamage(history: readonly Operation[], damageWasDone: bool
       const moved = astray.delete(reader) || operation.moved === true
       const bad = operation.values.findIndex(({ value, offset }) => {
         const origin = origins.get(value)
-        return value.startsWith(DAMAGED) || (origin !== undefined && isMisplaced(origin, logName(operation), offset))
+        return origin !== undefined && isMisplaced(origin, logName(operation), offset)
       })
       if (bad >= 0) astray.add(reader)
       const values = bad < 0 ? operation.values : operation.values.slice(0, bad)
@@ -47,4 +47,9 @@ function findOrigins(history: readonly Operation[]): ReadonlyMap<string, Origin>
  */
 function isMisplaced(origin: Origin, log: string, offset: number): boolean {
   return origin.log !== log && (origin.offset === offset || origin.offset === -1)
+}
+
+/** Whether a log line reports a finding of the scrubber that only damaged files could explain. */
+export function isFalseFinding(text: string): boolean {
+  return /^(a segment is damaged|an index does not match)/.test(text) && !text.includes(DISK_FAILED)
 }

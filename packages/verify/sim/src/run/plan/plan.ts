@@ -12,6 +12,7 @@ import type { ServicesPlan } from '../../workload/services/plan.ts'
 import type { StreamsPlan } from '../../workload/streams/plan.ts'
 import type { Action } from './action.ts'
 import type { ComparisonPlan, MaintenancePlan, SickPlan } from './degraded.ts'
+import type { ScrubPlan } from './scrub.ts'
 
 /** Faults of a whole node. They hit either the active controller or another broker. */
 export const NODE_FAULTS = [
@@ -215,6 +216,7 @@ export interface Plan {
   readonly comparison?: ComparisonPlan
   /** An operator who works on a degraded cluster. */
   readonly maintenance?: MaintenancePlan
+  readonly scrub?: ScrubPlan
   /** A share group workload. */
   readonly queues?: QueuesRunPlan
   /** Tiered topics and their bucket. */

@@ -42,8 +42,8 @@ const FOR_CRAWLING_DISK: ReadonlySet<string> = new Set<keyof SmallLimits>([
  * its own random stream, so adding a new limit does not change the values drawn for existing limits.
  */
 export function withSmallLimits(plan: Plan): Plan {
-  // Skip the plans whose latency bounds assume the production limits.
-  if ((plan.busyDisks ?? plan.sick ?? plan.comparison ?? plan.maintenance) !== undefined) return plan
+  // Skip the plans whose latency bounds assume the production limits, or that choose their own.
+  if ((plan.busyDisks ?? plan.sick ?? plan.comparison ?? plan.maintenance ?? plan.scrub) !== undefined) return plan
   const drawOf = (label: string): Draw => new Draw(new SeededRandom(`knobs/${plan.seed}/${label}`))
   const draw = drawOf('plan')
   // Consumer programs test the client, and small limits would only make the nodes slower.

@@ -25,6 +25,7 @@ import { withStreams } from '../scenarios/streams-plan.ts'
 import { withTierHandovers, withTiers } from '../scenarios/tiered-plan.ts'
 import { withComparison } from '../scenarios/comparison-plan.ts'
 import { withFinalization } from '../operations/finalization.ts'
+import { withScrubbing } from '../scenarios/scrub-plan.ts'
 
 type Variation = (plan: Plan) => Plan
 
@@ -92,6 +93,7 @@ const SCENARIO_VARIATIONS: Partial<Record<ScenarioName, Variation>> = {
   sick: withSickNode,
   comparison: withComparison,
   maintenance: withMaintenance,
+  scrub: withScrubbing,
   'held-back': (plan) => ({ ...withoutFaultsAndClients(plan), holdsBack: true }),
   floods: (plan) => ({
     ...withoutFaultsAndClients(plan),

@@ -326,6 +326,7 @@ const SCENARIOS = {
   sick: none,
   comparison: none,
   maintenance: none,
+  scrub: none,
   'held-back': none,
   offsets: none,
   floods: none,

@@ -91,6 +91,8 @@ export function describePlan(plan: Plan): string {
     ...(plan.streams === undefined ? [] : [`streams ${JSON.stringify(plan.streams)}`]),
     ...(plan.comparison === undefined ? [] : [`comparison ${JSON.stringify(plan.comparison)}`]),
     ...(plan.sick === undefined ? [] : [`sick ${JSON.stringify(plan.sick)}`]),
+    ...('log.scrub.interval.ms' in plan.properties ? ['frequent scrubs'] : []),
+    ...(plan.scrub === undefined ? [] : [`scrub ${JSON.stringify(plan.scrub)}`]),
     ...(plan.maintenance === undefined ? [] : [`maintenance ${JSON.stringify(plan.maintenance)}`]),
     ...(plan.demotions === undefined ? [] : [`manual demotions ${JSON.stringify(plan.demotions)}`]),
     ...(plan.limits === undefined ? [] : [describeLimits(plan.limits)]),

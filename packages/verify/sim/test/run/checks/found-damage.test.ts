@@ -30,7 +30,7 @@ describe('damage that clients found', () => {
     const polls = [
       operation('poll', 1, [
         ['x', 2],
-        [`${DAMAGED}7`, 3],
+        ['a', 3],
         ['c', 4],
       ]),
       operation('poll', 1, [['c', 4]]),
@@ -52,6 +52,10 @@ describe('damage that clients found', () => {
         ]),
       ]),
     ).toEqual(['x'])
+  })
+
+  it('is never a batch with a wrong CRC, which no broker may serve', () => {
+    expect(read([...sent, operation('poll', 1, [[DAMAGED, 3]])])).toEqual([DAMAGED])
   })
 
   it('is not a value of another partition at another offset', () => {
