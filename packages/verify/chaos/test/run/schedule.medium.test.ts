@@ -113,7 +113,9 @@ describe('the schedule of faults', () => {
         faults.filter(({ kind }) => HARMFUL.includes(kind)).flatMap((fault) => fault.nodes),
       )
       expect(Math.max(...harmed.map(({ length }) => length))).toBe(1)
-      const needing = harmed.map((some, at) => some.length > 0 || (harmed[at - 1]?.length ?? 0) > 0)
+      // Bit rot hits all nodes, but no batch on more than one.
+      const harms = mixes.map(({ faults }) => faults.some(({ kind }) => kind === 'bit-rot' || HARMFUL.includes(kind)))
+      const needing = harms.map((isHarmful, at) => isHarmful || harms[at - 1] === true)
       expect(mixes.map(({ needsSync }) => needsSync)).toEqual(needing)
     }
   })
@@ -131,10 +133,12 @@ describe('the schedule of faults', () => {
     expect((rest?.fromMs ?? 0) + (rest?.forMs ?? 0)).toBeGreaterThan((stale?.forMs ?? 0) + 15_000)
   })
 
-  test('never hits a node that another fault has already, except during a rolling restart', () => {
+  test('never hits a node that another fault has already, unless one of them hits all nodes', () => {
     const pairs = HOURS.flat().flatMap(({ faults }) => overlapping(faults))
     const same = pairs.filter(([one, other]) => one.nodes.some((node) => other.nodes.includes(node)))
-    expect(same.filter((pair) => !pair.some(({ kind }) => kind === 'rolling-restart'))).toEqual([])
+    expect(same.filter((pair) => !pair.some(({ kind }) => kind === 'rolling-restart' || kind === 'bit-rot'))).toEqual(
+      [],
+    )
   })
 })
 

@@ -144,11 +144,11 @@ export class ScrubRun implements ScenarioRun {
         this.replicas = [node]
         return load.command(({ admin }) => admin.reassign(topic, [{ partition: 0, replicas: [node] }]))
       case 'delete-records':
-        if (this.plan.isCompacted) return
+        if (this.plan.isCompacted) return null
         this.logStart = draw.between(1, this.written.length - 1)
         return load.command(({ admin }) => admin.deleteRecords(topic, 0, this.logStart))
       default:
-        return
+        return null
     }
   }
 
