@@ -401,7 +401,10 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     const { cluster, fetchPool: pool, shutdown, fail, settings } = this
     const group = {
       awaitConfirmation: (wallMs: number) => this.member.awaitConfirmation(wallMs),
-      recreated: (owner: OwnedPartition) => this.recreated(owner),
+      recreated: (owner: OwnedPartition) => {
+        this.groupStart.restart(owner)
+        this.callbacks.onRecreated({ topic: owner.topic, partition: owner.partition })
+      },
     }
     // A group member never gives up on a partition, and leaves the discovery of new partitions to the group.
     const fetchSettings = {
@@ -459,16 +462,6 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   private readonly rethrow = (): Promise<void> => this.shutdown.closeAndRethrow()
   private readonly knownLag = (): readonly MemberLag[] =>
     knownLag(this.fetchLoop.owned).map((lag) => ({ group: this.settings.group, ...lag }))
-
-  /** Handles a recreated topic, to which the deleted topic's offsets do not apply. */
-  private recreated(owner: OwnedPartition): void {
-    const { topic, partition } = owner
-    owner.committed = -1
-    if (this.groupStart.handover !== null) owner.startOffset = owner.cursor.queue.handled
-    owner.firstUncommitted = null
-    owner.mustCommitStart = this.groupStart.mustCommit(topic)
-    this.callbacks.onRecreated({ topic, partition })
-  }
 
   private sample(): HealthSample {
     const { member, fetchLoop, partitions, cluster } = this

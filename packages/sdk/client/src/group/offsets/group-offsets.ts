@@ -15,6 +15,7 @@ import type { Connection } from '../../cluster/connection.ts'
 import { COORDINATOR_ERRORS, type Coordinators } from '../../cluster/coordinators.ts'
 import { UNKNOWN_TOPIC_ERRORS } from '../../consumer/cursor.ts'
 import { KafkaError } from '../../errors.ts'
+import type { TopicPartition } from '../../records/topic-partition.ts'
 import { needing } from '../../security/authorization-error.ts'
 
 /** The number of unanswered offsets that are remembered for each partition. */

@@ -119,6 +119,14 @@ export class GroupStart {
     })
   }
 
+  /** Starts a partition again after its topic was recreated, because the deleted topic's offsets do not apply. */
+  restart(owner: OwnedPartition): void {
+    owner.committed = -1
+    if (this.handover !== null) owner.startOffset = owner.cursor.queue.handled
+    owner.firstUncommitted = null
+    owner.mustCommitStart = this.mustCommit(owner.topic)
+  }
+
   /** Whether this topic's partitions must have their start offset committed before their first record is delivered. */
   mustCommit(topic: string): boolean {
     return forTopic(this.settings.commitStart, topic) && this.from(topic) === 'latest'
