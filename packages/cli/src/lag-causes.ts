@@ -22,7 +22,7 @@ interface CoordinatedGroup extends GroupSummary {
   readonly coordinator: HttpEndpoint
 }
 
-/** Whether a hot key could explain the lag. Members of a share group share a partition's records, whatever their keys. */
+/** Whether a hot key could explain the lag. A share group divides a partition's records, whatever their keys. */
 export function mayBeSkewed({ type, members, maxLag }: GroupSummary): boolean {
   return type !== 'share' && members > 0 && (maxLag ?? 0) >= MIN_SKEWED_LAG
 }

@@ -3,7 +3,7 @@ import { schemaRegistry } from '@millrace/registry'
 import { startRegistry, topicLog } from '@millrace/registry-server'
 import { MemoryLogger } from '@millrace/runtime'
 import type { TestCluster } from '@millrace/testing'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { besides, smallCluster } from '../../../services/migration/test/sites.ts'
 
@@ -20,53 +20,51 @@ async function registryOf({ client }: TestCluster) {
 const lookUp = (url: string, id: number) => fetch(`${url}/schemas/ids/${id}/schema`)
 
 /** The model: the name of the schema that any site has given each ID. */
-class Schemas {
-  readonly names = new Map<number, string>()
+type Names = Map<number, string>
 
-  async register(url: string): Promise<number> {
-    const name = `S${this.names.size}`
-    const schema = JSON.stringify({ type: 'fixed', name, size: 1 })
-    const id = await schemaRegistry({ url }).admin.register(name, { schema })
-    expect(this.names.get(id), `the earlier schema with ID ${id}`).toBeUndefined()
-    this.names.set(id, name)
-    return id
-  }
+async function register(names: Names, url: string): Promise<number> {
+  const name = `S${names.size}`
+  const schema = JSON.stringify({ type: 'fixed', name, size: 1 })
+  const id = await schemaRegistry({ url }).admin.register(name, { schema })
+  expect(names.get(id), `the earlier schema with ID ${id}`).toBeUndefined()
+  names.set(id, name)
+  return id
+}
 
-  async check(url: string, id: number): Promise<void> {
-    let response = await lookUp(url, id)
-    while (response.status === 503) response = await lookUp(url, id)
-    expect(await response.json()).toMatchObject({ name: this.names.get(id) })
-  }
+async function check(names: Names, url: string, id: number): Promise<void> {
+  let response = await lookUp(url, id)
+  while (response.status === 503) response = await lookUp(url, id)
+  expect(await response.json()).toMatchObject({ name: names.get(id) })
 }
 
 test.each([1, 2, 3])('a schema ID keeps its meaning through a series of failovers (seed %i)', async (seed) => {
   const plans = fc.record({ copied: fc.nat(4), lost: fc.nat(2), restarts: fc.boolean() })
   await using stack = new AsyncDisposableStack()
-  const schemas = new Schemas()
+  const names: Names = new Map()
   let source = stack.use(await smallCluster())
   let { url } = stack.use(await registryOf(source))
-  const kept = [await schemas.register(url)]
+  const kept = [await register(names, url)]
   for (const { copied, lost, restarts } of fc.sample(plans, { seed, numRuns: SITES })) {
     const target = stack.use(await besides(source))
     await startMove(source.client, target.client, { topics: [] })
     const mirrored = stack.use(await registryOf(target))
-    for (const id of kept) await schemas.check(mirrored.url, id)
+    for (const id of kept) await check(names, mirrored.url, id)
     for (let count = 0; count < copied; count++) {
-      kept.push(await schemas.register(url))
-      await schemas.check(mirrored.url, kept.at(-1) as number)
+      kept.push(await register(names, url))
+      await check(names, mirrored.url, kept.at(-1) as number)
     }
     await promoteWithoutSource(target.client, [])
-    for (let count = 0; count < lost; count++) await schemas.register(url)
+    for (let count = 0; count < lost; count++) await register(names, url)
     source = target
     url = (restarts ? stack.use(await registryOf(target)) : mirrored).url
   }
-  expect((await schemas.register(url)) + 1).toBe(await schemas.register(url))
+  expect((await register(names, url)) + 1).toBe(await register(names, url))
 })
 
 test('an unknown ID is retriable only while it can still be copied', async () => {
   await using source = await smallCluster({ registry: true })
   await using target = await besides(source)
-  const id = await new Schemas().register(source.registry)
+  const id = await register(new Map(), source.registry)
   await startMove(source.client, target.client, { topics: [] })
   await using mirrored = await registryOf(target)
   const status = async (wanted: number) => (await lookUp(mirrored.url, wanted)).status

@@ -1,5 +1,5 @@
-// The reason that Millrace's client gives when an error makes it leave its group. Brokers log and show the reason, so it
-// has the error's name and the record's position, but never the error's message, which may quote the record.
+// The reason that Millrace's client gives when an error makes it leave its group. Brokers log and show the reason, so
+// it has the error's name and the record's position, but never the error's message, which may quote the record.
 
 /** The error that stopped a group member. */
 export interface MemberFailure {
