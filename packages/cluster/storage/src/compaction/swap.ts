@@ -3,9 +3,11 @@ import { nextOffset } from '@millrace/records'
 import { CLEANED_SUFFIX, swapMarkerName } from '../disk/file-names.ts'
 import type { FileRemover } from '../disk/file-remover.ts'
 import { eachLimited, inOrder } from '../disk/flow.ts'
+import { BatchCheck } from '../segment/batch-check.ts'
 import { walkBatches, type WalkEnd } from '../segment/batch-walk.ts'
 import type { DirListing } from '../segment/dir-listing.ts'
 import { Segment } from '../segment/segment.ts'
+import { UnreadableError } from '../segment/segment-file.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
 import { syncIndexes } from '../log/sync.ts'
 
@@ -152,7 +154,7 @@ class SwapRecovery {
       const found = file.size
       file.close(() => {
         if (found !== size) return this.completeRenamed(done)
-        this.walk(path, { to: size, checkCrc: true }, (failed, end) => {
+        this.walk(path, size, (failed, end) => {
           if (failed !== null) return done(failed)
           if (end.why !== 'end' || size === 0) return this.completeRenamed(done)
           this.replace(true, done)
@@ -163,28 +165,30 @@ class SwapRecovery {
 
   /**
    * Recovers a swap that has no valid `.cleaned` file. Either `<base>.log` is already the compacted segment, or the
-   * swap had not begun.
+   * swap had not begun. A damaged file is the source of an aborted repair, and its offsets must not decide which
+   * segments are removed.
    */
   private completeRenamed(done: Done<void>): void {
     const size = this.swapDir.listing.segments.find(({ baseOffset }) => baseOffset === this.base)?.size ?? 0
     if (size === 0) return done(null)
     this.segment = Segment.empty(this.swapDir.dir, this.base, 0)
-    this.walk(this.segment.logPath, { to: size, checkCrc: false }, (error) => {
-      if (error !== null) return done(error)
-      this.replace(false, done)
+    this.walk(this.segment.logPath, size, (error, end) => {
+      if (error === null && end.why === 'end') this.replace(false, done)
+      else done(error instanceof UnreadableError ? null : error)
     })
   }
 
   private end = 0
 
-  private walk(path: string, { to, checkCrc }: { to: number; checkCrc: boolean }, done: Done<WalkEnd>): void {
+  private walk(path: string, to: number, done: Done<WalkEnd>): void {
     this.end = this.base
     const visit = (bytes: Uint8Array, at: number, position: number, size: number): boolean => {
       this.segment.indexBatch(bytes, at, position, size, INDEX_INTERVAL_BYTES)
       this.end = nextOffset(bytes, at)
       return true
     }
-    walkBatches(this.swapDir.disk, { path, from: 0, to, checkCrc, visit }, done)
+    const check = new BatchCheck(this.base, null)
+    walkBatches(this.swapDir.disk, { path, from: 0, to, checkCrc: true, check, visit }, done)
   }
 
   /** Removes the old segments that the compacted segment covers, and writes the new indexes. */
