@@ -7,7 +7,14 @@ import {
   readSmallFile,
   replaceSmallFile,
 } from '@millrace/base'
-import { BATCH_HEADER_BYTES, encodeGap, leaderEpoch } from '@millrace/records'
+import {
+  BATCH_HEADER_BYTES,
+  baseOffset as baseOffsetOf,
+  encodeGap,
+  isGap,
+  leaderEpoch,
+  nextOffset,
+} from '@millrace/records'
 import {
   CLEAN_SHUTDOWN,
   dirName,
@@ -21,6 +28,7 @@ import {
 } from '../disk/file-names.ts'
 import { eachLimited, inOrder, type Step } from '../disk/flow.ts'
 import { type DirListing, readListing, type RescuedFile } from '../segment/dir-listing.ts'
+import { LeaderEpochCache } from '../log/leader-epoch-cache.ts'
 import { REPAIRED } from '../log/quarantine.ts'
 import { parseEpochs, parseOffsets } from './checkpoint-text.ts'
 import { readTopicPartition } from './dir-scan.ts'
@@ -101,8 +109,9 @@ class Repair {
   /** The offset after the last batch read so far. */
   private next = 0
   private epoch = -1
-  /** The last leader epoch of the log, according to the checkpoint; Infinity without one. */
-  private knownEpoch = Number.POSITIVE_INFINITY
+  private checkpointedEpochs = new LeaderEpochCache()
+  /** Whether a broker would refuse a batch for its leader epoch. The startup after a repair rebuilds the epochs. */
+  private contradictsEpochs = false
 
   constructor(request: NamedRequest, listing: DirListing) {
     this.request = request
@@ -120,8 +129,8 @@ class Repair {
       (ended) => eachLimited([...this.segments.keys()], 1, (at, next) => this.read(at, next), ended),
     ]
     inOrder(steps, (error) => {
-      if (error !== null || (this.files.length === 0 && !this.listing.quarantined))
-        return done(error, { kind: 'whole' })
+      const isWhole = this.files.length === 0 && !this.listing.quarantined && !this.contradictsEpochs
+      if (error !== null || isWhole) return done(error, { kind: 'whole' })
       const { logStart, next: endOffset, notes } = this
       const end: Done<void> = (failed) => {
         const copies = notes.copies.map((name) => `${this.request.dir}/${name}`)
@@ -184,7 +193,7 @@ class Repair {
           this.notes.resume(text, (copy) => entries.some((entry) => entry.name === copy))
         }),
         readStep(`${dir}/${LEADER_EPOCHS}`, (bytes) => {
-          this.knownEpoch = (bytes === null ? null : parseEpochs(bytes))?.at(-1)?.epoch ?? Number.POSITIVE_INFINITY
+          this.checkpointedEpochs = new LeaderEpochCache((bytes && parseEpochs(bytes)) ?? [])
         }),
       ],
       done,
@@ -229,12 +238,13 @@ class Repair {
   private findLastEpoch(at: number, done: Done<number>): void {
     const { disk, dir } = this.request
     const { rescued } = this.listing
-    if (rescued === null) return done(null, this.knownEpoch)
+    const knownEpoch = this.checkpointedEpochs.entries.at(-1)?.epoch ?? Number.POSITIVE_INFINITY
+    if (rescued === null) return done(null, knownEpoch)
     const next = this.segments[at + 1] as SegmentFile
     const name = next === rescued ? rescuedFileName(rescued) : segmentFileName(next.baseOffset, 'log')
     readFirstHeader(disk, `${dir}/${name}`, (error, header) => {
       const following = header.length < BATCH_HEADER_BYTES ? Number.POSITIVE_INFINITY : leaderEpoch(header, 0)
-      done(error, Math.max(this.knownEpoch, following))
+      done(error, Math.max(knownEpoch, following))
     })
   }
 
@@ -299,8 +309,12 @@ class Repair {
   }
 
   /** Adds the valid batches of a file to `parts`, with gaps between them. */
-  private salvage(file: Omit<SalvageRequest, 'sawGap'>, parts: SegmentContent, done: Done<void>): void {
-    findRuns(this.request.disk, { ...file, sawGap: (from, to) => this.notes.sawGap(from, to) }, (error, runs) => {
+  private salvage(file: Omit<SalvageRequest, 'sawBatch'>, parts: SegmentContent, done: Done<void>): void {
+    const sawBatch = (bytes: Uint8Array, at: number): void => {
+      if (isGap(bytes, at)) this.notes.sawGap(baseOffsetOf(bytes, at), nextOffset(bytes, at))
+      this.contradictsEpochs ||= this.checkpointedEpochs.checkBatch(bytes, at) !== null
+    }
+    findRuns(this.request.disk, { ...file, sawBatch }, (error, runs) => {
       for (const run of runs) {
         parts.push(...this.gapUntil(run.baseOffset), run)
         this.next = run.endOffset

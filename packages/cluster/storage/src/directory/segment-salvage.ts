@@ -1,5 +1,5 @@
 import { type Disk, type Done, LIMITS } from '@millrace/base'
-import { BATCH_HEADER_BYTES, baseOffset, isGap, leaderEpoch, magic, nextOffset } from '@millrace/records'
+import { BATCH_HEADER_BYTES, baseOffset, leaderEpoch, magic, nextOffset } from '@millrace/records'
 import { headerProblem } from '../segment/batch-check.ts'
 import { walkBatches } from '../segment/batch-walk.ts'
 
@@ -29,8 +29,8 @@ export interface SalvageRequest {
   readonly epoch: number
   /** The highest leader epoch that the log is known to have. */
   readonly knownEpoch: number
-  /** Receives the offsets of each gap in the file. */
-  readonly sawGap: (from: number, to: number) => void
+  /** Receives the header of each batch with a correct checksum. */
+  readonly sawBatch: (bytes: Uint8Array, at: number) => void
 }
 
 /**
@@ -72,13 +72,12 @@ class RunSearch {
   walk(from: number): void {
     const { path, size } = this.request
     const visit = (bytes: Uint8Array, at: number, position: number, length: number): boolean => {
-      const [base, end] = [baseOffset(bytes, at), nextOffset(bytes, at)]
-      if (isGap(bytes, at)) this.request.sawGap(base, end)
+      this.request.sawBatch(bytes, at)
       this.onBatch({
         from: position,
         to: position + length,
-        baseOffset: base,
-        endOffset: end,
+        baseOffset: baseOffset(bytes, at),
+        endOffset: nextOffset(bytes, at),
         epoch: leaderEpoch(bytes, at),
       })
       return true
