@@ -38,6 +38,9 @@ export function mixedState(a: CompactionState, b: CompactionState): CompactionSt
  */
 export function spliceProblem(splice: Splice, own: CompactionState, donor: CompactionState): string | null {
   if (splice.isCompacted && donor.compactedEnd <= splice.from) return 'the other replica has lost some of these records'
+  // A log that was copied after a compaction has no aborted records, and thus does not know that they were aborted.
+  if (splice.hasTransactions && Math.max(donor.cleanedEnd, splice.from) < Math.min(own.compactedEnd, splice.below))
+    return 'the other replica may still have aborted records that this one has removed'
   const neededOfDonor = splice.hasTransactions ? own.compactedEnd : own.purgedEnd
   if (splice.hasRecords && own.purgedEnd > splice.below && donor.cleanedEnd < neededOfDonor)
     return 'the other replica may still have records whose tombstones or markers this one has removed'
