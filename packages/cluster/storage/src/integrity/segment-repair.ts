@@ -50,6 +50,8 @@ export class SegmentRepair {
   /** Begins to write only if a donor has the first damaged batch, so that a hopeless attempt costs little. */
   run({ offset, below }: Damage): void {
     const from = Math.max(offset, this.#log.logStart)
+    // New records must not go into a damaged file, even if no repair is possible. `#prepare` reports a failed roll.
+    if (this.#segment.loaded && this.#alive() && !this.#isTruncating) this.#seal()
     if (from >= below) return this.#prepare()
     findDonation(this.#donors, { from, below, maxBytes: 1 }, (found) =>
       found === null ? this.#done(noCopyOf(from)) : this.#prepare(),
@@ -59,14 +61,23 @@ export class SegmentRepair {
   readonly #alive = (): boolean =>
     this.#log.isUsable && !this.#log.deps.closing && !this.#segment.removed && this.#log.generation === this.#generation
 
+  get #isTruncating(): boolean {
+    return this.#log.truncation.isUnfinished || this.#log.hasUnsyncedTruncation
+  }
+
+  #seal(): IoError | null {
+    const log = this.#log
+    return this.#segment === log.active ? tryIo(() => log.rollEmpty(log.deps.world.clock.wallMs())) : null
+  }
+
   /** Seals and syncs the segment, and takes its records out of the journal, whose replay expects the old bytes. */
   #prepare(): void {
     const [log, segment] = [this.#log, this.#segment]
-    const { world, journal, disks, compactor } = log.deps
-    if (log.truncation.isUnfinished || log.hasUnsyncedTruncation || compactor.isCompacting(log)) return this.#done(BUSY)
+    const { journal, disks, compactor } = log.deps
+    if (this.#isTruncating || compactor.isCompacting(log)) return this.#done(BUSY)
     const steps: readonly Step[] = [
       (ended) => ended(this.#checkSpace(segment.size)),
-      (ended) => ended(segment === log.active ? tryIo(() => log.rollEmpty(world.clock.wallMs())) : null),
+      (ended) => ended(this.#seal()),
       (ended) => log.sync.flush(ended),
       (ended) =>
         journal !== null && log.offsets.mayReplayBelow(log.writtenEndOf(segment))
@@ -136,8 +147,10 @@ export class SegmentRepair {
 
   /** Covers damaged records below the log start, which no replica serves any more. */
   #gapTo(offset: number): Uint8Array[] {
+    // The epoch history reaches below the log start if a startup has rebuilt it.
+    const epoch = Math.max(this.#epoch, this.#log.epochs.epochAt(offset - 1))
     return offset > this.#next
-      ? [encodeGap({ baseOffset: this.#next, lastOffset: offset - 1, leaderEpoch: this.#epoch })]
+      ? [encodeGap({ baseOffset: this.#next, lastOffset: offset - 1, leaderEpoch: epoch })]
       : []
   }
 
