@@ -23,6 +23,8 @@ type ReplicaReport = Omit<VerifyReplicasResponse['partitions'][number], 'partiti
 
 const MAX_ID_LENGTH = 64
 const LISTED_DAMAGE = 20
+/** Half of the largest frame between brokers. */
+const PIECE_BYTES = 8 * 1024 * 1024
 const NO_REPORT: ReplicaReport = {
   unavailable: null,
   unchangedFrom: 0,
@@ -150,7 +152,12 @@ export class Integrity implements BrokerIntegrity {
       const donors = usable.map(({ logs }) => logs.strays.donor(request))
       if (found !== undefined && usable.includes(found.directory))
         donors.unshift(found.directory.logs.integrity(found.log).donate)
-      findDonation(donors, request, (result) => respond({ donation: result?.donation ?? null }))
+      findDonation(donors, request, (result) => {
+        if (result === null) return respond({ donation: null })
+        const { batches, ...state } = result.donation
+        const piece = batches.subarray(request.skipBytes, request.skipBytes + PIECE_BYTES)
+        respond({ donation: { ...state, batches: piece, totalBytes: batches.length } })
+      })
     })
     requests.serve(CheckReplicaApi, ({ topicId, partition, id }, respond) => {
       const replica = slots.local(topicId, partition)

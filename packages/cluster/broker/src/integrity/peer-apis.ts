@@ -6,12 +6,15 @@ const READ = { key: 10_030, versions: [0, 0], flexible: 0 } as const
 const CHECK = { key: 10_031, versions: [0, 0], flexible: 0 } as const
 const LOG = { topicId: uuid, partition: int32 }
 
-/** Reads checked batches from any copy that a broker has of a log. */
+/**
+ * Reads checked batches from any copy that a broker has of a log. A batch can be larger than a frame, so the response has
+ * only the piece that begins at `skipBytes`, of `totalBytes` in all.
+ */
 export const ReadForRepairApi = api(
   message({
     ...READ,
     name: 'ReadForRepairRequest',
-    fields: { ...LOG, topic: string, incarnation: int32, from: int64, below: int64, maxBytes: int32 },
+    fields: { ...LOG, topic: string, incarnation: int32, from: int64, below: int64, maxBytes: int32, skipBytes: int32 },
   }),
   message({
     ...READ,
@@ -19,6 +22,7 @@ export const ReadForRepairApi = api(
     fields: {
       donation: nullableStruct({
         batches: bytes,
+        totalBytes: int32,
         cleanedEnd: int64,
         compactedEnd: int64,
         purgedEnd: int64,

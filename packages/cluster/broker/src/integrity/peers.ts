@@ -10,6 +10,16 @@ interface PartitionId {
   readonly partition: number
 }
 
+type WantedBatches = Parameters<Donor>[0]
+
+function readRequest(
+  { topic, topicId, incarnation, partition }: LogIdentity,
+  wanted: WantedBatches,
+  skipBytes: number,
+): LogIdentity & WantedBatches & { readonly skipBytes: number } {
+  return { topic, topicId, incarnation, partition, ...wanted, skipBytes }
+}
+
 /** The requests to the other replicas of a partition. */
 export class Peers {
   private readonly env: BrokerEnv
@@ -31,12 +41,21 @@ export class Peers {
     return Array.from(brokers, (broker) => this.donor(log, broker))
   }
 
-  private donor({ topic, topicId, incarnation, partition }: LogIdentity, broker: number): Donor {
+  private donor(log: LogIdentity, broker: number): Donor {
     return (wanted, done) => {
-      if (this.image.brokers.get(broker)?.fenced !== false) return done(null)
-      this.requests.send(broker, ReadForRepairApi, { topic, topicId, incarnation, partition, ...wanted }, (response) =>
-        done(response?.donation ?? null),
-      )
+      const pieces: Uint8Array[] = []
+      const readFrom = (skipBytes: number, expectedBytes: number | null): void =>
+        this.requests.send(broker, ReadForRepairApi, readRequest(log, wanted, skipBytes), (response) => {
+          if (response === null || response.donation === null) return done(null)
+          const { batches, totalBytes, ...state } = response.donation
+          // Compaction has rewritten the batch between two pieces.
+          if (totalBytes !== (expectedBytes ?? totalBytes)) return done(null)
+          pieces.push(batches)
+          if (skipBytes + batches.length < totalBytes) readFrom(skipBytes + batches.length, totalBytes)
+          else done({ ...state, batches: Buffer.concat(pieces) })
+        })
+      if (this.image.brokers.get(broker)?.fenced === false) readFrom(0, null)
+      else done(null)
     }
   }
 
@@ -44,9 +63,8 @@ export class Peers {
    * Calls `found` if the broker has the batches. It also does so if the broker gives no answer, as one of an older
    * release does, because that replica is then a consumer's only chance.
    */
-  mayServe(log: LogIdentity, broker: number, wanted: Parameters<Donor>[0], found: () => void): void {
-    const { topic, topicId, incarnation, partition } = log
-    this.requests.send(broker, ReadForRepairApi, { topic, topicId, incarnation, partition, ...wanted }, (response) => {
+  mayServe(log: LogIdentity, broker: number, wanted: WantedBatches, found: () => void): void {
+    this.requests.send(broker, ReadForRepairApi, readRequest(log, wanted, 0), (response) => {
       if (response === null || response.donation !== null) found()
     })
   }
