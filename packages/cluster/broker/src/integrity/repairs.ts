@@ -27,6 +27,10 @@ interface Repair {
   seekIntact: (() => void) | null
 }
 
+interface Failure extends RepairFailure {
+  readonly damage: Damage
+}
+
 export interface RepairedSegment extends Omit<Damage, 'reason'> {
   readonly topic: string
   readonly partition: number
@@ -111,12 +115,12 @@ export class Repairs {
   private attempt(repair: Repair): void {
     const { clock } = this.env.world
     const beganUs = clock.monotonicUs()
-    const failures: RepairFailure[] = []
+    const failures: Failure[] = []
     const next = ([damage, ...rest]: readonly Damage[]): void => {
       const replica = this.slots.withLog(repair.log)
       if (damage !== undefined && replica !== null)
         return this.repairSegment(repair, replica, damage, (failure) => {
-          if (failure !== null) failures.push(failure)
+          if (failure !== null) failures.push({ ...failure, damage })
           this.env.world.timers.after(0, () => next(rest))
         })
       const restUs = failures.length === 0 ? 0 : REST_FACTOR * (clock.monotonicUs() - beganUs)
@@ -152,13 +156,13 @@ export class Repairs {
     })
   }
 
-  private conclude(repair: Repair, failures: readonly RepairFailure[]): void {
+  private conclude(repair: Repair, failures: readonly Failure[]): void {
     const { log, integrity } = repair
     if (integrity.suspects.length === 0) return void this.repairs.delete(log)
     const failure = failures.find(({ kind }) => kind === 'mismatch') ?? failures[0]
     const replica = this.slots.withLog(log)
-    const damage = integrity.damage.at(-1)
-    if (failure === undefined || replica === null || damage === undefined) return
+    if (failure === undefined || replica === null) return
+    const { damage } = failure
     const { topic, partition } = log
     if (failure.kind !== 'busy' && failure.kind !== repair.failure?.kind)
       this.env.world.log.error(
@@ -172,12 +176,15 @@ export class Repairs {
       repair.seekIntact ??= this.peers.intactSearch(log, () => {
         if (this.repairs.get(log) === repair && this.slots.withLog(log) !== null) integrity.quarantine(damage.reason)
       })
-    if (failure.kind === 'noCopy' && this.blocksCommits(replica, damage)) integrity.quarantine(damage.reason)
-    else if (failure.kind !== 'busy') this.handOver(replica, damage)
+    const blocking = failures.find((each) => this.blocksCommits(replica, each))
+    // Only one segment is offered per attempt, because a failing disk may have damaged thousands.
+    const offered = failures[repair.failures % failures.length] as Failure
+    if (blocking !== undefined) integrity.quarantine(blocking.damage.reason)
+    else if (offered.kind !== 'busy') this.handOver(replica, offered.damage)
   }
 
-  /** Whether the damage is in uncommitted records of a leader. In-sync followers could never get past them. */
-  private blocksCommits({ log, machine }: BrokerReplica, { offset }: Damage): boolean {
+  /** Whether a leader has lost the only copy of uncommitted records. In-sync followers could never get past them. */
+  private blocksCommits({ log, machine }: BrokerReplica, { offset = -1 }: RepairFailure): boolean {
     const isUncommitted = machine.role === 'leader' && machine.canServeLatest && offset >= machine.highWatermark
     return isUncommitted && this.peers.inSync(log).length > 0
   }

@@ -40,7 +40,7 @@ export interface PatchRequest {
 }
 
 export function noCopyOf(offset: number): RepairFailure {
-  return { kind: 'noCopy', reason: `no reachable replica has an intact copy of offset ${offset}` }
+  return { kind: 'noCopy', offset, reason: `no reachable replica has an intact copy of offset ${offset}` }
 }
 
 /** Asks the donors in turn, until one has the batches. */
