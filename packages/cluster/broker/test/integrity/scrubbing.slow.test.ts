@@ -1,5 +1,6 @@
 import { ErrorCode, overrideLimits } from '@millrace/base'
 import { encodeBatch } from '@millrace/records'
+import { MAX_FRAME_BYTES } from '@millrace/runtime'
 import { expect, it } from 'vitest'
 import { VirtualCluster } from '../virtual-cluster.ts'
 
@@ -77,4 +78,27 @@ it('a removed replica is deleted only when the remaining one is whole', async ()
   expect(await cluster.until(() => cluster.broker(2).status().integrity.retiredLogs === 0)).toBe(true)
   expect(cluster.broker(1).status().integrity).toMatchObject({ damagedSegments: 0, repairedSegments: 1 })
   expect(await cluster.dirs(2)).not.toContain('t-0')
+})
+
+it('a batch that is larger than a frame between brokers is repaired', async () => {
+  const cluster = await written([1, 2], 2_000, 0)
+  const batch = encodeBatch([{ timestamp: -1, key: null, value: new Uint8Array(MAX_FRAME_BYTES) }], {})
+  await cluster.answer((answered) => cluster.named(1, 't').produced.append(batch, -1, answered))
+  expect(await cluster.until(() => cluster.named(2, 't').log.durableEnd === 1)).toBe(true)
+  cluster.hardware(2).storage.corrupt(FIRST, 'flipped')
+  expect(await cluster.until(() => cluster.broker(2).status().integrity.repairedSegments === 1)).toBe(true)
+})
+
+it('a leader gives way if it has lost committed records together with some that no follower has', async () => {
+  const cluster = await written([1, 2], 0, 1)
+  cluster.links('cut', 'b1', ['b2'])
+  const batch = encodeBatch([{ timestamp: -1, key: null, value: new Uint8Array(500_000) }], {})
+  await cluster.answer((answered) => cluster.named(1, 't').produced.append(batch, 1, answered))
+  cluster.hardware(1).storage.corrupt(FIRST, 'unreadable')
+  cluster.links('heal', 'b1', ['b2'])
+  await cluster.pass(10_000)
+  for (const id of [1, 2]) {
+    expect(cluster.broker(id).status().integrity.damagedSegments).toBe(0)
+    expect(cluster.named(id, 't').log.endOffset).toBe(1)
+  }
 })

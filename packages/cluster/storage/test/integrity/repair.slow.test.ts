@@ -1,6 +1,8 @@
 import { overrideLimits } from '@millrace/base'
+import { encodeBatch, encodeGap, setLeaderEpoch } from '@millrace/records'
 import { describe, expect, it } from 'vitest'
-import type { Damage } from '../../src/index.ts'
+import { swapMarkerName } from '../../src/disk/file-names.ts'
+import { type Damage, repairLog } from '../../src/index.ts'
 import { COMPACTED, compact, keyedBatch, latestOf, recordsOf } from '../compaction/compaction-fixture.ts'
 import { batchAt, openDirectory, readAll, readLog } from '../log-fixture.ts'
 import { SimWorld, TestRandom } from '../sim-world.ts'
@@ -78,6 +80,31 @@ it('without an intact copy nothing changes, until the damaged records are delete
   expect(hex(a.batches)).toBe(hex(BATCHES.slice(below)))
 })
 
+it('a repair below the log start agrees with the leader epochs that a restart has rebuilt', () => {
+  const before = written()
+  const { baseOffset } = before.log.inspection.segments[1] as { baseOffset: number }
+  before.log.advanceLogStart(baseOffset + 9)
+  before.world.awaitCall<void>((done) => before.directory.close(done))
+  before.world.disk.drop('/data/topic-0/leader-epoch-checkpoint')
+  const own = new Replica(new SimWorld(2, before.world.disk))
+  own.flip(own.path(0), 100)
+  expect([own.repair(written().donor), own.repair()]).toEqual([['repaired'], []])
+  expect(hex(own.batches)).toBe(hex(BATCHES.slice(baseOffset + 9)))
+})
+
+it.each<[string, (own: Replica) => void]>([
+  ['shortened', (own) => own.world.disk.file(own.path(-1)).resize(SIZE)],
+  ['lost', (own) => own.world.disk.drop(own.path(-1))],
+])('new records do not go into a file that was %s, even if no repair is possible', (_, spoil) => {
+  const own = written()
+  spoil(own)
+  const damaged = own.path(-1)
+  expect(own.repair()).toEqual(['noCopy'])
+  const next = batchAt({ at: 60, epoch: 9 })
+  expect(own.append([next]).path(-1)).not.toBe(damaged)
+  expect(hex(readAll(own.world, own.log, 1500, 60))).toBe(hex([next]))
+})
+
 it('a replica that has diverged is no donor', () => {
   const own = written()
   own.flip(own.path(0), 100)
@@ -111,6 +138,45 @@ it('a power cut at any step of a repair loses nothing', () => {
     restarted.repair(other.donor)
     expect(hex(restarted.batches), `step ${steps}`).toBe(hex(BATCHES))
   }
+})
+
+it.each([4, 23])('a startup that finds the marker of an aborted repair ignores a wrong byte %i of a batch', (at) => {
+  const before = written()
+  const { world } = before
+  world.awaitCall<void>((done) => before.directory.close(done))
+  const path = before.path(0)
+  before.flip(path, world.disk.file(path).size - SIZE + at)
+  world.disk.put(`/data/topic-0/${swapMarkerName(0)}`, new TextEncoder().encode('4000\n'))
+  const own = new Replica(new SimWorld(2, world.disk))
+  expect(own.log.inspection.segments).toHaveLength(3)
+  expect(own.repair(written().donor)).toEqual(['repaired'])
+  expect(hex(own.batches)).toBe(hex(BATCHES))
+})
+
+it('an offline repair rebuilds leader epochs that contradict the batches', () => {
+  const before = written()
+  const { disk } = before.world
+  before.world.awaitCall<void>((done) => before.directory.close(done))
+  const path = '/data/topic-0/leader-epoch-checkpoint'
+  disk.put(path, Buffer.from(Buffer.from(disk.file(path).content).toString().replace('1 16', '1 12')))
+  const own = new Replica(new SimWorld(2, disk))
+  expect(own.repair()).toEqual(['noCopy'])
+  own.world.awaitCall<void>((done) => own.directory.close(done))
+  const request = { disk, dir: '/data/topic-0', dryRun: false }
+  expect(own.world.awaitCall((done) => repairLog(request, done))).toMatchObject({ kind: 'repaired', lost: [] })
+  expect(hex(new Replica(new SimWorld(3, disk)).batches)).toBe(hex(BATCHES))
+})
+
+it('a repair does not bring back aborted records that the log was copied without', () => {
+  const producer = { producerId: 7, producerEpoch: 0, baseSequence: 0, transactional: true }
+  const aborted = encodeBatch([{ timestamp: 1, key: Buffer.from('key'), value: Buffer.from('aborted') }], producer)
+  setLeaderEpoch(aborted, 0, 0)
+  const other = new Replica().append([aborted, ...BATCHES.slice(1)])
+  const own = new Replica()
+  own.world.awaitCall<void>((done) => own.log.adoptCompaction({ epoch: 3, endOffset: 50 }, done))
+  own.append([encodeGap({ baseOffset: 0, lastOffset: 0, leaderEpoch: 0 }), ...BATCHES.slice(1)])
+  own.flip(own.path(0), 30)
+  expect(own.repair(other.donor)).toEqual(['mismatch'])
 })
 
 it.each(['.index', '.timeindex'])('any changed byte of a %s file is found and undone', (suffix) => {
