@@ -3,7 +3,7 @@ import type { LogDirectory, PartitionLog } from '@millrace/storage'
 
 const FILE = 'scrub-checkpoint'
 const MAX_FILE_BYTES = 64 << 20
-const LINE = /^(\S+) (\d+) (\d+) (\d+)((?: \d+)*)$/gm
+const LINE = /^(\S+) (\d+) (\d+) (\d+) (\d+)((?: \d+)*)$/gm
 
 /** How far a log is scrubbed. Times are wall time in milliseconds. */
 export interface ScrubState {
@@ -13,6 +13,8 @@ export interface ScrubState {
   beganMs: number
   /** The offset that the current pass has reached. */
   next: number
+  /** The log end when the current pass began. Later records belong to the next pass. */
+  end: number
   /** The segments that awaited a repair. */
   suspects: readonly number[]
 }
@@ -25,11 +27,17 @@ export function scrubKey({ topicId, partition }: Pick<PartitionLog, 'topicId' | 
 export function readScrubStates({ disk, path }: LogDirectory, done: (states: Map<string, ScrubState>) => void): void {
   const wasRead: Done<Uint8Array | null> = (_error, bytes) => {
     const states = new Map<string, ScrubState>()
-    for (const [, key = '', checked, began, next, rest = ''] of new TextDecoder()
+    for (const [, key = '', checked, began, next, end, rest = ''] of new TextDecoder()
       .decode(bytes ?? undefined)
       .matchAll(LINE)) {
       const suspects = rest.split(' ').slice(1).map(Number)
-      states.set(key, { checkedMs: Number(checked), beganMs: Number(began), next: Number(next), suspects })
+      states.set(key, {
+        checkedMs: Number(checked),
+        beganMs: Number(began),
+        next: Number(next),
+        end: Number(end),
+        suspects,
+      })
     }
     done(states)
   }
@@ -43,8 +51,8 @@ export function writeScrubStates(
 ): void {
   const lines = Array.from(
     states,
-    ([key, { checkedMs, beganMs, next, suspects }]) =>
-      `${[key, Math.floor(checkedMs), Math.floor(beganMs), next, ...suspects].join(' ')}\n`,
+    ([key, { checkedMs, beganMs, next, end, suspects }]) =>
+      `${[key, Math.floor(checkedMs), Math.floor(beganMs), next, end, ...suspects].join(' ')}\n`,
   )
   replaceSmallFile(disk, path, FILE, new TextEncoder().encode(lines.join('')))(done)
 }

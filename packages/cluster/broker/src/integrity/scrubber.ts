@@ -115,7 +115,7 @@ export class Scrubber {
     const { directory, repairs } = this.deps
     const integrity = directory.logs.integrity(log)
     const nowMs = this.env.world.clock.wallMs()
-    const state = this.states.get(scrubKey(log)) ?? { checkedMs: Infinity, beganMs: 0, next: 0, suspects: [] }
+    const state = this.states.get(scrubKey(log)) ?? { checkedMs: Infinity, beganMs: 0, next: 0, end: 0, suspects: [] }
     if (!this.known.has(log)) for (const offset of state.suspects) integrity.suspect(offset)
     this.known.add(log)
     const { suspects } = integrity
@@ -135,21 +135,25 @@ export class Scrubber {
       const { log, state } = next
       if (!this.isDue(state) || this.deps.slots.withLog(log) === null) continue
       this.isScrubbing = true
-      state.beganMs ||= this.env.world.clock.wallMs()
-      return this.scrubSegment(log, state, log.endOffset)
+      if (state.beganMs === 0) Object.assign(state, { beganMs: this.env.world.clock.wallMs(), end: log.endOffset })
+      return this.scrubSegment(log, state)
     }
   }
 
-  private scrubSegment(log: PartitionLog, state: ScrubState, passEnd: number): void {
+  /**
+   * A pass skips a segment that is deleted or rewritten under it, and its end is fixed. Otherwise a log that changes
+   * faster than it is scrubbed would stay the most urgent one for good.
+   */
+  private scrubSegment(log: PartitionLog, state: ScrubState): void {
     const integrity = this.deps.directory.logs.integrity(log)
     integrity.scrub(Math.max(state.next, log.logStart), this.options, (error, { endOffset, hasRebuiltIndex }) => {
       if (this.isStopped) return
       // The log stays due, so the next survey continues its pass.
-      if (error !== null) return this.scrubNext()
+      if (error !== null && endOffset < 0) return this.scrubNext()
       if (hasRebuiltIndex) this.env.counters.rebuiltIndexes++
       this.isChanged = true
       state.next = endOffset
-      if (endOffset < Math.min(passEnd, log.endOffset)) return this.scrubSegment(log, state, passEnd)
+      if (endOffset < Math.min(state.end, log.endOffset)) return this.scrubSegment(log, state)
       this.checked(log, state.beganMs)
       state.beganMs = state.next = 0
       this.scrubNext()

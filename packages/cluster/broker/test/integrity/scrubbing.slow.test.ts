@@ -35,6 +35,25 @@ it('a pass continues after a restart', async () => {
   expect(status().counters.scrubbedBytes).toBeLessThan(6e6)
 })
 
+it('a log that retention deletes faster than it is scrubbed does not keep the others waiting', async () => {
+  const properties = new Map([
+    ['log.scrub.interval.ms', '8000'],
+    ['log.segment.bytes', '1048576'],
+    ['log.retention.bytes', '1000000'],
+    ['log.retention.check.interval.ms', '100'],
+  ])
+  const cluster = new VirtualCluster('outrun', 1, properties, {})
+  const batch = (): Uint8Array => encodeBatch([{ timestamp: -1, key: null, value: new Uint8Array(500_000) }], {})
+  await cluster.topic('busy', [[1]])
+  await cluster.topic('t', [[1]])
+  for (let step = 0; step < 60; step++) {
+    await cluster.answer((answered) => cluster.named(1, 'busy').produced.append(batch(), -1, answered))
+    if (step === 5) await cluster.produce(1, 't')
+    await cluster.pass(200)
+  }
+  expect(cluster.broker(1).status().integrity.oldestCheckAgeMs).toBeLessThan(8_000)
+})
+
 it('an interval of 0 turns scrubbing off', async () => {
   const cluster = await written([1], 0)
   await cluster.pass(70_000)

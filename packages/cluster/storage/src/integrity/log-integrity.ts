@@ -42,8 +42,11 @@ export class SegmentedLogIntegrity implements LogIntegrity {
     const log = this.#log
     const segment = segmentAt(log.segments, offset)
     const error = segment === log.active && log.isUsable ? tryIo(() => log.store.writeBuffered()) : null
-    if (error !== null) log.deps.world.timers.after(0, () => done(error, NOT_SCRUBBED))
-    else this.#check(segment, log.deps.disks.scrub, options, done)
+    if (error !== null) return void log.deps.world.timers.after(0, () => done(error, NOT_SCRUBBED))
+    const removed = { ...NOT_SCRUBBED, endOffset: log.writtenEndOf(segment) }
+    this.#check(segment, log.deps.disks.scrub, options, (failed, scrubbed) =>
+      done(failed, failed !== null && segment.removed && log.isUsable ? removed : scrubbed),
+    )
   }
 
   confirm(done: Done<void>): void {

@@ -82,6 +82,7 @@ export interface LogIntegrity {
   /**
    * Checks the segment that contains `offset`, and its indexes. It reads in the lowest I/O class, and bypasses the page
    * cache. An error means that the segment has changed or resources were short, so the scrub must be repeated.
+   * `endOffset` is then -1, unless the segment was deleted or rewritten meanwhile.
    */
   scrub(offset: number, options: ScrubOptions, done: Done<Scrubbed>): void
   /** Confirms or dismisses each suspicion, and checks that known damage is still there. */
