@@ -7,8 +7,8 @@ const CHECK = { key: 10_031, versions: [0, 0], flexible: 0 } as const
 const LOG = { topicId: uuid, partition: int32 }
 
 /**
- * Reads checked batches from any copy that a broker has of a log. A batch can be larger than a frame, so the response has
- * only the piece that begins at `skipBytes`, of `totalBytes` in all.
+ * Reads checked batches from any copy that a broker has of a log. A batch can be larger than a frame, so the response
+ * has only the piece that begins at `skipBytes`, of `totalBytes` in all.
  */
 export const ReadForRepairApi = api(
   message({
