@@ -40,7 +40,13 @@ export class SecureStreams implements Pick<ByteStreams, 'listen'> {
   listen(at: Address, accept: (stream: ByteStream) => ByteHandler, done: Done<Listener>): void {
     const { settings, keys, maxConnections } = this.options
     const { clientAuth, listener: name } = settings
-    const options = { requestCert: clientAuth !== 'none', rejectUnauthorized: clientAuth === 'required' }
+    const options = {
+      requestCert: clientAuth !== 'none',
+      rejectUnauthorized: clientAuth === 'required',
+      // Trust every certificate in the truststore, as Java does. By default, OpenSSL trusts only self-signed ones, and
+      // only one of those that have the same subject.
+      allowPartialTrustChain: clientAuth !== 'none',
+    }
     const handshakes = new Handshakes({ ...this.options, listener: name, options })
     const server = createServer({ ...NO_DELAY, pauseOnConnect: true }, (socket) => {
       const stream = new SecureStream(socket)

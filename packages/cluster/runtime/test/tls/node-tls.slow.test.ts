@@ -1,4 +1,4 @@
-import { copyFileSync } from 'node:fs'
+import { copyFileSync, writeFileSync } from 'node:fs'
 import { connect as connectTcp, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { connect, type ConnectionOptions, type TLSSocket } from 'node:tls'
@@ -12,7 +12,7 @@ import {
   RateLimitedLog,
   type TlsSettings,
 } from '@millrace/base'
-import { TestCa, type TestCertificate } from '@millrace/test-servers'
+import { openssl, TestCa, type TestCertificate } from '@millrace/test-servers'
 import { afterAll, afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { addressProblem, MemoryLogger, NodeTls, SystemClock, TcpStreams } from '../../src/index.ts'
 import { awaitCall, peersContract, streamsContract, untilReal } from '../contract/index.ts'
@@ -40,6 +40,15 @@ function tls(options: TlsOptions = {}): NodeTls {
 
 function settingsOf(certificate: TestCertificate, change: Partial<TlsSettings> = {}): TlsSettings {
   return tlsSettings(store('keystore', 'PEM', certificate.path), store('truststore', 'PEM', ca.path), change)
+}
+
+/** Creates a self-signed certificate that, like those of `keytool`, does not name the key that signed it. */
+function selfSigned(name: string): TestCertificate {
+  const path = join(ca.directory, `${name}.pem`)
+  const key = openssl(['genpkey', '-algorithm', 'EC', '-pkeyopt', 'ec_paramgen_curve:prime256v1'])
+  writeFileSync(path, key)
+  const certificate = openssl(['x509', '-new', '-subj', '/CN=app', '-key', path])
+  return { path, key, certificate }
 }
 
 /** Connects as a client with a certificate. */
@@ -185,6 +194,35 @@ describe('a listener with TLS', () => {
     await untilReal(() => log.lines.length > 0, 'the refusal')
     expect(accepted).toHaveLength(1)
     expect(log.lines[0]?.fields).toMatchObject({ remote: '127.0.0.1', certificate: 'CN=node,O=Example' })
+  })
+
+  test('accepts each self-signed certificate in the truststore, but no other with the same subject', async () => {
+    const [old, renewed, impostor] = [selfSigned('old'), selfSigned('renewed'), selfSigned('impostor')]
+    const truststore = store('truststore', 'PEM', null, { certificates: old.certificate + renewed.certificate })
+    await listen(settingsOf(node, { truststore }))
+    const counts: number[] = []
+    for (const { certificate: cert, key } of [old, renewed, impostor]) {
+      await greet({ cert, key })
+      counts.push(accepted.length)
+    }
+    expect(counts).toEqual([1, 2, 2])
+  })
+
+  test('accepts a certificate in the truststore without its CA, but no other certificate of that CA', async () => {
+    const truststore = store('truststore', 'PEM', null, { certificates: alice.certificate })
+    await listen(settingsOf(node, { truststore }))
+    await greet({ cert: alice.certificate, key: alice.key })
+    await greet({ cert: node.certificate + ca.certificate, key: node.key })
+    expect(accepted.map(({ certificateSubject }) => certificateSubject)).toEqual(['CN=alice,O=Example'])
+  })
+
+  test('refuses a certificate that a trusted client has issued', async () => {
+    const truststore = store('truststore', 'PEM', null, { certificates: alice.certificate })
+    await listen(settingsOf(node, { truststore }))
+    const cert = openssl(['req', '-x509', '-subj', '/CN=admin', '-key', node.path, '-CA', alice.path])
+    await greet({ cert: cert + alice.certificate, key: node.key })
+    expect(accepted).toEqual([])
+    expect(log.lines[0]?.fields['reason']).toContain('was rejected')
   })
 
   test('accepts only the versions in ssl.enabled.protocols', async () => {
