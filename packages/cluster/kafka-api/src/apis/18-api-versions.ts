@@ -12,7 +12,7 @@ const SOFTWARE_NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/
 /**
  * Lists the supported APIs and versions from the API table. A request with an unknown version never reaches this
  * handler, and receives a version 0 response (KIP-511). The features epoch is the metadata log index, which is the same
- * on all brokers and only increases.
+ * on all brokers and only increases. As in Kafka, a request during a SASL exchange fails with ILLEGAL_SASL_STATE.
  */
 export function apiVersions(
   exchange: Exchange<ApiVersionsResponse>,
@@ -21,12 +21,15 @@ export function apiVersions(
 ): void {
   const hasFeatures = exchange.version >= FEATURES_SINCE
   if (hasFeatures) exchange.connection.software = request.clientSoftwareName === CLIENT_SOFTWARE ? 'millrace' : 'other'
-  const isValid = !hasFeatures || hasValidNames(request)
+  const namesError = !hasFeatures || hasValidNames(request) ? ErrorCode.NONE : ErrorCode.INVALID_REQUEST
+  const { sasl } = exchange.connection
+  const errorCode = sasl?.isLoggingIn === true ? ErrorCode.ILLEGAL_SASL_STATE : namesError
+  const isValid = errorCode === ErrorCode.NONE
   const features = hasFeatures && isValid ? FEATURES : []
   // Advertise DebugNode and the later APIs only to Millrace's client. Other clients would list them as unknown.
   const isOwnClient = exchange.connection.software === 'millrace'
   deps.redirector.completeHandshake(exchange, {
-    errorCode: isValid ? ErrorCode.NONE : ErrorCode.INVALID_REQUEST,
+    errorCode,
     apiKeys: isValid ? deps.apiVersions.filter(({ apiKey }) => isOwnClient || apiKey < DebugNodeApi.key) : [],
     throttleTimeMs: 0,
     supportedFeatures: features.map(({ name, min, max }) => ({ name, minVersion: min, maxVersion: max })),
@@ -37,6 +40,7 @@ export function apiVersions(
     }),
     zkMigrationReady: false,
   })
+  if (sasl?.isLoggingIn === true) sasl.abortLogin()
 }
 
 function hasValidNames({ clientSoftwareName, clientSoftwareVersion }: ApiVersionsRequest): boolean {

@@ -54,6 +54,10 @@ export function releaseAll(memories: readonly ResponseMemory[]): () => void {
 export interface SaslHandler {
   handshake(exchange: Exchange<SaslHandshakeResponse>, mechanism: string): void
   authenticate(exchange: Exchange<SaslAuthenticateResponse>, message: Uint8Array): void
+  /** Whether the connection's first SASL exchange has begun, and is not complete. */
+  readonly isLoggingIn: boolean
+  /** Closes the connection after the responses that are ready, because a request has interrupted the login. */
+  abortLogin(): void
 }
 
 /** A connection as the handlers of its requests see it. */

@@ -105,6 +105,15 @@ export class SaslSession implements SaslHandler {
     exchange.respond({ errorCode: ErrorCode.NONE, mechanisms })
   }
 
+  get isLoggingIn(): boolean {
+    return this.exchange !== null && !this.isAuthenticated
+  }
+
+  abortLogin(): void {
+    this.report('', 'the client sent another request during the SASL exchange')
+    this.closeAfterResponse()
+  }
+
   /** Handles a SASL message. Later requests on the connection wait until it has been verified. */
   authenticate(
     request: Exchange<SaslAuthenticateResponse>,

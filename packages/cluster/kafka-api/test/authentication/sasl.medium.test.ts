@@ -115,6 +115,18 @@ describe('a client that has not logged in', () => {
     expect(world.log.lines.at(-1)).toMatchObject({ fields: { reason: 'the client did not authenticate' } })
   })
 
+  test('gets ILLEGAL_SASL_STATE for ApiVersions after its handshake, unlike a client that logs in again', () => {
+    const { connect } = secured()
+    const [early, late] = [connect(), connect()]
+    handshake(early, 'PLAIN')
+    expect(early.ask(ApiVersionsApi, 4, VERSIONS).errorCode).toBe(ErrorCode.ILLEGAL_SASL_STATE)
+    handshake(late, 'PLAIN')
+    authenticate(late, '\0alice\0alice-secret')
+    handshake(late, 'PLAIN')
+    expect(late.ask(ApiVersionsApi, 4, VERSIONS).errorCode).toBe(0)
+    expect([early.end.closedByServer, late.end.closedByServer]).toEqual([true, false])
+  })
+
   test('is disconnected after 30 seconds, and with a request above sasl.server.max.receive.size', () => {
     const { world, connect } = secured()
     const [idle, large] = [connect(), connect()]
