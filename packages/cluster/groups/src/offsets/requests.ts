@@ -27,7 +27,9 @@ export function commitOffsets(
   const { groupId } = request
   const group = registry.offsetGroup(groupId)
   const idError = validateGroupId(registry, groupId)
-  const error = idError === ErrorCode.NONE ? validateCommit(group, request, nowMs) : idError
+  // No group has the empty id, so a member that names it gets the error for a missing group, as in Kafka.
+  const isMissing = groupId === '' && request.generation >= 0
+  const error = idError === ErrorCode.NONE || isMissing ? validateCommit(group, request, nowMs) : idError
   const { maxMetadataBytes } = registry.context.config
   const { dateMs: commitMs } = out
   const expireMs = expiresAt(request.retentionMs, commitMs)

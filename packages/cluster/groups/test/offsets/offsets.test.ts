@@ -91,6 +91,14 @@ describe('OffsetCommit', () => {
     expect(harness.commit({ 't:0': 1 }, { groupId: '' })).toEqual([ErrorCode.INVALID_GROUP_ID])
   })
 
+  test('of a member without a group id gets the error for a missing group', () => {
+    const harness = new ShardHarness()
+    const commit = (knowsMemberEpochs: boolean): readonly ErrorCode[] =>
+      harness.commit({ 't:0': 1 }, { groupId: '', memberId: 'm', generation: 1, knowsMemberEpochs })
+    expect([commit(true), commit(false)]).toEqual([[ErrorCode.GROUP_ID_NOT_FOUND], [ErrorCode.ILLEGAL_GENERATION]])
+    expect([...harness.shard.groups()]).toEqual([])
+  })
+
   test('with too much metadata is refused for that partition only', () => {
     const harness = new ShardHarness({ maxMetadataBytes: 4 })
     const partition = { offset: 1, leaderEpoch: -1 }

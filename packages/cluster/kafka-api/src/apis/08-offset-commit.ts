@@ -22,8 +22,6 @@ type CommittedPartition = OffsetCommitRequest['topics'][number]['partitions'][nu
  * A missing partition fails with UNKNOWN_TOPIC_OR_PARTITION (UNKNOWN_TOPIC_ID from version 10), whatever the group's
  * state. The broker first refreshes its metadata, in case the partition was just created. Later requests on the
  * connection wait for the refresh, so that an older offset never replaces a newer one.
- *
- * An empty group id fails with INVALID_GROUP_ID. Kafka accepts it, but its own tools then fail on that group.
  */
 export function offsetCommit(
   exchange: Exchange<OffsetCommitResponse>,
@@ -31,8 +29,7 @@ export function offsetCommit(
   deps: HandlerDeps,
 ): void {
   const requested = requestedPartitions(exchange, request, deps)
-  if (request.groupId === '') exchange.respond(buildResponse(requested.withError(ErrorCode.INVALID_GROUP_ID)))
-  else if (requested.allExist) commit(exchange, { request, requested }, deps)
+  if (requested.allExist) commit(exchange, { request, requested }, deps)
   else
     withCurrentMetadata(exchange, deps, () =>
       commit(exchange, { request, requested: requestedPartitions(exchange, request, deps) }, deps),

@@ -196,11 +196,16 @@ class GroupOffsetFetch implements CoordinatorRequest<FetchResult, GroupResponse>
     })
   }
 
-  /** Pairs each requested topic with its result. The coordinator returns only existing topics, in request order. */
+  /**
+   * Pairs each requested topic with its result. The coordinator returns only existing topics, in request order. As in
+   * Kafka, unknown topics come last.
+   */
   private inOrder(fetched: FetchResult['topics']): TopicResponse[] {
-    let at = 0
-    return (this.topics ?? []).map((topic) => {
-      const found = topic.foundName === null ? undefined : fetched[at++]
+    const { known = [], unknown = [] } = Object.groupBy(this.topics ?? [], ({ foundName }) =>
+      foundName === null ? 'unknown' : 'known',
+    )
+    return [...known, ...unknown].map((topic, at) => {
+      const found = fetched[at]
       return found === undefined ? failedTopic(topic, unknownTopicError(this.key)) : topicResponse(found, topic.topicId)
     })
   }

@@ -172,10 +172,4 @@ describe('OffsetCommit', () => {
     )
     expect(topics.map(({ partitions }) => partitions[0]?.errorCode)).toEqual([14, 3])
   })
-
-  test('refuses an empty group id, which Kafka’s own tools cannot handle', () => {
-    const { client } = groupHarness()
-    const { topics } = client.ask(OffsetCommitApi, 9, commitRequest([['t', 0]], ''))
-    expect(topics[0]?.partitions[0]?.errorCode).toBe(ErrorCode.INVALID_GROUP_ID)
-  })
 })

@@ -115,7 +115,7 @@ describe('OffsetFetch', () => {
     })
   })
 
-  test('in version 10 returns UNKNOWN_TOPIC_ID for an unknown id, and leaves out deleted topics when all are requested', () => {
+  test('in version 10 returns UNKNOWN_TOPIC_ID for an unknown id after the other topics, and leaves out deleted topics when all are requested', () => {
     const { client, groups, world } = groupHarness()
     const named = ['none', 't'].map((name) => ({ name: '', topicId: idOf(name), partitionIndexes: [1] }))
     const asked = [
@@ -133,7 +133,7 @@ describe('OffsetFetch', () => {
     const known = { topicId: idOf('t'), partitions: [{ partitionIndex: 1, committedOffset: 42, errorCode: 0 }] }
     const [answer] = client.receive() as [Answer<OffsetFetchResponse>]
     expect(answer.value.groups).toMatchObject([
-      { groupId: 'a', topics: [{ topicId: idOf('none'), partitions: [unknown] }, known] },
+      { groupId: 'a', topics: [known, { topicId: idOf('none'), partitions: [unknown] }] },
       { groupId: 'b', topics: [known] },
     ])
     expect(answer.value.groups[1]?.topics).toHaveLength(1)
