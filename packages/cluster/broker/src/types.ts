@@ -187,6 +187,8 @@ export interface Replica {
    */
   latestOffset(currentLeaderEpoch: number, isolation: 0 | 1): OffsetResult
   earliestOffset(currentLeaderEpoch: number): OffsetResult
+  /** Returns the start or end of this replica's own log. It also works on a follower that is in sync. */
+  logBoundary(boundary: 'start' | 'end', currentLeaderEpoch: number): OffsetResult
   /** Returns the offset of a tier boundary, or -1 if the partition has no such boundary. */
   tierOffset(boundary: TierBoundary, currentLeaderEpoch: number): OffsetResult
   /** Finds the first record with this timestamp or a later one; null if there is none that the client may read. */

@@ -15,6 +15,16 @@ function hit(
   return new Promise((resolve) => ask((error, found) => resolve([error, found])))
 }
 
+it('a follower reports the start and end of its own log', async () => {
+  await using cluster = await Cluster.started('boundaries', 2)
+  await cluster.topic('t', [1, 2])
+  await cluster.broker(1).produce('t', ['a', 'b'])
+  const follower = cluster.broker(2).replica('t')
+  await eventually(() => expect(follower.logBoundary('end', 0)).toEqual({ error: NONE, offset: 2, leaderEpoch: 0 }))
+  expect(follower.logBoundary('start', -1)).toEqual({ error: NONE, offset: 0, leaderEpoch: 0 })
+  expect(follower.logBoundary('end', 1).error).toBe(UNKNOWN_LEADER_EPOCH)
+})
+
 describe('a consumer that asks the leader', () => {
   it('gets an error if it expects another leader epoch', async () => {
     await using cluster = await Cluster.started('fences', 2)

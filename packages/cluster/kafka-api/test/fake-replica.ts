@@ -271,6 +271,11 @@ export class FakeReplica implements Replica {
     this.world.timers.after(0, () => done(this.epochError(currentLeaderEpoch), hit))
   }
 
+  readonly logBoundary: Replica['logBoundary'] = (boundary, currentLeaderEpoch) => ({
+    ...this.earliestOffset(currentLeaderEpoch),
+    offset: boundary === 'start' ? this.logStart : this.endOffset,
+  })
+
   readonly tierOffset: Replica['tierOffset'] = (boundary, currentLeaderEpoch) => {
     const earliest = this.earliestOffset(currentLeaderEpoch)
     return boundary === 'earliestLocal' ? earliest : { ...earliest, offset: -1, leaderEpoch: -1 }

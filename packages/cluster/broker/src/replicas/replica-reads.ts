@@ -189,6 +189,13 @@ export class ReplicaReads {
     return { error, offset: logStart, leaderEpoch: epochAt(replica, logStart) }
   }
 
+  logBoundary(replica: ReplicaState, boundary: 'start' | 'end', currentLeaderEpoch: number): OffsetResult {
+    const error = readError(replica, currentLeaderEpoch, false)
+    if (error !== ErrorCode.NONE) return { error, offset: -1, leaderEpoch: -1 }
+    const offset = boundary === 'start' ? replica.logStart : replica.log.endOffset
+    return { error, offset, leaderEpoch: epochAt(replica, offset) }
+  }
+
   tierOffset(replica: ReplicaState, boundary: TierBoundary, currentLeaderEpoch: number): OffsetResult {
     const error = readError(replica, currentLeaderEpoch)
     const none = { error, offset: -1, leaderEpoch: -1 }

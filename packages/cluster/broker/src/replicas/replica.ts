@@ -230,6 +230,10 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     return this.deps.reads.earliestOffset(this, currentLeaderEpoch)
   }
 
+  logBoundary(boundary: 'start' | 'end', currentLeaderEpoch: number): OffsetResult {
+    return this.deps.reads.logBoundary(this, boundary, currentLeaderEpoch)
+  }
+
   tierOffset(boundary: TierBoundary, currentLeaderEpoch: number): OffsetResult {
     return this.deps.reads.tierOffset(this, boundary, currentLeaderEpoch)
   }

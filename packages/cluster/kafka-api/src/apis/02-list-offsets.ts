@@ -46,7 +46,8 @@ const DEBUGGING_REPLICA = -2
  * - A partition that is listed twice fails with INVALID_REQUEST.
  *
  * Followers do not use this API, so every replica id except DEBUGGING_REPLICA (-2) is treated as a consumer. This
- * matters for clients built on an older franz-go, such as KMinion, which send replica id 0.
+ * matters for clients built on an older franz-go, such as KMinion, which send replica id 0. With DEBUGGING_REPLICA, a
+ * follower reports the start and end of its log too. The exception is Millrace's client, which always means the leader.
  */
 export function listOffsets(
   exchange: Exchange<ListOffsetsResponse>,
@@ -130,8 +131,11 @@ class PendingListOffsets {
         complete(error === ErrorCode.NONE ? fromHit(index, hit) : failedPartition(index, error)),
       )
     const boundary = TIER_BOUNDARIES.get(timestamp)
-    if (timestamp === LATEST && this.request.replicaId === DEBUGGING_REPLICA)
-      complete(fromOffset(index, logEnd(replica, currentLeaderEpoch)))
+    const isDebugging = this.request.replicaId === DEBUGGING_REPLICA
+    const allowsFollower = isDebugging && this.exchange.connection.software !== 'millrace'
+    if (allowsFollower && (timestamp === EARLIEST || timestamp === LATEST))
+      complete(fromOffset(index, replica.logBoundary(timestamp === LATEST ? 'end' : 'start', currentLeaderEpoch)))
+    else if (isDebugging && timestamp === LATEST) complete(fromOffset(index, logEnd(replica, currentLeaderEpoch)))
     else if (timestamp === LATEST)
       complete(fromOffset(index, replica.latestOffset(currentLeaderEpoch, limits.isolation)))
     else if (timestamp === EARLIEST) complete(fromOffset(index, replica.earliestOffset(currentLeaderEpoch)))

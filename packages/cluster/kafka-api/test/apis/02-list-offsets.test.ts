@@ -1,7 +1,8 @@
-import { ErrorCode } from '@millrace/base'
-import { ListOffsetsApi, ProduceApi } from '@millrace/protocol'
+import { CLIENT_SOFTWARE, ErrorCode } from '@millrace/base'
+import { ApiVersionsApi, ListOffsetsApi, ProduceApi } from '@millrace/protocol'
 import type { ListOffsetsResponse } from '@millrace/protocol'
 import { describe, expect, test } from 'vitest'
+import type { FakeReplica } from '../fake-replica.ts'
 import { batch, harness, NOW, produceRequest } from '../harness.ts'
 import type { TestClient } from '../harness.ts'
 
@@ -104,6 +105,18 @@ describe('ListOffsets', () => {
       [ErrorCode.NONE, 2],
       [ErrorCode.NONE, 0],
     ])
+  })
+
+  test('with replica id -2 gets the log end of a follower, unless it comes from Millrace’s client', () => {
+    const { broker, connect } = harness()
+    const [follower] = broker.topic('t') as [FakeReplica]
+    const [tool, own] = [connect(), connect()]
+    tool.ask(ProduceApi, 9, produceRequest('t', batch(['a', 'b'])))
+    follower.latestError = ErrorCode.NOT_LEADER_OR_FOLLOWER
+    own.ask(ApiVersionsApi, 3, { clientSoftwareName: CLIENT_SOFTWARE, clientSoftwareVersion: '1' })
+    expect(list(tool, [-2, -1], { replicaId: -2 }).map(({ offset }) => offset)).toEqual([0, 2])
+    expect(list(tool, [-1])).toMatchObject([{ errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }])
+    expect(list(own, [-1], { replicaId: -2 })).toMatchObject([{ errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }])
   })
 
   test('without topics returns no topics', () => {
