@@ -5,6 +5,7 @@
 #           internals: the test needs the objects, files, metrics, private requests or timing of Kafka's servers.
 #           wording: the test needs the text of Kafka's messages.
 #           client: the test is about the client's own logic, and needs nothing of a broker that other tests do not.
+#           runner: the test needs software or time that the runner does not give it.
 # failed    These cases must fail. A pattern is Class or Class#method, with * for any text, and optional case numbers.
 # wording   These cases must run to their end, and differ only in texts.
 # leftOut   These methods do not run.
@@ -191,6 +192,12 @@
   leftOut:
     - DynamicBrokerReconfigurationTest#testConfigDescribeUsingAdminClient
     - DynamicBrokerReconfigurationTest#test*StoreAlter
+    - DynamicBrokerReconfigurationTest#testServersCanStartWithInvalidStaticConfigsAndValidDynamicConfigs
+
+- kind: difference
+  manual: Adding or removing a listener needs a restart.
+  leftOut:
+    - DynamicBrokerReconfigurationTest#testReconfigureRemovedListener
 
 - kind: difference
   manual: It is computed immediately.
@@ -217,11 +224,6 @@
     - TransactionsExpirationTest#testTransactionAfterProducerIdExpiresWithTV1
 
 - kind: difference
-  manual: A commit without a group ID is rejected.
-  failed:
-    - OffsetCommitRequestTest
-
-- kind: difference
   manual: "`ListTransactions` with a duration above 0"
   failed:
     - PlaintextAdminIntegrationTest#testListTransactions
@@ -230,7 +232,7 @@
   row:
     - A Metadata request starts the automatic creation of a topic
     - "`UNKNOWN_TOPIC_OR_PARTITION`"
-    - "`LEADER_NOT_AVAILABLE`, which every client retries"
+    - "`LEADER_NOT_AVAILABLE`, which every client retries. KafkaJS does not retry Kafka's error."
   failed:
     - MetadataRequestTest#testAutoTopicCreation
     - MetadataRequestTest#testAutoCreateTopicWithInvalidReplicationFactor
@@ -276,7 +278,7 @@
   row:
     - A dynamic broker setting is invalid, such as an unknown path in `cordoned.log.dirs`
     - "`INVALID_REQUEST`"
-    - "`INVALID_CONFIG`"
+    - "`INVALID_CONFIG`. Millrace's client takes Kafka's error for a stopped broker to mean that it must wait for that broker."
   failed:
     - CordonedLogDirsIntegrationTest#testCordonUnknownLogDirs
 
@@ -292,7 +294,7 @@
   row:
     - The level of the root logger is deleted
     - "`INVALID_REQUEST`"
-    - It returns to the configured level.
+    - It returns to the configured level, so a script can undo its change without knowing that level.
   failed:
     - PlaintextAdminIntegrationTest#testIncrementalAlterConfigsForLog4jLogLevelsCannotResetRootLogger
 
@@ -306,35 +308,11 @@
 
 - kind: difference
   row:
-    - A truststore has several self-signed client certificates with the same subject
-    - Each is accepted.
-    - Only one is accepted. Use a CA, or different subjects.
-  leftOut:
-    - UserClientIdQuotaTest
-
-- kind: difference
-  row:
-    - "`ApiVersions` is sent during a SASL exchange"
-    - "`ILLEGAL_SASL_STATE`"
-    - It is served.
-  failed:
-    - SaslApiVersionsRequestTest#testApiVersionsRequestAfterSaslHandshakeRequest
-
-- kind: difference
-  row:
     - A fetch reaches its size limit inside a batch
     - The response ends with a part of that batch.
     - The response has only whole batches.
   failed:
     - FetchRequestTest#testBrokerRespectsPartitionsOrderAndSizeLimits
-
-- kind: difference
-  row:
-    - "`ListOffsets` is sent to a follower with the replica ID -2"
-    - The follower responds.
-    - "`NOT_LEADER_OR_FOLLOWER`"
-  failed:
-    - ListOffsetsRequestTest#testListOffsetsErrorCodes
 
 - kind: difference
   reason: The result depends on how soon the topic is created.
@@ -347,13 +325,12 @@
 
 - kind: difference
   row:
-    - A response lists groups, members or topics
+    - A response lists groups or their members
     - Their order is unspecified.
     - Their order can differ from Kafka's.
   failed:
     - ConsumerGroupDescribeRequestTest#testConsumerGroupDescribeWithNewGroupCoordinator
     - ListGroupsRequestTest#testListGroupsWithNewConsumerGroupProtocol
-    - OffsetFetchRequestTest#testMultiGroupsOffsetFetch*
 
 - kind: difference
   row:
@@ -374,8 +351,8 @@
 - kind: difference
   row:
     - A share group gains members or topics
-    - Its epoch rises by Kafka's steps.
-    - The epoch also rises, but can have other values.
+    - Its epoch rises once more when new partitions have their state. Several changes can share one assignment.
+    - Its epoch rises once for each change, so the values differ.
   failed:
     - ShareGroupHeartbeatRequestTest#testPartitionAssignmentWithChangingTopics
     - ShareGroupHeartbeatRequestTest#testShareGroupHeartbeatWithMultipleMembers
@@ -388,8 +365,8 @@
 - kind: difference
   row:
     - A share group has fetched from a partition that is still empty
-    - It has no start offset there.
-    - It has the start offset 0.
+    - It stores no start offset yet, so none is described.
+    - It stores the start offset 0, so that a new leader does not skip the first records.
   failed:
     - ShareConsumerTest#testDescribeShareGroupOffsetsForEmptySharePartition
 
@@ -465,8 +442,6 @@
     - DynamicBrokerReconfigurationTest#testConsecutiveConfigChange
     - DynamicBrokerReconfigurationTest#testDefaultTopicConfig
     - DynamicBrokerReconfigurationTest#testLogCleanerConfig
-    - DynamicBrokerReconfigurationTest#testReconfigureRemovedListener
-    - DynamicBrokerReconfigurationTest#testServersCanStartWithInvalidStaticConfigsAndValidDynamicConfigs
     - DynamicBrokerReconfigurationTest#testSocketServerConfigTest
     - DynamicBrokerReconfigurationTest#testThreadPoolResize
     - DynamicBrokerReconfigurationTest#testTransactionVerificationEnable
@@ -489,7 +464,7 @@
     - MetricsDuringTopicCreationDeletionTest
     - BrokerMetricNamesTest
     - RequestQuotaTest
-    - ClientIdQuotaTest#testThrottledRequest
+    - "*ClientIdQuotaTest#testThrottledRequest"
 
 - kind: internals
   reason: The test reads or damages the broker's files.
@@ -526,7 +501,7 @@
   leftOut:
     - ProducerFailureHandlingTest#testCannotSendToInternalTopic
 
-- kind: internals
+- kind: runner
   reason: The class needs a mock OAuth server or Kafka Connect, which the runner does not install.
   leftOut:
     - ClientOAuthIntegrationTest
@@ -582,7 +557,7 @@
     - AdjustStreamThread*
     - StateDirectory*
 
-- kind: client
+- kind: runner
   reason: The test generates keys for 50 producers, which takes minutes. It runs without TLS in PlaintextProducerSendTest.
   leftOut:
     - SslProducerSendTest#testCloseWithZeroTimeoutFrom*

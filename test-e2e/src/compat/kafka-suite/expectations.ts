@@ -14,7 +14,7 @@ export interface CaseResult {
 
 /** An entry of `exceptions.yaml`, whose header explains the fields. */
 export interface Exception {
-  readonly kind: 'difference' | 'internals' | 'wording' | 'client'
+  readonly kind: 'difference' | 'internals' | 'wording' | 'client' | 'runner'
   readonly reason?: string
   readonly manual?: string
   readonly row?: readonly [situation: string, kafka: string, millrace: string]
