@@ -67,7 +67,7 @@
     - RebalanceProtocolMigrationIntegrationTest*
 
 - kind: difference
-  reason: These tests expect every API of Kafka.
+  reason: These tests expect every API and version of Kafka, including those of delegation tokens and the share coordinator.
   manual: The APIs are not advertised.
   failed:
     - api.AuthorizerIntegrationTest#testAuthorizationWithTopicExisting
@@ -100,6 +100,7 @@
     - ConfigCommandIntegrationTest#testBrokerLoggerConfigUpdate
 
 - kind: difference
+  reason: The tests send requests to a controller. Some also need metadata.version or client metrics.
   manual: "`--bootstrap-controller`"
   failed:
     - DescribeFeaturesTest#testSendRequestToWrongNodeType
@@ -213,7 +214,7 @@
     - ConsumerGroupHeartbeatRequestTest*#testConsumerGroupHeartbeatRebalance
 
 - kind: difference
-  reason: The runner sets Kafka's default, which the test then finds to be a static setting.
+  reason: The runner sets Kafka's default, which the test then finds to be a static setting. It also compares a message.
   manual: Default heartbeat interval
   failed:
     - PlaintextAdminIntegrationTest#testIncrementalAlterAndDescribeGroupConfigs
@@ -283,6 +284,7 @@
     - CordonedLogDirsIntegrationTest#testCordonUnknownLogDirs
 
 - kind: difference
+  reason: The test also expects that listeners and security settings can be changed.
   row:
     - A broker's settings are listed
     - They are Kafka's.
@@ -343,8 +345,8 @@
 - kind: difference
   row:
     - A classic group is created
-    - Its first record in `__consumer_offsets` has no protocol type.
-    - That record has the protocol type of its first member.
+    - A record of the empty group, with generation 0, is written to `__consumer_offsets`.
+    - Its first record there is that of generation 1.
   failed:
     - ConsoleConsumerTest#testGroupMetadataMessageFormatter
 
@@ -489,7 +491,7 @@
     - BrokerRegistrationRequestTest
 
 - kind: internals
-  reason: The test sets internal.segment.bytes.
+  reason: The test sets internal.segment.bytes. Two of these also read or damage the broker's files.
   failed:
     - PlaintextAdminIntegrationTest#testDeleteRecordsAfterCorruptRecords
     - AlterReplicaLogDirsRequestTest#testAlterReplicaLogDirsRequestWithRetention
