@@ -143,7 +143,7 @@ describe.skipIf(!succeeds('info') || !releases.includes(LAST_RELEASE))('under lo
     const finalize = async (): Promise<string> => {
       const output = await upgrade()
       const { previousLevel, level } = await client.admin.features.finalize()
-      expect({ level, wasFinalized: previousLevel === level }).toEqual({ level: 10, wasFinalized: isFinalized })
+      expect({ level, wasFinalized: previousLevel === 10 }).toEqual({ level: 11, wasFinalized: isFinalized })
       return output
     }
     expect(await underLoad(client, `${file}-upgrade`, upgrade)).toEqual(NOTHING)

@@ -173,26 +173,26 @@ describe.each(VERSIONS)('a cluster of $release', ({ release, previousLevel, supp
       // The text depends on the versions of the responding broker and of the active controller.
       await expect(finalize()).rejects.toThrow(/upgrade node 3|runs Millrace 0\.[12]/)
       await roll([3], MILLRACE)
-      await expect.poll(() => finalize(true), { timeout: 30_000 }).toEqual({ previousLevel, level: 10 })
+      await expect.poll(() => finalize(true), { timeout: 30_000 }).toEqual({ previousLevel, level: 11 })
       await client.admin.deleteRecords('trimmed', 0, 2)
       await roll([3, 2, 1], released)
       await client.admin.deleteRecords('trimmed', 0, 3)
       await roll([1, 2, 3], MILLRACE)
-      await expect.poll(() => finalize(), { timeout: 30_000 }).toMatchObject({ level: 10 })
+      await expect.poll(() => finalize(), { timeout: 30_000 }).toMatchObject({ level: 11 })
       await client.admin.deleteRecords('trimmed', 0, 4)
       await roll([1, 2], MILLRACE)
 
       const { data } = cluster.node(3)
       await cluster.node(3).kill('SIGTERM')
       const files = checksums(data)
-      expect(await refusalOf(3, released)).toContain('finalized by Millrace 0.3')
+      expect(await refusalOf(3, released)).toContain('finalized by Millrace 0.4')
       expect(checksums(data)).toEqual(files)
       await roll([3], MILLRACE)
 
       await cluster.node(3).kill('SIGTERM')
       rmSync(data, { recursive: true })
       expect(await refusalOf(3, released)).toContain(
-        `supports only level ${supported}: upgrade it to Millrace 0.3 or later`,
+        `supports only level ${supported}: upgrade it to Millrace 0.4 or later`,
       )
       await roll([3], MILLRACE)
       await expectNothingLost()
@@ -207,7 +207,7 @@ describe.each(VERSIONS)('a cluster of $release', ({ release, previousLevel, supp
     await upgradeNode(cluster, 3)
     await expect
       .poll(() => finalize(true), { timeout: 30_000 })
-      .toMatchObject({ previousLevel: expect.toBeOneOf([1, previousLevel]), level: 10 })
+      .toMatchObject({ previousLevel: expect.toBeOneOf([1, previousLevel]), level: 11 })
   })
 })
 
@@ -273,7 +273,7 @@ describe.each(releases)('release %s', (release) => {
     for (const node of cluster.nodes) node.start(MILLRACE)
     await Promise.all(cluster.nodes.map((node) => node.listening()))
     expect(await view.inSync(TOPIC, 3)).toBeGreaterThan(0)
-    await expect.poll(() => finalize(), { timeout: 30_000 }).toMatchObject({ level: 10 })
+    await expect.poll(() => finalize(), { timeout: 30_000 }).toMatchObject({ level: 11 })
     await expectNothingLost()
   })
 })

@@ -13,7 +13,7 @@ test('a new cluster is finalized', async () => {
   await using cluster = await createTestCluster({ nodes: 1 })
   expect(await millrace(cluster, 'cluster finalize')).toMatchObject({
     code: 0,
-    stdout: 'The cluster is already finalized at metadata level 10.\n',
+    stdout: 'The cluster is already finalized at metadata level 11.\n',
   })
 })
 
@@ -24,7 +24,7 @@ test('the doctor warns until the upgrade is finalized, and the audit log records
   })
   expect((await millrace(cluster, 'cluster finalize --dry-run')).stdout).toContain('Nothing was changed.')
   expect((await millrace(cluster, 'doctor')).stdout).toMatch(/WARNING versions +The upgrade is not finalized/)
-  expect(jsonLines(await millrace(cluster, 'cluster finalize --json'))).toMatchObject([{ level: 10, done: true }])
+  expect(jsonLines(await millrace(cluster, 'cluster finalize --json'))).toMatchObject([{ level: 11, done: true }])
   expect((await millrace(cluster, 'doctor')).stdout).toMatch(/ok +versions/)
   const audited = async (): Promise<unknown> =>
     (await millrace(cluster, 'changes --json')).stdout.split('\n').filter((line) => line.includes('millrace.version'))
@@ -35,5 +35,5 @@ test('finalizing needs the ALTER permission on the cluster', async () => {
   await using cluster = await createTestCluster({ ...UNFINALIZED, users: { app: 'secret' }, acls: [] })
   await using client = createClient(cluster.login('app').connection)
   await expect(client.admin.features.finalize()).rejects.toMatchObject({ codeName: 'CLUSTER_AUTHORIZATION_FAILED' })
-  expect((await cluster.client.admin.features.finalize()).previousLevel).toBeLessThan(10)
+  expect((await cluster.client.admin.features.finalize()).previousLevel).toBeLessThan(11)
 })

@@ -57,7 +57,7 @@ test('an outdated broker that connected before the finalization cannot register 
   cluster.time.pass(20)
   expect(old.last('registrationRefused')).toMatchObject({
     retriable: false,
-    message: expect.stringContaining('upgrade it to Millrace 0.3 or later'),
+    message: expect.stringContaining('upgrade it to Millrace 0.4 or later'),
   })
   expect(cluster.controller.image.brokers.has(2)).toBe(false)
 })

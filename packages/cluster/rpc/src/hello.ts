@@ -19,7 +19,7 @@ import {
  * the newest metadata level that this release supports. See `levels.ts` in the metadata package for what each level
  * adds.
  */
-export const PROTOCOL_VERSION = 10
+export const PROTOCOL_VERSION = 11
 export const OLDEST_PROTOCOL_VERSION = 1
 
 /** The purpose of a connection between nodes. */

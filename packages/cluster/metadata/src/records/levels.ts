@@ -75,6 +75,7 @@ const TABLE = [
     },
     records: ['brokerDemotion', 'brokerAwaitsRelief', 'recoverableTopic', 'controllerTerm'],
   },
+  { level: 11, version: '0.4', features: { schemaValidation: 'topics with schema validation' } },
 ] as const satisfies readonly Level[]
 
 type KeysOfEach<T> = T extends unknown ? keyof T : never

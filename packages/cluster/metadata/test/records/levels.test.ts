@@ -113,10 +113,10 @@ describe('the metadata level', () => {
   test('rises once for each release, and never falls', () => {
     const cluster = new Harness()
     expect(setLevel(cluster, 5)).toContain('can only be raised to 9')
-    expect(setLevel(cluster, 11)).toContain('supports the levels 1 to 10')
+    expect(setLevel(cluster, 12)).toContain('supports the levels 1 to 11')
     expect([setLevel(cluster, 9), metadataLevel(cluster.committed)]).toEqual([null, 9])
-    expect([setLevel(cluster, 10), cluster.records]).toEqual([null, [FINALIZATION]])
-    expect([setLevel(cluster, 10), cluster.records]).toEqual([null, []])
+    expect([setLevel(cluster, 11), cluster.records]).toEqual([null, [FINALIZATION]])
+    expect([setLevel(cluster, 11), cluster.records]).toEqual([null, []])
     for (const upgradeType of [1, 2, 3]) expect(setLevel(cluster, 1, upgradeType)).toContain('cannot be lowered')
   })
 
@@ -127,8 +127,8 @@ describe('the metadata level', () => {
   })
 
   test('of a later release stops this one with an explanation', () => {
-    expect(() => imageOf([{ name: 'finalizedLevel', value: { level: 11 } }])).toThrow(
-      'the cluster is at metadata level 11, and the node supports only level 10: upgrade it',
+    expect(() => imageOf([{ name: 'finalizedLevel', value: { level: 12 } }])).toThrow(
+      'the cluster is at metadata level 12, and the node supports only level 11: upgrade it',
     )
   })
 
