@@ -229,6 +229,8 @@ export interface ProducedBatches {
   readonly hasStaged: boolean
   /** The partition's producers. A client's batch from any other needs admission by `ProducerBudget`. */
   readonly knownProducers: PartitionProducers
+  /** Why an append would be rejected now, or NONE. */
+  appendRejection(acks: 0 | 1 | -1): ErrorCode
   /**
    * Appends a validated batch at the end of this event loop turn. The replica may modify and retain the batch. The
    * callback runs once, asynchronously: after the write for acks=1, after the commit for acks=all (-1), and only on

@@ -43,6 +43,7 @@ export class FakeReplica implements Replica {
     id: 0,
     isKnown: (): boolean => true,
     hasOpenTransaction: (): boolean => false,
+    isRetry: (): boolean => false,
     delayed: (): void => undefined,
   }
   readonly produced: this = this
@@ -185,6 +186,10 @@ export class FakeReplica implements Replica {
 
   notifyWatchers(): void {
     for (const moved of this.watchers) moved()
+  }
+
+  appendRejection(): ErrorCode {
+    return this.error
   }
 
   fetchState(offset: number, { currentLeaderEpoch, selector }: ReadLimits): FetchState {

@@ -41,10 +41,8 @@ export function checkKnownProducer(
 ): ProducerCheckResult {
   const epoch = rows.integer(row, EPOCH)
   const numbered = origin !== 'coordinator' && !batch.control
-  if (numbered && batch.producerEpoch === epoch) {
-    const slot = rows.find(row, lastSequence(batch.baseSequence, batch.lastOffsetDelta), batch.lastOffsetDelta)
-    if (slot >= 0) return duplicate(rows, row, slot)
-  }
+  const slot = numbered ? findOriginal(rows, row, batch) : -1
+  if (slot >= 0) return duplicate(rows, row, slot)
   if (batch.producerEpoch < epoch)
     return reject(
       ErrorCode.INVALID_PRODUCER_EPOCH,
@@ -111,6 +109,12 @@ export function checkKnownMarker(rows: ProducerRows, row: number, marker: Marker
   const epoch = rows.integer(row, EPOCH)
   const isOfNext = raisedEpoch && producerEpoch === epoch && rows.double(row, TXN_START_OFFSET) >= 0
   return producerEpoch < epoch || isOfNext ? ErrorCode.INVALID_PRODUCER_EPOCH : ErrorCode.NONE
+}
+
+/** Returns the slot of the producer's recent batch that this one repeats, or -1 if there is none. */
+export function findOriginal(rows: ProducerRows, row: number, batch: ProducerBatch): number {
+  if (batch.producerEpoch !== rows.integer(row, EPOCH)) return -1
+  return rows.find(row, lastSequence(batch.baseSequence, batch.lastOffsetDelta), batch.lastOffsetDelta)
 }
 
 function duplicate(rows: ProducerRows, row: number, slot: number): ProducerCheckResult {

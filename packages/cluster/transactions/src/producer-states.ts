@@ -43,6 +43,7 @@ import {
   checkKnownMarker,
   checkKnownProducer,
   checkNewProducer,
+  findOriginal,
   hasValidProducer,
   invalidHeader,
 } from './producer-checks.ts'
@@ -168,6 +169,14 @@ export class ProducerStates {
         : checkKnownProducer(table, row, batch, origin, unknownProducers)
     if (result === ACCEPTED) this.accept(batch)
     return result
+  }
+
+  /** Whether `check` would take a client's batch for the retry of one that is staged or in the log. */
+  isRetry(batch: ProducerBatch): boolean {
+    if (batch.producerId === -1) return false
+    const table = this.stagedTable.rowOf(batch.producerId) >= 0 ? this.stagedTable : this.table
+    const row = table.rowOf(batch.producerId)
+    return row >= 0 && findOriginal(table, row, batch) >= 0
   }
 
   /**

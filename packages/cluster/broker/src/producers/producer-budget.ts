@@ -21,6 +21,8 @@ export interface PartitionProducers {
   readonly id: number
   isKnown(producerId: number): boolean
   hasOpenTransaction(producerId: number): boolean
+  /** Whether the batch repeats one that is staged or in the log, so that appending it would write nothing. */
+  isRetry(batch: Uint8Array): boolean
   /** Records a batch that its client must send again, so that the producer's later batches cannot overtake it. */
   delayed(batch: Uint8Array): void
 }

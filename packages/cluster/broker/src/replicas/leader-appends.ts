@@ -71,7 +71,6 @@ export class LeaderAppends implements ProducedBatches {
     return this.queue.stagedCount > 0
   }
 
-  /** Why an append would be rejected now, or NONE. */
   appendRejection(acks: 0 | 1 | -1): ErrorCode {
     const { replica } = this
     const error = replica.leaderError()

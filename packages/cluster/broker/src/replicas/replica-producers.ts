@@ -98,6 +98,10 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     this.first.delayed(this.read(batch, 0))
   }
 
+  isRetry(batch: Uint8Array): boolean {
+    return this.states.isRetry(this.read(batch, 0))
+  }
+
   /** Whether the producer has state here, so that a further batch takes no memory. */
   isKnown(producer: number): boolean {
     return this.states.isKnown(producer)

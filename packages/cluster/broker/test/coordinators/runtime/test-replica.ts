@@ -17,7 +17,7 @@ export class TestReplica extends FakeReplica implements CoordinatedReplica {
   /** The error with which appends are rejected up front. Use `appendError` to make them fail later. */
   refusal: ErrorCode = ErrorCode.NONE
 
-  appendRejection(): ErrorCode {
+  override appendRejection(): ErrorCode {
     return this.error === ErrorCode.NONE ? this.refusal : this.error
   }
 }
