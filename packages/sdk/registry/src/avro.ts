@@ -5,7 +5,7 @@ import { restoreAvro } from './avro-other-fields.ts'
 import { createResolver, type ResolverOptions } from './avro-resolvers.ts'
 import { type AvroTypes, avroTypes } from './avro-types.ts'
 import type { Conversion } from './conversion.ts'
-import { SchemaError } from './errors.ts'
+import { PayloadError, SchemaError } from './errors.ts'
 import type { Decoder, Encoder, SchemaLanguage } from './schema-format.ts'
 import type { Schema } from './schemas.ts'
 import { renamedFields, resolveAvro } from './stored-values.ts'
@@ -137,15 +137,18 @@ function decoder<T>(writer: Type, reader: Type | null, options: Partial<Resolver
   const resolver = reader === null ? undefined : resolve(writer, reader, options)
   return (bytes) => {
     let problem: string
+    let summary = 'it is not valid Avro data'
     try {
       const { value, offset } = type.decode(bytes, PREFIX_BYTES, resolver)
       if (offset === bytes.length) return value as T
       problem = offset < 0 ? 'they are truncated' : `${bytes.length - offset} are left over`
+      summary = offset < 0 ? 'it is truncated' : 'bytes are left over'
     } catch (error) {
       if (error instanceof SchemaError) throw error
       problem = errorMessage(error)
     }
-    throw new SchemaError(`the bytes do not match their Avro schema: ${problem}`, 'Check the producer of this record.')
+    const message = `the bytes do not match their Avro schema: ${problem}`
+    throw new PayloadError({ message, fix: 'Check the producer of this record.' }, summary)
   }
 }
 

@@ -82,3 +82,13 @@ export class SchemaError extends Error {
     this.fix = fix
   }
 }
+
+/** The bytes of a record do not match their schema. Unlike the message, `summary` never quotes the record. */
+export class PayloadError extends SchemaError {
+  readonly summary: string
+
+  constructor(error: Pick<SchemaError, 'message' | 'fix' | 'cause'>, summary: string) {
+    super(error.message, error.fix, error.cause)
+    this.summary = summary
+  }
+}

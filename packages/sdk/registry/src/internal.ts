@@ -2,6 +2,7 @@
 export { nestingDepth } from '@millrace/schema-model'
 export { avroTypes } from './avro-types.ts'
 export type { AvroTypes } from './avro-types.ts'
+export { PayloadError } from './errors.ts'
 export { parseExactly } from './exact-json.ts'
 export { indexesOf, messageAt, messageFinder, parseFile as parseProtobuf } from './protobuf-files.ts'
 export type { MessageFinder, ProtobufFile } from './protobuf-files.ts'
@@ -17,6 +18,9 @@ export {
   SCHEMA_HEADERS,
 } from './wire-format.ts'
 export type { SchemaKey } from './wire-format.ts'
+export { loadInspector } from './schema-inspector.ts'
+export type { SchemaInspector } from './schema-inspector.ts'
+export type { Schema } from './schemas.ts'
 export { hasFields, parseValue, valueText } from './values/record-value.ts'
 export type { ValueTextOptions } from './values/record-value.ts'
 export { shownNamesOf } from './values/shown-names.ts'

@@ -1,7 +1,7 @@
 import { errorMessage } from '@millrace/base'
 import type { Ajv, ValidateFunction } from 'ajv'
 import type { FormatName } from 'ajv-formats'
-import { SchemaError } from './errors.ts'
+import { PayloadError, SchemaError } from './errors.ts'
 import { parseExactly, stringifyWhole } from './exact-json.ts'
 import { JsonDoubles } from './json-doubles.ts'
 import { knownDraft } from './json-drafts.ts'
@@ -185,12 +185,20 @@ function decoder<T>(validate: ValidateFunction | null): Decoder<T> {
     const text = bytes.toString('utf8', PREFIX_BYTES)
     const value: unknown = JSON.parse(text)
     try {
-      if (validate !== null && !validate(value)) throw mismatch('the record does not match the', validate)
+      if (validate !== null && !validate(value))
+        throw new PayloadError(mismatch('the record does not match the', validate), brokenRule(validate))
     } catch (error) {
       if (error !== PATTERN_SKIPPED) throw error
     }
     return parseExactly(text, value) as T
   }
+}
+
+/** Describes the rule that a value breaks. It omits the path in the value, because property names can be data. */
+function brokenRule({ errors }: ValidateFunction): string {
+  const error = errors?.at(-1)
+  const missing = error?.keyword === 'required' ? ` (${String(error.params['missingProperty'])})` : ''
+  return `it breaks the rule ${error?.schemaPath}${missing}`
 }
 
 function mismatch(what: string, { errors }: ValidateFunction): SchemaError {

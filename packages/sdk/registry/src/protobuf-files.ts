@@ -127,6 +127,11 @@ export function messageFinder(protobuf: Library, file: ProtobufFile): MessageFin
   }
 }
 
+/** Returns the full names of all messages that a producer can mean by these indexes. */
+export function messageNamesAt(file: ProtobufFile, indexes: readonly number[]): readonly string[] {
+  return possibleAt(file.messages, indexes).map((path) => file.prefix + path)
+}
+
 function possibleAt(level: readonly Declaration[], [index = 0, ...inside]: readonly number[]): readonly string[] {
   return level
     .filter((message) => index === message.index || (index >= message.least && index <= message.most))
