@@ -25,6 +25,7 @@ import type { TopicCreation } from './controller/topic-creation.ts'
 import type { BufferPool } from './fetch/buffer-pool.ts'
 import type { FetchSessionCache } from './fetch/fetch-session-cache.ts'
 import type { PartitionWatches } from './fetch/partition-watches.ts'
+import type { SchemaValidator } from './produce/schema-validator.ts'
 import type { ClientQuotas } from './quotas/client-quotas.ts'
 import type { ConnectionQuotas } from './quotas/connection-quotas.ts'
 import type { EffectiveSettings } from './settings/effective-settings.ts'
@@ -107,6 +108,8 @@ export interface SharedDeps extends FetchResources {
   readonly hasCaughtUp: () => boolean
   /** Returns the backup and restore service, or null without remote storage. */
   readonly restores: () => Restores | null
+  /** Returns the node's schema validator, or null if the broker was created on its own. */
+  readonly schemaValidator: () => SchemaValidator | null
   /** Returns the debug interface of the node that runs this broker, or null if the broker was created on its own. */
   readonly debug: () => Debug | null
 }

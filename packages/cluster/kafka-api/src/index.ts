@@ -13,5 +13,6 @@ export {
   type TokenUser,
   type VerifyToken,
 } from './authentication/settings.ts'
+export type * from './produce/schema-validator.ts'
 export { RequestLog } from './traffic/request-log.ts'
 export type { Debug, Restores } from './handler-deps.ts'

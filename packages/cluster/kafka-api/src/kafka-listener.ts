@@ -143,6 +143,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
       activity: shared.activity,
       changes: shared.changes,
       sourceClusterId: shared.sourceClusterId,
+      schemaValidator: shared.schemaValidator,
       admitScheduled: shared.admitScheduled,
       isScheduleFull: shared.isScheduleFull,
       hasCaughtUp: shared.hasCaughtUp,

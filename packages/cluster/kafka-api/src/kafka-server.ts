@@ -9,6 +9,7 @@ import { CreationPacer } from './quotas/creation-pacer.ts'
 import { BufferPool } from './fetch/buffer-pool.ts'
 import { FetchSessionCache, sessionSlots } from './fetch/fetch-session-cache.ts'
 import { type KafkaListener, type ListenerDeps, ServingListener } from './kafka-listener.ts'
+import type { SchemaValidator } from './produce/schema-validator.ts'
 import { ClientQuotas } from './quotas/client-quotas.ts'
 import { ConnectionQuotas } from './quotas/connection-quotas.ts'
 import { ShareSessionCache } from './share/share-session-cache.ts'
@@ -34,6 +35,7 @@ export class KafkaServer {
   /** The backup and restore service. If the broker has remote storage, set this before creating listeners. */
   restores: Restores | null = null
   debug: Debug | null = null
+  schemaValidator: SchemaValidator | null = null
   private readonly broker: BrokerContext
   private readonly shared: SharedDeps
   private isCaughtUp = false
@@ -72,6 +74,7 @@ export class KafkaServer {
       hasCaughtUp: () => this.hasCaughtUp,
       restores: () => this.restores,
       debug: () => this.debug,
+      schemaValidator: () => this.schemaValidator,
     }
   }
 

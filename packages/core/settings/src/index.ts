@@ -11,6 +11,8 @@ export { mirrorBytesPerSecond, firstProducerId, mirrorOrigin, mirrorSource, mirr
 export type { MirrorSource } from './mirror.ts'
 export { STRICT_GUARDS } from './operator-keys.ts'
 export { storageLocation } from './tiering-keys.ts'
+export { schemaValidation, VALIDATION_SETTINGS } from './schema-validation.ts'
+export type { SchemaValidation, SubjectStrategy } from './schema-validation.ts'
 export { DELETE_PROTECTION, DROPPED_TOPIC_KEYS, listedTopicKeys, MIRROR_SETTINGS, TOPIC_KEYS } from './topic-keys.ts'
 export { parseBoolean, parseList, parseInteger, writtenValue } from './value-rules.ts'
 export * from './log-dirs.ts'

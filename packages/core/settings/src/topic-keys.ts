@@ -1,5 +1,6 @@
 import type { BrokerDefault, ConfigKey } from './config-key.ts'
 import { mirrorSourceRule, promotedOffsetsRule } from './mirror.ts'
+import { VALIDATION_KEYS, VALIDATION_SETTINGS } from './schema-validation.ts'
 import { boolean, double, except, int, listOf, long, oneOf, text } from './value-rules.ts'
 import type { ValueRule } from './value-rules.ts'
 
@@ -281,6 +282,7 @@ const DECLARED: Readonly<Record<string, Declared>> = {
     'Enables unclean leader election: a replica outside the ISR may become leader if no other is available. This can cause loss of acknowledged records.',
     'unclean.leader.election.enable',
   ],
+  ...VALIDATION_KEYS,
 }
 
 /** Settings without an effect, because the feature does not exist here or is not supported yet. */
@@ -297,20 +299,22 @@ const INERT = new Set([
 
 /** All settings of a topic, by name, in alphabetical order. */
 export const TOPIC_KEYS: ReadonlyMap<string, ConfigKey> = new Map(
-  Object.entries(DECLARED).map(([name, [rule, fallback, documentation, ...synonyms]]) => [
-    name,
-    {
+  Object.entries(DECLARED)
+    .sort(([one], [other]) => (one < other ? -1 : 1))
+    .map(([name, [rule, fallback, documentation, ...synonyms]]) => [
       name,
-      type: rule.type,
-      default: fallback,
-      documentation,
-      scope: 'topic',
-      effect: INERT.has(name) ? 'none' : 'yes',
-      dynamic: true,
-      brokerKeys: synonyms.map(brokerDefault),
-      problem: rule.problem,
-    },
-  ]),
+      {
+        name,
+        type: rule.type,
+        default: fallback,
+        documentation,
+        scope: 'topic',
+        effect: INERT.has(name) ? 'none' : 'yes',
+        dynamic: true,
+        brokerKeys: synonyms.map(brokerDefault),
+        problem: rule.problem,
+      },
+    ]),
 )
 
 /** Settings of earlier Kafka versions that old tools still use. They are accepted and ignored. */
@@ -329,6 +333,7 @@ export const MIRROR_SETTINGS: readonly string[] = [...TOPIC_KEYS.keys()].filter(
 /** Groups of topic settings that Apache Kafka does not have, or added only in 4.4. */
 const EXTENSIONS: readonly (readonly string[])[] = [
   MIRROR_SETTINGS,
+  VALIDATION_SETTINGS,
   ['backup.enable'],
   [DELETE_PROTECTION],
   ['errors.deadletterqueue.group.enable'],

@@ -44,9 +44,9 @@ describe('the declarations', () => {
       'segment.ms': '604800000',
       'unclean.leader.election.enable': 'false',
     })
-    // Kafka has 37 topic settings. Millrace adds 4 for mirror topics, 1 for backups, 1 for delete protection and 2 for
+    // Kafka has 37 topic settings. Millrace adds 4 for mirror topics, 6 for schema validation, 1 for backups, 1 for delete protection and 2 for
     // the scheduler.
-    expect(TOPIC_KEYS.size).toBe(45)
+    expect(TOPIC_KEYS.size).toBe(51)
   })
 
   test('every broker setting that supplies a topic default exists', () => {

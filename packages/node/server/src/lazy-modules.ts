@@ -17,6 +17,7 @@ export const clusterModule = new LazyModule(() => import('./cluster/node-cluster
 export const httpServicesModule = new LazyModule(() => import('./services/http-services.ts'))
 export const mirrorModule = new LazyModule(() => import('@millrace/migration'))
 export const schedulerModule = new LazyModule(() => import('@millrace/scheduler'))
+export const validationModule = new LazyModule(() => import('./validation/validation-process.ts'))
 /** Cluster snapshots and restores. */
 export const tieringModule = new LazyModule(() => import('./tiering/node-tiering.ts'))
 

@@ -164,7 +164,7 @@ class RunningNode implements Node {
       world.peers.listen(config.peer.bind, (hello, lane, stream) => this.accept(hello, lane, stream), done),
     )
     try {
-      await this.listenForClients(gate)
+      await this.listenForClients(gate, options)
       await this.listenForHttp()
     } catch (error) {
       await this.closeToClients()
@@ -212,7 +212,7 @@ class RunningNode implements Node {
     return this.closedToClients
   }
 
-  private async listenForClients(gate: GatedStreams): Promise<void> {
+  private async listenForClients(gate: GatedStreams, { supervisor }: StartOptions): Promise<void> {
     const broker = this.broker
     if (broker === null) return
     const { world } = this
@@ -224,6 +224,8 @@ class RunningNode implements Node {
     server.sourceClusterId = () => this.services.sourceClusterId()
     server.admitScheduled = (...claim) => this.services.scheduler?.admit(...claim) ?? true
     server.isScheduleFull = (target) => this.services.scheduler?.isFull(target) ?? false
+    const validatorDeps = { world: this.worldFor('services'), broker: broker.context, openCluster, supervisor }
+    server.schemaValidator = this.services.addValidator(validatorDeps)
     if (tiering !== null) server.restores = await this.services.addTiering({ broker, tiering, openCluster })
     for (const listener of this.config.listeners) {
       const protection = this.config.security.listeners.get(listener.name) as ListenerProtection

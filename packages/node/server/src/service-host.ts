@@ -13,6 +13,7 @@ import { NodeScheduler } from './scheduler/node-scheduler.ts'
 import type { HttpServiceHost, HttpServiceHostDeps } from './services/http-services.ts'
 import type { NodeTiering } from './tiering/node-tiering.ts'
 import type { TieringNode } from './tiering/snapshots.ts'
+import { NodeValidator, type ValidatorDeps } from './validation/node-validator.ts'
 
 interface StartDeps extends Omit<HttpServiceHostDeps, 'config'> {
   readonly broker: Broker
@@ -27,6 +28,8 @@ interface StartDeps extends Omit<HttpServiceHostDeps, 'config'> {
 export class ServiceHost {
   /** The scheduler, or null until the node serves clients. */
   scheduler: NodeScheduler | null = null
+  /** The schema validator, or null on a controller-only node. */
+  validator: NodeValidator | null = null
   private readonly config: HttpServiceHostDeps['config']
   private readonly sourceFile: string | undefined
   private http: HttpServiceHost | null = null
@@ -67,6 +70,11 @@ export class ServiceHost {
     return (this.tiering = new (await tieringModule.get()).NodeTiering(node))
   }
 
+  /** Sets up schema validation. Call it before serving clients. */
+  addValidator(deps: ValidatorDeps): NodeValidator {
+    return (this.validator = new NodeValidator(deps))
+  }
+
   /** Starts the services. They are clients of the cluster, so call this once the node is serving. */
   start({ world, broker, openCluster, changed, supervisor, openSource: given }: StartDeps): void {
     // Start nothing if the node became ready during shutdown.
@@ -91,13 +99,16 @@ export class ServiceHost {
   }
 
   get problems(): readonly HealthReason[] {
-    return [this.http, this.mirrors, this.tiering, this.scheduler].flatMap((part) => part?.problems ?? [])
+    return [this.http, this.mirrors, this.tiering, this.scheduler, this.validator].flatMap(
+      (part) => part?.problems ?? [],
+    )
   }
 
   metrics(into: Exposition): void {
     this.http?.metrics(into)
     this.tiering?.metrics(into)
     this.scheduler?.metrics(into)
+    this.validator?.metrics(into)
   }
 
   async stop(): Promise<void> {
@@ -108,6 +119,7 @@ export class ServiceHost {
       this.identity?.stop(),
       this.tiering?.stop(),
       this.scheduler?.stop(),
+      this.validator?.stop(),
     ])
   }
 

@@ -192,7 +192,8 @@ const FIXES: Readonly<Partial<Record<number, string>>> = {
   [ErrorCode.INVALID_CONFIG]: 'Correct the setting as described in the message.',
   [ErrorCode.INVALID_TIMESTAMP]:
     'Use milliseconds since the Unix epoch, within the limits message.timestamp.before.max.ms and message.timestamp.after.max.ms of the topic.',
-  [ErrorCode.INVALID_RECORD]: 'Set a key for every record: compacted topics require it.',
+  [ErrorCode.INVALID_RECORD]:
+    'Correct the record. A compacted topic requires a key, and a topic with schema validation requires a registered schema.',
   [ErrorCode.NOT_ENOUGH_REPLICAS]:
     'Start the missing brokers: fewer replicas are in sync than min.insync.replicas requires.',
   [ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND]:

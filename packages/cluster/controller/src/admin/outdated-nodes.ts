@@ -1,7 +1,18 @@
 import { ErrorCode } from '@millrace/base'
-import { describeOutdatedNodes, type LevelFeature, levelOfFeature, nodesBelow, type Outcome } from '@millrace/metadata'
-import { DELETE_PROTECTION, parseBoolean } from '@millrace/settings'
+import {
+  describeOutdatedNodes,
+  type LevelFeature,
+  levelOfFeature,
+  metadataLevel,
+  nodesBelow,
+  type Outcome,
+  supports,
+} from '@millrace/metadata'
+import { DELETE_PROTECTION, parseBoolean, schemaValidation } from '@millrace/settings'
 import type { AdminDeps } from './handler.ts'
+
+const NOT_FINALIZED =
+  'schema validation requires a finalized upgrade, because nodes before Millrace 0.4 would ignore it: upgrade all nodes, and run "millrace cluster finalize"'
 
 /** The IDs of the connected controllers and registered brokers whose release lacks the feature. */
 export function outdatedNodes(
@@ -20,12 +31,16 @@ export function upgradeProblem(deps: AdminDeps, feature: LevelFeature): (Outcome
 
 /**
  * Returns an error if these settings enable delete protection while any node runs a release without that feature. Such
- * a node would ignore the protection when acting as controller or partition leader.
+ * a node would ignore the protection when acting as controller or partition leader. Schema validation also requires a
+ * finalized upgrade, so that no leader can be rolled back to a release that ignores it.
  */
 export function settingsUpgradeProblem(
   deps: AdminDeps,
   configs: readonly { readonly name: string; readonly value: string | null }[],
 ): Outcome | null {
+  const validates = schemaValidation(new Map(configs.map(({ name, value }) => [name, value ?? '']))) !== null
+  if (validates && !supports(metadataLevel(deps.image), 'schemaValidation'))
+    return { error: ErrorCode.UNSUPPORTED_VERSION, message: NOT_FINALIZED }
   const protects = configs.some(({ name, value }) => name === DELETE_PROTECTION && parseBoolean(value ?? ''))
   return protects ? upgradeProblem(deps, 'deleteProtection') : null
 }

@@ -108,7 +108,7 @@ class PendingProduce extends Deadline {
   private readonly partitions: ProducePartition[] = []
   /**
    * The number of unfinished validation tasks: one for the loop in `validate`, and one for each batch that is still
-   * being decompressed or compressed.
+   * being decompressed or compressed, and one for each pending schema check.
    */
   private unvalidated = 1
   /** Lets the next request of the connection start; null if the batches were validated at once. */
@@ -141,12 +141,18 @@ class PendingProduce extends Deadline {
     this.exchange.isWorking = true
     const validator = new BatchValidator(this.deps, {
       sender: this.exchange,
+      wait: () => this.wait(),
       version: this.exchange.version,
       transactionalId: this.transactionalId,
       nowMs: this.deps.broker.world.clock.wallMs(),
     })
     this.validate(validator, 0)
     if (this.unvalidated > 0) this.release = this.exchange.hold()
+  }
+
+  private wait(): () => void {
+    this.unvalidated++
+    return () => this.exchange.connection.guard(() => this.validated())
   }
 
   /**
@@ -235,6 +241,7 @@ class PendingProduce extends Deadline {
     this.incomplete = 1
     this.replicas = this.partitions.map(({ replica }) => replica)
     for (const partition of this.partitions) {
+      partition.schemaCheck?.enforce(partition, acks)
       const { batch, replica } = partition
       this.exchange.topic ??= replica?.topic ?? null
       partition.release()
@@ -334,6 +341,7 @@ class PendingProduce extends Deadline {
 
   private complete(partition: ProducePartition): void {
     partition.completed = true
+    partition.schemaCheck?.completed(partition)
     if (partition.error !== ErrorCode.NONE) this.deps.traffic.rejected(this.exchange, partition)
     if (partition.error === ErrorCode.NOT_LEADER_OR_FOLLOWER) this.setCurrentLeader(partition)
     // Adapt the error to the request version, because clients treat unknown errors as fatal.

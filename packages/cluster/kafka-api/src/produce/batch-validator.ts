@@ -26,18 +26,17 @@ import {
   setMaxTimestamp,
 } from '@millrace/records'
 import { budgetedClient } from '../connections/budgeted-client.ts'
-import type { Exchange } from '../connections/exchange.ts'
 import type { HandlerDeps } from '../handler-deps.ts'
 import type { TopicSettings } from '../settings/effective-settings.ts'
 import type { ProducePartition } from './produce-partition.ts'
 import { checkScheduledRecords } from './schedule-checks.ts'
+import { checkSchemas, type ValidatingRequest } from './schema-check.ts'
 
 /** What the validation needs to know about the request. */
-export interface ProduceInfo {
+export interface ProduceInfo extends ValidatingRequest {
   readonly version: number
   readonly transactionalId: string | null
   readonly nowMs: number
-  readonly sender: Exchange
 }
 
 /** The first version of Produce that supports zstd. */
@@ -158,6 +157,8 @@ export class BatchValidator {
     }
     const destination = this.checkSchedule(produced, records)
     if (destination === null) return false
+    const { validation } = destination
+    if (validation !== null) checkSchemas(this.deps, this.request, { partition, validation, batch, records })
     // Correct the header's maximum timestamp, as Kafka does, because the time index is built from it.
     if (topic.limits.timestampType === 'CreateTime' && maxTimestamp(batch, 0) !== result.maxTimestamp)
       setMaxTimestamp(batch, 0, result.maxTimestamp)
@@ -214,13 +215,16 @@ export class BatchValidator {
    */
   private acceptUnchecked({ partition, batch, topic }: ProducedBatch, { cause, message }: IoError): void {
     const isTooLarge = cause instanceof InvalidBatch && cause.code === ErrorCode.MESSAGE_TOO_LARGE
-    const mustCheck = topic.limits.compacted || topic.limits.maxDecompressedMessageBytes !== undefined
-    if (isTooLarge && !mustCheck && recompressionCodec(batch, topic, null) === null) accept(partition, batch, topic)
-    else
-      partition.fail(
+    const { limits, validation } = topic
+    const mustCheck =
+      limits.compacted || limits.maxDecompressedMessageBytes !== undefined || validation?.mode === 'refuse'
+    if (!isTooLarge || mustCheck || recompressionCodec(batch, topic, null) !== null)
+      return partition.fail(
         isTooLarge ? ErrorCode.MESSAGE_TOO_LARGE : ErrorCode.INVALID_RECORD,
         `the records cannot be decompressed: ${message}`,
       )
+    if (validation !== null) checkSchemas(this.deps, this.request, { partition, validation, batch, records: null })
+    accept(partition, batch, topic)
   }
 }
 

@@ -7,6 +7,14 @@ type PartitionResponse = ProduceResponse['responses'][number]['partitionResponse
 
 const NO_RECORD_ERRORS: PartitionResponse['recordErrors'] = Object.freeze([])
 
+/** The schema validation of a batch that was not known to be valid at once. */
+interface PendingSchemaCheck {
+  /** Fails the partition if its batch must not be appended. Call it right before the append, in the same turn. */
+  enforce(partition: ProducePartition, acks: number): void
+  /** Called when the partition has its result. */
+  completed(partition: ProducePartition): void
+}
+
 /** One partition of a Produce request: the records that arrived, the batch that is appended, and the result. */
 export class ProducePartition {
   readonly topic: string
@@ -23,6 +31,7 @@ export class ProducePartition {
   writtenRecords = 0
   /** The valid batch; usually a view of `records`. */
   batch: Uint8Array | null = null
+  schemaCheck: PendingSchemaCheck | null = null
   completed = false
   error: ErrorCode = ErrorCode.NONE
   baseOffset = -1

@@ -1,5 +1,11 @@
-import { brokerConfigValue, effectiveTopicConfig, hasStrictGuards, mergeLayers } from '@millrace/settings'
-import type { Properties, TopicConfig } from '@millrace/settings'
+import {
+  brokerConfigValue,
+  effectiveTopicConfig,
+  hasStrictGuards,
+  mergeLayers,
+  schemaValidation,
+} from '@millrace/settings'
+import type { Properties, SchemaValidation, TopicConfig } from '@millrace/settings'
 import type { ProduceLimits } from '@millrace/records'
 import type { BrokerContext } from '@millrace/broker'
 
@@ -10,6 +16,7 @@ export interface TopicSettings {
   readonly limits: ProduceLimits
   /** Like `limits`, for Produce versions that do not support zstd. */
   readonly limitsWithoutZstd: ProduceLimits
+  readonly validation: SchemaValidation | null
 }
 
 /**
@@ -38,7 +45,8 @@ export class EffectiveSettings {
     if (cached !== undefined) return cached
     const config = effectiveTopicConfig(overrides, this.properties)
     const limits = produceLimits(config)
-    const parsed = { config, limits, limitsWithoutZstd: { ...limits, zstdAllowed: false } }
+    const validation = schemaValidation(overrides)
+    const parsed = { config, limits, validation, limitsWithoutZstd: { ...limits, zstdAllowed: false } }
     this.topics.set(overrides, parsed)
     return parsed
   }

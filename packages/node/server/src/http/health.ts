@@ -27,6 +27,7 @@ export interface HealthReason {
     | 'disk-stalled'
     | 'cannot-stop'
     | 'schema-registry'
+    | 'schema-validation'
     | 'console'
     | 'bucket'
     | 'migration'

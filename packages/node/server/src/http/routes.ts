@@ -4,6 +4,7 @@ import {
   Exposition,
   EXPOSITION_TYPE,
   gauge,
+  type InvalidRecordsReport,
   type ListenerCertificate,
   OFFSETS_TOPIC,
   type MetricFamily,
@@ -36,6 +37,7 @@ export interface Roles {
     readonly problems: readonly HealthReason[]
     readonly migration: NodeCopies | null
     readonly scheduler: { retries(): readonly object[] } | null
+    readonly validator: { report(): InvalidRecordsReport } | null
     metrics(into: Exposition): void
   }
   /** Returns the certificates of the node's TLS listeners. */
@@ -69,6 +71,7 @@ export async function route(roles: Roles, health: Health, path: string): Promise
   if (broker === null) return unknownPath(path, broker)
   if (path === '/activity' && roles.kafka !== null)
     return json(200, { ...roles.kafka.activity.describe(), budgets: broker.stateReports() })
+  if (path === '/invalid-records') return json(200, roles.services.validator?.report() ?? {})
   if (path === '/retries') return json(200, { retries: roles.services.scheduler?.retries() ?? [] })
   return path === '/migration' ? json(200, roles.services.migration ?? {}) : groupsResponse(broker, path)
 }
@@ -158,7 +161,9 @@ function unknownPath(path: string, broker: Broker | null): HttpResponse {
 
 /** Lists the available paths. Some, such as those for groups, exist only on brokers. */
 function listEndpoints(broker: Broker | null): readonly string[] {
-  return broker === null ? ENDPOINTS : [...ENDPOINTS, ...GROUP_ENDPOINTS, '/retries', '/migration', '/activity']
+  return broker === null
+    ? ENDPOINTS
+    : [...ENDPOINTS, ...GROUP_ENDPOINTS, '/retries', '/migration', '/activity', '/invalid-records']
 }
 
 function listGroups(broker: Broker): object {

@@ -12,11 +12,10 @@ import type { ChangeRecord } from '@millrace/kafka-api'
 import type { NodeCluster } from '../cluster/node-cluster.ts'
 import type { HealthReason } from '../http/health.ts'
 import type { NodeConfig } from '../node-config.ts'
-import { Channel } from './channel.ts'
+import { inProcess } from './in-process.ts'
 import { nodeBridge, nodeSettings } from './node-bridge.ts'
 import type { BrokenRecords, NodeSettings } from './protocol.ts'
-import { NODE_SERVICES, runServices } from './runner.ts'
-import { type ServiceLauncher, type ServiceDefinition, ServiceSupervisor } from './supervisor.ts'
+import { type ServiceDefinition, ServiceSupervisor } from './supervisor.ts'
 
 export interface HttpServiceHostDeps {
   readonly world: World
@@ -127,20 +126,6 @@ export class HttpServiceHost {
   private failed(kind: Kind, at: Address, error: Error & { readonly fix?: string | null }): void {
     this.failures.set(kind, `${error.message} ${error.fix ?? ''}`.trim())
     this.deps.world.log.error({ at: formatAddress(at), error }, `this node runs without its ${NAMES[kind]}`)
-  }
-}
-
-/** Runs the services in the node's own process and world, as the test cluster does. */
-function inProcess(world: World): ServiceLauncher {
-  return ({ message: deliver }) => {
-    const channel = new Channel((message) => world.timers.endOfTurn(() => deliver(message)))
-    runServices(channel, world, NODE_SERVICES)
-    return {
-      send(message) {
-        const copy = structuredClone(message)
-        world.timers.endOfTurn(() => channel.receive(copy))
-      },
-    }
   }
 }
 

@@ -8,7 +8,7 @@ import type { NodeBridge } from './supervisor.ts'
 const ACLS_PER_PAGE = 1000
 const AUTHORIZER_KEYS = ['authorizer.class.name', 'super.users', 'allow.everyone.if.no.acl.found']
 
-type Reports = Pick<NodeMethods, 'changed' | 'registryResponded' | 'registryFoundBroken'>
+type Reports = Partial<Pick<NodeMethods, 'changed' | 'registryResponded' | 'registryFoundBroken' | 'schemasRemoved'>>
 
 /**
  * Returns the methods that the console and the registry call on their node. These methods and the relaying of socket

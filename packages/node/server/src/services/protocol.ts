@@ -15,6 +15,8 @@ export interface RunnerMethods {
   start(service: string, settings: unknown): Promise<SerializedError | null>
   /** Resolves when the service has taken the connection. */
   accept(service: string, stream: number, remote: string): Promise<void>
+  /** Resolves with the response of a service that has no listener. */
+  request(service: string, message: unknown): Promise<unknown>
   ping(): void
   stop(): Promise<void>
 }
@@ -66,6 +68,8 @@ export interface NodeMethods {
   changed(record: ChangeRecord): void
   registryResponded(status: number): void
   registryFoundBroken(records: BrokenRecords): void
+  /** Tells the node that a schema which was valid for a subject may not be any more. */
+  schemasRemoved(): void
 }
 
 /** The records in the schemas topic that the registry cannot use. */

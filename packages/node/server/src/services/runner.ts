@@ -11,6 +11,7 @@ import type { RunningService, Served, ServeOptions, ServiceStarters, ServiceWorl
 export const NODE_SERVICES: ServiceStarters = {
   'schema registry': async (...args) => (await import('../registry/node-registry.ts')).startNodeRegistry(...args),
   console: async (...args) => (await import('../console/node-console.ts')).startNodeConsole(...args),
+  'schema validation': async (...args) => (await import('../validation/service.ts')).startValidation(...args),
 }
 
 /** Runs the services that the supervisor at the other end of the channel asks for. */
@@ -19,6 +20,7 @@ export function runServices(channel: Channel, world: Omit<ServiceWorld, 'log'>, 
   channel.serve({
     start: (name, settings) => runner.start(name, settings),
     accept: (name, id, remote) => runner.accept(name, id, remote),
+    request: (name, message) => runner.request(name, message),
     ping: () => {},
     stop: () => runner.stop(),
   } satisfies RunnerMethods)
@@ -53,7 +55,13 @@ class ServiceRunner {
     this.services.set(name, starting)
     const { promise, reject } = this.listenerOf(name)
     starting.catch(reject)
-    return Promise.all([starting, promise]).then(() => null, serializeError)
+    const serving = starting.then((service) => (service.respond === undefined ? promise : null))
+    promise.catch(() => {})
+    return serving.then(() => null, serializeError)
+  }
+
+  async request(name: string, message: unknown): Promise<unknown> {
+    return (await this.services.get(name))?.respond?.(message as never)
   }
 
   accept(name: string, id: number, remote: string): Promise<void> {

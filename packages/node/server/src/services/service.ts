@@ -32,6 +32,8 @@ export interface Served {
 }
 
 export interface RunningService {
+  /** Handles the node's own requests. A service has this method instead of an HTTP server. */
+  respond?(message: never): Promise<unknown>
   close(): Promise<void>
 }
 

@@ -57,7 +57,7 @@ export interface ServiceDefinition {
 
 /** What a node offers to its services. */
 export interface NodeBridge {
-  readonly methods: NodeMethods
+  readonly methods: Partial<NodeMethods>
   readonly connect: Connect
 }
 
@@ -128,7 +128,24 @@ export class ServiceSupervisor {
 
   /** Starts a service that has a listener, unless it is already running. */
   start(service: ServiceDefinition): void {
-    if (!this.listeners.has(service) || this.wanted.has(service)) return
+    if (this.listeners.has(service)) this.run(service)
+  }
+
+  /** Sends a request to a service without a listener, and starts it if necessary. Rejects if the process fails. */
+  request(service: ServiceDefinition, message: unknown): Promise<unknown> {
+    if (this.stopping !== null) return Promise.reject(new Error('the node is stopping'))
+    this.run(service)
+    const restarting = (): Error => new Error(`its process is being restarted, because ${this.outage}`)
+    return this.current?.runner.call('request', service.name, message) ?? Promise.reject(restarting())
+  }
+
+  /** Returns a supervisor for a further process with the same limits. */
+  another(): ServiceSupervisor {
+    return new ServiceSupervisor(this.world, this.launch)
+  }
+
+  private run(service: ServiceDefinition): void {
+    if (this.wanted.has(service)) return
     this.wanted.add(service)
     if (this.current !== null) void this.startIn(this.current, service)
     else if (this.timer === null) this.spawn()

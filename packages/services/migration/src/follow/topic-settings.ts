@@ -1,5 +1,12 @@
 import type { ConfigEntry } from '@millrace/client'
-import { parseBoolean, parseInteger, TOPIC_KEYS, topicConfigProblem, topicConfigsProblem } from '@millrace/settings'
+import {
+  parseBoolean,
+  parseInteger,
+  TOPIC_KEYS,
+  topicConfigProblem,
+  topicConfigsProblem,
+  VALIDATION_SETTINGS,
+} from '@millrace/settings'
 
 /** The settings of a source topic, translated for this cluster. */
 export interface Translated {
@@ -40,6 +47,11 @@ export function translate(entries: readonly ConfigEntry[]): Translated {
   const replaced: string[] = []
   for (const { name, value, source } of withTimestampLimits(entries)) {
     if (value === null || OWN.test(name)) continue
+    // Validation stops the writes to a topic whose schemas are not in this cluster, so the user must enable it.
+    if (VALIDATION_SETTINGS.includes(name)) {
+      if (parseBoolean(value)) replaced.push(`${name}=${value} becomes false, until you set it on this cluster`)
+      continue
+    }
     const key = TOPIC_KEYS.get(name)
     if (key?.effect !== 'yes' || TIERING.test(name)) {
       if (source !== 'default' && value !== key?.default) ignored.push(name)
@@ -57,7 +69,7 @@ export function translate(entries: readonly ConfigEntry[]): Translated {
 
 /** Whether this is a topic-level override that is kept in sync with the source. */
 export function isOfTopic({ name, value, source }: ConfigEntry): boolean {
-  return source === 'topic' && value !== null && !OWN.test(name)
+  return source === 'topic' && value !== null && !OWN.test(name) && !VALIDATION_SETTINGS.includes(name)
 }
 
 /**

@@ -1,0 +1,239 @@
+import { getHeapStatistics } from 'node:v8'
+import { truncateText } from '@millrace/base'
+import { type RecordError, RecordReader } from '@millrace/records'
+import { PayloadError, type SchemaKey } from '@millrace/registry/internal'
+import type { SchemaLookup, StoredSchema } from '@millrace/registry-server'
+import type { CompiledSchemas } from './compiled-schemas.ts'
+import { currentUsage, runInterruptibly, type Usage } from './interruptible.ts'
+import {
+  type CheckRequest,
+  type CheckResponse,
+  type Content,
+  messageKey,
+  type Part,
+  PARTS,
+  readContent,
+  schemaOf,
+  usesRecordName,
+  withPrefix,
+} from './protocol.ts'
+
+const MAX_RECORD_ERRORS = 100
+const MAX_REASON_LENGTH = 500
+/** A turn starts no further record after this time. */
+const TURN_MS = 5
+/** How many records and headers are read ahead for a turn. */
+const CHUNK = { records: 1_000, headers: 10_000 }
+const MAX_HEADERS = 100_000
+/** The time that a record gets at first. It doubles with each further attempt. */
+const ALLOWANCE = { baseMs: 50, bytesPerMs: 20_000, schemaCharactersPerMs: 1_000 }
+/** A record is too costly once one attempt has used this many times its allowance in CPU time. */
+const MAX_ALLOWANCES = 12
+/** These limits stay below the watchdog's, which would kill the process. */
+const MAX = { cpuMs: 2_000, timeoutMs: 4_000 }
+const HEAP_BYTES = getHeapStatistics().heap_size_limit
+/** A record may fill this much of the heap. The next attempt could take twice as much. */
+const MAX_HEAP_GROWTH = HEAP_BYTES / 8
+/** `JSON.parse` cannot be interrupted, and its result can be many times the size of its text. */
+const MAX_PAYLOAD_BYTES = HEAP_BYTES / 64
+
+/** A record that cannot be judged until the lookup has caught up with the schemas topic. */
+const UNKNOWN = Symbol('unknown schema')
+/** The reason why a record is invalid, or null if it is valid. */
+type Result = string | null | typeof UNKNOWN
+
+/** Checks the records of one batch, a few milliseconds at a time. */
+export class BatchCheck {
+  /** Whether a record has needed more than its allowance. */
+  isSlow = false
+  private readonly request: CheckRequest
+  private readonly lookup: SchemaLookup
+  private readonly compiled: CompiledSchemas
+  private readonly reader: RecordReader
+  /** The records that have been read but not judged. Null stands for one that has too many headers to read. */
+  private pending: (Content | null)[] = []
+  /** The index in the batch of the first pending record. */
+  private index = 0
+  /** How often the first pending record has been interrupted. */
+  private attempts = 0
+  /** The size of the last schema that was used, which the next record may have to compile. */
+  private schemaCharacters = 0
+  private isCaughtUp = false
+  private mayLackCopies = false
+  private readonly registered = { key: new Map<SchemaKey, StoredSchema>(), value: new Map<SchemaKey, StoredSchema>() }
+  private readonly errors: RecordError[] = []
+  private count = 0
+  private lastIndex = -1
+
+  constructor(request: CheckRequest, lookup: SchemaLookup, compiled: CompiledSchemas) {
+    this.request = request
+    this.lookup = lookup
+    this.compiled = compiled
+    this.reader = new RecordReader(request.batch, 0, request.records)
+  }
+
+  get response(): CheckResponse {
+    const { errors, count, lastIndex, registered } = this
+    const listed = (part: Part): SchemaKey[] =>
+      this.request.validation.level === 'id' ? [...registered[part].keys()] : []
+    return {
+      verdict: count === 0 ? { outcome: 'valid' } : { outcome: 'invalid', errors, count, lastIndex },
+      registered: { key: listed('key'), value: listed('value') },
+    }
+  }
+
+  /** Declares that the schemas topic is a mirror, so that a schema which it lacks may still arrive. */
+  expectCopies(): void {
+    this.mayLackCopies = true
+  }
+
+  /** Takes one turn. After `unknown-schema`, call it again once the lookup has caught up. */
+  advance({ isCaughtUp }: { readonly isCaughtUp: boolean }): 'done' | 'more' | 'unknown-schema' {
+    this.isCaughtUp = isCaughtUp
+    this.readAhead()
+    const results: Result[] = []
+    const before = this.attempts > 0 ? currentUsage() : null
+    const timeoutMs = Math.min(MAX.timeoutMs, this.allowanceMs * 2 ** this.attempts)
+    const isComplete = runInterruptibly(() => this.judgePending(results), timeoutMs)
+    if (!isComplete && results.length === 0) return this.interrupted(before)
+    this.attempts = 0
+    const isUnknown = results.at(-1) === UNKNOWN
+    if (isUnknown) results.pop()
+    for (const result of results) this.conclude(result as string | null)
+    this.pending = this.pending.slice(results.length)
+    // A producer that is refused sends its other records again, so they are judged then.
+    if (this.request.validation.mode === 'refuse' && this.count >= MAX_RECORD_ERRORS) return 'done'
+    if (isUnknown) return 'unknown-schema'
+    return this.pending.length + this.reader.left === 0 ? 'done' : 'more'
+  }
+
+  private get allowanceMs(): number {
+    const [first] = this.pending
+    const bytes = (first?.key?.length ?? 0) + (first?.value?.length ?? 0)
+    return ALLOWANCE.baseMs + bytes / ALLOWANCE.bytesPerMs + this.schemaCharacters / ALLOWANCE.schemaCharactersPerMs
+  }
+
+  private readAhead(): void {
+    const { pending, reader } = this
+    if (pending.length > 0) return
+    for (let headers = 0; pending.length < CHUNK.records && headers < CHUNK.headers && reader.next();) {
+      headers += reader.headerCount
+      pending.push(reader.headerCount > MAX_HEADERS ? null : readContent(reader, this.request))
+    }
+  }
+
+  /**
+   * Handles a record that has not finished in its time. That may be the fault of a busy machine, so the record is
+   * refused only for the CPU time or the memory that it has really used. The rest of its batch is then not judged.
+   */
+  private interrupted(before: Usage | null): 'done' | 'more' {
+    this.isSlow = true
+    this.attempts++
+    if (before === null) return 'more'
+    const after = currentUsage()
+    const limitMs = Math.round(Math.min(MAX.cpuMs, this.allowanceMs * MAX_ALLOWANCES))
+    if (after.heapBytes - before.heapBytes > MAX_HEAP_GROWTH)
+      this.conclude('the record needs too much memory to decode')
+    else if (after.cpuMs - before.cpuMs >= limitMs) this.conclude(`the record takes more than ${limitMs} ms to decode`)
+    else return 'more'
+    return 'done'
+  }
+
+  private conclude(reason: string | null): void {
+    const index = this.index++
+    if (reason === null) return
+    if (this.errors.length < MAX_RECORD_ERRORS)
+      this.errors.push({ index, message: truncateText(reason, MAX_REASON_LENGTH) })
+    this.count++
+    this.lastIndex = index
+  }
+
+  /** Adds the results of the first pending records. It can be interrupted anywhere. */
+  private judgePending(results: Result[]): void {
+    const endMs = performance.now() + TURN_MS
+    for (const content of this.pending) {
+      let result: Result = content === null ? `the record has more than ${MAX_HEADERS} headers` : null
+      for (const part of PARTS) if (content?.[part] != null) result ??= this.judge(content, part)
+      results.push(result)
+      if (result === UNKNOWN || performance.now() > endMs) return
+    }
+  }
+
+  private judge(content: Content, part: Part): Result {
+    const key = schemaOf(content, part)
+    if (key === null) return `the ${part} has no schema ID`
+    const schema = this.findRegistered(key, content, part)
+    if (schema === null) return this.unregistered(key, part)
+    if (this.request.validation.level === 'id') return null
+    const bytes = withPrefix(content, part)
+    if (bytes.length > MAX_PAYLOAD_BYTES) return `the ${part} is too large to decode with the memory of the broker`
+    const { decoder } = this.compile(schema)
+    if (decoder === null) return `the ${part} has schema ${key}, which cannot be compiled`
+    try {
+      decoder(bytes)
+      return null
+    } catch (error) {
+      return `the ${part} does not match schema ${key}: ${summary(error, schema)}`
+    }
+  }
+
+  private unregistered(key: SchemaKey, part: Part): Result {
+    if (!this.isCaughtUp) return UNKNOWN
+    if (this.mayLackCopies && this.lookup.candidates(key).length === 0)
+      throw new Error(`schema ${key} may not have been copied from the source cluster yet`)
+    // The reason is the same whether or not the schema exists, because the writer may have no access to its subject.
+    const { topic, validation } = this.request
+    const subject = subjectName({ topic, part, strategy: validation[part] }, '<record name>')
+    return `the ${part} has schema ${key}, which is not registered under subject ${subject}`
+  }
+
+  /** Returns the schema of a key or value, or null if it is not registered under the subject that the topic expects. */
+  private findRegistered(key: SchemaKey, content: Content, part: Part): StoredSchema | null {
+    const { topic, validation } = this.request
+    const strategy = validation[part]
+    const registered = this.registered[part]
+    const known = registered.get(key)
+    if (known !== undefined) return known
+    const ofMessage = usesRecordName(strategy) ? messageKey(key, content, part) : null
+    const schema =
+      registered.get(ofMessage ?? '') ??
+      this.lookup.candidates(key).find((candidate) => {
+        const names = usesRecordName(strategy) ? this.recordNames(candidate, withPrefix(content, part)) : ['']
+        return names.some((name) => this.lookup.isRegistered(candidate, subjectName({ topic, part, strategy }, name)))
+      })
+    if (schema === undefined) return null
+    registered.set(schema.schemaType === 'PROTOBUF' ? (ofMessage ?? key) : key, schema)
+    return schema
+  }
+
+  private recordNames(schema: StoredSchema, bytes: Buffer): readonly string[] {
+    const { recordNames } = this.compile(schema)
+    try {
+      return recordNames?.(bytes) ?? []
+    } catch {
+      // The message indexes are invalid.
+      return []
+    }
+  }
+
+  private compile(schema: StoredSchema): ReturnType<CompiledSchemas['get']> {
+    const compiled = this.compiled.get(schema)
+    this.schemaCharacters = compiled.characters
+    return compiled
+  }
+}
+
+function subjectName(
+  { topic, part, strategy }: { readonly topic: string; readonly part: Part; readonly strategy: string | null },
+  recordName: string,
+): string {
+  if (strategy === 'record') return recordName
+  return `${topic}-${strategy === 'topic' ? part : recordName}`
+}
+
+const LANGUAGES = { AVRO: 'Avro data', PROTOBUF: 'Protobuf data', JSON: 'JSON' } as const
+
+/** Says why decoding has failed. The messages of decoders cannot be used, because they may quote the record. */
+function summary(error: unknown, { schemaType }: StoredSchema): string {
+  return error instanceof PayloadError ? error.summary : `it is not valid ${LANGUAGES[schemaType]}`
+}

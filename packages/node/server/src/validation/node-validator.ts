@@ -1,0 +1,135 @@
+import { errorMessage, type Exposition, type InvalidRecordsReport, type MetricFamily, type World } from '@millrace/base'
+import type { BrokerContext } from '@millrace/broker'
+import type { BatchWriter, SchemaBatch, SchemaFinding, SchemaValidator, SchemaVerdict } from '@millrace/kafka-api'
+import { BATCH_HEADER_BYTES } from '@millrace/records'
+import type { NodeCluster } from '../cluster/node-cluster.ts'
+import type { HealthReason } from '../http/health.ts'
+import { validationModule } from '../lazy-modules.ts'
+import type { ServiceSupervisor } from '../services/supervisor.ts'
+import { CheckBudget } from './check-budget.ts'
+import { InvalidWriters } from './invalid-writers.ts'
+import type { CheckRequest } from './protocol.ts'
+import type { ValidationProcess } from './validation-process.ts'
+
+/** How long a batch waits for its verdict. This is well below the request timeout of clients. */
+const TIMEOUT_SECONDS = 10
+/** How long a failed check is reported as a problem of the node, unless a later one succeeds. */
+const PROBLEM_US = 60_000_000
+
+export interface ValidatorDeps {
+  readonly world: World
+  readonly broker: BrokerContext
+  readonly openCluster: () => Promise<NodeCluster>
+  readonly supervisor: ServiceSupervisor | undefined
+}
+
+/**
+ * Validates records for the broker. The node itself only recognizes schema IDs that it has seen before, and passes all
+ * other batches to the validation process, which it starts for the first of them.
+ */
+export class NodeValidator implements SchemaValidator {
+  private readonly deps: ValidatorDeps
+  private readonly budget = new CheckBudget()
+  private readonly writers: InvalidWriters
+  private opening: Promise<ValidationProcess> | null = null
+  private process: ValidationProcess | null = null
+  private failure: { readonly reason: string; readonly atUs: number } | null = null
+  private isStopped = false
+
+  constructor(deps: ValidatorDeps) {
+    this.deps = deps
+    this.writers = new InvalidWriters(deps.world, deps.broker)
+  }
+
+  isKnownValid(batch: SchemaBatch): boolean {
+    return batch.validation.level === 'id' && this.process !== null && this.process.known.covers(batch)
+  }
+
+  check(batch: SchemaBatch, writer: BatchWriter, done: (verdict: SchemaVerdict) => void): void {
+    const { timers } = this.deps.world
+    const release = this.budget.claim(writer, batch.records.length, batch.validation.mode)
+    if (release === null) return void timers.after(0, () => done(unchecked('too many records are waiting for it')))
+    let isDone = false
+    const finish = (verdict: SchemaVerdict): void => {
+      if (isDone) return
+      isDone = true
+      timer.cancel()
+      this.noteOutcome(verdict)
+      done(verdict)
+    }
+    const timer = timers.after(TIMEOUT_SECONDS * 1e6, () => finish(unchecked(`it took more than ${TIMEOUT_SECONDS} s`)))
+    const header = new Uint8Array(batch.batch.subarray(0, BATCH_HEADER_BYTES))
+    // The bytes stay claimed after a timeout, because the process still holds them.
+    void this.send({ ...batch, batch: header, client: JSON.stringify(writer) })
+      .catch((error: unknown) => unchecked(errorMessage(error)))
+      .then((verdict) => {
+        release()
+        finish(verdict)
+      })
+  }
+
+  record(finding: SchemaFinding): void {
+    this.writers.add(finding)
+  }
+
+  report(): InvalidRecordsReport {
+    return { broker: this.deps.broker.config.nodeId, unavailable: this.unavailable, writers: this.writers.list() }
+  }
+
+  get problems(): readonly HealthReason[] {
+    const { unavailable } = this
+    const message = `This node cannot validate records against their schemas: ${unavailable}.`
+    return unavailable === null ? [] : [{ reason: 'schema-validation', message }]
+  }
+
+  metrics(into: Exposition): void {
+    this.writers.metrics(into)
+    const restarts = Object.entries(this.process?.supervisor.restarts ?? {})
+    for (const [reason, count] of restarts) into.add(RESTARTS, [reason], count)
+  }
+
+  async stop(): Promise<void> {
+    this.isStopped = true
+    await this.process?.supervisor.stop()
+  }
+
+  private get unavailable(): string | null {
+    const { failure } = this
+    return failure !== null && this.deps.world.clock.monotonicUs() - failure.atUs < PROBLEM_US ? failure.reason : null
+  }
+
+  private noteOutcome(verdict: SchemaVerdict): void {
+    const atUs = this.deps.world.clock.monotonicUs()
+    this.failure = verdict.outcome === 'unchecked' ? { reason: verdict.reason, atUs } : null
+  }
+
+  /** Copies the records before it returns, because the broker reuses their memory. */
+  private send(request: CheckRequest): Promise<SchemaVerdict> {
+    // A child process gets a copy as soon as it is sent a message.
+    if (this.process !== null && this.deps.supervisor !== undefined) return this.process.check(request)
+    const copy = { ...request, records: new Uint8Array(request.records) }
+    this.opening ??= this.open().catch((error: unknown) => {
+      this.opening = null
+      throw error
+    })
+    return this.opening.then((process) => process.check(copy))
+  }
+
+  private async open(): Promise<ValidationProcess> {
+    const { world, openCluster, supervisor } = this.deps
+    const [{ ValidationProcess }, cluster] = await Promise.all([validationModule.get(), openCluster()])
+    if (this.isStopped) throw new Error('the node is stopping')
+    return (this.process = new ValidationProcess(world, cluster, supervisor))
+  }
+}
+
+function unchecked(reason: string): SchemaVerdict {
+  return { outcome: 'unchecked', reason }
+}
+
+const RESTARTS: MetricFamily = {
+  name: 'millrace_schema_validation_restarts_total',
+  type: 'counter',
+  help: 'Restarts of the process that validates records against their schemas.',
+  labels: ['reason'],
+}
