@@ -1,0 +1,126 @@
+// Measures what schema validation costs a node, in CPU time and in throughput, with records of 1 KB.
+// Takes two minutes. Needs Linux.
+import { readFileSync } from 'node:fs'
+import { type Client, createClient, type Format } from '@millrace/client'
+import { schemaRegistry, type SchemaRegistry } from '@millrace/registry'
+import { createRegistries, ready } from '../../faults/registries/registries.ts'
+import { cpuMs } from '../../harness/cluster/proc.ts'
+import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { cleanAtSignal } from '../../harness/program.ts'
+import { benchmark } from '../../harness/report/benchmark.ts'
+import { sum } from '../../harness/report/statistics.ts'
+
+const USAGE = `npm run bench -- validation-cost [options]
+
+  --records N      of each measurement (default 100000)
+  --batch-bytes N  default 65536
+  --rounds N       default 7
+
+Each measurement is compared with those of a topic without validation just before and after it.`
+const options = benchmark(USAGE, { records: '100000', 'batch-bytes': '65536', rounds: '7' })
+const records = options.whole('records', 1)
+const batchBytes = options.whole('batch-bytes', 1)
+const record = options.record('validation-cost', 'Validation')
+
+const WINDOW = 2_000
+const TEXTS = Array.from({ length: 10 }, (_, at) => `text${at}`)
+const NUMBERS = Array.from({ length: 10 }, (_, at) => `number${at}`)
+const VALUE = Object.fromEntries<unknown>([
+  ...TEXTS.map((name) => [name, name.padEnd(95, 'x')] as const),
+  ...NUMBERS.map((name, at) => [name, 1000 * at + 1] as const),
+])
+const fields = <T>(field: (name: string, isText: boolean, at: number) => T): T[] =>
+  Object.keys(VALUE).map((name, at) => field(name, TEXTS.includes(name), at))
+
+const FORMATS = {
+  avro: (registry) => {
+    const own = fields((name, isText) => ({ name, type: isText ? 'string' : 'int' }))
+    return registry.avro<unknown>({ schema: { type: 'record', name: 'Event', fields: own } })
+  },
+  protobuf: (registry) => {
+    const own = fields((name, isText, at) => `${isText ? 'string' : 'int32'} ${name} = ${at + 1};`)
+    return registry.protobuf({ schema: `syntax = "proto3"; message Event { ${own.join(' ')} }` })
+  },
+  json: (registry) => {
+    const own = fields((name, isText) => [name, { type: isText ? 'string' : 'integer' }] as const)
+    return registry.json<unknown>({ schema: { type: 'object', properties: Object.fromEntries(own) } })
+  },
+} satisfies Record<string, (registry: SchemaRegistry) => Format<unknown>>
+
+const CASES = [
+  { row: 'None (the noise of the method)', format: 'avro', level: null },
+  { row: 'Schema ID', format: 'avro', level: 'id' },
+  { row: 'Avro payload', format: 'avro', level: 'payload' },
+  { row: 'Protobuf payload', format: 'protobuf', level: 'payload' },
+  { row: 'JSON payload', format: 'json', level: 'payload' },
+] as const
+
+const cluster = await ProcessCluster.start(1, [
+  ...FEW_INTERNAL_PARTITIONS,
+  'transaction.state.log.replication.factor=1',
+])
+const registries = await createRegistries(1, cluster)
+
+async function clean(): Promise<void> {
+  for (const { process } of registries) await process.stop()
+  await cluster.stop()
+}
+
+/** The CPU time of the node and of its validation process. */
+function nodeCpuMs(): number {
+  const pid = cluster.node(1).pid as number
+  const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').match(/\d+/g) ?? []
+  return sum([pid, ...children.map(Number)].map(cpuMs))
+}
+
+async function measure(client: Client, topic: string, value: Uint8Array): Promise<{ cpuMs: number; rate: number }> {
+  await using producer = client.producer({ compression: 'none', batchBytes, maxBatchBytes: batchBytes })
+  const window = Array.from({ length: WINDOW }, () => ({ topic, value }))
+  const [startMs, startCpuMs] = [performance.now(), nodeCpuMs()]
+  let sending: Promise<unknown> = Promise.resolve()
+  for (let sent = 0; sent < records; sent += WINDOW) {
+    const previous = sending
+    sending = producer.sendAll(window)
+    await previous
+  }
+  await sending
+  const result = { cpuMs: nodeCpuMs() - startCpuMs, rate: (1000 * records) / (performance.now() - startMs) }
+  await client.admin.deleteRecords(topic, 0, -1)
+  return result
+}
+
+cleanAtSignal(clean)
+try {
+  for (const { process } of registries) process.start()
+  await Promise.all(registries.map(ready))
+  const registry = schemaRegistry({ url: registries[0]?.url ?? '' })
+  await using client = createClient({ bootstrap: cluster.bootstrap })
+  const small = { 'segment.bytes': String(128 << 20), 'file.delete.delay.ms': '0' }
+  await client.admin.createTopic({ name: 'unchecked', partitions: 1, configs: small })
+  const prepared = []
+  for (const [at, { row, format: name, level }] of CASES.entries()) {
+    const context = { topic: `case-${at}`, part: 'value' } as const
+    const validation = level && { 'confluent.value.schema.validation': 'true', 'schema.validation.level': level }
+    await client.admin.createTopic({ name: context.topic, partitions: 1, configs: { ...small, ...validation } })
+    const format = FORMATS[name](registry)
+    await format.prepareEncode?.(VALUE, context)
+    prepared.push({ row, topic: context.topic, value: format.encode(VALUE, context) })
+  }
+  // The first round lets the compilers come to rest.
+  for (const { topic, value } of prepared) await measure(client, topic, value)
+  const plain = prepared[0]?.value as Uint8Array
+  let before = await measure(client, 'unchecked', plain)
+  for (let round = 0; round < options.whole('rounds', 1); round++)
+    for (const { row, topic, value } of prepared) {
+      const own = await measure(client, topic, value)
+      const after = await measure(client, 'unchecked', plain)
+      record(row, 'CPU time per record', (1000 * own.cpuMs) / records, 'µs')
+      record(row, 'CPU time, of unchecked', (200 * own.cpuMs) / (before.cpuMs + after.cpuMs), '%')
+      record(row, 'Rate', own.rate, 'records/s')
+      record(row, 'Rate, of unchecked', (200 * own.rate) / (before.rate + after.rate), '%')
+      before = after
+    }
+} finally {
+  await clean()
+}
+await options.finish()
