@@ -1,5 +1,5 @@
-// Checks that topics with schema validation refuse no record of Confluent's serializers or Millrace's, while each record
-// has a new schema version and nodes are killed. Bad records must be refused meanwhile, with every codec.
+// Checks that topics with schema validation refuse no record of Confluent's serializers or Millrace's, while each
+// record has a new schema version and nodes are killed. Bad records must be refused meanwhile, with every codec.
 // Takes five minutes, plus the installation on the first run. Needs python3, and Java with Maven.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, createClient, KafkaError, type Producer } from '@millrace/client'

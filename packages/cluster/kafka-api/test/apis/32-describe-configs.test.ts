@@ -1,5 +1,5 @@
 import { ErrorCode, VERSION } from '@millrace/base'
-import { BROKER_KEYS, GROUP_KEYS, MIRROR_SETTINGS, TOPIC_KEYS } from '@millrace/settings'
+import { BROKER_KEYS, GROUP_KEYS, MIRROR_SETTINGS, TOPIC_KEYS, VALIDATION_SETTINGS } from '@millrace/settings'
 import { DescribeConfigsApi } from '@millrace/protocol'
 import type { DescribeConfigsResponse } from '@millrace/protocol'
 import { describe, expect, test } from 'vitest'
@@ -9,9 +9,14 @@ import type { TestClient } from '../harness.ts'
 const SINCE_KAFKA_4_4 = /^(errors\.deadletterqueue|max\.decompressed|remote\.copy\.lag)\./
 const KAFKA_SETTINGS = [...TOPIC_KEYS.keys()].filter(
   (name) =>
-    ![...MIRROR_SETTINGS, 'backup.enable', 'delete.protection', 'scheduler.enable', 'scheduler.max.records'].includes(
-      name,
-    ) && !SINCE_KAFKA_4_4.test(name),
+    ![
+      ...MIRROR_SETTINGS,
+      ...VALIDATION_SETTINGS,
+      'backup.enable',
+      'delete.protection',
+      'scheduler.enable',
+      'scheduler.max.records',
+    ].includes(name) && !SINCE_KAFKA_4_4.test(name),
 )
 
 type Result = DescribeConfigsResponse['results'][number]

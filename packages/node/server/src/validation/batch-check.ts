@@ -153,7 +153,7 @@ export class BatchCheck {
     const endMs = performance.now() + TURN_MS
     for (const content of this.pending) {
       let result: Result = content === null ? `the record has more than ${MAX_HEADERS} headers` : null
-      for (const part of PARTS) if (content?.[part] != null) result ??= this.judge(content, part)
+      for (const part of PARTS) if (content !== null && content[part] !== null) result ??= this.judge(content, part)
       results.push(result)
       if (result === UNKNOWN || performance.now() > endMs) return
     }

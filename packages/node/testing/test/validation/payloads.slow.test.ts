@@ -72,11 +72,11 @@ it('serves other writers while a pattern backtracks, and then refuses only that 
   const value = await encode(registry.avro({ schema: ORDER }), 'cheap', { item: 'tea' })
   await using client = createClient({ ...cluster.connection, clientId: 'cheap' })
   const producer = client.producer({ lingerMs: 0 })
-  let isDone = false
+  const progress = { isDone: false }
   const costly = reasons('costly', [harmless, withPayload(harmless, `"${'a'.repeat(60)}!"`), harmless])
-  void costly.finally(() => (isDone = true))
+  void costly.finally(() => (progress.isDone = true))
   let stored = 0
-  for (; !isDone; stored++) await producer.send({ topic: 'cheap', value })
+  for (; !progress.isDone; stored++) await producer.send({ topic: 'cheap', value })
   expect(await costly).toEqual(['stored', expect.stringMatching(/^the record takes more than \d+ ms/), 'stored'])
   expect(stored).toBeGreaterThan(20)
 })

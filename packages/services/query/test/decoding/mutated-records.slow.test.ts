@@ -79,10 +79,11 @@ it.each([
         const isOwn = value.subarray(0, 5).equals((valid[0] as Buffer).subarray(0, 5))
         const isValid = index < valid.length || (isOwn && (await decodes(exact, topic, value)))
         const found = { ...schema, value: value.toString('hex') }
-        expect({ ...found, isStored: result.status === 'fulfilled' }).toEqual({ ...found, isStored: isValid })
+        const reason = result.status === 'rejected' ? (result.reason as KafkaError).message : null
+        const isUnreadable = reason === null && !(await decodes(program, topic, value))
+        const expected: unknown = isValid ? null : expect.stringMatching(REASON)
+        expect({ ...found, reason, isUnreadable }).toEqual({ ...found, reason: expected, isUnreadable: false })
         counts[isValid ? 'stored' : 'refused']++
-        if (result.status === 'rejected') expect((result.reason as KafkaError).message).toMatch(REASON)
-        else expect({ ...found, decodes: await decodes(program, topic, value) }).toEqual({ ...found, decodes: true })
       }
       const stored = results.filter(({ status }) => status === 'fulfilled')
       expect(await cluster.records(topic, { value: exact })).toHaveLength(stored.length)
