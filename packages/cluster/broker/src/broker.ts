@@ -198,7 +198,8 @@ class BrokerNode implements Broker, BrokerInspection {
 
     // The replicas.
     const handovers = (this.handovers = new Handovers(env, slots, disks.acknowledged))
-    const integrity = (this.integrity = new Integrity(env, { image, slots, directories, requests }))
+    const remote = tiering?.reads ?? null
+    const integrity = (this.integrity = new Integrity(env, { image, slots, directories, requests, remote }))
     const replicaDeps: ReplicaDeps = {
       world,
       brokerId: config.nodeId,
@@ -217,7 +218,7 @@ class BrokerNode implements Broker, BrokerInspection {
       ticks,
       pending,
       responses,
-      reads: new ReplicaReads(env, membership.outOfRangeCheck, tiering?.reads ?? null),
+      reads: new ReplicaReads(env, membership.outOfRangeCheck, remote),
       roleChanged: (replica) => {
         streams.roleChanged(replica)
         tiering?.uploads.replicaChanged(replica)

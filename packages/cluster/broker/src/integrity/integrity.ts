@@ -10,6 +10,7 @@ import type { BrokerEnv } from '../env.ts'
 import type { BrokerReplica } from '../replicas/replica.ts'
 import type { ReplicaSlots } from '../replicas/replica-slots.ts'
 import { brokerProperties } from '../replicas/topic-settings.ts'
+import type { RemoteReads } from '../tiering/remote-reads.ts'
 import { CheckReplicaApi, ReadForRepairApi } from './peer-apis.ts'
 import { Peers } from './peers.ts'
 import { Repairs } from './repairs.ts'
@@ -43,6 +44,7 @@ export interface IntegrityDeps {
   readonly slots: ReplicaSlots
   readonly directories: LogDirectories
   readonly requests: BrokerRequests
+  readonly remote: RemoteReads | null
 }
 
 /** Builds the parts that find and repair damage, and serves their requests. See docs/internals/scrubbing.md. */
@@ -55,12 +57,12 @@ export class Integrity implements BrokerIntegrity {
   private readonly verifications: Verifications
 
   constructor(env: BrokerEnv, deps: IntegrityDeps) {
-    const { image, slots, directories, requests } = deps
+    const { image, slots, directories, requests, remote } = deps
     const { intervalMs } = this
     this.env = env
     this.deps = deps
     const peers = new Peers(env, image, requests)
-    const repairs = (this.repairs = new Repairs(env, slots, peers))
+    const repairs = (this.repairs = new Repairs(env, { slots, peers, remote }))
     this.retired = new RetiredLogs(env, { image, directories, peers })
     this.scrubbers = new Map(
       directories.list.map((directory) => [directory, new Scrubber(env, { directory, slots, repairs, intervalMs })]),

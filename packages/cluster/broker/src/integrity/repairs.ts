@@ -3,6 +3,8 @@ import type { Damage, LogIntegrity, PartitionLog, RepairFailure } from '@millrac
 import type { BrokerEnv } from '../env.ts'
 import type { BrokerReplica } from '../replicas/replica.ts'
 import type { ReplicaSlots } from '../replicas/replica-slots.ts'
+import type { RemoteReads } from '../tiering/remote-reads.ts'
+import { bucketDonor } from './bucket-donor.ts'
 import type { Peers } from './peers.ts'
 
 const RETRY_US = { first: 250_000, max: 10_000_000 }
@@ -37,9 +39,15 @@ export interface RepairedSegment extends Omit<Damage, 'reason'> {
   readonly atUs: number
 }
 
+export interface RepairsDeps {
+  readonly slots: ReplicaSlots
+  readonly peers: Peers
+  readonly remote: RemoteReads | null
+}
+
 /**
- * Repairs damaged segments from other replicas, one log per directory at a time. A damaged replica stays in service and
- * in the ISR, because it may hold the only intact copy of other records.
+ * Repairs damaged segments from other replicas or the bucket, one log per directory at a time. A damaged replica stays
+ * in service and in the ISR, because it may hold the only intact copy of other records.
  */
 export class Repairs {
   /** The latest repairs, oldest first. */
@@ -47,15 +55,17 @@ export class Repairs {
   private readonly env: BrokerEnv
   private readonly slots: ReplicaSlots
   private readonly peers: Peers
+  private readonly remote: RemoteReads | null
   private readonly repairs = new Map<PartitionLog, Repair>()
   private readonly counts = new WeakMap<PartitionLog, number>()
   private timer: Timer | null = null
   private isStopped = false
 
-  constructor(env: BrokerEnv, slots: ReplicaSlots, peers: Peers) {
+  constructor(env: BrokerEnv, { slots, peers, remote }: RepairsDeps) {
     this.env = env
     this.slots = slots
     this.peers = peers
+    this.remote = remote
   }
 
   get damaged(): readonly (Damage & { readonly topic: string; readonly partition: number })[] {
@@ -143,7 +153,8 @@ export class Repairs {
     // A disk that damages a log again may not keep the repaired segment either.
     if (this.countRepaired(log) > 0) this.handOver(replica, damage)
     // Each attempt begins with another donor, because the batches of one may fit where those of another do not.
-    const donors = this.peers.donors(log, repair.failures)
+    const donors = [...this.peers.donors(log, repair.failures)]
+    if (this.remote !== null) donors.push(bucketDonor(this.remote, replica))
     repair.integrity.repair(damage, donors, (failure) => {
       if (failure !== null) return done(failure)
       const { offset, below, reason } = damage

@@ -1,0 +1,111 @@
+// Tests repairs and retired logs together with tiered storage, disk moves and changes of topics.
+import { overrideLimits, ZERO_UUID } from '@millrace/base'
+import { describe, expect, it } from 'vitest'
+import { TIERED, UploadingCluster } from '../tiering/uploading-cluster.ts'
+
+const FIRST = '/data/t-0/00000000000000000000.log'
+const KEPT = { ...TIERED, 'local.retention.bytes': '-1' }
+
+async function written(topic: Record<string, string>, replicas: number[]): Promise<UploadingCluster> {
+  // A broker could otherwise repair a segment from its own tail cache.
+  using _ = overrideLimits({ tailCacheBytes: 512 })
+  const cluster = await UploadingCluster.with(topic, { replicas, broker: { 'log.scrub.interval.ms': '2000' } })
+  await cluster.write(7)
+  return cluster
+}
+
+const integrityOf = (cluster: UploadingCluster, id: number) => cluster.broker(id).status().integrity
+
+function firstSegment(cluster: UploadingCluster, id: number): Promise<Buffer> {
+  return cluster.answer((done) => {
+    const slice = cluster.named(id, 't').log.read(0, 10_000, 4, (_error, { parts }) => done(Buffer.concat(parts)))
+    if (slice !== null) done(Buffer.concat(slice.parts))
+  })
+}
+
+describe('a tiered topic', () => {
+  it.each(['flipped', 'unreadable', 'lost'] as const)(
+    'is repaired from the bucket if its only running replica is %s',
+    async (how) => {
+      const cluster = await written(KEPT, [1, 2])
+      await cluster.reaches(() => cluster.head.endOffset >= 12)
+      const before = await firstSegment(cluster, 1)
+      await cluster.stop(1)
+      expect(cluster.hardware(2).storage.corrupt(FIRST, how)).toBe(true)
+      await cluster.pass(10_000)
+      expect(integrityOf(cluster, 2)).toMatchObject({ damagedSegments: 0, repairedSegments: 1 })
+      expect(await firstSegment(cluster, 2)).toEqual(before)
+    },
+  )
+
+  it('uploads no damaged batch', async () => {
+    const cluster = await written({}, [1])
+    cluster.hardware(1).storage.corrupt(FIRST, 'flipped')
+    await cluster.configure(KEPT)
+    await cluster.pass(10_000)
+    expect(cluster.head.endOffset).toBe(0)
+    expect(integrityOf(cluster, 1)).toMatchObject({ damagedSegments: 1, repairedSegments: 0 })
+  })
+
+  it('goes on uploading when the leader has repaired itself', async () => {
+    const cluster = await written({}, [1, 2])
+    const before = await firstSegment(cluster, 1)
+    cluster.hardware(1).storage.corrupt(FIRST, 'flipped')
+    await cluster.configure(KEPT)
+    await cluster.reaches(() => cluster.head.endOffset >= 12)
+    const objects = [...cluster.bucket.objects.values()]
+    expect(objects.some((object) => Buffer.from(object).includes(before))).toBe(true)
+  })
+})
+
+it('a disk move waits for the repair of its log, and copies no damage', async () => {
+  const cluster = await written({}, [1, 2])
+  const before = await firstSegment(cluster, 1)
+  await cluster.stop(2)
+  await cluster.stop(1)
+  cluster.hardware(1).storage.corrupt(FIRST, 'flipped')
+  cluster.moreLogDirs = [{ path: '/more', directoryId: 'AAAAAAAAAAAAAAAAAAAABQ' }]
+  cluster.start(1)
+  await cluster.pass(1_000)
+  const { logDirMoves } = cluster.broker(1).context
+  await cluster.answer((done) => logDirMoves.alter([{ topic: 't', partition: 0, path: '/more' }], done))
+  await cluster.pass(5_000)
+  expect(logDirMoves.futureReplicas()).toHaveLength(1)
+  cluster.moreLogDirs = []
+  cluster.start(2)
+  await cluster.pass(20_000)
+  expect(cluster.named(1, 't').directory.path).toBe('/more')
+  expect(integrityOf(cluster, 1)).toMatchObject({ damagedSegments: 0, repairedSegments: 1 })
+  expect(await firstSegment(cluster, 1)).toEqual(before)
+})
+
+describe('the log of a removed replica, while the remaining one cannot be repaired,', () => {
+  async function retired(): Promise<UploadingCluster> {
+    const cluster = await written({}, [1, 2])
+    for (const id of [1, 2]) cluster.hardware(id).storage.corrupt(FIRST, 'unreadable')
+    reassign(cluster, [1])
+    await cluster.pass(10_000)
+    expect(integrityOf(cluster, 2).retiredLogs).toBe(1)
+    return cluster
+  }
+
+  function reassign({ controller }: UploadingCluster, replicas: number[]): void {
+    const partitions = [{ topic: 't', partition: 0, replicas }]
+    controller.decide({ kind: 'alterReassignments', partitions, mayChangeFactor: true })
+  }
+
+  it('is deleted with its topic, and frees the name for a new one', async () => {
+    const cluster = await retired()
+    cluster.controller.decide({ kind: 'deleteTopics', topics: [{ name: 't', topicId: ZERO_UUID }] })
+    await cluster.topic('t', [[2]])
+    expect(integrityOf(cluster, 2).retiredLogs).toBe(0)
+    expect(cluster.named(2, 't').log.endOffset).toBe(0)
+    expect(await cluster.dirs(2)).not.toContain('stray')
+  })
+
+  it('is deleted when the damaged records are', async () => {
+    const cluster = await retired()
+    cluster.leader.step({ kind: 'logStart', offset: 4 })
+    await cluster.reaches(() => integrityOf(cluster, 2).retiredLogs === 0)
+  })
+})
