@@ -8,6 +8,7 @@ import { createClient } from '@millrace/client'
 import { recordCount, splitBatches } from '@millrace/records'
 import { CompressionTypes, Kafka, logLevel } from 'kafkajs'
 import { afterEach, describe, expect, it } from 'vitest'
+import { expectIntactReplicas } from '../../../packages/node/testing/test/intact-replicas.ts'
 import { ClusterView, waitFor } from '../../src/harness/cluster/cluster-view.ts'
 import { segmentFiles } from '../../src/harness/cluster/disk/log-files.ts'
 import { MILLRACE } from '../../src/harness/cluster/node-program.ts'
@@ -89,6 +90,8 @@ describe.each(releases)('release %s', (release) => {
     }
     await producer.disconnect()
     await upgradeNode(cluster, 1)
+    await using client = createClient({ bootstrap: cluster.bootstrap })
+    await expectIntactReplicas(client)
     for (const topic of ['young', 'old']) await view.setConfig(topic, 'retention.ms', '3600000')
     const values = async (topic: string): Promise<string[]> => (await readBack(cluster.bootstrap, topic, 0)).values
     await waitFor('old records to be deleted', 60_000, async () => ((await values('old')).length === 1 ? true : null))
@@ -133,6 +136,7 @@ describe.each(releases)('release %s', (release) => {
     for await (const { offset } of client.consumer({ assign: [{ topic: 'prices' }], until: 'end' }))
       offsets.push(offset)
     expect(offsets).toEqual([1, 2])
+    await expectIntactReplicas(client)
   })
 
   it('has a command line that works with the present version', async () => {

@@ -7,6 +7,7 @@ import { createClient, type Finalization } from '@millrace/client'
 import { TestCa } from '@millrace/test-servers'
 import kafkajs, { type Admin, Kafka, logLevel } from 'kafkajs'
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest'
+import { expectIntactReplicas } from '../../../packages/node/testing/test/intact-replicas.ts'
 import { ClusterView, waitFor } from '../../src/harness/cluster/cluster-view.ts'
 import { MILLRACE, type NodeProgram } from '../../src/harness/cluster/node-program.ts'
 import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
@@ -87,6 +88,8 @@ async function expectNothingLost(): Promise<void> {
   )
   const set = new Map(resources[0]?.configEntries.map(({ configName, configValue }) => [configName, configValue]))
   expect(Object.keys(CONFIG).map((key) => [key, set.get(key)])).toEqual(Object.entries(CONFIG))
+  await using client = createClient({ bootstrap: cluster.bootstrap })
+  await expectIntactReplicas(client)
 }
 
 /** Starts a cluster in which node 1 runs the current version, and the other two nodes run `release`. */

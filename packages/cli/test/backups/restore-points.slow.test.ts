@@ -3,6 +3,7 @@ import { createClient, text } from '@millrace/client'
 import { WriteTxnMarkersApi } from '@millrace/protocol'
 import { createTestCluster, type TestCluster, type TestClusterOptions } from '@millrace/testing'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { expectIntactReplicas } from '../../../node/testing/test/intact-replicas.ts'
 import { connectTo, propertiesFile, run } from '../command.ts'
 import { AUTHORIZER, register, Site as QuickSite, TIERED, tieringOf, until, upload, valuesOf } from '../restore-site.ts'
 
@@ -101,6 +102,7 @@ describe('millrace restore from a point', { timeout: 120_000 }, () => {
       expect(await lost.client.admin.producers(`${topic}2`, 0)).toEqual([])
     }
     await upload(lost, 'orders2', ['new'])
+    await expectIntactReplicas(lost.client)
     lost.kill(1)
 
     const next = await site.cluster({ registry: true })
@@ -112,6 +114,7 @@ describe('millrace restore from a point', { timeout: 120_000 }, () => {
     expect([await register(next, 'two', 'long'), await register(next, 'one', 'int')]).toEqual([1_000_002, 1])
     await upload(next, 'orders', ['c'])
     expect(await valuesOf(next, 'orders')).toEqual(['b', 'committed', 'decided', 'c'])
+    await expectIntactReplicas(next.client)
   })
 
   it('restores the progress of groups, queues and send-back, without the old members', async () => {
@@ -255,6 +258,7 @@ describe('millrace restore from a point', { timeout: 120_000 }, () => {
     for (const topic of ['prices', 'copy'])
       expect((await next.records(topic)).at(-1)).toMatchObject({ offset, value: 'last' })
     await until(async () => (await valuesOf(next, 'plain')).join() === 'a,b')
+    await expectIntactReplicas(next.client)
   })
 
   it('continues with another leader, and with the same point after its own broker was killed', async () => {

@@ -2,6 +2,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createClient, text } from '@millrace/client'
 import { createTestCluster, type TestCluster, type TestClusterOptions } from '@millrace/testing'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { expectIntactReplicas } from '../../../node/testing/test/intact-replicas.ts'
 import { connectTo, run } from '../command.ts'
 import { AUTHORIZER, RARE_POINTS, Site, stallPacks, tieringOf, until, upload, valuesOf } from '../restore-site.ts'
 
@@ -265,6 +266,7 @@ describe('a topic that another client has deleted', () => {
     await admin.undeleteTopic('orders')
     await commitLater()
     await expect.poll(() => valuesOf(cluster, 'orders'), POLL).toEqual(['committed', 'open'])
+    await expectIntactReplicas(cluster.client)
   })
 
   it('does not use the log of a broker that has missed the deletion, but keeps the new logs over a restart', async () => {
@@ -282,6 +284,7 @@ describe('a topic that another client has deleted', () => {
     for (const id of [1, 2, 3]) cluster.kill(id)
     await Promise.all([1, 2, 3].map((id) => cluster.start(id)))
     expect(await valuesOf(cluster, 'orders')).toEqual(['a', 'b'])
+    await expectIntactReplicas(cluster.client)
   })
 
   it('is written and read at once by a client that has also written to another topic with its name', async () => {

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { ZERO_UUID } from '@millrace/base'
 import { createTestCluster, freePorts, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { expectIntactReplicas } from '../../../node/testing/test/intact-replicas.ts'
 import { connectTo, type Ended, jsonLines, propertiesFile, run } from '../command.ts'
 
 let directory: string
@@ -84,6 +85,7 @@ it('moves topics and groups, verifies them, and brings new records back', async 
   ])
   expect(await source.client.admin.offsets('orders', 1)).toEqual({ earliest: 0, latest: 21 })
   expect((await migrate('verify', 'orders')).code).toBe(0)
+  await expectIntactReplicas(target.client)
 })
 
 it('fails to bring a group back that still has a member here', async () => {

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { createTestCluster, text } from '../../../../node/testing/src/index.ts'
+import { expectIntactReplicas } from '../../../../node/testing/test/intact-replicas.ts'
 import { FEW_PARTITIONS } from '../../../../node/testing/test/quick-groups.ts'
 
 test("a member reads all records of the new leader, although its log has grown past the member's position", async () => {
@@ -32,4 +33,7 @@ test("a member reads all records of the new leader, although its log has grown p
   await consumer.close()
   await running
   expect(seen.slice(3)).toEqual(['new 1', 'new 2', 'new 3'])
+  await cluster.start(4)
+  await cluster.inSync('orders')
+  await expectIntactReplicas(client)
 })
