@@ -106,7 +106,7 @@ export const METRICS = {
     'Number of partitions that this broker leads and that reject acks=all writes, because fewer replicas than min.insync.replicas are in sync.',
   ),
   damagedSegments: gauge('millrace_broker_damaged_segments', [], 'Number of damaged segments that await a repair.'),
-  scrubAge: gauge('millrace_broker_scrub_age_seconds', [], 'The longest time for which a replica has gone unchecked.'),
+  scrubAge: gauge('millrace_broker_scrub_age_seconds', [], 'The longest time that a replica has waited for a check.'),
   scrubInterval: gauge('millrace_broker_scrub_interval_seconds', [], 'The value of log.scrub.interval.ms.'),
   retiredLogs: gauge(
     'millrace_broker_retired_logs',

@@ -31,7 +31,7 @@ export interface BrokerIntegrity {
   readonly broker: number
   /** The broker's `log.scrub.interval.ms`, which is 0 if it does not scrub in the background. */
   readonly intervalMs: number
-  /** The longest time for which one of the broker's replicas has gone unchecked. */
+  /** The longest time since a replica's last check, or since the broker first saw a replica that has had none. */
   readonly oldestCheckAgeMs: number
   /** The number of repairs since the broker started. `repaired` lists the last 20. */
   readonly repairedSegments: number

@@ -7,7 +7,7 @@ import type { CheckResult } from './check-result.ts'
 const check = 'integrity'
 const TIMEOUT_MS = 3_000
 
-/** Reports damage, repairs and the age of the oldest check. Returns nothing for brokers that do not scrub. */
+/** Reports damage, repairs and the longest wait for a check. Returns nothing if no broker can scrub. */
 export async function checkIntegrity(
   admin: Admin,
   brokers: readonly { readonly id: number }[],
@@ -33,12 +33,14 @@ export async function checkIntegrity(
   if (found.some(({ severity }) => severity === 'problem')) return found
   const age = durationText(Math.max(...known.map(({ oldestCheckAgeMs }) => oldestCheckAgeMs)))
   const off = known.some(({ intervalMs }) => intervalMs === 0) ? ' Background scrubbing is off.' : ''
+  const older = brokers.map(({ id }) => id).filter((id) => !known.some(({ broker }) => broker === id))
+  const skipped = older.length === 0 ? '' : ` Brokers older than 0.4 do not scrub: ${older.join(', ')}.`
   return [
     ...found,
     {
       check,
       severity: 'ok',
-      message: `No damage awaits a repair, and no replica has gone unchecked for more than ${age}.${off}`,
+      message: `No damage awaits a repair, and no replica has waited for a check for more than ${age}.${off}${skipped}`,
       fix: null,
     },
   ]

@@ -1,7 +1,7 @@
 import { countText, durationText, html, type Markup } from '@millrace/base'
 import type { BrokerIntegrity, DamagedSegment } from '@millrace/client'
 
-/** Shows how old a broker's oldest check is, and which segments are damaged or were repaired. */
+/** Shows how long a broker's replicas have waited for a check, and which segments are damaged or were repaired. */
 export function integrityFacts({
   intervalMs,
   oldestCheckAgeMs,
@@ -11,7 +11,7 @@ export function integrityFacts({
 }: BrokerIntegrity): Markup {
   const facts = [
     ['Interval', intervalMs === 0 ? 'off' : durationText(intervalMs)],
-    ['Oldest check', `${durationText(oldestCheckAgeMs)} ago`],
+    ['Longest wait for a check', durationText(oldestCheckAgeMs)],
     ['Repaired segments', countText(repairedSegments)],
     ...damaged.map((segment) => ['Awaits a repair', segmentText(segment)]),
     ...repaired.toReversed().map((segment) => [`Repaired ${durationText(segment.ageMs)} ago`, segmentText(segment)]),
