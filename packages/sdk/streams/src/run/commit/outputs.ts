@@ -33,6 +33,7 @@ export interface Outputs {
 export interface Refused {
   readonly record: RecordContent & Pick<ProducerRecord, 'topic'>
   readonly code: ErrorCode
+  readonly message: string
 }
 
 /** Thrown when brokers reject records of a commit. */
@@ -71,7 +72,11 @@ function explainError(error: unknown, records: readonly CommitRecord[]): unknown
   // batch get the same error, so it does not show which record was rejected.
   const blamed = found.filter(({ outcome }) => (outcome as Partial<SendError>).maybeWritten !== true)
   if (blamed.length === 0) return Object.assign(error, { retriable: true })
-  const refused = blamed.map(({ record, outcome }) => ({ record: { headers: [], ...record }, code: outcome.code }))
+  const refused = blamed.map(({ record, outcome }) => ({
+    record: { headers: [], ...record },
+    code: outcome.code,
+    message: outcome.message,
+  }))
   return new RefusedCommit(found[0].outcome, refused)
 }
 

@@ -141,11 +141,13 @@ export class WrittenTopics {
   }
 
   /** Infers a topic limit from a rejected record. Returns whether the limit is new. */
-  private learn({ record, code }: Refused): boolean {
+  private learn({ record, code, message }: Refused): boolean {
     const { topic, key, timestamp } = record
     const known = this.limits(topic)
     let change: Partial<TopicLimits> | null = null
-    if (code === ErrorCode.INVALID_RECORD) change = key === null && !known.isCompacted ? { isCompacted: true } : null
+    // Schema validation uses the same code as a missing key, so only the broker's reason shows that a key is required.
+    const needsKey = key === null && /\bis compacted\b|\bcompacted topic\b/i.test(message)
+    if (code === ErrorCode.INVALID_RECORD) change = needsKey && !known.isCompacted ? { isCompacted: true } : null
     else if (code !== ErrorCode.INVALID_TIMESTAMP)
       change = batchBytes(record) <= known.maxBytes ? { maxBytes: batchBytes(record) - 1 } : null
     else if (known.refusedTimes?.has(timestamp) !== true) {
