@@ -108,6 +108,12 @@ test('topics of a source with tiered storage are copied without it', () => {
   expect(settingChanges(wanted, [{ ...entry, value: 'false', source: 'default' }])).toEqual({})
 })
 
+test('schema validation is not copied, which the plan says, and a mirror keeps its own', () => {
+  const validated = effective({ 'confluent.value.schema.validation': 'true' }, 'topic')
+  expect(translate(validated)).toMatchObject({ settings: new Map(), replaced: [expect.stringContaining('false')] })
+  expect(settingChanges([], validated)).toEqual({})
+})
+
 test('throttles of moving replicas belong to the brokers of each cluster', () => {
   const entry = (side: string, value: string | null) => ({
     name: `${side}.replication.throttled.replicas`,

@@ -25,17 +25,17 @@ const TURN_MS = 5
 /** How many records and headers are read ahead for a turn. */
 const CHUNK = { records: 1_000, headers: 10_000 }
 const MAX_HEADERS = 100_000
-/** The time that a record gets at first. It doubles with each further attempt. */
-const ALLOWANCE = { baseMs: 50, bytesPerMs: 20_000, schemaCharactersPerMs: 1_000 }
-/** A record is too costly once one attempt has used this many times its allowance in CPU time. */
+/** The time that a record gets in the slow lane. It doubles with each attempt. The fast lane gives only `baseMs`. */
+const ALLOWANCE = { baseMs: 50, bytesPerMs: 20_000, schemaCharactersPerMs: 500 }
+/** A record is too costly once its attempts have used this many times its allowance in CPU time. */
 const MAX_ALLOWANCES = 12
 /** These limits stay below the watchdog's, which would kill the process. */
-const MAX = { cpuMs: 2_000, timeoutMs: 4_000 }
+const MAX = { cpuMs: 3_000, timeoutMs: 4_000 }
 const HEAP_BYTES = getHeapStatistics().heap_size_limit
 /** A record may fill this much of the heap. The next attempt could take twice as much. */
 const MAX_HEAP_GROWTH = HEAP_BYTES / 8
 /** `JSON.parse` cannot be interrupted, and its result can be many times the size of its text. */
-const MAX_PAYLOAD_BYTES = HEAP_BYTES / 64
+const MAX_PAYLOAD_BYTES = HEAP_BYTES / 128
 
 /** A record that cannot be judged until the lookup has caught up with the schemas topic. */
 const UNKNOWN = Symbol('unknown schema')
@@ -44,7 +44,7 @@ type Result = string | null | typeof UNKNOWN
 
 /** Checks the records of one batch, a few milliseconds at a time. */
 export class BatchCheck {
-  /** Whether a record has needed more than its allowance. */
+  /** Whether a record has been interrupted. */
   isSlow = false
   private readonly request: CheckRequest
   private readonly lookup: SchemaLookup
@@ -56,6 +56,8 @@ export class BatchCheck {
   private index = 0
   /** How often the first pending record has been interrupted. */
   private attempts = 0
+  /** The CPU time of these attempts, without the first. */
+  private spentMs = 0
   /** The size of the last schema that was used, which the next record may have to compile. */
   private schemaCharacters = 0
   private isCaughtUp = false
@@ -93,10 +95,10 @@ export class BatchCheck {
     this.readAhead()
     const results: Result[] = []
     const before = this.attempts > 0 ? currentUsage() : null
-    const timeoutMs = Math.min(MAX.timeoutMs, this.allowanceMs * 2 ** this.attempts)
+    const timeoutMs = this.isSlow ? Math.min(MAX.timeoutMs, this.allowanceMs * 2 ** this.attempts) : ALLOWANCE.baseMs
     const isComplete = runInterruptibly(() => this.judgePending(results), timeoutMs)
     if (!isComplete && results.length === 0) return this.interrupted(before)
-    this.attempts = 0
+    this.attempts = this.spentMs = 0
     const isUnknown = results.at(-1) === UNKNOWN
     if (isUnknown) results.pop()
     for (const result of results) this.conclude(result as string | null)
@@ -131,10 +133,11 @@ export class BatchCheck {
     this.attempts++
     if (before === null) return 'more'
     const after = currentUsage()
-    const limitMs = Math.round(Math.min(MAX.cpuMs, this.allowanceMs * MAX_ALLOWANCES))
+    this.spentMs += after.cpuMs - before.cpuMs
+    const limitMs = Math.min(MAX.cpuMs, this.allowanceMs * MAX_ALLOWANCES)
     if (after.heapBytes - before.heapBytes > MAX_HEAP_GROWTH)
       this.conclude('the record needs too much memory to decode')
-    else if (after.cpuMs - before.cpuMs >= limitMs) this.conclude(`the record takes more than ${limitMs} ms to decode`)
+    else if (this.spentMs >= limitMs) this.conclude('the record takes too long to decode')
     else return 'more'
     return 'done'
   }

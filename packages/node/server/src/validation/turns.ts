@@ -1,6 +1,7 @@
 import { getOrInsert, type Timer, type World } from '@millrace/base'
+import { currentUsage } from './interruptible.ts'
 
-/** After a slow turn, other slow turns wait this many times its length. */
+/** After a slow turn, other slow turns wait this many times its CPU time. */
 const REST_FACTOR = 3
 
 /** The turns of each client, in the order in which the clients are served. */
@@ -8,7 +9,7 @@ type Lane = Map<string, (() => void)[]>
 
 /**
  * Shares the thread of the validation process. Clients take turns. Batches that have proved slow share a second lane,
- * which gets at most a quarter of the time, however many connections or client IDs their writers use.
+ * which gets at most a quarter of a core, however many connections or client IDs their writers use.
  */
 export class Turns {
   private readonly world: Pick<World, 'clock' | 'timers'>
@@ -52,10 +53,10 @@ export class Turns {
 
   private next(): void {
     const { clock } = this.world
-    const startUs = clock.monotonicUs()
-    if (this.slow.size > 0 && startUs >= this.restsUntilUs) {
+    if (this.slow.size > 0 && clock.monotonicUs() >= this.restsUntilUs) {
+      const { cpuMs } = currentUsage()
       runFirst(this.slow)
-      this.restsUntilUs = startUs + (1 + REST_FACTOR) * (clock.monotonicUs() - startUs)
+      this.restsUntilUs = clock.monotonicUs() + REST_FACTOR * 1000 * (currentUsage().cpuMs - cpuMs)
     } else runFirst(this.fast)
     this.schedule()
   }

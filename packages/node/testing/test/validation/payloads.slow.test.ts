@@ -77,7 +77,7 @@ it('serves other writers while a pattern backtracks, and then refuses only that 
   void costly.finally(() => (progress.isDone = true))
   let stored = 0
   for (; !progress.isDone; stored++) await producer.send({ topic: 'cheap', value })
-  expect(await costly).toEqual(['stored', expect.stringMatching(/^the record takes more than \d+ ms/), 'stored'])
+  expect(await costly).toEqual(['stored', 'the record takes too long to decode', 'stored'])
   expect(stored).toBeGreaterThan(20)
 })
 

@@ -1,6 +1,9 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { createClient, type Producer } from '@millrace/client'
 import { type SchemaRegistry, schemaRegistry } from '@millrace/registry'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { createTestCluster, type TestCluster } from '../../src/index.ts'
 import { createTopic, encode, ORDER, outcome, PLAIN_JSON, report, VALIDATED, writers } from './validated-cluster.ts'
 
@@ -163,6 +166,18 @@ describe('a topic that validates schema IDs', () => {
     expect(await writers(cluster, 'later')).toMatchObject([{ partition: -1, records: 1 }])
   })
 
+  it('takes valid dead letters back, and stops at one that it refuses', async () => {
+    await createTopic(cluster, 'jobs', {})
+    await producer.sendAll([await order('jobs'), PLAIN_JSON].map((value) => ({ topic: 'jobs', value })))
+    await cluster.client.admin.alterTopicConfigs('jobs', VALIDATED)
+    const consumer = cluster.client.consumer({ group: 'jobs', topics: ['jobs'], from: 'earliest', until: 'end' })
+    await consumer.run({ deadLetter: 'jobs.dead' }, () => Promise.reject(new Error('it has failed')))
+    expect(await cluster.client.deadLetters.sendBack('jobs.dead', { origin: 'jobs' })).toMatchObject({
+      sent: 1,
+      rejected: { offset: 1, message: expect.stringContaining(NO_ID) as string },
+    })
+  })
+
   it('stores bad records in report mode, and names their offsets and their writer', async () => {
     await createTopic(cluster, 'reported', { ...VALIDATED, 'schema.validation.mode': 'report' })
     const good = await order('reported')
@@ -176,6 +191,23 @@ describe('a topic that validates schema IDs', () => {
     await cluster.client.admin.deleteTopic('reported')
     await expect.poll(() => writers(cluster, 'reported'), POLL).toEqual([])
   })
+})
+
+it('a cluster file enables validation', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'millrace-validation-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  const apply = join(directory, 'cluster.yaml')
+  const configs = '{ confluent.value.schema.validation: true, schema.validation.level: payload }'
+  writeFileSync(join(directory, 'order.avsc'), JSON.stringify(ORDER))
+  writeFileSync(
+    apply,
+    `topics:\n  orders: { partitions: 1, configs: ${configs} }\nschemas:\n  orders-value: { file: order.avsc }\n`,
+  )
+  await using own = await createTestCluster({ nodes: 1, secured: false, apply })
+  const value = await encode(schemaRegistry({ url: own.registry }).avro(), 'orders', { item: 'tea' })
+  const sending = own.client.producer()
+  const sent = [value, value.subarray(0, -1)].map((given) => outcome(sending.send({ topic: 'orders', value: given })))
+  expect(await Promise.all(sent)).toEqual(['stored', 'the value does not match schema 1: it is truncated'])
 })
 
 it('a cluster without a registry delays records with an ID, says why, and creates no topic', async () => {

@@ -1,0 +1,94 @@
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { type Client, createClient } from '@millrace/client'
+import { schemaRegistry, type SchemaType } from '@millrace/registry'
+import { freePorts } from '@millrace/testing'
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
+import { CLI, watchOutput } from '../cli-process.ts'
+
+const WAIT = { timeout: 90_000, interval: 200 }
+vi.setConfig({ testTimeout: 180_000, hookTimeout: 180_000 })
+
+const [kafka = '', peer, http, registry] = (await freePorts(4)).map((port) => `127.0.0.1:${port}`)
+let directory: string
+let node: ChildProcessWithoutNullStreams
+let client: Client
+
+async function get(url: string): Promise<string> {
+  return (await fetch(`http://${url}`).catch(() => null))?.text() ?? ''
+}
+
+function children(): readonly string[] {
+  return readFileSync(`/proc/${node.pid}/task/${node.pid}/children`, 'utf8').match(/\d+/g) ?? []
+}
+
+/** Creates a topic that validates payloads, and returns the prefix of its schema. */
+async function createTopic(name: string, type: SchemaType, schema: string): Promise<Buffer> {
+  const configs = { 'confluent.value.schema.validation': 'true', 'schema.validation.level': 'payload' }
+  await client.admin.createTopic({ name, partitions: 1, configs })
+  const format = schemaRegistry({ url: `http://${registry}` }).jsonText({ type, schema })
+  await format.prepareEncode?.('', { topic: name, part: 'value' })
+  return Buffer.from(format.encode('{}', { topic: name, part: 'value' })).subarray(0, 5)
+}
+
+describe.runIf(process.platform === 'linux')('the validation process of a small node', () => {
+  beforeAll(async () => {
+    directory = mkdtempSync(join(tmpdir(), 'millrace-validation-'))
+    const settings = `process.roles=broker,controller
+      node.id=1
+      controller.quorum.voters=1@${peer}
+      listeners=PLAINTEXT://${kafka},CONTROLLER://${peer}
+      controller.listener.names=CONTROLLER
+      log.dirs=${join(directory, 'data')}
+      transaction.state.log.replication.factor=1
+      transaction.state.log.min.isr=1
+      transaction.state.log.num.partitions=1
+      http.listener=${http}
+      schema.registry.listener=${registry}`
+    writeFileSync(join(directory, 'node.properties'), settings)
+    node = spawn(process.execPath, [CLI, 'server', '--config', 'node.properties', '--memory', '384MiB'], {
+      cwd: directory,
+    })
+    watchOutput(node)
+    await vi.waitUntil(() => get(`${registry}/`), WAIT)
+    client = createClient({ bootstrap: [kafka] })
+  })
+
+  afterAll(async () => {
+    node.kill('SIGKILL')
+    await client.close({ timeoutMs: 0 })
+    rmSync(directory, { recursive: true, force: true })
+  })
+
+  test('is replaced when it is killed, and its producers lose, repeat and reorder nothing', async () => {
+    const value = Buffer.concat([await createTopic('orders', 'JSON', '{}'), Buffer.from('{}')])
+    const others = children()
+    await using producer = client.producer({ lingerMs: 0 })
+    await producer.send({ topic: 'orders', value })
+    const pid = Number(children().find((child) => !others.includes(child)))
+    process.kill(pid, 'SIGSTOP')
+    const sent = []
+    for (let at = 0; at < 20; at++) {
+      sent.push(producer.send({ topic: 'orders', value }))
+      await get(`${http}/livez`)
+    }
+    process.kill(pid, 'SIGKILL')
+    expect((await Promise.all(sent)).map(({ offset }) => offset)).toEqual(sent.map((_, at) => at + 1))
+    expect(await get(`${http}/metrics`)).toContain('millrace_schema_validation_restarts_total{reason="crashed"} 1')
+  })
+
+  test('refuses records that would decode to more than its memory, and keeps running', async () => {
+    const fields = Array.from({ length: 300 }, (_, at) => `repeated int32 f${at} = ${at + 1};`).join(' ')
+    const schema = `syntax = "proto3"; message List { repeated Wide items = 1; } message Wide { ${fields} }`
+    const empties = Buffer.alloc(900_000, Buffer.of(0x0a, 0))
+    const wide = Buffer.concat([await createTopic('wide', 'PROTOBUF', schema), Buffer.of(0), empties])
+    const list = Buffer.concat([await createTopic('list', 'JSON', '{}'), Buffer.from(`[${'{},'.repeat(5e6)}{}]`)])
+    const before = children()
+    await using producer = client.producer({ compression: 'zstd', maxBatchBytes: 32 << 20, bufferBytes: 64 << 20 })
+    await expect(producer.send({ topic: 'wide', value: wide })).rejects.toThrow(/too (much memory|long) to decode/)
+    await expect(producer.send({ topic: 'list', value: list })).rejects.toThrow('too large to decode')
+    expect(children()).toEqual(before)
+  })
+})
