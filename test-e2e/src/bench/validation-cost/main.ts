@@ -1,7 +1,7 @@
 // Measures what schema validation costs a node, in CPU time and in throughput, with records of 1 KB.
-// Takes two minutes. Needs Linux.
+// Takes three minutes. Needs Linux.
 import { readFileSync } from 'node:fs'
-import { type Client, createClient, type Format } from '@millrace/client'
+import { type Client, createClient, type Format, type Producer } from '@millrace/client'
 import { schemaRegistry, type SchemaRegistry } from '@millrace/registry'
 import { createRegistries, ready } from '../../faults/registries/registries.ts'
 import { cpuMs } from '../../harness/cluster/proc.ts'
@@ -12,17 +12,19 @@ import { sum } from '../../harness/report/statistics.ts'
 
 const USAGE = `npm run bench -- validation-cost [options]
 
-  --records N      of each measurement (default 100000)
+  --turns N        of 6,000 records for each side of a measurement (default 10)
+  --level LEVEL    measure only id or payload
   --batch-bytes N  default 65536
-  --rounds N       default 7
+  --rounds N       default 5
 
-Each measurement is compared with those of a topic without validation just before and after it.`
-const options = benchmark(USAGE, { records: '100000', 'batch-bytes': '65536', rounds: '7' })
-const records = options.whole('records', 1)
+Each measurement alternates between a validated topic and one without validation.`
+const options = benchmark(USAGE, { turns: '10', level: null, 'batch-bytes': '65536', rounds: '5' })
+const turns = options.whole('turns', 1)
 const batchBytes = options.whole('batch-bytes', 1)
 const record = options.record('validation-cost', 'Validation')
 
 const WINDOW = 2_000
+const SLICE = 3 * WINDOW
 const TEXTS = Array.from({ length: 10 }, (_, at) => `text${at}`)
 const NUMBERS = Array.from({ length: 10 }, (_, at) => `number${at}`)
 const VALUE = Object.fromEntries<unknown>([
@@ -73,20 +75,37 @@ function nodeCpuMs(): number {
   return sum([pid, ...children.map(Number)].map(cpuMs))
 }
 
-async function measure(client: Client, topic: string, value: Uint8Array): Promise<{ cpuMs: number; rate: number }> {
-  await using producer = client.producer({ compression: 'none', batchBytes, maxBatchBytes: batchBytes })
-  const window = Array.from({ length: WINDOW }, () => ({ topic, value }))
+interface Cost {
+  readonly name: string
+  cpuMs: number
+  ms: number
+}
+
+async function write(producer: Producer, value: Uint8Array, cost: Cost): Promise<void> {
+  const window = Array.from({ length: WINDOW }, () => ({ topic: cost.name, value }))
   const [startMs, startCpuMs] = [performance.now(), nodeCpuMs()]
   let sending: Promise<unknown> = Promise.resolve()
-  for (let sent = 0; sent < records; sent += WINDOW) {
+  for (let sent = 0; sent < SLICE; sent += WINDOW) {
     const previous = sending
     sending = producer.sendAll(window)
     await previous
   }
   await sending
-  const result = { cpuMs: nodeCpuMs() - startCpuMs, rate: (1000 * records) / (performance.now() - startMs) }
-  await client.admin.deleteRecords(topic, 0, -1)
-  return result
+  cost.cpuMs += nodeCpuMs() - startCpuMs
+  cost.ms += performance.now() - startMs
+}
+
+/** Writes the same records to a topic and to the unchecked one, in short turns, so that both meet the same noise. */
+async function measure(client: Client, topic: string, value: Uint8Array): Promise<readonly [Cost, Cost]> {
+  await using producer = client.producer({ compression: 'none', batchBytes, maxBatchBytes: batchBytes })
+  const sides: readonly [Cost, Cost] = [
+    { name: topic, cpuMs: 0, ms: 0 },
+    { name: 'unchecked', cpuMs: 0, ms: 0 },
+  ]
+  for (let turn = 0; turn < turns; turn++)
+    for (const side of turn % 2 === 0 ? sides : sides.toReversed()) await write(producer, value, side)
+  for (const { name } of sides) await client.admin.deleteRecords(name, 0, -1)
+  return sides
 }
 
 cleanAtSignal(clean)
@@ -99,6 +118,7 @@ try {
   await client.admin.createTopic({ name: 'unchecked', partitions: 1, configs: small })
   const prepared = []
   for (const [at, { row, format: name, level }] of CASES.entries()) {
+    if (level !== null && level !== (options.values.level ?? level)) continue
     const context = { topic: `case-${at}`, part: 'value' } as const
     const validation = level && { 'confluent.value.schema.validation': 'true', 'schema.validation.level': level }
     await client.admin.createTopic({ name: context.topic, partitions: 1, configs: { ...small, ...validation } })
@@ -108,17 +128,13 @@ try {
   }
   // The first round lets the compilers come to rest.
   for (const { topic, value } of prepared) await measure(client, topic, value)
-  const plain = prepared[0]?.value as Uint8Array
-  let before = await measure(client, 'unchecked', plain)
   for (let round = 0; round < options.whole('rounds', 1); round++)
     for (const { row, topic, value } of prepared) {
-      const own = await measure(client, topic, value)
-      const after = await measure(client, 'unchecked', plain)
-      record(row, 'CPU time per record', (1000 * own.cpuMs) / records, 'µs')
-      record(row, 'CPU time, of unchecked', (200 * own.cpuMs) / (before.cpuMs + after.cpuMs), '%')
-      record(row, 'Rate', own.rate, 'records/s')
-      record(row, 'Rate, of unchecked', (200 * own.rate) / (before.rate + after.rate), '%')
-      before = after
+      const [own, unchecked] = await measure(client, topic, value)
+      record(row, 'CPU time per record', (1000 * own.cpuMs) / (turns * SLICE), 'µs')
+      record(row, 'CPU time, of unchecked', (100 * own.cpuMs) / unchecked.cpuMs, '%')
+      record(row, 'Rate', (1000 * turns * SLICE) / own.ms, 'records/s')
+      record(row, 'Rate, of unchecked', (100 * unchecked.ms) / own.ms, '%')
     }
 } finally {
   await clean()
