@@ -7,6 +7,7 @@ import {
   findSkew,
   type GroupLag,
   type GroupSummary,
+  hasFinished,
   MIN_SKEWED_LAG,
   type NodeGroups,
   skewText,
@@ -56,8 +57,8 @@ async function listGroups(coordinator: HttpEndpoint): Promise<readonly Coordinat
   return (await getJson<NodeGroups>(coordinator, '/groups')).groups.map((group) => ({ ...group, coordinator }))
 }
 
-function isStuck({ status }: GroupSummary): boolean {
-  return status === 'STOP' || status === 'STALL'
+function isStuck(group: GroupSummary): boolean {
+  return (group.status === 'STOP' || group.status === 'STALL') && !hasFinished(group)
 }
 
 /** Failures come first, and groups that may simply be retired come last. */

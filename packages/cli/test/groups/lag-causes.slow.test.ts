@@ -45,6 +45,42 @@ describe.each(['classic', 'consumer'] as const)('with the %s protocol', (protoco
     expect(await doctor(name)).toEqual([])
   })
 
+  test('a group whose failed member is restarted again and again has stopped, until it gets past the record', async () => {
+    const name = `${protocol}-crash-loop`
+    await fill(name, ['1', 'secret', '3'])
+    // Only the consumer protocol lets a static member give a reason.
+    const identity = protocol === 'consumer' && { instanceId: 'one' }
+    const options = { group: name, topics: [name], from: 'earliest', protocol, ...identity } as const
+    for (const _ of [1, 2])
+      await expect(cluster.client.consumer({ ...options, value: json() }).run(() => undefined)).rejects.toThrow(
+        'decoded',
+      )
+    const release = Promise.withResolvers<void>()
+    await using restarted = cluster.client.consumer(options)
+    void restarted.run(() => release.promise)
+    try {
+      await expect.poll(() => lag(name), WAIT).toMatchObject({ members: 1, state: 'Stable', status: 'STOP' })
+      const message = expect.stringContaining(`failed with DecodingError at offset 1 of partition 0 of topic ${name}`)
+      expect(await doctor(name)).toMatchObject([{ severity: 'problem', message }])
+    } finally {
+      release.resolve()
+    }
+    await cluster.caughtUp(name)
+    expect(await lag(name)).toMatchObject({ members: 1, stop: null })
+  })
+
+  test('doctor does not warn about a batch job that has reached its end', async () => {
+    const name = `${protocol}-batch`
+    await fill(name, ['1'])
+    await cluster.client
+      .consumer({ group: name, topics: [name], from: 'earliest', protocol, until: 'end' })
+      .run(() => undefined)
+    await cluster.send(name, [{ value: '2' }])
+    await expect.poll(() => lag(name), WAIT).toMatchObject({ members: 0, sumLag: 1 })
+    expect(await doctor(name)).toEqual([])
+    expect((await millrace('group', 'lag', name)).stdout).toContain('They wait for the next run of this batch job.')
+  })
+
   test('a group names the error of its handler, until it runs again', async () => {
     const name = `${protocol}-handler`
     await fill(name, ['1', '2'])

@@ -1,5 +1,5 @@
-import { truncateText } from '@millrace/base'
-import type { Rebalance, RebalanceCause } from './shard-interface.ts'
+import { parseLeaveReason, truncateText } from '@millrace/base'
+import type { Rebalance, RebalanceCause, ReportedFailure } from './shard-interface.ts'
 
 /**
  * The maximum number of causes kept per rebalance. Without a limit, the list would grow forever in a rebalance that
@@ -34,6 +34,7 @@ export interface SavedRebalances {
 export class RebalanceHistory {
   private current: RebalanceInProgress | null = null
   private completed: readonly Rebalance[] = []
+  private lastFailures: readonly ReportedFailure[] = []
 
   get inProgress(): boolean {
     return this.current !== null
@@ -42,6 +43,11 @@ export class RebalanceHistory {
   /** The completed rebalances, oldest first; at most 20. */
   get last(): readonly Rebalance[] {
     return this.completed
+  }
+
+  /** The last two errors that made members leave, oldest first. */
+  get failures(): readonly ReportedFailure[] {
+    return this.lastFailures
   }
 
   save(): SavedRebalances {
@@ -53,8 +59,16 @@ export class RebalanceHistory {
     this.current = current
   }
 
+  /** Keeps a member's departure if its reason is an error. A static member leaves without causing a rebalance. */
+  addDeparture(cause: RebalanceCause, nowMs: number): void {
+    const detail = causeDetail(cause.detail)
+    if (parseLeaveReason(detail) === null) return
+    this.lastFailures = [...this.lastFailures.slice(-1), { cause: { ...cause, detail }, atMs: nowMs }]
+  }
+
   /** Records a cause, and starts a rebalance if none is in progress. */
   addCause(cause: RebalanceCause, nowMs: number): void {
+    if (cause.reason === 'left') this.addDeparture(cause, nowMs)
     const { startedMs, causes } = this.current ?? { startedMs: nowMs, causes: [] }
     if (causes.length >= MAX_CAUSES) return
     const detail = causeDetail(cause.detail)

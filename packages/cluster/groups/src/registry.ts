@@ -12,7 +12,14 @@ import type { NamedPartitions } from './requests.ts'
 import { partitionsWithState, describeShareMembers } from './share/description.ts'
 import { ShareGroup } from './share/group.ts'
 import { isShareRecord, type ShareRecord } from './share/group-state.ts'
-import type { CommittedOffset, GroupMemberView, GroupState, GroupView, Rebalance } from './shard-interface.ts'
+import type {
+  CommittedOffset,
+  GroupMemberView,
+  GroupState,
+  GroupView,
+  Rebalance,
+  ReportedFailure,
+} from './shard-interface.ts'
 
 /** The types of groups that commit offsets. */
 export type OffsetGroup = ClassicGroup | ConsumerGroup
@@ -263,6 +270,10 @@ class View implements GroupView {
 
   get members(): number {
     return this.group.size
+  }
+
+  get failures(): readonly ReportedFailure[] {
+    return this.group.failures
   }
 
   get rebalances(): readonly Rebalance[] {

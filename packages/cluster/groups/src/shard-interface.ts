@@ -61,6 +61,12 @@ export interface RebalanceCause {
   readonly detail: string
 }
 
+/** The departure of a member that gave an error as its reason. */
+export interface ReportedFailure {
+  readonly cause: RebalanceCause
+  readonly atMs: number
+}
+
 /** The state machine of one partition of `__consumer_offsets`: its groups and their offsets. */
 export interface GroupShard extends CoordinatorMachine<GroupRequest> {
   /** The approximate heap size of the groups, with their members and offsets. */
@@ -136,6 +142,8 @@ export interface GroupView {
   sharePartitions(): readonly NamedPartitions[]
   /** The last completed rebalances, oldest first; at most 20. */
   readonly rebalances: readonly Rebalance[]
+  /** The last two errors that made members leave, oldest first. */
+  readonly failures: readonly ReportedFailure[]
 }
 
 export interface GroupMemberView extends ClientInfo {

@@ -16,7 +16,7 @@ export interface GroupSummary extends LagStatus {
   readonly maxLag: number | null
   readonly maxLagSeconds: number | null
   readonly rebalances: number
-  /** When and why the group lost its members; null if it has not. Older nodes do not report it. */
+  /** When and why the group has stopped; null if it has not. Older nodes do not report it. */
   readonly stop?: {
     readonly since: string | null
     readonly cause: RebalanceCause | null

@@ -53,15 +53,18 @@ interface Sources {
  */
 export function buildReport(group: GroupView, { positions, watched, nowMs, logInfo }: Sources): GroupLag {
   const owners = partitionOwners(group)
-  const stop = findStop(group)
+  const commits = [...positions]
+  const stop = findStop(group, commits, nowMs)
+  const failed = stop?.failure?.record
   const partitions: PartitionLag[] = []
-  for (const commit of positions) {
+  for (const commit of commits) {
     const { topic, partition } = commit
     const window = watched?.window(topic, partition) ?? null
     const member = owners.get(topic)?.get(partition) ?? null
     const status = window?.status(nowMs) ?? 'OK'
     const report = partitionLag({ commit, logInfo: logInfo(topic, partition), status, member, nowMs })
-    partitions.push(stop !== null && (report.lag ?? 0) > 0 ? { ...report, status: 'STOP' } : report)
+    const isStopped = group.isAbandoned || (failed?.topic === topic && failed.partition === partition)
+    partitions.push(isStopped && (report.lag ?? 0) > 0 ? { ...report, status: 'STOP' } : report)
   }
   const { groupId, type, state, generation, members } = group
   return {

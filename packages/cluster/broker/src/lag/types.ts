@@ -78,7 +78,7 @@ export interface RebalanceStats {
   readonly reasons: ReadonlyMap<RebalanceReason, number>
 }
 
-/** When and why a group lost its members. */
+/** When and why a group lost its members, or why they keep failing. */
 export interface GroupStop {
   readonly sinceMs: number | null
   /** The departure that explains the stop. Null if it happened under another coordinator. */

@@ -3,7 +3,7 @@ import type { GroupDecisionBuilder, CallContext } from '../decision.ts'
 import type { RecordNamed } from '../records/kinds.ts'
 import type { GroupsConfig, TopicsView } from '../config.ts'
 import type { JoinGroupResponse, TopicAccess } from '../requests.ts'
-import type { Rebalance, RebalanceCause, RebalanceReason } from '../shard-interface.ts'
+import type { Rebalance, ReportedFailure, RebalanceCause, RebalanceReason } from '../shard-interface.ts'
 import { CONSUMER_PROTOCOL } from './consumer-protocol.ts'
 import { AssignmentCoverage } from './coverage.ts'
 import type { ClassicMember } from './member.ts'
@@ -81,6 +81,10 @@ export class ClassicGroup {
 
   get size(): number {
     return this.members.size
+  }
+
+  get failures(): readonly ReportedFailure[] {
+    return this.history.failures
   }
 
   get rebalances(): readonly Rebalance[] {

@@ -2,7 +2,7 @@ import { assert } from '@millrace/base'
 import { protocolBytes } from '../classic/member.ts'
 import type { GroupDecisionBuilder } from '../decision.ts'
 import type { ConsumerHeartbeat, DescribeConsumerGroupResponse } from '../requests.ts'
-import type { GroupMemberView, GroupState, Rebalance } from '../shard-interface.ts'
+import type { GroupMemberView, GroupState, Rebalance, ReportedFailure } from '../shard-interface.ts'
 import { GroupReconciler } from './group-reconciler.ts'
 import type { ConsumerContext } from './group-reconciler.ts'
 import { describeConsumerMembers, describeGroup } from './description.ts'
@@ -60,6 +60,10 @@ export class ConsumerGroup {
   }
 
   /** The last completed rebalances, oldest first; at most 20. */
+  get failures(): readonly ReportedFailure[] {
+    return this.reconciler.history.failures
+  }
+
   get rebalances(): readonly Rebalance[] {
     return this.reconciler.history.last
   }

@@ -65,8 +65,10 @@ function leaveTemporarily(
   if (problem !== null) return errorResponse(problem)
   const member = reconciler.replayed.members.get(request.memberId) as Member
   member.leaveReason = causeDetail(request.reason)
+  const { memberId, metadata, leaveReason: detail } = member
+  reconciler.history.addDeparture({ reason: 'left', memberId, clientId: metadata.clientId, detail }, call.nowMs)
   const departed = { memberEpoch: LEAVE_TEMPORARILY, state: MemberState.stable, revoking: NOTHING }
-  call.out.record(currentRecord(reconciler.memberKey(member.memberId), { ...member.current, ...departed }))
+  call.out.record(currentRecord(reconciler.memberKey(memberId), { ...member.current, ...departed }))
   reconciler.restartTimers(member, call.nowMs)
   return leaveResponse(request)
 }

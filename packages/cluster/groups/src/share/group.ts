@@ -8,7 +8,7 @@ import type { GroupDecisionBuilder, CallContext } from '../decision.ts'
 import { Moves } from '../moves.ts'
 import { RebalanceHistory } from '../rebalance-history.ts'
 import type { ValueOf } from '../records/kinds.ts'
-import type { GroupState, Rebalance, RebalanceReason } from '../shard-interface.ts'
+import type { GroupState, Rebalance, ReportedFailure, RebalanceReason } from '../shard-interface.ts'
 import { ShareGroupState } from './group-state.ts'
 import type { ShareOutcome } from '../share-requests.ts'
 import { StateChanges } from './state-changes.ts'
@@ -78,6 +78,10 @@ export class ShareGroup {
     let bytes = 0
     for (const { topicNames } of this.replayed.members.values()) for (const name of topicNames) bytes += name.length
     return bytes
+  }
+
+  get failures(): readonly ReportedFailure[] {
+    return this.history.failures
   }
 
   get rebalances(): readonly Rebalance[] {

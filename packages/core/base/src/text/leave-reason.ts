@@ -9,6 +9,9 @@ export interface MemberFailure {
   readonly record: { readonly topic: string; readonly partition: number; readonly offset: number } | null
 }
 
+/** The reason of a member that has read all that it was asked to read, as a batch job does. */
+export const FINISHED_REASON = 'the consumer has reached its end'
+
 const ERROR_NAME = /^\w{1,64}$/
 const REASON = /^failed with (\w{1,64})(?: at offset (\d{1,16}) of ([\w.-]+)-(\d{1,10}))?$/
 /** Brokers truncate a longer reason. */

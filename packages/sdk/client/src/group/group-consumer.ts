@@ -1,3 +1,4 @@
+import { FINISHED_REASON } from '@millrace/base'
 import { CLOSE_OPTIONS, type CloseOptions, closingSignal } from '../closing.ts'
 import { type Cluster, requireCluster } from '../cluster/cluster.ts'
 import type { NewOffset } from '../cluster/committed-offsets.ts'
@@ -492,7 +493,8 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     this.leaving.abort()
     // Abort any JoinGroup request that is waiting for the other members.
     this.joinPool.close()
-    await this.member.leave(this.shutdown.leaveReason)
+    const isFinished = this.groupEnd?.isReached === true && this.failure === null
+    await this.member.leave(this.shutdown.leaveReason ?? (isFinished ? FINISHED_REASON : null))
   }
 }
 

@@ -12,7 +12,7 @@ import type { TopicPartition } from '../records/topic-partition.ts'
 import { AssignmentReconciler } from './membership/assignment-reconciler.ts'
 import type { Assignments, AssignorMember, SharedWork } from './membership/assignors.ts'
 import { ClassicProtocolMember } from './membership/classic-protocol.ts'
-import { failureReason } from './membership/failure-reason.ts'
+import { type FailedRecord, failureReason } from './membership/failure-reason.ts'
 import { HeartbeatWatch } from './membership/heartbeat-watch.ts'
 import { GroupOffsets } from './offsets/group-offsets.ts'
 import {
@@ -175,8 +175,8 @@ export class WorkGroup implements AsyncDisposable {
   }
 
   /** @internal Records an error as the reason for leaving the group. Call it before `close`. */
-  reportFailure(error: unknown): void {
-    if (this.closed === null) this.leaveReason ??= failureReason(error)
+  reportFailure(error: unknown, record?: FailedRecord): void {
+    if (this.closed === null) this.leaveReason ??= failureReason(error, record)
   }
 
   private async shutDown(): Promise<void> {

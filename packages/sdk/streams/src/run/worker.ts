@@ -9,6 +9,7 @@ import {
 } from '@millrace/client'
 import type { HealthMonitor, HealthSample } from '@millrace/client/internal'
 import { subTopologyName, type SubTopology, type Topology } from '../graph/topology.ts'
+import { StepError } from '../task/step-error.ts'
 import { type ClientHandle, openClient } from './connection.ts'
 import { GlobalTables } from './state/global-tables.ts'
 import { sampleTasks } from './health.ts'
@@ -291,7 +292,7 @@ export class Worker implements AsyncDisposable {
     const error = unwrapDenial(thrown, topology, settings.deadLetterTopic)
     settings.log.error({ error }, 'stopping the worker')
     this.failure ??= { error }
-    this.group.reportFailure(error)
+    this.group.reportFailure(error, error instanceof StepError ? error.input : null)
     this.queries.close(error)
     void this.shutDown().then(() => this.end.reject(error))
   }

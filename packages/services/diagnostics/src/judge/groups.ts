@@ -37,8 +37,10 @@ export interface GroupFacts extends Pick<GroupState, 'name' | 'members' | 'unrea
    * monitoring began.
    */
   readonly emptySinceMs: number | null
-  /** The finding about the error that made the last members leave, if the coordinator knows one. */
+  /** The finding about the error that made its members leave, if the coordinator knows one. */
   readonly failure?: Finding | null
+  /** Whether the last member left because it had reached its end, as a batch job does. */
+  readonly hasFinished?: boolean
   /** How many members timed out in the last hour, by reason; null if unknown. */
   readonly timeouts: Timeouts | null
 }
@@ -58,7 +60,7 @@ export interface Diagnosis {
 
 /** Whether a group falls behind, and why. */
 export function diagnoseGroup(group: GroupFacts, nowMs: number): Diagnosis {
-  if (group.members === 0 && group.failure) return { finding: group.failure, because: group.failure.brief }
+  if (group.failure) return { finding: group.failure, because: group.failure.brief }
   if (group.unread === null || group.unread === 0) return { finding: timeoutFinding(group), because: null }
   if (group.members === 0) return emptyGroupFinding(group, nowMs)
   const stalled = group.positions.filter(
@@ -78,6 +80,7 @@ export function diagnoseGroup(group: GroupFacts, nowMs: number): Diagnosis {
 }
 
 function emptyGroupFinding(group: GroupFacts, nowMs: number): Diagnosis {
+  if (group.hasFinished === true) return { finding: null, because: 'has finished its last run' }
   const because = 'has no members'
   const { name, unread, emptySinceMs } = group
   if (emptySinceMs === null || nowMs - emptySinceMs < RESTART_MS) return { finding: null, because }

@@ -1,4 +1,4 @@
-import { commandText, type MemberFailure, pluralize, roundedDurationText } from '@millrace/base'
+import { commandText, FINISHED_REASON, type MemberFailure, pluralize, roundedDurationText } from '@millrace/base'
 import type { Finding } from '../finding.ts'
 import type { GroupSummary, RebalanceCause } from '../node-groups.ts'
 
@@ -8,11 +8,17 @@ const DEPARTURES: Readonly<Record<string, string>> = {
   'rebalance-timeout': 'did not rejoin in time',
 }
 
+/** Whether the group is a batch job that ended normally, so that new records are expected to wait for its next run. */
+export function hasFinished({ stop }: GroupSummary): boolean {
+  return stop?.cause?.detail === FINISHED_REASON
+}
+
 /**
- * Explains a group that has lost its members while it has unread records. It is a problem if a member reported an
- * error. Otherwise it is a warning, because the application may have been stopped on purpose.
+ * Explains a group that has lost its members while it has unread records, or whose members keep failing. It is a
+ * problem if a member reported an error. Otherwise it is a warning, because it may have been stopped on purpose.
  */
-export function diagnoseStop({ group, status, sumLag, stop }: GroupSummary, nowMs: number): Finding | null {
+export function diagnoseStop(summary: GroupSummary, nowMs: number): Finding | null {
+  const { group, status, sumLag, stop } = summary
   if (stop === undefined || stop === null || status !== 'STOP') return null
   const sinceMs = stop.since === null ? null : Date.parse(stop.since)
   const common = { subject: { type: 'group', name: group }, sinceMs, dueMs: null } as const
@@ -35,7 +41,9 @@ export function diagnoseStop({ group, status, sumLag, stop }: GroupSummary, nowM
     severity: 'warning',
     message: `Group ${group} has ${empty}, and ${pluralize(sumLag ?? 0, 'record is', 'records are')} unread.${departureText(cause)}`,
     brief: 'has no members',
-    fix: 'Start its consumers, and check their logs. Delete a group that is no longer used.',
+    fix: hasFinished(summary)
+      ? 'They wait for the next run of this batch job.'
+      : 'Start its consumers, and check their logs. Delete a group that is no longer used.',
   }
 }
 

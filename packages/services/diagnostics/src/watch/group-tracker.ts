@@ -53,6 +53,7 @@ export class GroupTracker {
   membership: GroupMembership | null = null
   timeouts: Timeouts | null = null
   failure: Finding | null = null
+  hasFinished = false
   retries: WaitingRetries | undefined
   readonly unreadSamples = new Samples(MINUTE_MS)
   readonly behindSamples = new Samples(MINUTE_MS)
@@ -185,6 +186,7 @@ export class GroupTracker {
       unreadGrowth: this.growth,
       emptySinceMs: this.emptySinceMs,
       failure: this.failure,
+      hasFinished: this.hasFinished,
       timeouts: this.timeouts,
     }
   }

@@ -1,7 +1,7 @@
 import { toChunks } from '@millrace/base'
 import { type GroupListing, retryTopic, type TopicPartition } from '@millrace/client'
 import type { MissingUse } from '../judge/missing-topics.ts'
-import { diagnoseStop } from '../judge/stopped-groups.ts'
+import { diagnoseStop, hasFinished } from '../judge/stopped-groups.ts'
 import type { NodeGroups } from '../node-groups.ts'
 import { findFirstRecords } from './first-records.ts'
 import { type GroupOffset, GroupTracker } from './group-tracker.ts'
@@ -50,7 +50,7 @@ export class GroupsReader {
     this.updateGroups(listed)
     await this.memberships.runIfDue(context.world, async () => {
       await context.gaps.capture('Members of groups', () => this.readMemberships(context))
-      await context.gaps.capture('Causes of stopped groups', () => this.readFailures(context))
+      await this.readStops(context)
     })
     await context.gaps.capture('Offsets of groups', () => this.readOffsets(context, topics))
     this.waiting = (await context.gaps.capture('Missing topics', () => this.readWaiting(context, topics))) ?? []
@@ -120,20 +120,26 @@ export class GroupsReader {
     gaps.set('Members of streams groups', others === 0 ? null : why)
   }
 
-  /** Asks the coordinators of the groups without members whether an error has stopped them. */
-  private async readFailures({ world }: RefreshContext): Promise<void> {
+  /** Asks the coordinators why groups have stopped. A group whose failed members are restarted still has members. */
+  private async readStops({ gaps, slices, world }: RefreshContext): Promise<void> {
     const { nodes } = this
-    if (nodes === null || (await nodes.haveAny?.()) === false) return
+    if (nodes === null || (await nodes.haveAny?.().catch(() => false)) === false) return
     const coordinators = new Set<number>()
     for (const tracker of this.trackers.values()) {
       tracker.failure = null
-      if (tracker.membership?.members === 0) coordinators.add(tracker.membership.coordinator)
+      tracker.hasFinished = false
+      if (tracker.membership !== null) coordinators.add(tracker.membership.coordinator)
     }
-    for (const id of coordinators)
-      for (const summary of (JSON.parse(await nodes.get(id, '/groups')) as NodeGroups).groups) {
+    for (const id of coordinators) {
+      const read = async (): Promise<NodeGroups> => JSON.parse(await nodes.get(id, '/groups')) as NodeGroups
+      for (const summary of (await gaps.captureForBroker(id, 'Stopped groups', read))?.groups ?? []) {
         const tracker = this.trackers.get(summary.group)
-        if (tracker !== undefined && summary.stop?.failure) tracker.failure = diagnoseStop(summary, world.wallMs())
+        if (tracker === undefined) continue
+        tracker.failure = summary.stop?.failure ? diagnoseStop(summary, world.wallMs()) : null
+        tracker.hasFinished = hasFinished(summary)
       }
+      await slices.yieldNow()
+    }
   }
 
   private async readOffsets(context: RefreshContext, topics: Topics): Promise<void> {

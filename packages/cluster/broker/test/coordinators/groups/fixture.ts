@@ -156,6 +156,7 @@ function viewOf(groupId: string, memberBytes = 0): GroupView {
     memberBytes,
     offsetCount: 1,
     isAbandoned: false,
+    failures: [],
     idleSinceMs: 0,
     offsets: () => [{ topic: groupId, partition: 0, offset: 0, leaderEpoch: -1, metadata: '', commitMs: 0 }],
     offset: () => null,

@@ -58,7 +58,7 @@ export interface Membership {
   replaceIdentity(done: () => void): void
   /**
    * Leaves the group, so that the others need not wait for the session to expire. `reason` is null unless an error has
-   * stopped the member. Never rejects.
+   * stopped the member, or it has reached its end. Never rejects.
    */
   leave(reason: string | null): Promise<void>
 }
