@@ -1258,6 +1258,9 @@ importers:
       '@millrace/registry':
         specifier: workspace:*
         version: link:../../sdk/registry
+      '@millrace/settings':
+        specifier: workspace:*
+        version: link:../../core/settings
     devDependencies:
       '@millrace/runtime':
         specifier: workspace:*

@@ -101,7 +101,7 @@ const MAY_IMPORT: Record<string, readonly string[]> = {
     'http-auth',
     'base',
   ],
-  query: ['client', 'registry', 'base'],
+  query: ['client', 'registry', 'settings', 'base'],
   'history-checker': ['base'],
   'sim-world': ['base', 'records', 'runtime', 'history-checker'],
   chaos: ['base', 'runtime', 'client', 'history-checker', 'testing'],

@@ -162,6 +162,22 @@ export class RegistryAdmin {
     return own.length > 0 ? list(query) : list()
   }
 
+  /** @internal Whether the subject has a version with this schema ID or GUID. A soft-deleted version counts. */
+  async hasSchema(subject: string, key: number | string): Promise<boolean> {
+    const list = <T>(at: string): Promise<T[]> =>
+      this.http.request<T[]>(`cannot list the uses of schema ${key}`, 'GET', `/schemas/${at}`).catch((error) => {
+        if (error instanceof RegistryError && error.status === 404) return []
+        throw error
+      })
+    const ids = typeof key === 'number' ? [{ id: key }] : await list<{ id: number }>(`guids/${key}/ids`)
+    for (const { id } of ids) {
+      const uses = await list<Pin>(`ids/${id}/versions?subject=${encodeURIComponent(subject)}&deleted=true`)
+      // Each context has its own subject of this name.
+      if (uses.some((use) => use.subject === subject || use.subject.endsWith(`:${subject}`))) return true
+    }
+    return false
+  }
+
   /**
    * Registers a schema under a subject, and returns its ID, even if it was already registered. Rejects with
    * `RegistryError` if the schema is invalid or incompatible.

@@ -108,6 +108,18 @@ export class RecordView {
     return value === null ? `key: ${key}` : `key: ${key}; value: ${value}`
   }
 
+  /** Returns the column `error`: why the record cannot be decoded, or else why it does not fit its topic's subject. */
+  problem(): string | null {
+    for (const part of PARTS) this.read(part)
+    const fit = this.decoder.fit(this.record)
+    if (fit === null || this.error !== null) return this.error
+    if ('misfit' in fit) return fit.misfit
+    this.warn(
+      () => `Records of ${this.record.topic} were not compared with its subject: ${fit.unchecked.replace(/\.$/, '')}.`,
+    )
+    return null
+  }
+
   /** Keeps the first warning about a comparison. */
   warn(sentence: () => string): void {
     this.warning ??= sentence

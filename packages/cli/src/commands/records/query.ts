@@ -6,6 +6,8 @@ import {
   QueryLimitError,
   type QueryRow,
   RecordDecoder,
+  SubjectCheck,
+  namesErrorColumn,
   type ResultNote,
   type ScanStats,
   withQuery,
@@ -17,7 +19,7 @@ import { commandProcess } from '../../command-process.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { UsageError } from '../../failure.ts'
 import { note, displayName, writeOut, exactText, tableLines, terminalWidth } from '../../output.ts'
-import { toCliError, openRegistry, type RegistryOptions } from '../../schemas/registry-access.ts'
+import { toCliError, namesRegistry, openRegistry, type RegistryOptions } from '../../schemas/registry-access.ts'
 import { signalExitCode, onShutdownSignal } from '../../signals.ts'
 import { startPosition } from '../../start-position.ts'
 
@@ -53,12 +55,8 @@ export async function query(sql: string, options: QueryOptions): Promise<void> {
     maxMs: duration('--max-time', options.maxTime),
   }
   const registry = await openRegistry(options)
-  const decode = new RecordDecoder({
-    registry,
-    key: options.keyFormat,
-    value: options.valueFormat,
-    bytesWithLength: options.bytesWithLength,
-  })
+  // Most clusters have no registry at the default URL, so a query looks up subjects there only if it asks for errors.
+  const checksSubjects = namesRegistry(options) || namesErrorColumn(sql)
   const stopController = new AbortController()
   onShutdownSignal((signal) => {
     // An interrupt is the normal way to end --follow. For any other query it is a failure.
@@ -68,6 +66,13 @@ export async function query(sql: string, options: QueryOptions): Promise<void> {
   const { signal } = stopController
   const format: RowFormat = options.csv === true ? 'csv' : options.json === true ? 'json' : 'table'
   const run = async (client: Client): Promise<void> => {
+    const decode = new RecordDecoder({
+      registry,
+      subjects: checksSubjects ? new SubjectCheck(client.admin, registry) : null,
+      key: options.keyFormat,
+      value: options.valueFormat,
+      bytesWithLength: options.bytesWithLength,
+    })
     if (options.follow === true) return follow(client, sql, { ...bounds, decode, signal, format })
     const print = rowPrinter(format)
     const { onProgress, clear } = progressLine()

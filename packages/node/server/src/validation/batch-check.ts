@@ -1,7 +1,13 @@
 import { getHeapStatistics } from 'node:v8'
 import { truncateText } from '@millrace/base'
 import { type RecordError, RecordReader } from '@millrace/records'
-import { PayloadError, type SchemaKey } from '@millrace/registry/internal'
+import {
+  expectedSubject,
+  noSchemaReason,
+  PayloadError,
+  type SchemaKey,
+  unregisteredReason,
+} from '@millrace/registry/internal'
 import type { SchemaLookup, StoredSchema } from '@millrace/registry-server'
 import type { CompiledSchemas } from './compiled-schemas.ts'
 import { currentUsage, runInterruptibly, type Usage } from './interruptible.ts'
@@ -164,7 +170,7 @@ export class BatchCheck {
 
   private judge(content: Content, part: Part): Result {
     const key = schemaOf(content, part)
-    if (key === null) return `the ${part} has no schema ID`
+    if (key === null) return noSchemaReason(part)
     const schema = this.findRegistered(key, content, part)
     if (schema === null) return this.unregistered(key, part)
     if (this.request.validation.level === 'id') return null
@@ -184,10 +190,8 @@ export class BatchCheck {
     if (!this.isCaughtUp) return UNKNOWN
     if (this.mayLackCopies && this.lookup.candidates(key).length === 0)
       throw new Error(`schema ${key} may not have been copied from the source cluster yet`)
-    // The reason is the same whether or not the schema exists, because the writer may have no access to its subject.
     const { topic, validation } = this.request
-    const subject = subjectName({ topic, part, strategy: validation[part] }, '<record name>')
-    return `the ${part} has schema ${key}, which is not registered under subject ${subject}`
+    return unregisteredReason({ topic, part, strategy: validation[part] }, key)
   }
 
   /** Returns the schema of a key or value, or null if it is not registered under the subject that the topic expects. */
@@ -202,7 +206,9 @@ export class BatchCheck {
       registered.get(ofMessage ?? '') ??
       this.lookup.candidates(key).find((candidate) => {
         const names = usesRecordName(strategy) ? this.recordNames(candidate, withPrefix(content, part)) : ['']
-        return names.some((name) => this.lookup.isRegistered(candidate, subjectName({ topic, part, strategy }, name)))
+        return names.some((name) =>
+          this.lookup.isRegistered(candidate, expectedSubject({ topic, part, strategy }, name)),
+        )
       })
     if (schema === undefined) return null
     registered.set(schema.schemaType === 'PROTOBUF' ? (ofMessage ?? key) : key, schema)
@@ -224,14 +230,6 @@ export class BatchCheck {
     this.schemaCharacters = compiled.characters
     return compiled
   }
-}
-
-function subjectName(
-  { topic, part, strategy }: { readonly topic: string; readonly part: Part; readonly strategy: string | null },
-  recordName: string,
-): string {
-  if (strategy === 'record') return recordName
-  return `${topic}-${strategy === 'topic' ? part : recordName}`
 }
 
 const LANGUAGES = { AVRO: 'Avro data', PROTOBUF: 'Protobuf data', JSON: 'JSON' } as const

@@ -3,6 +3,7 @@ import type { RecordValue, SchemaRegistry, SchemaType } from '@millrace/registry
 import { parseValue, valueText } from '@millrace/registry/internal'
 import { hexText, parseJson, textOrBytes, decodeUtf8 } from './plain-values.ts'
 import { SchemaDecoder, type SchemaResult } from './schema-decoder.ts'
+import type { Fit, SubjectCheck } from './subject-check.ts'
 
 /** The ways to read a key or value. */
 export const DECODERS = ['avro', 'protobuf', 'json-schema', 'json', 'text', 'hex'] as const
@@ -40,11 +41,15 @@ export interface DecodedPart {
 export interface DecodedRecord extends ConsumedRecord {
   /** The decoded key and value. Each is null if the record lacks it. */
   readonly decoded: Readonly<Record<RecordPart, DecodedPart | null>>
+  /** Why the record does not fit the subject of its topic. Undefined if it does, or if that was not checked. */
+  readonly misfit?: string | undefined
 }
 
 export interface DecoderOptions {
   /** The schema registry, needed for records that were written with schemas. */
   readonly registry?: SchemaRegistry | null | undefined
+  /** Compares the records with the subjects of their topics. By default, they are not compared. */
+  readonly subjects?: SubjectCheck | null | undefined
   /** Forces this decoder for all keys. By default, the format of each key is detected. */
   readonly key?: DecoderName | undefined
   /** Forces this decoder for all values. By default, the format of each value is detected. */
@@ -81,12 +86,15 @@ export class RecordDecoder {
   private readonly chosen: Readonly<Record<RecordPart, DecoderName | null>>
   /** The schema decoders for keys and values. Each is null if a schemaless decoder was forced. */
   private readonly schemas: Readonly<Record<RecordPart, SchemaDecoder | null>>
+  private readonly subjects: SubjectCheck | null
 
-  constructor({ registry = null, key, value, bytesWithLength = false, onForbidden = 'throw' }: DecoderOptions = {}) {
+  constructor(options: DecoderOptions = {}) {
+    const { registry = null, subjects = null, key, value, bytesWithLength = false, onForbidden = 'throw' } = options
     const schemas = (part: RecordPart, chosen: DecoderName | undefined): SchemaDecoder | null => {
       const type = chosen === undefined ? null : TYPES[chosen]
       return type === undefined ? null : new SchemaDecoder({ registry, part, type, bytesWithLength, onForbidden })
     }
+    this.subjects = subjects
     this.chosen = { key: key ?? null, value: value ?? null }
     this.schemas = { key: schemas('key', key), value: schemas('value', value) }
   }
@@ -104,7 +112,9 @@ export class RecordDecoder {
     records: readonly ConsumedRecord[],
     parts: readonly RecordPart[] = ['key', 'value'],
   ): Promise<void> | undefined {
-    const loading = parts.flatMap((part) => this.schemas[part]?.prepare(records) ?? [])
+    const loading = parts
+      .flatMap((part) => [this.schemas[part]?.prepare(records), this.subjects?.prepare(records, part)])
+      .filter((own) => own !== undefined)
     if (loading.length === 0) return undefined
     return Promise.allSettled(loading).then(async () => void (await Promise.all(loading)))
   }
@@ -112,6 +122,12 @@ export class RecordDecoder {
   /** Reads a key or value. Its schema must have been loaded with `prepare`. */
   read(record: ConsumedRecord, part: RecordPart): PartValue {
     return this.toPartValue(record, part, this.bySchema(record, part))
+  }
+
+  /** Compares a record with the subjects of its topic. Both its parts must have been loaded with `prepare`. */
+  fit(record: ConsumedRecord): Fit {
+    const [key = null, value = null] = [this.subjects?.fit(record, 'key'), this.subjects?.fit(record, 'value')]
+    return value !== null && (key === null || 'unchecked' in key) ? value : key
   }
 
   private bySchema(record: ConsumedRecord, part: RecordPart): SchemaResult | null {
@@ -158,10 +174,11 @@ export class RecordDecoder {
    */
   async decodeAll(records: readonly ConsumedRecord[]): Promise<readonly DecodedRecord[]> {
     await this.prepare(records)?.catch(() => {})
-    return records.map((record) => ({
-      ...record,
-      decoded: { key: this.decode(record, 'key'), value: this.decode(record, 'value') },
-    }))
+    return records.map((record) => {
+      const fit = this.fit(record)
+      const decoded = { key: this.decode(record, 'key'), value: this.decode(record, 'value') }
+      return { ...record, decoded, ...(fit !== null && 'misfit' in fit && fit) }
+    })
   }
 }
 

@@ -202,7 +202,7 @@ export class ConditionParser {
     if (path.length > 0) throw this.syntaxError('a comparison')
     if (column === 'error') {
       this.parts.add('key').add('value')
-      return decodeError
+      return (record) => record.problem()
     }
     return column === 'time' ? ({ record }) => sqlTime(record.timestamp) : ({ record }) => record[column]
   }
@@ -239,12 +239,6 @@ export class ConditionParser {
 }
 
 const STEPS = ['.', '[', '->', '->>'] as const
-
-function decodeError(record: RecordView): string | null {
-  record.read('key')
-  record.read('value')
-  return record.error
-}
 
 function isNull({ read }: Operand): Condition {
   return (record) => {

@@ -69,7 +69,7 @@ export class RowWriter {
     const [key, value] = [this.cell(view, 'key'), this.cell(view, 'value')]
     const time = columns.has('time') ? sqlTime(record.timestamp) : null
     const headers = columns.has('headers') ? headersJson(record) : null
-    return [record.partition, record.offset, time, key, value, headers, view.error]
+    return [record.partition, record.offset, time, key, value, headers, columns.has('error') ? view.problem() : null]
   }
 
   private cell(view: RecordView, part: RecordPart): string | null {

@@ -33,3 +33,8 @@ function computes({ kind, text }: Token, at: number, tokens: readonly Token[]): 
   const isWord = before?.kind === 'name' && /^(?:select|distinct|between|and|or|when|then|else)$/.test(before.text)
   return kind === 'sign' && /^[-+*/%]$/.test(text) && !isWord && (before?.kind !== 'sign' || before.text === ')')
 }
+
+/** Whether a statement mentions the column `error` by name. */
+export function namesErrorColumn(sql: string): boolean {
+  return tokenize(sql).some(({ kind, text }) => kind !== 'string' && text.toLowerCase() === 'error')
+}
