@@ -16,6 +16,8 @@ export {
 } from './doctor/cluster.ts'
 export { checkIntegrity } from './doctor/integrity.ts'
 export { type ActivityReport, checkBudgets, checkRequests } from './doctor/requests.ts'
+export { checkValidation, type ValidationReport } from './doctor/validation.ts'
+export { diagnoseInvalidWrites, type InvalidWrites } from './judge/invalid-records.ts'
 export { checkControllers } from './doctor/controllers.ts'
 export { aclMissing, checkPermissions, messageAndCommand, missingAcls } from './doctor/permissions.ts'
 export type { Finding, Subject } from './finding.ts'

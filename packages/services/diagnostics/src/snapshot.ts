@@ -1,6 +1,7 @@
 import type { BackupStatus, BrokerDemotion, RemoteLog } from '@millrace/client'
 import type { WaitingRetries } from '@millrace/client/internal'
 import type { Finding } from './finding.ts'
+import type { InvalidWrites } from './judge/invalid-records.ts'
 
 /** The state of a cluster at one point in time. Everything is precomputed, so pages only filter and sort. */
 export interface ClusterSnapshot {
@@ -100,6 +101,8 @@ export interface TopicState {
   readonly hasHiddenSettings?: boolean
   /** The groups that have read this topic, sorted by name. */
   readonly groups: readonly string[]
+  /** The clients that have sent invalid records in the last day, most recent first. Undefined if there are none. */
+  readonly invalidWrites?: readonly InvalidWrites[] | undefined
   /** The worst finding about this topic. */
   readonly risk: Finding | null
 }

@@ -19,10 +19,12 @@ import {
   checkRequests,
   checkSettings,
   checkTopics,
+  checkValidation,
   checkVersions,
   checkGuards,
   messageAndCommand,
   type NodeReport,
+  type ValidationReport,
 } from '@millrace/diagnostics'
 import { connectionSettings } from '../../client-settings.ts'
 import { commandProcess } from '../../command-process.ts'
@@ -102,6 +104,7 @@ async function examine(
     ['disks', async () => checkDisks(await logDirs, await ofDisks())],
     ['requests', async () => checkRequests(await reports, await knownHealth)],
     ['budgets', async () => checkBudgets(await reports)],
+    ['validation', async () => checkValidation(client.admin, await reports)],
     ['groups', async () => checkGroups(details.errorMessages === true ? client : null, await reports)],
     ['retries', async () => checkRetries(client, await reports, details)],
     ['bucket', async () => checkBucket(await ofDisks())],
@@ -144,7 +147,7 @@ function formatResult({ check, severity, message, fix }: CheckResult): string {
  */
 function fetchNodeReports(
   endpoints: readonly HttpEndpoint[],
-): Promise<readonly (NodeReport & ActivityReport & HttpEndpoint & { readonly metrics: string })[]> {
+): Promise<readonly (NodeReport & ActivityReport & ValidationReport & HttpEndpoint & { readonly metrics: string })[]> {
   return Promise.all(
     endpoints.map(async (endpoint) => {
       const { url, access } = endpoint
@@ -154,8 +157,9 @@ function fetchNodeReports(
       // This route responds at once, whereas /readyz may wait for other nodes.
       const there = Date.parse((await get('/livez'))?.date ?? '')
       const aheadMs = Number.isNaN(there) ? null : there - (sentMs + Date.now()) / 2
-      const [metrics, activity = null] = aheadMs === null ? [] : await Promise.all([get('/metrics'), get('/activity')])
-      return { ...endpoint, aheadMs, metrics: metrics?.body ?? '', activity }
+      const paths = aheadMs === null ? [] : ['/metrics', '/activity', '/invalid-records']
+      const [metrics, activity = null, invalidRecords = null] = await Promise.all(paths.map(get))
+      return { ...endpoint, aheadMs, metrics: metrics?.body ?? '', activity, invalidRecords }
     }),
   )
 }

@@ -11,6 +11,7 @@ export interface CheckResult {
     | 'disks'
     | 'requests'
     | 'budgets'
+    | 'validation'
     | 'groups'
     | 'retries'
     | 'bucket'

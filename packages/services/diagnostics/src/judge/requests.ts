@@ -34,13 +34,19 @@ const FIXES: Readonly<Record<string, (rejected: RejectedWrites) => string>> = {
   TOPIC_AUTHORIZATION_FAILED: ({ user, topic }) =>
     `If the client should write there: millrace acl add --for producer --user ${commandText(user)} --topic ${commandText(topic)}`,
   TRANSACTIONAL_ID_AUTHORIZATION_FAILED: () => 'Allow its user to write with its transactional id.',
-  INVALID_RECORD: () => `Correct the producer; a compacted topic, for example, needs keys. ${SEE_LOG}`,
+  INVALID_RECORD: () =>
+    `Correct the producer: a topic with schema validation needs a registered schema, and a compacted topic needs keys. ${SEE_LOG}`,
   INVALID_TIMESTAMP: () => `Check the producer's clock, and the topic's message.timestamp settings. ${SEE_LOG}`,
   CORRUPT_MESSAGE: () => SEE_LOG,
   INVALID_REQUIRED_ACKS: () => 'Set acks to 0, 1 or all.',
   INVALID_TOPIC_EXCEPTION: () => SEE_LOG,
   UNSUPPORTED_COMPRESSION_TYPE: () => 'Upgrade the client, or use another codec.',
   POLICY_VIOLATION: () => SEE_LOG,
+}
+
+/** The suggested fix for retriable errors that have more causes than their names suggest. */
+const RETRIED_FIXES: Readonly<Record<string, string>> = {
+  NOT_ENOUGH_REPLICAS: `Check that enough replicas are in sync. If the topic has schema validation, the broker must also be able to read the topic _schemas. ${SEE_LOG}`,
 }
 
 /** Reads a response of `/activity`. Returns null for anything else, such as the error of an older node. */
@@ -115,7 +121,7 @@ function rejection({ broker, spanMs }: BrokerActivity, rejected: RejectedWrites)
   const finding = brokerWarning('writes-rejected', broker, {
     message: `Broker ${broker} has rejected ${pluralize(batches, 'batch', 'batches')} of ${clientText(rejected)} for ${topic || 'an unknown topic'} with ${error} in the last ${durationText(spanMs)}.`,
     brief: 'rejects writes of a client',
-    fix: FIXES[error]?.(rejected) ?? SEE_LOG,
+    fix: FIXES[error]?.(rejected) ?? RETRIED_FIXES[error] ?? SEE_LOG,
   })
   return { ...finding, subject: { type: 'broker', name: String(broker), topic } }
 }

@@ -1,4 +1,4 @@
-import { type BrokerActivity, ErrorCode, getOrInsert, PRODUCE_PHASES } from '@millrace/base'
+import { type BrokerActivity, type InvalidRecordsReport, ErrorCode, getOrInsert, PRODUCE_PHASES } from '@millrace/base'
 import type { ConfigEntry, LogDir, BrokerIntegrity } from '@millrace/client'
 import { isCordoned } from '@millrace/operations'
 import type { DirectoryState } from '../snapshot.ts'
@@ -20,6 +20,7 @@ export class BrokerTracker {
   readonly usedSamples = new Samples(MINUTE_MS)
   readonly phaseSamples = new Map(PRODUCE_PHASES.map((phase) => [phase, new Samples(10_000)]))
   activity: BrokerActivity | null = null
+  invalidRecords: InvalidRecordsReport | null = null
   directories: readonly DirectoryState[] = []
   isCordoned = false
   minFreeBytes = 0
@@ -63,6 +64,7 @@ export class BrokerTracker {
   /** Clears the traffic figures when the broker stops responding. */
   trafficUnknown(): void {
     this.activity = this.traffic = this.writtenPerSecond = this.readPerSecond = null
+    this.invalidRecords = null
     this.fullPaths = []
   }
 

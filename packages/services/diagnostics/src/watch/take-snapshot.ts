@@ -4,6 +4,7 @@ import type { Finding } from '../finding.ts'
 import { type TopicGrowth, diagnoseBroker } from '../judge/brokers.ts'
 import { diagnoseBudgets } from '../judge/budgets.ts'
 import { diagnoseGroup } from '../judge/groups.ts'
+import { diagnoseInvalidWrites, diagnoseValidator, invalidWrites } from '../judge/invalid-records.ts'
 import { diagnoseMissingTopics, missingTopicRisk, type MissingUse } from '../judge/missing-topics.ts'
 import { mergeFindings, rankFindings } from '../judge/ranking.ts'
 import { diagnoseRetries } from '../judge/retries.ts'
@@ -20,6 +21,9 @@ import { diagnoseRequests } from '../judge/requests.ts'
 import { diagnoseUpgrade } from '../judge/upgrade.ts'
 import { diagnoseIntegrity } from '../judge/integrity.ts'
 import { diagnoseHealth } from '../judge/health.ts'
+
+/** Invalid records are a finding for this long. Afterwards, only the page of their topic shows them. */
+const INVALID_RECORDS_MS = 3_600_000
 
 export interface SnapshotSources {
   readonly cluster: BrokersReader
@@ -56,6 +60,7 @@ export async function takeSnapshot(
     ...diagnoseHealth(cluster.health),
     ...diagnoseRequests(activities, cluster.health),
     ...diagnoseBudgets(activities),
+    ...attachInvalidWrites(topics, cluster, takenMs),
   )
   const { states: groups, findings: ofGroups } = await groupStates(known, takenMs, slices)
   const risks = Array.from(topics.values(), ({ risk }) => risk).filter(
@@ -174,6 +179,23 @@ async function groupStates(
     await slices.maybeYield()
   }
   return { states, findings }
+}
+
+/** Stores the writers of invalid records with their topics, and returns a finding for each topic's latest writer. */
+function attachInvalidWrites(
+  topics: Map<string, TopicState>,
+  { trackers }: BrokersReader,
+  nowMs: number,
+): readonly Finding[] {
+  const reports = [...trackers.values()].flatMap(({ invalidRecords }) => invalidRecords ?? [])
+  const findings = reports.flatMap(diagnoseValidator)
+  for (const [name, writes] of Map.groupBy(invalidWrites(reports), ({ last }) => last.topic)) {
+    const [topic, latest] = [topics.get(name), writes[0]]
+    if (topic === undefined || latest === undefined) continue
+    topics.set(name, { ...topic, invalidWrites: writes })
+    if (nowMs - latest.last.lastAtMs < INVALID_RECORDS_MS) findings.push(diagnoseInvalidWrites(latest, nowMs))
+  }
+  return findings
 }
 
 /** Stores a finding, now with its start time filled in, as the `risk` of its topic or group. */

@@ -2,6 +2,7 @@ import { checkExpiry } from '../doctor/certificates.ts'
 import type { Finding } from '../finding.ts'
 import { type BrokerTracker, parseFullPaths } from './broker-tracker.ts'
 import type { Timeouts } from '../judge/groups.ts'
+import { parseInvalidRecords } from '../judge/invalid-records.ts'
 import { parseActivity } from '../judge/requests.ts'
 import { parseSamples } from './metrics-text.ts'
 import type { GroupTracker } from './group-tracker.ts'
@@ -89,8 +90,9 @@ export class TrafficReader {
         continue
       }
       broker.recordTraffic(brokerTraffic(text), world.wallMs())
-      // An older node does not have this endpoint.
+      // An older node does not have these endpoints.
       broker.recordActivity(await nodes.get(id, '/activity').then(parseActivity, () => null), world.wallMs())
+      broker.invalidRecords = await nodes.get(id, '/invalid-records').then(parseInvalidRecords, () => null)
       broker.fullPaths = parseFullPaths(text)
       const ends = Array.from(parseSamples(text, 'millrace_certificate_end_timestamp_seconds'), ({ value }) => value)
       if (ends.length > 0) ending.push(...checkExpiry(id, 1_000 * Math.min(...ends), world.wallMs()))
