@@ -4,6 +4,7 @@
 // | Fact                                             | Request                   | Permission                        |
 // | A topic, its partitions and offsets              | Metadata, ListOffsets     | Describe on the topic             |
 // | Its settings                                     | DescribeConfigs           | DescribeConfigs on the topic      |
+// | The writers of its invalid records               | /invalid-records          | Describe on it and the cluster    |
 // | A group                                          | DescribeGroups            | Describe on the group             |
 // | Its lag in a topic                               | OffsetFetch               | Describe on both                  |
 // | Its retries with their error message             | Fetch                     | Read on the retry topic           |
@@ -119,7 +120,7 @@ function visibleTopic(topic: TopicState, permissions: Permissions): TopicState {
     groups: topic.groups.filter((group) => permissions.groups.has(group)),
     risk: hidesRisk ? { ...risk, message: `Topic ${name}: ${risk.brief}.`, fix: null } : risk,
   }
-  return permissions.seesCluster ? described : withoutSizes(described)
+  return permissions.seesCluster ? described : { ...withoutSizes(described), invalidWrites: undefined }
 }
 
 /** The kinds of findings whose text reveals the value of `min.insync.replicas`. */
@@ -189,6 +190,7 @@ function visibleFindings(whole: ClusterSnapshot, visible: Resources, { seesClust
         changed.add(risk.kind)
   const kept = whole.findings
     .filter(({ kind }) => !changed.has(kind))
+    .filter(({ kind, subject }) => kind !== 'invalid-records' || visible.topics.has(subject?.name ?? ''))
     .map((finding) => {
       const { subject, brief } = finding
       if (subject?.type !== 'broker' || subject.topic === undefined) return finding

@@ -1,3 +1,4 @@
+import type { InvalidRecordWriter } from '@millrace/base'
 import { expect, test } from 'vitest'
 import { CHANGES, PAGES } from '../../src/pages/pages.ts'
 import { visibleHistory, visibleTo } from '../../src/visitors/visible.ts'
@@ -54,6 +55,21 @@ test('a finding about a broker stays, without the topic that the user may not se
   const { findings } = visibleTo({ ...CLUSTER, findings: [...CLUSTER.findings, filling] }, rights)
   expect(findings.map(({ kind }) => kind)).toEqual(['no-leader', 'disk-fills'])
   expect(JSON.stringify(findings)).not.toContain('secret')
+})
+
+test.each([
+  [['a'], true, true],
+  [['a'], false, false],
+  [['b'], true, false],
+])('the writers of invalid records need their topic and the cluster: %j, %j', (topics, seesCluster, isShown) => {
+  const last = { topic: 'a', principal: 'User:ann' } as InvalidRecordWriter
+  const whole = snapshot({
+    topics: [topic('a', { invalidWrites: [{ last, records: 1 }] }), topic('b')],
+    findings: [finding({ kind: 'invalid-records', message: 'From User:ann.', subject: { type: 'topic', name: 'a' } })],
+  })
+  const seen = visibleTo(whole, { topics: new Set(topics), groups: new Set(), seesCluster })
+  const parts = [[...seen.topics], seen.findings]
+  expect(parts.map((part) => JSON.stringify(part).includes('User:ann'))).toEqual([isShown, isShown])
 })
 
 test.each([

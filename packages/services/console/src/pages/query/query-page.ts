@@ -17,7 +17,7 @@ import {
 import { fieldsPane } from './fields-pane.ts'
 import { QueryJob } from './query-job.ts'
 import { fileOf, renderResult } from './query-result.ts'
-import { userRegistry } from '../schemas/user-schemas.ts'
+import { markingOptions } from '../schemas/user-schemas.ts'
 
 const GB = 1_000_000_000
 /** The selectable limits on the bytes that a query may read, keyed by their URL value. */
@@ -208,7 +208,7 @@ async function start(request: ChangeRequest): Promise<ChangeResult> {
   const job = new QueryJob({
     client: visitor.client,
     sql,
-    decode: new RecordDecoder({ registry: userRegistry(request) }),
+    decode: new RecordDecoder(markingOptions(request)),
     maxBytes: MAX_READ[max],
     bytesOf: (topic) => bytesOf(request, topic),
   })

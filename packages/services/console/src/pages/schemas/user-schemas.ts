@@ -1,3 +1,4 @@
+import { SubjectCheck } from '@millrace/query'
 import type { SchemaRegistry } from '@millrace/registry'
 import type { ClusterAuthorizer } from '@millrace/registry-server'
 import type { ConsoleCluster } from '../../cluster.ts'
@@ -13,6 +14,25 @@ const authorizers = new WeakMap<ConsoleCluster, ClusterAuthorizer>()
  */
 export function userRegistry({ visitor, cluster }: Omit<Request, 'log'>): SchemaRegistry | null {
   return visitor.schemas?.registry ?? cluster.schemas ?? null
+}
+
+/** How long the pages of a user share what they have learned about the subjects of topics. */
+const SUBJECTS_MS = 10_000
+const subjectChecks = new WeakMap<Request['visitor'], { readonly check: SubjectCheck; readonly untilMs: number }>()
+
+/** Returns the options of a decoder that marks the records which do not fit the subject of their topic. */
+export function markingOptions(request: Omit<Request, 'log'>): {
+  readonly registry: SchemaRegistry | null
+  readonly subjects: SubjectCheck | null
+} {
+  const { visitor } = request
+  const registry = userRegistry(request)
+  if (registry === null) return { registry, subjects: null }
+  const known = subjectChecks.get(visitor)
+  if (known !== undefined && performance.now() < known.untilMs) return { registry, subjects: known.check }
+  const check = new SubjectCheck(visitor.client.admin, registry)
+  subjectChecks.set(visitor, { check, untilMs: performance.now() + SUBJECTS_MS })
+  return { registry, subjects: check }
 }
 
 /**

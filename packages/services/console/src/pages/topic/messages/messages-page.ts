@@ -7,6 +7,7 @@ import type { Page, PageRequest, PageView } from '../../page.ts'
 import { problemNote } from '../problem-note.ts'
 import { resolveTopic, topicView } from '../topic-frame.ts'
 import { COPIES, type CopyName } from './copies.ts'
+import { invalidWriters } from './invalid-writers.ts'
 import { type MessageList, readMessages } from './message-list.ts'
 import { browseForm } from './browse-form.ts'
 import { type MessagesUrl, MAX_ROWS, readMessagesUrl, ROWS } from './messages-url.ts'
@@ -15,7 +16,7 @@ import { recordPane } from './record-pane.ts'
 import { renewSearch, searchBegunMs, searchFor } from './search-job.ts'
 import { searchResults } from './search-results.ts'
 import { recordData, recordRows } from './record-rows.ts'
-import { userRegistry } from '../../schemas/user-schemas.ts'
+import { markingOptions } from '../../schemas/user-schemas.ts'
 
 const LIVE_MS = 250
 const SEARCHING_MS = 500
@@ -29,7 +30,7 @@ async function view(request: PageRequest): Promise<PageView> {
   const topic = await resolveTopic(request)
   const address = readMessagesUrl({ ...request, nowMs: searchBegunMs(request) })
   const options = {
-    registry: userRegistry(request),
+    ...markingOptions(request),
     key: address.decoders.key ?? undefined,
     value: address.decoders.value ?? undefined,
   }
@@ -47,12 +48,19 @@ async function view(request: PageRequest): Promise<PageView> {
   const problems = address.problems.map((problem) => html`<p class="note err" role="alert">${problem}</p>`)
   return topicView(topic, request, {
     tab: 'messages',
-    main: html`${browseForm(topic, address)} ${problems}
+    main: html`${browseForm(topic, address)} ${problems} ${invalidWriters(topic, address, request.nowMs)}
       <div class="${pane === null ? 'gap' : 'with gap'}">
         <div>${search !== null && html`<div class="found">${search.shown}</div>`} ${list.shown}</div>
         ${pane?.shown ?? null}
       </div>`,
-    data: { topic: topic.name, problems: address.problems, ...list.data, ...search?.data, open: pane?.data },
+    data: {
+      topic: topic.name,
+      problems: address.problems,
+      invalidWrites: topic.invalidWrites,
+      ...list.data,
+      ...search?.data,
+      open: pane?.data,
+    },
     refreshMs: search?.isRunning === true ? SEARCHING_MS : address.start === 'live' ? LIVE_MS : Infinity,
     ...(address.problems.length > 0 && { status: 400 }),
   })

@@ -54,6 +54,8 @@ function missing(next: DecodedRecord | null, { with: link }: MessagesUrl): Marku
 function recordParts(record: DecodedRecord, schemas: OpenedRecord['schemas'], options: PaneOptions): MarkupPart {
   const { key, value } = record.decoded
   return [
+    record.misfit !== undefined &&
+      html`<p class="warn is misfit">This record does not fit its topic: ${record.misfit}.</p>`,
     html`<dl class="facts">
       <dt>Timestamp</dt>
       <dd>${writtenText(record.timestamp, options.nowMs)}</dd>

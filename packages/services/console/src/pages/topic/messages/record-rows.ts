@@ -102,15 +102,16 @@ export function keyText(key: DecodedPart | null): Markup | string {
 }
 
 /** The preview of a value, as a table cell. */
-export function valueCell({ value, decoded }: DecodedRecord): Markup {
+export function valueCell({ value, decoded, misfit }: DecodedRecord): Markup {
+  const mark = misfit !== undefined && html`<span class="warn is" title="${misfit}">Invalid</span> `
   if (decoded.value === null)
-    return html`<td class="cut soft">${decoded.key === null ? 'null' : 'null (tombstone)'}</td>`
+    return html`<td class="cut soft">${mark}${decoded.key === null ? 'null' : 'null (tombstone)'}</td>`
   const { error } = decoded.value
   if (error !== null)
     return html`<td class="cut">
       <span class="warn is">Not decoded: ${error}. ${sizeText(value?.length ?? 0)}</span>
     </td>`
-  return html`<td class="cut mono">${preview(shownValue(decoded.value, MAX_PARSED))}</td>`
+  return html`<td class="cut mono">${mark}${preview(shownValue(decoded.value, MAX_PARSED))}</td>`
 }
 
 /** Renders as many of an object's fields and values as fit in a row. */
@@ -136,7 +137,7 @@ function shortText(value: unknown, max: number): string {
  * Returns a record for the JSON response. Keys and values are JSON or text, as their `decoder` indicates. A header that
  * is not UTF-8 uses the decoder `hex`.
  */
-export function recordData({ partition, offset, timestamp, headers, decoded }: DecodedRecord): object {
+export function recordData({ partition, offset, timestamp, headers, decoded, misfit }: DecodedRecord): object {
   return {
     partition,
     offset,
@@ -144,6 +145,7 @@ export function recordData({ partition, offset, timestamp, headers, decoded }: D
     key: partData(decoded.key),
     value: partData(decoded.value),
     headers: headers.map(headerData),
+    ...(misfit !== undefined && { misfit }),
   }
 }
 

@@ -53,6 +53,8 @@ export function describeEffect({ name, from, to, replicas }: Change): string | n
     return to.trim().toLowerCase() === 'true'
       ? 'Sealed segments are uploaded. To free disk space, also set local.retention.ms or local.retention.bytes.'
       : 'All records that are only in tiered storage are deleted. This cannot be undone.'
+  if (name.endsWith('.schema.validation') && to.trim().toLowerCase() === 'true')
+    return 'New records without a registered schema of this topic are refused, unless schema.validation.mode is report. In both modes, the Messages tab names their writers.'
   if (name === 'compression.type') return 'It applies to new records only.'
   return null
 }

@@ -1,6 +1,7 @@
 import { countText, html, Markup } from '@millrace/base'
 import type { ConfigEntry } from '@millrace/client'
 import type { TopicState } from '@millrace/diagnostics'
+import { TOPIC_KEYS, VALIDATION_SETTINGS } from '@millrace/settings'
 import {
   buildUrl,
   type Change,
@@ -46,7 +47,15 @@ async function view(request: PageRequest): Promise<PageView> {
 async function readSettings({ visitor }: PageRequest, topic: TopicState): Promise<readonly ConfigEntry[]> {
   const { configs } = visitor.client.admin
   const [settings = []] = await configs.describe([{ type: 'topic', name: topic.name }], { synonyms: true })
-  return settings.toSorted((a, b) => (a.name < b.name ? -1 : 1))
+  // Brokers list the settings of schema validation only for a topic that has one of them.
+  const unlisted = VALIDATION_SETTINGS.filter((name) => !settings.some((setting) => setting.name === name))
+  return [...settings, ...unlisted.map(defaultEntry)].toSorted((a, b) => (a.name < b.name ? -1 : 1))
+}
+
+function defaultEntry(name: string): ConfigEntry {
+  const { default: value = null, documentation = null } = TOPIC_KEYS.get(name) ?? {}
+  const source = 'default'
+  return { name, value, source, readOnly: false, documentation, synonyms: [{ name, value, source }] }
 }
 
 interface Counts {
@@ -58,12 +67,15 @@ interface Counts {
 function renderTable(topic: TopicState, settings: readonly ConfigEntry[], { isAll, total, own }: Counts): Markup {
   const address = (query: Readonly<Record<string, string | null>>): string =>
     buildUrl(['topics', topic.name, 'settings'], query)
-  const foot = html`<p class="foot">
+  const foot = html`<p class="foot bar">
     ${
       isAll
         ? html`<a href="${address({})}">Show overrides only</a>`
         : html`<a href="${address({ show: 'all' })}">Show all ${countText(total)}</a>`
     }
+    <a href="${address({ show: isAll ? 'all' : null, change: 'confluent.value.schema.validation' })}"
+      >Schema validation…</a
+    >
     <a href="${buildUrl(['changes'], { q: topic.name, kind: 'topic' })}">Audit log</a>
   </p>`
   if (settings.length === 0)
