@@ -8,8 +8,10 @@ import { bucketDonor } from './bucket-donor.ts'
 import type { Peers } from './peers.ts'
 
 const RETRY_US = { first: 250_000, max: 10_000_000 }
-/** After a failed attempt, the next waits at least this many times as long as the attempt took. */
+/** The next attempt waits at least this many times as long as the failed repairs of the last one took. */
 const REST_FACTOR = 4
+/** A log's first attempts, and those that an operator waits for, go before those of logs whose damage remains. */
+export const URGENT_ATTEMPTS = 4
 const TICK_US = 250_000
 const RECENT_REPAIRS = 20
 const STUCK =
@@ -23,6 +25,8 @@ interface Repair {
   isRunning: boolean
   attempts: number
   dueUs: number
+  /** When the repair was requested, or its wait last made the leader look for a successor. */
+  offeredUs: number
   /** Why the last attempt has left damage, and how many attempts have ended that way. */
   failure: RepairFailure | null
   failures: number
@@ -85,7 +89,8 @@ export class Repairs {
 
   /** Called when a segment of the log is suspect or damaged. */
   request({ log, directory }: Pick<BrokerReplica, 'log' | 'directory'>): void {
-    const initial = { isRunning: false, attempts: 0, dueUs: 0, failure: null, failures: 0, seekIntact: null }
+    const offeredUs = this.env.world.clock.monotonicUs()
+    const initial = { isRunning: false, attempts: 0, dueUs: 0, offeredUs, failure: null, failures: 0, seekIntact: null }
     getOrInsert(this.repairs, log, () => ({ log, directory, integrity: directory.logs.integrity(log), ...initial }))
     this.schedule(0)
   }
@@ -111,29 +116,45 @@ export class Repairs {
       const slot = this.slots.get(log.topicId, log.partition)
       if (slot?.found?.log !== log || slot.phase !== 'serving') this.repairs.delete(log)
     }
-    const all = [...this.repairs.values()].sort((a, b) => a.dueUs - b.dueUs)
+    const rank = ({ attempts }: Repair): number => Number(attempts >= URGENT_ATTEMPTS)
+    const all = [...this.repairs.values()].sort((a, b) => rank(a) - rank(b) || a.dueUs - b.dueUs)
     const busy = new Set(all.filter(({ isRunning }) => isRunning).map(({ directory }) => directory))
     for (const repair of all) {
       repair.seekIntact?.()
-      if (busy.has(repair.directory) || repair.dueUs > this.env.world.clock.monotonicUs()) continue
+      if (repair.isRunning || repair.dueUs > this.env.world.clock.monotonicUs()) continue
+      if (busy.has(repair.directory)) this.wait(repair)
+      else this.attempt(repair)
       busy.add(repair.directory)
-      this.attempt(repair)
     }
     this.schedule(TICK_US)
   }
 
+  /** On a failing disk, a log may wait hours for its turn. Its consumers need not, if another replica can lead. */
+  private wait(repair: Repair): void {
+    const { log, integrity } = repair
+    const nowUs = this.env.world.clock.monotonicUs()
+    if (nowUs - repair.offeredUs < RETRY_US.max) return
+    repair.offeredUs = nowUs
+    const replica = this.slots.withLog(log)
+    const offset = integrity.damage[0]?.offset ?? integrity.suspects[0]
+    if (replica !== null && offset !== undefined) this.handOver(replica, { offset, below: log.endOffset })
+  }
+
   private attempt(repair: Repair): void {
     const { clock } = this.env.world
-    const beganUs = clock.monotonicUs()
     const failures: Failure[] = []
+    let restUs = 0
     const next = ([damage, ...rest]: readonly Damage[]): void => {
       const replica = this.slots.withLog(repair.log)
+      const beganUs = clock.monotonicUs()
       if (damage !== undefined && replica !== null)
         return this.repairSegment(repair, replica, damage, (failure) => {
-          if (failure !== null) failures.push({ ...failure, damage })
+          if (failure !== null) {
+            failures.push({ ...failure, damage })
+            restUs += REST_FACTOR * (clock.monotonicUs() - beganUs)
+          }
           this.env.world.timers.after(0, () => next(rest))
         })
-      const restUs = failures.length === 0 ? 0 : REST_FACTOR * (clock.monotonicUs() - beganUs)
       repair.dueUs = clock.monotonicUs() + Math.max(exponentialBackoff(RETRY_US, repair.attempts++), restUs)
       repair.isRunning = false
       this.conclude(repair, failures)
@@ -195,13 +216,14 @@ export class Repairs {
   }
 
   /** Whether a leader has lost the only copy of uncommitted records. In-sync followers could never get past them. */
-  private blocksCommits({ log, machine }: BrokerReplica, { offset = -1 }: RepairFailure): boolean {
+  private blocksCommits({ log, machine }: BrokerReplica, { missing }: RepairFailure): boolean {
+    const offset = missing?.offset ?? -1
     const isUncommitted = machine.role === 'leader' && machine.canServeLatest && offset >= machine.highWatermark
     return isUncommitted && this.peers.inSync(log).length > 0
   }
 
   /** Lets another replica lead if it can serve what this leader cannot. */
-  private handOver(replica: BrokerReplica, { offset, below }: Damage): void {
+  private handOver(replica: BrokerReplica, { offset, below }: Omit<Damage, 'reason'>): void {
     const { log, machine } = replica
     if (machine.role !== 'leader') return
     for (const successor of this.peers.inSync(log))

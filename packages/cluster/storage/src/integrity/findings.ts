@@ -1,13 +1,15 @@
 import type { Disk } from '@millrace/base'
 import type { BatchStart } from '../segment/batch-check.ts'
 import type { Segment } from '../segment/segment.ts'
-import type { Damage } from './types.ts'
+import type { Damage, RepairFailure } from './types.ts'
 
 /** Damage that a scan has confirmed. */
 export interface Finding extends Damage, BatchStart {
   /** The view that showed the damage. The page cache and the device may have different bytes. */
   readonly disk: Disk
   readonly truncations: number
+  /** The range at which the last repair has stopped. The next one is hopeless unless a donor has its first batch. */
+  missing?: RepairFailure['missing']
 }
 
 /** The segments of one log that a reader suspects, or in which a scan has found damage. */

@@ -4,6 +4,7 @@ import { eachLimited, tryIo } from '../disk/flow.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
 import { type Segment, segmentAt } from '../segment/segment.ts'
 import type { LogSlice } from '../types.ts'
+import type { Finding } from './findings.ts'
 import { IndexCheck } from './index-check.ts'
 import { SegmentRepair } from './segment-repair.ts'
 import { changedError, findBatchAfter, type ScanEnd, type ScanRequest, scanSegment } from './segment-scan.ts'
@@ -78,12 +79,14 @@ export class SegmentedLogIntegrity implements LogIntegrity {
     const { compactor, remover } = log.deps
     const segment = log.findings.segments.find((each) => log.findings.of(each)?.reason === damage.reason)
     if (segment === undefined) return done({ kind: 'busy', reason: 'the segment has changed' })
+    const finding = log.findings.of(segment) as Finding
     const resumeCompaction = compactor.pause(log)
     new SegmentRepair(log, segment, donors, (failure) => {
+      finding.missing = failure?.missing ?? finding.missing
       resumeCompaction()
       if (hasMaxLag(log)) remover.eraseSoon()
       done(failure)
-    }).run(damage)
+    }).run(finding.missing ?? finding)
   }
 
   readonly donate: Donor = ({ from, below, maxBytes }, done) => {

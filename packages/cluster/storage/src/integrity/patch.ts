@@ -39,8 +39,9 @@ export interface PatchRequest {
   completed(next: BatchStart, changed: readonly Piece[]): void
 }
 
-export function noCopyOf(offset: number): RepairFailure {
-  return { kind: 'noCopy', offset, reason: `no reachable replica has an intact copy of offset ${offset}` }
+export function noCopyOf(offset: number, end: number): RepairFailure {
+  const reason = `no reachable replica has an intact copy of offset ${offset}, and that damage ends before offset ${end}`
+  return { kind: 'noCopy', missing: { offset, below: end }, reason }
 }
 
 /** Asks the donors in turn, until one has the batches. */
@@ -74,7 +75,7 @@ export class Patch {
     const maxBytes = Math.min(Math.max(this.#bytes, 1), 2 * LIMITS.scrubChunkBytes)
     const donors = new Set([...this.#pieces.slice(-1).map(({ donor }) => donor), ...request.donors])
     findDonation([...donors], { from: this.#next, below: request.limit.offset, maxBytes }, (found) => {
-      if (found === null) return request.failed(noCopyOf(this.#next))
+      if (found === null) return request.failed(noCopyOf(this.#next, request.limit.offset))
       const { batches: bytes, ...state } = found.donation
       const batches = this.#accept(bytes, this.#pieceOf(found.donor, state))
       if (typeof batches === 'string')

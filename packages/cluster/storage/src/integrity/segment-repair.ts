@@ -47,14 +47,14 @@ export class SegmentRepair {
     this.#next = segment.baseOffset
   }
 
-  /** Begins to write only if a donor has the first damaged batch, so that a hopeless attempt costs little. */
-  run({ offset, below }: Damage): void {
+  /** Begins to write only if a donor has the first batch of this range, so that a hopeless attempt costs little. */
+  run({ offset, below }: Omit<Damage, 'reason'>): void {
     const from = Math.max(offset, this.#log.logStart)
     // New records must not go into a damaged file, even if no repair is possible. `#prepare` reports a failed roll.
     if (this.#segment.loaded && this.#alive() && !this.#isTruncating) this.#seal()
     if (from >= below) return this.#prepare()
     findDonation(this.#donors, { from, below, maxBytes: 1 }, (found) =>
-      found === null ? this.#done(noCopyOf(from)) : this.#prepare(),
+      found === null ? this.#done(noCopyOf(from, below)) : this.#prepare(),
     )
   }
 

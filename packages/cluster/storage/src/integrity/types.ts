@@ -51,8 +51,8 @@ export type Donor = (wanted: WantedBatches, done: (donation: Donation | null) =>
 export interface RepairFailure {
   readonly kind: 'noCopy' | 'mismatch' | 'busy' | 'disk'
   readonly reason: string
-  /** For `noCopy`, the offset that no donor has. It may lie far beyond the start of the damage. */
-  readonly offset?: number
+  /** For `noCopy`, the damaged range whose first batch no donor has. It may lie far beyond the first damage. */
+  readonly missing?: Omit<Damage, 'reason'>
 }
 
 /** How a segment is scrubbed. */

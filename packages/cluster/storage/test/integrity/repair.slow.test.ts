@@ -2,7 +2,7 @@ import { overrideLimits } from '@millrace/base'
 import { encodeBatch, encodeGap, setLeaderEpoch } from '@millrace/records'
 import { describe, expect, it } from 'vitest'
 import { swapMarkerName } from '../../src/disk/file-names.ts'
-import { type Damage, repairLog } from '../../src/index.ts'
+import { type Damage, type Donor, type RepairFailure, repairLog } from '../../src/index.ts'
 import { COMPACTED, compact, keyedBatch, latestOf, recordsOf } from '../compaction/compaction-fixture.ts'
 import { batchAt, openDirectory, readAll, readLog } from '../log-fixture.ts'
 import { SimWorld, TestRandom } from '../sim-world.ts'
@@ -78,6 +78,42 @@ it('without an intact copy nothing changes, until the damaged records are delete
   a.log.advanceLogStart(below)
   expect(a.repair()).toEqual(['repaired'])
   expect(hex(a.batches)).toBe(hex(BATCHES.slice(below)))
+})
+
+describe('a segment that no donor can complete', () => {
+  const attempt = ({ world, integrity }: Replica, donor: Donor): RepairFailure | null =>
+    world.awaitCall((done) =>
+      integrity.repair(integrity.damage[0] as Damage, [donor], (failure) => done(null, failure)),
+    )
+
+  it('is not copied again until a donor has what was missing', () => {
+    const [own, other] = [written(), written()]
+    own.world.disk.drop(own.path(0))
+    other.flip(other.path(0), 9 * SIZE + 100)
+    expect(own.repair(other.donor)).toEqual(['noCopy'])
+    const asked: number[] = []
+    const failure = attempt(own, (wanted, done) => {
+      asked.push(wanted.from)
+      other.donor(wanted, done)
+    })
+    expect([failure?.kind, asked]).toEqual(['noCopy', [9]])
+    expect(attempt(own, written().donor)).toBeNull()
+    expect(hex(own.batches)).toBe(hex(BATCHES))
+  })
+
+  it('tells how far to delete records, even if the first damage is deleted already', () => {
+    const own = written()
+    for (const batch of [0, 9]) own.flip(own.path(0), batch * SIZE + 100)
+    own.scrub()
+    const noDonor: Donor = (_, done) => done(null)
+    for (let round = 0; round < 2; round++) {
+      const [, below] = /ends before offset (\d+)/.exec(attempt(own, noDonor)?.reason ?? '') ?? []
+      expect(Number(below)).toBeGreaterThan(own.log.logStart)
+      own.log.advanceLogStart(Number(below))
+    }
+    expect(attempt(own, noDonor)).toBeNull()
+    expect(hex(own.batches)).toBe(hex(BATCHES.slice(own.log.logStart)))
+  })
 })
 
 it('a repair below the log start agrees with the leader epochs that a restart has rebuilt', () => {
