@@ -138,6 +138,7 @@ export class Integrity implements BrokerIntegrity {
     const verification = this.verifications.poll(replica, id, range)
     if (verification === null)
       return { ...NO_REPORT, unavailable: 'too many verifications of this replica are running' }
+    if (verification.problem !== null) return { ...NO_REPORT, unavailable: verification.problem }
     const { isDone, checkedBytes, repairedSegments, rebuiltIndexes } = verification
     const why = this.repairs.of(log)?.failure?.reason ?? 'its repair is in progress'
     const known = directory.logs.integrity(log).damage.map((found) => ({ ...found, reason: `${found.reason}; ${why}` }))

@@ -1,16 +1,17 @@
+import type { IoError } from '@millrace/base'
 import { DIGEST_RANGES, digestWidth } from '@millrace/protocol'
 import { baseOffset, crc32c, isGap } from '@millrace/records'
 import type { Damage, LogIntegrity, PartitionLog, Scrubbed, ScrubOptions } from '@millrace/storage'
 import type { BrokerEnv } from '../env.ts'
 import type { BrokerReplica } from '../replicas/replica.ts'
 import type { ReplicaSlots } from '../replicas/replica-slots.ts'
-import type { Repairs } from './repairs.ts'
+import { type Repairs, URGENT_ATTEMPTS } from './repairs.ts'
 
 /** A verification ends if nobody has asked for its result for this long. */
 export const UNPOLLED_US = 30_000_000
 const WAIT_US = 100_000
-/** After this many failed attempts at a repair, the verification goes on and reports the damage. */
-const AWAITED_FAILURES = 4
+/** A verification that cannot read a segment for this long reports the error, and lets the next one run. */
+const FAILING_US = 10_000_000
 /** A segment that is still damaged after this many repairs is on a disk that keeps nothing. */
 const MAX_REPAIRS = 3
 /** A batch is identified by its offset, length, leader epoch, magic byte and CRC. */
@@ -36,6 +37,8 @@ export class Verification {
   rebuiltIndexes = 0
   /** The digests, or null once damage has been skipped. */
   digests: Int32Array | null = new Int32Array(DIGEST_RANGES)
+  /** Why the verification cannot go on, or null. */
+  problem: string | null = null
   /** The damage that came back after each repair. */
   readonly recurring: Damage[] = []
   private readonly env: BrokerEnv
@@ -45,6 +48,9 @@ export class Verification {
   private readonly endOffset: number
   private readonly repairedBefore: number
   private next = 0
+  private failingSinceUs: number | null = null
+  /** Once a repair has failed, the verification reads on, and waits for all other repairs together. */
+  private hasSkippedDamage = false
   /** The batches below this offset are in the digests. A segment may be read more than once. */
   private digestedEnd: number
 
@@ -71,7 +77,7 @@ export class Verification {
     return this.deps.repairs.countRepaired(this.log) - this.repairedBefore
   }
 
-  /** Calls `ended` when the verification is done or no longer wanted. */
+  /** Calls `ended` when the verification is done, has a `problem` or is no longer wanted. */
   run(ended: () => void, repairs = 0): void {
     if (!this.isWanted) return ended()
     const { log, checkedBytes } = this
@@ -81,31 +87,47 @@ export class Verification {
     }
     const advance = ({ endOffset, hasRebuiltIndex, isDamaged }: Scrubbed): void => {
       if (isDamaged) this.digests = null
+      const hadSkippedDamage = this.hasSkippedDamage
+      this.hasSkippedDamage ||= isDamaged && repairs < MAX_REPAIRS
       this.rebuiltIndexes += Number(hasRebuiltIndex)
       this.env.counters.rebuiltIndexes += Number(hasRebuiltIndex)
       this.next = endOffset
-      this.isDone = endOffset >= Math.min(this.endOffset, log.endOffset)
-      if (this.isDone) ended()
-      else this.run(ended)
+      if (endOffset < Math.min(this.endOffset, log.endOffset)) this.run(ended)
+      else if (hadSkippedDamage) this.awaitRepair(() => this.integrity.damage.length === 0, finish)
+      else finish()
+    }
+    const finish = (): void => {
+      this.isDone = true
+      ended()
     }
     this.integrity.scrub(Math.max(this.next, log.logStart), this.options, (error, scrubbed) => {
-      if (error !== null) return void this.env.world.timers.after(WAIT_US, () => again())
+      this.noteError(error)
+      if (error !== null)
+        return void this.env.world.timers.after(WAIT_US, this.problem === null ? () => again() : ended)
       const { isDamaged, baseOffset: offset, endOffset: below } = scrubbed
-      if (isDamaged && repairs < MAX_REPAIRS)
-        return this.awaitRepair(scrubbed, (isRepaired) => (isRepaired ? again(1) : advance(scrubbed)))
-      if (isDamaged)
+      const isRepaired = (): boolean => !this.integrity.suspects.includes(offset)
+      if (isDamaged && repairs >= MAX_REPAIRS)
         this.recurring.push({ offset, below, reason: 'the damage returns after each repair: replace the disk' })
+      else if (isDamaged && !this.hasSkippedDamage)
+        return this.awaitRepair(isRepaired, () => (isRepaired() ? again(1) : advance(scrubbed)))
       advance(scrubbed)
     })
   }
 
-  private awaitRepair({ baseOffset: segment }: Scrubbed, done: (isRepaired: boolean) => void): void {
+  /** A segment that has changed during the read is no failure. */
+  private noteError(error: IoError | null): void {
+    const nowUs = this.env.world.clock.monotonicUs()
+    this.failingSinceUs = error === null || error.code === 'ECLOSED' ? null : (this.failingSinceUs ?? nowUs)
+    this.problem = error !== null && nowUs - (this.failingSinceUs ?? nowUs) >= FAILING_US ? error.message : null
+  }
+
+  /** Waits until the condition holds, or the urgent attempts have failed. */
+  private awaitRepair(isRepaired: () => boolean, done: () => void): void {
     const { repairs } = this.deps
     const failures = (): number => repairs.of(this.log)?.failures ?? 0
-    const limit = failures() + AWAITED_FAILURES
+    const limit = failures() + URGENT_ATTEMPTS
     const check = (): void => {
-      if (!this.integrity.suspects.includes(segment)) done(true)
-      else if (failures() >= limit || !this.isWanted) done(false)
+      if (isRepaired() || failures() >= limit || !this.isWanted) done()
       else this.env.world.timers.after(WAIT_US, check)
     }
     repairs.hurry(this.log)
