@@ -1,14 +1,15 @@
-import type { Timer, Uuid } from '@millrace/base'
+import { LIMITS, type Timer, type Uuid } from '@millrace/base'
 import { type ClusterImage, type PartitionImage, topicIncarnation } from '@millrace/metadata'
 import type { LogDirectories } from '../directories/log-directories.ts'
 import type { FoundLog } from '../directories/log-directory.ts'
 import type { BrokerEnv } from '../env.ts'
 import type { Peers } from './peers.ts'
 import { scrubKey } from './scrub-checkpoint.ts'
+import { UNPOLLED_US } from './verification.ts'
 
 const POLL_US = 500_000
-/** Only this many logs ask for a check at a time, so that removing many replicas does not flood their peers. */
-const POLLED_LOGS = 200
+/** Each log asks its peers at least once in this many polls, because they give up a check that nobody asks for. */
+const POLLS_PER_ROUND = UNPOLLED_US / POLL_US / 3
 
 export interface RetiredLogsDeps {
   readonly image: ClusterImage
@@ -81,8 +82,14 @@ export class RetiredLogs {
     this.deps.directories.delete(found)
   }
 
+  /** The logs take turns, so that removing many replicas does not flood their peers. */
   private poll(): void {
-    for (const { seekIntact } of [...this.logs.values()].slice(0, POLLED_LOGS)) seekIntact()
+    const count = Math.max(LIMITS.replicasPerTurn, Math.ceil(this.logs.size / POLLS_PER_ROUND))
+    for (const [key, retired] of [...this.logs].slice(0, count)) {
+      this.logs.delete(key)
+      this.logs.set(key, retired)
+      retired.seekIntact()
+    }
     this.timer = this.logs.size === 0 ? null : this.env.world.timers.after(POLL_US, () => this.poll())
   }
 }

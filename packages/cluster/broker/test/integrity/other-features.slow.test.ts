@@ -107,5 +107,6 @@ describe('the log of a removed replica, while the remaining one cannot be repair
     const cluster = await retired()
     cluster.leader.step({ kind: 'logStart', offset: 4 })
     await cluster.reaches(() => integrityOf(cluster, 2).retiredLogs === 0)
+    expect(integrityOf(cluster, 1).damagedSegments).toBe(0)
   })
 })
