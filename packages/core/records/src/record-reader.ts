@@ -160,6 +160,31 @@ export class RecordReader {
     return headers
   }
 
+  /** The first `count` bytes (at most 6) of the key or value as a big-endian number, or -1 if it has fewer. */
+  leadingNumber(part: 'key' | 'value', count: number): number {
+    if ((part === 'key' ? this.keyLength : this.valueLength) < count) return -1
+    const from = part === 'key' ? this.keyAt : this.valueAt
+    let number = 0
+    for (let at = from; at < from + count; at++) number = number * 256 + (this.reader.bytes[at] as number)
+    return number
+  }
+
+  /** Whether the key of a header begins with this byte. Unlike `headers`, it allocates nothing. */
+  hasHeaderStartingWith(byte: number): boolean {
+    if (this.headerCount === 0) return false
+    const { reader } = this
+    const after = reader.at
+    let isFound = false
+    reader.at = this.headersAt
+    for (let left = reader.varint(); left > 0 && !isFound; left--) {
+      const keyLength = reader.varint()
+      isFound = reader.bytes[this.skipBytes(keyLength)] === byte && keyLength > 0
+      this.skipBytes(reader.varint())
+    }
+    reader.at = after
+    return isFound
+  }
+
   /**
    * Returns a view of a key or value. `at` is relative to the decompressed section if there is one, and otherwise to
    * the batch's buffer.

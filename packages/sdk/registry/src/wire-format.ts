@@ -50,8 +50,7 @@ export function schemaKeyOf(bytes: Uint8Array, context: HeaderContext): SchemaKe
   const header = readSchemaHeader(context)
   if (header !== null) return header.key
   if (bytes.length < PREFIX_BYTES || bytes[0] !== MAGIC) return null
-  // Brokers call this for each record, so it avoids creating a Buffer.
-  const id = bytes[1]! * 2 ** 24 + ((bytes[2]! << 16) | (bytes[3]! << 8) | bytes[4]!)
+  const id = asBuffer(bytes).readUInt32BE(1)
   return id === 0 ? null : id
 }
 

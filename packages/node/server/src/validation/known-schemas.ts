@@ -1,7 +1,7 @@
 import { getOrInsert } from '@millrace/base'
 import type { SchemaBatch } from '@millrace/kafka-api'
 import { RecordReader } from '@millrace/records'
-import type { SchemaKey } from '@millrace/registry/internal'
+import { PREFIX_BYTES, type SchemaKey } from '@millrace/registry/internal'
 import {
   type CheckResponse,
   type Content,
@@ -17,6 +17,9 @@ const MAX_ENTRIES = 100_000
 /** A batch with more record headers is left to the validation process, because reading them would take too long. */
 const MAX_HEADERS = 20_000
 
+/** The first character of the headers that can name a schema. */
+const UNDERSCORE = 0x5f
+
 /** The schemas that the validation process has found under the subjects of topics. Nothing negative is cached. */
 export class KnownSchemas {
   /** Increases whenever the entries are dropped. */
@@ -31,6 +34,12 @@ export class KnownSchemas {
     const values = validation.value === null ? undefined : this.byScope.get(scope(batch, 'value'))
     const reader = new RecordReader(batch.batch, 0, batch.records)
     for (let headers = 0; reader.next();) {
+      // The usual record is recognized without allocating. Its prefix, read as a number, is its ID, since the magic
+      // byte is 0.
+      const hasKnownPrefixes =
+        (validation.key === null || keys?.has(reader.leadingNumber('key', PREFIX_BYTES)) === true) &&
+        (validation.value === null || values?.has(reader.leadingNumber('value', PREFIX_BYTES)) === true)
+      if (hasKnownPrefixes && !batch.isScheduled && !reader.hasHeaderStartingWith(UNDERSCORE)) continue
       if ((headers += reader.headerCount) > MAX_HEADERS) return false
       const content = readContent(reader, batch)
       if (content.key !== null && !has(keys, content, 'key', batch)) return false

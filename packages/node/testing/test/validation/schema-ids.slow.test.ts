@@ -89,6 +89,19 @@ describe('a topic that validates schema IDs', () => {
     expect(await Promise.all(sent)).toEqual(['stored', 'stored', 'stored', expect.stringMatching(/subject keys-key$/)])
   })
 
+  it('is not misled by a known ID behind another magic byte, or by one that a header overrides', async () => {
+    await createTopic(cluster, 'lookalike')
+    const value = await order('lookalike')
+    const trace = { key: 'trace', value: null }
+    const override = { key: '__value_schema_id', value: Buffer.of(0, 0, 1, 0, 0) }
+    const sendWith = (headers: readonly (typeof trace | typeof override)[]): Promise<string> =>
+      outcome(producer.send({ topic: 'lookalike', value, headers }))
+    for (let round = 0; round < 3; round++) expect(await sendWith([trace])).toBe('stored')
+    expect(await sendWith([trace, override])).toContain('schema 65536, which is not registered')
+    expect(await send('lookalike', Buffer.concat([Buffer.of(1), value.subarray(1)]))).toBe(NO_ID)
+    expect(await send('lookalike', value.subarray(0, 4))).toBe(NO_ID)
+  })
+
   it.each([
     ['RecordNameStrategy', 'record'],
     ['TopicRecordNameStrategy', 'topic-record'],
@@ -215,13 +228,17 @@ it('a cluster without a registry delays records with an ID, says why, and create
   await createTopic(bare, 'orders')
   await createTopic(bare, 'reported', { ...VALIDATED, 'schema.validation.mode': 'report' })
   const value = Buffer.of(0, 0, 0, 0, 1, 0)
-  const own = bare.client.producer()
+  await using client = createClient({ ...bare.connection, clientId: 'waiting' })
+  const own = client.producer()
   expect(await outcome(own.send({ topic: 'orders', value: PLAIN_JSON }))).toBe(NO_ID)
   expect(await outcome(own.send({ topic: 'reported', value }))).toBe('stored')
   const sent = [1, 2, 3].map(() => own.send({ topic: 'orders', value }))
   await expect.poll(async () => (await report(bare)).unavailable, POLL).toContain('the cluster has no topic _schemas')
   expect((await bare.client.admin.listTopics()).map(({ name }) => name).sort()).toEqual(['orders', 'reported'])
 
+  // A retry would rightly be refused while the topic exists without the schema.
+  const held = bare.hold('Produce', { clientId: 'waiting' })
+  await held.arrived()
   await bare.client.admin.createTopic({ name: '_schemas', partitions: 1, configs: { 'cleanup.policy': 'compact' } })
   const version = { subject: 'orders-value', version: 1 }
   await bare.client.producer().send({
@@ -229,5 +246,6 @@ it('a cluster without a registry delays records with an ID, says why, and create
     key: JSON.stringify({ keytype: 'SCHEMA', ...version, magic: 1 }),
     value: JSON.stringify({ ...version, id: 1, schema: '"string"', deleted: false }),
   })
+  held.release()
   expect((await Promise.all(sent)).map(({ offset }) => offset)).toEqual([0, 1, 2])
 })

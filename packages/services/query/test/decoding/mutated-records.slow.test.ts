@@ -81,7 +81,8 @@ it.each([
         const found = { ...schema, value: value.toString('hex') }
         const reason = result.status === 'rejected' ? (result.reason as KafkaError).message : null
         const isUnreadable = reason === null && !(await decodes(program, topic, value))
-        const expected: unknown = isValid ? null : expect.stringMatching(REASON)
+        const refusal: unknown = expect.stringMatching(REASON)
+        const expected = isValid ? null : refusal
         expect({ ...found, reason, isUnreadable }).toEqual({ ...found, reason: expected, isUnreadable: false })
         counts[isValid ? 'stored' : 'refused']++
       }
