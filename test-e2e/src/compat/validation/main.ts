@@ -33,6 +33,8 @@ interface Stream {
   refusedBad: number
 }
 
+type Send = (value: Buffer) => Promise<unknown>
+
 const problems: string[] = []
 
 /** Returns a request whose schema differs from those of all other versions. */
@@ -59,22 +61,29 @@ async function serialize(stream: Stream, version: number): Promise<Buffer> {
   }
 }
 
+/** Sends a bad record and a good one, which usually share a batch. */
+async function sendPair(stream: Stream, send: Send, [bad, good]: readonly [Buffer, Buffer]): Promise<void> {
+  const [ofBad, ofGood] = await Promise.allSettled([send(bad), send(good)])
+  if (ofGood.status === 'fulfilled') stream.acknowledged.push(good.toString('hex'))
+  else problems.push(`${stream.topic}: the record ${good.toString('hex')} has failed: ${String(ofGood.reason)}`)
+  const error: unknown = ofBad.status === 'rejected' ? ofBad.reason : 'it was stored'
+  if (error instanceof KafkaError && error.codeName === 'INVALID_RECORD') stream.refusedBad++
+  else problems.push(`${stream.topic}: the bad record ${bad.toString('hex')} was not refused: ${String(error)}`)
+}
+
 async function write(stream: Stream, producers: readonly Producer[], versions: number, foreign: Buffer): Promise<void> {
   const { topic, level } = stream
+  const sending: Promise<void>[] = []
   for (let version = 0; version < versions; version++) {
     const producer = producers[version % producers.length] as Producer
-    const send = (value: Buffer): Promise<unknown> => producer.send({ topic, value, partition: version % PARTITIONS })
+    const send: Send = (value) => producer.send({ topic, value, partition: version % PARTITIONS })
     const value = await serialize(stream, version)
     const kinds = [Buffer.from('{"id":7}'), foreign, ...(level === 'payload' ? [value.subarray(0, -1)] : [])]
     const bad = kinds[Math.floor(version / producers.length) % kinds.length] as Buffer
-    // The two records usually share a batch.
-    const [ofBad, ofGood] = await Promise.allSettled([send(bad), send(value)])
-    if (ofGood.status === 'fulfilled') stream.acknowledged.push(value.toString('hex'))
-    else problems.push(`${topic}: version ${version} has failed: ${String(ofGood.reason)}`)
-    const error: unknown = ofBad.status === 'rejected' ? ofBad.reason : 'it was stored'
-    if (error instanceof KafkaError && error.codeName === 'INVALID_RECORD') stream.refusedBad++
-    else problems.push(`${topic}: the bad record ${bad.toString('hex')} was not refused: ${String(error)}`)
+    sending.push(sendPair(stream, send, [bad, value]))
   }
+  await Promise.all(sending)
+  say(`${topic} is written`)
 }
 
 async function killNodes(cluster: ProcessCluster, signal: AbortSignal): Promise<number> {
