@@ -3,7 +3,12 @@ topics:
   customers:
     partitions: 1
     configs: { cleanup.policy: compact }
-  orders: { partitions: 2 }
+  orders:
+    partitions: 2
+    # One record that is not Avro would stop billing and revenue, so the topic refuses it.
+    configs:
+      confluent.value.schema.validation: true
+      schema.validation.level: payload
   revenue:
     partitions: 1
     configs: { cleanup.policy: compact }

@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connectionOptions } from '@millrace/client'
 import { applyCluster, loadClusterFile } from 'millrace'
-import { APPLICATIONS, CLUSTER_FILE, type Service, SERVICE_NAMES, SUPPORT } from './layout.ts'
+import { APPLICATIONS, type Service, SERVICE_NAMES, SUPPORT } from './layout.ts'
 import { clientProperties, withClient } from './run/access.ts'
 import { createDatabase, dropDatabase } from './run/database.ts'
 import { freePort } from './run/network.ts'
@@ -29,8 +29,8 @@ export interface ShopOptions {
   readonly databaseUrl: string
   readonly ordersPerSecond: number
   /**
-   * The source directory from which the services run. Defaults to this file's directory. To deploy modified services,
-   * pass an edited copy.
+   * The source directory with the services and the cluster file. Defaults to this file's directory. To deploy modified
+   * services, pass an edited copy.
    */
   readonly sources?: string
 }
@@ -163,11 +163,12 @@ export class Shop {
   }
 
   async #prepareCluster(): Promise<void> {
-    const { adminConfig, registryUrl } = this.#options
+    const { adminConfig, registryUrl, sources = import.meta.dirname } = this.#options
     const logins = APPLICATIONS.map((application) => ({ ...application, password: randomBytes(16).toString('hex') }))
     const env = Object.fromEntries(logins.map(({ user, password }) => [`${user.toUpperCase()}_PASSWORD`, password]))
     const connection = await connectionOptions(adminConfig)
-    await applyCluster(await loadClusterFile(CLUSTER_FILE, { env }), { connection, updateSecrets: true })
+    const file = await loadClusterFile(resolve(sources, 'cluster.yaml'), { env })
+    await applyCluster(file, { connection, updateSecrets: true })
     for (const { user, password, group = '' } of logins) {
       const connector = this.#connectors.get(user)
       const worker = connector === undefined ? '' : workerProperties(group, connector.port)

@@ -25,12 +25,12 @@ it('copies the shop with 50 more topics and a history of schemas to an empty clu
   await using source = await createTestCluster({
     ...options,
     apply: SHOP,
-    topics: { ...topics, orders: { records: [{ value: 1 }] } },
+    topics: { ...topics, reminders: { records: [{ value: 1 }] } },
   })
   await using empty = await createTestCluster(options)
   await using checkout = createClient(source.login('checkout').connection)
   expect((await checkout.admin.listTopics()).map(({ name }) => name)).toEqual(['orders'])
-  expect(await source.records('orders')).toHaveLength(1)
+  expect(await source.records('reminders')).toHaveLength(1)
   const { admin } = schemaRegistry({ url: source.registry, connection: source.connection })
   await admin.setCompatibility('NONE', 'money')
   for (const type of ['int', 'string', 'boolean'])

@@ -14,6 +14,7 @@ export type Page =
   | 'restart'
   | 'upgrade'
   | 'failures'
+  | 'monitor'
   | 'slow-brokers'
   | 'topics-and-groups'
   | 'security'

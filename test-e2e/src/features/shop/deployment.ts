@@ -57,6 +57,12 @@ function openSite(settings: (id: number) => readonly string[], program?: NodePro
   })
 }
 
+/** The last release does not know schema validation. Its events enable it once the upgrade is finalized. */
+function removeValidation(clusterFile: string): void {
+  const settings = /^ +configs:\n(?: +\S*schema\.validation\S*: .*\n)+/gm
+  writeFileSync(clusterFile, readFileSync(clusterFile, 'utf8').replaceAll(settings, ''))
+}
+
 /** Reserves an address for the schema registry in each node. */
 export async function registryListeners(): Promise<{ listenerOf: (id: number) => string; registryUrl: string }> {
   const listeners = (await freePorts(SPARE)).map((port) => `127.0.0.1:${port}`)
@@ -101,6 +107,7 @@ export class Deployment implements Load {
     try {
       const [sources, adminConfig] = [join(directory, 'src'), join(directory, 'admin.properties')]
       cpSync(join(EXAMPLE, 'src'), sources, { recursive: true })
+      if (program !== undefined) removeValidation(join(sources, 'cluster.yaml'))
       copyFileSync(join(EXAMPLE, 'package.json'), join(directory, 'package.json'))
       symlinkSync(join(EXAMPLE, 'node_modules'), join(directory, 'node_modules'))
       copyFileSync(site.file(ADMIN_CONFIG), adminConfig)

@@ -9,11 +9,13 @@ import { NODE_EVENTS, UPGRADE } from './node-events.ts'
 import { RESTORE_EVENTS } from './restore.ts'
 import { SERVICE_EVENTS } from './service-events.ts'
 import { TOPIC_EVENTS } from './topic-events.ts'
+import { INVALID_REFUSED } from './validation.ts'
 
 /** All events, ordered so that the shop rarely has to be redeployed. */
 export const EVENTS: readonly ShopEvent[] = [
   UPGRADE,
   ...TOPIC_EVENTS,
+  INVALID_REFUSED,
   ...SERVICE_EVENTS,
   DEBUG_BUNDLE,
   MIGRATION,

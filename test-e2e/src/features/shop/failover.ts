@@ -19,6 +19,7 @@ import {
   repeat,
   untilInStep,
 } from './second-site.ts'
+import { enableValidation } from './validation.ts'
 
 const ORDER_ID = /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}/
 
@@ -58,6 +59,7 @@ export const FAILOVER: ShopEvent = {
     deployment.switchTo(second)
     deployment.amend = await writeOff(deployment, ends)
     await prepareQueue(second.site, '--to-earliest')
+    await enableValidation(second.site)
     await recomputeRevenue(deployment)
     for (const { user } of APPLICATIONS) pointTo(deployment, user, second)
     deployment.shop.start()

@@ -14,6 +14,7 @@ import {
   untilInStep,
   untilStatus,
 } from './second-site.ts'
+import { enableValidation } from './validation.ts'
 
 /**
  * The consumer group of each consuming service. These services also produce, so they can run on the second cluster only
@@ -72,6 +73,8 @@ async function cutOver(deployment: Deployment, second: ShopSite): Promise<void> 
   await untilInStep(first, second.site)
   await prepareQueue(second.site, '--to-latest')
   await repeat(second.site, 'from-kafka', 'millrace migrate promote')
+  // A migration does not copy these settings.
+  await enableValidation(second.site)
   for (const user of ['emails', SUPPORT.user]) pointTo(deployment, user, second)
   shop.start('emails')
   deployment.switchTo(second)
