@@ -69,6 +69,20 @@ describe.each(['classic', 'consumer'] as const)('with the %s protocol', (protoco
     expect(await lag(name)).toMatchObject({ members: 1, stop: null })
   })
 
+  test.each(['DecodingError', 'RangeError'])(
+    'a transactional loop has reported its %s when it rejects',
+    async (error) => {
+      const name = `${protocol}-transactional-${error}`
+      await fill(name, [error === 'RangeError' ? '1' : 'secret'])
+      await using producer = cluster.client.producer({ transactionalId: name })
+      const running = consumer(name).runInTransactions(producer, () => Promise.reject(new RangeError('secret')))
+      await expect(running).rejects.toThrow(/secret|decoded/)
+      // An application exits on the rejection, so the member must have left by then.
+      expect((await cluster.client.admin.groups.describe([name]))[0]?.members).toEqual([])
+      expect(await lag(name)).toMatchObject({ status: 'STOP', stop: { failure: { error, record: { offset: 0 } } } })
+    },
+  )
+
   test('doctor does not warn about a batch job that has reached its end', async () => {
     const name = `${protocol}-batch`
     await fill(name, ['1'])

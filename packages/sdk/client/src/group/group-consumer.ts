@@ -313,7 +313,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     const traced: typeof handler =
       tracing === null ? handler : (...args) => tracing.process(group, args[0], () => handler(...args))
     await handleInTransactions(
-      { cluster, group, loop, progress, signal, closed: this.leaving.signal },
+      { cluster, group, loop, progress, shutdown: this.shutdown, signal, closed: this.leaving.signal },
       producer,
       traced,
     ).catch((error: unknown) => {

@@ -12,6 +12,8 @@ import { isUndecided } from '../../producer/transactions/transactions.ts'
 import type { ConsumedRecord } from '../../records/record.ts'
 import { backoff } from '../../retry.ts'
 import { sleep } from '../../world.ts'
+import type { FailedRecord } from '../membership/failure-reason.ts'
+import type { Shutdown } from '../shutdown.ts'
 import { CallSizes } from './call-sizes.ts'
 import { logFailedCall, reportHealth } from './failure-log.ts'
 import type { HandlerContext } from './options.ts'
@@ -29,6 +31,7 @@ export interface TransactionDeps<K, V> {
   readonly group: string
   readonly loop: RecordLoop<K, V>
   readonly progress: GroupProgress
+  readonly shutdown: Pick<Shutdown, 'reportFailure'>
   /** Aborted when the consumer begins to close. */
   readonly signal: AbortSignal
   /** Aborted when the consumer stops waiting for the handler, at the latest when `close` times out. */
@@ -48,7 +51,7 @@ const ISOLATION_MS = 10_000
  * commit are redelivered.
  */
 export async function handleInTransactions<K, V, OutK, OutV>(
-  { cluster, group, loop, progress, signal, closed }: TransactionDeps<K, V>,
+  { cluster, group, loop, progress, shutdown, signal, closed }: TransactionDeps<K, V>,
   producer: Producer<OutK, OutV>,
   handler: TransactionHandler<K, V, OutK, OutV>,
 ): Promise<void> {
@@ -110,7 +113,11 @@ export async function handleInTransactions<K, V, OutK, OutV>(
       // Report the abort even if the transaction never began.
       progress.aborted()
       if (closed.aborted) continue
-      if (action === 'stop') throw error
+      if (action === 'stop') {
+        // The exit from the loop closes the consumer, so its reason for leaving must be known before.
+        if (!signal.aborted) shutdown.reportFailure(error, hasHandlerFailed ? firstRecord(calls.at(-1)) : null)
+        throw error
+      }
       reportRetry({ cluster, group }, calls, { attempt: failures + 1, error, health })
       await sleep(world, backoff({ ...RETRY, world }, failures++), signal)
     }
@@ -130,6 +137,10 @@ function reportRetry(
   owner.failedOffset = handled <= offset ? handled : -1
   reportHealth(owner.cursor, health, { offset, error: failure.error })
   logFailedCall(deps, { at: { topic: owner.topic, partition: owner.partition, offset }, ...failure })
+}
+
+function firstRecord(call: Call | undefined): FailedRecord {
+  return call === undefined ? null : { topic: call.owner.topic, partition: call.owner.partition, offset: call.first }
 }
 
 function offsetRange(records: readonly { readonly offset: number }[]): Pick<Call, 'first' | 'last'> {
