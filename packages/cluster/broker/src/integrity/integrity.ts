@@ -156,10 +156,11 @@ export class Integrity implements BrokerIntegrity {
       if (found !== undefined && usable.includes(found.directory))
         donors.unshift(found.directory.logs.integrity(found.log).donate)
       findDonation(donors, request, (result) => {
-        if (result === null) return respond({ donation: null })
+        const needsRepair = found !== undefined && this.repairs.of(found.log) !== undefined
+        if (result === null) return respond({ needsRepair, donation: null })
         const { batches, ...state } = result.donation
         const piece = batches.subarray(request.skipBytes, request.skipBytes + PIECE_BYTES)
-        respond({ donation: { ...state, batches: piece, totalBytes: batches.length } })
+        respond({ needsRepair, donation: { ...state, batches: piece, totalBytes: batches.length } })
       })
     })
     requests.serve(CheckReplicaApi, ({ topicId, partition, id }, respond) => {

@@ -8,7 +8,8 @@ const LOG = { topicId: uuid, partition: int32 }
 
 /**
  * Reads checked batches from any copy that a broker has of a log. A batch can be larger than a frame, so the response
- * has only the piece that begins at `skipBytes`, of `totalBytes` in all.
+ * has only the piece that begins at `skipBytes`, of `totalBytes` in all. `needsRepair` tells whether the
+ * broker's own replica has damage.
  */
 export const ReadForRepairApi = api(
   message({
@@ -20,6 +21,7 @@ export const ReadForRepairApi = api(
     ...READ,
     name: 'ReadForRepairResponse',
     fields: {
+      needsRepair: bool,
       donation: nullableStruct({
         batches: bytes,
         totalBytes: int32,

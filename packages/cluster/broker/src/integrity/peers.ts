@@ -63,9 +63,9 @@ export class Peers {
    * Calls `found` if the broker has the batches. It also does so if the broker gives no answer, as one of an older
    * release does, because that replica is then a consumer's only chance.
    */
-  mayServe(log: LogIdentity, broker: number, wanted: WantedBatches, found: () => void): void {
+  mayServe(log: LogIdentity, broker: number, wanted: WantedBatches, found: (needsRepair: boolean) => void): void {
     this.requests.send(broker, ReadForRepairApi, readRequest(log, wanted, 0), (response) => {
-      if (response === null || response.donation !== null) found()
+      if (response === null || response.donation !== null) found(response?.needsRepair ?? false)
     })
   }
 

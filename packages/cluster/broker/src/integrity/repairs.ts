@@ -12,6 +12,8 @@ const RETRY_US = { first: 250_000, max: 10_000_000 }
 const REST_FACTOR = 4
 /** A log's first attempts, and those that an operator waits for, go before those of logs whose damage remains. */
 export const URGENT_ATTEMPTS = 4
+/** A leader with damage looks for a successor this often. */
+const OFFER_US = 10_000_000
 const TICK_US = 250_000
 const RECENT_REPAIRS = 20
 const STUCK =
@@ -25,8 +27,8 @@ interface Repair {
   isRunning: boolean
   attempts: number
   dueUs: number
-  /** When the repair was requested, or its wait last made the leader look for a successor. */
-  offeredUs: number
+  /** When a leader next looks for a successor. */
+  offerUs: number
   /** Why the last attempt has left damage, and how many attempts have ended that way. */
   failure: RepairFailure | null
   failures: number
@@ -89,8 +91,9 @@ export class Repairs {
 
   /** Called when a segment of the log is suspect or damaged. */
   request({ log, directory }: Pick<BrokerReplica, 'log' | 'directory'>): void {
-    const offeredUs = this.env.world.clock.monotonicUs()
-    const initial = { isRunning: false, attempts: 0, dueUs: 0, offeredUs, failure: null, failures: 0, seekIntact: null }
+    // A disk that damages a log again may not keep the repaired segment either.
+    const offerUs = this.countRepaired(log) > 0 ? 0 : this.env.world.clock.monotonicUs() + OFFER_US
+    const initial = { isRunning: false, attempts: 0, dueUs: 0, offerUs, failure: null, failures: 0, seekIntact: null }
     getOrInsert(this.repairs, log, () => ({ log, directory, integrity: directory.logs.integrity(log), ...initial }))
     this.schedule(0)
   }
@@ -121,23 +124,12 @@ export class Repairs {
     const busy = new Set(all.filter(({ isRunning }) => isRunning).map(({ directory }) => directory))
     for (const repair of all) {
       repair.seekIntact?.()
-      if (repair.isRunning || repair.dueUs > this.env.world.clock.monotonicUs()) continue
-      if (busy.has(repair.directory)) this.wait(repair)
-      else this.attempt(repair)
+      this.offerLeadership(repair)
+      if (busy.has(repair.directory) || repair.dueUs > this.env.world.clock.monotonicUs()) continue
+      this.attempt(repair)
       busy.add(repair.directory)
     }
     this.schedule(TICK_US)
-  }
-
-  /** On a failing disk, a log may wait hours for its turn. Its consumers need not, if another replica can lead. */
-  private wait(repair: Repair): void {
-    const { log, integrity } = repair
-    const nowUs = this.env.world.clock.monotonicUs()
-    if (nowUs - repair.offeredUs < RETRY_US.max) return
-    repair.offeredUs = nowUs
-    const replica = this.slots.withLog(log)
-    const offset = integrity.damage[0]?.offset ?? integrity.suspects[0]
-    if (replica !== null && offset !== undefined) this.handOver(replica, { offset, below: log.endOffset })
   }
 
   private attempt(repair: Repair): void {
@@ -171,8 +163,6 @@ export class Repairs {
   ): void {
     const { world, counters } = this.env
     const { topic, partition, log } = replica
-    // A disk that damages a log again may not keep the repaired segment either.
-    if (this.countRepaired(log) > 0) this.handOver(replica, damage)
     // Each attempt begins with another donor, because the batches of one may fit where those of another do not.
     const donors = [...this.peers.donors(log, repair.failures)]
     if (this.remote !== null) donors.push(bucketDonor(this.remote, replica))
@@ -209,10 +199,8 @@ export class Repairs {
         if (this.repairs.get(log) === repair && this.slots.withLog(log) !== null) integrity.quarantine(damage.reason)
       })
     const blocking = failures.find((each) => this.blocksCommits(replica, each))
-    // Only one segment is offered per attempt, because a failing disk may have damaged thousands.
-    const offered = failures[repair.failures % failures.length] as Failure
     if (blocking !== undefined) integrity.quarantine(blocking.damage.reason)
-    else if (offered.kind !== 'busy') this.handOver(replica, offered.damage)
+    else if (failure.kind !== 'busy') repair.offerUs = 0
   }
 
   /** Whether a leader has lost the only copy of uncommitted records. In-sync followers could never get past them. */
@@ -222,13 +210,30 @@ export class Repairs {
     return isUncommitted && this.peers.inSync(log).length > 0
   }
 
-  /** Lets another replica lead if it can serve what this leader cannot. */
-  private handOver(replica: BrokerReplica, { offset, below }: Omit<Damage, 'reason'>): void {
-    const { log, machine } = replica
-    if (machine.role !== 'leader') return
+  /**
+   * Lets another replica lead if it can serve what this leader cannot. A successor that needs a repair itself would
+   * hand the leadership back, so it is chosen only if this repair has failed.
+   */
+  private offerLeadership(repair: Repair): void {
+    const { log, integrity, failure, failures } = repair
+    const nowUs = this.env.world.clock.monotonicUs()
+    const replica = this.slots.withLog(log)
+    if (nowUs < repair.offerUs || replica?.machine.role !== 'leader') return
+    repair.offerUs = nowUs + OFFER_US
+    const { damage, suspects } = integrity
+    // The segments take turns, because a failing disk may have damaged thousands.
+    const { offset, below } = damage[failures % damage.length] ?? { offset: suspects[0], below: log.endOffset }
+    if (offset === undefined) return
+    const hasFailed = failure !== null && failure.kind !== 'busy'
     for (const successor of this.peers.inSync(log))
-      this.peers.mayServe(log, successor, { from: Math.max(offset, log.logStart), below, maxBytes: 1 }, () => {
-        if (machine.role === 'leader') replica.step({ kind: 'handOver', successor })
-      })
+      this.peers.mayServe(
+        log,
+        successor,
+        { from: Math.max(offset, log.logStart), below, maxBytes: 1 },
+        (needsRepair) => {
+          if (replica.machine.role === 'leader' && (hasFailed || !needsRepair))
+            replica.step({ kind: 'handOver', successor })
+        },
+      )
   }
 }

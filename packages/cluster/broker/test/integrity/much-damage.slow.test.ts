@@ -29,10 +29,10 @@ async function written(replicas: readonly number[], partitions = 1): Promise<Vir
   return cluster
 }
 
-/** Damages a segment on broker 1, where a reader then finds it. */
-function spoil(cluster: VirtualCluster, topic: string, partition: number, offset: number): void {
-  expect(cluster.hardware(1).storage.corrupt(path(`${topic}-${partition}`, offset), 'unreadable')).toBe(true)
-  cluster.named(1, topic, partition).log.read(offset, 1, offset + 1, () => {})
+/** Damages a segment on a broker, where a reader then finds it. */
+function spoil(cluster: VirtualCluster, topic: string, partition: number, offset: number, id = 1): void {
+  expect(cluster.hardware(id).storage.corrupt(path(`${topic}-${partition}`, offset), 'unreadable')).toBe(true)
+  cluster.named(id, topic, partition).log.read(offset, 1, offset + 1, () => {})
 }
 
 /** Makes broker 1 fail to open the first segment of `t` this many times. */
@@ -71,6 +71,26 @@ it('a leader gives way while its repair waits for that of another log', async ()
   spoil(cluster, 'u', 0, 0)
   expect(await cluster.until(() => cluster.named(2, 'u').machine.role === 'leader')).toBe(true)
   expect(integrityOf(cluster, 1).repaired.map(({ topic }) => topic)).not.toContain('u')
+})
+
+it('replicas that both wait for their repairs do not pass the leadership back and forth', async () => {
+  const cluster = await written([1, 2])
+  const batch = encodeBatch([{ timestamp: -1, key: null, value: new Uint8Array(1_047_000) }], {})
+  await cluster.answer((answered) => cluster.named(1, 'u').produced.append(batch, -1, answered))
+  await cluster.pass(2_000)
+  const epochs = () => ['t', 'u'].map((topic) => cluster.named(1, topic).machine.leaderEpoch)
+  const before = epochs()
+  for (const id of [1, 2])
+    cluster.setPersistentFault(id, { affects: (file) => file.includes('/t-0/'), extraUs: 700_000 })
+  for (let at = 0; at < SEGMENTS; at++) spoil(cluster, 't', 0, at, 1 + (at % 2))
+  await cluster.pass(2_000)
+  for (const id of [1, 2]) spoil(cluster, 'u', 0, id - 1, id)
+  const repaired = () => [1, 2].map((id) => integrityOf(cluster, id).repairedSegments)
+  for (let at = 0; at < 120 && Math.max(...repaired()) < 4; at++) await cluster.pass(1_000)
+  expect(epochs()).toEqual(before)
+  for (const id of [1, 2]) cluster.setPersistentFault(id, null)
+  await cluster.pass(10_000)
+  expect(repaired()).toEqual([7, 7])
 })
 
 it('a segment that cannot be repaired does not turn the time of the other repairs into a pause', async () => {

@@ -35,7 +35,10 @@ export interface PatchRequest {
   /** Appends batches to the new segment. They may begin after its end, if the records in between are deleted. */
   write(batches: readonly Uint8Array[], done: Done<void>): void
   failed(failure: RepairFailure): void
-  /** `changed` is empty if the patch has exactly the size of what it replaces, and thus has the same records. */
+  /**
+   * `changed` is empty if the patch has exactly the size of what it replaces, which is taken to mean the same records.
+   * A damaged log is not compacted, so two of them could otherwise refuse each other's identical batches for good.
+   */
   completed(next: BatchStart, changed: readonly Piece[]): void
 }
 
