@@ -9,7 +9,7 @@ import { NODE_EVENTS, UPGRADE } from './node-events.ts'
 import { RESTORE_EVENTS } from './restore.ts'
 import { SERVICE_EVENTS } from './service-events.ts'
 import { TOPIC_EVENTS } from './topic-events.ts'
-import { INVALID_REFUSED } from './validation.ts'
+import { INVALID_REFUSED, INVALID_REPORTED } from './validation.ts'
 
 /** All events, ordered so that the shop rarely has to be redeployed. */
 export const EVENTS: readonly ShopEvent[] = [
@@ -22,6 +22,7 @@ export const EVENTS: readonly ShopEvent[] = [
   ...NODE_EVENTS,
   FAILOVER,
   ...RESTORE_EVENTS,
+  INVALID_REPORTED,
 ]
 
 /** Parses a name such as `kill-billing` or `changes-7`, or `kill-billing+broker-killed` for two concurrent events. */

@@ -7,11 +7,13 @@ import { CLUSTER_FILE } from '../../../../examples/shop/src/layout.ts'
 import { clientProperties } from '../../../../examples/shop/src/run/access.ts'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import { ADMIN_CONFIG, type Site } from '../manual/site.ts'
-import type { Deployment } from './deployment.ts'
+import { type Deployment, until } from './deployment.ts'
 import type { ShopEvent } from './event.ts'
 
 const LINE = { topic: 'orders', partition: 0, value: '{"id":"17","cents":499}' }
 const WRITER = 'from User:marketing (client coupon-import at 127.0.0.1)'
+/** The services that read `orders`. Each has a group of its name. */
+const READERS = ['billing', 'revenue'] as const
 const DIAGNOSIS_MS = 60_000
 
 /** Sets the validation settings of the shop's cluster file, which an upgraded or migrated cluster lacks. */
@@ -59,5 +61,40 @@ export const INVALID_REFUSED: ShopEvent = {
     await using otherTeam = await prepare(deployment, 'refuse')
     await expect(otherTeam.producer().send(LINE)).rejects.toThrow('the value has no schema ID')
     await diagnose(deployment, ['Topic orders has refused', WRITER])
+  },
+}
+
+/** The record stays in the topic, where it would stop any later event that reads the orders again. */
+export const INVALID_REPORTED: ShopEvent = {
+  name: 'invalid-reported',
+  exclusive: ['node', 'cutover'],
+  isFinal: true,
+  run: async (deployment, others) => {
+    await others
+    const { groups } = deployment.site.client.admin
+    await using otherTeam = await prepare(deployment, 'report')
+    // The readers first finish all earlier orders, so that skipping the record later skips nothing else.
+    await deployment.stop('checkout')
+    for (const group of READERS)
+      await until(`${group} to catch up`, async () =>
+        (await groups.lag(group)).partitions.every(({ topic, lag }) => topic !== 'orders' || lag === 0),
+      )
+    const { partition, offset } = await otherTeam.producer().send(LINE)
+    deployment.start('checkout')
+    const place = `at offset ${offset} of partition ${partition}`
+    await diagnose(deployment, [
+      `Topic orders has stored 1 invalid record ${WRITER}. It was written ${place}`,
+      ...READERS.map((group) => `Group ${group} has stopped`),
+      ...['DecodingError', 'StepError'].map((error) => `failed with ${error} ${place} of topic orders`),
+    ])
+    const skip = async (service: (typeof READERS)[number]): Promise<void> => {
+      await deployment.stop(service)
+      await until(`${service} to skip the record`, async () => {
+        await groups.alterOffsets(service, [{ topic: 'orders', partition, offset: offset + 1 }])
+        return true
+      })
+      deployment.start(service)
+    }
+    await Promise.all(READERS.map(skip))
   },
 }
