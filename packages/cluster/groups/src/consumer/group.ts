@@ -59,11 +59,11 @@ export class ConsumerGroup {
     return bytes
   }
 
-  /** The last completed rebalances, oldest first; at most 20. */
   get failures(): readonly ReportedFailure[] {
     return this.reconciler.history.failures
   }
 
+  /** The last completed rebalances, oldest first; at most 20. */
   get rebalances(): readonly Rebalance[] {
     return this.reconciler.history.last
   }
