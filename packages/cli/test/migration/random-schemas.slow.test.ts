@@ -6,6 +6,7 @@ import type { TestCluster } from '@millrace/testing'
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { besides, smallCluster } from '../../../services/migration/test/sites.ts'
+import { freePort } from '../dev-ports.ts'
 
 const WAIT = { timeout: 30_000, interval: 50 }
 const SITES = 3
@@ -61,13 +62,13 @@ test.each([1, 2, 3])('a schema ID keeps its meaning through a series of failover
   expect((await register(names, url)) + 1).toBe(await register(names, url))
 })
 
-test('an unknown ID is retriable only while it can still be copied', async () => {
+test("a node's registry treats an unknown ID as retriable only while it can still be copied", async () => {
   await using source = await smallCluster({ registry: true })
-  await using target = await besides(source)
+  const listener = `127.0.0.1:${await freePort()}`
+  await using target = await besides(source, 1, { 'schema.registry.listener': listener })
   const id = await register(new Map(), source.registry)
   await startMove(source.client, target.client, { topics: [] })
-  await using mirrored = await registryOf(target)
-  const status = async (wanted: number) => (await lookUp(mirrored.url, wanted)).status
+  const status = async (wanted: number) => (await lookUp(`http://${listener}`, wanted)).status
   await expect.poll(() => status(id), WAIT).toBe(200)
   expect([await status(id - 1), await status(id + 1)]).toEqual([404, 503])
   await promoteWithoutSource(target.client, [])

@@ -24,9 +24,9 @@ export function sourceFile({ clientProperties }: Pick<TestLogin, 'clientProperti
 }
 
 /** Starts a target cluster that can mirror topics of `source`, as a user with the ACLs for a migration. */
-export async function besides(source: TestCluster, nodes = 1): Promise<TestCluster> {
+export async function besides(source: TestCluster, nodes = 1, properties = {}): Promise<TestCluster> {
   const file = sourceFile(await source.addApplication({ kind: 'migration', topics: ['*'] }))
-  return smallCluster({ nodes, properties: { 'migration.source.config': file } })
+  return smallCluster({ nodes, properties: { ...properties, 'migration.source.config': file } })
 }
 
 /** The problems that nodes have logged as errors. */

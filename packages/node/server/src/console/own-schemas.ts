@@ -72,6 +72,10 @@ class ReadOnlyLog extends LazyLog {
   override async current(): Promise<void> {
     if (await this.hasTopic()) await super.current()
   }
+
+  override async isMirrored(): Promise<boolean> {
+    return (await this.hasTopic()) && super.isMirrored()
+  }
 }
 
 /**

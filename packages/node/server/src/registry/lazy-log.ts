@@ -28,6 +28,10 @@ export class LazyLog implements RegistryLog {
     await (await this.open()).current()
   }
 
+  async isMirrored(): Promise<boolean> {
+    return (await this.open()).isMirrored()
+  }
+
   async write<T>(...decide: Parameters<RegistryLog['write']>): Promise<T> {
     return (await (await this.open()).write(...decide)) as T
   }

@@ -42,6 +42,7 @@ export class RegistryChanges {
   wrap(log: RegistryLog): RegistryLog {
     return {
       current: () => log.current(),
+      isMirrored: () => log.isMirrored(),
       close: () => log.close(),
       write: async <T>(decide: Decide<T>): Promise<T> => {
         const sender = this.senders.getStore()

@@ -71,7 +71,7 @@ class ValidationService implements RunningService {
       if (state === 'more') continue
       await this.catchUp()
       caughtUpAt = this.removals
-      if ((await (await this.log.open()).isMirrored?.()) === true) check.expectCopies()
+      if (await this.log.isMirrored()) check.expectCopies()
     }
   }
 

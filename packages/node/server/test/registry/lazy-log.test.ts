@@ -6,6 +6,7 @@ test('a topic that cannot be used is opened again by the next request', async ()
   const events: string[] = []
   const opened: RegistryLog = {
     current: async () => void events.push('current'),
+    isMirrored: async () => false,
     write: async (decide) => decide().answer,
     close: async () => void events.push('close'),
   }

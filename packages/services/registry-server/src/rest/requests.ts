@@ -63,7 +63,7 @@ export class Requests {
       } catch (error) {
         if (!(error instanceof RestError) || error.status !== 404 || !mayBeNewer()) throw error
         // Look once more, because the schema may have arrived just before the promotion.
-        if ((await this.log.isMirrored?.()) !== true) return this.readLatest(read)
+        if (!(await this.log.isMirrored())) return this.readLatest(read)
         if (attempt === COPY_PAUSES_MS.length) throw restErrors.notCopied(error.message)
         await sleep(COPY_PAUSES_MS[attempt])
       }

@@ -117,7 +117,7 @@ function reservingIds(records: RegistryLog, state: RegistryState, log: Logger): 
       checked = state.restarts
       keep()
     },
-    isMirrored: async () => (await records.isMirrored?.()) === true,
+    isMirrored: () => records.isMirrored(),
     write: (decide) => records.write(decide),
     close: () => records.close(),
   }

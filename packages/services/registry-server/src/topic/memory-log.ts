@@ -64,6 +64,10 @@ class MemoryLog implements RegistryLog {
 
   async current(): Promise<void> {}
 
+  async isMirrored(): Promise<boolean> {
+    return false
+  }
+
   async write<T>(decide: () => Decision<T>): Promise<T> {
     const { records, answer } = decide()
     for (const { key, value } of records.map(encodeRecord)) this.topic.append(key, value)

@@ -34,7 +34,7 @@ export interface RegistryLog {
   /** Resolves once all records written before this call have been applied. */
   current(): Promise<void>
   /** Whether the records are being copied from another cluster, which may have newer ones. */
-  isMirrored?(): Promise<boolean>
+  isMirrored(): Promise<boolean>
   /**
    * Calls `decide` once the state is up to date and no other instance can write. The records that `decide` returns are
    * written atomically, and the call resolves with its `answer` once they are applied locally. If `decide` throws,

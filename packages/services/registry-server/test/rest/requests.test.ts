@@ -8,6 +8,7 @@ test.each(['returns', 'throws'])('work that %s while the topic is read again is 
   const state = new RegistryState(() => undefined)
   const log: RegistryLog = {
     current: async () => void state.modes.set('', 'IMPORT'),
+    isMirrored: async () => false,
     write: async (decide) => decide().answer,
     close: async () => undefined,
   }

@@ -67,7 +67,7 @@ test('a registry that has not read all of its topic yet waits before it answers'
       if (isAway) throw new MillraceError('TIMED_OUT', 'the brokers do not answer')
       append(topic, key, null)
     }
-    return { current, write: (decide) => log.write(decide), close: () => log.close() }
+    return Object.assign(log, { current })
   }
   const { log } = noted()
   const info = { clusterId: 'c', version: '1' }

@@ -55,6 +55,7 @@ function previewed(topic: MemoryTopic): MemoryTopic {
     const log = await topic.open(apply, broken, restarted)
     return {
       current: () => log.current(),
+      isMirrored: () => log.isMirrored(),
       write: (decide) =>
         log.write(() => {
           preview?.(decide().records, 0)?.()

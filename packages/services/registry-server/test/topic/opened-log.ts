@@ -34,6 +34,7 @@ export async function openLog(
       return restarts
     },
     current: () => log.current(),
+    isMirrored: () => log.isMirrored(),
     write: (decide) => log.write(decide),
     close: () => log.close(),
     [Symbol.asyncDispose]: () => log.close(),
