@@ -55,7 +55,7 @@ export function checkSchemas(deps: HandlerDeps, request: ValidatingRequest, chec
   partition.schemaCheck = check
   if (input === null) return check.decide({ outcome: 'unchecked', reason: 'a batch is too large to decompress' })
   const proceed = mode === 'refuse' ? request.wait() : null
-  validator.check(input, writer, (verdict) => {
+  validator.check(input, { writer, request }, (verdict) => {
     check.decide(verdict)
     proceed?.()
   })

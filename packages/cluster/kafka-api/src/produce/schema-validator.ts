@@ -2,7 +2,10 @@ import type { Uuid } from '@millrace/base'
 import type { RecordError } from '@millrace/records'
 import type { SchemaValidation } from '@millrace/settings'
 
-/** A well-formed batch for a topic with schema validation. Its bytes are valid only during the call that gets it. */
+/**
+ * A well-formed batch for a topic with schema validation. Its bytes are valid only during the call that gets it, except
+ * that in refuse mode `batch` stays valid until the verdict.
+ */
 export interface SchemaBatch {
   /** The topic whose subjects apply. For scheduled records, this is the topic to which they will be delivered. */
   readonly topic: string
@@ -17,6 +20,12 @@ export interface BatchWriter {
   readonly principal: string
   readonly clientId: string
   readonly address: string
+}
+
+export interface BatchSender {
+  readonly writer: BatchWriter
+  /** The same object for all batches of a Produce request. */
+  readonly request: object
 }
 
 /** The invalid records of a batch. */
@@ -52,6 +61,6 @@ export interface SchemaValidator {
   /** Whether the batch is valid by what the validator already knows. False means only that `check` must decide. */
   isKnownValid(batch: SchemaBatch): boolean
   /** Calls `done` once, within seconds, and never before it returns. */
-  check(batch: SchemaBatch, writer: BatchWriter, done: (verdict: SchemaVerdict) => void): void
+  check(batch: SchemaBatch, sender: BatchSender, done: (verdict: SchemaVerdict) => void): void
   record(finding: SchemaFinding): void
 }

@@ -1,10 +1,16 @@
-import { BUDGETS } from '@millrace/base'
+import { BUDGETS, getOrInsert } from '@millrace/base'
 import type { BatchWriter } from '@millrace/kafka-api'
 import type { SchemaValidation } from '@millrace/settings'
 
 const MAX_BYTES = 32 * 2 ** 20
 /** The memory that a waiting batch takes besides its records. */
 const OVERHEAD_BYTES = 1024
+
+interface Waiter {
+  readonly writer: BatchWriter
+  readonly recordBytes: number
+  readonly granted: (release: () => void) => void
+}
 
 /**
  * Limits the bytes of the batches that wait for the validation process. A principal at one address may use half of the
@@ -13,6 +19,8 @@ const OVERHEAD_BYTES = 1024
  */
 export class CheckBudget {
   private readonly held = new Map<string, number>()
+  /** The batches of each client that wait for room, oldest first. */
+  private readonly waiting = new Map<string, Set<Waiter>>()
 
   /** Returns the function that releases the bytes, or null if there is no room. */
   claim(writer: BatchWriter, recordBytes: number, mode: SchemaValidation['mode']): (() => void) | null {
@@ -24,7 +32,29 @@ export class CheckBudget {
     const fits = holders.every((holder, depth) => (this.held.get(holder) ?? -Infinity) + bytes <= limit / 2 ** depth)
     if (!fits) return null
     this.change(holders, bytes)
-    return () => this.change(holders, -bytes)
+    return () => {
+      this.change(holders, -bytes)
+      this.grant()
+    }
+  }
+
+  /** Queues a batch in refuse mode whose claim has failed. Returns the function that takes it out of the queue. */
+  wait(waiter: Waiter): () => void {
+    const queue = getOrInsert(this.waiting, JSON.stringify(waiter.writer), () => new Set())
+    queue.add(waiter)
+    return () => void queue.delete(waiter)
+  }
+
+  private grant(): void {
+    for (const [client, queue] of this.waiting) {
+      for (const waiter of queue) {
+        const release = this.claim(waiter.writer, waiter.recordBytes, 'refuse')
+        if (release === null) break
+        queue.delete(waiter)
+        waiter.granted(release)
+      }
+      if (queue.size === 0) this.waiting.delete(client)
+    }
   }
 
   private change(holders: readonly string[], bytes: number): void {

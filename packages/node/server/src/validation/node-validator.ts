@@ -1,8 +1,17 @@
-import { errorMessage, type Exposition, type InvalidRecordsReport, type MetricFamily, type World } from '@millrace/base'
+import {
+  errorMessage,
+  type Exposition,
+  getOrInsert,
+  type InvalidRecordsReport,
+  type MetricFamily,
+  type World,
+} from '@millrace/base'
 import type { BrokerContext } from '@millrace/broker'
-import type { BatchWriter, SchemaBatch, SchemaFinding, SchemaValidator, SchemaVerdict } from '@millrace/kafka-api'
-import { BATCH_HEADER_BYTES } from '@millrace/records'
+import type { BatchSender, SchemaBatch, SchemaFinding, SchemaValidator, SchemaVerdict } from '@millrace/kafka-api'
+import { BATCH_HEADER_BYTES, codec, recordsSection } from '@millrace/records'
+import type { SchemaValidation } from '@millrace/settings'
 import type { NodeCluster } from '../cluster/node-cluster.ts'
+import { fromCallback } from '../from-callback.ts'
 import type { HealthReason } from '../http/health.ts'
 import { validationModule } from '../lazy-modules.ts'
 import type { ServiceSupervisor } from '../services/supervisor.ts'
@@ -30,6 +39,8 @@ export interface ValidatorDeps {
 export class NodeValidator implements SchemaValidator {
   private readonly deps: ValidatorDeps
   private readonly budget = new CheckBudget()
+  /** Whether the first batch of a request has found room. */
+  private readonly admitted = new WeakMap<object, boolean>()
   private readonly writers: InvalidWriters
   private opening: Promise<ValidationProcess> | null = null
   private process: ValidationProcess | null = null
@@ -45,27 +56,37 @@ export class NodeValidator implements SchemaValidator {
     return batch.validation.level === 'id' && this.process !== null && this.process.known.covers(batch)
   }
 
-  check(batch: SchemaBatch, writer: BatchWriter, done: (verdict: SchemaVerdict) => void): void {
+  check({ records, ...batch }: SchemaBatch, sender: BatchSender, done: (verdict: SchemaVerdict) => void): void {
     const { timers } = this.deps.world
-    const release = this.budget.claim(writer, batch.records.length, batch.validation.mode)
-    if (release === null) return void timers.after(0, () => done(unchecked('too many records are waiting for it')))
+    const { writer } = sender
+    const recordBytes = records.length
+    const claim = this.admit(sender, recordBytes, batch.validation.mode)
+    if (claim === 'refused') return void timers.after(0, () => done(unchecked('too many records are waiting for it')))
     let isDone = false
     const finish = (verdict: SchemaVerdict): void => {
       if (isDone) return
       isDone = true
       timer.cancel()
+      stopWaiting?.()
       this.noteOutcome(verdict)
       done(verdict)
     }
     const timer = timers.after(TIMEOUT_SECONDS * 1e6, () => finish(unchecked(`it took more than ${TIMEOUT_SECONDS} s`)))
     const header = new Uint8Array(batch.batch.subarray(0, BATCH_HEADER_BYTES))
+    const send = (section: Uint8Array): Promise<SchemaVerdict> =>
+      this.send({ ...batch, batch: header, records: section, client: JSON.stringify(writer) })
     // The bytes stay claimed after a timeout, because the process still holds them.
-    void this.send({ ...batch, batch: header, client: JSON.stringify(writer) })
-      .catch((error: unknown) => unchecked(errorMessage(error)))
-      .then((verdict) => {
-        release()
-        finish(verdict)
-      })
+    const settle = (sending: Promise<SchemaVerdict>, release: () => void): void =>
+      void sending
+        .catch((error: unknown) => unchecked(errorMessage(error)))
+        .then((verdict) => {
+          release()
+          finish(verdict)
+        })
+    // A batch that waits for room keeps only the bytes of its request, so it is decompressed again.
+    const granted = (release: () => void): void => settle(this.decompress(batch.batch).then(send), release)
+    const stopWaiting = claim === 'later' ? this.budget.wait({ writer, recordBytes, granted }) : null
+    if (claim !== 'later') settle(send(records), claim)
   }
 
   record(finding: SchemaFinding): void {
@@ -91,6 +112,29 @@ export class NodeValidator implements SchemaValidator {
   async stop(): Promise<void> {
     this.isStopped = true
     await this.process?.supervisor.stop()
+  }
+
+  /**
+   * Claims room for a batch. In refuse mode, the first batch decides for its whole request. Some clients repeat all of
+   * a request if a part fails, so one that is larger than their share would be stored in part again and again.
+   */
+  private admit(
+    { writer, request }: BatchSender,
+    recordBytes: number,
+    mode: SchemaValidation['mode'],
+  ): (() => void) | 'later' | 'refused' {
+    if (mode === 'report') return this.budget.claim(writer, recordBytes, mode) ?? 'refused'
+    if (this.admitted.get(request) === false) return 'refused'
+    const release = this.budget.claim(writer, recordBytes, mode)
+    const isAdmitted = getOrInsert(this.admitted, request, () => release !== null)
+    return release ?? (isAdmitted ? 'later' : 'refused')
+  }
+
+  private decompress(batch: Uint8Array): Promise<Uint8Array> {
+    const { world, broker } = this.deps
+    return fromCallback((done) =>
+      world.compute.inflate(codec(batch, 0) ?? 'none', recordsSection(batch, 0), broker.config.maxRequestBytes, done),
+    )
   }
 
   private get unavailable(): string | null {

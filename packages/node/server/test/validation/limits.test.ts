@@ -23,6 +23,28 @@ test('a batch above the limit is admitted when nothing else waits', () => {
   expect(new CheckBudget().claim(writer('User:shop', 'web'), 40 * MIB, 'refuse')).not.toBeNull()
 })
 
+test('batches that wait get room in order, unless they have given up', () => {
+  const budget = new CheckBudget()
+  const shop = writer('User:shop', 'web')
+  let release = budget.claim(shop, 40 * MIB, 'refuse')
+  const granted: number[] = []
+  const stops = [0, 1, 2].map((at) =>
+    budget.wait({
+      writer: shop,
+      recordBytes: 40 * MIB,
+      granted: (next) => {
+        granted.push(at)
+        release = next
+      },
+    }),
+  )
+  stops[1]?.()
+  release?.()
+  expect(granted).toEqual([0])
+  release?.()
+  expect(granted).toEqual([0, 2])
+})
+
 test('a flood of writers is bounded, logged once, and pushes out nobody else', () => {
   const topicId = 'orders' as Uuid
   const log = new MemoryLogger()

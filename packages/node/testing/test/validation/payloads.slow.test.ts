@@ -1,6 +1,7 @@
 import { createClient } from '@millrace/client'
 import { type SchemaRegistry, schemaRegistry } from '@millrace/registry'
-import { afterAll, beforeAll, expect, it } from 'vitest'
+import { CompressionTypes, Kafka, logLevel, Partitioners } from 'kafkajs'
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { createTestCluster, type TestCluster } from '../../src/index.ts'
 import { createTopic, encode, ORDER, outcome, PAYLOADS } from './validated-cluster.ts'
 
@@ -88,3 +89,19 @@ it('refuses a batch that is too large to decompress, instead of storing it unche
     'the records cannot be decompressed',
   )
 })
+
+it.each([CompressionTypes.None, CompressionTypes.GZIP])(
+  'stores a request that is larger than the share of its client at once, because KafkaJS repeats all of it (codec %i)',
+  async (compression) => {
+    const topic = `bulk-${compression}`
+    await cluster.client.admin.createTopic({ name: topic, partitions: 12, configs: PAYLOADS })
+    const value = await encode(registry.avro({ schema: ORDER }), topic, { item: 'a'.repeat(900_000) })
+    const kafka = new Kafka({ brokers: [...cluster.connection.bootstrap], logLevel: logLevel.NOTHING })
+    const producer = kafka.producer({ retry: { retries: 2 }, createPartitioner: Partitioners.DefaultPartitioner })
+    await producer.connect()
+    onTestFinished(() => producer.disconnect())
+    const messages = Array.from({ length: 12 }, (_, partition) => ({ partition, value }))
+    const result = await outcome(producer.send({ topic, compression, messages }))
+    expect([result, (await cluster.records(topic, { value: registry.avro() })).length]).toEqual(['stored', 12])
+  },
+)
