@@ -43,7 +43,7 @@ const MAX_HEAP_GROWTH = HEAP_BYTES / 8
 /** `JSON.parse` cannot be interrupted, and its result can be many times the size of its text. */
 const MAX_PAYLOAD_BYTES = HEAP_BYTES / 128
 
-/** A record that cannot be judged until the lookup has caught up with the schemas topic. */
+/** A record that cannot be refused until the lookup has caught up with the schemas topic. */
 const UNKNOWN = Symbol('unknown schema')
 /** The reason why a record is invalid, or null if it is valid. */
 type Result = string | null | typeof UNKNOWN
@@ -66,6 +66,7 @@ export class BatchCheck {
   private spentMs = 0
   /** The size of the last schema that was used, which the next record may have to compile. */
   private schemaCharacters = 0
+  private lastSchema: StoredSchema | null = null
   private isCaughtUp = false
   private mayLackCopies = false
   private readonly registered = { key: new Map<SchemaKey, StoredSchema>(), value: new Map<SchemaKey, StoredSchema>() }
@@ -97,12 +98,15 @@ export class BatchCheck {
 
   /** Takes one turn. After `unknown-schema`, call it again once the lookup has caught up. */
   advance({ isCaughtUp }: { readonly isCaughtUp: boolean }): 'done' | 'more' | 'unknown-schema' {
+    // Catching up may have changed what an ID means.
+    if (isCaughtUp !== this.isCaughtUp) for (const part of PARTS) this.registered[part].clear()
     this.isCaughtUp = isCaughtUp
     this.readAhead()
     const results: Result[] = []
     const before = this.attempts > 0 ? currentUsage() : null
     const timeoutMs = this.isSlow ? Math.min(MAX.timeoutMs, this.allowanceMs * 2 ** this.attempts) : ALLOWANCE.baseMs
     const isComplete = runInterruptibly(() => this.judgePending(results), timeoutMs)
+    if (!isComplete && this.lastSchema !== null) this.compiled.interrupted(this.lastSchema)
     if (!isComplete && results.length === 0) return this.interrupted(before)
     this.attempts = this.spentMs = 0
     const isUnknown = results.at(-1) === UNKNOWN
@@ -171,6 +175,12 @@ export class BatchCheck {
   private judge(content: Content, part: Part): Result {
     const key = schemaOf(content, part)
     if (key === null) return noSchemaReason(part)
+    const reason = this.mismatch(key, content, part)
+    // A lookup that lags may lack the schema or one of its references, or have another schema under its ID.
+    return reason === null || this.isCaughtUp ? reason : UNKNOWN
+  }
+
+  private mismatch(key: SchemaKey, content: Content, part: Part): string | null {
     const schema = this.findRegistered(key, content, part)
     if (schema === null) return this.unregistered(key, part)
     if (this.request.validation.level === 'id') return null
@@ -186,9 +196,8 @@ export class BatchCheck {
     }
   }
 
-  private unregistered(key: SchemaKey, part: Part): Result {
-    if (!this.isCaughtUp) return UNKNOWN
-    if (this.mayLackCopies && this.lookup.candidates(key).length === 0)
+  private unregistered(key: SchemaKey, part: Part): string {
+    if (this.isCaughtUp && this.mayLackCopies && this.lookup.candidates(key).length === 0)
       throw new Error(`schema ${key} may not have been copied from the source cluster yet`)
     const { topic, validation } = this.request
     return unregisteredReason({ topic, part, strategy: validation[part] }, key)
@@ -226,6 +235,7 @@ export class BatchCheck {
   }
 
   private compile(schema: StoredSchema): ReturnType<CompiledSchemas['get']> {
+    this.lastSchema = schema
     const compiled = this.compiled.get(schema)
     this.schemaCharacters = compiled.characters
     return compiled

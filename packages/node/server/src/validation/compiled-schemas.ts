@@ -60,6 +60,14 @@ export class CompiledSchemas {
     return compiled
   }
 
+  /**
+   * Drops a schema whose use was interrupted, if that can have damaged it. Protobuf builds its classes while it
+   * decodes, and a half-built one fails on valid records. The other decoders are complete before their first use.
+   */
+  interrupted(stored: StoredSchema): void {
+    if (stored.schemaType === 'PROTOBUF') this.drop(stored)
+  }
+
   clear(): void {
     this.recent.clear()
     this.bytes = 0
@@ -70,12 +78,17 @@ export class CompiledSchemas {
     const inspector = this.inspectors.get(stored.schemaType) as SchemaInspector
     const compiled = new CompiledSchema(resolved && { schema: resolved.schema, inspector }, resolved?.characters ?? 0)
     this.bytes += sizeOf(compiled)
-    for (const [key, oldest] of this.recent) {
+    for (const oldest of this.recent.keys()) {
       if (this.bytes <= this.maxBytes) break
-      this.recent.delete(key)
-      this.bytes -= sizeOf(oldest)
+      this.drop(oldest)
     }
     return compiled
+  }
+
+  private drop(stored: StoredSchema): void {
+    const compiled = this.recent.get(stored)
+    this.recent.delete(stored)
+    if (compiled !== undefined) this.bytes -= sizeOf(compiled)
   }
 }
 

@@ -1,0 +1,85 @@
+import { createRequire } from 'node:module'
+import { encodeBatch, recordsSection } from '@millrace/records'
+import { type RegistryLog, SchemaLookup } from '@millrace/registry-server'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { BatchCheck } from '../../src/validation/batch-check.ts'
+import { CompiledSchemas } from '../../src/validation/compiled-schemas.ts'
+
+const VALID = { outcome: 'valid' }
+
+/** The state of a validation process, with a schemas topic that the test feeds. */
+class Validation {
+  private readonly lookup = new SchemaLookup()
+  private readonly compiled = new CompiledSchemas(this.lookup)
+  private apply: Parameters<Parameters<SchemaLookup['follow']>[0]>[0] = () => {}
+  private offset = 0
+
+  static async start(): Promise<Validation> {
+    const own = new Validation()
+    await own.compiled.load()
+    await own.lookup.follow(
+      (apply) => ((own.apply = apply), Promise.resolve({} as RegistryLog)),
+      () => own.compiled.clear(),
+    )
+    return own
+  }
+
+  /** Applies a record for version 1 of a subject. Null deletes it permanently. */
+  read(subject: string, value: object | null): void {
+    const key = { keytype: 'SCHEMA', subject, version: 1, magic: 1 } as const
+    this.apply({ offset: this.offset++, key, keyBytes: Buffer.from(JSON.stringify(key)), value })
+  }
+
+  /** Checks a payload of schema 1. `catchUp` reads the rest of the schemas topic. */
+  verdict(payload: readonly number[], catchUp = (): void => {}): unknown {
+    const batch = encodeBatch([{ key: null, value: Buffer.of(0, 0, 0, 0, 1, ...payload), timestamp: 0 }])
+    const validation = { key: null, value: 'topic', level: 'payload', mode: 'refuse' } as const
+    const request = { topic: 'orders', client: '', isScheduled: false, validation, batch }
+    const check = new BatchCheck({ ...request, records: recordsSection(batch, 0) }, this.lookup, this.compiled)
+    for (let isCaughtUp = false; ;) {
+      const state = check.advance({ isCaughtUp })
+      if (state === 'done') return check.response.verdict
+      if (state === 'more') continue
+      catchUp()
+      isCaughtUp = true
+    }
+  }
+}
+
+test('a Protobuf decoder that is interrupted while it builds itself refuses no valid record', async () => {
+  const { Field } = createRequire(import.meta.resolve('@millrace/registry'))('protobufjs') as {
+    Field: { prototype: { resolve(this: unknown): unknown } }
+  }
+  const validation = await Validation.start()
+  const schema = 'syntax = "proto3"; message Order { int64 id = 1; bytes raw = 2; float price = 3; }'
+  validation.read('orders-value', { id: 1, schemaType: 'PROTOBUF', schema })
+  const { resolve } = Field.prototype
+  let stalls = 0
+  // The machine stalls once, while protobufjs gives a message class its default values.
+  const spy = vi.spyOn(Field.prototype, 'resolve').mockImplementation(function (this: unknown) {
+    if (/Type\.set\b/.test(String(new Error('here').stack)) && stalls++ === 0) for (;;);
+    return resolve.call(this)
+  })
+  onTestFinished(() => spy.mockRestore())
+  expect([validation.verdict([0]), validation.verdict([0])]).toEqual([VALID, VALID])
+  expect(stalls).toBeGreaterThan(0)
+})
+
+test('a schema whose reference comes later in the schemas topic is not refused during the replay', async () => {
+  const validation = await Validation.start()
+  const references = [{ name: 'Item', subject: 'item', version: 1 }]
+  validation.read('orders-value', { id: 1, schema: '["null", "Item"]', references })
+  const item = { id: 2, schema: '{"type":"record","name":"Item","fields":[]}' }
+  expect(validation.verdict([2], () => validation.read('item', item))).toEqual(VALID)
+})
+
+test('a payload is not refused for a schema that its ID no longer means', async () => {
+  const validation = await Validation.start()
+  validation.read('orders-value', { id: 1, schema: '"double"' })
+  const replace = (): void => {
+    validation.read('orders-value', null)
+    validation.read('orders-value', { id: 1, schema: '"int"' })
+  }
+  expect(validation.verdict([2], replace)).toEqual(VALID)
+  expect(validation.verdict([2, 2])).toMatchObject({ outcome: 'invalid' })
+})
