@@ -151,6 +151,21 @@ describe('a topic that validates schema IDs', () => {
     expect(await cluster.records('retried')).toHaveLength(1)
   })
 
+  it('stores each good record once and in order, while batches in flight are refused and responses are lost', async () => {
+    await createTopic(cluster, 'mixed')
+    const values = await Promise.all(Array.from({ length: 400 }, (_, at) => order('mixed', `${at}`)))
+    const isBad = (at: number): boolean => at % 23 === 11 || (at >= 200 && at < 215)
+    await using client = createClient({ ...cluster.connection, clientId: 'mixed' })
+    const own = client.producer({ lingerMs: 0, maxBatchBytes: 150 })
+    const sent = values.map((value, at) => outcome(own.send({ topic: 'mixed', value: isBad(at) ? PLAIN_JSON : value })))
+    for (const at of [10, 56, 125, 195, 240]) {
+      await sent[at]
+      await cluster.loseResponse('Produce', { clientId: 'mixed' }).arrived()
+    }
+    expect(await Promise.all(sent)).toEqual(values.map((_, at) => (isBad(at) ? NO_ID : 'stored')))
+    expect(await items('mixed')).toEqual(values.flatMap((_, at) => (isBad(at) ? [] : `${at}`)))
+  })
+
   it('commits a valid transaction, and nothing of one with a bad record', async () => {
     await createTopic(cluster, 'atomic')
     const own = cluster.client.producer({ transactionalId: 'atomic' })
