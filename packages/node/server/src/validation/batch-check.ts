@@ -9,7 +9,7 @@ import {
   unregisteredReason,
 } from '@millrace/registry/internal'
 import type { SchemaLookup, StoredSchema } from '@millrace/registry-server'
-import type { CompiledSchemas } from './compiled-schemas.ts'
+import type { CompiledSchema, CompiledSchemas } from './compiled-schemas.ts'
 import { currentUsage, runInterruptibly, type Usage } from './interruptible.ts'
 import {
   type CheckRequest,
@@ -64,9 +64,8 @@ export class BatchCheck {
   private attempts = 0
   /** The CPU time of these attempts, without the first. */
   private spentMs = 0
-  /** The size of the last schema that was used, which the next record may have to compile. */
-  private schemaCharacters = 0
-  private lastSchema: StoredSchema | null = null
+  /** The last schema that was used, which the next record may have to compile. */
+  private lastSchema: CompiledSchema | null = null
   private isCaughtUp = false
   private mayLackCopies = false
   private readonly registered = { key: new Map<SchemaKey, StoredSchema>(), value: new Map<SchemaKey, StoredSchema>() }
@@ -106,7 +105,7 @@ export class BatchCheck {
     const before = this.attempts > 0 ? currentUsage() : null
     const timeoutMs = this.isSlow ? Math.min(MAX.timeoutMs, this.allowanceMs * 2 ** this.attempts) : ALLOWANCE.baseMs
     const isComplete = runInterruptibly(() => this.judgePending(results), timeoutMs)
-    if (!isComplete && this.lastSchema !== null) this.compiled.interrupted(this.lastSchema)
+    if (!isComplete) this.lastSchema?.interrupted()
     if (!isComplete && results.length === 0) return this.interrupted(before)
     this.attempts = this.spentMs = 0
     const isUnknown = results.at(-1) === UNKNOWN
@@ -122,7 +121,8 @@ export class BatchCheck {
   private get allowanceMs(): number {
     const [first] = this.pending
     const bytes = (first?.key?.length ?? 0) + (first?.value?.length ?? 0)
-    return ALLOWANCE.baseMs + bytes / ALLOWANCE.bytesPerMs + this.schemaCharacters / ALLOWANCE.schemaCharactersPerMs
+    const characters = this.lastSchema?.characters ?? 0
+    return ALLOWANCE.baseMs + bytes / ALLOWANCE.bytesPerMs + characters / ALLOWANCE.schemaCharactersPerMs
   }
 
   private readAhead(): void {
@@ -186,12 +186,14 @@ export class BatchCheck {
     if (this.request.validation.level === 'id') return null
     const bytes = withPrefix(content, part)
     if (bytes.length > MAX_PAYLOAD_BYTES) return `the ${part} is too large to decode with the memory of the broker`
-    const { decoder } = this.compile(schema)
+    const compiled = this.compile(schema)
+    const { decoder } = compiled
     if (decoder === null) return `the ${part} has schema ${key}, which cannot be compiled`
     try {
       decoder(bytes)
       return null
     } catch (error) {
+      if (compiled.discardIfInterrupted()) return this.mismatch(key, content, part)
       return `the ${part} does not match schema ${key}: ${summary(error, schema)}`
     }
   }
@@ -234,11 +236,8 @@ export class BatchCheck {
     }
   }
 
-  private compile(schema: StoredSchema): ReturnType<CompiledSchemas['get']> {
-    this.lastSchema = schema
-    const compiled = this.compiled.get(schema)
-    this.schemaCharacters = compiled.characters
-    return compiled
+  private compile(schema: StoredSchema): CompiledSchema {
+    return (this.lastSchema = this.compiled.get(schema))
   }
 }
 

@@ -11,6 +11,7 @@ const TYPES: readonly SchemaType[] = ['AVRO', 'PROTOBUF', 'JSON']
 export class CompiledSchema {
   /** The size of the schema with its references. */
   readonly characters: number
+  private wasInterrupted = false
   private readonly source: { readonly schema: FullSchema; readonly inspector: SchemaInspector } | null
   private decode: ReturnType<SchemaInspector['decoder']> | null | undefined
   private names: ReturnType<SchemaInspector['recordNames']> | null | undefined
@@ -23,6 +24,22 @@ export class CompiledSchema {
   get decoder(): ReturnType<SchemaInspector['decoder']> | null {
     if (this.decode === undefined) this.decode = orNull(() => this.source?.inspector.decoder(this.source.schema))
     return this.decode
+  }
+
+  /** Records that the decoder may have been stopped halfway through a change of its own state. */
+  interrupted(): void {
+    this.wasInterrupted = this.decode !== undefined
+  }
+
+  /**
+   * Discards the decoder if it was interrupted, and returns whether it did. Protobuf builds its classes while it
+   * decodes, and a half-built one fails on valid records.
+   */
+  discardIfInterrupted(): boolean {
+    if (!this.wasInterrupted) return false
+    this.decode = undefined
+    this.wasInterrupted = false
+    return true
   }
 
   get recordNames(): ReturnType<SchemaInspector['recordNames']> | null {
@@ -60,14 +77,6 @@ export class CompiledSchemas {
     return compiled
   }
 
-  /**
-   * Drops a schema whose use was interrupted, if that can have damaged it. Protobuf builds its classes while it
-   * decodes, and a half-built one fails on valid records. The other decoders are complete before their first use.
-   */
-  interrupted(stored: StoredSchema): void {
-    if (stored.schemaType === 'PROTOBUF') this.drop(stored)
-  }
-
   clear(): void {
     this.recent.clear()
     this.bytes = 0
@@ -78,17 +87,12 @@ export class CompiledSchemas {
     const inspector = this.inspectors.get(stored.schemaType) as SchemaInspector
     const compiled = new CompiledSchema(resolved && { schema: resolved.schema, inspector }, resolved?.characters ?? 0)
     this.bytes += sizeOf(compiled)
-    for (const oldest of this.recent.keys()) {
+    for (const [key, oldest] of this.recent) {
       if (this.bytes <= this.maxBytes) break
-      this.drop(oldest)
+      this.recent.delete(key)
+      this.bytes -= sizeOf(oldest)
     }
     return compiled
-  }
-
-  private drop(stored: StoredSchema): void {
-    const compiled = this.recent.get(stored)
-    this.recent.delete(stored)
-    if (compiled !== undefined) this.bytes -= sizeOf(compiled)
   }
 }
 
