@@ -23,7 +23,7 @@ export const MIGRATION_BUGS: readonly PlantedBug[] = [
   ]),
   bug('offsets are copied for a group that has moved', [
     'services/migration/src/follow/groups.ts',
-    'return !this.moved.has(topicPartition.topic) && (',
+    'return !(this.hasRun && this.own.has(topicPartition.topic)) && (',
     'return (',
   ]),
   bug(
