@@ -20,7 +20,9 @@ async function transact({ client }: TestCluster, topic: string, value: string): 
 
 /** Changes a byte in the first segment of each of a node's logs. Returns the partitions. */
 function damageAll(cluster: TestCluster, id: number): string[] {
-  const { context, inspection } = cluster.node(id).broker ?? expect.unreachable()
+  const { broker } = cluster.node(id)
+  if (!broker) throw new Error(`node ${id} has no broker`)
+  const { context, inspection } = broker
   const logs = Array.from(inspection.replicas(), ({ log }) => log).filter(({ sizeBytes }) => sizeBytes > 0)
   return logs.map(({ topic, partition }) => {
     const path = `/data/${topic}-${partition}/00000000000000000000.log`
