@@ -13,7 +13,7 @@ import type { BatchObserver, SnapshotBytes } from '../types.ts'
 import { snapshotFileName } from '../disk/file-names.ts'
 import { tryIo, eachLimited } from '../disk/flow.ts'
 import { headerProblem } from '../segment/batch-check.ts'
-import { type VisitBatch, walkBatches, walkHeadersBlocking } from '../segment/batch-walk.ts'
+import { type VisitBatch, walkBatches, walkBlocking } from '../segment/batch-walk.ts'
 import { withFile } from '../segment/index-file.ts'
 import type { IndexedPosition } from '../segment/segment-index.ts'
 import type { Segment } from '../segment/segment.ts'
@@ -180,7 +180,7 @@ export class StateRestore {
 
   /**
    * Replays the batches after the snapshots. The log has already been recovered, so any damage found now quarantines
-   * it.
+   * it. A repair in place would not do, because it would leave the state that was derived from the damaged batch.
    */
   private replay(chain: readonly SnapshotFile[], done: Done<void>): void {
     const { log } = this.deps
@@ -192,7 +192,7 @@ export class StateRestore {
         path: segment.logPath,
         from: this.findStartPosition(segment, from),
         to: segment.size,
-        checkCrc: false,
+        checkCrc: true,
       }
       walkBatches(log.deps.world.disk, { ...walk, visit: this.visitFrom(from) }, (error, { why, detail }) => {
         const problem = error === null ? detail : error.message
@@ -206,8 +206,8 @@ export class StateRestore {
   private replayBlocking(from: number): void {
     const { files } = this.deps.log.deps
     for (const segment of this.segmentsFrom(from)) {
-      const position = this.findStartPosition(segment, from)
-      const end = walkHeadersBlocking(files.getBlocking(segment), position, segment.size, this.visitFrom(from))
+      const walk = { from: this.findStartPosition(segment, from), to: segment.size, checkCrc: true }
+      const end = walkBlocking(files.getBlocking(segment), { ...walk, visit: this.visitFrom(from) })
       if (end.why === 'damage') throw new CorruptLogError(segment.logPath, `${end.detail}, at byte ${end.position}`)
     }
   }

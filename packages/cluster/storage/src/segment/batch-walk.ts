@@ -132,6 +132,11 @@ class BatchWalk {
 
 /** Reads batch headers synchronously. Use it only for the few batches after an index entry. Throws `IoError`. */
 export function walkHeadersBlocking(file: File, from: number, to: number, visit: VisitBatch): WalkEnd {
+  return walkBlocking(file, { from, to, checkCrc: false, visit })
+}
+
+/** Reads batches synchronously. Throws `IoError`. */
+export function walkBlocking(file: File, { from, to, checkCrc, visit }: Omit<WalkRequest, 'path' | 'check'>): WalkEnd {
   let buffer = new Uint8Array(0)
   let position = from
   let begin = from
@@ -152,8 +157,16 @@ export function walkHeadersBlocking(file: File, from: number, to: number, visit:
     const problem = headerProblem(buffer.subarray(0, filled), at, to - position)
     if (problem !== null) return { position, why: 'damage', detail: problem }
     size = batchBytes(buffer, at)
+    if (checkCrc && !crcMatches(at + size <= filled ? buffer.subarray(at) : readBatch(file, position, size), 0))
+      return { position, why: 'damage', detail: CRC_MISMATCH }
     if (!visit(buffer, at, position, size)) return { position, why: 'stopped', detail: '' }
     position += size
   }
   return { position, why: 'end', detail: '' }
+}
+
+function readBatch(file: File, position: number, size: number): Uint8Array {
+  const batch = new Uint8Array(size)
+  readSegmentBlocking(file, position, batch)
+  return batch
 }

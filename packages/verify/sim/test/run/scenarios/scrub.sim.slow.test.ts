@@ -15,3 +15,7 @@ it.each(['tiered', 'disks', 'unclean-elections'] as const)(
     expect(await runPlan({ ...plan, properties })).toMatchObject({ violation: null })
   },
 )
+
+it('a restart derives no producer state from a damaged batch', async () => {
+  expect(await runPlan(drawPlan(669951214453, 'scrub'))).toMatchObject({ violation: null })
+})
