@@ -23,8 +23,10 @@ export async function loadInspector(type: SchemaType): Promise<SchemaInspector> 
   const protobuf = type === 'PROTOBUF' ? (await import('protobufjs')).default : null
   return {
     decoder(schema) {
-      const decode = language.decoder(schema, null)
-      return type === 'JSON' ? (bytes) => decode(checkUtf8(bytes)) : decode
+      if (type !== 'JSON') return language.decoder(schema, null)
+      // Without a reader schema, a JSON schema that cannot be compiled would accept any JSON.
+      const decode = language.decoder(schema, schema)
+      return (bytes) => decode(checkUtf8(bytes))
     },
     recordNames(schema) {
       if (protobuf !== null) {

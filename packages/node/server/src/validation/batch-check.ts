@@ -188,7 +188,8 @@ export class BatchCheck {
     if (bytes.length > MAX_PAYLOAD_BYTES) return `the ${part} is too large to decode with the memory of the broker`
     const compiled = this.compile(schema)
     const { decoder } = compiled
-    if (decoder === null) return `the ${part} has schema ${key}, which cannot be compiled`
+    if (decoder === null)
+      return `the ${part} has schema ${key}, which cannot be compiled; correct the schema, or set schema.validation.level=id`
     try {
       decoder(bytes)
       return null

@@ -83,3 +83,14 @@ test('a payload is not refused for a schema that its ID no longer means', async 
   expect(validation.verdict([2], replace)).toEqual(VALID)
   expect(validation.verdict([2, 2])).toMatchObject({ outcome: 'invalid' })
 })
+
+test.each([
+  ['a pattern of Java', { type: 'string', pattern: '^a++$' }],
+  ['a missing reference', { $ref: 'https://example.com/order.json' }],
+])('a JSON schema with %s does not accept any JSON in silence', async (_, schema) => {
+  const validation = await Validation.start()
+  validation.read('orders-value', { id: 1, schemaType: 'JSON', schema: JSON.stringify(schema) })
+  expect(validation.verdict([...Buffer.from('7')])).toMatchObject({
+    errors: [{ message: expect.stringMatching(/cannot be compiled; .*schema\.validation\.level=id/) }],
+  })
+})
