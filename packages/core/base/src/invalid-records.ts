@@ -19,6 +19,15 @@ export interface InvalidRecordWriter {
   readonly lastAtMs: number
 }
 
+/** The records that a topic in report mode has stored without a verdict. */
+interface UncheckedRecords {
+  readonly topic: string
+  readonly records: number
+  /** Why the last of them could not be checked. */
+  readonly reason: string
+  readonly lastAtMs: number
+}
+
 /** What a broker has found as a partition leader: the response of `/invalid-records`. */
 export interface InvalidRecordsReport {
   readonly broker: number
@@ -26,4 +35,6 @@ export interface InvalidRecordsReport {
   readonly unavailable: string | null
   /** The writers of the last 24 hours, most recent first. */
   readonly writers: readonly InvalidRecordWriter[]
+  /** The topics that have stored records unchecked in the last 24 hours. */
+  readonly unchecked: readonly UncheckedRecords[]
 }

@@ -2,6 +2,7 @@ import {
   detachedText,
   type Exposition,
   getOrInsert,
+  type InvalidRecordsReport,
   type InvalidRecordWriter,
   type MetricFamily,
   RateLimitedLog,
@@ -28,6 +29,7 @@ interface TopicCounts {
   readonly records: Record<'refused' | 'reported' | 'unchecked', number>
   /** Each topic has its own rate limit, so that one topic's writers do not hide another's. */
   readonly log: RateLimitedLog
+  stored?: { readonly unchecked: InvalidRecordsReport['unchecked'][number]; readonly atUs: number }
 }
 
 /** Remembers, logs and counts who has sent invalid records. A deleted topic is forgotten. */
@@ -46,9 +48,11 @@ export class InvalidWriters {
   add(finding: SchemaFinding): void {
     const { topicId, topic, verdict, mode, recordCount } = finding
     if (topicId === null) return
-    const { records, log } = getOrInsert(this.topics, topicId, () => this.newCounts())
+    const counts = getOrInsert(this.topics, topicId, () => this.newCounts())
+    const { records, log } = counts
     if (verdict.outcome === 'unchecked') {
       records.unchecked += recordCount
+      if (mode === 'report') this.storedUnchecked(counts, finding, verdict.reason)
       return log.warn('unchecked', { topic, mode, reason: verdict.reason }, 'records could not be validated')
     }
     const { partition, principal, clientId, address, outcome, reason, lastOffset } = this.remember(finding, verdict)
@@ -66,12 +70,29 @@ export class InvalidWriters {
     return Array.from(this.entries.values(), ({ writer }) => writer).reverse()
   }
 
+  unchecked(): InvalidRecordsReport['unchecked'] {
+    return [...this.topics].flatMap(([id, counts]) =>
+      this.broker.image.topics.has(id) ? (this.recentlyUnchecked(counts) ?? []) : [],
+    )
+  }
+
   metrics(into: Exposition): void {
     for (const [id, { records }] of this.topics) {
       const topic = this.broker.image.topics.get(id)
       if (topic === undefined) continue
       for (const [outcome, count] of Object.entries(records)) into.add(RECORDS, [topic.name, outcome], count)
     }
+  }
+
+  private recentlyUnchecked({ stored }: TopicCounts): InvalidRecordsReport['unchecked'][number] | null {
+    return stored !== undefined && this.world.clock.monotonicUs() - stored.atUs <= MAX_AGE_US ? stored.unchecked : null
+  }
+
+  private storedUnchecked(counts: TopicCounts, { topic, recordCount }: SchemaFinding, reason: string): void {
+    const { clock } = this.world
+    const records = (this.recentlyUnchecked(counts)?.records ?? 0) + recordCount
+    const unchecked = { topic: detachedText(topic), records, reason, lastAtMs: clock.wallMs() }
+    counts.stored = { unchecked, atUs: clock.monotonicUs() }
   }
 
   private newCounts(): TopicCounts {

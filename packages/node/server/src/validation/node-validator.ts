@@ -94,7 +94,13 @@ export class NodeValidator implements SchemaValidator {
   }
 
   report(): InvalidRecordsReport {
-    return { broker: this.deps.broker.config.nodeId, unavailable: this.unavailable, writers: this.writers.list() }
+    const { writers, unavailable } = this
+    return {
+      broker: this.deps.broker.config.nodeId,
+      unavailable,
+      writers: writers.list(),
+      unchecked: writers.unchecked(),
+    }
   }
 
   get problems(): readonly HealthReason[] {

@@ -65,3 +65,14 @@ test('a flood of writers is bounded, logged once, and pushes out nobody else', (
   expect([listed.length, listed[0]?.clientId, listed.at(-1)?.clientId]).toEqual([500, '599', 'web'])
   expect(log.lines).toMatchObject([{ fields: { principal: 'User:shop', clientId: 'web', host: '10.0.0.1' } }])
 })
+
+test('records that were stored unchecked are listed, but not those whose producer must retry', () => {
+  const topicId = 'orders' as Uuid
+  const broker = { image: { topics: new Map([[topicId, { name: 'orders' }]]) } } as unknown as BrokerContext
+  const writers = new InvalidWriters({ clock: new SystemClock(), log: new MemoryLogger() }, broker)
+  const verdict = { outcome: 'unchecked', reason: 'busy' } as const
+  const finding = { topic: 'orders', topicId, partition: 0, verdict, recordCount: 3, baseOffset: null }
+  for (const mode of ['report', 'refuse', 'report'] as const)
+    writers.add({ ...finding, mode, writer: writer('User:shop', 'web') })
+  expect(writers.unchecked()).toMatchObject([{ topic: 'orders', records: 6, reason: 'busy' }])
+})

@@ -2,6 +2,7 @@ import { pluralize } from '@millrace/base'
 import type { Admin } from '@millrace/client'
 import {
   diagnoseInvalidWrites,
+  diagnoseUnchecked,
   diagnoseValidator,
   invalidWrites,
   parseInvalidRecords,
@@ -32,6 +33,7 @@ export async function checkValidation(
   const found = [
     ...reports.flatMap(diagnoseValidator),
     ...writes.slice(0, MAX_WRITERS).map((own) => diagnoseInvalidWrites(own, Date.now())),
+    ...diagnoseUnchecked(reports, Date.now()).filter(({ subject }) => visible.has(subject?.name ?? '')),
   ].map(({ severity, message, fix }): CheckResult => ({ check, severity, message, fix }))
   const warn = (message: string, fix: string): void => void found.push({ check, severity: 'warning', message, fix })
   if (writes.length > MAX_WRITERS)
@@ -42,5 +44,9 @@ export async function checkValidation(
   for (const { node, url, invalidRecords } of nodes)
     if (url !== null && invalidRecords?.status !== 200 && invalidRecords?.status !== 404)
       warn(`Broker ${node} did not report the writers of invalid records.`, 'Fix the other problems first.')
-  return orOk(check, found, 'No broker has found an invalid record in your topics in the last day.')
+  return orOk(
+    check,
+    found,
+    'No broker has found an invalid record in your topics in the last day, or since it started.',
+  )
 }

@@ -4,6 +4,7 @@ import {
   type InvalidRecordWriter,
   pluralize,
   roundedDurationText,
+  sum,
 } from '@millrace/base'
 import type { Finding } from '../finding.ts'
 import { clientText } from '../text.ts'
@@ -12,7 +13,7 @@ import { clientText } from '../text.ts'
 export function parseInvalidRecords(text: string): InvalidRecordsReport | null {
   try {
     const report = JSON.parse(text) as InvalidRecordsReport
-    return Array.isArray(report.writers) ? report : null
+    return Array.isArray(report.writers) && Array.isArray(report.unchecked) ? report : null
   } catch {
     return null
   }
@@ -68,6 +69,25 @@ function placeText({ partition, lastOffset }: InvalidRecordWriter): string {
   return lastOffset === null
     ? `sent to partition ${partition}`
     : `written at offset ${lastOffset} of partition ${partition}`
+}
+
+/** Reports each topic that has stored records unchecked, because its list of writers may then be incomplete. */
+export function diagnoseUnchecked(reports: readonly InvalidRecordsReport[], nowMs: number): readonly Finding[] {
+  const entries = reports.flatMap(({ unchecked }) => unchecked)
+  return Array.from(Map.groupBy(entries, ({ topic }) => topic).values(), (own): Finding => {
+    const { topic, reason, lastAtMs } = own.reduce((a, b) => (b.lastAtMs > a.lastAtMs ? b : a))
+    const count = pluralize(sum(own.map(({ records }) => records)), 'record')
+    return {
+      kind: 'invalid-records',
+      severity: 'warning',
+      message: `Topic ${topic} has stored ${count} unchecked, so a writer of invalid records may be missing. Validation last failed ${roundedDurationText(Math.max(0, nowMs - lastAtMs))} ago: ${reason}.`,
+      brief: 'has stored records unchecked',
+      fix: `Search the stored records: millrace query ${commandText(`select partition, offset, error from "${topic}" where error is not null`)}`,
+      subject: { type: 'topic', name: topic },
+      sinceMs: null,
+      dueMs: null,
+    }
+  })
 }
 
 /** Reports a broker that cannot validate records at the moment. */

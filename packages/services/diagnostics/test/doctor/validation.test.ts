@@ -24,7 +24,7 @@ function writer(change: Partial<InvalidRecordWriter> = {}): InvalidRecordWriter 
 }
 
 function node(broker: number, change: Partial<InvalidRecordsReport>): ValidationReport {
-  const body = JSON.stringify({ broker, unavailable: null, writers: [], ...change })
+  const body = JSON.stringify({ broker, unavailable: null, writers: [], unchecked: [], ...change })
   return { node: broker, url: `http://node-${broker}`, invalidRecords: { status: 200, body } }
 }
 
@@ -56,4 +56,14 @@ test('a broker that cannot validate is a problem, a silent one a warning, and an
     { severity: 'warning', message: expect.stringContaining('Broker 2 did not report') },
   ])
   expect(await checkValidation(ADMIN, [older])).toEqual([])
+})
+
+test('a topic that has stored records unchecked is not reported as clean', async () => {
+  const unchecked = ['orders', 'salaries'].map((topic) => ({ topic, records: 5, reason: 'busy', lastAtMs: 1 }))
+  expect(await checkValidation(ADMIN, [node(1, { unchecked }), node(2, { unchecked })])).toMatchObject([
+    {
+      severity: 'warning',
+      message: expect.stringMatching(/^Topic orders has stored 10 records unchecked.* ago: busy/),
+    },
+  ])
 })
