@@ -1,5 +1,5 @@
-import { parseLeaveReason } from '@millrace/base'
-import type { GroupView, RebalanceCause, RebalanceReason } from '@millrace/groups'
+import { type MemberFailure, parseLeaveReason } from '@millrace/base'
+import type { GroupView, RebalanceReason } from '@millrace/groups'
 import type { GroupStop, Position } from './types.ts'
 
 const DEPARTURES: ReadonlySet<RebalanceReason> = new Set(['left', 'removed', 'session-timeout', 'rebalance-timeout'])
@@ -9,7 +9,7 @@ const CRASH_LOOP_MS = 15 * 60_000
 
 /** Returns when and why a group has stopped. Returns null if its members work, or it commits without any. */
 export function findStop(group: GroupView, positions: readonly Position[], nowMs: number): GroupStop | null {
-  return group.isAbandoned ? findDeparture(group) : findCrashLoop(group, positions, nowMs)
+  return group.isAbandoned ? findDeparture(group, positions) : findCrashLoop(group, positions, nowMs)
 }
 
 /** A supervisor restarts a failed member, so a group can have members although it never gets past a record. */
@@ -17,22 +17,27 @@ function findCrashLoop({ failures }: GroupView, positions: readonly Position[], 
   const [first, last] = failures
   if (first === undefined || last === undefined || nowMs - first.atMs > CRASH_LOOP_MS) return null
   const failure = parseLeaveReason(last.cause.detail)
-  const record = failure?.record ?? null
-  if (record === null) return null
-  const position = positions.find(({ topic, partition }) => topic === record.topic && partition === record.partition)
-  return (position?.offset ?? -1) > record.offset ? null : { sinceMs: first.atMs, cause: last.cause, failure }
+  if (!failure?.record || !isUnresolved(failure, positions)) return null
+  return { sinceMs: first.atMs, cause: last.cause, failure }
 }
 
-function findDeparture(group: GroupView): GroupStop {
+function findDeparture(group: GroupView, positions: readonly Position[]): GroupStop {
   const causes = group.rebalances.flatMap((rebalance) => rebalance.causes)
   const departures = causes
     .slice(causes.findLastIndex(({ reason }) => reason === 'joined') + 1)
     .filter(({ reason }) => DEPARTURES.has(reason))
   // A failure explains more than the orderly shutdown of the other members that followed it.
-  const cause = departures.findLast(isFailure) ?? departures.at(-1) ?? null
+  const cause =
+    departures.findLast(({ detail }) => isUnresolved(parseLeaveReason(detail), positions)) ?? departures.at(-1) ?? null
   return { sinceMs: group.idleSinceMs, cause, failure: parseLeaveReason(cause?.detail ?? '') }
 }
 
-function isFailure({ detail }: RebalanceCause): boolean {
-  return parseLeaveReason(detail) !== null
+/** Whether there is a failure, and the group has not committed an offset past its record. */
+function isUnresolved(failure: MemberFailure | null, positions: readonly Position[]): boolean {
+  if (failure === null) return false
+  const { record } = failure
+  return !positions.some(
+    ({ topic, partition, offset }) =>
+      topic === record?.topic && partition === record.partition && offset > record.offset,
+  )
 }
