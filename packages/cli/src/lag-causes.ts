@@ -37,7 +37,7 @@ export async function checkGroups(
   if (endpoints.length === 0) return []
   const responses = await Promise.allSettled(endpoints.map(listGroups))
   const suspects = responses
-    .flatMap((response) => (response.status === 'fulfilled' ? response.value : []))
+    .flatMap((response) => (response.status === 'fulfilled' ? response.value.groups : []))
     .filter((group) => isStuck(group) || (mayBeSkewed(group) && (group.maxLagSeconds ?? 0) >= BEHIND_SECONDS))
     .toSorted((a, b) => urgency(b) - urgency(a) || (b.stop?.since ?? '').localeCompare(a.stop?.since ?? ''))
   const results = (await Promise.all(suspects.slice(0, MAX_EXPLAINED).map((group) => explain(client, group)))).flat()
@@ -49,12 +49,22 @@ export async function checkGroups(
   const failed = responses.find((response) => response.status === 'rejected')
   if (failed !== undefined)
     results.push(warning(`Not checked: ${(failed.reason as Error).message}`, 'For details: millrace group lag'))
+  if (responses.some((response) => response.status === 'fulfilled' && !response.value.isComplete))
+    results.push(
+      warning('Some groups were not checked, because a broker lacks the memory.', 'For details: millrace group lag'),
+    )
   if (results.length > 0) return results
   return [{ check: 'groups', severity: 'ok', message: 'No group has stopped or is stuck.', fix: null }]
 }
 
-async function listGroups(coordinator: HttpEndpoint): Promise<readonly CoordinatedGroup[]> {
-  return (await getJson<NodeGroups>(coordinator, '/groups')).groups.map((group) => ({ ...group, coordinator }))
+async function listGroups(
+  coordinator: HttpEndpoint,
+): Promise<{ readonly groups: readonly CoordinatedGroup[]; readonly isComplete: boolean }> {
+  const { groups, unmonitored = 0, unloadedPartitions = 0 } = await getJson<NodeGroups>(coordinator, '/groups')
+  return {
+    groups: groups.map((group) => ({ ...group, coordinator })),
+    isComplete: unmonitored + unloadedPartitions === 0,
+  }
 }
 
 function isStuck(group: GroupSummary): boolean {

@@ -102,7 +102,12 @@ export class SubjectCheck {
 
   private async expect(topic: string, part: Part): Promise<Expectation | null> {
     // A user who may not read the settings gets the default strategy.
-    const settings = await this.admin.topicConfigs(topic, { timeoutMs: SETTINGS_TIMEOUT_MS }).catch(() => [])
+    const settings = await this.admin
+      .topicConfigs(topic, { timeoutMs: SETTINGS_TIMEOUT_MS })
+      .catch((error: unknown) => {
+        if (isAuthorizationError(error)) return []
+        throw error
+      })
     const validated = schemaValidation(new Map(settings.map(({ name, value }) => [name, value ?? ''])))?.[part] ?? null
     const rule = { topic, part, strategy: validated ?? 'topic' }
     if (rule.strategy !== 'topic') return { ...rule, latest: null }

@@ -75,3 +75,12 @@ it('says that records were not compared if the registry fails', async () => {
     notes: [{ message: 'Records of notes were not compared with its subject: it is down.' }],
   })
 })
+
+it('does not guess the subject of a topic whose settings it has failed to read', async () => {
+  await fill('unknown', [PLAIN])
+  const subjects = new SubjectCheck({ topicConfigs: () => Promise.reject(new Error('no response')) }, registry)
+  const assign = [{ topic: 'unknown', partition: 0, from: { offset: 0 } }]
+  const records = await Array.fromAsync(cluster.client.consumer({ assign, until: 'end' }))
+  await subjects.prepare(records, 'value')
+  expect(records.map((record) => subjects.fit(record, 'value'))).toEqual([{ unchecked: 'no response' }])
+})

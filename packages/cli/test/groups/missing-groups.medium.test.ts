@@ -1,0 +1,18 @@
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { expect, test } from 'vitest'
+import { checkGroups } from '../../src/lag-causes.ts'
+
+test.each([
+  [{}, 'ok'],
+  [{ unmonitored: 2 }, 'warning'],
+  [{ unloadedPartitions: 1 }, 'warning'],
+])('doctor says that no group has stopped only if it has seen all of them (%o)', async (gaps, severity) => {
+  await using server = createServer((_, response) => response.end(JSON.stringify({ groups: [], ...gaps })))
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  expect(await checkGroups(null, [{ node: 1, url, access: { tls: null, authorization: null } }])).toMatchObject([
+    { severity },
+  ])
+})
