@@ -55,3 +55,21 @@ it('a registry that may not read the restore count works, and warns', async () =
   expect(await registerLate(cluster, '_schemas', 'string')).toBe(1)
   expect(warn).toHaveBeenCalledWith(expect.anything(), expect.stringContaining('allow it describe-configs'))
 })
+
+it('a restored topic keeps its earlier invalid records, and validates new ones against the restored schemas', async () => {
+  const site = new Site()
+  const lost = await site.cluster({ properties: RARE_POINTS, registry: true })
+  const [topic, valid] = ['a', Buffer.of(0, 0, 0, 0, 1, 2)]
+  await lost.client.admin.createTopic({ name: topic, partitions: 1 })
+  await lost.send(topic, [{ value: 'earlier' }])
+  await register(lost, 'a-value', 'int')
+  await lost.client.admin.alterTopicConfigs(topic, { 'confluent.value.schema.validation': 'true' })
+  await lost.send(topic, [{ value: valid }])
+  const { takenAt: at } = await lost.client.admin.backUpCluster()
+  lost.kill(1)
+  const cluster = await site.cluster({ properties: RARE_POINTS, registry: true })
+  await cluster.client.admin.restoreCluster(site.url, { at })
+  await cluster.send(topic, [{ value: valid }])
+  await expect(cluster.send(topic, [{ value: 'later' }])).rejects.toThrow('the value has no schema ID')
+  expect(await cluster.records(topic)).toHaveLength(3)
+})
