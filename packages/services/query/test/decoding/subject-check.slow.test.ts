@@ -1,4 +1,4 @@
-import type { Format } from '@millrace/client'
+import type { ConsumedRecord, Format } from '@millrace/client'
 import { type SchemaRegistry, schemaRegistry } from '@millrace/registry'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
@@ -80,7 +80,8 @@ it('does not guess the subject of a topic whose settings it has failed to read',
   await fill('unknown', [PLAIN])
   const subjects = new SubjectCheck({ topicConfigs: () => Promise.reject(new Error('no response')) }, registry)
   const assign = [{ topic: 'unknown', partition: 0, from: { offset: 0 } }]
-  const records = await Array.fromAsync(cluster.client.consumer({ assign, until: 'end' }))
+  const records: ConsumedRecord[] = []
+  for await (const record of cluster.client.consumer({ assign, until: 'end' })) records.push(record)
   await subjects.prepare(records, 'value')
   expect(records.map((record) => subjects.fit(record, 'value'))).toEqual([{ unchecked: 'no response' }])
 })
