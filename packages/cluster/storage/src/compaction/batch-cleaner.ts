@@ -91,6 +91,8 @@ export class OffsetMapBuilder implements BatchVisitor {
 /** The retention criteria of a compaction pass, and the callbacks that receive its batches. */
 export interface CleanerOptions {
   readonly map: OffsetMap
+  /** The first offset that no earlier pass has compacted. */
+  readonly dirtyFrom: number
   readonly nowMs: number
   readonly clock?: TombstoneClock | undefined
   readonly deleteRetentionMs: number
@@ -228,7 +230,9 @@ export class RecordCleaner {
     this.options = options
     this.batch = batch
     this.filter = new RecordFilter(batch, section)
-    const hasHorizon = hasDeleteHorizon(batch, 0)
+    // A horizon in the dirty part was set by another replica. This log may still have the deleted values, so its
+    // readers need the whole `delete.retention.ms` from now on.
+    const hasHorizon = hasDeleteHorizon(batch, 0) && lastOffset(batch, 0) < options.dirtyFrom
     const isExpired = hasHorizon && this.hasPassed(baseTimestamp(batch, 0))
     this.dropsTombstones = isExpired && !hasUnread && lastOffset(batch, 0) < options.purgeLimit()
     // Set no delete horizon if the offset map ends inside this batch, because older values of the deleted keys may

@@ -231,6 +231,7 @@ export class CompactionPass {
     const { events } = log
     return new BatchCleaner({
       map: this.map,
+      dirtyFrom: this.plan.dirtyFrom,
       transactions: this.transactions.next(),
       hasUnread: this.hasUnread,
       nowMs: this.nowMs,

@@ -1,4 +1,4 @@
-import { encodeMarker, isControl } from '@millrace/records'
+import { encodeMarker, hasDeleteHorizon, isControl } from '@millrace/records'
 import { describe, expect, it } from 'vitest'
 import type { PartitionLog } from '../../src/index.ts'
 import { createLog, type Opened, openDirectory, readAll, Reports } from '../log-fixture.ts'
@@ -38,11 +38,14 @@ class Purged extends Reports {
 
   /** Compacts twice: the first pass sets the tombstones' delete horizon, and the second removes them. */
   compactTwice(): void {
-    for (let pass = 0; pass < 2; pass++) {
-      for (let i = 0; i < 20; i++) this.write('other', 'x'.repeat(60))
-      commitAndCheckpoint(this.opened, this.log)
-      compact(this.opened)
-    }
+    this.compactOnce()
+    this.compactOnce()
+  }
+
+  compactOnce(): void {
+    for (let i = 0; i < 20; i++) this.write('other', 'x'.repeat(60))
+    commitAndCheckpoint(this.opened, this.log)
+    compact(this.opened)
   }
 
   /** Simulates a power loss and reopens the log. */
@@ -62,6 +65,21 @@ describe('the purge mark of a log', () => {
     of.write('user', null)
     of.compactTwice()
     expect([of.purges, of.log.purgedEnd, of.reopened().purgedEnd]).toEqual([[2], 2, 2])
+  })
+
+  it('is not raised for a copied delete horizon by the pass that removes the deleted value', () => {
+    const [donor, copy] = [new Purged(), new Purged()]
+    for (const each of [donor, copy]) each.write('user', 'v')
+    donor.write('user', null)
+    donor.compactOnce()
+    copy.log.append(
+      readAll(donor.opened.world, donor.log).filter((batch) => hasDeleteHorizon(batch, 0)),
+      0,
+    )
+    copy.compactOnce()
+    expect(copy.purges).toEqual([])
+    copy.compactOnce()
+    expect(copy.purges).toEqual([2])
   })
 
   it("stays below the owner's limit, which also protects transaction markers", () => {

@@ -16,6 +16,9 @@ it.each(['tiered', 'disks', 'unclean-elections'] as const)(
   },
 )
 
-it('a restart derives no producer state from a damaged batch', async () => {
-  expect(await runPlan(drawPlan(669951214453, 'scrub'))).toMatchObject({ violation: null })
+it.each([
+  ['a restart derives no producer state from a damaged batch', 669951214453],
+  ["a consumer gets a tombstone whose donor's delete horizon has passed", 27771812597],
+])('%s', async (_, seed) => {
+  expect(await runPlan(drawPlan(seed, 'scrub'))).toMatchObject({ violation: null })
 })
