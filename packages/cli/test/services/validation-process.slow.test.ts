@@ -1,5 +1,6 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { once } from 'node:events'
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Client, createClient } from '@millrace/client'
@@ -24,6 +25,11 @@ async function get(url: string): Promise<string> {
 
 function children(): readonly string[] {
   return readFileSync(`/proc/${node.pid}/task/${node.pid}/children`, 'utf8').match(/\d+/g) ?? []
+}
+
+/** A process that has exited has no executable, even if nobody has collected its status. */
+function isRunning(pid: string): boolean {
+  return existsSync(`/proc/${pid}/exe`)
 }
 
 /** Creates a topic that validates payloads, and returns the prefix of its schema. */
@@ -95,5 +101,12 @@ describe.runIf(process.platform === 'linux')('the validation process of a small 
     expect(children()).toEqual(expect.arrayContaining([...services]))
     const value = Buffer.concat([wide.subarray(0, 6), empties.subarray(0, 2)])
     expect(await producer.send({ topic: 'wide', value })).toMatchObject({ offset: 0 })
+  })
+
+  test('ends with its node', async () => {
+    const pids = children()
+    node.kill('SIGTERM')
+    expect(await once(node, 'exit')).toEqual([0, null])
+    await vi.waitUntil(() => !pids.some(isRunning), WAIT)
   })
 })

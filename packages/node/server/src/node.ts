@@ -195,6 +195,7 @@ class RunningNode implements Node {
     this.balancerChanges?.stop()
     if (this.auditLog !== null) await this.auditLog.stop()
     if (broker !== null) await fromCallback<void>((done) => broker.stop(done, silent))
+    await this.services.validator?.stop()
     await http?.stop()
     await this.nodeHttp.stop()
     await this.closeToClients()

@@ -111,6 +111,7 @@ export class ServiceHost {
     this.validator?.metrics(into)
   }
 
+  /** Stops all services except the validator, which the broker needs for as long as it leads partitions. */
   async stop(): Promise<void> {
     this.isStopped = true
     await Promise.all([
@@ -119,7 +120,6 @@ export class ServiceHost {
       this.identity?.stop(),
       this.tiering?.stop(),
       this.scheduler?.stop(),
-      this.validator?.stop(),
     ])
   }
 
