@@ -72,8 +72,12 @@ function placeText({ partition, lastOffset }: InvalidRecordWriter): string {
 }
 
 /** Reports each topic that has stored records unchecked, because its list of writers may then be incomplete. */
-export function diagnoseUnchecked(reports: readonly InvalidRecordsReport[], nowMs: number): readonly Finding[] {
-  const entries = reports.flatMap(({ unchecked }) => unchecked)
+export function diagnoseUnchecked(
+  reports: readonly InvalidRecordsReport[],
+  nowMs: number,
+  maxAgeMs = Infinity,
+): readonly Finding[] {
+  const entries = reports.flatMap(({ unchecked }) => unchecked).filter(({ lastAtMs }) => nowMs - lastAtMs < maxAgeMs)
   return Array.from(Map.groupBy(entries, ({ topic }) => topic).values(), (own): Finding => {
     const { topic, reason, lastAtMs } = own.reduce((a, b) => (b.lastAtMs > a.lastAtMs ? b : a))
     const count = pluralize(sum(own.map(({ records }) => records)), 'record')

@@ -4,7 +4,7 @@ import type { Finding } from '../finding.ts'
 import { type TopicGrowth, diagnoseBroker } from '../judge/brokers.ts'
 import { diagnoseBudgets } from '../judge/budgets.ts'
 import { diagnoseGroup } from '../judge/groups.ts'
-import { diagnoseInvalidWrites, diagnoseValidator, invalidWrites } from '../judge/invalid-records.ts'
+import { diagnoseInvalidWrites, diagnoseUnchecked, diagnoseValidator, invalidWrites } from '../judge/invalid-records.ts'
 import { diagnoseMissingTopics, missingTopicRisk, type MissingUse } from '../judge/missing-topics.ts'
 import { mergeFindings, rankFindings } from '../judge/ranking.ts'
 import { diagnoseRetries } from '../judge/retries.ts'
@@ -22,7 +22,7 @@ import { diagnoseUpgrade } from '../judge/upgrade.ts'
 import { diagnoseIntegrity } from '../judge/integrity.ts'
 import { diagnoseHealth } from '../judge/health.ts'
 
-/** Invalid records are a finding for this long. Afterwards, only the page of their topic shows them. */
+/** Invalid and unchecked records are a finding for this long. The page of their topic shows invalid ones for longer. */
 const INVALID_RECORDS_MS = 3_600_000
 
 export interface SnapshotSources {
@@ -188,7 +188,7 @@ function attachInvalidWrites(
   nowMs: number,
 ): readonly Finding[] {
   const reports = [...trackers.values()].flatMap(({ invalidRecords }) => invalidRecords ?? [])
-  const findings = reports.flatMap(diagnoseValidator)
+  const findings = [...reports.flatMap(diagnoseValidator), ...diagnoseUnchecked(reports, nowMs, INVALID_RECORDS_MS)]
   for (const [name, writes] of Map.groupBy(invalidWrites(reports), ({ last }) => last.topic)) {
     const [topic, latest] = [topics.get(name), writes[0]]
     if (topic === undefined || latest === undefined) continue

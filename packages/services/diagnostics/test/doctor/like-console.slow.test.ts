@@ -99,3 +99,19 @@ it('the doctor and the console show an upgrade until it is finalized', async () 
   await cluster.client.admin.features.finalize()
   expect(await agreedOn(cluster, 0)).toEqual([])
 })
+
+it('the console shows a topic that has stored records unchecked', async () => {
+  const configs = { 'confluent.value.schema.validation': 'true', 'schema.validation.mode': 'report' }
+  await using cluster = await createTestCluster({ http: true, topics: { orders: { partitions: 1, configs } } })
+  const { client } = cluster
+  // The ID cannot be checked, because the cluster has no registry.
+  await client.producer().send({ topic: 'orders', value: Buffer.of(0, 0, 0, 0, 1, 0) })
+  const watch = new ClusterWatch({ client, nodes: nodeEndpoints(cluster), world: FAST })
+  onTestFinished(() => watch.stop())
+  watch.start()
+  const kinds = (): readonly string[] => watch.snapshot?.findings.map(({ kind }) => kind) ?? []
+  await expect.poll(kinds, { timeout: 60_000 }).toContain('validation-unavailable')
+  await expect
+    .poll(() => lines(watch.snapshot?.findings ?? []), { timeout: 10_000 })
+    .toContainEqual(expect.stringMatching(/^warning: Topic orders has stored 1 record unchecked/))
+})
