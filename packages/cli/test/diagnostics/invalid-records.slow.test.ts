@@ -30,7 +30,7 @@ test('one run of doctor names an invalid record, its writer and the group that i
       expect.stringMatching(/1 invalid record from User:\w+ \(client import at .*at offset 1 of partition 0/),
       expect.stringMatching(/Group billing has stopped: .* at offset 1 of partition 0 of topic orders/),
     ])
-  const query = ['query', 'select * from orders where error is not null', '--json', '--registry', `${cluster.registry}`]
+  const query = ['query', 'select * from orders where error is not null', '--json', '--registry', cluster.registry]
   expect(jsonLines(await run([...query, ...connectTo(cluster)]))).toMatchObject([
     { offset: 1, error: 'the value has no schema ID' },
   ])

@@ -37,7 +37,7 @@ const fields = <T>(field: (name: string, isText: boolean, at: number) => T): T[]
 const FORMATS = {
   avro: (registry) => {
     const own = fields((name, isText) => ({ name, type: isText ? 'string' : 'int' }))
-    return registry.avro<unknown>({ schema: { type: 'record', name: 'Event', fields: own } })
+    return registry.avro({ schema: { type: 'record', name: 'Event', fields: own } })
   },
   protobuf: (registry) => {
     const own = fields((name, isText, at) => `${isText ? 'string' : 'int32'} ${name} = ${at + 1};`)
@@ -45,7 +45,7 @@ const FORMATS = {
   },
   json: (registry) => {
     const own = fields((name, isText) => [name, { type: isText ? 'string' : 'integer' }] as const)
-    return registry.json<unknown>({ schema: { type: 'object', properties: Object.fromEntries(own) } })
+    return registry.json({ schema: { type: 'object', properties: Object.fromEntries(own) } })
   },
 } satisfies Record<string, (registry: SchemaRegistry) => Format<unknown>>
 
@@ -70,7 +70,7 @@ async function clean(): Promise<void> {
 
 /** The CPU time of the node and of its validation process. */
 function nodeCpuMs(): number {
-  const pid = cluster.node(1).pid as number
+  const pid = cluster.node(1).pid
   const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').match(/\d+/g) ?? []
   return sum([pid, ...children.map(Number)].map(cpuMs))
 }

@@ -134,7 +134,7 @@ export class PointWriter {
   }
 
   /** Makes the next point reuse only what was uploaded for it. Older packs may also hold records that were deleted. */
-  *dropOlderExtents(): Steps<void> {
+  *dropOlderExtents(): Steps {
     const isNew = ({ pack }: Extent): boolean => pack.startsWith(`${this.sequence}-`)
     for (const chunk of toChunks(this.logs, LOGS_PER_STEP)) {
       for (const [key, log] of chunk) this.logs.set(key, savedLog(log, log.extents.filter(isNew)))

@@ -14,7 +14,7 @@ test('a refresh sees every earlier change of the ACLs, also while two services a
   for (let topic = 0; topic < 2500; topic++) acls.add(aclOf(topic))
   const node: Channel = new Channel((message) => void setImmediate(() => process.receive(message)))
   const process: Channel = new Channel((message) => void setImmediate(() => node.receive(message)))
-  node.serve(nodeBridge({ broker: { context: { image: { acls } }, nodeStreams: {} } } as never, {} as never).methods)
+  node.serve(nodeBridge({ broker: { context: { image: { acls } }, nodeStreams: {} } } as never, {}).methods)
   const services = ['console', 'registry'].map(
     (name) => new ServiceCluster({ name, node: process.remote() } as never, {} as never),
   )
