@@ -28,6 +28,8 @@ export interface EventOptions {
   /** The schema of the `source` field, from `sourceSchema`. */
   readonly source: Schema
   readonly log: Logger
+  /** The task's table states, which are told of each truncate event. */
+  readonly states?: EventSettings['states']
   /**
    * The task context, which decides whether to skip a change that cannot be converted. If there is no context,
    * conversion errors are always thrown.
@@ -61,7 +63,7 @@ export class ChangeEvents {
       config,
       source,
       signals: this.signals,
-      stale: this.stale,
+      states: options.states ?? this.stale,
       rules: new ColumnRules(config, properties),
       includesColumn: createFilter(config['column.include.list'], config['column.exclude.list']),
       keyOf: keyColumns(config['message.key.columns']),

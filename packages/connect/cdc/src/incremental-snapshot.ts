@@ -1,8 +1,8 @@
 import type { Logger, SourceMap } from '@millrace/connect'
 import { Removals } from './removals.ts'
 import { type Signal, stoppedTables, type TableToRead, tablesToRead, WINDOW_CLOSE, WINDOW_OPEN } from './signals.ts'
-import { type StaleTopics, TABLE_REPAIRED } from './stale-topics.ts'
 import type { TableEvents } from './table-events.ts'
+import { TABLE_REPAIRED, type TableStates } from './table-states.ts'
 import type { Operation, Row, Table } from './types.ts'
 
 /** The values of a row's sort columns, in the database's text format. Only the database compares them. */
@@ -123,7 +123,7 @@ const NO_WATERMARKS_MS = 5_000
 export class IncrementalSnapshot {
   readonly removals: Removals
   private readonly log: Logger
-  private readonly stale: StaleTopics | undefined
+  private readonly states: Pick<TableStates<unknown>, 'onRepaired'> | undefined
   private state: State
   private window: Window | null = null
   /** A ring buffer of the most recent transactions in the log. */
@@ -139,10 +139,10 @@ export class IncrementalSnapshot {
   private cached: { readonly state: State; readonly fields: SourceMap } = { state: IDLE, fields: NOTHING }
 
   /** Resumes from a stored offset. If Debezium wrote the offset, the current table starts over. */
-  constructor(offset: SourceMap, log: Logger, stale?: StaleTopics) {
+  constructor(offset: SourceMap, log: Logger, states?: Pick<TableStates<unknown>, 'onRepaired'>) {
     this.state = parseState(offset)
     this.log = log
-    this.stale = stale
+    this.states = states
     this.removals = new Removals(log)
   }
 
@@ -297,7 +297,7 @@ export class IncrementalSnapshot {
       case WINDOW_CLOSE:
         return this.window !== null && signal.id.startsWith(this.window.id) ? this.close(this.window) : null
       case TABLE_REPAIRED:
-        this.stale?.onRepaired(signal)
+        this.states?.onRepaired(signal)
         return null
       case 'log':
         this.log.info({ signal: signal.id }, String((JSON.parse(signal.data || '{}') as { message?: string }).message))

@@ -2,12 +2,7 @@ import { randomUUID } from 'node:crypto'
 import type { SourceContext, SourceMap, SourcePosition, SourceRemoval } from '@millrace/connect'
 import type { EventConfig } from './config.ts'
 import type { Signal } from './signals.ts'
-
-/** The signal that a repair has found a topic equal to its table. Its data is `{ "table": NAME, "id": MARK_ID }`. */
-export const TABLE_REPAIRED = 'table-repaired'
-
-/** The offset field that marks an unfinished snapshot as the recovery from a gap in the database's log. */
-export const AFTER_GAP = 'snapshot_after_gap'
+import { TABLE_REPAIRED } from './table-states.ts'
 
 /** The field of a mark's source partition that has the table name. */
 const TABLE = 'stale_table'
@@ -61,7 +56,7 @@ export class StaleTopics {
     this.noteChange(table)
   }
 
-  clear(table: string): void {
+  onTruncated(table: string): void {
     if (this.marks.delete(table)) this.noteChange(table)
   }
 
@@ -73,7 +68,7 @@ export class StaleTopics {
 
   onRepaired({ data }: Signal): void {
     const { table, id } = JSON.parse(data ?? '') as { readonly table: string; readonly id: string }
-    if (this.marks.get(table)?.id === id) this.clear(table)
+    if (this.marks.get(table)?.id === id) this.onTruncated(table)
   }
 
   /**

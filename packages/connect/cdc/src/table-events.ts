@@ -14,7 +14,7 @@ import type { Change, Column, Operation, Row, Table } from './types.ts'
 import { ColumnRules } from './column-rules.ts'
 import type { EventConfig } from './config.ts'
 import { SignalTable } from './signals.ts'
-import type { StaleTopics } from './stale-topics.ts'
+import type { TableStates } from './table-states.ts'
 import { Transactions } from './transactions.ts'
 
 export interface Time {
@@ -28,7 +28,7 @@ export interface EventSettings {
   readonly config: EventConfig
   readonly source: Schema
   readonly signals: SignalTable
-  readonly stale: StaleTopics
+  readonly states: Pick<TableStates<unknown>, 'onTruncated'> | undefined
   readonly rules: ColumnRules
   readonly includesColumn: Pattern
   readonly keyOf: (table: Table) => readonly Column[]
@@ -163,7 +163,7 @@ export class TableEvents {
 
   private truncation(change: Change): readonly SourceRecord[] {
     const records = this.event('t', NOTHING, change)
-    if (records.length > 0) this.settings.stale.clear(this.name)
+    if (records.length > 0) this.settings.states?.onTruncated(this.name)
     return records
   }
 

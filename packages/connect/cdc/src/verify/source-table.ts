@@ -14,7 +14,7 @@ import { type ChunkSource, TableLocked } from '../chunks.ts'
 import type { Chunk, ChunkRequest, RowKey } from '../incremental-snapshot.ts'
 import { type DescribedTable, END_WATCH, REMOVE_KEYS, WATCH_KEYS } from '../removals.ts'
 import { zeroValue } from '../rows.ts'
-import type { StaleTopics } from '../stale-topics.ts'
+import type { TableStates } from '../table-states.ts'
 import type { TableEvents } from '../table-events.ts'
 import type { Change, Row, Table } from '../types.ts'
 
@@ -23,7 +23,7 @@ export interface VerifiedDatabase {
   readonly chunks: ChunkSource
   readonly signal: AbortSignal
   /** The marks that were committed before the comparison began. */
-  readonly stale: StaleTopics
+  readonly stale: Pick<TableStates<unknown>, 'repairSignal'>
   /** The `source` field of records that have no log position. */
   source(path: Table['path']): Row
   /** An SQL condition for the rows with these primary keys. */

@@ -1,0 +1,252 @@
+import { randomUUID } from 'node:crypto'
+import type { Logger, SourceMap, SourcePosition, SourceRemoval } from '@millrace/connect'
+import type { Signal } from './signals.ts'
+
+/** The signal that a repair has found a topic equal to its table. Its data is `{ "table": NAME, "id": MARK_ID }`. */
+export const TABLE_REPAIRED = 'table-repaired'
+
+/** The offset field that marks an unfinished snapshot as the recovery from a gap in the database's log. */
+export const AFTER_GAP = 'snapshot_after_gap'
+
+const REPAIR = 'run millrace connector verify --repair'
+const NO_TRUNCATE = 'because skipped.operations contains t'
+
+/** The warning for each reason why a topic is not a whole copy. Offsets store the keys. */
+const WARNINGS = {
+  former: (names: string) => `rows of a former table or partition stay in the topic of ${names}, ${NO_TRUNCATE}`,
+  partition: (names: string) => `rows of a dropped or emptied partition stay in the topic of ${names}, ${NO_TRUNCATE}`,
+  gap: (names: string) => `deleted rows may stay in the topic of ${names}, ${NO_TRUNCATE}`,
+  missed: (names: string) => `the topic of ${names} may lack changes: ${REPAIR}`,
+  unread: (names: string) => `the topic of ${names} lacks rows that no snapshot has read: ${REPAIR}`,
+  altered: (names: string) => `the topic of ${names} may lack changes that ALTER TABLE made to its rows: ${REPAIR}`,
+  prepared: (names: string) =>
+    `the topic of ${names} may lack changes of XA transactions that stayed prepared: when they have ended, ${REPAIR}`,
+  uncommitted: (names: string) =>
+    `the topic of ${names} has uncommitted rows, because too many XA transactions were prepared at once: end those that XA RECOVER lists, and ${REPAIR}`,
+  merged: (names: string) =>
+    `the topic of ${names} got a snapshot instead of its first changes, whose columns are unknown without binlog_row_metadata=FULL`,
+}
+
+/** Why a topic is not a whole copy of its table. */
+export type Reason = keyof typeof WARNINGS
+
+/** A read replaces missing and outdated rows. The other reasons can leave rows that the table no longer has. */
+const ENDED_BY_READ: ReadonlySet<string> = new Set<Reason>(['unread', 'altered'])
+
+/** The maximum number of tables in one part of the status. The offsets list all of them. */
+const MAX_NAMES = 50
+
+/** The fields that name the table in a source partition. Users dismiss a mark by deleting its offset. */
+const MARK = 'stale_table'
+const READ = 'read_table'
+
+/** Whether a topic is a whole copy of its table. `since` is null if no read is recorded. */
+export type TableState<Position> =
+  | { readonly kind: 'whole'; readonly since: Position | null }
+  | { readonly kind: 'reading' }
+  | { readonly kind: 'not-whole'; readonly reasons: readonly Reason[] }
+
+/** What `TableStates` needs from its connector. A position is a number or an object that survives JSON. */
+export interface TableStatesOptions<Position> {
+  /** The value of `topic.prefix`. */
+  readonly server: string
+  readonly log: Pick<Logger, 'warn'>
+  /** Whether a change at `change` is contained in a read at `read`. */
+  readonly isBefore: (change: Position, read: Position) => boolean
+}
+
+interface Mark {
+  /** Changes with each event, so that a repair clears only the events that preceded its comparison. */
+  readonly id: string
+  readonly reasons: readonly Reason[]
+}
+
+const READING = 'reading'
+
+/**
+ * Records for each table (`schema.table`) whether its topic is a whole copy. A table without a record counts as whole,
+ * because the offsets of Debezium and of earlier releases have none.
+ *
+ * | event | what happens |
+ * |---|---|
+ * | `mark` | the table is not whole, for one more reason. A read that has already begun does not end that reason |
+ * | `beginRead` | the table is being read. This replaces the reasons that a read ends |
+ * | `finishRead` | the table is whole since the read's position, unless reasons remain |
+ * | `abandonRead` | the table is not whole, because rows are unread |
+ * | `onTruncated`, `onRepaired` | all reasons end. A read that has begun must still finish |
+ *
+ * Each table has its own source partitions, so that the offsets of changes do not grow.
+ */
+export class TableStates<Position> {
+  /** Increases whenever a state changes. */
+  version = 0
+  private readonly options: TableStatesOptions<Position>
+  private readonly marks = new Map<string, Mark>()
+  private readonly reads = new Map<string, Position | typeof READING>()
+  private readonly unsaved = { [MARK]: new Set<string>(), [READ]: new Set<string>() }
+  private isRestored = false
+
+  constructor(options: TableStatesOptions<Position>) {
+    this.options = options
+  }
+
+  /** Whether a source partition stores the state of a table, rather than a position in the log. */
+  static isState(sourcePartition: SourceMap): boolean {
+    return MARK in sourcePartition || READ in sourcePartition
+  }
+
+  /** The tables whose read has begun and not finished. After a restart, the connector resumes or abandons each. */
+  get reading(): readonly string[] {
+    return [...this.reads].filter(([, read]) => read === READING).map(([table]) => table)
+  }
+
+  /** The tables that have a recorded state. */
+  get tables(): readonly string[] {
+    return [...new Set([...this.reads.keys(), ...this.marks.keys()])]
+  }
+
+  /** A suffix for the task status that names the tables that are not whole. It is empty if all are whole. */
+  get status(): string {
+    const { reading } = this
+    const warnings = Object.entries(WARNINGS).map(([reason, warning]) => {
+      const tables = [...this.marks].filter(([, { reasons }]) => reasons.includes(reason as Reason))
+      return tables.length === 0 ? '' : `; warning: ${warning(formatNames(tables.map(([table]) => table)))}`
+    })
+    return `${reading.length === 0 ? '' : `; not completely read yet: ${formatNames(reading)}`}${warnings.join('')}`
+  }
+
+  /** Takes over the committed states. Only the first call has an effect. */
+  restore(offsets: readonly SourcePosition[]): void {
+    if (this.isRestored) return
+    this.isRestored = true
+    for (const { sourcePartition, sourceOffset } of offsets) {
+      const { server, [MARK]: marked, [READ]: read } = sourcePartition
+      const { id, reasons, since } = sourceOffset
+      if (server !== this.options.server) continue
+      if (typeof marked === 'string') this.marks.set(marked, { id: String(id), reasons: parseReasons(reasons) })
+      if (typeof read === 'string')
+        this.reads.set(read, typeof since === 'string' ? (JSON.parse(since) as Position) : READING)
+    }
+    this.version++
+  }
+
+  of(table: string): TableState<Position> {
+    const [mark, read = null] = [this.marks.get(table), this.reads.get(table)]
+    if (read === READING) return { kind: 'reading' }
+    return mark === undefined ? { kind: 'whole', since: read } : { kind: 'not-whole', reasons: mark.reasons }
+  }
+
+  /** Whether the table's last finished read already contains a change. Such a change must not be applied over it. */
+  isOutdated(table: string, change: Position): boolean {
+    const read = this.reads.get(table)
+    return read !== undefined && read !== READING && this.options.isBefore(change, read)
+  }
+
+  /** Records that a topic is not whole, and logs it. `cause` tells the operator what happened. */
+  mark(table: string, reason: Reason, cause?: string): void {
+    this.options.log.warn({ table, ...(cause !== undefined && { reason: cause }) }, WARNINGS[reason](table))
+    const reasons = new Set(this.marks.get(table)?.reasons).add(reason)
+    this.setMark(table, { id: randomUUID(), reasons: [...reasons] })
+  }
+
+  /** Call this before the first row of a read of all rows, and before its truncate event. */
+  beginRead(table: string): void {
+    const mark = this.marks.get(table)
+    const reasons = mark?.reasons.filter((reason) => !ENDED_BY_READ.has(reason)) ?? []
+    if (mark !== undefined) this.setMark(table, reasons.length === 0 ? null : { id: mark.id, reasons })
+    this.setRead(table, READING)
+  }
+
+  /**
+   * Call this with the last rows of a read, or after them. The rows contain all changes before `position`. Pass null
+   * if streaming has already passed those changes: the table then needs no offset of its own. The call has no effect
+   * unless the table is being read. The creation of an empty table counts as a read that begins and finishes.
+   */
+  finishRead(table: string, position: Position | null): void {
+    if (this.reads.get(table) === READING) this.setRead(table, position)
+  }
+
+  abandonRead(table: string): void {
+    if (this.reads.get(table) !== READING) return
+    this.setRead(table, null)
+    this.mark(table, 'unread')
+  }
+
+  /** Removes the record of a read, because the table is gone or the position has lost its meaning. Reasons stay. */
+  forgetRead(table: string): void {
+    this.setRead(table, null)
+  }
+
+  /** Called when a topic gets a truncate event. */
+  onTruncated(table: string): void {
+    this.setMark(table, null)
+  }
+
+  /** Returns the signal that ends a table's current reasons, or null if it has none. */
+  repairSignal(table: string): Signal | null {
+    const id = this.marks.get(table)?.id
+    return id === undefined ? null : { id: randomUUID(), type: TABLE_REPAIRED, data: JSON.stringify({ table, id }) }
+  }
+
+  onRepaired({ data }: Signal): void {
+    const { table, id } = JSON.parse(data ?? '') as { readonly table: string; readonly id: string }
+    if (this.marks.get(table)?.id === id) this.setMark(table, null)
+  }
+
+  /**
+   * Puts the changed states before the items, so that no offset passes an event whose effect is not stored. Without
+   * items the states wait, because they would begin a Kafka transaction that nothing ends.
+   */
+  saveWith<Item>(items: readonly Item[]): readonly (Item | SourcePosition | SourceRemoval)[] {
+    const { [MARK]: marks, [READ]: reads } = this.unsaved
+    if (marks.size + reads.size === 0 || items.length === 0) return items
+    // A commit can end after any of these, so those that keep a table in the status come first.
+    const changes = [
+      ...[...reads].filter((table) => this.reads.get(table) === READING).map((table) => this.readOffset(table)),
+      ...[...marks].map((table) => this.markOffset(table)),
+      ...[...reads].filter((table) => this.reads.get(table) !== READING).map((table) => this.readOffset(table)),
+    ]
+    marks.clear()
+    reads.clear()
+    return [...changes, ...items]
+  }
+
+  private markOffset(table: string): SourcePosition | SourceRemoval {
+    const [mark, sourcePartition] = [this.marks.get(table), { server: this.options.server, [MARK]: table }]
+    if (mark === undefined) return { sourcePartition, sourceOffset: null }
+    return { sourcePartition, sourceOffset: { id: mark.id, reasons: mark.reasons.join() } }
+  }
+
+  private readOffset(table: string): SourcePosition | SourceRemoval {
+    const [read, sourcePartition] = [this.reads.get(table), { server: this.options.server, [READ]: table }]
+    if (read === undefined) return { sourcePartition, sourceOffset: null }
+    return { sourcePartition, sourceOffset: read === READING ? { reading: true } : { since: JSON.stringify(read) } }
+  }
+
+  private setMark(table: string, mark: Mark | null): void {
+    if (!this.marks.delete(table) && mark === null) return
+    if (mark !== null) this.marks.set(table, mark)
+    this.unsaved[MARK].add(table)
+    this.version++
+  }
+
+  private setRead(table: string, read: Position | typeof READING | null): void {
+    if ((this.reads.get(table) ?? null) === read) return
+    if (read === null) this.reads.delete(table)
+    else this.reads.set(table, read)
+    this.unsaved[READ].add(table)
+    this.version++
+  }
+}
+
+/** A reason of a later release counts as missed changes, so that the status still names the table. */
+function parseReasons(text: SourceMap[string] | undefined): readonly Reason[] {
+  return String(text)
+    .split(',')
+    .map((reason) => (Object.hasOwn(WARNINGS, reason) ? (reason as Reason) : 'missed'))
+}
+
+function formatNames(names: readonly string[]): string {
+  const more = names.length - MAX_NAMES
+  return names.slice(-MAX_NAMES).join(', ') + (more > 0 ? ` and ${more} others that the offsets list` : '')
+}

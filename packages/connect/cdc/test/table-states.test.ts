@@ -1,0 +1,110 @@
+import type { SourceMap, SourcePosition } from '@millrace/connect'
+import { describe, expect, inject, it } from 'vitest'
+import { drawOf } from '../../connect/test/draw.ts'
+import { type Reason, TableStates } from '../src/table-states.ts'
+
+const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
+const TABLES = ['shop.a', 'shop.b']
+
+function restored(offsets: readonly SourcePosition[] = []): TableStates<number> {
+  const states = new TableStates<number>({
+    server: 't',
+    log: { warn: () => undefined },
+    isBefore: (change, read) => change < read,
+  })
+  states.restore(offsets)
+  return states
+}
+
+/** Commits the unsaved states one by one, and yields the stored offsets after each. */
+function* commits(states: TableStates<number>, stored: Map<string, SourcePosition>): Generator<SourcePosition[]> {
+  for (const item of states.saveWith([null])) {
+    if (item === null) continue
+    const { sourcePartition, sourceOffset } = item
+    if (sourceOffset === null) stored.delete(JSON.stringify(sourcePartition))
+    else stored.set(JSON.stringify(sourcePartition), { sourcePartition, sourceOffset })
+    yield [...stored.values()]
+  }
+}
+
+/** What is really wrong with a topic. */
+interface Topic {
+  hasExtraRows: boolean
+  lacksRows: boolean
+  isBeingRead: boolean
+  readAt: number
+}
+
+const isWrong = (topic: Topic): boolean => topic.hasExtraRows || topic.lacksRows || topic.isBeingRead
+
+/** The events that a connector reports, each with its effect on the topic. */
+function eventsOf(states: TableStates<number>, table: string, topic: Topic, now: number): readonly (() => void)[] {
+  const event = (report: () => void, effect: Partial<Topic>) => (): void => {
+    report()
+    Object.assign(topic, effect)
+  }
+  const mark = (reason: Reason) => () => states.mark(table, reason)
+  const repair = (between?: Reason) => (): void => {
+    const signal = states.repairSignal(table)
+    if (between !== undefined) states.mark(table, between)
+    if (signal !== null) states.onRepaired(signal)
+  }
+  const ifReading = (effect: Partial<Topic>): Partial<Topic> => (topic.isBeingRead ? effect : {})
+  const corrected = { hasExtraRows: false, lacksRows: false }
+  return [
+    event(mark('former'), { hasExtraRows: true }),
+    event(mark('altered'), { lacksRows: true }),
+    event(() => states.beginRead(table), { isBeingRead: true, lacksRows: false, readAt: 0 }),
+    event(() => states.finishRead(table, now), ifReading({ isBeingRead: false, readAt: now })),
+    event(() => states.abandonRead(table), ifReading({ isBeingRead: false, lacksRows: true })),
+    event(() => states.onTruncated(table), corrected),
+    event(repair(), corrected),
+    event(repair('missed'), { hasExtraRows: true }),
+  ]
+}
+
+describe('the states of tables', () => {
+  it(`name exactly the wrong topics after random events and restarts (seed ${SEED})`, () => {
+    const draw = drawOf(SEED)
+    const stored = new Map<string, SourcePosition>()
+    const topics = TABLES.map(() => ({ hasExtraRows: false, lacksRows: false, isBeingRead: false, readAt: 0 }))
+    let states = restored()
+    for (let now = 1; now <= 1_000 * inject('depth'); now++) {
+      const index = draw(0, TABLES.length - 1)
+      const [table, topic] = [TABLES[index] as string, topics[index] as Topic]
+      const wasWrong = isWrong(topic)
+      const events = eventsOf(states, table, topic, now)
+      events[draw(0, events.length - 1)]?.()
+      // No partial commit may hide a table that is wrong both before and after the event.
+      const hiding = [...commits(states, stored)].filter((offsets) => !restored(offsets).status.includes(table))
+      expect(wasWrong && isWrong(topic) ? hiding : []).toEqual([])
+      if (draw(0, 3) === 0) states = restored([...stored.values()])
+      expect(TABLES.map((name) => states.status.includes(name))).toEqual(topics.map(isWrong))
+      expect(states.status === '').toBe(!topics.some(isWrong))
+      expect(states.of(table).kind === 'whole').toBe(!isWrong(topic))
+      const change = draw(0, now)
+      expect(states.isOutdated(table, change)).toBe(change < topic.readAt)
+    }
+  })
+
+  it('continue the marks of earlier releases, and count other tables as whole', () => {
+    const mark = (server: string, table: string): { sourcePartition: SourceMap; sourceOffset: SourceMap } => ({
+      sourcePartition: { server, stale_table: table },
+      sourceOffset: { id: 'one', reasons: 'former,missed' },
+    })
+    const states = restored([mark('t', 'shop.a'), mark('other', 'shop.b')])
+    expect(states.of('shop.a')).toEqual({ kind: 'not-whole', reasons: ['former', 'missed'] })
+    expect(states.of('shop.b')).toEqual({ kind: 'whole', since: null })
+    expect(states.saveWith(['item'])).toEqual(['item'])
+  })
+
+  it('wait for an item to be saved with', () => {
+    const states = restored()
+    states.beginRead('shop.a')
+    expect(states.saveWith([])).toEqual([])
+    expect(states.saveWith(['item'])).toEqual([
+      { sourcePartition: { server: 't', read_table: 'shop.a' }, sourceOffset: { reading: true } },
+      'item',
+    ])
+  })
+})
