@@ -76,6 +76,14 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     ['a view that is replaced', ['CREATE OR REPLACE VIEW v AS SELECT 1 AS id'], ''],
     ['a timeout for the lock', [...COPY, 'RENAME TABLE t WAIT 5 TO old, copy NOWAIT TO t'], 't r2'],
     ['a partition that becomes a table', [PARTITIONS, 'ALTER TABLE t CONVERT PARTITION p TO TABLE u'], 't r1'],
+    ['ALTER IGNORE', ['INSERT INTO t VALUES (2, 10)', 'ALTER IGNORE TABLE t ADD UNIQUE (a)'], 'c2 t r1'],
+  ]
+  const onlyMySql: typeof onlyMariaDb = [
+    [
+      'options before DROP PARTITION',
+      [PARTITIONS, 'ALTER TABLE t ALGORITHM=INPLACE, LOCK=NONE, DROP PARTITION p'],
+      't',
+    ],
   ]
 
   it.each<readonly [string, readonly string[], string]>([
@@ -99,7 +107,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     ['DROP PARTITION', [PARTITIONS, 'INSERT INTO t VALUES (2, 0)', 'ALTER TABLE t DROP PARTITION p'], 'c2 t r2'],
     ['TRUNCATE PARTITION', [PARTITIONS, 'ALTER TABLE t TRUNCATE PARTITION ALL'], 't'],
     ['EXCHANGE PARTITION', [...COPY, PARTITIONS, 'ALTER TABLE t EXCHANGE PARTITION q WITH TABLE copy'], 't r1 r2'],
-    ...(flavour === 'mariadb' ? onlyMariaDb : []),
+    ...(flavour === 'mariadb' ? onlyMariaDb : onlyMySql),
   ])('follows %s', async (_name, statements, expected) => {
     const offsets = await begin()
     await sql(...statements)

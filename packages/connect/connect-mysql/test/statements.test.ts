@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { applyAlter, createdShape, newPath } from '../src/statements/alter-table.ts'
+import { computeEffects } from '../src/statements/effects.ts'
 import { changedTable, temporaryTables } from '../src/statements/row-statement.ts'
 import { readStatement, type Statement, withLowercaseNames } from '../src/statements/statement.ts'
 import { parseType } from '../src/tables/sql-type.ts'
@@ -233,4 +234,18 @@ it('knows temporary tables', () => {
   expect(temporaryTables(create, 'shop', runsComment)).toEqual({ created: [['shop', 'report']], dropped: [] })
   const drop = 'DROP /*!40005 TEMPORARY */ TABLE IF EXISTS `a`,`b`'
   expect(temporaryTables(drop, 'shop', runsComment).dropped).toHaveLength(2)
+})
+
+it.each([
+  ['ALTER TABLE t ALGORITHM=INPLACE, LOCK=NONE, DROP PARTITION a, b', 'reduced shop.t'],
+  ['ALTER TABLE t ALGORITHM=DEFAULT, TRUNCATE PARTITION ALL', 'reduced shop.t'],
+  ['ALTER TABLE t LOCK=DEFAULT, IMPORT TABLESPACE', 'refilled shop.t'],
+  ['ALTER TABLE old.t LOCK=DEFAULT, EXCHANGE PARTITION a WITH TABLE u', 'refilled old.t, refilled shop.u'],
+  ['ALTER TABLE t CONVERT TABLE old.u TO PARTITION a VALUES IN (1)', 'refilled shop.t, gone old.u'],
+  ['ALTER ONLINE IGNORE TABLE t ADD UNIQUE (a)', 'refilled shop.t'],
+  ['ALTER TABLE t ALGORITHM=INPLACE, ADD PARTITION (PARTITION a VALUES IN (1))', 'altered shop.t'],
+  ["ALTER TABLE t ADD `table` int COMMENT 'TABLE', DROP `partition`", 'altered shop.t'],
+])('knows what happens to the rows in %s', (sql, expected) => {
+  const effects = computeEffects(read(sql) as Statement, () => [])
+  expect(effects.map(({ kind, path }) => `${kind} ${path.join('.')}`).join(', ')).toBe(expected)
 })

@@ -1,6 +1,6 @@
 import type { TableShape } from '../tables/shape.ts'
 import { applyAlter, createdShape, type Path } from './alter-table.ts'
-import { readPath, type Statement } from './statement.ts'
+import type { AlterStatement, Statement } from './statement.ts'
 import { Tokens } from './tokens.ts'
 
 /**
@@ -11,7 +11,7 @@ import { Tokens } from './tokens.ts'
  * | `altered` | the same table with the same rows |
  * | `created` | a new table, all of whose rows follow in the binlog |
  * | `moved` | another table, whose rows were not logged under this name |
- * | `refilled` | the same table, with added rows that were not logged |
+ * | `refilled` | the same table, with rows that were added or changed without being logged |
  * | `reduced` | the same table, minus rows whose deletion was not logged |
  * | `gone` | no table |
  */
@@ -100,26 +100,19 @@ function isLeftFirst(pairs: readonly (readonly [from: Path, to: Path])[], path: 
   return pairs.flat().findIndex((renamed) => isSamePath(renamed, path)) % 2 === 0
 }
 
-function alterEffects({ table, to, clauses }: Extract<Statement, { kind: 'alter' }>): readonly Effect[] {
+function alterEffects(statement: AlterStatement): readonly Effect[] {
+  const { table, to, clauses, other } = statement
   const shape: Effect['shape'] = (before) => before && applyAlter(before, clauses)
   if (!isSamePath(table, to)) return [{ kind: 'moved', path: to, from: table, shape }, dropEffect(table)]
-  return partitionEffects(table, new Tokens(clauses[0] ?? [])) ?? [{ kind: 'altered', path: table, from: table, shape }]
-}
-
-/**
- * Returns the effects of a clause that moves or deletes the rows of whole partitions or tablespaces, or null for other
- * clauses. Such a clause is always the only one in its statement.
- */
-function partitionEffects(table: Path, clause: Tokens): readonly Effect[] | null {
+  // Options such as `ALGORITHM` can precede the clause that moves or deletes rows.
+  const has = (...words: readonly string[]): boolean => clauses.some((clause) => new Tokens(clause).skip(...words))
   const kept = (kind: Effect['kind'], path = table): Effect => ({ kind, path, from: path, shape: same })
-  const other = (): Path => {
-    while (clause.next !== null && !clause.skip('TABLE')) clause.take()
-    return readPath(clause, table[0])
+  if (has('DROP', 'PARTITION') || has('TRUNCATE', 'PARTITION')) return [kept('reduced')]
+  if (has('IMPORT')) return [kept('refilled')]
+  if (other !== null) {
+    if (has('EXCHANGE', 'PARTITION')) return [kept('refilled'), kept('refilled', other)]
+    if (has('CONVERT', 'TABLE')) return [kept('refilled'), dropEffect(other)]
+    if (has('CONVERT', 'PARTITION')) return [kept('reduced'), { kind: 'moved', path: other, from: table, shape: same }]
   }
-  if (clause.skip('DROP', 'PARTITION') || clause.skip('TRUNCATE', 'PARTITION')) return [kept('reduced')]
-  if (clause.skip('IMPORT')) return [kept('refilled')]
-  if (clause.skip('EXCHANGE', 'PARTITION')) return [kept('refilled'), kept('refilled', other())]
-  if (clause.skip('CONVERT', 'TABLE')) return [kept('refilled'), dropEffect(readPath(clause, table[0]))]
-  if (!clause.skip('CONVERT', 'PARTITION')) return null
-  return [kept('reduced'), { kind: 'moved', path: other(), from: table, shape: same }]
+  return [{ kind: statement.isIgnoring ? 'refilled' : 'altered', path: table, from: table, shape }]
 }

@@ -11,6 +11,10 @@ export type Statement =
       /** The new path, if the statement renames the table. */
       readonly to: Path
       readonly clauses: readonly (readonly Token[])[]
+      /** The table that a partition is exchanged with, or converted to or from. */
+      readonly other: Path | null
+      /** Set for `ALTER IGNORE TABLE`, which deletes the rows and cuts the values that no longer fit. */
+      readonly isIgnoring?: true
     }
   | {
       readonly kind: 'create'
@@ -27,6 +31,8 @@ export type Statement =
   | { readonly kind: 'drop'; readonly tables: readonly Path[]; readonly isConditional: boolean }
   | { readonly kind: 'drop database'; readonly database: string }
   | { readonly kind: 'rename'; readonly pairs: readonly (readonly [from: Path, to: Path])[] }
+
+export type AlterStatement = Extract<Statement, { readonly kind: 'alter' }>
 
 /** How a server parses statements. */
 export interface Dialect {
@@ -63,10 +69,7 @@ export function readStatement(sql: string, database: string, runsComment: RunsCo
     case 'CREATE':
       return create(from, table)
     case 'ALTER':
-      while (from.skip('ONLINE') || from.skip('OFFLINE') || from.skip('IGNORE'));
-      if (!from.skip('TABLE')) return null
-      from.skip('IF', 'EXISTS')
-      return alterStatement(withoutWait(table(), from), splitAtCommas(from.rest()), database)
+      return alter(from, database)
     case 'DROP':
       return drop(from, table)
     case 'RENAME':
@@ -88,8 +91,21 @@ function withoutWait(table: Path, from: Tokens): Path {
   return table
 }
 
-function alterStatement(table: Path, clauses: readonly (readonly Token[])[], database?: string): Statement {
-  return { kind: 'alter', table, to: newPath(table, clauses, database), clauses }
+function alter(from: Tokens, database: string): Statement | null {
+  let isIgnoring = false
+  while (['ONLINE', 'OFFLINE', 'IGNORE'].some((word) => from.startsWith(word)))
+    if (from.take()?.text.toUpperCase() === 'IGNORE') isIgnoring = true
+  if (!from.skip('TABLE')) return null
+  from.skip('IF', 'EXISTS')
+  const table = withoutWait(readPath(from, database), from)
+  return { ...alterStatement(table, splitAtCommas(from.rest()), database), ...(isIgnoring && { isIgnoring }) }
+}
+
+function alterStatement(table: Path, clauses: readonly (readonly Token[])[], database = ''): AlterStatement {
+  const rest = new Tokens(clauses.flat())
+  while (rest.next !== null && !rest.startsWith('TABLE')) rest.take()
+  const other = rest.skip('TABLE') ? readPath(rest, database || table[0]) : null
+  return { kind: 'alter', table, to: newPath(table, clauses, database), clauses, other }
 }
 
 function create(from: Tokens, table: () => Path): Statement | null {
@@ -148,7 +164,12 @@ export function withLowercaseNames(statement: Statement): Statement {
     case 'truncate':
       return { ...statement, table: lowercase(statement.table) }
     case 'alter':
-      return { ...statement, table: lowercase(statement.table), to: lowercase(statement.to) }
+      return {
+        ...statement,
+        table: lowercase(statement.table),
+        to: lowercase(statement.to),
+        other: statement.other && lowercase(statement.other),
+      }
     case 'create':
       return { ...statement, table: lowercase(statement.table), like: statement.like && lowercase(statement.like) }
     case 'drop':
