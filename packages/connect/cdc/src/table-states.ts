@@ -19,6 +19,12 @@ const WARNINGS = {
   missed: (names: string) => `the topic of ${names} may lack changes: ${REPAIR}`,
   unread: (names: string) => `the topic of ${names} lacks rows that no snapshot has read: ${REPAIR}`,
   altered: (names: string) => `the topic of ${names} may lack changes that ALTER TABLE made to its rows: ${REPAIR}`,
+  rekeyed: (names: string) =>
+    `the topic of ${names} has rows under a former key: recreate the topic, and take a new snapshot`,
+  cascaded: (names: string) =>
+    `the topic of ${names} may lack changes of foreign keys with CASCADE or SET NULL, which the binlog omits: ${REPAIR}`,
+  unlogged: (names: string) =>
+    `the topic of ${names} gets no changes, because of binlog-do-db or binlog-ignore-db: remove that option, and ${REPAIR}`,
   prepared: (names: string) =>
     `the topic of ${names} may lack changes of XA transactions that stayed prepared: when they have ended, ${REPAIR}`,
   uncommitted: (names: string) =>
@@ -144,9 +150,10 @@ export class TableStates<Position> {
 
   /** Records that a topic is not whole, and logs it. `cause` tells the operator what happened. */
   mark(table: string, reason: Reason, cause?: string): void {
-    this.options.log.warn({ table, ...(cause !== undefined && { reason: cause }) }, WARNINGS[reason](table))
-    const reasons = new Set(this.marks.get(table)?.reasons).add(reason)
-    this.setMark(table, { id: randomUUID(), reasons: [...reasons] })
+    const reasons = new Set(this.marks.get(table)?.reasons)
+    if (cause !== undefined || !reasons.has(reason))
+      this.options.log.warn({ table, ...(cause !== undefined && { reason: cause }) }, WARNINGS[reason](table))
+    this.setMark(table, { id: randomUUID(), reasons: [...reasons.add(reason)] })
   }
 
   /** Call this before the first row of a read of all rows, and before its truncate event. */
