@@ -180,11 +180,21 @@ function realServers(seed: number): readonly Search[] {
     args: timed('test-e2e/src/faults/random-applications/main.ts', '--database', database),
     unavailable: HAS_SERVERS ? undefined : WITHOUT_SERVERS,
   })
+  const administrator = (database: string, part: string): Search => ({
+    name: `a random administrator of ${database}, from seed ${seed}`,
+    parts: [part, 'administrator'],
+    seconds: 120,
+    args: timed('test-e2e/test/connectors/administrator/main.ts', database),
+    unavailable: HAS_SERVERS ? undefined : WITHOUT_SERVERS,
+  })
   return [
     { name: `chaos, seed ${seed}`, parts: ['chaos'], seconds: 300, args: timed('packages/cli/src/main.js', 'chaos') },
     applications('postgres', 'connect-postgres'),
     applications('mariadb', 'connect-mysql'),
     applications('mysql', 'connect-mysql'),
+    administrator('postgres', 'connect-postgres'),
+    administrator('mariadb', 'connect-mysql'),
+    administrator('mysql', 'connect-mysql'),
     {
       name: `requests compared with Apache Kafka, seed ${seed}`,
       parts: ['kafka-api'],

@@ -1,0 +1,322 @@
+// Drives one seed: rounds of random steps, each followed by a comparison and by the repairs that the status asks for.
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Properties } from '../../../../packages/connect/connect/src/index.ts'
+import { Connector } from './connector.ts'
+import type { Database, Dialect, Session, Step } from './dialect.ts'
+import { MARKERS, type Model, SIGNALS, type Table } from './model.ts'
+import { type Comparison, Fault, Oracle } from './oracle.ts'
+import { COMMON_STEPS, drawTable, fill, TRAFFIC } from './steps.ts'
+import { Topics } from './topics.ts'
+
+const ROUNDS = 3
+const PREFIX = 't'
+
+export interface AdministratorDeps {
+  readonly dialect: Dialect
+  readonly model: Model
+  readonly database: Database
+  readonly patienceMs: number
+  readonly note: (line: string) => void
+  readonly count: (what: string) => void
+}
+
+export class Administrator implements Session {
+  readonly model: Model
+  readonly database: Database
+  readonly hasTruncateEvents: boolean
+  readonly note: (line: string) => void
+  readonly connector: Connector
+  private readonly count: (what: string) => void
+  private readonly topics: Topics
+  private readonly oracle: Oracle
+  private readonly steps: readonly Step[]
+  private readonly drawnSettings: Record<string, string>
+  private readonly listKind: 'include' | 'exclude'
+  /** The tables whose first read is known to be over, so that an interruption cannot make it start again. */
+  private readonly settled = new Set<string>()
+  private tablesAtStart = ''
+  private isLogLost = false
+
+  constructor({ dialect, model, database, patienceMs, note, count }: AdministratorDeps) {
+    this.model = model
+    this.database = database
+    this.note = note
+    this.count = count
+    this.topics = new Topics(model)
+    this.connector = new Connector(database, this.topics, note)
+    const { topics, connector } = this
+    this.oracle = new Oracle({ model, database, topics, connector, quietMs: dialect.quietMs, patienceMs })
+    this.hasTruncateEvents = model.oneIn(2)
+    this.listKind = model.pick(['include', 'exclude'])
+    this.drawnSettings = {
+      'snapshot.mode': model.pick(['initial', 'initial', 'initial', 'when_needed', 'when_needed', 'always', 'no_data']),
+      'skipped.operations': this.hasTruncateEvents ? 'none' : 't',
+      'tombstones.on.delete': String(model.oneIn(2)),
+      'incremental.snapshot.chunk.size': model.pick(['4', '1024']),
+    }
+    // Each seed uses few kinds of steps, so that they meet often, and many tables see only harmless ones.
+    const harmfulOdds = model.pick([3, 6, 6, Infinity])
+    this.steps = [...COMMON_STEPS, ...dialect.steps, ...this.connectorSteps()].filter(({ isHarmful }) =>
+      isHarmful ? harmfulOdds < Infinity && model.oneIn(harmfulOdds) : model.oneIn(3),
+    )
+  }
+
+  get settings(): Properties {
+    const { model, database, listKind } = this
+    // A list has one pattern that always matches a table, because the status would name the tables of any other.
+    const names = listKind === 'include' ? model.capturedNames : ['_.*', ...model.excluded]
+    return {
+      ...database.settings,
+      ...this.drawnSettings,
+      'topic.prefix': PREFIX,
+      'decimal.handling.mode': 'string',
+      'signal.data.collection': `${database.schema}.${SIGNALS}`,
+      [`table.${listKind}.list`]: `${database.schema}[.](${names.join('|')})`,
+    }
+  }
+
+  readonly run = async (...statements: readonly string[]): Promise<void> => {
+    for (const statement of statements) {
+      this.note(`  ${statement}`)
+      await this.database.query(statement)
+    }
+  }
+
+  readonly migrate = async (...statements: readonly string[]): Promise<void> => {
+    const { model, database } = this
+    if (database.hasTransactionalDdl && model.oneIn(2)) return this.run(statements.join('; '))
+    for (const [at, statement] of statements.entries()) {
+      if (at > 0 && model.oneIn(8)) await this.wait()
+      await this.run(statement)
+    }
+  }
+
+  /** Throws a `Fault` if the connector breaks a promise. */
+  async work(): Promise<void> {
+    await this.setUp()
+    for (let round = 0; round < ROUNDS; round++) {
+      for (let left = this.model.draw(3, 8); left > 0; left--) {
+        await this.disturb()
+        await this.takeStep()
+      }
+      await this.check()
+    }
+  }
+
+  private get readsNoRows(): boolean {
+    return this.drawnSettings['snapshot.mode'] === 'no_data'
+  }
+
+  private async setUp(): Promise<void> {
+    const { model, database } = this
+    // A user who asks for no rows gets none of a table that is published late, which leaves nothing to compare.
+    if (this.readsNoRows && database.needsRestartForNewTables) this.drawnSettings['snapshot.mode'] = 'initial'
+    await this.run(
+      'CREATE TABLE _migrations (id integer PRIMARY KEY)',
+      `CREATE TABLE ${MARKERS} (id integer PRIMARY KEY)`,
+      `CREATE TABLE ${SIGNALS} (id varchar(64) PRIMARY KEY, type varchar(32), data varchar(2048))`,
+      ...[MARKERS, SIGNALS].flatMap((name) => database.publish(name)),
+    )
+    for (let left = 3; left > 0; left--) {
+      const table = drawTable(this) as Table
+      await this.run(...database.create(table), ...database.publish(table.name))
+      if (this.readsNoRows) continue
+      await this.run(fill(this, table))
+      if (left === 1 && model.oneIn(2)) model.excluded.add(table.name)
+    }
+    if (!this.readsNoRows && model.oneIn(4)) return
+    await this.check()
+    if (this.readsNoRows) for (const table of model.tables) await this.run(fill(this, table))
+  }
+
+  private async takeStep(): Promise<void> {
+    const { model } = this
+    const table = model.pick(model.tables) as Table
+    const step = model.pick(this.steps.filter((each) => each.fits?.(table, this) ?? true)) ?? TRAFFIC
+    for (const each of [...(model.oneIn(2) ? [TRAFFIC] : []), step, ...(model.oneIn(3) ? [TRAFFIC] : [])]) {
+      this.note(`${each.name}:`)
+      this.count(`step: ${each.name}`)
+      await each.run(table, this)
+    }
+  }
+
+  private async wait(): Promise<void> {
+    const ms = this.model.draw(100, 1_500)
+    this.note(`  -- wait ${ms} ms`)
+    await sleep(ms)
+  }
+
+  /** Sometimes starts, stops or kills the connector. */
+  private async disturb(): Promise<void> {
+    const { model, connector } = this
+    const choice = model.draw(1, 12)
+    if (!connector.isRunning) {
+      if (choice <= 3) await this.start()
+      else if (choice === 4) await this.startAndKill()
+    } else if (choice <= 2) await this.end(choice === 1 && !connector.isCommitLate ? 'stop' : 'kill')
+    else if (choice === 3) {
+      this.announce('hold back offset commits')
+      connector.isCommitLate = true
+    } else if (choice <= 5) await this.wait()
+  }
+
+  private announce(action: string): void {
+    this.note(action.toUpperCase())
+    this.count(`connector: ${action}`)
+    this.topics.annotate(action)
+  }
+
+  private async start(maxRecords?: number): Promise<void> {
+    const { model } = this
+    this.announce('start')
+    if (this.drawnSettings['snapshot.mode'] === 'always')
+      for (const { name } of model.tables) model.allow('reread', name)
+    this.tablesAtStart = this.tableVersions
+    await this.connector.start(this.settings, maxRecords)
+  }
+
+  /** Changes whenever a table is created or renamed. */
+  private get tableVersions(): string {
+    return this.model.tables.map(({ name }) => name).join()
+  }
+
+  /** Kills the connector after its first records, which are often those of a snapshot. */
+  private async startAndKill(): Promise<void> {
+    this.connector.isCommitLate = this.model.oneIn(3)
+    await this.start(this.model.draw(1, 8))
+    await this.connector.untilWritten(2_000)
+    await this.end('kill')
+  }
+
+  private async end(how: 'stop' | 'kill'): Promise<void> {
+    const { model, connector } = this
+    if (!connector.isRunning) return
+    await connector.end(how)
+    this.announce(how)
+    if (how === 'kill') this.topics.mayRepeat = true
+    for (const { name } of model.tables) if (!this.settled.has(name)) model.allow('reread', name)
+  }
+
+  /** Starts over with empty topics, because no connector can know what they held before. */
+  private async resetOffsets(): Promise<void> {
+    await this.end('stop')
+    this.announce('reset the offsets and empty the topics')
+    this.connector.offsets = []
+    this.topics.clear()
+    if (this.readsNoRows) this.drawnSettings['snapshot.mode'] = 'initial'
+    for (const { name } of this.model.tables) this.model.allow('reread', name)
+    this.settled.clear()
+  }
+
+  private connectorSteps(): readonly Step[] {
+    const { model, connector } = this
+    const steps: readonly Omit<Step, 'isHarmful'>[] = [
+      { name: 'reset the offsets', run: () => this.resetOffsets() },
+      {
+        name: 'include or exclude a table',
+        fits: () => !this.readsNoRows,
+        run: async (table) => {
+          const { name } = model.tables.find((each) => model.excluded.has(each.name)) ?? table
+          await this.end('stop')
+          if (!model.excluded.delete(name)) model.excluded.add(name)
+          model.harm({ name })
+          this.note(`  -- ${name} is now ${model.excluded.has(name) ? 'excluded' : 'included'}`)
+        },
+      },
+      {
+        name: 'lose the log',
+        run: async (table) => {
+          await this.end('stop')
+          // Without an offset, the connector cannot tell this from its first start.
+          if (connector.offsets.length === 0) this.topics.clear()
+          await TRAFFIC.run(table, this)
+          await this.database.loseLog()
+          model.harm(...model.capturedNames.map((name) => ({ name })))
+          this.isLogLost = true
+        },
+      },
+      { name: 'request a snapshot', fits: ({ name }) => this.settled.has(name), run: ({ name }) => this.signal(name) },
+    ]
+    return steps.map((step) => ({ ...step, isHarmful: true }))
+  }
+
+  private async signal(name: string): Promise<void> {
+    const data = JSON.stringify({ 'data-collections': [`${this.database.schema}.${name}`] })
+    this.model.allow('reread', name)
+    await this.run(`INSERT INTO ${SIGNALS} VALUES ('signal ${this.model.next()}', 'execute-snapshot', '${data}')`)
+  }
+
+  /** Compares all tables, and makes those whole that the connector has named. */
+  private async check(): Promise<void> {
+    const { connector, database } = this
+    if (database.needsRestartForNewTables && this.tablesAtStart !== this.tableVersions) await this.end('stop')
+    if (!connector.isRunning) await this.start()
+    connector.isCommitLate = false
+    this.announce('compare')
+    const comparisons = await this.oracle.compare()
+    if (connector.failure !== null) return this.recover(connector.failure, comparisons)
+    this.isLogLost = this.topics.mayRepeat = false
+    for (const { name, rows, difference, isNamed } of comparisons) {
+      const outcome = difference !== null ? 'excused by the status' : isNamed ? 'exact, but named' : 'exact'
+      this.count(`comparison: ${outcome}`)
+      if (outcome === 'exact' && rows.length > 0) this.settled.add(name)
+    }
+    const named = comparisons.filter(({ isNamed }) => isNamed)
+    if (named.length === 0) return
+    this.note(`-- status: ${connector.status}`)
+    await (this.model.oneIn(4) ? this.startOver() : this.repair(named))
+  }
+
+  /** Accepts a failed task only if its log was lost or its error names a harmed table, and follows its advice. */
+  private async recover(failure: string, comparisons: readonly Comparison[]): Promise<void> {
+    const isForGap =
+      this.isLogLost && failure.includes('when_needed') && this.settings['snapshot.mode'] !== 'when_needed'
+    const isForTable = comparisons.some(({ name, isNamed }) => isNamed && this.model.allows('warning', name))
+    if (!isForGap && !isForTable) throw new Fault('failed task', failure)
+    for (const _ of comparisons) this.count('comparison: excused by a failed task')
+    if (!isForGap || this.model.oneIn(3)) return this.startOver()
+    await this.end('stop')
+    this.announce('set snapshot.mode=when_needed')
+    this.drawnSettings['snapshot.mode'] = 'when_needed'
+    await this.check()
+  }
+
+  private async startOver(): Promise<void> {
+    await this.resetOffsets()
+    this.note('  -- the log is discarded too')
+    await this.database.loseLog()
+    await this.start()
+    const names = this.model.captured.map(({ name }) => name)
+    await this.expectWhole(names)
+  }
+
+  /**
+   * Does by hand what `millrace connector verify --repair` does: it removes surplus keys, has the rows read again, and
+   * dismisses the warning in the documented way.
+   */
+  private async repair(tables: readonly Comparison[]): Promise<void> {
+    const { topics, connector, database } = this
+    const names = tables.map(({ name }) => name)
+    this.announce('repair')
+    for (const { name, rows } of tables) {
+      for (const id of topics.surplus(name, rows)) topics.copyOf(name).delete(id)
+      await this.signal(name)
+    }
+    await this.oracle.compare({ equal: names })
+    if (connector.failure !== null) throw new Fault('failed repair', connector.failure)
+    await this.end('stop')
+    this.announce('dismiss the warnings')
+    connector.offsets = connector.offsets.filter(
+      ({ sourcePartition }) => !names.some((name) => sourcePartition['stale_table'] === `${database.schema}.${name}`),
+    )
+    await this.start()
+    await this.expectWhole(names)
+  }
+
+  private async expectWhole(names: readonly string[]): Promise<void> {
+    await this.oracle.compare({ equal: names, unnamed: names })
+    if (this.connector.failure !== null) throw new Fault('failed repair', this.connector.failure)
+    for (const _ of names) this.count('comparison: exact after a repair')
+    this.isLogLost = false
+  }
+}

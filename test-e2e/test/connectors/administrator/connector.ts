@@ -1,0 +1,84 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Properties, SourcePosition, SourceRun } from '../../../../packages/connect/connect/src/index.ts'
+import type { Database } from './dialect.ts'
+import type { Topics } from './topics.ts'
+
+const TAKE_MS = 200
+const UNCOMMITTED_MS = 10
+
+/** Runs the source connector as a worker would, and writes its records to the topics. */
+export class Connector {
+  /** The committed offsets, as of the last stop. */
+  offsets: readonly SourcePosition[] = []
+  /** The error with which the task has failed since its last start. */
+  failure: string | null = null
+  /** Whether offset commits are held back, so that a kill loses them. */
+  isCommitLate = false
+  private readonly database: Database
+  private readonly topics: Topics
+  private readonly note: (line: string) => void
+  private run: SourceRun | null = null
+  private writing: Promise<void> = Promise.resolve()
+  private recordsLeft = 0
+
+  constructor(database: Database, topics: Topics, note: (line: string) => void) {
+    this.database = database
+    this.topics = topics
+    this.note = note
+  }
+
+  get isRunning(): boolean {
+    return this.run !== null
+  }
+
+  get status(): string {
+    return this.run?.reports.statuses[0] ?? ''
+  }
+
+  /** Starts the task. Only its first `maxRecords` records reach the topics. */
+  async start(settings: Properties, maxRecords = Infinity): Promise<void> {
+    const log = (level: string, event: string, fields: object): void => {
+      if (level === 'warn' || level === 'error') this.note(`-- log: ${event} ${JSON.stringify(fields)}`)
+    }
+    const run = await this.database.runSource(settings, { offsets: this.offsets, log })
+    // The harness commits whenever records are taken, but a worker commits only now and then.
+    const commit = run.commit.bind(run)
+    run.commit = () => (this.isCommitLate ? sleep(UNCOMMITTED_MS) : commit())
+    this.run = run
+    this.failure = null
+    this.recordsLeft = maxRecords
+    this.writing = this.write(run)
+  }
+
+  /** Waits until `maxRecords` records are written, but no longer than the given time. */
+  async untilWritten(maxMs: number): Promise<void> {
+    await Promise.race([this.writing, sleep(maxMs, undefined, { ref: false })])
+  }
+
+  /** Stops the task. A kill loses the offsets that are not committed yet. */
+  async end(how: 'stop' | 'kill'): Promise<void> {
+    const { run } = this
+    if (run === null) return
+    this.recordsLeft = 0
+    await this.writing
+    this.isCommitLate = false
+    if (how === 'stop') await run.commit()
+    await run.stop().catch(() => undefined)
+    this.offsets = run.offsets
+    this.run = null
+  }
+
+  private async write(run: SourceRun): Promise<void> {
+    while (this.recordsLeft > 0)
+      try {
+        for (const record of await run.take(1, TAKE_MS)) this.topics.apply(record)
+        this.recordsLeft--
+      } catch (error) {
+        const { message } = error as Error
+        if (message.startsWith('only 0 of')) continue
+        this.note(`-- the task has failed: ${message}`)
+        this.failure = message
+        return
+      }
+  }
+}

@@ -1,0 +1,105 @@
+import type { Properties, SourceRun, SourceRunOptions } from '../../../../packages/connect/connect/src/index.ts'
+import type { Column, Model, Table } from './model.ts'
+
+export type Row = Readonly<Record<string, unknown>>
+
+/** What a step can work with. */
+export interface Session {
+  readonly model: Model
+  readonly database: Database
+  readonly settings: Properties
+  readonly hasTruncateEvents: boolean
+  /** Adds a line to the steps that a failure prints. */
+  note(line: string): void
+  /** Runs statements one after the other. */
+  run(...statements: readonly string[]): Promise<void>
+  /** Runs statements as a migration tool might: in one transaction, in quick succession, or with pauses. */
+  migrate(...statements: readonly string[]): Promise<void>
+}
+
+/** A kind of change to one table. */
+export interface Step {
+  readonly name: string
+  /** Whether the step can entitle the connector to a warning or a reread. Fewer seeds use such a step. */
+  readonly isHarmful: boolean
+  /** Whether the step is possible. Default: always. */
+  fits?(table: Table, session: Session): boolean
+  run(table: Table, session: Session): Promise<void>
+}
+
+/** The database of one seed, and the SQL that differs between servers. */
+export interface Database extends AsyncDisposable {
+  /** The first part of a qualified table name. */
+  readonly schema: string
+  /** The drawn settings of the server. */
+  readonly description: string
+  /** The connection, and the drawn settings that only this connector has. */
+  readonly settings: Properties
+  readonly hasTransactionalDdl: boolean
+  readonly allowsPartitions: boolean
+  /** Whether the connector finds new tables only when it starts. */
+  readonly needsRestartForNewTables: boolean
+  /** Whether the connector can tell that a table was still empty when it was altered. */
+  readonly knowsEmptyTables: boolean
+  query(statement: string): Promise<readonly Row[]>
+  /** Runs a statement on a second connection, in a transaction that lasts until the result is disposed. */
+  begin(statement: string): Promise<AsyncDisposable>
+  runSource(settings: Properties, options: SourceRunOptions): Promise<SourceRun>
+  create(table: Table): readonly string[]
+  /** The statements that let the connector read a new table. */
+  publish(name: string): readonly string[]
+  rename(...pairs: readonly (readonly [string, string])[]): readonly string[]
+  /** The clause that turns an `INSERT` into an update if the key exists. */
+  onConflict(assignments: string): string
+  /** Discards the log that a stopped connector would continue from. */
+  loseLog(): Promise<void>
+}
+
+export interface Dialect {
+  /** How many seeds can share a server at a time. */
+  readonly concurrency: number
+  /** How long the connector must stay silent before the administrator believes that nothing more will come. */
+  readonly quietMs: number
+  readonly steps: readonly Step[]
+  createDatabase(server: Readonly<Record<string, string>>, name: string, model: Model): Promise<Database>
+}
+
+export function definition({ name, kind }: Column): string {
+  return `${name} ${kind === 'number' ? 'integer' : 'varchar(40)'}`
+}
+
+export function columnList({ columns }: Table): string {
+  return ['id', ...columns.map(({ name }) => name)].join(', ')
+}
+
+export function insert(model: Model, table: Table, ids: readonly number[]): string {
+  const rows = ids.map((id) => `(${[id, ...table.columns.map((column) => model.newValue(column))].join(', ')})`)
+  return `INSERT INTO ${table.name} (${columnList(table)}) VALUES ${rows.join(', ')}`
+}
+
+export function upsert({ model, database }: Session, table: Table): string {
+  const column = model.pick(table.columns) as Column
+  const update = database.onConflict(`${column.name} = ${model.newValue(column)}`)
+  return `${insert(model, table, [model.drawId(table)])} ${update}`
+}
+
+/** Returns a column of a kind. The first two columns of a table are a number and a text, and are never dropped. */
+export function columnOf(model: Model, { columns }: Table, kind: Column['kind']): string {
+  return (model.pick(columns.filter((column) => column.kind === kind)) as Column).name
+}
+
+/** Notes that rows have left a table without delete events. Only a truncate event and a reread can remove them. */
+export function loseRows({ model, hasTruncateEvents }: Session, table: Table): void {
+  if (hasTruncateEvents) model.harm(table)
+  else model.allow('warning', table.name)
+}
+
+export const isPartitioned = ({ partitions }: Table): boolean => partitions.length > 0
+export const isPlain = (table: Table): boolean => !isPartitioned(table)
+export const hasOldPartition = ({ partitions }: Table): boolean => partitions.length > 1
+
+export function addPartition({ partitions }: Table): number {
+  const partition = (partitions.at(-1) ?? 0) + 1
+  partitions.push(partition)
+  return partition
+}

@@ -1,0 +1,99 @@
+import type { Draw } from '../../../../packages/connect/connect/test/draw.ts'
+
+/** The table through which the administrator learns that the connector has caught up. */
+export const MARKERS = 'markers'
+export const SIGNALS = 'signals'
+/** The partition with the number `n` holds the IDs from `n * PARTITION_IDS` on. */
+export const PARTITION_IDS = 100
+
+const TABLE_NAMES = ['orders', 'users', 'events', 'plans', 'invoices', 'carts', 'visits', 'refunds']
+
+export interface Column {
+  name: string
+  readonly kind: 'number' | 'text'
+}
+
+export interface Table {
+  name: string
+  /** The columns besides the key, `id`. */
+  columns: Column[]
+  /** The numbers of the partitions in ascending order. Empty if the table is not partitioned. */
+  readonly partitions: number[]
+}
+
+/** What a change entitles the connector to do with a table. */
+export type Reaction = 'warning' | 'reread'
+
+/** What the administrator knows of a database. It has no rows, because the database itself is asked for those. */
+export class Model {
+  readonly draw: Draw
+  readonly tables: Table[] = []
+  /** The table names that the connector's lists leave out. */
+  readonly excluded = new Set<string>()
+  /** The partitions that never had rows outside of their table. They have no topic, so no status may name them. */
+  readonly plainPartitions = new Set<string>()
+  /** The previous name of each renamed column, under which older records have its value. */
+  readonly formerNames = new Map<string, string>()
+  /** A permission never expires, because a connector may take any time to notice a change. */
+  private readonly allowed = { warning: new Set<string>(), reread: new Set<string>() }
+  private readonly unusedNames = [...TABLE_NAMES]
+  private counter = 0
+
+  constructor(draw: Draw) {
+    this.draw = draw
+  }
+
+  get captured(): readonly Table[] {
+    return this.tables.filter(({ name }) => !this.excluded.has(name))
+  }
+
+  /** The names that the connector captures, including those that no table has yet. */
+  get capturedNames(): readonly string[] {
+    return [MARKERS, SIGNALS, ...TABLE_NAMES.filter((name) => !this.excluded.has(name))]
+  }
+
+  /** Returns a number that no value or name has had. */
+  next(): number {
+    return ++this.counter
+  }
+
+  oneIn(count: number): boolean {
+    return this.draw(1, count) === 1
+  }
+
+  pick<Item>(items: readonly [Item, ...Item[]]): Item
+  pick<Item>(items: readonly Item[]): Item | undefined
+  pick<Item>(items: readonly Item[]): Item | undefined {
+    return items.length === 0 ? undefined : items[this.draw(0, items.length - 1)]
+  }
+
+  newName(): string | undefined {
+    return this.unusedNames.shift()
+  }
+
+  newColumn(kind: Column['kind'] = this.pick(['number', 'text'])): Column {
+    return { name: `${kind}_${this.next()}`, kind }
+  }
+
+  newValue({ kind }: Column): string {
+    return kind === 'number' ? String(this.next()) : `'v${this.next()}'`
+  }
+
+  /** Draws from few IDs, so that changes often meet the same row. */
+  drawId({ partitions }: Table, partition = this.pick(partitions) ?? 0): number {
+    return partition * PARTITION_IDS + this.draw(1, 6)
+  }
+
+  allow(reaction: Reaction, name: string): void {
+    this.allowed[reaction].add(name)
+  }
+
+  /** Notes that the log does not tell all that happened to these tables. */
+  harm(...tables: readonly Pick<Table, 'name'>[]): void {
+    for (const { name } of tables) for (const names of Object.values(this.allowed)) names.add(name)
+  }
+
+  allows(reaction: Reaction, name: string): boolean {
+    return this.allowed[reaction].has(name)
+  }
+}

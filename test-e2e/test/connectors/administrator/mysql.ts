@@ -1,0 +1,235 @@
+// The dialect of MySQL and MariaDB.
+import { setTimeout as sleep } from 'node:timers/promises'
+import { type Connection, createConnection, type RowDataPacket } from 'mysql2/promise'
+import { mariadb, mysql } from '../../../../packages/connect/connect-mysql/src/index.ts'
+import { runSource } from '../../../../packages/connect/connect/src/index.ts'
+import {
+  addPartition,
+  columnList,
+  columnOf,
+  type Database,
+  definition,
+  type Dialect,
+  hasOldPartition,
+  insert,
+  isPartitioned,
+  loseRows,
+  type Row,
+  type Session,
+  type Step,
+  upsert,
+} from './dialect.ts'
+import { type Model, PARTITION_IDS, type Table } from './model.ts'
+import { createTable, stepsOf } from './steps.ts'
+
+type Flavour = 'mysql' | 'mariadb'
+type Server = Readonly<Record<string, string>>
+
+const partitionDefinition = (partition: number): string =>
+  `PARTITION p${partition} VALUES LESS THAN (${(partition + 1) * PARTITION_IDS})`
+
+/** Draws the clauses that say how a table is altered. Every change of a column accepts them. */
+const copying = (model: Model): string =>
+  model.pick(['', ', ALGORITHM=COPY', ', ALGORITHM=COPY, LOCK=SHARED', ', LOCK=EXCLUSIVE'])
+
+/** Alters a copy of a table and swaps it in, as gh-ost does, or with a trigger as pt-online-schema-change does. */
+async function changeOnline(table: Table, session: Session): Promise<void> {
+  const { model, database } = session
+  const hasTrigger = model.oneIn(2)
+  const { name } = table
+  const [copy, old] = hasTrigger ? [`_${name}_new`, `_${name}_old`] : [`_${name}_gho`, `_${name}_del`]
+  const [columns, column] = [columnList(table), model.newColumn()]
+  const replace = `REPLACE INTO ${copy} (${columns})`
+  const triggers = ['INSERT', 'UPDATE'].map(
+    (event) =>
+      `CREATE TRIGGER pt_osc_${model.next()} AFTER ${event} ON ${name} FOR EACH ROW ${replace} VALUES (${columns.replaceAll(/\w+/g, 'NEW.$&')})`,
+  )
+  model.harm(table)
+  await session.migrate(
+    `CREATE TABLE ${copy} LIKE ${name}`,
+    `ALTER TABLE ${copy} ADD COLUMN ${definition(column)} DEFAULT ${model.newValue(column)}`,
+    ...(hasTrigger ? triggers : []),
+    `INSERT IGNORE INTO ${copy} (${columns}) SELECT ${columns} FROM ${name} LOCK IN SHARE MODE`,
+    upsert(session, table),
+    ...(hasTrigger ? [] : [`${replace} SELECT ${columns} FROM ${name}`]),
+    ...database.rename([name, old], [copy, name]),
+    `DROP TABLE IF EXISTS ${old}`,
+  )
+  table.columns.push(column)
+}
+
+function stepsFor(flavour: Flavour): readonly Step[] {
+  /** Returns the start of a statement that changes partitions. Only MySQL accepts options before the clause. */
+  const alterPartitions = (model: Model, { name }: Table): string =>
+    `ALTER TABLE ${name} ${flavour === 'mysql' ? model.pick(['', 'ALGORITHM=INPLACE, ', 'ALGORITHM=INPLACE, LOCK=DEFAULT, ']) : ''}`
+  return stepsOf(
+    [
+      {
+        name: 'create a table',
+        run: (_, session) => createTable(session, ({ name }) => [`ALTER TABLE ${name} COMMENT 'new'`]),
+      },
+      {
+        name: 'grant and revoke a privilege',
+        run: ({ name }, { run }) =>
+          run('CREATE USER IF NOT EXISTS app', `GRANT SELECT ON ${name} TO app`, `REVOKE SELECT ON ${name} FROM app`),
+      },
+      {
+        name: 'optimize or rebuild a table',
+        run: ({ name }, { model, run }) =>
+          run(
+            model.pick([
+              `OPTIMIZE TABLE ${name}`,
+              `ANALYZE TABLE ${name}`,
+              `ALTER TABLE ${name} ENGINE=InnoDB${copying(model)}`,
+              `ALTER TABLE ${name} FORCE, ALGORITHM=INPLACE, LOCK=NONE`,
+            ]),
+          ),
+      },
+      {
+        name: 'widen a text column',
+        async run(table, { model, migrate }) {
+          const column = columnOf(model, table, 'text')
+          const change = model.pick([`MODIFY \`${column}\``, `CHANGE \`${column}\` \`${column}\``])
+          await migrate(`ALTER TABLE \`${table.name}\` ${change} varchar(${40 + model.next()}) NULL${copying(model)}`)
+        },
+      },
+      { name: 'rotate the binlog', run: (_, { run }) => run('FLUSH BINARY LOGS') },
+      {
+        name: 'add a partition',
+        fits: isPartitioned,
+        run: (table, { model, migrate }) =>
+          migrate(`${alterPartitions(model, table)}ADD PARTITION (${partitionDefinition(addPartition(table))})`),
+      },
+      {
+        name: 'split a partition',
+        fits: isPartitioned,
+        async run(table, { migrate }) {
+          const last = table.partitions.at(-1) ?? 0
+          const halves = [last, addPartition(table)].map(partitionDefinition).join(', ')
+          await migrate(`ALTER TABLE ${table.name} REORGANIZE PARTITION p${last} INTO (${halves})`)
+        },
+      },
+    ],
+    [
+      {
+        name: 'convert a column to decimals, and round them',
+        async run(table, { model, migrate }) {
+          const column = columnOf(model, table, 'number')
+          model.harm(table)
+          await migrate(
+            `ALTER TABLE ${table.name} MODIFY ${column} decimal(20, 2)${copying(model)}`,
+            `UPDATE ${table.name} SET ${column} = ${column} + 0.25`,
+            `ALTER TABLE ${table.name} MODIFY ${column} ${model.pick(['bigint', 'decimal(20, 1)'])}${copying(model)}`,
+          )
+        },
+      },
+      { name: 'change a table online', run: changeOnline },
+      {
+        name: 'drop a partition',
+        fits: hasOldPartition,
+        async run(table, session) {
+          loseRows(session, table)
+          await session.migrate(`${alterPartitions(session.model, table)}DROP PARTITION p${table.partitions.shift()}`)
+        },
+      },
+      {
+        name: 'truncate a partition',
+        fits: isPartitioned,
+        async run(table, session) {
+          loseRows(session, table)
+          await session.migrate(`ALTER TABLE ${table.name} TRUNCATE PARTITION p${session.model.pick(table.partitions)}`)
+        },
+      },
+      {
+        name: 'exchange a partition',
+        fits: isPartitioned,
+        async run(table, { model, migrate }) {
+          const [partition, name] = [model.pick(table.partitions) ?? 0, `_staging_${model.next()}`]
+          model.harm(table)
+          await migrate(
+            // The server refuses the exchange if only one of the tables had a column added instantly.
+            `ALTER TABLE ${table.name} FORCE`,
+            `CREATE TABLE ${name} LIKE ${table.name}`,
+            `ALTER TABLE ${name} REMOVE PARTITIONING`,
+            insert(model, { ...table, name }, [model.drawId(table, partition)]),
+            `ALTER TABLE ${table.name} EXCHANGE PARTITION p${partition} WITH TABLE ${name}`,
+            `DROP TABLE ${name}`,
+          )
+        },
+      },
+    ],
+  )
+}
+
+async function connect({ HOST = '', PORT, USER = '', PASSWORD = '' }: Server): Promise<Connection> {
+  const login = { host: HOST, port: Number(PORT), user: USER, password: PASSWORD }
+  const connection = await createConnection({ ...login, allowPublicKeyRetrieval: true })
+  connection.on('error', () => undefined)
+  await connection.query('SET lock_wait_timeout = 90')
+  return connection
+}
+
+/** Purges all binlog files. The server keeps a file until it notices that its reader is gone, so this waits. */
+async function purgeLogs(query: Database['query']): Promise<void> {
+  await query('FLUSH BINARY LOGS')
+  for (let attempt = 0; attempt < 300; attempt++) {
+    const logs = await query('SHOW BINARY LOGS')
+    if (logs.length === 1) return
+    if (attempt > 0) await sleep(100)
+    for (const { Id, Command } of await query('SHOW PROCESSLIST'))
+      if (String(Command).startsWith('Binlog Dump')) await query(`KILL ${String(Id)}`).catch(() => undefined)
+    await query(`PURGE BINARY LOGS TO '${String(logs.at(-1)?.['Log_name'])}'`)
+  }
+  throw new Error('A binlog file is still in use 30 s after the connector has stopped.')
+}
+
+export function mysqlDialect(flavour: Flavour): Dialect {
+  async function createDatabase(server: Server, name: string, model: Model): Promise<Database> {
+    const { HOST = '', PORT = '', USER = '', PASSWORD = '' } = server
+    const sql = await connect(server)
+    const query = async (statement: string): Promise<readonly Row[]> => (await sql.query<RowDataPacket[]>(statement))[0]
+    await query(`CREATE DATABASE ${name} CHARACTER SET utf8mb4`)
+    await query(`USE ${name}`)
+    const metadata = model.pick(['FULL', flavour === 'mysql' ? 'MINIMAL' : 'NO_LOG'])
+    await query(`SET GLOBAL binlog_row_metadata = ${metadata}`)
+    return {
+      schema: name,
+      description: `binlog_row_metadata=${metadata}`,
+      settings: {
+        'database.hostname': HOST,
+        'database.port': PORT,
+        'database.user': USER,
+        'database.password': PASSWORD,
+        'database.include.list': name,
+        'snapshot.locking.mode': model.pick(['minimal', 'minimal', 'extended', 'none']),
+      },
+      hasTransactionalDdl: false,
+      allowsPartitions: true,
+      needsRestartForNewTables: false,
+      knowsEmptyTables: false,
+      query,
+      async begin(statement) {
+        const other = await connect(server)
+        for (const text of [`USE ${name}`, 'BEGIN', statement]) await other.query(text)
+        return { [Symbol.asyncDispose]: () => other.end() }
+      },
+      runSource: (settings, options) => runSource(flavour === 'mysql' ? mysql : mariadb, settings, options),
+      create(table) {
+        const columns = ['id integer NOT NULL', ...table.columns.map(definition), 'PRIMARY KEY (id)'].join(', ')
+        const partitions = ` PARTITION BY RANGE (id) (${table.partitions.map(partitionDefinition).join(', ')})`
+        return [`CREATE TABLE ${table.name} (${columns})${isPartitioned(table) ? partitions : ''}`]
+      },
+      publish: () => [],
+      rename: (...pairs) => [`RENAME TABLE ${pairs.map(([from, to]) => `${from} TO ${to}`).join(', ')}`],
+      onConflict: (assignments) => `ON DUPLICATE KEY UPDATE ${assignments}`,
+      loseLog: () => purgeLogs(query),
+      async [Symbol.asyncDispose]() {
+        await query('ROLLBACK')
+        await query(`DROP DATABASE ${name}`)
+        await sql.end()
+      },
+    }
+  }
+  // The databases of a server share its binlog, so a seed that purges it must be alone.
+  return { concurrency: 1, quietMs: 800, steps: stepsFor(flavour), createDatabase }
+}

@@ -1,0 +1,115 @@
+// Judges a connector only by its records, its status and its failure.
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Connector } from './connector.ts'
+import type { Database, Row } from './dialect.ts'
+import { MARKERS, type Model, SIGNALS } from './model.ts'
+import type { Topics } from './topics.ts'
+
+const POLL_MS = 100
+const MARKER_MS = 400
+/** A connector that is still writing records after this many times the patience will never finish. */
+const MAX_PATIENCES = 4
+
+/** A violation of what the connector promises. */
+export class Fault extends Error {
+  readonly kind: string
+
+  constructor(kind: string, detail: string) {
+    super(`${kind}: ${detail}`)
+    this.kind = kind
+  }
+}
+
+export interface Comparison {
+  readonly name: string
+  readonly rows: readonly Row[]
+  readonly difference: string | null
+  /** Whether the status or the task's error names the table. */
+  readonly isNamed: boolean
+}
+
+/** The tables from which more is expected than "equal or named". */
+export interface Demands {
+  readonly equal?: readonly string[]
+  readonly unnamed?: readonly string[]
+}
+
+interface OracleDeps {
+  readonly model: Model
+  readonly database: Database
+  readonly topics: Topics
+  readonly connector: Connector
+  readonly quietMs: number
+  /** How long a fault must last without any progress before it is reported. */
+  readonly patienceMs: number
+}
+
+export class Oracle {
+  private readonly deps: OracleDeps
+  private markers = 0
+
+  constructor(deps: OracleDeps) {
+    this.deps = deps
+  }
+
+  /**
+   * Waits until the connector has caught up and come to rest, and compares each captured table with its topic. Throws a
+   * `Fault` that outlasts the patience. If the task fails, this returns at once and leaves the judgment to the caller.
+   */
+  async compare(demands: Demands = {}): Promise<readonly Comparison[]> {
+    const { model, database, topics, connector, quietMs, patienceMs } = this.deps
+    const tables = new Map<string, readonly Row[]>()
+    for (const { name } of model.captured) tables.set(name, await database.query(`SELECT * FROM ${name} ORDER BY id`))
+    const endMs = performance.now() + MAX_PATIENCES * patienceMs
+    for (let last = { state: '', sinceMs: 0 }; performance.now() < endMs; await sleep(MARKER_MS)) {
+      await this.catchUp()
+      const comparisons = Array.from(tables, ([name, rows]) => this.compareTable(name, rows))
+      for (const [name, what] of topics.needless) throw this.fault('needless reread', name, what)
+      if (connector.failure !== null) return comparisons
+      const state = `${topics.count} ${comparisons.map(({ isNamed }) => isNamed).join()}`
+      if (state !== last.state) last = { state, sinceMs: performance.now() }
+      const fault = this.findFault(comparisons, demands)
+      if (performance.now() - last.sinceMs < (fault === null ? quietMs : patienceMs)) continue
+      if (fault !== null) throw fault
+      return comparisons
+    }
+    throw new Fault('no rest', 'the records or the status keep changing, although the database does not')
+  }
+
+  private compareTable(name: string, rows: readonly Row[]): Comparison {
+    return { name, rows, difference: this.deps.topics.difference(name, rows), isNamed: this.isNamed(name) }
+  }
+
+  private isNamed(name: string): boolean {
+    const { database, connector } = this.deps
+    return new RegExp(`\\b${database.schema}\\.${name}\\b`).test(connector.failure ?? connector.status)
+  }
+
+  private findFault(comparisons: readonly Comparison[], { equal = [], unnamed = [] }: Demands): Fault | null {
+    const { model } = this.deps
+    for (const { name, difference, isNamed } of comparisons) {
+      if (difference !== null && equal.includes(name)) return this.fault('not repaired', name, difference)
+      if (difference !== null && !isNamed) return this.fault('silent difference', name, difference)
+      if (isNamed && unnamed.includes(name)) return this.fault('lasting warning', name, 'it is named after its repair')
+    }
+    const names = [...model.tables.map(({ name }) => name), ...model.plainPartitions, MARKERS, SIGNALS]
+    const innocent = names.find((name) => this.isNamed(name) && !model.allows('warning', name))
+    return innocent === undefined ? null : this.fault('needless warning', innocent, 'nothing harmful happened to it')
+  }
+
+  private fault(kind: string, name: string, detail: string): Fault {
+    return new Fault(kind, `${name}: ${detail}\n  topic: ${this.deps.topics.historyOf(name)}`)
+  }
+
+  /** Waits until a change that is written now has arrived. It writes several, because a snapshot can swallow some. */
+  private async catchUp(): Promise<void> {
+    const { database, topics, connector, patienceMs } = this.deps
+    const first = this.markers + 1
+    const endMs = performance.now() + MAX_PATIENCES * patienceMs
+    for (let polls = 0; topics.marker < first && connector.failure === null; polls++) {
+      if (performance.now() > endMs) throw new Fault('stall', 'the connector does not catch up')
+      if (polls % 10 === 0) await database.query(`INSERT INTO ${MARKERS} VALUES (${++this.markers})`)
+      await sleep(POLL_MS)
+    }
+  }
+}

@@ -1,0 +1,285 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { Client, DatabaseError } from 'pg'
+import { postgres } from '../../../../packages/connect/connect-postgres/src/index.ts'
+import { runSource } from '../../../../packages/connect/connect/src/index.ts'
+import {
+  addPartition,
+  columnList,
+  columnOf,
+  type Database,
+  definition,
+  type Dialect,
+  hasOldPartition,
+  insert,
+  isPartitioned,
+  isPlain,
+  loseRows,
+  type Row,
+  type Session,
+  upsert,
+} from './dialect.ts'
+import { type Model, PARTITION_IDS, type Table } from './model.ts'
+import { createTable, stepsOf } from './steps.ts'
+
+const DEADLOCK = '40P01'
+const PUBLICATION = 'dbz_publication'
+/** A role that every server has. */
+const ROLE = 'pg_monitor'
+
+const partitionName = ({ name }: Table, partition: number): string => `${name}_p${partition}`
+const bounds = (partition: number): string =>
+  `FOR VALUES FROM (${partition * PARTITION_IDS}) TO (${(partition + 1) * PARTITION_IDS})`
+const isManagedByHand = ({ settings }: Session): boolean => settings['publication.autocreate.mode'] === 'disabled'
+
+/** Returns statements that change only the catalog, such as an owner or a grant. */
+function decorations({ model }: Session, { name }: Table): readonly string[] {
+  return model.pick<readonly string[]>([
+    [`ALTER TABLE ${name} OWNER TO ${model.pick([ROLE, 'CURRENT_USER'])}`],
+    [`GRANT SELECT ON ${name} TO ${ROLE}`],
+    [`REVOKE ALL ON ${name} FROM PUBLIC`, `COMMENT ON TABLE ${name} IS 'comment ${model.next()}'`],
+    [`ALTER TABLE ${name} ADD CONSTRAINT check_${model.next()} CHECK (id > 0) NOT VALID`],
+  ])
+}
+
+async function attach(table: Table, session: Session, rows: 'empty' | 'filled'): Promise<void> {
+  const { model } = session
+  const partition = addPartition(table)
+  const name = partitionName(table, partition)
+  if (rows === 'empty') model.plainPartitions.add(name)
+  else model.harm(table)
+  await session.migrate(
+    `CREATE TABLE ${name} (LIKE ${table.name} INCLUDING ALL)`,
+    ...(rows === 'empty' ? [] : [insert(model, { ...table, name }, [model.drawId(table, partition)])]),
+    `ALTER TABLE ${table.name} ATTACH PARTITION ${name} ${bounds(partition)}`,
+  )
+}
+
+/** Takes the oldest partition out of the model, and returns its name. */
+function retire(table: Table, session: Session): string {
+  const name = partitionName(table, table.partitions.shift() ?? 0)
+  session.model.plainPartitions.delete(name)
+  loseRows(session, table)
+  return name
+}
+
+const STEPS = stepsOf(
+  [
+    {
+      name: 'create a table',
+      run: (_, session) => createTable(session, (table) => (session.model.oneIn(3) ? [] : decorations(session, table))),
+    },
+    {
+      name: 'change an owner, grant or constraint',
+      run: (table, session) => session.migrate(...decorations(session, table)),
+    },
+    {
+      name: 'vacuum or rebuild a table',
+      run: ({ name }, { model, run }) =>
+        run(`${model.pick(['VACUUM', 'VACUUM FULL', 'VACUUM (FREEZE, ANALYZE)', 'ANALYZE', 'REINDEX TABLE'])} ${name}`),
+    },
+    {
+      name: 'cluster a table',
+      fits: isPlain,
+      async run({ name }, { model, run }) {
+        const index = `index_${model.next()}`
+        await run(`CREATE INDEX CONCURRENTLY ${index} ON ${name} (id DESC)`, `CLUSTER ${name} USING ${index}`)
+      },
+    },
+    {
+      name: 'widen a text column',
+      run: (table, { model, migrate }) =>
+        migrate(`ALTER TABLE ${table.name} ALTER ${columnOf(model, table, 'text')} TYPE varchar(${40 + model.next()})`),
+    },
+    {
+      name: 'change a replica identity',
+      fits: isPlain,
+      run: ({ name }, { model, migrate }) =>
+        migrate(`ALTER TABLE ${name} REPLICA IDENTITY ${model.pick(['FULL', 'DEFAULT'])}`),
+    },
+    {
+      name: 'create a partition',
+      fits: isPartitioned,
+      async run(table, { model, migrate }) {
+        const partition = addPartition(table)
+        model.plainPartitions.add(partitionName(table, partition))
+        await migrate(`CREATE TABLE ${partitionName(table, partition)} PARTITION OF ${table.name} ${bounds(partition)}`)
+      },
+    },
+    {
+      name: 'attach an empty partition',
+      fits: isPartitioned,
+      run: (table, session) => attach(table, session, 'empty'),
+    },
+  ],
+  [
+    {
+      name: 'convert a column',
+      async run(table, { model, migrate }) {
+        const column = columnOf(model, table, 'number')
+        const using = model.pick(['', ` USING ${column} * 10`, ` USING ${column} + 1000`])
+        model.harm(table)
+        await migrate(
+          `ALTER TABLE ${table.name} ALTER ${column} TYPE ${model.pick(['bigint', 'numeric(20, 2)'])}${using}`,
+        )
+      },
+    },
+    {
+      name: 'rebuild a table in a copy, and swap it in',
+      fits: isPlain,
+      async run(table, session) {
+        const { model, database } = session
+        const [copy, old] = [{ ...table, name: `_${table.name}_new` }, `_${table.name}_old`]
+        model.harm(table)
+        await session.run(
+          `CREATE TABLE ${copy.name} (LIKE ${table.name} INCLUDING ALL)`,
+          `INSERT INTO ${copy.name} (${columnList(table)}) SELECT ${columnList(table)} FROM ${table.name}`,
+          ...(model.oneIn(2) ? [upsert(session, copy), upsert(session, table)] : []),
+        )
+        const swap = database.rename([table.name, old], [copy.name, table.name])
+        await session.migrate(...swap, ...database.publish(table.name), `DROP TABLE ${old}`)
+      },
+    },
+    {
+      name: 'load rows while a table is unlogged',
+      fits: (table, { settings }) => isPlain(table) && settings['publication.autocreate.mode'] === 'all_tables',
+      async run(table, session) {
+        const alter = `ALTER TABLE ${table.name} SET`
+        session.model.harm(table)
+        await session.migrate(`${alter} UNLOGGED`, upsert(session, table), `${alter} LOGGED`)
+      },
+    },
+    {
+      name: 'take a table out of the publication for a while',
+      fits: (_, session) => isManagedByHand(session),
+      async run(table, session) {
+        const leave = `ALTER PUBLICATION ${PUBLICATION} DROP TABLE ${table.name}`
+        session.model.harm(table)
+        await session.migrate(leave, upsert(session, table), ...session.database.publish(table.name))
+      },
+    },
+    {
+      name: 'attach a filled partition',
+      fits: isPartitioned,
+      run: (table, session) => attach(table, session, 'filled'),
+    },
+    {
+      name: 'drop a partition',
+      fits: hasOldPartition,
+      async run(table, session) {
+        const name = retire(table, session)
+        const detach = `ALTER TABLE ${table.name} DETACH PARTITION ${name}`
+        await session.migrate(...(session.model.oneIn(2) ? [detach] : []), `DROP TABLE ${name}`)
+      },
+    },
+    {
+      name: 'detach a partition concurrently, while a report reads the table',
+      fits: hasOldPartition,
+      async run(table, session) {
+        const name = retire(table, session)
+        const report = await session.database.begin(`SELECT count(*) FROM ${table.name}`)
+        const reportMs = session.model.draw(0, 4_000)
+        session.note(`-- the report takes ${reportMs} ms`)
+        await Promise.all([
+          session.run(`ALTER TABLE ${table.name} DETACH PARTITION ${name} CONCURRENTLY`),
+          sleep(reportMs).then(() => report[Symbol.asyncDispose]()),
+        ])
+        await session.run(`ALTER TABLE ${name} RENAME TO _archive_${session.model.next()}`)
+      },
+    },
+    {
+      name: 'truncate a partition',
+      fits: isPartitioned,
+      async run(table, session) {
+        session.model.harm(table)
+        await session.migrate(`TRUNCATE ${partitionName(table, session.model.pick(table.partitions) ?? 0)}`)
+      },
+    },
+  ],
+)
+
+async function connect(url: string, database?: string): Promise<Client> {
+  const target = new URL(url)
+  if (database !== undefined) target.pathname = `/${database}`
+  const client = new Client({ connectionString: target.href, statement_timeout: 90_000 })
+  client.on('error', () => undefined)
+  await client.connect()
+  return client
+}
+
+/** Drops the slots of the client's database. A slot stays active until its backend has exited, so this waits. */
+async function dropSlots(sql: Client): Promise<void> {
+  const slots = 'FROM pg_replication_slots WHERE database = current_database()'
+  for (let attempt = 0; (await sql.query(`SELECT ${slots}`)).rowCount !== 0; attempt++) {
+    if (attempt === 600) throw new Error('A replication slot is still in use 30 s after the connector has stopped.')
+    await sql.query(`SELECT pg_terminate_backend(active_pid) ${slots}`)
+    await sql.query(`SELECT pg_drop_replication_slot(slot_name) ${slots}`).catch(() => sleep(50))
+  }
+}
+
+async function createDatabase(server: Readonly<Record<string, string>>, name: string, model: Model): Promise<Database> {
+  const { URL: url = '', HOST = '', PORT = '', USER = '', PASSWORD = '' } = server
+  const admin = await connect(url)
+  await admin.query(`CREATE DATABASE ${name} STRATEGY FILE_COPY`)
+  const sql = await connect(url, name)
+  const mode = model.pick([null, null, 'all_tables', 'all_tables', 'filtered', 'filtered', 'disabled'])
+  const isViaRoot = !model.oneIn(3)
+  if (mode === 'disabled')
+    await sql.query(`CREATE PUBLICATION ${PUBLICATION} WITH (publish_via_partition_root = ${isViaRoot})`)
+  const query = (statement: string): Promise<readonly Row[]> =>
+    sql.query<Row>(statement).then(
+      ({ rows }) => rows,
+      (error: unknown) => {
+        if (error instanceof DatabaseError && error.code === DEADLOCK) return query(statement)
+        throw error
+      },
+    )
+  return {
+    schema: 'public',
+    description: mode === 'disabled' ? 'a publication that lists its tables' : 'no publication',
+    settings: {
+      'database.hostname': HOST,
+      'database.port': PORT,
+      'database.user': USER,
+      'database.password': PASSWORD,
+      'database.dbname': name,
+      'slot.name': name,
+      'publish.via.partition.root': String(isViaRoot),
+      ...(mode !== null && { 'publication.autocreate.mode': mode }),
+    },
+    hasTransactionalDdl: true,
+    allowsPartitions: isViaRoot,
+    needsRestartForNewTables: mode === 'filtered',
+    knowsEmptyTables: true,
+    query,
+    async begin(statement) {
+      const other = await connect(url, name)
+      await other.query(`BEGIN; ${statement}`)
+      return { [Symbol.asyncDispose]: () => other.end() }
+    },
+    runSource: (settings, options) => runSource(postgres, settings, options),
+    create(table) {
+      const columns = ['id integer PRIMARY KEY', ...table.columns.map(definition)].join(', ')
+      return [
+        `CREATE TABLE ${table.name} (${columns})${isPlain(table) ? '' : ' PARTITION BY RANGE (id)'}`,
+        ...table.partitions.map(
+          (partition) =>
+            `CREATE TABLE ${partitionName(table, partition)} PARTITION OF ${table.name} ${bounds(partition)}`,
+        ),
+      ]
+    },
+    publish: (table) => (mode === 'disabled' ? [`ALTER PUBLICATION ${PUBLICATION} ADD TABLE ${table}`] : []),
+    rename: (...pairs) => pairs.map(([from, to]) => `ALTER TABLE ${from} RENAME TO ${to}`),
+    onConflict: (assignments) => `ON CONFLICT (id) DO UPDATE SET ${assignments}`,
+    loseLog: () => dropSlots(sql),
+    async [Symbol.asyncDispose]() {
+      await sql.query('ROLLBACK')
+      await dropSlots(sql)
+      await sql.end()
+      await admin.query(`DROP DATABASE ${name} WITH (FORCE)`)
+      await admin.end()
+    },
+  }
+}
+
+/** The connector looks at the catalog about once a second, so a seed mostly waits, and several can run at once. */
+export const POSTGRES: Dialect = { concurrency: 4, quietMs: 2_500, steps: STEPS, createDatabase }

@@ -1,0 +1,110 @@
+import { changeOf } from '../../../../packages/connect/cdc/test/records.ts'
+import type { SourceRecord } from '../../../../packages/connect/connect/src/index.ts'
+import type { Row } from './dialect.ts'
+import { MARKERS, type Model, SIGNALS } from './model.ts'
+
+/** Replays the records of each topic, and notices records that nothing called for. */
+export class Topics {
+  /** The highest marker that has arrived as a change. */
+  marker = 0
+  /** The number of records, without markers. */
+  count = 0
+  /** Whether changes may arrive again, because their offsets were lost. */
+  mayRepeat = false
+  /** The first needless record of each table. */
+  readonly needless = new Map<string, string>()
+  private readonly model: Model
+  private readonly copies = new Map<string, Map<number, Row>>()
+  private readonly histories = new Map<string, string[]>()
+
+  constructor(model: Model) {
+    this.model = model
+  }
+
+  /** Returns the rows that replaying a table's topic gives, by ID. */
+  copyOf(name: string): Map<number, Row> {
+    const copy = this.copies.get(name) ?? new Map<number, Row>()
+    this.copies.set(name, copy)
+    return copy
+  }
+
+  /** Returns the operations and IDs of a topic's last records. */
+  historyOf(name: string): string {
+    return (this.histories.get(name) ?? []).slice(-60).join(' ')
+  }
+
+  /** Shows in each history when something happened. */
+  annotate(label: string): void {
+    for (const { name } of this.model.tables) this.record(name, `[${label}]`)
+  }
+
+  /** Empties all topics. */
+  clear(): void {
+    this.copies.clear()
+  }
+
+  apply(record: SourceRecord): void {
+    const [, , name] = record.topic.split('.')
+    const [operation, row] = changeOf(record)
+    const id = Number(row?.['id'])
+    if (name === MARKERS && operation === 'c') this.marker = Math.max(this.marker, id)
+    if (name === undefined || name === MARKERS || name === SIGNALS || operation === 'tombstone') return
+    this.count++
+    this.record(name, operation === 't' ? 't' : `${operation}${id}`)
+    this.checkNeed(name, operation, id)
+    const copy = this.copyOf(name)
+    if (operation === 't') copy.clear()
+    else if (operation === 'd' || row === null) copy.delete(id)
+    else copy.set(id, row)
+  }
+
+  private record(name: string, entry: string): void {
+    const history = this.histories.get(name) ?? []
+    this.histories.set(name, history)
+    history.push(entry)
+  }
+
+  private checkNeed(name: string, operation: string, id: number): void {
+    const { model, needless } = this
+    if (!model.capturedNames.includes(name) || model.allows('reread', name) || needless.has(name)) return
+    const copy = this.copyOf(name)
+    if (operation === 't' && copy.size > 0) needless.set(name, 'its topic was truncated')
+    if (operation === 'r' && copy.has(id)) needless.set(name, `row ${id} was read again`)
+    if (operation === 'c' && copy.has(id) && !this.mayRepeat) needless.set(name, `row ${id} was created twice`)
+  }
+
+  /** Returns the first difference between a table's rows and its topic, or null if they are equal. */
+  difference(name: string, rows: readonly Row[]): string | null {
+    const copy = this.copyOf(name)
+    for (const row of rows) {
+      const id = Number(row['id'])
+      const copied = copy.get(id)
+      if (copied === undefined) return `the topic lacks row ${id}`
+      for (const [column, value] of Object.entries(row)) {
+        const [found, wanted] = [canonical(this.valueOf(copied, column)), canonical(value)]
+        if (found !== wanted) return `row ${id} has ${column} = ${found} in the topic, but ${wanted} in the table`
+      }
+    }
+    const [surplus] = this.surplus(name, rows)
+    return surplus === undefined ? null : `the topic has the surplus row ${surplus}`
+  }
+
+  /** Returns the IDs that a topic has and its table lacks. */
+  surplus(name: string, rows: readonly Row[]): readonly number[] {
+    const ids = new Set(rows.map((row) => Number(row['id'])))
+    return [...this.copyOf(name).keys()].filter((id) => !ids.has(id))
+  }
+
+  /** Returns a column's value. A record from before the column existed counts as having null. */
+  private valueOf(row: Row, column: string): unknown {
+    const former = this.model.formerNames.get(column)
+    return column in row || former === undefined ? row[column] : this.valueOf(row, former)
+  }
+}
+
+/** Formats a value so that a number is the same in every numeric type. */
+function canonical(value: unknown): string {
+  if (value === undefined) return 'null'
+  const text = typeof value === 'object' ? JSON.stringify(value) : String(value as string | number | bigint)
+  return Number.isNaN(Number(text)) ? text : String(Number(text))
+}
