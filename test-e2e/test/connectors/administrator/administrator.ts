@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Properties } from '../../../../packages/connect/connect/src/index.ts'
 import { Connector } from './connector.ts'
-import type { Database, Dialect, Session, Step } from './dialect.ts'
+import { type Database, type Dialect, insert, isPlain, type Session, type Step } from './dialect.ts'
 import { MARKERS, type Model, SIGNALS, type Table } from './model.ts'
 import { type Comparison, Fault, Oracle } from './oracle.ts'
 import { COMMON_STEPS, drawTable, fill, TRAFFIC } from './steps.ts'
@@ -10,6 +10,8 @@ import { Topics } from './topics.ts'
 
 const ROUNDS = 3
 const PREFIX = 't'
+/** More rows than the harness buffers, so that a snapshot waits for the topics in the middle of the table. */
+const BULK_IDS = Array.from({ length: 1_300 }, (_, at) => 1_000 + at)
 
 export interface AdministratorDeps {
   readonly dialect: Dialect
@@ -31,6 +33,7 @@ export class Administrator implements Session {
   private readonly oracle: Oracle
   private readonly steps: readonly Step[]
   private readonly drawnSettings: Record<string, string>
+  private readonly hasBulk: boolean
   private readonly listKind: 'include' | 'exclude'
   /** The tables whose first read is known to be over, so that an interruption cannot make it start again. */
   private readonly settled = new Set<string>()
@@ -42,17 +45,18 @@ export class Administrator implements Session {
     this.database = database
     this.note = note
     this.count = count
-    this.topics = new Topics(model)
+    this.topics = new Topics(model, database.schema)
     this.connector = new Connector(database, this.topics, note)
     const { topics, connector } = this
     this.oracle = new Oracle({ model, database, topics, connector, quietMs: dialect.quietMs, patienceMs })
+    this.hasBulk = model.oneIn(5)
     this.hasTruncateEvents = model.oneIn(2)
     this.listKind = model.pick(['include', 'exclude'])
     this.drawnSettings = {
       'snapshot.mode': model.pick(['initial', 'initial', 'initial', 'when_needed', 'when_needed', 'always', 'no_data']),
       'skipped.operations': this.hasTruncateEvents ? 'none' : 't',
       'tombstones.on.delete': String(model.oneIn(2)),
-      'incremental.snapshot.chunk.size': model.pick(['4', '1024']),
+      'incremental.snapshot.chunk.size': this.hasBulk ? '256' : model.pick(['4', '1024']),
     }
     // Each seed uses few kinds of steps, so that they meet often, and many tables see only harmless ones.
     const harmfulOdds = model.pick([3, 6, 6, Infinity])
@@ -77,7 +81,7 @@ export class Administrator implements Session {
 
   readonly run = async (...statements: readonly string[]): Promise<void> => {
     for (const statement of statements) {
-      this.note(`  ${statement}`)
+      this.note(`  ${statement.slice(0, 1_000)}`)
       await this.database.query(statement)
     }
   }
@@ -124,6 +128,9 @@ export class Administrator implements Session {
       await this.run(fill(this, table))
       if (left === 1 && model.oneIn(2)) model.excluded.add(table.name)
     }
+    if (!this.readsNoRows && model.oneIn(3)) model.excluded.add(model.nextName ?? '')
+    const bulk = this.hasBulk && !this.readsNoRows ? model.tables.find(isPlain) : undefined
+    if (bulk !== undefined) await this.run(insert(model, bulk, BULK_IDS))
     if (!this.readsNoRows && model.oneIn(4)) return
     await this.check()
     if (this.readsNoRows) for (const table of model.tables) await this.run(fill(this, table))
@@ -158,6 +165,7 @@ export class Administrator implements Session {
       this.announce('hold back offset commits')
       connector.isCommitLate = true
     } else if (choice <= 5) await this.wait()
+    else if (choice === 6 && model.oneIn(2)) await this.disconnect()
   }
 
   private announce(action: string): void {
@@ -189,12 +197,22 @@ export class Administrator implements Session {
   }
 
   private async end(how: 'stop' | 'kill'): Promise<void> {
-    const { model, connector } = this
+    const { connector } = this
     if (!connector.isRunning) return
     await connector.end(how)
     this.announce(how)
     if (how === 'kill') this.topics.mayRepeat = true
-    for (const { name } of model.tables) if (!this.settled.has(name)) model.allow('reread', name)
+    this.interruptFirstReads()
+  }
+
+  private async disconnect(): Promise<void> {
+    this.announce('break the connections')
+    this.interruptFirstReads()
+    await this.database.disconnect()
+  }
+
+  private interruptFirstReads(): void {
+    for (const { name } of this.model.tables) if (!this.settled.has(name)) this.model.allow('reread', name)
   }
 
   /** Starts over with empty topics, because no connector can know what they held before. */

@@ -4,7 +4,9 @@ import type { Database } from './dialect.ts'
 import type { Topics } from './topics.ts'
 
 const TAKE_MS = 200
-const UNCOMMITTED_MS = 10
+const UNCOMMITTED_MS = 5
+/** A small buffer makes a snapshot come in many batches. */
+const BUFFER_BYTES = 64 << 10
 
 /** Runs the source connector as a worker would, and writes its records to the topics. */
 export class Connector {
@@ -40,7 +42,7 @@ export class Connector {
     const log = (level: string, event: string, fields: object): void => {
       if (level === 'warn' || level === 'error') this.note(`-- log: ${event} ${JSON.stringify(fields)}`)
     }
-    const run = await this.database.runSource(settings, { offsets: this.offsets, log })
+    const run = await this.database.runSource(settings, { offsets: this.offsets, log, bufferBytes: BUFFER_BYTES })
     // The harness commits whenever records are taken, but a worker commits only now and then.
     const commit = run.commit.bind(run)
     run.commit = () => (this.isCommitLate ? sleep(UNCOMMITTED_MS) : commit())

@@ -51,6 +51,8 @@ export interface Database extends AsyncDisposable {
   rename(...pairs: readonly (readonly [string, string])[]): readonly string[]
   /** The clause that turns an `INSERT` into an update if the key exists. */
   onConflict(assignments: string): string
+  /** Ends the connector's sessions on the server. */
+  disconnect(): Promise<void>
   /** Discards the log that a stopped connector would continue from. */
   loseLog(): Promise<void>
 }

@@ -67,6 +67,10 @@ export class Model {
     return items.length === 0 ? undefined : items[this.draw(0, items.length - 1)]
   }
 
+  get nextName(): string | undefined {
+    return this.unusedNames[0]
+  }
+
   newName(): string | undefined {
     return this.unusedNames.shift()
   }

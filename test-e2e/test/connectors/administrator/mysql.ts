@@ -93,6 +93,16 @@ function stepsFor(flavour: Flavour): readonly Step[] {
           await migrate(`ALTER TABLE \`${table.name}\` ${change} varchar(${40 + model.next()}) NULL${copying(model)}`)
         },
       },
+      {
+        name: 'widen a number column',
+        run: (table, { model, migrate }) =>
+          migrate(`ALTER TABLE ${table.name} MODIFY ${columnOf(model, table, 'number')} bigint${copying(model)}`),
+      },
+      {
+        name: 'rebuild a primary key',
+        run: ({ name }, { model, migrate }) =>
+          migrate(`ALTER TABLE ${name} DROP PRIMARY KEY, ADD PRIMARY KEY (id)${copying(model)}`),
+      },
       { name: 'rotate the binlog', run: (_, { run }) => run('FLUSH BINARY LOGS') },
       {
         name: 'add a partition',
@@ -169,6 +179,13 @@ async function connect({ HOST = '', PORT, USER = '', PASSWORD = '' }: Server): P
   return connection
 }
 
+/** Ends the other sessions of the test user. One may end by itself before it is killed. */
+async function disconnect(query: Database['query']): Promise<void> {
+  const others = "USER = SUBSTRING_INDEX(USER(), '@', 1) AND ID <> CONNECTION_ID()"
+  for (const { ID } of await query(`SELECT ID FROM information_schema.PROCESSLIST WHERE ${others}`))
+    await query(`KILL ${String(ID)}`).catch(() => undefined)
+}
+
 /** Purges all binlog files. The server keeps a file until it notices that its reader is gone, so this waits. */
 async function purgeLogs(query: Database['query']): Promise<void> {
   await query('FLUSH BINARY LOGS')
@@ -176,8 +193,7 @@ async function purgeLogs(query: Database['query']): Promise<void> {
     const logs = await query('SHOW BINARY LOGS')
     if (logs.length === 1) return
     if (attempt > 0) await sleep(100)
-    for (const { Id, Command } of await query('SHOW PROCESSLIST'))
-      if (String(Command).startsWith('Binlog Dump')) await query(`KILL ${String(Id)}`).catch(() => undefined)
+    await disconnect(query)
     await query(`PURGE BINARY LOGS TO '${String(logs.at(-1)?.['Log_name'])}'`)
   }
   throw new Error('A binlog file is still in use 30 s after the connector has stopped.')
@@ -222,6 +238,7 @@ export function mysqlDialect(flavour: Flavour): Dialect {
       publish: () => [],
       rename: (...pairs) => [`RENAME TABLE ${pairs.map(([from, to]) => `${from} TO ${to}`).join(', ')}`],
       onConflict: (assignments) => `ON DUPLICATE KEY UPDATE ${assignments}`,
+      disconnect: () => disconnect(query),
       loseLog: () => purgeLogs(query),
       async [Symbol.asyncDispose]() {
         await query('ROLLBACK')

@@ -19,32 +19,36 @@ import {
   upsert,
 } from './dialect.ts'
 import { type Model, PARTITION_IDS, type Table } from './model.ts'
-import { createTable, stepsOf } from './steps.ts'
+import { createTable, fill, stepsOf } from './steps.ts'
 
 const DEADLOCK = '40P01'
 const PUBLICATION = 'dbz_publication'
+/** A schema whose topics are not compared. */
+const STAGING = 'staging'
 /** A role that every server has. */
 const ROLE = 'pg_monitor'
 
 const partitionName = ({ name }: Table, partition: number): string => `${name}_p${partition}`
 const bounds = (partition: number): string =>
   `FOR VALUES FROM (${partition * PARTITION_IDS}) TO (${(partition + 1) * PARTITION_IDS})`
-const isManagedByHand = ({ settings }: Session): boolean => settings['publication.autocreate.mode'] === 'disabled'
+const publicationMode = ({ settings }: Session): string | undefined => settings['publication.autocreate.mode']
 
 /** Returns statements that change only the catalog, such as an owner or a grant. */
 function decorations({ model }: Session, { name }: Table): readonly string[] {
-  return model.pick<readonly string[]>([
-    [`ALTER TABLE ${name} OWNER TO ${model.pick([ROLE, 'CURRENT_USER'])}`],
-    [`GRANT SELECT ON ${name} TO ${ROLE}`],
-    [`REVOKE ALL ON ${name} FROM PUBLIC`, `COMMENT ON TABLE ${name} IS 'comment ${model.next()}'`],
-    [`ALTER TABLE ${name} ADD CONSTRAINT check_${model.next()} CHECK (id > 0) NOT VALID`],
-  ])
+  return [
+    `ALTER TABLE ${name} OWNER TO ${model.pick([ROLE, ROLE, 'CURRENT_USER'])}`,
+    model.pick([`GRANT SELECT ON ${name} TO ${ROLE}`, `REVOKE ALL ON ${name} FROM PUBLIC`]),
+    `ALTER TABLE ${name} ADD CONSTRAINT check_${model.next()} CHECK (id > 0) NOT VALID`,
+    `COMMENT ON TABLE ${name} IS 'comment ${model.next()}'`,
+  ].filter(() => model.oneIn(2))
 }
 
 async function attach(table: Table, session: Session, rows: 'empty' | 'filled'): Promise<void> {
   const { model } = session
   const partition = addPartition(table)
   const name = partitionName(table, partition)
+  // Once a partition has rows, the connector cannot know that it had none when it was attached.
+  model.allow('reread', table.name)
   if (rows === 'empty') model.plainPartitions.add(name)
   else model.harm(table)
   await session.migrate(
@@ -66,7 +70,7 @@ const STEPS = stepsOf(
   [
     {
       name: 'create a table',
-      run: (_, session) => createTable(session, (table) => (session.model.oneIn(3) ? [] : decorations(session, table))),
+      run: (_, session) => createTable(session, (table) => decorations(session, table)),
     },
     {
       name: 'change an owner, grant or constraint',
@@ -89,6 +93,25 @@ const STEPS = stepsOf(
       name: 'widen a text column',
       run: (table, { model, migrate }) =>
         migrate(`ALTER TABLE ${table.name} ALTER ${columnOf(model, table, 'text')} TYPE varchar(${40 + model.next()})`),
+    },
+    {
+      name: 'backfill a column and make it required',
+      async run(table, { model, migrate }) {
+        const column = columnOf(model, table, 'number')
+        await migrate(
+          `UPDATE ${table.name} SET ${column} = ${model.next()} WHERE ${column} IS NULL`,
+          `ALTER TABLE ${table.name} ALTER ${column} SET NOT NULL`,
+        )
+      },
+    },
+    {
+      name: 'rebuild a primary key',
+      fits: isPlain,
+      async run({ name }, { model, database, migrate }) {
+        const keys = `SELECT conname FROM pg_constraint WHERE conrelid = '${name}'::regclass AND contype = 'p'`
+        const drop = `DROP CONSTRAINT ${String((await database.query(keys))[0]?.['conname'])}`
+        await migrate(`ALTER TABLE ${name} ${drop}, ADD CONSTRAINT key_${model.next()} PRIMARY KEY (id)`)
+      },
     },
     {
       name: 'change a replica identity',
@@ -140,8 +163,29 @@ const STEPS = stepsOf(
       },
     },
     {
+      name: 'load a table in another schema, and move it in',
+      fits: isPlain,
+      async run(table, session) {
+        const { model, database } = session
+        const load = { ...table, name: `${STAGING}.load_${model.next()}` }
+        model.harm(table)
+        await session.run(...database.create(load), fill(session, load), ...database.rename([load.name, table.name]))
+        const move = `ALTER TABLE ${STAGING}.${table.name} SET SCHEMA public`
+        await session.migrate(`DROP TABLE ${table.name}`, move, ...database.publish(table.name))
+      },
+    },
+    {
+      name: 'move a table to another schema and back',
+      async run(table, session) {
+        const away = { ...table, name: `${STAGING}.${table.name}` }
+        session.model.harm(table)
+        const [leave, back] = [`${table.name} SET SCHEMA ${STAGING}`, `${away.name} SET SCHEMA public`]
+        await session.migrate(`ALTER TABLE ${leave}`, upsert(session, away), `ALTER TABLE ${back}`)
+      },
+    },
+    {
       name: 'load rows while a table is unlogged',
-      fits: (table, { settings }) => isPlain(table) && settings['publication.autocreate.mode'] === 'all_tables',
+      fits: (table, session) => isPlain(table) && publicationMode(session) === 'all_tables',
       async run(table, session) {
         const alter = `ALTER TABLE ${table.name} SET`
         session.model.harm(table)
@@ -149,10 +193,12 @@ const STEPS = stepsOf(
       },
     },
     {
-      name: 'take a table out of the publication for a while',
-      fits: (_, session) => isManagedByHand(session),
+      name: 'take a table out of the publication',
+      fits: (_, session) => publicationMode(session) !== 'all_tables',
       async run(table, session) {
-        const leave = `ALTER PUBLICATION ${PUBLICATION} DROP TABLE ${table.name}`
+        // A connector that manages the publication may not have added the table yet, and must add it again itself.
+        const drop = `ALTER PUBLICATION ${PUBLICATION} DROP TABLE ${table.name}`
+        const leave = `DO $$ BEGIN ${drop}; EXCEPTION WHEN undefined_object THEN NULL; END $$`
         session.model.harm(table)
         await session.migrate(leave, upsert(session, table), ...session.database.publish(table.name))
       },
@@ -221,6 +267,7 @@ async function createDatabase(server: Readonly<Record<string, string>>, name: st
   const admin = await connect(url)
   await admin.query(`CREATE DATABASE ${name} STRATEGY FILE_COPY`)
   const sql = await connect(url, name)
+  await sql.query(`CREATE SCHEMA ${STAGING}`)
   const mode = model.pick([null, null, 'all_tables', 'all_tables', 'filtered', 'filtered', 'disabled'])
   const isViaRoot = !model.oneIn(3)
   if (mode === 'disabled')
@@ -270,6 +317,10 @@ async function createDatabase(server: Readonly<Record<string, string>>, name: st
     publish: (table) => (mode === 'disabled' ? [`ALTER PUBLICATION ${PUBLICATION} ADD TABLE ${table}`] : []),
     rename: (...pairs) => pairs.map(([from, to]) => `ALTER TABLE ${from} RENAME TO ${to}`),
     onConflict: (assignments) => `ON CONFLICT (id) DO UPDATE SET ${assignments}`,
+    async disconnect() {
+      const others = "datname = current_database() AND pid <> pg_backend_pid() AND backend_type <> 'autovacuum worker'"
+      await query(`SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE ${others}`)
+    },
     loseLog: () => dropSlots(sql),
     async [Symbol.asyncDispose]() {
       await sql.query('ROLLBACK')

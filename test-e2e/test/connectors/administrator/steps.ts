@@ -61,7 +61,8 @@ export async function createTable(session: Session, extras: (table: Table) => re
     statements.push(addWithDefault(session, table))
     if (!database.knowsEmptyTables) model.harm(table)
   }
-  if (database.needsRestartForNewTables) model.harm(table)
+  // The log lacks what happens to a table before it is published, so the connector cannot know that nothing did.
+  if (database.needsRestartForNewTables || database.publish(table.name).length > 0) model.harm(table)
   await session.migrate(...statements, ...(model.oneIn(4) ? [] : [fill(session, table)]))
 }
 

@@ -14,10 +14,12 @@ export class Topics {
   /** The first needless record of each table. */
   readonly needless = new Map<string, string>()
   private readonly model: Model
+  private readonly schema: string
   private readonly copies = new Map<string, Map<number, Row>>()
   private readonly histories = new Map<string, string[]>()
 
-  constructor(model: Model) {
+  constructor(model: Model, schema: string) {
+    this.schema = schema
     this.model = model
   }
 
@@ -44,7 +46,8 @@ export class Topics {
   }
 
   apply(record: SourceRecord): void {
-    const [, , name] = record.topic.split('.')
+    const [, schema, name] = record.topic.split('.')
+    if (schema !== this.schema) return
     const [operation, row] = changeOf(record)
     const id = Number(row?.['id'])
     if (name === MARKERS && operation === 'c') this.marker = Math.max(this.marker, id)
@@ -70,7 +73,9 @@ export class Topics {
     const copy = this.copyOf(name)
     if (operation === 't' && copy.size > 0) needless.set(name, 'its topic was truncated')
     if (operation === 'r' && copy.has(id)) needless.set(name, `row ${id} was read again`)
-    if (operation === 'c' && copy.has(id) && !this.mayRepeat) needless.set(name, `row ${id} was created twice`)
+    // A topic that deserves a warning can still have a row that has left the table.
+    const mayExist = this.mayRepeat || model.allows('warning', name)
+    if (operation === 'c' && copy.has(id) && !mayExist) needless.set(name, `row ${id} was created twice`)
   }
 
   /** Returns the first difference between a table's rows and its topic, or null if they are equal. */
@@ -104,7 +109,6 @@ export class Topics {
 
 /** Formats a value so that a number is the same in every numeric type. */
 function canonical(value: unknown): string {
-  if (value === undefined) return 'null'
-  const text = typeof value === 'object' ? JSON.stringify(value) : String(value as string | number | bigint)
+  const text = typeof value === 'bigint' || typeof value === 'string' ? String(value) : JSON.stringify(value ?? null)
   return Number.isNaN(Number(text)) ? text : String(Number(text))
 }
