@@ -2,7 +2,7 @@
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { describe, expect, it } from 'vitest'
 import { idsOf, valueOf } from '../../cdc/test/records.ts'
-import { type Flavour, rowsOf, stateOf, useDatabase } from './databases.ts'
+import { type Flavour, isPosition, rowsOf, stateOf, useDatabase } from './databases.ts'
 
 describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour) => {
   const database = useDatabase(flavour)
@@ -53,7 +53,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     const passed = async (): Promise<unknown> => {
       await first.take(1, 200).catch(() => undefined)
       await first.commit()
-      return first.offsets.find(({ sourcePartition: { table } }) => table === undefined)?.sourceOffset
+      return first.offsets.find(isPosition)?.sourceOffset
     }
     await expect.poll(passed).toMatchObject({ pos: end })
     await first.stop()

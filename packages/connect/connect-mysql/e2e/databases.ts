@@ -3,6 +3,7 @@ import {
   type Properties,
   runSource,
   type SourceConnector,
+  type SourcePosition,
   type SourceRecord,
   type SourceRun,
   type SourceRunOptions,
@@ -121,6 +122,11 @@ export class TestDatabase {
   source(name: string, more: Properties = {}, options: SourceRunOptions = {}): Promise<SourceRun> {
     return runSource(this.connector, this.config(name, more), options)
   }
+}
+
+/** Whether an offset is the binlog position, rather than the state or the schema history of a table. */
+export function isPosition({ sourcePartition }: SourcePosition): boolean {
+  return Object.keys(sourcePartition).join() === 'server'
 }
 
 /** Returns the after image of each change record. */

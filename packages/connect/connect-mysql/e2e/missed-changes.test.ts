@@ -1,9 +1,9 @@
 // Tests the guards against changes that the binlog lacks, as a user with only the documented privileges.
-import type { Properties, SourceRun } from '@millrace/connect'
+import type { Properties, SourceRecord, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { changeOf } from '../../cdc/test/records.ts'
-import { type Flavour, useDatabase } from './databases.ts'
+import { changeOf, idsOf } from '../../cdc/test/records.ts'
+import { type Flavour, isPosition, stateOf, useDatabase } from './databases.ts'
 
 const STRICT = { 'strict.guards.enable': 'true' }
 const TRUNCATIONS = { 'skipped.operations': 'none' }
@@ -45,7 +45,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     const first = await finish(await source({}, await beforeGap()), 'r2 r3')
     await sql('INSERT INTO t VALUES (4)')
     const second = await finish(await source({}, first.offsets), 'c4')
-    expect(second.status).toMatch(/deleted rows may stay in the topic.*: shop\.t/)
+    expect(second.status).toMatch(/deleted rows may stay in the topic of shop\.t/)
     await sql('TRUNCATE t')
     const third = await finish(await source(TRUNCATIONS, second.offsets), 't')
     expect(JSON.stringify(third.offsets)).not.toContain('stale_table')
@@ -54,20 +54,108 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
   it('does not truncate a topic that the snapshot would not refill', async () => {
     const select = { 'snapshot.select.statement.overrides.shop.t': 'SELECT * FROM shop.t WHERE id = 3' }
     const { status } = await finish(await source({ ...TRUNCATIONS, ...select }, await beforeGap()), 'r3')
-    expect(status).toMatch(/does not read all rows.*: shop\.t/)
+    expect(status).toMatch(/the topic of shop\.t may lack changes/)
   })
 
+  /** Runs statements while the connector is stopped. Returns the tables that its status names after two restarts. */
+  async function namedAfter(statements: readonly string[], before: Properties = {}, after = before): Promise<string> {
+    let offsets: SourceRun['offsets'] = []
+    let status = ''
+    for (const [at, settings] of [before, after, after].entries()) {
+      if (at === 1) await sql(...statements)
+      await sql(`INSERT INTO t VALUES (${100 + at})`)
+      await using run = await source({ ...settings, 'tombstones.on.delete': 'false' }, offsets)
+      while (idsOf(await run.take(1))[0] !== 100 + at);
+      await expect.poll(() => run.reports.statuses[0]).toMatch(/^reading changes/)
+      await run.commit()
+      ;[offsets, status = ''] = [run.offsets, run.reports.statuses[0]]
+    }
+    return [...new Set(status.match(/(?<=shop\.)\w+/g))].toSorted().join(' ')
+  }
+
+  const filled = (name: string, columns: string, row: string): readonly string[] => [
+    `CREATE TABLE ${name} (id int PRIMARY KEY, ${columns})`,
+    `INSERT INTO ${name} VALUES (1, ${row})`,
+  ]
+
   it('warns if ALTER TABLE changes values, and not for other migrations', async () => {
-    const changing = ['ADD n int DEFAULT 7', 'ADD n int NOT NULL', 'MODIFY price numeric(9,1)', 'MODIFY at date']
-    const harmless = ['ADD n int DEFAULT NULL', 'MODIFY price decimal(12,4), ADD KEY (at)', 'CHANGE id code bigint']
-    const clauses = [...changing, ...harmless]
-    await sql(...clauses.map((_, at) => `CREATE TABLE a${at} (id int PRIMARY KEY, price decimal(9,2), at datetime)`))
-    const { offsets } = await finish(await source({}), 'r1 r2 r3')
-    await sql(...clauses.map((clause, at) => `ALTER TABLE a${at} ${clause}`), 'INSERT INTO t VALUES (4)')
-    const altered = await finish(await source({}, offsets), 'c4')
+    const changing = ['ADD n int DEFAULT 7', 'ADD n int AS (id + 1)', 'MODIFY price numeric(9,1)', 'MODIFY price text']
+    const harmless = ['ADD n int DEFAULT NULL', 'MODIFY price decimal(12,4), ADD KEY (price)', 'CHANGE id code bigint']
+    const clauses = [...changing, 'MODIFY price decimal(3,2)', ...harmless]
+    await sql(...clauses.flatMap((_, at) => filled(`a${at}`, 'price decimal(9,2)', '12.34')))
+    const statements = clauses.map((clause, at) =>
+      at === 4 ? [`SET sql_mode = ''`, `ALTER TABLE a4 ${clause}`, 'SET sql_mode = DEFAULT'] : `ALTER TABLE a${at} ${clause}`,
+    )
+    const empty = ['CREATE TABLE empty1 (id int PRIMARY KEY)', 'ALTER TABLE empty1 ADD n int NOT NULL']
+    expect(await namedAfter([...statements.flat(), ...empty])).toBe('a0 a1 a2 a3 a4')
+  })
+
+  it('warns of a TRUNCATE whose event is skipped, and of a new key', async () => {
+    await sql(...filled('a', 'n int', '2'), ...filled('b', 'n int', '2'))
+    expect(await namedAfter(['TRUNCATE a', 'ALTER TABLE b DROP PRIMARY KEY, ADD PRIMARY KEY (n)'])).toBe('a b')
+  })
+
+  it('warns of the rows and columns that changed lists include, unless the table is new or empty', async () => {
+    await sql(...filled('a', 'n int', '2'), ...filled('b', 'n int', '2'), 'CREATE TABLE c (id int PRIMARY KEY)')
+    const before = { 'table.exclude.list': 'shop.[acd]', 'column.exclude.list': 'shop.b.n' }
+    expect(await namedAfter(filled('d', 'n int', '2'), before, {})).toBe('a b')
+  })
+
+  it('warns of a table that was excluded for a while', async () => {
+    await sql('CREATE TABLE a (id int PRIMARY KEY)', 'INSERT INTO a VALUES (9)')
+    const first = await finish(await source({}), 'r9 r1 r2 r3')
+    await sql('DELETE FROM a', 'INSERT INTO t VALUES (4)')
+    const second = await finish(await source({ 'table.exclude.list': 'shop.a' }, first.offsets), 'c4')
+    expect(second.status).not.toContain('warning')
     await sql('INSERT INTO t VALUES (5)')
-    const { status } = await finish(await source({}, altered.offsets), 'c5')
-    expect(status).toMatch(/filled or rounded a column.*: shop.a0, shop.a1, shop.a2, shop.a3$/)
+    expect((await finish(await source({}, second.offsets), 'c5')).status).toMatch(/shop\.a may lack changes/)
+  })
+
+  it('truncates the topics if only the position was reset', async () => {
+    const { offsets } = await finish(await source({}), 'r1 r2 r3')
+    await finish(await source(TRUNCATIONS, offsets.filter((offset) => !isPosition(offset))), 't r1 r2 r3')
+  })
+
+  it('reads a table again if changes from before its ALTER TABLE are replayed over a second snapshot', async () => {
+    await sql(...filled('a', 'n decimal(3,1)', '0'))
+    const { offsets } = await finish(await source({}), 'r1 r1 r2 r3')
+    await sql('UPDATE a SET n = 1.5', 'ALTER TABLE a MODIFY n int')
+    await using run = await source({ 'snapshot.mode': 'always' }, offsets)
+    expect((await run.take(6)).map(changeOf).at(-1)).toEqual(['r', { id: 1, n: 2 }])
+    await expect.poll(() => run.reports.statuses[0]).not.toContain('shop.a')
+  })
+
+  it('completes a snapshot after a gap, even if the old position becomes readable again', async ({ skip }) => {
+    skip(flavour === 'mysql', 'the test moves a GTID in the format of MariaDB')
+    await sql('CREATE TABLE a (id int PRIMARY KEY)', 'INSERT INTO a SELECT seq FROM seq_1_to_3000')
+    const first = await source(TRUNCATIONS)
+    const records: SourceRecord[] = [...(await first.take(3_000))]
+    const { offsets } = await finish(first, 'r1 r2 r3')
+    // The connector has read one more transaction from a former primary.
+    const ahead = offsets.map((offset) => {
+      const gtids = String(offset.sourceOffset['gtids']).replace(/\d+$/, (last) => String(Number(last) + 1))
+      return isPosition(offset) ? { ...offset, sourceOffset: { ...offset.sourceOffset, gtids } } : offset
+    })
+    await using run = await source(TRUNCATIONS, ahead)
+    records.push(...(await run.take(3)))
+    await sql('CREATE TABLE late (id int)', 'KILL USER least', 'INSERT INTO t VALUES (4000)')
+    while (idsOf(records.slice(-1))[0] !== 4_000) records.push(...(await run.take(1)))
+    expect(stateOf(records.filter(({ topic }) => topic.endsWith('.t'))).size).toBe(4)
+  })
+
+  it.each([
+    ['DELETE FROM top1', 'child grandchild'],
+    ['UPDATE top1 SET id = 2', 'moved'],
+    ['UPDATE top1 SET n = 5', ''],
+    ['DELETE FROM child', 'grandchild'],
+  ])('names the tables that foreign keys may change after %s', async (statement, expected) => {
+    const child = (name: string, key: string): readonly string[] =>
+      filled(name, `up int, FOREIGN KEY (up) REFERENCES ${key}`, 'NULL')
+    await sql(...filled('top0', 'n int', '0'), ...child('child', 'top0 (id) ON DELETE CASCADE'))
+    await sql(...child('moved', 'top0 (id) ON UPDATE CASCADE'))
+    const later = ['RENAME TABLE top0 TO top1', ...child('grandchild', 'child (id) ON DELETE SET NULL'), statement]
+    const areLogged = (await sql("SHOW VARIABLES LIKE 'innodb_native_foreign_keys'")).length > 0
+    expect(await namedAfter(later, { 'table.exclude.list': 'shop.top.' })).toBe(areLogged ? '' : expected)
   })
 
   it('warns about foreign keys whose changes the server does not log', async () => {
@@ -83,6 +171,8 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await sql('CREATE DATABASE unlogged', 'CREATE TABLE unlogged.t (id int PRIMARY KEY)')
     const settings = { ...STRICT, 'database.include.list': 'shop,unlogged' }
     await expect(source(settings)).rejects.toThrow(/changes of unlogged\.t, because of the server's binlog-do-db/)
+    const { status } = await finish(await source({ 'database.include.list': 'shop,unlogged' }), 'r1 r2 r3')
+    expect(status).toMatch(/the topic of unlogged\.t gets no changes/)
   })
 
   it('warns if an XA transaction stays prepared while a snapshot begins', async ({ skip }) => {
@@ -94,7 +184,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await sql("XA START 'a'", 'INSERT INTO t VALUES (4)', "XA END 'a'", "XA PREPARE 'a'")
     onTestFinished(async () => void (await sql("XA ROLLBACK 'a'")))
     const { status } = await finish(await source({ 'snapshot.locking.mode': 'none' }), 'r1 r2 r3')
-    expect(status).toMatch(/XA transactions that stayed prepared.*: shop\.t/)
+    expect(status).toMatch(/shop\.t may lack changes of XA transactions/)
   })
 
   it('refuses a replica that does not log the changes of its primary', async () => {

@@ -10,7 +10,7 @@ import { drawOf } from '../../connect/test/draw.ts'
 import type { MySqlConfig } from '../src/config.ts'
 import { mysql } from '../src/connector.ts'
 import { MySqlVerifier } from '../src/verify/verifier.ts'
-import { type Flavour, stateOf, useDatabase } from './databases.ts'
+import { type Flavour, isPosition, stateOf, useDatabase } from './databases.ts'
 
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 const SETTINGS = { 'table.include.list': 'shop.t,shop.u,shop.marks', 'skipped.operations': 'none' }
@@ -129,7 +129,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     const { records, status } = await session(offsets, { 'skipped.operations': 't' })
     expect(words(records)).toBe('r2')
     expect(status).toMatch(
-      /^reading changes .*rows of the former table stay in the topic.*: shop\.t; a partition .*: shop\.t$/,
+      /^reading changes .*rows of a former table .* of shop\.t, .*emptied partition stay in the topic of shop\.t, /,
     )
   })
 
@@ -138,7 +138,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     await sql(...COPY, ...SWAP, 'INSERT INTO t VALUES (3, 0)')
     const { records, status } = await session(offsets, { 'snapshot.include.collection.list': 'shop.u' })
     expect(words(records)).toBe('c3')
-    expect(status).toMatch(/snapshot\.include\.collection\.list excludes it: shop\.t$/)
+    expect(status).toMatch(/the topic of shop\.t may lack changes/)
   })
 
   it('knows after a restart that a database was dropped', async () => {
@@ -154,7 +154,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
   })
 
   it("assumes that a table existed before when resuming from another connector's offset", async () => {
-    const offsets = (await begin()).filter(({ sourcePartition: { table } }) => table === undefined)
+    const offsets = (await begin()).filter(isPosition)
     await sql('DROP TABLE IF EXISTS t, u', 'CREATE TABLE t (id int PRIMARY KEY)')
     expect(words((await session(offsets)).records)).toBe('t')
   })
@@ -187,7 +187,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     await sql(metadata(names), ...SWAP, ...LATER.slice(0, isAltered ? 2 : 1), metadata('DEFAULT'))
     const { changes, offsets, status } = await session(first)
     expect(changes.find(([, row]) => row?.['id'] === 3)).toEqual(last)
-    expect(status?.includes('changes of a new table were skipped')).toBe(last[0] === 'r')
+    expect(status?.includes('instead of its first changes')).toBe(last[0] === 'r')
     await sql('INSERT INTO t (id, a, b) VALUES (4, 1, 2)')
     expect((await session(offsets)).changes).toEqual([['c', { id: 4, a: 1, b: 2 }]])
   })
@@ -220,7 +220,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
   })
 
   it('is not verified before its last chunk', async () => {
-    const offset = (await halfRead()).find(({ sourcePartition: { table } }) => table === undefined)?.sourceOffset
+    const offset = (await halfRead()).find(isPosition)?.sourceOffset
     const properties = database.config('shop', SETTINGS)
     const config = validConfig(mysql.config, properties)
     const context = { config, properties, offset: async () => offset } as unknown as SourceContext<MySqlConfig>

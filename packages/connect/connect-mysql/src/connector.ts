@@ -1,5 +1,5 @@
 import { VERSION } from '@millrace/base'
-import { capturedNames, eventProblems, hasEventKey, compilePattern, StaleTopics } from '@millrace/cdc'
+import { capturedNames, eventProblems, hasEventKey, compilePattern, TableStates } from '@millrace/cdc'
 import type { ConfigContext, ConfigProblem, SourceConnector } from '@millrace/connect'
 import { parsePosition } from './binlog/position.ts'
 import type { ConnectorName } from './changes/source-info.ts'
@@ -7,6 +7,7 @@ import { CONFIG, type MySqlConfig } from './config.ts'
 import { Database, DRIVER_KEYS, sslOptions } from './server/connection.ts'
 import { serverProblems } from './server/server-state.ts'
 import { replicaProblems, tableProblems } from './server/unlogged-changes.ts'
+import { storesLists } from './tables/included-tables.ts'
 import { tableFilter } from './tables/table-filter.ts'
 import { MySqlTask } from './task.ts'
 import { MySqlVerifier } from './verify/verifier.ts'
@@ -33,7 +34,8 @@ function connector(name: ConnectorName, aliases: readonly string[]): SourceConne
     checkPosition({ sourcePartition, sourceOffset }) {
       const { server, table } = sourcePartition
       if (typeof server !== 'string') throw new Error('A partition of this connector is { "server": TOPIC_PREFIX }.')
-      if (table === undefined && !StaleTopics.isMark(sourcePartition)) parsePosition(sourceOffset)
+      if (table === undefined && !TableStates.isState(sourcePartition) && !storesLists(sourcePartition))
+        parsePosition(sourceOffset)
     },
     validate,
     verifier: (context) => MySqlVerifier.open(name, context),

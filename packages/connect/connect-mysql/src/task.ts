@@ -7,6 +7,7 @@ import {
   readNextChunk,
   runHeartbeatQuery,
   type SourceItem,
+  TableStates,
 } from '@millrace/cdc'
 import {
   checkProblems,
@@ -24,6 +25,7 @@ import {
   type BinlogPosition,
   FIRST_POSITION,
   gtidSet,
+  isReached,
   isWithinSnapshot,
   parsePosition,
   startPosition,
@@ -37,19 +39,21 @@ import { ReplacedTables } from './changes/replaced-tables.ts'
 import { Rereads, rereadFields } from './changes/rereads.ts'
 import { SchemaChanges } from './changes/schema-changes.ts'
 import { type ConnectorName, SourceInfo, SOURCES } from './changes/source-info.ts'
-import { TableWarnings } from './changes/table-warnings.ts'
 import type { MySqlConfig } from './config.ts'
 import { Database } from './server/connection.ts'
 import { MissingChanges, UnreadableChanges } from './server/errors.ts'
+import { ForeignKeys } from './server/foreign-keys.ts'
 import { firstPosition, gtidsBefore, readCharsets, usesGtids } from './server/server-state.ts'
-import { replicaProblems } from './server/unlogged-changes.ts'
+import { filteredTables, replicaProblems } from './server/unlogged-changes.ts'
 import { MySqlChunks } from './snapshot/chunk-source.ts'
 import { Snapshot } from './snapshot/snapshot.ts'
 import type { RowsDeps } from './snapshot/table-rows.ts'
 import type { Path } from './statements/alter-table.ts'
 import { readTables, tableCharset, type CurrentTable } from './tables/catalog.ts'
+import { markNewlyIncluded, takesRows } from './tables/included-tables.ts'
 import { missingTables, nameLister, tableFilter } from './tables/table-filter.ts'
-import type { BinlogCoordinates } from './tables/schema-history.ts'
+import { type BinlogCoordinates, toCoordinates } from './tables/schema-history.ts'
+import type { TableShape } from './tables/shape.ts'
 import { TableVersions } from './tables/versions.ts'
 
 type Context = SourceContext<MySqlConfig>
@@ -59,14 +63,24 @@ interface StreamContext {
   readonly charsets: Charsets
   readonly start: BinlogPosition
   readonly rereads: Rereads
+  readonly foreignKeys: ForeignKeys
   readonly setStatus: (activity: string | null) => Promise<void>
+}
+
+/** A snapshot that must be completed before streaming continues. */
+interface DueSnapshot {
+  readonly withRows: boolean
+  /** Where streaming starts after an interrupted snapshot. */
+  readonly since: BinlogPosition | null
+  /** Whether changes are missing. */
+  readonly hasGap: boolean
 }
 
 /** Random server IDs start here, because lower ones are assigned to replicas by hand. */
 const FIRST_RANDOM_ID = 2 ** 30
 
-/** How often the task checks whether its server has become a replica. */
-const REPLICA_CHECK_MS = 30_000
+/** How often the task checks whether the binlog still gets all changes. */
+const SERVER_CHECK_MS = 30_000
 
 const WITHOUT_GTIDS =
   'the server has GTIDs but the offset has none, so the connector cannot follow a failover until it reaches a new binlog file: run FLUSH BINARY LOGS when it has caught up'
@@ -79,17 +93,14 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
   private events!: ChangeEvents
   private source!: SourceInfo
   private includes!: (path: Path) => boolean
-  private warnings!: TableWarnings
+  private states!: TableStates<BinlogCoordinates>
   private charsets!: Charsets
   private queries: Database | null = null
   private versions: TableVersions | null = null
-  /** The position to resume streaming from, or null if a snapshot is needed. */
+  /** The position to resume streaming from, or null until it is known. */
   private position: BinlogPosition | null = null
-  /** Where streaming starts after an interrupted snapshot. */
-  private since: BinlogPosition | null = null
-  /** Whether changes are missing, and no snapshot has completed since. */
-  private hasGap = false
-  private replicaCheck = { dueMs: 0, status: '' }
+  private due: DueSnapshot | null = null
+  private serverCheck = { dueMs: 0, status: '' }
   private lastSnapshot: Snapshot | null = null
   /** The offset fields that track an incremental snapshot and the rereads of replaced tables. */
   private progress: SourceMap = {}
@@ -105,10 +116,11 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     const { config, properties, log, signal } = context
     this.context = context
     this.partition = { server: config['topic.prefix'] }
-    this.events = new ChangeEvents({ config, properties, source: SOURCES[this.connector], log, context })
+    const states = new TableStates({ server: config['topic.prefix'], log, isBefore: isReached })
+    this.states = states
+    this.events = new ChangeEvents({ config, properties, source: SOURCES[this.connector], log, context, states })
     this.source = new SourceInfo(this.connector, config['topic.prefix'])
     this.includes = tableFilter(config, this.events)
-    this.warnings = new TableWarnings(log, this.events.stale)
     // Closing a connection aborts its pending operations.
     signal.addEventListener('abort', () => this.close(), { once: true })
   }
@@ -117,7 +129,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     this.items ??= this.read()
     try {
       const { value, done } = await this.items.next()
-      if (done !== true) return this.events.stale.saveWith(value)
+      if (done !== true) return this.states.saveWith(value)
       await untilAborted(this.context.signal)
       return []
     } catch (error) {
@@ -158,43 +170,43 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     const database = await this.connect()
     const charsets = await readCharsets(database)
     this.charsets = charsets
-    this.versions ??= new TableVersions({
-      charsets,
-      includes: this.includes,
-      current: async (path) => (await readTables(this.queries as Database, path))[0]?.shape ?? null,
-      partition: this.partition,
-      offsets: await this.context.offsets(),
-    })
     this.queries = database
-    await this.events.stale.load(this.context)
-    if (this.position === null) yield* this.begin(database)
-    if (config['snapshot.mode'] === 'initial_only') return this.context.status('the snapshot is complete')
-    for (;;)
+    if (this.position === null && this.due === null) yield* this.begin(database)
+    for (;;) {
+      if (this.due !== null) yield* this.snapshot(this.due)
+      if (config['snapshot.mode'] === 'initial_only')
+        return this.context.status(`the snapshot is complete${this.states.status}`)
       try {
         yield* this.changes(database, charsets)
       } catch (error) {
         if (!(error instanceof MissingChanges)) throw error
         if (config['snapshot.mode'] !== 'when_needed') throw lost(error)
         log.warn({ reason: error.message }, 'the next changes are missing: starting a new snapshot')
-        this.hasGap = true
-        yield* this.snapshot({ withRows: true })
+        this.due = { withRows: true, since: null, hasGap: true }
       }
+    }
   }
 
-  /** Finds the position to begin at, with or without a snapshot. */
+  /** Restores the stored state, and decides whether to begin with a snapshot or at a position. */
   private async *begin(database: Database): Items {
-    const { config } = this.context
-    const mode = config['snapshot.mode']
-    const offset = await this.context.offset(this.partition)
-    const isWithoutRows = ['no_data', 'schema_only', 'recovery', 'schema_only_recovery'].includes(mode)
-    if (offset === null || isWithinSnapshot(offset) || mode === 'always') {
-      if (offset !== null) this.since ??= wholeTransactions(parsePosition(offset))
-      this.hasGap ||= offset?.[AFTER_GAP] === true
+    const { context, states, charsets, includes, partition } = this
+    const mode = context.config['snapshot.mode']
+    const [offsets, offset] = [await context.offsets(), await context.offset(partition)]
+    const current = async (path: Path): Promise<TableShape | null> =>
+      (await readTables(this.queries as Database, path))[0]?.shape ?? null
+    const versions = (this.versions ??= new TableVersions({ charsets, includes, current, partition, offsets }))
+    states.restore(offsets)
+    const position = offset && parsePosition(offset)
+    const lists = await markNewlyIncluded(this.rowsDeps(), offsets, position && toCoordinates(position))
+    if (lists.length > 0) yield lists
+    if (offset === null || position === null || isWithinSnapshot(offset) || mode === 'always') {
+      const since = position && wholeTransactions(position)
+      // If only the position was reset, the table states show that the topics have rows from before.
+      const hasGap = offset === null ? states.tables.length > states.reading.length : offset[AFTER_GAP] === true
       if (mode === 'never') this.position = await firstPosition(database)
-      else yield* this.snapshot({ withRows: !isWithoutRows })
+      else this.due = { withRows: takesRows(context.config), since, hasGap }
       return
     }
-    const [position, versions] = [parsePosition(offset), this.versions as TableVersions]
     const tables = async (): Promise<readonly CurrentTable[]> =>
       (await readTables(database)).filter(({ path }) => this.includes(path))
     // The recovery modes replace a lost or wrong schema history with the current table structures.
@@ -206,48 +218,49 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
   }
 
   private rowsDeps(): RowsDeps {
-    const { context, events } = this
-    return { context, events, catalog: this.queries as Database, connect: () => this.connect() }
+    const { context, events, states } = this
+    return { context, events, states, catalog: this.queries as Database, connect: () => this.connect() }
   }
 
-  private async *snapshot(options: { readonly withRows: boolean }): Items {
+  private async *snapshot({ withRows, since, hasGap }: DueSnapshot): Items {
     const { context, source, partition, includes } = this
     const versions = this.versions as TableVersions
     await pause(context.config['snapshot.delay.ms'], { signal: context.signal })
     context.signal.throwIfAborted()
-    const { since, rereadBinlog } = this
+    const { rereadBinlog } = this
     const schemaChanges = this.schemaChanges()
     const deps = { ...this.rowsDeps(), source, schemaChanges, versions, partition, includes, since, rereadBinlog }
-    const snapshot = new Snapshot({ ...deps, hasGap: this.hasGap, warnings: this.warnings })
+    const snapshot = new Snapshot({ ...deps, hasGap })
     try {
-      yield* snapshot.read(options)
+      yield* snapshot.read({ withRows })
     } catch (error) {
-      this.since = snapshot.position ?? since
-      this.hasGap = snapshot.hasGap
+      this.due = { withRows, since: snapshot.position ?? since, hasGap: snapshot.hasGap }
       throw error
     }
-    this.since = null
-    this.hasGap = false
+    this.due = null
     this.lastSnapshot = snapshot
     this.position = snapshot.position
     this.progress = {}
   }
 
   private async *changes(database: Database, charsets: Charsets): Items {
-    const { context, events } = this
+    const { context, events, states } = this
     const { config } = context
     const start = this.position as BinlogPosition
     const hasGtids = await usesGtids(database)
     if (hasGtids && start.gtids === null) context.log.warn({ file: start.file }, WITHOUT_GTIDS)
-    await this.checkReplica(database)
+    await this.checkServer(database)
     const missing = missingTables(config)
     const reading = `reading changes since position ${start.pos} of ${start.file}`
     const rereads = new Rereads({ ...this.rowsDeps(), includes: this.includes }, this.progress)
+    let shownVersion = 0
     const setStatus = async (activity: string | null = null): Promise<void> => {
-      const notes = `${rereads.takeStatus()}${await missing.status(nameLister(database))}${this.warnings.takeStatus()}`
-      context.status(`${activity ?? reading}${notes}${this.replicaCheck.status}`)
+      shownVersion = states.version
+      const notes = `${rereads.takeStatus()}${await missing.status(nameLister(database))}${states.status}`
+      context.status(`${activity ?? reading}${notes}${this.serverCheck.status}`)
     }
-    const reader = this.changeReader(database, { charsets, start, rereads, setStatus })
+    const foreignKeys = await new ForeignKeys(database, this.includes).load()
+    const reader = this.changeReader(database, { charsets, start, rereads, foreignKeys, setStatus })
     const chunks = events.signals.path === null ? null : new MySqlChunks({ context, events, database })
     const readRows = async (): Promise<void> => {
       if (chunks !== null) await readNextChunk(reader.snapshot, chunks, context)
@@ -259,7 +272,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
       includes: this.includes,
       reread: (from) => this.transactionsFrom(from, { hasGtids, serverId: null }),
       onUnknownCommit: () => this.lastSnapshot?.onUnknownCommit(start),
-      onOverflow: (path) => this.warnings.add('uncommitted', path),
+      onOverflow: (path) => states.mark(path.join('.'), 'uncommitted'),
     })
     const batches = prepared.defer(this.transactionsFrom(start, { hasGtids, serverId: config['database.server.id'] }))
     for await (const batch of withTicks(batches, () => rereads.waitMs ?? (chunks && chunkWaitMs(reader)))) {
@@ -267,12 +280,13 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
       for await (const items of reader.read(batch)) {
         this.position = reader.reached.position
         this.progress = reader.reached.progress
+        if (states.version !== shownVersion) await setStatus()
         yield items
       }
       if (reader.heartbeats > heartbeats) await runHeartbeatQuery(context, (query) => database.run(query))
-      const isCheckDue = hasElapsed(this.replicaCheck.dueMs, REPLICA_CHECK_MS)
-      if (isCheckDue) await this.checkReplica(database)
-      if (isCheckDue || missing.isDue || rereads.hasNewStatus || this.warnings.hasNewStatus) await setStatus()
+      const isCheckDue = hasElapsed(this.serverCheck.dueMs, SERVER_CHECK_MS)
+      if (isCheckDue) await this.checkServer(database)
+      if (isCheckDue || missing.isDue || rereads.hasNewStatus || states.version !== shownVersion) await setStatus()
       await readRows()
     }
   }
@@ -289,11 +303,12 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     yield* filterCommitted(binlog, { isMariaDb, file, rereadBinlog: this.rereadBinlog })
   }
 
-  /** Repeats a check of the validation, because a failover can turn the server into a replica. */
-  private async checkReplica(database: Database): Promise<void> {
+  /** Repeats checks of the validation, because a failover can lead to a server with other settings. */
+  private async checkServer(database: Database): Promise<void> {
+    for (const path of await filteredTables(database, this.includes)) this.states.mark(path.join('.'), 'unlogged')
     const warnings = checkProblems(await replicaProblems(database), this.context.properties)
     const status = warnings.map((warning) => `; warning: ${warning}`).join('')
-    this.replicaCheck = { dueMs: Date.now() + REPLICA_CHECK_MS, status }
+    this.serverCheck = { dueMs: Date.now() + SERVER_CHECK_MS, status }
   }
 
   private async gainGtids(cursor: LogCursor): Promise<void> {
@@ -312,8 +327,8 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     return config['include.schema.changes'] ? new SchemaChanges(deps) : null
   }
 
-  private changeReader(database: Database, { charsets, start, ...reading }: StreamContext): ChangeReader {
-    const { context, events, source, partition, includes, progress, warnings } = this
+  private changeReader(database: Database, { charsets, start, foreignKeys, ...reading }: StreamContext): ChangeReader {
+    const { context, events, source, partition, includes, progress, states } = this
     const { config, log } = context
     const { isMariaDb, runsComment, hasLowercaseNames } = database
     const tableNames = async (): Promise<readonly string[]> =>
@@ -331,7 +346,6 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
       ...reading,
       rereadBinlog: this.rereadBinlog,
       versions,
-      warnings,
       isMissedBySnapshot,
     })
     const { rereads } = reading
@@ -342,6 +356,9 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
         source,
         partition,
         isMariaDb,
+        states,
+        foreignKeys,
+        onCascade: (path) => states.mark(path.join('.'), 'cascaded'),
         replaced,
         rereads,
         progress,

@@ -21,6 +21,7 @@ function reader(): ChangeReader {
     log: {},
     events: { heartbeat: () => [], signals: { has: () => false }, begin: () => [], end: () => [] },
     versions: { changes: () => [], applyDdl: () => [] },
+    foreignKeys: { reload: async () => undefined },
     charsets: {},
     includes: ([database]: readonly string[]) => database === 'shop',
   } as unknown as ReaderDeps

@@ -1,8 +1,9 @@
 import { describe, expect, it } from 'vitest'
 import { applyAlter, createdShape, newPath } from '../src/statements/alter-table.ts'
+import { rowEffect } from '../src/statements/changed-values.ts'
 import { computeEffects } from '../src/statements/effects.ts'
 import { changedTable, temporaryTables } from '../src/statements/row-statement.ts'
-import { readStatement, type Statement, withLowercaseNames } from '../src/statements/statement.ts'
+import { type AlterStatement, readStatement, type Statement, withLowercaseNames } from '../src/statements/statement.ts'
 import { parseType } from '../src/tables/sql-type.ts'
 import type { TableShape } from '../src/tables/shape.ts'
 
@@ -248,4 +249,27 @@ it.each([
 ])('knows what happens to the rows in %s', (sql, expected) => {
   const effects = computeEffects(read(sql) as Statement, () => [])
   expect(effects.map(({ kind, path }) => `${kind} ${path.join('.')}`).join(', ')).toBe(expected)
+})
+
+it.each([
+  ['ADD n int, ADD m text DEFAULT NULL, DROP price', null, null],
+  ['RENAME COLUMN name TO title, MODIFY id integer(11) NOT NULL', null, null],
+  ['MODIFY id bigint, MODIFY at datetime(6), MODIFY name text', null, 'altered'],
+  ['MODIFY name varchar(3)', null, 'altered'],
+  ['MODIFY price decimal(9,2) NOT NULL', null, 'altered'],
+  ['ADD n char(36) DEFAULT (uuid())', 'altered', 'altered'],
+  ['ADD n int NOT NULL', 'altered', 'altered'],
+  ['CHANGE price total decimal(9,1)', 'altered', 'altered'],
+  ['MODIFY at date', 'altered', 'altered'],
+  ['MODIFY at timestamp', 'altered', 'altered'],
+  ['MODIFY name int', 'altered', 'altered'],
+  ['MODIFY name char(9)', 'altered', 'altered'],
+  ['DROP name, ADD name varchar(9)', 'altered', 'altered'],
+  ['DROP PRIMARY KEY, ADD PRIMARY KEY (id, at)', 'rekeyed', 'rekeyed'],
+  ['DROP PRIMARY KEY, ADD PRIMARY KEY (id)', null, null],
+])('knows whether %s changes rows, in strict and in lenient sessions', (clauses, strict, lenient) => {
+  const before = created('CREATE TABLE t (id int PRIMARY KEY, price decimal(9,2), at datetime, name varchar(9))')
+  const statement = read(`ALTER TABLE t ${clauses}`) as AlterStatement
+  expect(rowEffect(before as TableShape, statement)).toBe(strict)
+  expect(rowEffect(before as TableShape, { ...statement, isLenient: true })).toBe(lenient)
 })

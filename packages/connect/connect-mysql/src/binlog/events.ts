@@ -8,6 +8,7 @@ import { readTableMap, type TableMap } from './table-map.ts'
 
 const SQL_MODE = 1
 const NO_BACKSLASH_ESCAPES = 1 << 20
+const STRICT_MODES = (1 << 21) | (1 << 22)
 const CLIENT_CHARSET = 4
 const CATALOG = 6
 /**
@@ -59,6 +60,8 @@ export type EventData =
       readonly database: string
       readonly sql: string
       readonly hasLiteralBackslashes?: true
+      /** Set if the session's `sql_mode` is not strict. */
+      readonly isLenient?: true
     }
   /** The statement that produced the next rows, if the server logs it. */
   | { readonly kind: 'statement'; readonly sql: string }
@@ -221,7 +224,7 @@ function readQuery(
   const sql = statementText(isCompressed ? inflate(reader) : reader.slice(reader.remaining), status, charsets)
   if (sql === 'BEGIN') return { kind: 'begin', thread }
   if (sql === 'COMMIT') return { kind: 'commit' }
-  return { kind: 'query', thread, database, sql, ...(hasLiteralBackslashes(status) && { hasLiteralBackslashes: true }) }
+  return { kind: 'query', thread, database, sql, ...readSqlMode(status) }
 }
 
 function readGtid(reader: ByteReader, hasNumber: boolean): EventData {
@@ -304,9 +307,13 @@ function statementText(bytes: Buffer, status: Buffer, charsets: Charsets | null)
   return charsets.decoding(charsets.nameOf(collation))(bytes)
 }
 
-/** Whether the session that ran a statement treats backslashes in strings as ordinary characters. */
-function hasLiteralBackslashes(status: Buffer): boolean {
-  return ((findVariable(status, SQL_MODE)?.u32() ?? 0) & NO_BACKSLASH_ESCAPES) !== 0
+/** Reads the parts of the session's `sql_mode` that change the meaning of a statement. */
+function readSqlMode(status: Buffer): { readonly hasLiteralBackslashes?: true; readonly isLenient?: true } {
+  const mode = findVariable(status, SQL_MODE)?.u32() ?? STRICT_MODES
+  return {
+    ...((mode & NO_BACKSLASH_ESCAPES) !== 0 && { hasLiteralBackslashes: true }),
+    ...((mode & STRICT_MODES) === 0 && { isLenient: true }),
+  }
 }
 
 /** Returns a reader at the value of a status variable. */

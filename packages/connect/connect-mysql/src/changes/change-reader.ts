@@ -8,6 +8,7 @@ import {
   progressFields,
   type Row,
   type SourceItem,
+  type TableStates,
 } from '@millrace/cdc'
 import type { Logger, SourceMap, SourceRecord, SourceRemoval } from '@millrace/connect'
 import { ROLLBACK } from '../binlog/committed.ts'
@@ -32,6 +33,7 @@ import type { CommitInfo, SourceInfo } from './source-info.ts'
 export interface ReaderDeps extends LoggedTablesDeps, Dialect {
   readonly source: SourceInfo
   readonly partition: SourceMap
+  readonly states: TableStates<BinlogCoordinates>
   readonly replaced: ReplacedTables
   readonly rereads: Rereads
   /** Builds the schema change records. Null unless `include.schema.changes` is enabled. */
@@ -103,7 +105,7 @@ export class ChangeReader {
     this.tables = new LoggedTables(deps)
     this.sessions = new SessionSettings(deps)
     this.includesSource = createFilter(included, excluded)
-    this.snapshot = new IncrementalSnapshot(deps.progress, deps.log, deps.events.stale)
+    this.snapshot = new IncrementalSnapshot(deps.progress, deps.log, deps.states)
     this.noted = start
     this.origin = { serverId: 0, seconds: Math.floor(Date.now() / 1000) }
     this.offset = this.offsetWith(progressFields(deps.progress))
@@ -262,7 +264,7 @@ export class ChangeReader {
     this.sessions.checkStatement(data, formatPosition(cursor.file, header))
     const statement = this.isWithoutEffect ? null : parseQueryEvent(data, deps)
     const coordinates = { file: cursor.file, pos: header.end, gtids: cursor.gtidsAfter() }
-    const tables = statement === null ? [] : this.tables.applyDdl(statement, coordinates)
+    const tables = statement === null ? [] : await this.tables.applyDdl(statement, coordinates)
     const emptied = await this.tables.truncatedTable(statement, coordinates)
     for (const { path } of emptied === null ? tables : [emptied])
       for (const snapshot of [this.snapshot, deps.rereads.snapshot]) snapshot.onTableReplaced(path)
@@ -279,6 +281,7 @@ export class ChangeReader {
     const previousOffset = this.offset
     this.note(header)
     if (emptied !== null) {
+      deps.replaced.onTruncated(emptied.path)
       const rows = (): Rows => ({ operation: 't', before: null, after: null })
       this.items.push(...this.toRecords({ header, table: emptied, row: 0 }, rows, previousOffset))
     }
@@ -318,6 +321,7 @@ export class ChangeReader {
   }
 
   private checkRows(event: RowsEvent, header: EventHeader): void {
+    this.tables.checkCascades(event)
     const known = this.tables.get(event.table)
     if (known !== null) this.sessions.checkRows(event, known, formatPosition(this.cursor.file, header))
   }

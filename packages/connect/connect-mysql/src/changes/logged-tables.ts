@@ -1,21 +1,21 @@
 import type { ChangeEvents } from '@millrace/cdc'
-import type { Charsets } from '../binlog/charsets.ts'
 import type { EventData } from '../binlog/events.ts'
-import type { RowReader } from '../binlog/rows.ts'
+import type { RowReader, RowsEvent } from '../binlog/rows.ts'
 import type { TableMap } from '../binlog/table-map.ts'
 import type { MySqlConfig } from '../config.ts'
 import type { Path } from '../statements/alter-table.ts'
+import { computeEffects } from '../statements/effects.ts'
 import type { Statement } from '../statements/statement.ts'
 import { type CapturedTable, capturedTable, rowReader } from '../tables/captured-table.ts'
 import { isSequence, visibleMap } from '../tables/hidden-columns.ts'
 import type { BinlogCoordinates } from '../tables/schema-history.ts'
 import type { TableChange, TableVersions } from '../tables/versions.ts'
+import { type CascadeDeps, watchParent } from './cascades.ts'
 
-export interface LoggedTablesDeps {
+export interface LoggedTablesDeps extends CascadeDeps {
   readonly isMariaDb: boolean
   readonly config: MySqlConfig
   readonly events: ChangeEvents
-  readonly charsets: Charsets
   readonly versions: TableVersions
   readonly includes: (path: Path) => boolean
 }
@@ -28,15 +28,22 @@ export interface KnownTable {
   readonly rowEnd: number | null
 }
 
+interface LoggedTable {
+  /** The table, or null if it is not captured. */
+  readonly known: KnownTable | null
+  /** Detects cascades. It is null unless foreign keys refer to the table. */
+  readonly watch: ((event: RowsEvent) => void) | null
+}
+
 /** The maximum number of cached table maps. */
 const MAX_DESCRIPTIONS = 5_000
 
 /** Tracks the tables described by the binlog's table map events. */
 export class LoggedTables {
   private readonly deps: LoggedTablesDeps
-  /** The cached tables, keyed by the text of their table map. Null marks a table that is not captured. */
-  private readonly described = new Map<string, KnownTable | null>()
-  private readonly byId = new Map<number, KnownTable | null>()
+  /** The cached tables, keyed by the text of their table map. */
+  private readonly described = new Map<string, LoggedTable>()
+  private readonly byId = new Map<number, LoggedTable>()
 
   constructor(deps: LoggedTablesDeps) {
     this.deps = deps
@@ -44,23 +51,29 @@ export class LoggedTables {
 
   /** Returns the table with this binlog table ID, or null if it is not captured. */
   get(id: number): KnownTable | null {
-    return this.byId.get(id) ?? null
+    return this.byId.get(id)?.known ?? null
+  }
+
+  checkCascades(event: RowsEvent): void {
+    this.byId.get(event.table)?.watch?.(event)
   }
 
   async describe(
     { id, description, read }: Extract<EventData, { kind: 'table' }>,
     coordinates: () => BinlogCoordinates,
   ): Promise<void> {
-    const known = this.described.get(description)
-    if (known !== undefined) return void this.byId.set(id, known)
-    const { includes, versions } = this.deps
+    const cached = this.described.get(description)
+    if (cached !== undefined) return void this.byId.set(id, cached)
+    const { includes, versions, foreignKeys } = this.deps
     const map = read()
     const path: Path = [map.database, map.name]
-    if (includes(path) && versions.isCovered(path, coordinates())) return void this.byId.set(id, null)
-    const resolveTable = includes(path) ? await this.resolveTable(path, map, coordinates()) : null
+    const isParent = foreignKeys.to(path).length > 0
+    const watch = isParent ? watchParent(map, await versions.last(path, coordinates()), this.deps) : null
+    if (includes(path) && versions.isCovered(path, coordinates())) return void this.byId.set(id, { known: null, watch })
+    const table = { known: includes(path) ? await this.resolveTable(path, map, coordinates()) : null, watch }
     if (this.described.size >= MAX_DESCRIPTIONS) this.described.clear()
-    this.described.set(description, resolveTable)
-    this.byId.set(id, resolveTable)
+    this.described.set(description, table)
+    this.byId.set(id, table)
   }
 
   private async resolveTable(path: Path, map: TableMap, coordinates: BinlogCoordinates): Promise<KnownTable | null> {
@@ -76,10 +89,11 @@ export class LoggedTables {
    * Applies a DDL statement, and returns its effects on captured tables. A table is omitted if it was reread at a later
    * binlog position, because the reread rows already reflect the statement.
    */
-  applyDdl(statement: Statement, coordinates: BinlogCoordinates): readonly TableChange[] {
-    const { versions } = this.deps
+  async applyDdl(statement: Statement, coordinates: BinlogCoordinates): Promise<readonly TableChange[]> {
+    const { versions, foreignKeys } = this.deps
+    await foreignKeys.reload(computeEffects(statement, () => []).map(({ path }) => path))
     const changes = versions.applyDdl(statement, coordinates)
-    if (changes.length > 0) this.described.clear()
+    this.described.clear()
     return changes.filter(({ path }) => !versions.isCovered(path, coordinates))
   }
 

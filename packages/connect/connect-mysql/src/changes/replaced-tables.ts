@@ -6,17 +6,15 @@ import { openView, type View } from '../snapshot/view.ts'
 import type { Dialect } from '../statements/statement.ts'
 import type { Path } from '../statements/alter-table.ts'
 import { type CapturedTable, capturedTable } from '../tables/captured-table.ts'
-import { lockMetadata, readTables } from '../tables/catalog.ts'
+import { hasRows, lockMetadata, readTables } from '../tables/catalog.ts'
 import type { BinlogCoordinates } from '../tables/schema-history.ts'
 import type { TableChange, TableVersions } from '../tables/versions.ts'
 import { lookAhead } from './look-ahead.ts'
 import type { Rereads } from './rereads.ts'
-import type { TableWarnings } from './table-warnings.ts'
 
 export interface ReplacedDeps extends RowsDeps, Dialect {
   readonly versions: TableVersions
   readonly rereadBinlog: RereadBinlog
-  readonly warnings: TableWarnings
   readonly rereads: Rereads
   readonly isMissedBySnapshot: (path: Path, statement: BinlogCoordinates) => boolean
   /** Sets the task status to the current activity. Pass null when streaming resumes. */
@@ -36,6 +34,8 @@ export interface Cause {
   readonly source: (path: Path, snapshot: 'false' | 'incremental') => Row
 }
 
+const EXCLUDED = 'a statement replaced its rows, and snapshot.include.collection.list excludes it'
+
 type Records = AsyncGenerator<readonly SourceRecord[], void, void>
 
 /**
@@ -53,20 +53,25 @@ export class ReplacedTables {
   }
 
   async *resync(change: TableChange, cause: Cause): Records {
-    const { context, events, warnings, rereads } = this.deps
+    const { context, events, states, rereads } = this.deps
     const { kind, path, hadTable } = change
+    const table = path.join('.')
     if (events.signals.has(path)) return
     if (kind === 'gone' || kind === 'created') rereads.cancel(path)
-    if (kind === 'altered' && change.hasNewValues) warnings.add('altered', path)
+    if (kind === 'gone') states.forgetRead(table)
     if (kind === 'altered') yield* this.onAltered(change, cause)
     if (kind === 'gone' || kind === 'altered') return
+    if (kind === 'created') {
+      states.beginRead(table)
+      states.finishRead(table, cause.coordinates)
+    }
     const isSkipped = context.config['skipped.operations'].includes('t')
     const isChosen = snapshotFilter(context.config, events)(change)
     // If rows were only removed and truncate events are skipped, rereading is useless: it would not reveal which rows
     // are gone.
     const needsRows = kind !== 'created' && (kind !== 'reduced' || !isSkipped)
-    if (hadTable && isSkipped) warnings.add(kind === 'reduced' ? 'partition' : 'former', path)
-    if (needsRows && !isChosen) warnings.add('unread', path)
+    if (hadTable && isSkipped) states.mark(table, kind === 'reduced' ? 'partition' : 'former')
+    if (needsRows && !isChosen) states.mark(table, hadTable ? 'missed' : 'unread', EXCLUDED)
     const truncates = hadTable && (isChosen || !needsRows)
     const withRows = needsRows && isChosen
     if (withRows || change.shape === null) yield* this.read(change, cause, { truncates, withRows })
@@ -74,12 +79,26 @@ export class ReplacedTables {
     await this.deps.setStatus(null)
   }
 
-  /**
-   * Handles a table that loses its key while it is being reread in chunks. Chunks need a key, so the table is read
-   * again from the start, in one pass.
-   */
+  /** Called for `TRUNCATE TABLE`, before its event. */
+  onTruncated(path: Path): void {
+    const { context, events, states } = this.deps
+    if (context.config['skipped.operations'].includes('t') && !events.signals.has(path))
+      states.mark(path.join('.'), 'gap')
+  }
+
   private async *onAltered(change: TableChange, cause: Cause): Records {
-    if (!this.deps.rereads.has(change.path) || !(await this.isKeyless(change.path))) return
+    const { catalog, context, events, states, rereads } = this.deps
+    const { path, rows } = change
+    const table = path.join('.')
+    const isReading = rereads.has(path)
+    // After an interrupted snapshot, older changes are replayed over the rows of the next one, and undo the statement.
+    const isUndone = states.isOutdated(table, cause.coordinates) && snapshotFilter(context.config, events)(change)
+    const needsRows = rows === 'altered' && (isReading || isUndone)
+    const isKeyless = (isReading || needsRows) && (await this.isKeyless(path))
+    if (needsRows && !isKeyless) rereads.request(path)
+    else if (rows === 'rekeyed' || (rows === 'altered' && (await hasRows(catalog, path)))) states.mark(table, rows)
+    if (!isReading || !isKeyless) return
+    // Chunks need a key, so a table that loses its key is read again from the start, in one pass.
     yield* this.read(change, cause, { truncates: true, withRows: true })
     await this.deps.setStatus(null)
   }
@@ -97,8 +116,9 @@ export class ReplacedTables {
     cause: Cause,
     { truncates, withRows }: { readonly truncates: boolean; readonly withRows: boolean },
   ): Records {
-    const { catalog, context, events, versions, rereads, setStatus } = this.deps
+    const { catalog, context, events, versions, states, rereads, setStatus } = this.deps
     const { path } = change
+    if (withRows) states.beginRead(path.join('.'))
     const isKeyless = await this.isKeyless(path)
     const isBlocking = isKeyless || this.deps.isMissedBySnapshot(path, cause.coordinates)
     if (!isBlocking && change.shape !== null) {
@@ -121,17 +141,19 @@ export class ReplacedTables {
     if (truncates || (withRows && isKeyless && change.isRepeated))
       yield this.truncation(path, change.shape ?? view.tables[0]?.shape ?? versions.known(path), cause)
     // Warn only now, because a truncate event clears the table's warnings.
-    if (isUnreadable) this.deps.warnings.add('merged', path)
+    if (isUnreadable) states.mark(path.join('.'), 'merged')
     if (!withRows && !(isCovered && snapshotFilter(context.config, events)(change))) return
     if (!isBlocking && view.tables[0]?.shape.key.length !== 0) {
       rereads.request(path)
       return
     }
     rereads.cancel(path)
+    states.beginRead(path.join('.'))
     for await (const rows of tableRows(view.database, path, this.deps)) {
       const source = cause.source(path, 'incremental')
       yield rows.flatMap(({ table, row }) => this.records(table, { after: row, source }, cause))
     }
+    states.finishRead(path.join('.'), cause.coordinates)
   }
 
   /**

@@ -9,7 +9,7 @@ import { LOCK_SECONDS, MySqlChunks } from '../snapshot/chunk-source.ts'
 import type { RowsDeps } from '../snapshot/table-rows.ts'
 import type { Path } from '../statements/alter-table.ts'
 import { lockMetadata } from '../tables/catalog.ts'
-import { parsePath, type BinlogCoordinates } from '../tables/schema-history.ts'
+import { parsePath, type BinlogCoordinates, toCoordinates } from '../tables/schema-history.ts'
 
 export interface RereadsDeps extends RowsDeps {
   readonly includes: (path: Path) => boolean
@@ -64,12 +64,21 @@ export class Rereads {
   private cached: { readonly of: SourceMap | null; readonly fields: SourceMap } = { of: null, fields: {} }
 
   constructor(deps: RereadsDeps, offset: SourceMap) {
-    const { context, events, includes } = deps
+    const { context, events, states, includes } = deps
     this.deps = deps
     this.snapshot = rereadsAt(offset, context.log)
     const isChosen = snapshotFilter(context.config, events)
-    for (const path of this.snapshot.tables.map(parsePath))
+    // The offset decides what is read, because the table states are stored before it and may be ahead.
+    for (const name of this.snapshot.tables) {
+      const [path, state] = [parsePath(name), states.of(name)]
+      if (state.kind === 'not-whole' && state.reasons.includes('altered')) this.request(path)
+      states.beginRead(name)
       if (!includes(path) || !isChosen({ path })) this.cancel(path)
+    }
+    for (const name of states.reading) {
+      if (!includes(parsePath(name))) states.forgetRead(name)
+      else if (!this.snapshot.tables.includes(name)) states.abandonRead(name)
+    }
   }
 
   /** The current offset fields. */
@@ -98,12 +107,11 @@ export class Rereads {
   }
 
   private get status(): string {
-    const [table, ...next] = this.snapshot.tables
-    if (table === undefined) return ''
+    const { table } = this.snapshot
+    if (table === null) return ''
     const rows = this.written.table === table ? this.written.rows : 0
-    const more = next.length > 0 ? `, then ${next.length} more` : ''
     const problem = this.problem === null ? '' : `, waiting because ${this.problem}`
-    return `; reading the replaced table ${table} again (${rows} rows in this run)${more}${problem}`
+    return `; reading ${table} again (${rows} rows in this run)${problem}`
   }
 
   has(path: Path): boolean {
@@ -114,11 +122,12 @@ export class Rereads {
   request(path: Path): void {
     const name = path.join('.')
     this.cancel(path)
+    this.deps.states.beginRead(name)
     this.snapshot.enqueue({ name, filter: null, surrogateKey: null, signal: null })
     this.awaited = null
     this.dueMs ??= 0
     if (this.snapshot.table === name) this.dueMs = performance.now() + DELAY_MS
-    this.deps.context.log.info({ table: name }, 'a replaced table will be read again')
+    this.deps.context.log.info({ table: name }, 'a table will be read again')
   }
 
   cancel(path: Path): void {
@@ -142,6 +151,7 @@ export class Rereads {
     this.dueMs = 0
     if (closed === null) await this.read()
     else this.written = { table, rows: closed.rows.length + (this.written.table === table ? this.written.rows : 0) }
+    if (this.snapshot.table !== table) this.deps.states.finishRead(table, toCoordinates(position))
     return closed
   }
 

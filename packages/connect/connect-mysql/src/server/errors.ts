@@ -63,3 +63,11 @@ export class MissingChanges extends Error {
 
 /** The server has changes that cannot be decoded reliably. Only a new snapshot helps. */
 export class UnreadableChanges extends MissingChanges {}
+
+/** Resolves with null if the server rejects a query, for example because the table was just dropped. */
+export function orNull<Result>(query: Promise<Result>): Promise<Result | null> {
+  return query.catch((error: unknown) => {
+    if (error instanceof LostConnection) throw error
+    return null
+  })
+}

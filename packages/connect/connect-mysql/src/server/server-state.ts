@@ -86,6 +86,11 @@ export async function firstPosition(database: Database): Promise<BinlogPosition>
   return startPosition(start.file, start.position, await gtidsAt(database, { ...start, executed: purged }))
 }
 
+export async function globalVariable(database: Database, name: string): Promise<string | null> {
+  const [row] = await database.rows<{ readonly Value: string }>('SHOW GLOBAL VARIABLES LIKE ?', [name])
+  return row?.Value ?? null
+}
+
 /** Checks the server settings that change data capture requires. */
 export async function serverProblems(database: Database): Promise<readonly ConfigProblem[]> {
   const rows = await database.rows<{ readonly Variable_name: string; readonly Value: string }>(

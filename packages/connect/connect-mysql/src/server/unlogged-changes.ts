@@ -2,10 +2,11 @@
 // those for streaming.
 import type { ConfigProblem } from '@millrace/connect'
 import type { Path } from '../statements/alter-table.ts'
-import { IS_USER_TABLE, quotedName } from '../tables/catalog.ts'
+import { listTables } from '../tables/catalog.ts'
 import type { Database } from './connection.ts'
-import { errorCode, LostConnection } from './errors.ts'
-import { logStatus } from './server-state.ts'
+import { errorCode, orNull } from './errors.ts'
+import { ForeignKeys } from './foreign-keys.ts'
+import { globalVariable, logStatus } from './server-state.ts'
 
 type Includes = (path: Path) => boolean
 
@@ -16,19 +17,20 @@ const MAX_NAMES = 10
  * Otherwise the captured tables may be written locally, so it is a warning.
  */
 export async function replicaProblems(database: Database): Promise<readonly ConfigProblem[]> {
-  const name = (await variable(database, 'log_replica_updates')) === null ? 'log_slave_updates' : 'log_replica_updates'
-  if ((await variable(database, name)) !== 'OFF') return []
+  const name =
+    (await globalVariable(database, 'log_replica_updates')) === null ? 'log_slave_updates' : 'log_replica_updates'
+  if ((await globalVariable(database, name)) !== 'OFF') return []
   const { isReplica, isRunning } = await replicaState(database)
   if (!isReplica) return galeraProblems(database, name)
-  const isCertain = isRunning && (await variable(database, 'read_only')) !== 'OFF'
+  const isCertain = isRunning && (await globalVariable(database, 'read_only')) !== 'OFF'
   const message = `The server is a replica with ${name}=OFF, so its binlog lacks the changes of its primary. Restart it with ${name}=ON and take a new snapshot, or connect to the primary.`
   return [{ key: 'database.hostname', message, severity: isCertain ? 'error' : 'warning' }]
 }
 
 /** A Galera node has no replica status. It gets only a warning, because it may be the node that takes all writes. */
 async function galeraProblems(database: Database, name: string): Promise<readonly ConfigProblem[]> {
-  const provider = (await variable(database, 'wsrep_provider')) || 'none'
-  if (provider === 'none' || (await variable(database, 'wsrep_on')) === 'OFF') return []
+  const provider = (await globalVariable(database, 'wsrep_provider')) || 'none'
+  if (provider === 'none' || (await globalVariable(database, 'wsrep_on')) === 'OFF') return []
   const message = `The server is a Galera node with ${name}=OFF, so its binlog lacks the changes that are made on other nodes. Restart it with ${name}=ON and take a new snapshot.`
   return [{ key: 'database.hostname', message, severity: 'warning' }]
 }
@@ -67,53 +69,19 @@ export async function tableProblems(database: Database, includes: Includes): Pro
         `The binlog lacks the changes of ${names}, because of the server's binlog-do-db or binlog-ignore-db. Remove that option, or exclude the tables.`,
     ),
     ...warning(
-      await cascadingTables(database, includes),
+      (await new ForeignKeys(database, includes).load()).children,
       (names) =>
         `The binlog lacks the changes that foreign keys with CASCADE or SET NULL make in ${names}. Make these changes in the application or in a trigger, and use RESTRICT.`,
     ),
   ]
 }
 
-async function filteredTables(database: Database, includes: Includes): Promise<readonly Path[]> {
+/** The captured tables in the databases that the binlog excludes. */
+export async function filteredTables(database: Database, includes: Includes): Promise<readonly Path[]> {
   const { Binlog_Do_DB: logged = '', Binlog_Ignore_DB: ignored = '' } = (await orNull(logStatus(database))) ?? {}
   if (logged === '' && ignored === '') return []
   const tables = await listTables(database, "TABLES WHERE TABLE_TYPE <> 'VIEW'")
   const isFiltered = ([name]: Path): boolean =>
     logged === '' ? ignored.split(',').includes(name) : !logged.split(',').includes(name)
   return tables.filter((path) => includes(path) && isFiltered(path))
-}
-
-async function cascadingTables(database: Database, includes: Includes): Promise<readonly Path[]> {
-  // Since MySQL 9.6, the server rather than InnoDB applies foreign keys, and logs their changes.
-  if ((await variable(database, 'innodb_native_foreign_keys')) === 'OFF') return []
-  const found: Path[] = []
-  for (const path of await listTables(database, 'KEY_COLUMN_USAGE WHERE REFERENCED_TABLE_NAME IS NOT NULL')) {
-    if (!includes(path)) continue
-    // MariaDB hides REFERENTIAL_CONSTRAINTS from a user who may only SELECT.
-    const table = await orNull(database.one(`SHOW CREATE TABLE ${quotedName(path)}`))
-    if (/^\s*CONSTRAINT .* ON (DELETE|UPDATE) (CASCADE|SET NULL)/m.test(String(table?.['Create Table'])))
-      found.push(path)
-    if (found.length > MAX_NAMES) break
-  }
-  return found
-}
-
-async function listTables(database: Database, from: string): Promise<readonly Path[]> {
-  const rows = await database.rows<{ readonly db: string; readonly name: string }>(
-    `SELECT DISTINCT TABLE_SCHEMA AS db, TABLE_NAME AS name FROM information_schema.${from} AND ${IS_USER_TABLE} ORDER BY 1, 2`,
-  )
-  return rows.map(({ db, name }) => [db, name])
-}
-
-async function variable(database: Database, name: string): Promise<string | null> {
-  const [row] = await database.rows<{ readonly Value: string }>('SHOW GLOBAL VARIABLES LIKE ?', [name])
-  return row?.Value ?? null
-}
-
-/** Resolves with null if the server rejects a query, for example because the table was just dropped. */
-function orNull<Result>(query: Promise<Result>): Promise<Result | null> {
-  return query.catch((error: unknown) => {
-    if (error instanceof LostConnection) throw error
-    return null
-  })
 }

@@ -16,13 +16,12 @@ import type { Items } from '../changes/change-reader.ts'
 import { findSwaps } from '../changes/look-ahead.ts'
 import type { SchemaChanges } from '../changes/schema-changes.ts'
 import type { CommitInfo, SourceInfo } from '../changes/source-info.ts'
-import type { TableWarnings } from '../changes/table-warnings.ts'
 import type { Database } from '../server/connection.ts'
 import { firstPosition, loggedEnd } from '../server/server-state.ts'
 import type { Path } from '../statements/alter-table.ts'
 import { type CapturedTable, capturedTable } from '../tables/captured-table.ts'
 import { readTables, type CurrentTable } from '../tables/catalog.ts'
-import type { BinlogCoordinates } from '../tables/schema-history.ts'
+import { type BinlogCoordinates, toCoordinates } from '../tables/schema-history.ts'
 import type { TableVersions } from '../tables/versions.ts'
 import { type RowsDeps, tableRows } from './table-rows.ts'
 import { tableStatements } from './table-statements.ts'
@@ -42,7 +41,6 @@ export interface SnapshotDeps extends RowsDeps {
   readonly since: BinlogPosition | null
   /** Whether the topics have missed changes, and so may still contain deleted rows. */
   readonly hasGap: boolean
-  readonly warnings: TableWarnings
 }
 
 type Truncation = Omit<MarkedRow<CapturedTable>, 'row'> & { readonly row: null }
@@ -68,7 +66,7 @@ export class Snapshot {
   /** For each table, where the binlog ended when the snapshot finished reading that table. */
   private readonly ends = new Map<string, BinlogCoordinates>()
   /** The tables that were read without locks, so that XA transactions on them may have been prepared unnoticed. */
-  private unlocked: readonly Path[] = []
+  private unlocked: readonly string[] = []
 
   constructor(deps: SnapshotDeps) {
     this.deps = deps
@@ -77,8 +75,8 @@ export class Snapshot {
 
   /** Runs the snapshot. If `withRows` is false, it only stores the table structures. */
   async *read({ withRows }: { readonly withRows: boolean }): Items {
-    const { context, events, versions, partition } = this.deps
-    context.status('waiting for the snapshot locks')
+    const { context, events, versions, states, partition } = this.deps
+    context.status(`waiting for the snapshot locks${states.status}`)
     await using view = await openView(this.deps, {
       tables: (database) => this.includedTables(database),
       isLocked: true,
@@ -93,17 +91,21 @@ export class Snapshot {
     const sourceOffset = toOffset(position, { serverId: 0, seconds: Math.floor(this.commitInfo.micros / SECOND) })
     this.offset = { ...sourceOffset, snapshot: 'INITIAL', ...(this.hasGap && { [AFTER_GAP]: true }) }
     for (const { path, shape } of tables) versions.add(path, shape, this.seen)
+    const read = withRows ? tables.filter(snapshotFilter(context.config, events)) : []
+    const names = read.map(({ path }) => path.join('.'))
+    const existing = new Set(tables.map(({ path }) => path.join('.')))
+    for (const name of states.reading) if (!existing.has(name)) states.forgetRead(name)
+    for (const name of names) states.beginRead(name)
     // Store the position and table structures before any rows, because the next snapshot needs them after a crash.
     yield [...versions.changes(), { sourcePartition: partition, sourceOffset: this.offset, endsTransaction: true }]
     if (this.deps.schemaChanges !== null)
       yield asTransaction(await this.statements(database, tables, this.deps.schemaChanges))
-    const read = withRows ? tables.filter(snapshotFilter(context.config, events)) : []
     if (this.hasGap) yield* this.truncations(tables, new Set(read))
-    if (view.lacksPrepared && position === this.seen)
-      for (const { path } of read) this.deps.warnings.add('prepared', path)
-    if (!view.hasLock) this.unlocked = read.map(({ path }) => path)
+    if (view.lacksPrepared && position === this.seen) for (const name of names) states.mark(name, 'prepared')
+    if (!view.hasLock) this.unlocked = names
     if (withRows) yield* this.tables(database, read)
     if (context.config['snapshot.mode'] === 'initial_only') await this.failIfTablesMissed()
+    for (const name of names) states.finishRead(name, toCoordinates(this.seen))
     yield [{ sourcePartition: partition, sourceOffset, endsTransaction: true }]
     context.log.info({ tables: tables.length, rows: this.marked.count, position: sourceOffset }, 'snapshot done')
   }
@@ -111,7 +113,7 @@ export class Snapshot {
   /** Warns if an XA transaction was prepared before the snapshot's position, and has committed after it. */
   onUnknownCommit(streamStart: BinlogPosition): void {
     if (streamStart !== this.seen) return
-    for (const path of this.unlocked) this.deps.warnings.add('prepared', path)
+    for (const name of this.unlocked) this.deps.states.mark(name, 'prepared')
   }
 
   /**
@@ -192,13 +194,13 @@ export class Snapshot {
     tables: readonly CurrentTable[],
     read: ReadonlySet<CurrentTable>,
   ): Generator<readonly SourceItem[]> {
-    const { context, events, warnings } = this.deps
+    const { context, events, states } = this.deps
     const { config, properties } = context
     for (const table of tables.toReversed()) {
       const { path, shape } = table
       if (events.signals.has(path)) continue
-      if (!read.has(table) || selectOverride(properties, path) !== null) warnings.add('missed', path)
-      else if (config['skipped.operations'].includes('t')) warnings.add('gap', path)
+      if (!read.has(table) || selectOverride(properties, path) !== null) states.mark(path.join('.'), 'missed')
+      else if (config['skipped.operations'].includes('t')) states.mark(path.join('.'), 'gap')
       else
         yield asTransaction(
           this.records({ table: capturedTable(path, shape, { config, events }), row: null, mark: 'true' }),
@@ -207,8 +209,9 @@ export class Snapshot {
   }
 
   private async *tables(database: Database, tables: readonly CurrentTable[]): Items {
+    const { context, states } = this.deps
     for (const [at, { path }] of tables.entries()) {
-      this.deps.context.status(`reading ${path.join('.')}, table ${at + 1} of ${tables.length} of the snapshot`)
+      context.status(`reading ${path.join('.')}, table ${at + 1} of ${tables.length} of the snapshot${states.status}`)
       for await (const rows of tableRows(database, path, this.deps))
         yield asTransaction(rows.flatMap(({ table, row }) => this.records(this.marked.next(table, row))))
       this.ends.set(path.join('.'), await loggedEnd(database))

@@ -1,15 +1,17 @@
-import { type ChangeEvents, selectOverride, type Row } from '@millrace/cdc'
+import { type ChangeEvents, selectOverride, type Row, type TableStates } from '@millrace/cdc'
 import type { Database } from '../server/connection.ts'
 import { errorCode } from '../server/errors.ts'
 import { beginReadCommitted } from '../server/visibility.ts'
 import type { Path } from '../statements/alter-table.ts'
 import { type CapturedTable, capturedTable, toRow } from '../tables/captured-table.ts'
 import { lockMetadata, quotedName, readTables } from '../tables/catalog.ts'
+import type { BinlogCoordinates } from '../tables/schema-history.ts'
 import { selectList } from './columns.ts'
 import type { ViewDeps } from './view.ts'
 
 export interface RowsDeps extends ViewDeps {
   readonly events: ChangeEvents
+  readonly states: TableStates<BinlogCoordinates>
   /** A connection outside of any transaction, which sees the tables as they are now. */
   readonly catalog: Database
 }

@@ -10,14 +10,16 @@ export type Path = readonly [database: string, table: string]
  * A column of a table that is being altered. All clauses of the statement refer to a column by its original name, which
  * is why one statement can swap the names of two columns.
  */
-interface DraftColumn {
+export interface DraftColumn {
   /** The column's name before the statement, or null if the statement adds it. */
   readonly old: string | null
   now: ColumnShape
+  /** Whether the statement computes the column's value in the existing rows, from a default or an expression. */
+  isComputed?: boolean
 }
 
 /** The working copy of a table while a statement's clauses are applied. */
-interface Draft {
+export interface Draft {
   columns: DraftColumn[]
   /**
    * The lowercase column names that `IF NOT EXISTS` treats as existing: the original columns, even if dropped, and the
@@ -49,14 +51,7 @@ export function createdShape(parts: readonly (readonly Token[])[], charset: stri
  * unknown table default.
  */
 export function applyAlter(shape: TableShape, clauses: readonly (readonly Token[])[]): TableShape {
-  const columns = shape.columns.map((column): DraftColumn => ({ old: column.name, now: column }))
-  const key = columns.filter(({ old }) => shape.key.includes(old ?? ''))
-  key.sort((one, other) => shape.key.indexOf(one.old ?? '') - shape.key.indexOf(other.old ?? ''))
-  const hasPrimaryKey = shape.hasPrimaryKey === true
-  const names = new Set(shape.columns.map(({ name }) => name.toLowerCase()))
-  const draft: Draft = { columns, names, key, hasPrimaryKey, charset: shape.charset ?? null, moves: [], keys: [] }
-  for (const clause of clauses) alter(draft, new Tokens(clause))
-  for (const step of [...draft.moves, ...draft.keys]) step()
+  const draft = alterDraft(shape, clauses)
   // MariaDB may implicitly add a period's columns to the key, so the key is no longer certain.
   const hasPeriod = clauses.some((clause) => new Tokens(clause).skip('ADD', 'PERIOD', 'FOR'))
   return {
@@ -65,6 +60,19 @@ export function applyAlter(shape: TableShape, clauses: readonly (readonly Token[
     ...(draft.hasPrimaryKey && !hasPeriod && { hasPrimaryKey: true }),
     ...(draft.charset !== null && { charset: draft.charset }),
   }
+}
+
+/** Applies the clauses, and returns the columns and the key together with their former names. */
+export function alterDraft(shape: TableShape, clauses: readonly (readonly Token[])[]): Draft {
+  const columns = shape.columns.map((column): DraftColumn => ({ old: column.name, now: column }))
+  const key = columns.filter(({ old }) => shape.key.includes(old ?? ''))
+  key.sort((one, other) => shape.key.indexOf(one.old ?? '') - shape.key.indexOf(other.old ?? ''))
+  const hasPrimaryKey = shape.hasPrimaryKey === true
+  const names = new Set(shape.columns.map(({ name }) => name.toLowerCase()))
+  const draft: Draft = { columns, names, key, hasPrimaryKey, charset: shape.charset ?? null, moves: [], keys: [] }
+  for (const clause of clauses) alter(draft, new Tokens(clause))
+  for (const step of [...draft.moves, ...draft.keys]) step()
+  return draft
 }
 
 /** The new path of a table that `ALTER TABLE … RENAME` moves. An unqualified name is in the session's `database`. */
@@ -142,8 +150,8 @@ function add(draft: Draft, from: Tokens): void {
 }
 
 function addColumn(draft: Draft, from: Tokens): void {
-  const { column, isKey, isPrimary, after } = readColumn(from)
-  const added: DraftColumn = { old: null, now: column }
+  const { column, isKey, isPrimary, after, hasDefault, isGenerated } = readColumn(from)
+  const added: DraftColumn = { old: null, now: column, isComputed: hasDefault || isGenerated }
   draft.names.add(column.name.toLowerCase())
   draft.moves.push(() => moveColumn(draft, added, after))
   if (isKey) draft.keys.push(() => addKey(draft, [added], isPrimary))
@@ -214,8 +222,9 @@ function redefine(draft: Draft, from: Tokens): void {
 }
 
 function replace(draft: Draft, changed: DraftColumn, from: Tokens): void {
-  const { column, isKey, isPrimary, after } = readColumn(from)
+  const { column, isKey, isPrimary, after, isGenerated } = readColumn(from)
   changed.now = column
+  changed.isComputed = isGenerated
   draft.names.add(column.name.toLowerCase())
   if (after !== null)
     draft.moves.push(() => {

@@ -1,24 +1,60 @@
+import { isDeepStrictEqual } from 'node:util'
 import type { ColumnShape, TableShape } from '../tables/shape.ts'
-import { parseType } from '../tables/sql-type.ts'
-import { applyAlter } from './alter-table.ts'
-import type { Token } from './tokens.ts'
+import { parseType, type SqlType, storageType } from '../tables/sql-type.ts'
+import { alterDraft, type DraftColumn } from './alter-table.ts'
+import type { AlterStatement } from './statement.ts'
 
-/** Whether `ALTER TABLE` fills a new column or rounds an existing one. The binlog has no row events for that. */
-export function changesValues(before: TableShape, clauses: readonly (readonly Token[])[]): boolean {
-  const known = new Map(before.columns.map((column) => [column.name.toLowerCase(), column]))
-  const added = new Set(applyAlter({ columns: [], key: [] }, clauses).columns.map(({ name }) => name))
-  return applyAlter(before, clauses).columns.some((column) => {
-    const old = known.get(column.name.toLowerCase())
-    if (old !== undefined) return (fractionDigits(column) ?? Infinity) < (fractionDigits(old) ?? -Infinity)
-    return added.has(column.name) && (!column.isOptional || column.default !== null || column.isNumbered === true)
-  })
+/** What `ALTER TABLE` does to the existing rows. The binlog has no row events for that. */
+export type RowEffect = 'rekeyed' | 'altered' | null
+
+export function rowEffect(before: TableShape, { clauses, isLenient }: AlterStatement): RowEffect {
+  const { columns, key } = alterDraft(before, clauses)
+  if (
+    before.columns.length > 0 &&
+    !isDeepStrictEqual(
+      key.map(({ old }) => old),
+      before.key,
+    )
+  )
+    return 'rekeyed'
+  const changesValues = ({ old, now, isComputed }: DraftColumn): boolean => {
+    const namesake = before.columns.find(({ name }) => name.toLowerCase() === now.name.toLowerCase())
+    // The topic has the values of another column under this name.
+    if (namesake !== undefined && namesake.name !== old) return true
+    const origin = before.columns.find(({ name }) => name === old)
+    if (origin === undefined) return isComputed === true || !now.isOptional || now.isNumbered === true
+    return isComputed === true || !keepsValues(origin, now, isLenient === true)
+  }
+  return columns.some(changesValues) ? 'altered' : null
 }
 
-/** How finely a column stores numbers or times, or null for other types. */
-function fractionDigits({ type }: ColumnShape): number | null {
-  const { name, sizes } = parseType(type)
-  if (name === 'date') return -1
-  if (name.includes('time')) return sizes[0] ?? 0
-  if (name === 'float' || name === 'double') return sizes[1] ?? (name === 'float' ? 7 : 16)
-  return /^(decimal|(tiny|small|medium|big)?int)$/.test(name) ? (sizes[1] ?? 0) : null
+/**
+ * Whether a redefined column is known to keep its values. In strict SQL mode, the server refuses a value that no longer
+ * fits, but it still rounds and converts. In a lenient session, it also cuts values and replaces nulls.
+ */
+function keepsValues(old: ColumnShape, now: ColumnShape, isLenient: boolean): boolean {
+  const [from, to] = [parseType(old.type), parseType(now.type)]
+  const fillsNulls = isLenient || now.isNumbered === true || to.name === 'timestamp'
+  if (old.isOptional && !now.isOptional && fillsNulls) return false
+  if (spell(from) === spell(to)) return true
+  if (isLenient) return false
+  const [source, target] = [precision(from), precision(to)]
+  return source !== null && source.family === target?.family && source.digits <= target.digits
+}
+
+/** Returns a text that is the same for all spellings of a type. */
+function spell(type: SqlType): string {
+  return JSON.stringify({ ...type, name: storageType(type), sizes: type.name.endsWith('int') ? [] : type.sizes })
+}
+
+/** Within a family, a type keeps the values of any type that has at most as many digits. */
+function precision({ name, sizes: [first = 0, second] }: SqlType): { family: string; digits: number } | null {
+  if (/^(?:decimal|(?:tiny|small|medium|big)?int)$/.test(name)) return { family: 'exact', digits: second ?? 0 }
+  if (name === 'float' || name === 'double') return { family: name, digits: second ?? Infinity }
+  if (name === 'date') return { family: 'datetime', digits: -1 }
+  if (name.includes('time')) return { family: name, digits: first }
+  // CHAR drops trailing spaces, and ENUM and SET replace a text with the label that compares equal to it.
+  if (/^(?:enum|set|char|varchar|\w*text)$/.test(name))
+    return { family: 'text', digits: name === 'char' ? 1 : name === 'enum' || name === 'set' ? 0 : 2 }
+  return /^varbinary$|blob$/.test(name) ? { family: 'bytes', digits: 0 } : null
 }

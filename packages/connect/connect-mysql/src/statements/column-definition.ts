@@ -8,6 +8,9 @@ export interface ColumnDefinition {
   /** Whether the column is the primary key, or UNIQUE and NOT NULL. */
   readonly isKey: boolean
   readonly isPrimary: boolean
+  /** Whether the column has a default other than NULL, which may be an expression. */
+  readonly hasDefault: boolean
+  readonly isGenerated: boolean
   /** The preceding column; empty for the first position, and null if the statement does not specify one. */
   readonly after: string | null
 }
@@ -35,6 +38,8 @@ export function readColumn(from: Tokens): ColumnDefinition {
     },
     isKey: found.isPrimary || isSerial,
     isPrimary: found.isPrimary,
+    hasDefault: found.hasDefault,
+    isGenerated: found.isGenerated,
     after: found.after,
   }
 }
@@ -72,6 +77,8 @@ interface Attributes {
   isOptional: boolean
   isPrimary: boolean
   isNumbered: boolean
+  hasDefault: boolean
+  isGenerated: boolean
   charset: string | null
   default: string | null
   after: string | null
@@ -82,6 +89,8 @@ function readAttributes(from: Tokens, type: SqlType): Attributes {
     isOptional: true,
     isPrimary: false,
     isNumbered: false,
+    hasDefault: false,
+    isGenerated: false,
     charset: null,
     default: null,
     after: null,
@@ -92,7 +101,10 @@ function readAttributes(from: Tokens, type: SqlType): Attributes {
     // Skip these phrases, so that their second word is not mistaken for a primary key or a column default.
     else if (from.skip('UNIQUE', 'KEY') || from.skip('SET', 'DEFAULT')) continue
     else if (from.skip('REFERENCES')) from.name()
-    else if (from.skip('DEFAULT')) found.default = readDefault(from, type)
+    else if (from.skip('DEFAULT')) {
+      found.hasDefault = !from.startsWith('NULL')
+      found.default = readDefault(from, type)
+    } else if (from.skip('AS')) found.isGenerated = true
     else if (from.skip('KEY')) found.isPrimary = true
     else if (from.skip('AUTO_INCREMENT')) found.isNumbered = true
     else if (from.skip('CHARACTER', 'SET') || from.skip('CHAR', 'SET') || from.skip('CHARSET'))

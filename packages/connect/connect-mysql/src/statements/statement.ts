@@ -15,6 +15,8 @@ export type Statement =
       readonly other: Path | null
       /** Set for `ALTER IGNORE TABLE`, which deletes the rows and cuts the values that no longer fit. */
       readonly isIgnoring?: true
+      /** Set if the session's `sql_mode` is not strict, so that the server cuts the values that no longer fit. */
+      readonly isLenient?: true
     }
   | {
       readonly kind: 'create'
@@ -43,11 +45,17 @@ export interface Dialect {
 
 /** Parses a query event's statement, and normalizes names as the server does. Returns null if it changes no table. */
 export function parseQueryEvent(
-  query: { readonly sql: string; readonly database: string; readonly hasLiteralBackslashes?: true },
+  query: {
+    readonly sql: string
+    readonly database: string
+    readonly hasLiteralBackslashes?: true
+    readonly isLenient?: true
+  },
   { runsComment, hasLowercaseNames }: Dialect,
 ): Statement | null {
   const sql = query.hasLiteralBackslashes ? query.sql.replaceAll('\\', '\\\\') : query.sql
-  const statement = readStatement(sql, query.database, runsComment)
+  const read = readStatement(sql, query.database, runsComment)
+  const statement = read?.kind === 'alter' && query.isLenient ? { ...read, isLenient: query.isLenient } : read
   return statement !== null && hasLowercaseNames === true ? withLowercaseNames(statement) : statement
 }
 

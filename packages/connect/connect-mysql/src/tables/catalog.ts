@@ -1,5 +1,5 @@
 import type { Database } from '../server/connection.ts'
-import { errorCode } from '../server/errors.ts'
+import { errorCode, orNull } from '../server/errors.ts'
 import { collationCharset } from '../statements/column-definition.ts'
 import type { Path } from '../statements/alter-table.ts'
 import type { ColumnShape, TableShape } from './shape.ts'
@@ -79,6 +79,23 @@ export async function readTables(database: Database, onlyTable?: Path): Promise<
     }
     return { path: [table.db, table.tab] as const, shape }
   })
+}
+
+/** Lists the user tables that a view of information_schema names. `from` is the view with a WHERE clause. */
+export async function listTables(database: Database, from: string): Promise<readonly Path[]> {
+  const rows = await database.rows<{ readonly db: string; readonly name: string }>(
+    `SELECT DISTINCT TABLE_SCHEMA AS db, TABLE_NAME AS name FROM information_schema.${from} AND ${IS_USER_TABLE} ORDER BY 1, 2`,
+  )
+  return rows.map(({ db, name }) => [db, name])
+}
+
+/** Whether a table may have rows now. It does not wait long for a lock, because streaming would wait too. */
+export async function hasRows(database: Database, path: Path): Promise<boolean> {
+  const select = `SELECT 1 FROM ${quotedName(path)} LIMIT 1`
+  const query = database.isMariaDb
+    ? `SET STATEMENT lock_wait_timeout = 1 FOR ${select}`
+    : select.replace('1', '/*+ SET_VAR(lock_wait_timeout = 1) */ 1')
+  return (await orNull(database.rows(query)))?.length !== 0
 }
 
 /**

@@ -167,6 +167,10 @@ export function isSameCoordinates(one: BinlogCoordinates, other: BinlogCoordinat
   return one.file === other.file && one.pos === other.pos && isReached(one, other) && isReached(other, one)
 }
 
+export function toCoordinates({ file, pos, gtids }: BinlogCoordinates): BinlogCoordinates {
+  return { file, pos, gtids }
+}
+
 /** Splits a qualified name such as `shop.orders` into database and table. */
 export function parsePath(name: string): Path {
   const at = name.indexOf('.')

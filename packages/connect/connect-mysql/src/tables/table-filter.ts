@@ -14,7 +14,7 @@ export function tableFilter(
 }
 
 /** The include and exclude settings, grouped by the kind of name that they match. */
-const LISTS = {
+export const LISTS = {
   database: ['database.include.list', 'database.exclude.list'],
   table: ['table.include.list', 'table.exclude.list'],
   column: ['column.include.list', 'column.exclude.list'],

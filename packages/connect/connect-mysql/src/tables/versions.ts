@@ -6,13 +6,14 @@ import type { TableMap } from '../binlog/table-map.ts'
 import { UnreadableChanges } from '../server/errors.ts'
 import { type Effect, computeEffects } from '../statements/effects.ts'
 import type { Path } from '../statements/alter-table.ts'
-import { changesValues } from '../statements/changed-values.ts'
+import { type RowEffect, rowEffect } from '../statements/changed-values.ts'
 import type { Statement } from '../statements/statement.ts'
 import {
   SchemaHistory,
   type SchemaHistoryDeps,
   isSameCoordinates,
   type BinlogCoordinates,
+  toCoordinates,
   type Version,
 } from './schema-history.ts'
 import { parseType } from './sql-type.ts'
@@ -30,8 +31,7 @@ export interface TableChange extends Pick<Effect, 'kind' | 'path'> {
   readonly hadTable: boolean
   /** Whether the statement is being replayed after a restart. */
   readonly isRepeated: boolean
-  /** Set if the statement changes values in the table's rows. */
-  readonly hasNewValues?: true
+  readonly rows: RowEffect
   /** The table's structure after the statement. Null if the table is gone or its columns are unknown. */
   readonly shape: TableShape | null
 }
@@ -168,9 +168,9 @@ export class TableVersions {
       const isRepeated = this.history.of(path).some(({ since }) => isSameCoordinates(since, coordinates))
       const isKept = kind !== 'created' && kind !== 'moved'
       const hadTable = isKept || isCertain || (isSwap === true && (kind === 'moved' || last !== undefined))
-      const hasNewValues = statement.kind === 'alter' && changesValues(last ?? UNKNOWN, statement.clauses)
+      const rows = statement.kind === 'alter' && kind === 'altered' ? rowEffect(last ?? UNKNOWN, statement) : null
       const after = withColumns(this.expect(effect, shape, coordinates))
-      return { kind, path, hadTable, isRepeated, shape: after, ...(hasNewValues && { hasNewValues }) }
+      return { kind, path, hadTable, isRepeated, shape: after, rows }
     })
   }
 
@@ -215,10 +215,6 @@ function withColumns(version: Version | undefined): Version | null {
 /** Strips the history fields from a version, leaving only the table structure. */
 function toShape({ columns, key, hasPrimaryKey, charset }: TableShape): TableShape {
   return { columns, key, ...(hasPrimaryKey && { hasPrimaryKey }), ...(charset !== undefined && { charset }) }
-}
-
-function toCoordinates({ file, pos, gtids }: BinlogCoordinates): BinlogCoordinates {
-  return { file, pos, gtids }
 }
 
 function isSameShape(one: TableShape, other: TableShape): boolean {

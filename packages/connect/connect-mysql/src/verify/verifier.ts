@@ -1,4 +1,11 @@
-import { ChangeEvents, progressFields, findRepairProblem, sourceTable, type VerifiedDatabase } from '@millrace/cdc'
+import {
+  ChangeEvents,
+  progressFields,
+  findRepairProblem,
+  sourceTable,
+  TableStates,
+  type VerifiedDatabase,
+} from '@millrace/cdc'
 import type { SourceContext, SourceTable, SourceVerifier, Wait } from '@millrace/connect'
 import { comparedJson } from '../binlog/json.ts'
 import { isReached, isWithinSnapshot, parsePosition } from '../binlog/position.ts'
@@ -51,7 +58,8 @@ export class MySqlVerifier implements SourceVerifier {
 
   async tables(): Promise<readonly SourceTable[]> {
     const { context, events, database } = this
-    if (this.repairProblem === null) await events.stale.load(context)
+    const states = new TableStates({ server: context.config['topic.prefix'], log: context.log, isBefore: isReached })
+    if (this.repairProblem === null) states.restore(await context.offsets())
     const includes = tableFilter(context.config, events)
     const read = (await readTables(database)).filter(({ path }) => includes(path) && !events.signals.has(path))
     const byName = new Map(read.map((table) => [table.path.join('.'), table]))
@@ -60,7 +68,7 @@ export class MySqlVerifier implements SourceVerifier {
     const verified: VerifiedDatabase = {
       chunks: new MySqlChunks({ context, events, database }),
       signal: context.signal,
-      stale: events.stale,
+      stale: states,
       source: (path) => info.at(moment, { path, snapshot: 'true', serverId: 0, file: '', pos: 0, row: 0 }),
       among: ({ path }, keys) => amongKeys(byName.get(path.join('.'))?.shape ?? { columns: [], key: [] }, keys),
     }
