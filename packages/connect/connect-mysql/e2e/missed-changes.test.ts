@@ -84,7 +84,9 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     const clauses = [...changing, 'MODIFY price decimal(3,2)', ...harmless]
     await sql(...clauses.flatMap((_, at) => filled(`a${at}`, 'price decimal(9,2)', '12.34')))
     const statements = clauses.map((clause, at) =>
-      at === 4 ? [`SET sql_mode = ''`, `ALTER TABLE a4 ${clause}`, 'SET sql_mode = DEFAULT'] : `ALTER TABLE a${at} ${clause}`,
+      at === 4
+        ? [`SET sql_mode = ''`, `ALTER TABLE a4 ${clause}`, 'SET sql_mode = DEFAULT']
+        : `ALTER TABLE a${at} ${clause}`,
     )
     const empty = ['CREATE TABLE empty1 (id int PRIMARY KEY)', 'ALTER TABLE empty1 ADD n int NOT NULL']
     expect(await namedAfter([...statements.flat(), ...empty])).toBe('a0 a1 a2 a3 a4')
@@ -113,7 +115,8 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
 
   it('truncates the topics if only the position was reset', async () => {
     const { offsets } = await finish(await source({}), 'r1 r2 r3')
-    await finish(await source(TRUNCATIONS, offsets.filter((offset) => !isPosition(offset))), 't r1 r2 r3')
+    const states = offsets.filter((offset) => !isPosition(offset))
+    expect((await finish(await source(TRUNCATIONS, states), 't r1 r2 r3')).status).not.toContain('shop.t')
   })
 
   it('reads a table again if changes from before its ALTER TABLE are replayed over a second snapshot', async () => {

@@ -119,7 +119,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('an XA transac
     await run.commit()
     await missed('COMMIT')
     expect(JSON.stringify(run.offsets)).not.toContain('stale_table')
-    await expect.poll(() => run.reports.statuses[0]).toMatch(/XA transactions.*: xa\.t/)
+    await expect.poll(() => run.reports.statuses[0]).toMatch(/xa\.t may lack changes of XA transactions/)
   })
 
   it('is not lost in a failover, or by a release that ignores the XA fields of the offset', async () => {

@@ -264,12 +264,15 @@ it.each([
   ['MODIFY at timestamp', 'altered', 'altered'],
   ['MODIFY name int', 'altered', 'altered'],
   ['MODIFY name char(9)', 'altered', 'altered'],
+  ['ADD dropped int', 'altered', 'altered'],
+  ['RENAME COLUMN name TO dropped', 'altered', 'altered'],
   ['DROP name, ADD name varchar(9)', 'altered', 'altered'],
   ['DROP PRIMARY KEY, ADD PRIMARY KEY (id, at)', 'rekeyed', 'rekeyed'],
   ['DROP PRIMARY KEY, ADD PRIMARY KEY (id)', null, null],
 ])('knows whether %s changes rows, in strict and in lenient sessions', (clauses, strict, lenient) => {
   const before = created('CREATE TABLE t (id int PRIMARY KEY, price decimal(9,2), at datetime, name varchar(9))')
+  const history = [altered(before, 'ALTER TABLE t ADD dropped int'), before] as readonly TableShape[]
   const statement = read(`ALTER TABLE t ${clauses}`) as AlterStatement
-  expect(rowEffect(before as TableShape, statement)).toBe(strict)
-  expect(rowEffect(before as TableShape, { ...statement, isLenient: true })).toBe(lenient)
+  expect(rowEffect(history, statement)).toBe(strict)
+  expect(rowEffect(history, { ...statement, isLenient: true })).toBe(lenient)
 })

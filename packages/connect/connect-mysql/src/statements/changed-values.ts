@@ -7,7 +7,10 @@ import type { AlterStatement } from './statement.ts'
 /** What `ALTER TABLE` does to the existing rows. The binlog has no row events for that. */
 export type RowEffect = 'rekeyed' | 'altered' | null
 
-export function rowEffect(before: TableShape, { clauses, isLenient }: AlterStatement): RowEffect {
+/** `history` has the table's versions up to the statement. The topic may have records in each of them. */
+export function rowEffect(history: readonly TableShape[], { clauses, isLenient }: AlterStatement): RowEffect {
+  const before = history.at(-1) ?? { columns: [], key: [] }
+  const usedNames = new Set(history.flatMap((shape) => shape.columns.map(({ name }) => name.toLowerCase())))
   const { columns, key } = alterDraft(before, clauses)
   if (
     before.columns.length > 0 &&
@@ -18,9 +21,8 @@ export function rowEffect(before: TableShape, { clauses, isLenient }: AlterState
   )
     return 'rekeyed'
   const changesValues = ({ old, now, isComputed }: DraftColumn): boolean => {
-    const namesake = before.columns.find(({ name }) => name.toLowerCase() === now.name.toLowerCase())
     // The topic has the values of another column under this name.
-    if (namesake !== undefined && namesake.name !== old) return true
+    if (now.name.toLowerCase() !== old?.toLowerCase() && usedNames.has(now.name.toLowerCase())) return true
     const origin = before.columns.find(({ name }) => name === old)
     if (origin === undefined) return isComputed === true || !now.isOptional || now.isNumbered === true
     return isComputed === true || !keepsValues(origin, now, isLenient === true)

@@ -33,7 +33,11 @@ export async function markNewlyIncluded(
   return [{ sourcePartition: { server, [FIELD]: true }, sourceOffset: { lists }, endsTransaction: true }]
 }
 
-async function markTables({ context, events, catalog, states }: RowsDeps, former: MySqlConfig, position: BinlogCoordinates): Promise<void> {
+async function markTables(
+  { context, events, catalog, states }: RowsDeps,
+  former: MySqlConfig,
+  position: BinlogCoordinates,
+): Promise<void> {
   const { config } = context
   const [isIncluded, wasIncluded] = [tableFilter(config, events), tableFilter(former, capturedNames(former))]
   const [hasColumn, hadColumn] = [columnFilter(config), columnFilter(former)]
@@ -44,9 +48,9 @@ async function markTables({ context, events, catalog, states }: RowsDeps, former
     const isNew = !wasIncluded(path)
     // An excluded table needs a recorded state, which shows later that its topic has older rows.
     if (!isIncluded(path) && !isNew && !known.has(table)) {
- states.beginRead(table)
- states.finishRead(table, position)
-}
+      states.beginRead(table)
+      states.finishRead(table, position)
+    }
     if (!isIncluded(path) || events.signals.has(path)) continue
     const hasNewColumn = shape.columns.some(
       ({ name }) => hasColumn(`${table}.${name}`) && !hadColumn(`${table}.${name}`),

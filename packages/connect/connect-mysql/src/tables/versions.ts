@@ -155,8 +155,8 @@ export class TableVersions {
     const isConditional = 'isConditional' in statement && statement.isConditional
     // Compute all effects before applying any, because each depends on the tables as they were before the statement.
     const steps = computeEffects(statement, () => this.history.paths).map((effect) => {
-      const before = effect.from === null ? null : withColumns(this.before(effect.from, coordinates))
-      return { effect, last: this.before(effect.path, coordinates), shape: effect.shape(before) }
+      const before = effect.from === null ? null : withColumns(this.before(effect.from, coordinates).at(-1))
+      return { effect, last: this.before(effect.path, coordinates).at(-1), shape: effect.shape(before) }
     })
     return steps.flatMap(({ effect, last, shape }) => {
       const { kind, path, isSwap } = effect
@@ -168,15 +168,16 @@ export class TableVersions {
       const isRepeated = this.history.of(path).some(({ since }) => isSameCoordinates(since, coordinates))
       const isKept = kind !== 'created' && kind !== 'moved'
       const hadTable = isKept || isCertain || (isSwap === true && (kind === 'moved' || last !== undefined))
-      const rows = statement.kind === 'alter' && kind === 'altered' ? rowEffect(last ?? UNKNOWN, statement) : null
+      const rows =
+        statement.kind === 'alter' && kind === 'altered' ? rowEffect(this.before(path, coordinates), statement) : null
       const after = withColumns(this.expect(effect, shape, coordinates))
       return { kind, path, hadTable, isRepeated, shape: after, rows }
     })
   }
 
-  /** Returns a table's version just before the statement that ends at `coordinates`. */
-  private before(path: Path, coordinates: BinlogCoordinates): Version | undefined {
-    return this.history.until(path, coordinates).findLast(({ since }) => !isSameCoordinates(since, coordinates))
+  /** Returns a table's versions before the statement that ends at `coordinates`. */
+  private before(path: Path, coordinates: BinlogCoordinates): readonly Version[] {
+    return this.history.until(path, coordinates).filter(({ since }) => !isSameCoordinates(since, coordinates))
   }
 
   private expect({ kind, path }: Effect, shape: TableShape | null, coordinates: BinlogCoordinates): Version {
