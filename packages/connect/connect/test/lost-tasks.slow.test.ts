@@ -138,7 +138,7 @@ it.each(['STARTED', 'STOPPED'])(
       },
       statuses: { connector: () => null, putConnector: async () => undefined },
       plugins: { find: async () => listSource() },
-      providers: { resolve: async (given: object) => given },
+      effectiveConfig: async (given: object) => given,
       secrets: { redactStatus: (status: object) => status },
       log: LOG,
       reporter: () => ({}),

@@ -39,3 +39,16 @@ it('guards warn in the validation and the status until the settings are safe, an
   await ask(worker, 'PUT', '/connectors/own/config', { ...strict, delay: '1', [MODE]: 'drop' })
   await expect.poll(status).not.toContain('warning')
 })
+
+it('a strict worker is strict for each connector that has no value of its own', async () => {
+  await using cluster = await startCluster({ nodes: 1 })
+  const seen: unknown[] = []
+  const start = async ({ properties }) => void seen.push(properties['strict.guards.enable'])
+  const connectors = [{ ...risky, createTask: () => ({ start, poll: () => sleep(50, []) }) }]
+  await using worker = await startTestWorker(cluster, { connectors, properties: { 'strict.guards.enable': 'true' } })
+  expect(await ask(worker, 'PUT', '/connectors/own/config', CONFIG)).toMatchObject({ status: 400 })
+  await create(worker, 'safe', { 'connector.class': 'risky', delay: '1' })
+  await create(worker, 'own', { ...CONFIG, 'strict.guards.enable': 'false' })
+  expect(seen).toEqual(['true', 'false'])
+  expect((await ask(worker, 'GET', '/connectors/safe/config')).body).not.toHaveProperty(['strict.guards.enable'])
+})

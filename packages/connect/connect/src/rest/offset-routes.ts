@@ -127,7 +127,7 @@ async function withGroup<T>(
   stored: StoredConnector,
   use: (groups: Admin['groups'], group: string) => Promise<T>,
 ): Promise<T> {
-  const properties = await worker.providers.resolve(stored.config)
+  const properties = await worker.effectiveConfig(stored.config)
   await using connection = await worker.connections.open(await requirePlugin(worker, stored), properties)
   return await use(connection.clients.admin.admin.groups, sinkGroupId(stored.name, properties))
 }

@@ -3,7 +3,7 @@ import type { Client } from '@millrace/client'
 import type { Connections } from '../connections.ts'
 import type { Connector } from '../connector.ts'
 import type { WorkerDenials } from '../denials.ts'
-import type { ConfigProviders } from '../settings/config-providers.ts'
+import type { EffectiveConfig } from '../settings/effective-config.ts'
 import type { LogLevels } from '../settings/log-levels.ts'
 import type { Secrets } from '../settings/secrets.ts'
 import type { WorkerConfig } from '../settings/worker-config.ts'
@@ -17,7 +17,7 @@ export interface RestWorker {
   readonly log: Logger
   readonly levels: Pick<LogLevels, 'all' | 'get' | 'set'>
   readonly secrets: Secrets
-  readonly providers: ConfigProviders
+  readonly effectiveConfig: EffectiveConfig
   readonly plugins: RestPlugins
   /** The client for the cluster that holds the workers' internal topics. */
   readonly client: Client

@@ -55,7 +55,7 @@ export async function validateConfig(
   connector: Connector,
   given: Properties,
 ): Promise<ConfigInfos> {
-  const properties = await worker.providers.resolve(given)
+  const properties = await worker.effectiveConfig(given)
   const common = connector.kind === 'source' ? SOURCE_KEYS : SINK_KEYS
   const keys: ConfigKeys = { ...common, ...connector.config, ...pluginKeys(properties) }
   const problems = deduplicate([

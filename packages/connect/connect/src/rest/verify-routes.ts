@@ -26,7 +26,7 @@ export function addVerifyRoutes({ server, worker }: RouteDeps): void {
     const { repairs, timeoutMs } = parseOptions(request)
     const stopController = new AbortController()
     reply.raw.once('close', () => stopController.abort())
-    const properties = await worker.providers.resolve(config)
+    const properties = await worker.effectiveConfig(config)
     const className = properties['connector.class'] ?? ''
     const connector = await worker.plugins.find(className)
     if (connector === null) throw new RestError(500, `This worker has no connector ${className}`)

@@ -88,7 +88,7 @@ export const COMMON_KEYS = {
     importance: 'MEDIUM',
     group: 'Common',
     displayName: 'Strict guards',
-    doc: 'Refuse settings that can lose data, instead of only warning about them.',
+    doc: 'Refuse settings that can lose data, instead of only warning about them. The default is that of the worker.',
   },
   'errors.retry.timeout': {
     type: 'LONG',

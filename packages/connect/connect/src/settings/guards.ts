@@ -1,8 +1,15 @@
 import type { ConfigProblem, Properties } from '../connector.ts'
 
+const STRICT = 'strict.guards.enable'
+
 /** Whether a connector's guards refuse what they would otherwise only warn about. */
 export function hasStrictGuards(properties: Properties): boolean {
-  return properties['strict.guards.enable']?.trim().toLowerCase() === 'true'
+  return properties[STRICT]?.trim().toLowerCase() === 'true'
+}
+
+/** Makes a connector strict if its worker is, unless the connector has a value of its own. */
+export function withWorkerGuards(connector: Properties, worker: Properties): Properties {
+  return hasStrictGuards(worker) && !connector[STRICT]?.trim() ? { ...connector, [STRICT]: 'true' } : connector
 }
 
 /** Whether a problem keeps the connector with these settings from running. */

@@ -163,6 +163,11 @@ export const WORKER_CONFIG = {
     oneOf: ['disabled', 'preparing', 'enabled'],
     doc: 'Write the records of source connectors, with their offsets, in transactions where the connector supports it.',
   },
+  'strict.guards.enable': {
+    type: 'BOOLEAN',
+    default: false,
+    doc: 'Let all connectors refuse what can lose data, unless a connector sets this itself. Specific to Millrace.',
+  },
   'topic.creation.enable': {
     type: 'BOOLEAN',
     default: true,
@@ -264,6 +269,7 @@ const RESTRICTIVE: readonly string[] = [
   'admin.listeners',
   'connector.client.config.override.policy',
   'plugin.discovery',
+  'strict.guards.enable',
   'topic.creation.enable',
   'topic.tracking.allow.reset',
 ]

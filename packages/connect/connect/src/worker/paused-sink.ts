@@ -46,8 +46,8 @@ async function visitIntervalMs({ resources }: PausedSinkDeps, signal: AbortSigna
 }
 
 async function visitGroup(deps: PausedSinkDeps, stored: Properties, signal: AbortSignal): Promise<void> {
-  const { providers, plugins, connections, config } = deps.resources
-  const properties = await providers.resolve(stored)
+  const { effectiveConfig, plugins, connections, config } = deps.resources
+  const properties = await effectiveConfig(stored)
   const connector = await plugins.find(properties['connector.class'] ?? '')
   if (connector?.kind !== 'sink') return
   await using connection = await connections.open(connector, properties)

@@ -4,7 +4,7 @@ import type { Connections } from '../connections.ts'
 import type { Connector, Properties } from '../connector.ts'
 import { DENIED_BACKOFF_MAX_MS, type WorkerDenials } from '../denials.ts'
 import { COMMON_KEYS, keysWithoutEffect } from '../settings/common-keys.ts'
-import type { ConfigProviders } from '../settings/config-providers.ts'
+import type { EffectiveConfig } from '../settings/effective-config.ts'
 import type { Secrets } from '../settings/secrets.ts'
 import { validConfig } from '../settings/config-values.ts'
 import { checkProblems } from '../settings/guards.ts'
@@ -22,7 +22,7 @@ export interface PlannerDeps {
   readonly configs: ConfigStore
   readonly statuses: StatusStore
   readonly plugins: Plugins
-  readonly providers: ConfigProviders
+  readonly effectiveConfig: EffectiveConfig
   readonly secrets: Secrets
   readonly log: Logger
   readonly denials: WorkerDenials
@@ -98,7 +98,7 @@ export class Planner {
         if (stored.tasks.length > 0 && (await this.isCurrent(stored, signal)))
           await this.deps.configs.putTasks(name, [])
       } else {
-        const properties = await this.deps.providers.resolve(stored.config)
+        const properties = await this.deps.effectiveConfig(stored.config)
         const connector = await this.requireConnector(properties)
         warnings = await validate(connector, properties, signal)
         await this.reconfigureTasks(stored, { connector, properties }, signal)

@@ -2,7 +2,7 @@ import type { Logger } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import type { Properties, TaskContext } from '../connector.ts'
 import type { Plugins } from '../plugins.ts'
-import type { ConfigProviders } from '../settings/config-providers.ts'
+import type { EffectiveConfig } from '../settings/effective-config.ts'
 import type { Secrets } from '../settings/secrets.ts'
 import type { WorkerConfig } from '../settings/worker-config.ts'
 import type { ConfigStore } from '../state/config-store.ts'
@@ -20,7 +20,7 @@ export interface TaskResources {
   readonly connections: Connections
   readonly config: WorkerConfig
   readonly plugins: Plugins
-  readonly providers: ConfigProviders
+  readonly effectiveConfig: EffectiveConfig
   readonly secrets: Secrets
   readonly configs: Pick<ConfigStore, 'lastReset'>
   readonly offsets: OffsetStore

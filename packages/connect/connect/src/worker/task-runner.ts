@@ -217,7 +217,7 @@ export class TaskRunner {
  * authorization error that still applies, rejects with that error without starting the task.
  */
 async function runTask(run: TaskRunDeps, resources: TaskResources, lastError: unknown): Promise<void> {
-  const properties = await resources.providers.resolve(run.stored)
+  const properties = await resources.effectiveConfig(run.stored)
   const name = properties['connector.class'] ?? ''
   const connector = await resources.plugins.find(name)
   if (connector === null)

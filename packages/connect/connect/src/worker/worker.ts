@@ -5,7 +5,7 @@ import type { Connector } from '../connector.ts'
 import { WorkerDenials } from '../denials.ts'
 import { pause } from '../pause.ts'
 import { RestServer } from '../rest/rest-server.ts'
-import { ConfigProviders } from '../settings/config-providers.ts'
+import { createEffectiveConfig, type EffectiveConfig } from '../settings/effective-config.ts'
 import { hasSecretName } from '../settings/redaction.ts'
 import { SECRETS } from '../settings/secrets.ts'
 import type { WorkerConfig } from '../settings/worker-config.ts'
@@ -59,7 +59,7 @@ export class Worker implements AsyncDisposable {
   readonly plugins: Plugins
   /** The secrets to redact in errors. */
   readonly secrets = SECRETS
-  readonly providers: ConfigProviders
+  readonly effectiveConfig: EffectiveConfig
   readonly budget: MemoryBudget
   private readonly rest: RestServer
   private readonly failed: (error: Error) => void
@@ -79,7 +79,7 @@ export class Worker implements AsyncDisposable {
     this.denials = new WorkerDenials(this.log)
     const onlyPaths = config['plugin.discovery'] === 'only_path'
     this.plugins = new Plugins(connectors, config['plugin.path'], this.log, { onlyPaths })
-    this.providers = new ConfigProviders(config.properties, this.secrets)
+    this.effectiveConfig = createEffectiveConfig(config, this.secrets)
     this.budget = new MemoryBudget(config['memory.bytes'])
     this.state = this.createState()
     this.rest = new RestServer(this, connections.authenticator())
@@ -125,7 +125,7 @@ export class Worker implements AsyncDisposable {
   }
 
   private createState(): WorkerState {
-    const { client, config, connections, denials, log, plugins, providers, secrets } = this
+    const { client, config, connections, denials, log, plugins, effectiveConfig, secrets } = this
     const producer = client.producer({ lingerMs: 0 })
     const deps = { client, producer, log, denials, restored: () => void this.reload(state) }
     const configs = new ConfigStore(topicSettings(config, 'config'), deps)
@@ -138,7 +138,7 @@ export class Worker implements AsyncDisposable {
       configs,
       statuses,
       plugins,
-      providers,
+      effectiveConfig,
       secrets,
       reporter: () => this.reporter,
       everyoneHasSeen: (offset) => this.assignments.everyoneHasSeen(offset),
@@ -243,14 +243,14 @@ export class Worker implements AsyncDisposable {
   }
 
   private createRunner(connector: string, task: number, mayWrite: () => boolean): TaskRunner {
-    const { client, config, connections, plugins, providers, secrets, configs, offsets, statuses, budget } = this
+    const { client, config, connections, plugins, effectiveConfig, secrets, configs, offsets, statuses, budget } = this
     const name = `${connector}-${task}`
     const log = this.levels.logger('org.apache.kafka.connect.tasks', this.log).child({ connector, task })
     return new TaskRunner({
       connector,
       task,
       log,
-      resources: { client, config, connections, plugins, providers, secrets, configs, offsets, statuses, budget },
+      resources: { client, config, connections, plugins, effectiveConfig, secrets, configs, offsets, statuses, budget },
       mayWrite,
       reporter: () => this.reporter,
       report: (status) =>
