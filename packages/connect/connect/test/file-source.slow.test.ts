@@ -1,6 +1,7 @@
 import { appendFileSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, expect, it } from 'vitest'
 import { fileSource } from '../src/file/file-source.ts'
 import { runSource, type SourceRun } from '../src/harness/run-source.ts'
@@ -66,6 +67,17 @@ it('follows a file that is truncated and outgrows the offset between two reads',
   writeFileSync(file, 'a longer line\n')
   expect(await take(run, 1)).toEqual(['a longer line'])
   expect(run.reports.statuses[0]).not.toContain('former file')
+})
+
+it('warns about lines that were appended and truncated while backpressure held the task up', async () => {
+  writeFileSync(file, 'early\n'.repeat(1_500))
+  await using run = await runSource(fileSource, { file, topic: 'lines' })
+  await run.take(1)
+  appendFileSync(file, 'unread\n'.repeat(50_000))
+  await sleep(2_500)
+  writeFileSync(file, 'new\n')
+  expect((await take(run, 1_500)).at(-1)).toBe('new')
+  expect(run.reports.statuses[0]).toContain('former file')
 })
 
 const ENCODINGS = {

@@ -21,6 +21,8 @@ const CONFIG = {
 } as const satisfies ConfigKeys
 
 const POLL_MS = 250
+/** A task that has not seen the end of its file for this long is behind, for example because of backpressure. */
+const MAX_UNWATCHED_MS = 8 * POLL_MS
 const CHUNK_BYTES = 64 * 1024
 /** The maximum line length. No broker accepts a larger record. */
 const MAX_LINE_BYTES = 100 * 2 ** 20
@@ -61,8 +63,8 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
   private fingerprint: string | null = null
   /** Whether the open file no longer begins with the bytes that were read. */
   private isRewritten = false
-  /** Whether a read has reached the end of the file, and no later read has left more behind. */
-  private isCaughtUp = false
+  /** When the task last saw that it had read the whole file. */
+  private caughtUpMs = -Infinity
   /** The buffered file content, starting at `bufferStart`. */
   private buffer = Buffer.alloc(0)
   /** Where the next line begins. */
@@ -104,6 +106,7 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
     if (this.isRewritten) return true
     const opened = await this.file.stat({ bigint: true })
     if (opened.isFile() && opened.size < this.readEnd) return true
+    if (opened.size === BigInt(this.readEnd)) this.caughtUpMs = performance.now()
     const named = await stat(this.context.config.file, { bigint: true }).catch(() => null)
     // Do not switch while the new file is empty, because the writer may still be using the old one.
     return named !== null && named.size > 0 && (named.ino !== opened.ino || named.dev !== opened.dev)
@@ -113,7 +116,7 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
     const { file: filename } = this.context.config
     const fields = { file: filename, position: this.position, bytesWithoutNewline: this.readEnd - this.position }
     this.context.log.warn(fields, 'file was truncated or replaced, and is read from its start')
-    if (!this.isCaughtUp)
+    if (performance.now() - this.caughtUpMs > MAX_UNWATCHED_MS)
       this.context.warn?.(
         `${filename} was rotated or rewritten while the task was stopped or behind. Any lines after byte ${this.position} of the former file were not read: look for them in the rotated files.`,
       )
@@ -151,7 +154,7 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
     this.isRewritten = !(await this.readHead(this.file))
     if (this.isRewritten) return false
     this.buffer = Buffer.concat([this.buffer, buffer.subarray(0, bytesRead)])
-    if (bytesRead > 0) this.isCaughtUp = bytesRead < size
+    if (bytesRead > 0) this.caughtUpMs = bytesRead < size ? performance.now() : -Infinity
     this.context.status(`reading ${path} at byte ${this.readEnd}${this.hasWindows1252 ? `; ${NOT_UTF_8}` : ''}`)
     return bytesRead > 0
   }
