@@ -162,7 +162,7 @@ function responseItem({ body }: SearchResponse, at: number): Item {
 /** Returns the outcome of the only change in a request that has failed as a whole. */
 function requestOutcome(response: SearchResponse): Outcome {
   const { error } = (response.body ?? {}) as Pick<Item, 'error'>
-  if (response.status === 413 || (error !== undefined && isDocumentFault(error)))
+  if (response.status === 413 || (error !== undefined && isDocumentFault(response.status, error)))
     return { kind: 'refused', error: new Error(failureReason(response)) }
   throw new ClusterBusyError(failureReason(response))
 }
@@ -173,7 +173,7 @@ function toOutcome({ action, target, id }: Change, { status, error }: Item): Out
     return { kind: 'outdated', version: BigInt(/current version \[(\d+)\]/.exec(error.reason)?.[1] ?? 0) }
   const reason = [error.reason, error.caused_by?.reason].filter((part) => part !== undefined).join(': ')
   const text = `document ${id} of ${target.name}: ${error.type}: ${reason}`
-  if (status === 400 && isDocumentFault(error)) {
+  if (isDocumentFault(status, error)) {
     const fix = reason.includes('failed to parse field')
       ? `. Change the field's mapping, or convert the field with a transformation.`
       : ''

@@ -1,3 +1,6 @@
+// The errors that prove a fault of a document. The sink waits after any other error, because the state of an index can
+// cause it too. `e2e/document-faults.test.ts` provokes each entry on a real server, or names its source.
+
 /** An error in the response to a bulk request, or to one of its items. */
 export interface ServerError {
   readonly type: string
@@ -6,29 +9,45 @@ export interface ServerError {
   readonly header?: { readonly processor_type?: unknown }
 }
 
-/** The document cannot be parsed, does not fit the mapping, or has an invalid ID or version. */
-const TYPES =
-  /^(mapper|mapper_parsing|document_parsing|strict_dynamic_mapping|parse|parsing|json_parse|x_content_parse|not_x_content|action_request_validation)_exception$/
-
-/** An `illegal_argument_exception` can also concern the index, so only these reasons count. */
-const REASONS = [
-  // An ingest processor misses a field, or cannot convert its value.
-  /field \[|not present as part of path|unable to (convert|parse|find match)|Grok expressions|IP string literal/i,
-  /immense term|DocValuesField|startOffset must|vector/i,
-  /mapper (for )?\[|can't merge|cannot change|Inconsistency of field|Limit of (total|mapping|nested)/i,
-  /field name|object field|(failed to|cannot) parse|out of range|timestamp field|document timestamp|\b_id\b/i,
+export const FAULT_TYPES: readonly string[] = [
+  // The document cannot be parsed, does not fit the mapping, or has an invalid ID or version.
+  'mapper_exception',
+  'mapper_parsing_exception',
+  'document_parsing_exception',
+  'strict_dynamic_mapping_exception',
+  'parse_exception',
+  'x_content_parse_exception',
+  'action_request_validation_exception',
+  // The ingest processors `fail` and `dissect` have types of their own, with the status 500.
+  'fail_processor_exception',
+  'find_match',
 ]
+
+/** These types can also concern the index or a pipeline, so only the listed words of their reasons count. */
+export const FAULT_REASONS: Readonly<Record<string, readonly string[]>> = {
+  script_exception: ['runtime error'],
+  illegal_argument_exception: [
+    // An ingest processor misses a field, or cannot convert its value. OpenSearch does not name the processor.
+    ...['field [', 'as part of path', 'unable to convert', 'unable to parse', 'unable to find match'],
+    ...['is not a boolean', 'is not a valid ipv4', 'ip string literal', 'grok expressions', 'urldecoder'],
+    ...['unmatched quote', 'quoted field', 'com.fasterxml.jackson.core', 'non-map fields', 'object field'],
+    // Lucene cannot index a value.
+    ...['immense term', 'docvaluesfield', 'startoffset must', 'inconsistency of field', 'cannot change field'],
+    // The document does not fit the mapping or the data stream.
+    ...['mapper [', "can't merge", 'limit of total', 'limit of mapping', 'limit of nested', 'field name'],
+    ...['mapper for [', 'vector', 'timestamp field', 'document timestamp'],
+  ],
+}
 
 /** These ingest processors also fail for valid documents while their model or database is unavailable. */
 const DEPENDENT_PROCESSORS = /inference|embedding|sparse_encoding|enrich|geoip|ip2geo|ip_location/
 
-/** Whether an error with the status 400 proves a fault of the document. The state of an index can cause it too. */
-export function isDocumentFault({ type, reason, header }: ServerError): boolean {
-  // The header names the ingest processor that has rejected the document, unless that has called a missing pipeline.
+export function isDocumentFault(status: number, { type, reason, header }: ServerError): boolean {
+  if (status !== 400) return status === 500 && FAULT_TYPES.includes(type)
+  // Elasticsearch names the ingest processor that has rejected the document, unless that has called a missing pipeline.
   if (header?.processor_type !== undefined && !DEPENDENT_PROCESSORS.test(JSON.stringify(header.processor_type)))
     return !/non-existent pipeline/.test(reason)
-  if (type !== 'illegal_argument_exception') return TYPES.test(type)
   // Brackets enclose the names of indices and pipelines, which can contain any word.
-  const wording = reason?.replaceAll(/\[[^\]]*\]/g, '[]') ?? ''
-  return REASONS.some((known) => known.test(wording))
+  const wording = reason?.replaceAll(/\[[^\]]*\]/g, '[]').toLowerCase() ?? ''
+  return FAULT_TYPES.includes(type) || FAULT_REASONS[type]?.some((words) => wording.includes(words)) === true
 }

@@ -4,6 +4,7 @@ import java.util.Map;
 import org.opensearch.analysis.common.CommonAnalysisPlugin;
 import org.opensearch.common.settings.Settings;
 import org.opensearch.index.reindex.ReindexPlugin;
+import org.opensearch.ingest.common.IngestCommonPlugin;
 import org.opensearch.node.InternalSettingsPreparer;
 import org.opensearch.node.Node;
 import org.opensearch.painless.PainlessPlugin;
@@ -12,7 +13,7 @@ import org.opensearch.transport.Netty4Plugin;
 class SingleNode extends Node {
   SingleNode(Settings settings) {
     super(InternalSettingsPreparer.prepareEnvironment(settings, Map.of(), null, () -> "test"),
-      List.of(Netty4Plugin.class, CommonAnalysisPlugin.class, PainlessPlugin.class, ReindexPlugin.class), true);
+      List.of(Netty4Plugin.class, CommonAnalysisPlugin.class, PainlessPlugin.class, ReindexPlugin.class, IngestCommonPlugin.class), true);
   }
 
   public static void main(String[] settings) throws Exception {
