@@ -1,4 +1,4 @@
-import { runSink } from '@millrace/connect'
+import { runSink, runSource, type SourceRun } from '@millrace/connect'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { jdbcSink } from '../src/index.ts'
 import type { TestDatabase } from '../test/suites/place.ts'
@@ -54,11 +54,25 @@ export function describeFaults(database: TestDatabase, name: 'postgres' | 'mysql
       expect(await outcome('exhausted')).toEqual({ fails: true, skipped: 0 })
     })
 
-    it('is not proved by a sequence whose last value is taken', async () => {
-      const serial = isPostgres ? 'GENERATED ALWAYS AS IDENTITY (START 2147483647)' : 'AUTO_INCREMENT'
-      await database.query(`CREATE TABLE taken (id INTEGER, code INTEGER, n INTEGER, counter INTEGER ${serial} UNIQUE)`)
-      await database.query(`INSERT INTO taken (counter) VALUES (${isPostgres ? 'DEFAULT' : '2147483647'})`)
-      expect(await outcome('taken')).toEqual({ fails: true, skipped: 0 })
+    const counters = { SMALLINT: 2 ** 15 - 1, INTEGER: 2 ** 31 - 1, BIGINT: 2n ** 63n - 1n }
+    const others = { TINYINT: 127, MEDIUMINT: 2 ** 23 - 1, 'SMALLINT UNSIGNED': 65_535, 'INT UNSIGNED': 2 ** 32 - 1 }
+    it.each(Object.entries({ ...counters, ...(!isPostgres && others) }))(
+      'is not proved by a sequence of type %s whose last value is taken',
+      async (type, last) => {
+        const table = `taken_${last}`
+        const serial = isPostgres ? `GENERATED ALWAYS AS IDENTITY (START ${last})` : 'AUTO_INCREMENT'
+        await database.query(`CREATE TABLE ${table} (id INT, code INT, n INT, counter ${type} ${serial} UNIQUE)`)
+        await database.query(`INSERT INTO ${table} (counter) VALUES (${isPostgres ? 'DEFAULT' : last})`)
+        expect(await outcome(table)).toEqual({ fails: true, skipped: 0 })
+      },
+    )
+
+    it('is proved by a duplicate of the highest value that the record itself has', async () => {
+      await database.query(`CREATE TABLE highest (id INTEGER ${isPostgres ? '' : 'AUTO_INCREMENT'} PRIMARY KEY)`)
+      await using run = await runSink(jdbcSink, { 'connection.url': database.url })
+      const record = { topic: 'highest', value: { schema: null, value: { id: 2 ** 31 - 1 } } }
+      await run.put([record, record])
+      expect(run.rejected).toHaveLength(1)
     })
 
     it('is not proved by a missing table partition', async () => {
@@ -82,6 +96,46 @@ export function describeFaults(database: TestDatabase, name: 'postgres' | 'mysql
       onTestFinished(async () => void (await database.query(`${set} = 0`)))
       expect(await outcome('frozen')).toEqual({ fails: true, skipped: 0 })
     })
+  })
+
+  it('polls only new rows after the partitions of a table were rotated', async () => {
+    const add = (end: number): string =>
+      isPostgres
+        ? `CREATE TABLE rotated_${end} PARTITION OF rotated FOR VALUES FROM (${end - 300}) TO (${end})`
+        : `ALTER TABLE rotated ADD PARTITION (PARTITION rotated_${end} VALUES LESS THAN (${end}))`
+    const first = isPostgres ? `; ${add(300)}` : '(PARTITION rotated_300 VALUES LESS THAN (300))'
+    await database.query(`CREATE TABLE rotated (id INTEGER PRIMARY KEY, n INTEGER) PARTITION BY RANGE (id) ${first}`)
+    await database.query(add(600))
+    const fill = (n: number) =>
+      database.query(
+        `INSERT INTO rotated VALUES ${Array.from({ length: 290 }, (_, at) => `(${300 + at}, ${n})`).join()}`,
+      )
+    const settings = {
+      'connection.url': database.url,
+      'table.whitelist': 'rotated',
+      mode: 'incrementing',
+      'incrementing.column.name': 'id',
+      'topic.prefix': 'db-',
+    }
+    let offsets: SourceRun['offsets'] | undefined
+    const poll = async (count: number): Promise<unknown> => {
+      await using run = await runSource(jdbcSource, settings, { offsets })
+      const [record] = await run.take(count)
+      await run.commit()
+      offsets = run.offsets
+      return record?.value.value
+    }
+    await fill(0)
+    await poll(290)
+    await database.query('UPDATE rotated SET n = 1')
+    await database.query(add(900))
+    await database.query(isPostgres ? 'DROP TABLE rotated_300' : 'ALTER TABLE rotated DROP PARTITION rotated_300')
+    await database.query('INSERT INTO rotated VALUES (590, 1)')
+    expect(await poll(1)).toEqual({ id: 590, n: 1 })
+    await database.query('TRUNCATE rotated')
+    await fill(2)
+    await database.query('INSERT INTO rotated VALUES (590, 2)')
+    expect(await poll(1)).toEqual({ id: 300, n: 2 })
   })
 
   it('continues a released progress table as a user who may not alter it', async () => {

@@ -19,6 +19,30 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
     expect(run.rejected).toHaveLength(1)
   })
 
+  it('adds a column with its default although a lock timeout has delayed it', async () => {
+    await database.query('CREATE TABLE busy (id integer PRIMARY KEY); INSERT INTO busy VALUES (1)')
+    await database.query(
+      "CREATE ROLE impatient SUPERUSER LOGIN PASSWORD 'p'; ALTER ROLE impatient SET lock_timeout = '1s'",
+    )
+    const report = new Client(database.login)
+    await report.connect()
+    await report.query('BEGIN; SELECT FROM busy')
+    const url = database.url.replace(/user=.*/, 'user=impatient&password=p')
+    await using run = await runSink(jdbcSink, { 'connection.url': url, 'pk.mode': 'record_key', 'auto.evolve': 'true' })
+    const schema = struct({ currency: { type: 'string', default: 'EUR' } })
+    const putting = run.put([keyed('busy', 2, { schema, value: { currency: 'USD' } })])
+    const attempts = new Set<unknown>()
+    while (attempts.size < 2)
+      for (const row of await database.query("SELECT query_start FROM pg_stat_activity WHERE wait_event_type = 'Lock'"))
+        attempts.add(row['query_start'])
+    await report.end()
+    await putting
+    expect(await database.query('SELECT currency FROM busy ORDER BY id')).toEqual([
+      { currency: 'EUR' },
+      { currency: 'USD' },
+    ])
+  })
+
   it('fails at a row that it cannot convert, or skips only that row', async () => {
     await database.query('CREATE TABLE unconvertible (id INTEGER PRIMARY KEY, amount NUMERIC(10))')
     await database.query(`INSERT INTO unconvertible VALUES (1, 1), (2, 'NaN'), (3, 3)`)

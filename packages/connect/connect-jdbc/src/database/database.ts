@@ -129,6 +129,9 @@ export interface Read {
   readonly pageRows: number
 }
 
+/** How many partitions the identity of a table lists. */
+export const IDENTITY_PARTITIONS = 16
+
 /**
  * Why a statement has failed:
  *
@@ -166,7 +169,8 @@ export interface Database {
   constraints(table: TableName): Promise<Constraints>
   /**
    * Returns a token for detecting that the table was replaced. The token may also change for other reasons. Returns
-   * null if the database offers no such token.
+   * null if the database offers no such token. A partitioned table adds a word `PARTITION=FILE` for each of its newest
+   * partitions.
    */
   identity(table: TableName): Promise<string | null>
   /** Whether the table has a row with the given key. `rows` must contain exactly one key. */

@@ -1,5 +1,5 @@
 import mysql from 'mysql2'
-import type { Constraints, TableName, WiderType } from './database.ts'
+import { type Constraints, IDENTITY_PARTITIONS, type TableName, type WiderType } from './database.ts'
 
 function isNamed(schemaColumn: string, nameColumn: string, { schema, name }: TableName): string {
   return `${schemaColumn} = ${schemaSql(schema)} AND ${nameColumn} = ${mysql.escape(name)}`
@@ -43,13 +43,23 @@ export function toConstraints(definition: string, dependencies: readonly (readon
 }
 
 /**
- * Selects a table's InnoDB ID, or the lowest ID of its partitions. An ID changes when the table or partition is
+ * Selects the InnoDB ID of a table, or the IDs and names of its partitions. An ID changes when the table or partition is
  * recreated, truncated or rebuilt. The system view requires the PROCESS privilege, and has a different name in MariaDB.
  */
 export function tableIdSql({ schema, name }: TableName, isMariadb: boolean): string {
   const path = `CONCAT(${schemaSql(schema)}, '/', ${mysql.escape(name)})`
-  return `SELECT table_id FROM information_schema.${isMariadb ? 'innodb_sys_tables' : 'innodb_tables'}
-    WHERE SUBSTRING_INDEX(name, '#', 1) = ${path} ORDER BY table_id LIMIT 1`
+  return `SELECT table_id, name FROM information_schema.${isMariadb ? 'innodb_sys_tables' : 'innodb_tables'}
+    WHERE SUBSTRING_INDEX(name, '#', 1) = ${path} ORDER BY table_id`
+}
+
+/** Derives a table's identity from the rows of `tableIdSql` or `creationSql`. */
+export function toIdentity(rows: readonly (readonly (Buffer | null)[])[]): string | null {
+  const [[lowest = null] = []] = rows
+  const partitions = rows.slice(-IDENTITY_PARTITIONS).flatMap(([id, name]) => {
+    const [, partition] = /#p#(.*)/i.exec(String(name)) ?? []
+    return partition === undefined ? [] : `${partition}=${String(id)}`
+  })
+  return lowest === null ? null : [String(lowest), ...partitions].join(' ')
 }
 
 export function creationSql(table: TableName): string {

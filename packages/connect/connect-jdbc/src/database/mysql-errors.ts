@@ -1,13 +1,15 @@
-import type { ErrorKind } from './database.ts'
+import { type Column, type ErrorKind, SetupError, type Write } from './database.ts'
+import { plainName } from './table-name.ts'
 
 export function classifyError(error: unknown): ErrorKind {
   const number = errorNumber(error)
   if (number === null) return 'lost'
   if (CONFLICTS.has(number)) return 'conflict'
   if (CONNECTION_ERRORS.has(number)) return 'lost'
-  const { sqlState, message } = error as Error & { readonly sqlState: string }
-  if (EXHAUSTED_KEY.test(message)) return 'setup'
-  const isRecordFault = RECORD_STATES.test(sqlState) ? !MISFILED_ERRORS.has(number) : RECORD_ERRORS.has(number)
+  const { sqlState } = error as { readonly sqlState: string }
+  const isRecordFault = RECORD_STATES.includes(sqlState.slice(0, 2))
+    ? !MISFILED_ERRORS.has(number)
+    : RECORD_ERRORS.has(number)
   return isRecordFault ? 'refused' : 'setup'
 }
 
@@ -30,22 +32,35 @@ const CONNECTION_ERRORS = new Set([
   1053, 1040, 1203, 1226, 1129, 1021, 1114, 1037, 1041, 1047, 1290, 1792, 1836, 1317, 1927, 3024, 4031,
 ])
 /** The SQLSTATEs that prove a fault of a record: an invalid value, and a violated constraint or check option. */
-const RECORD_STATES = /^(22|23|44)/
+export const RECORD_STATES: readonly string[] = ['22', '23', '44']
 /** These errors have such a state, but affect every row: an exhausted auto-increment column and an ambiguous name. */
 const MISFILED_ERRORS = new Set([167, 1052])
-/** MySQL repeats the last value of an exhausted auto-increment column, so a duplicate of that value proves nothing. */
-const EXHAUSTED_KEY = /^Duplicate entry '(2147483647|4294967295)' for key/
 /** The faults of a record that have a general SQLSTATE. */
-const RECORD_ERRORS = new Set([
+export const RECORD_ERRORS: ReadonlySet<number> = new Set([
   // A value is missing, truncated, too large or invalid.
   1364, 1423, 1265, 1118, 1301, 1366, 1411, 1525, 3548, 3643, 3854, 4078,
   // The column's character set cannot hold the text.
-  1267, 1270, 1300, 1977, 3988,
+  1267, 1270, 1271, 1300, 1977, 3988,
   // A check constraint, a view, a functional index or a trigger's SIGNAL rejects the row.
   3819, 1369, 3751, 3905, 3906, 1643, 1644,
   // A new field cannot become a column, because of its name, default or size.
   1059, 1060, 1166, 1067, 1101, 1074, 1117, 1425, 1426,
 ])
+
+/**
+ * Throws if an error comes from an AUTO_INCREMENT column of the table that has no more values. MySQL repeats the last
+ * value of such a column, and reports a duplicate as if the record had caused it.
+ */
+export function checkCounter(error: Error, write: Write, columns: readonly Column[] = []): void {
+  const counter = columns.find(({ isAutomatic }) => isAutomatic)
+  if (counter?.size === undefined || !error.message.startsWith(`Duplicate entry '${2 ** (counter.size - 1) - 1}' `))
+    return
+  const at = write.columns.findIndex(({ name }) => name === counter.name)
+  if (write.rows.some((row) => (row[at] ?? null) === null))
+    throw new SetupError(
+      `The AUTO_INCREMENT column ${counter.name} of ${plainName(write.table)} has no more values. Widen its type.`,
+    )
+}
 
 /** Returns the MySQL error number, or null for a connection error. */
 export function errorNumber(error: unknown): number | null {

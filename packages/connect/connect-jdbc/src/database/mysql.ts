@@ -30,11 +30,13 @@ import {
   toConstraints,
   referencingTablesSql,
   tableIdSql,
+  toIdentity,
   widerColumn,
 } from './mysql-catalog.ts'
 import { toColumn, type NamedRow, newType, readValue, targetColumn } from './mysql-columns.ts'
 import {
   ROW_CONFLICTS,
+  checkCounter,
   classifyError,
   NO_SUCH_TABLE,
   errorNumber,
@@ -167,8 +169,7 @@ class MysqlDatabase implements Database {
         return []
       },
     )
-    const [[id = null] = []] = ids.length > 0 ? ids : await queryRows(this.connection, creationSql(table))
-    return id === null ? null : String(id)
+    return toIdentity(ids.length > 0 ? ids : await queryRows(this.connection, creationSql(table)))
   }
 
   async firstValue(sql: string): Promise<string | null> {
@@ -267,6 +268,7 @@ class MysqlDatabase implements Database {
     for (const sql of joinWithin(texts, ';', Math.min(maxBytes, PIPELINE_BYTES))) {
       checkSize(sql, maxBytes)
       await this.promised.query(sql).catch((error: Error) => {
+        for (const write of writes) checkCounter(error, write, this.targets.get(tableSql(this, write.table))?.columns)
         explainValueError(error, namedColumns(error, writes))
         return withoutRows(error)
       })

@@ -10,6 +10,7 @@ import {
   type Driver,
   explainValueError,
   fromSql,
+  IDENTITY_PARTITIONS,
   isTable,
   type Read,
   type ReadArray,
@@ -172,8 +173,10 @@ class PostgresDatabase implements Database {
    * also changes the identity.
    */
   async identity(table: TableName): Promise<string | null> {
-    const sql = `WITH RECURSIVE parts AS (SELECT to_regclass($1)::oid AS oid UNION SELECT inhrelid FROM pg_inherits JOIN parts ON inhparent = parts.oid)
-      SELECT to_regclass($1)::oid || '.' || coalesce(min(nullif((SELECT relfilenode FROM pg_class c WHERE c.oid = parts.oid), 0)::bigint), 0) AS id FROM parts`
+    const sql = `WITH RECURSIVE parts AS (SELECT to_regclass($1)::oid AS oid UNION SELECT inhrelid FROM pg_inherits JOIN parts ON inhparent = parts.oid),
+      files AS (SELECT c.oid, relfilenode::bigint AS file FROM parts JOIN pg_class c ON c.oid = parts.oid WHERE relfilenode <> 0)
+      SELECT to_regclass($1)::oid || '.' || coalesce((SELECT min(file) FROM files), 0) || array_to_string(ARRAY(
+        SELECT ' ' || oid || '=' || file FROM files WHERE oid <> to_regclass($1) ORDER BY oid DESC LIMIT ${IDENTITY_PARTITIONS}), '') AS id`
     return (await this.client.query<{ id: string | null }>(sql, [tableSql(this, table)])).rows[0]?.id ?? null
   }
 

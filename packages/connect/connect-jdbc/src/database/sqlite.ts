@@ -22,6 +22,7 @@ import {
   type Write,
   writableColumns,
 } from './database.ts'
+import { classifyError } from './sqlite-errors.ts'
 import type { OpenTransactions } from './open-transactions.ts'
 
 /** A connection to SQLite. The database runs in this process, so its calls are synchronous. */
@@ -221,30 +222,6 @@ export const sqlite: Driver = {
   classifyError,
   isTlsUnsupported: () => false,
 }
-
-function classifyError(error: unknown): ErrorKind {
-  const code = (error as { readonly errcode?: number }).errcode
-  if (code === GENERIC_ERROR && RECORD_MESSAGES.test((error as Error).message)) return 'refused'
-  // The low byte of an extended result code is its primary result code.
-  return FAULTS[(code ?? 0) & 0xff] ?? 'setup'
-}
-
-/**
- * Classifies SQLite result codes: busy, locked, I/O error, disk full, and a value that is too large, violates a
- * constraint or has the wrong type.
- */
-const FAULTS: Readonly<Record<number, ErrorKind>> = {
-  5: 'conflict',
-  6: 'conflict',
-  10: 'lost',
-  13: 'lost',
-  18: 'refused',
-  19: 'refused',
-  20: 'refused',
-}
-const GENERIC_ERROR = 1
-/** The faults of a record that have no result code of their own. */
-const RECORD_MESSAGES = /^(malformed JSON|integer overflow|duplicate column name|too many columns|Cannot add a)/
 
 /** Whether the statement has a parameter for this column. Binding an unused parameter is an error. */
 function isBound({ action, columns, keyLength }: Write, at: number): boolean {

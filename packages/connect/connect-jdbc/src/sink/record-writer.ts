@@ -85,7 +85,7 @@ export class RecordWriter {
     this.progress = progress
     this.names = new TableNames(settings)
     this.layouts = new Layouts(settings)
-    this.tables = new Tables(settings, context.log)
+    this.tables = new Tables(settings, session, context.log)
     this.rounded = new RoundedColumns(context)
   }
 

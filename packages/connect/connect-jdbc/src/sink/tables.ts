@@ -10,6 +10,7 @@ import {
   type WiderType,
   type ColumnKind,
 } from '../database/database.ts'
+import type { Session } from '../database/session.ts'
 import { plainName } from '../database/table-name.ts'
 import type { Layout, LayoutField } from './layout.ts'
 import type { SinkSettings } from './sink-config.ts'
@@ -50,9 +51,11 @@ interface ColumnOptions {
 /** Creates tables, and adds and widens columns. */
 export class Tables {
   private readonly settings: SinkSettings
+  private readonly session: Pick<Session, 'classifyError'>
   private readonly log: Logger
 
-  constructor(settings: SinkSettings, log: Logger) {
+  constructor(settings: SinkSettings, session: Pick<Session, 'classifyError'>, log: Logger) {
+    this.session = session
     this.settings = settings
     this.log = log
   }
@@ -95,8 +98,8 @@ export class Tables {
   }
 
   /**
-   * Runs a DDL statement. A failure is ignored if another task has made the same change concurrently. Otherwise the
-   * statement is retried without column defaults, because a default from the source may be invalid in this database.
+   * Runs a DDL statement. A failure is ignored if another task has made the same change concurrently. If the
+   * database rejects a value, the statement is retried without column defaults, which may be invalid in this database.
    */
   private async run(
     database: Database,
@@ -110,7 +113,7 @@ export class Tables {
     } catch (error) {
       if (await isDone()) return
       const plain = statement(false)
-      if (plain === sql) throw error
+      if (plain === sql || this.session.classifyError(error) !== 'refused') throw error
       await database.execute(plain)
       this.log.warn({ sql: plain, error }, 'table changed without the defaults of the source')
     }

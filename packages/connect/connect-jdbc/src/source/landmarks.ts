@@ -26,6 +26,17 @@ export interface Landmarks {
 
 export const NO_LANDMARKS: Landmarks = { identity: null, first: null, last: null, earlier: [] }
 
+/**
+ * Whether two identities belong to a table that was neither replaced nor emptied in between. Its partitions may have
+ * been rotated: some of them remain, and each of those has kept its file.
+ */
+export function isSameTable(identity: string | null, other: string | null): boolean {
+  const [[table, ...partitions], [otherTable, ...others]] = [identity?.split(' ') ?? [], other?.split(' ') ?? []]
+  const name = (partition: string): string => partition.slice(0, partition.lastIndexOf('='))
+  const remaining = partitions.filter((partition) => others.map(name).includes(name(partition)))
+  return table === otherTable || (remaining.length > 0 && remaining.every((partition) => others.includes(partition)))
+}
+
 const MAX_COLUMNS = 24
 const NAME_LENGTH = 3
 const VALUE_LENGTH = 6

@@ -1,4 +1,4 @@
-import { isSameRow, type Landmark, type Landmarks, NO_LANDMARKS } from './landmarks.ts'
+import { isSameRow, isSameTable, type Landmark, type Landmarks, NO_LANDMARKS } from './landmarks.ts'
 
 /** Looks up rows by their incrementing and timestamp columns. */
 export interface RowFinder {
@@ -68,7 +68,7 @@ export async function checkTable(landmarks: Landmarks, checked: CheckContext): P
     goOn: 'landmark',
     landmarks: { identity, first, last: row, earlier: [] },
   })
-  if (identity !== landmarks.identity) {
+  if (!isSameTable(identity, landmarks.identity)) {
     if (await rows.has(last)) return valid
     const unchanged = await firstUnchanged(earlier, rows)
     return unchanged === null ? fromStart : behind(unchanged)
