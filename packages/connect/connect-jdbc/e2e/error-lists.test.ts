@@ -25,7 +25,7 @@ const CHECKED_VIEW: Fault = [
 
 /** Returns the error of each fault that the database has. */
 async function provoke(query: (sql: string) => unknown, faults: readonly Fault[]): Promise<any[]> {
-  const errors = []
+  const errors: unknown[] = []
   for (const [columns, ...statements] of faults) {
     const setup = ['DROP VIEW IF EXISTS v', 'DROP TABLE IF EXISTS t', `CREATE TABLE t (${columns})`, ...statements]
     const last = setup.pop() as string

@@ -1,6 +1,6 @@
 import { runSink, runSource, type SourceRun } from '@millrace/connect'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { jdbcSink } from '../src/index.ts'
+import { jdbcSink, jdbcSource } from '../src/index.ts'
 import type { TestDatabase } from '../test/suites/place.ts'
 import { downgradeProgress, inLog, inserts, proofSql } from '../test/suites/proof-suite.ts'
 
@@ -117,7 +117,7 @@ export function describeFaults(database: TestDatabase, name: 'postgres' | 'mysql
       'incrementing.column.name': 'id',
       'topic.prefix': 'db-',
     }
-    let offsets: SourceRun['offsets'] | undefined
+    let offsets: SourceRun['offsets'] = []
     const poll = async (count: number): Promise<unknown> => {
       await using run = await runSource(jdbcSource, settings, { offsets })
       const [record] = await run.take(count)

@@ -43,6 +43,39 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
     ])
   })
 
+  it.each([
+    ['cached_identity', 'GENERATED ALWAYS AS IDENTITY (CACHE 20)', true],
+    ['cached_default', "DEFAULT nextval('cached_default_ids')", true],
+    ['uncached_identity', 'GENERATED ALWAYS AS IDENTITY', false],
+  ])('reports a sequence whose sessions reserve numbers: %s', async (table, source, isCached) => {
+    await database.query(
+      `CREATE SEQUENCE ${table}_ids CACHE 20; CREATE TABLE ${table} (id integer PRIMARY KEY ${source})`,
+    )
+    await database.query(`INSERT INTO ${table} DEFAULT VALUES`)
+    const settings = {
+      'connection.url': database.url,
+      'table.whitelist': table,
+      mode: 'incrementing',
+      'topic.prefix': 'db-',
+    }
+    const outcome = async (more: object): Promise<string> => {
+      const run = await runSource(jdbcSource, { ...settings, ...more })
+      await run.take(1)
+      await run.take(1, 300).catch(() => null)
+      await run.stop()
+      return run.reports.statuses.join()
+    }
+    const strict = { 'strict.guards.enable': 'true' }
+    expect((await outcome({})).includes('warning: The sequence')).toBe(isCached)
+    expect(
+      await outcome(strict).then(
+        () => false,
+        (error) => String(error).includes('CACHE 1'),
+      ),
+    ).toBe(isCached)
+    expect(await outcome({ ...strict, 'open.transactions.wait': 'false' })).not.toContain('warning')
+  })
+
   it('fails at a row that it cannot convert, or skips only that row', async () => {
     await database.query('CREATE TABLE unconvertible (id INTEGER PRIMARY KEY, amount NUMERIC(10))')
     await database.query(`INSERT INTO unconvertible VALUES (1, 1), (2, 'NaN'), (3, 3)`)

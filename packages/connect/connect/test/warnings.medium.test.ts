@@ -43,7 +43,8 @@ it('guards warn in the validation and the status until the settings are safe, an
 it('a strict worker is strict for each connector that has no value of its own', async () => {
   await using cluster = await startCluster({ nodes: 1 })
   const seen: unknown[] = []
-  const start = async ({ properties }) => void seen.push(properties['strict.guards.enable'])
+  const start = async ({ properties }: { properties: Record<string, string> }) =>
+    void seen.push(properties['strict.guards.enable'])
   const connectors = [{ ...risky, createTask: () => ({ start, poll: () => sleep(50, []) }) }]
   await using worker = await startTestWorker(cluster, { connectors, properties: { 'strict.guards.enable': 'true' } })
   expect(await ask(worker, 'PUT', '/connectors/own/config', CONFIG)).toMatchObject({ status: 400 })

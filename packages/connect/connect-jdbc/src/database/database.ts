@@ -35,6 +35,8 @@ export interface Column {
    * A generated column: the database computes the value from other columns or the time, and rejects explicit values.
    */
   readonly isComputed?: true
+  /** Each session reserves several values of the column's sequence, so the values are not used in order. */
+  readonly hasCachedSequence?: true
   /** Whether the value can be set on insert but never updated. */
   readonly isFixed?: true
   /** Whether different strings can compare equal in this column, for example under a case-insensitive collation. */

@@ -53,8 +53,9 @@ export const RECORD_ERRORS: ReadonlySet<number> = new Set([
  */
 export function checkCounter(error: Error, write: Write, columns: readonly Column[] = []): void {
   const counter = columns.find(({ isAutomatic }) => isAutomatic)
-  if (counter?.size === undefined || !error.message.startsWith(`Duplicate entry '${2 ** (counter.size - 1) - 1}' `))
-    return
+  if (counter?.kind !== 'integer') return
+  const last = 2n ** BigInt((counter.size ?? 64) - 1) - 1n
+  if (!error.message.startsWith(`Duplicate entry '${last}' `)) return
   const at = write.columns.findIndex(({ name }) => name === counter.name)
   if (write.rows.some((row) => (row[at] ?? null) === null))
     throw new SetupError(

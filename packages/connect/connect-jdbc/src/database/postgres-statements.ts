@@ -181,6 +181,7 @@ export interface TypeRow {
   readonly automatic: 't' | 'f'
   readonly computed: 't' | 'f'
   readonly fixed: 't' | 'f'
+  readonly cached: 't' | 'f'
   readonly loose: 't' | 'f'
   /** The version of the server, such as 180001. */
   readonly version: string
@@ -198,6 +199,11 @@ export const COLUMNS = `
     coalesce(attidentity <> '' OR pg_get_expr(adbin, adrelid) LIKE 'nextval(%', false) AS automatic,
     coalesce(to_jsonb(a) ->> 'attgenerated' <> '', false) AS computed, coalesce(attidentity = 'a', false) AS fixed,
     coalesce(base.typname, t.typname) = 'citext' OR coalesce(to_jsonb(c) ->> 'collisdeterministic' = 'false', false) AS loose,
+    EXISTS (SELECT FROM pg_sequence WHERE seqcache > 1 AND seqrelid IN (
+      SELECT refobjid FROM pg_depend WHERE classid = 'pg_attrdef'::regclass AND objid = pg_attrdef.oid
+      UNION ALL SELECT objid FROM pg_depend
+        WHERE refclassid = 'pg_class'::regclass AND refobjid = relation AND refobjsubid = number AND deptype = 'i'
+    )) AS cached,
     current_setting('server_version_num') AS version
   FROM unnest($1::oid[], $2::int[], $3::oid[], $4::int[]) WITH ORDINALITY AS field (type, modifier, relation, number, place)
   JOIN pg_type t ON t.oid = field.type

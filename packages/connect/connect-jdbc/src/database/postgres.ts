@@ -324,6 +324,7 @@ function toColumn(name: string, row: TypeRow, use: Use): Column {
     isOptional: row.required !== 't',
     isAutomatic: row.automatic === 't',
     ...(row.computed === 't' && { isComputed: true as const }),
+    ...(row.cached === 't' && { hasCachedSequence: true as const }),
     ...(row.fixed === 't' && { isFixed: true as const }),
     ...(row.loose === 't' && { isLoose: true as const }),
     ...(row.name === 'interval' && infinity),

@@ -8,7 +8,6 @@ import {
   type Constraints,
   type Database,
   type Driver,
-  type ErrorKind,
   fromSql,
   isTable,
   type Read,

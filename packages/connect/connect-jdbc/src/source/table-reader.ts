@@ -21,7 +21,7 @@ import { plainName } from '../database/table-name.ts'
 import { dateTimeText, type Instant, parseDateTime, settledUntil } from '../times.ts'
 import { Horizon } from './horizon.ts'
 import { type Landmark, type Landmarks, landmarksOffset } from './landmarks.ts'
-import { type OffsetColumns, findOffsetColumns, nullableProblem } from './offset-columns.ts'
+import { type OffsetColumns, findOffsetColumns, missedRowsProblem } from './offset-columns.ts'
 import type { OptionalColumns } from './optional-columns.ts'
 import { BEGINNING, toOffset, toSourcePartition, type Position, type Start } from './position.ts'
 import { type RowSchema, rowSchema } from './row-schema.ts'
@@ -112,7 +112,7 @@ export class TableReader {
     }
     this.seen = { columns, identity: isTable(selection) ? await database.identity(selection) : null }
     const version = { columns, offsetColumns: findOffsetColumns(columns, this.config, this.name) }
-    this.checkNullable(version.offsetColumns)
+    this.checkOffsetColumns(version.offsetColumns)
     const moved = await this.check(database, version)
     const sql = await this.sql(database, version)
     const pages = database.read({ sql, columns, pageRows: this.config['batch.max.rows'] })
@@ -164,10 +164,9 @@ export class TableReader {
     return isTable(this.selection) && this.config.mode !== 'bulk'
   }
 
-  /** Repeats the check of the task's start, because a migration can make a column nullable. */
-  private checkNullable(offsetColumns: OffsetColumns): void {
-    const isChecked = this.config['validate.non.null'] && isTable(this.selection)
-    const problem = isChecked ? nullableProblem(offsetColumns, this.name) : null
+  /** Runs at each poll, because a migration can make a column nullable or change its sequence. */
+  private checkOffsetColumns(offsetColumns: OffsetColumns): void {
+    const problem = isTable(this.selection) ? missedRowsProblem(offsetColumns, this.config, this.name) : null
     if (problem !== null && hasStrictGuards(this.context.properties)) throw new SetupError(problem)
     this.warning = problem && `warning: ${problem}`
   }
