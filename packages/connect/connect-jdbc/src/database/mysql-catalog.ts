@@ -43,8 +43,8 @@ export function toConstraints(definition: string, dependencies: readonly (readon
 }
 
 /**
- * Selects the InnoDB ID of a table, or the IDs and names of its partitions. An ID changes when the table or partition is
- * recreated, truncated or rebuilt. The system view requires the PROCESS privilege, and has a different name in MariaDB.
+ * Selects the InnoDB ID of a table, or the IDs and names of its partitions. An ID changes when its table or partition
+ * is recreated, truncated or rebuilt. The system view requires the PROCESS privilege, and has another name in MariaDB.
  */
 export function tableIdSql({ schema, name }: TableName, isMariadb: boolean): string {
   const path = `CONCAT(${schemaSql(schema)}, '/', ${mysql.escape(name)})`
