@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Properties } from '../../../../packages/connect/connect/src/index.ts'
 import { Connector } from './connector.ts'
-import { type Database, type Dialect, insert, isPlain, type Session, type Step } from './dialect.ts'
-import { MARKERS, type Model, SIGNALS, type Table } from './model.ts'
+import { type Database, type Dialect, insert, isPlain, type Session, type Step, topicNames } from './dialect.ts'
+import { MARKERS, type Model, PARTITION_SUFFIX, SIGNALS, type Table } from './model.ts'
 import { type Comparison, Fault, Oracle } from './oracle.ts'
 import { COMMON_STEPS, drawTable, fill, TRAFFIC } from './steps.ts'
 import { Topics } from './topics.ts'
@@ -12,6 +12,9 @@ const ROUNDS = 3
 const PREFIX = 't'
 /** More rows than the harness buffers, so that a snapshot waits for the topics in the middle of the table. */
 const BULK_IDS = Array.from({ length: 1_300 }, (_, at) => 1_000 + at)
+
+/** Removes log positions from a status. */
+const withoutNumbers = (status: string): string => status.replaceAll(/[0-9A-F]/g, '')
 
 export interface AdministratorDeps {
   readonly dialect: Dialect
@@ -75,7 +78,7 @@ export class Administrator implements Session {
       'topic.prefix': PREFIX,
       'decimal.handling.mode': 'string',
       'signal.data.collection': `${database.schema}.${SIGNALS}`,
-      [`table.${listKind}.list`]: `${database.schema}[.](${names.join('|')})`,
+      [`table.${listKind}.list`]: `${database.schema}[.](${names.join('|')})(${PARTITION_SUFFIX})?`,
     }
   }
 
@@ -107,7 +110,7 @@ export class Administrator implements Session {
     }
   }
 
-  private get readsNoRows(): boolean {
+  get readsNoRows(): boolean {
     return this.drawnSettings['snapshot.mode'] === 'no_data'
   }
 
@@ -175,17 +178,15 @@ export class Administrator implements Session {
   }
 
   private async start(maxRecords?: number): Promise<void> {
-    const { model } = this
     this.announce('start')
-    if (this.drawnSettings['snapshot.mode'] === 'always')
-      for (const { name } of model.tables) model.allow('reread', name)
+    if (this.drawnSettings['snapshot.mode'] === 'always') this.topics.mayOverlap = true
     this.tablesAtStart = this.tableVersions
     await this.connector.start(this.settings, maxRecords)
   }
 
   /** Changes whenever a table is created or renamed. */
   private get tableVersions(): string {
-    return this.model.tables.map(({ name }) => name).join()
+    return topicNames(this).join()
   }
 
   /** Kills the connector after its first records, which are often those of a snapshot. */
@@ -212,7 +213,8 @@ export class Administrator implements Session {
   }
 
   private interruptFirstReads(): void {
-    for (const { name } of this.model.tables) if (!this.settled.has(name)) this.model.allow('reread', name)
+    if (this.settled.size === 0) this.topics.mayOverlap = true
+    for (const name of topicNames(this)) if (!this.settled.has(name)) this.model.allow('reread', name)
   }
 
   /** Starts over with empty topics, because no connector can know what they held before. */
@@ -222,7 +224,7 @@ export class Administrator implements Session {
     this.connector.offsets = []
     this.topics.clear()
     if (this.readsNoRows) this.drawnSettings['snapshot.mode'] = 'initial'
-    for (const { name } of this.model.tables) this.model.allow('reread', name)
+    this.topics.mayOverlap = true
     this.settled.clear()
   }
 
@@ -273,7 +275,7 @@ export class Administrator implements Session {
     this.announce('compare')
     const comparisons = await this.oracle.compare()
     if (connector.failure !== null) return this.recover(connector.failure, comparisons)
-    this.isLogLost = this.topics.mayRepeat = false
+    this.isLogLost = this.topics.mayRepeat = this.topics.mayOverlap = false
     for (const { name, rows, difference, isNamed } of comparisons) {
       const outcome = difference !== null ? 'excused by the status' : isNamed ? 'exact, but named' : 'exact'
       this.count(`comparison: ${outcome}`)
@@ -282,7 +284,7 @@ export class Administrator implements Session {
     const named = comparisons.filter(({ isNamed }) => isNamed)
     if (named.length === 0) return
     this.note(`-- status: ${connector.status}`)
-    await (this.model.oneIn(4) ? this.startOver() : this.repair(named))
+    await (this.model.oneIn(4) ? this.startOver() : this.repair(named, 'first'))
   }
 
   /** Accepts a failed task only if its log was lost or its error names a harmed table, and follows its advice. */
@@ -304,18 +306,18 @@ export class Administrator implements Session {
     this.note('  -- the log is discarded too')
     await this.database.loseLog()
     await this.start()
-    const names = this.model.captured.map(({ name }) => name)
-    await this.expectWhole(names)
+    await this.expectWhole(topicNames(this))
   }
 
   /**
    * Does by hand what `millrace connector verify --repair` does: it removes surplus keys, has the rows read again, and
    * dismisses the warning in the documented way.
    */
-  private async repair(tables: readonly Comparison[]): Promise<void> {
+  private async repair(tables: readonly Comparison[], attempt: 'first' | 'second'): Promise<void> {
     const { topics, connector, database } = this
     const names = tables.map(({ name }) => name)
-    this.announce('repair')
+    const advice = withoutNumbers(connector.status)
+    this.announce(`${attempt} repair`)
     for (const { name, rows } of tables) {
       for (const id of topics.surplus(name, rows)) topics.copyOf(name).delete(id)
       await this.signal(name)
@@ -328,6 +330,12 @@ export class Administrator implements Session {
       ({ sourcePartition }) => !names.some((name) => sourcePartition['stale_table'] === `${database.schema}.${name}`),
     )
     await this.start()
+    // A table can be named while a read is only pending. The warning that follows the read calls for another repair.
+    const left = (await this.oracle.compare({ equal: names })).filter(
+      (each) => each.isNamed && names.includes(each.name),
+    )
+    if (left.length > 0 && attempt === 'first' && withoutNumbers(connector.status) !== advice)
+      return this.repair(left, 'second')
     await this.expectWhole(names)
   }
 

@@ -9,6 +9,8 @@ export interface Session {
   readonly database: Database
   readonly settings: Properties
   readonly hasTruncateEvents: boolean
+  /** Whether the user has asked for no existing rows, with `snapshot.mode=no_data`. */
+  readonly readsNoRows: boolean
   /** Adds a line to the steps that a failure prints. */
   note(line: string): void
   /** Runs statements one after the other. */
@@ -36,7 +38,6 @@ export interface Database extends AsyncDisposable {
   /** The connection, and the drawn settings that only this connector has. */
   readonly settings: Properties
   readonly hasTransactionalDdl: boolean
-  readonly allowsPartitions: boolean
   /** Whether the connector finds new tables only when it starts. */
   readonly needsRestartForNewTables: boolean
   /** Whether the connector can tell that a table was still empty when it was altered. */
@@ -45,6 +46,8 @@ export interface Database extends AsyncDisposable {
   /** Runs a statement on a second connection, in a transaction that lasts until the result is disposed. */
   begin(statement: string): Promise<AsyncDisposable>
   runSource(settings: Properties, options: SourceRunOptions): Promise<SourceRun>
+  /** The names under which a table's rows are captured: its own, or those of its partitions. */
+  namesOf(table: Table): readonly string[]
   create(table: Table): readonly string[]
   /** The statements that let the connector read a new table. */
   publish(name: string): readonly string[]
@@ -64,6 +67,11 @@ export interface Dialect {
   readonly quietMs: number
   readonly steps: readonly Step[]
   createDatabase(server: Readonly<Record<string, string>>, name: string, model: Model): Promise<Database>
+}
+
+/** Returns the tables and partitions that have a topic. */
+export function topicNames({ model, database }: Pick<Session, 'model' | 'database'>): readonly string[] {
+  return model.tables.flatMap((table) => database.namesOf(table)).filter((name) => model.isCaptured(name))
 }
 
 export function definition({ name, kind }: Column): string {

@@ -21,6 +21,10 @@ export interface Table {
   readonly partitions: number[]
 }
 
+export const PARTITION_SUFFIX = '_p[0-9]+'
+export const partitionName = ({ name }: Table, partition: number): string => `${name}_p${partition}`
+const rootOf = (name: string): string => name.replace(new RegExp(`${PARTITION_SUFFIX}$`), '')
+
 /** What a change entitles the connector to do with a table. */
 export type Reaction = 'warning' | 'reread'
 
@@ -43,8 +47,9 @@ export class Model {
     this.draw = draw
   }
 
-  get captured(): readonly Table[] {
-    return this.tables.filter(({ name }) => !this.excluded.has(name))
+  /** Whether the connector's lists match a table or partition. */
+  isCaptured(name: string): boolean {
+    return this.capturedNames.includes(rootOf(name))
   }
 
   /** The names that the connector captures, including those that no table has yet. */
@@ -98,6 +103,7 @@ export class Model {
   }
 
   allows(reaction: Reaction, name: string): boolean {
-    return this.allowed[reaction].has(name)
+    const names = this.allowed[reaction]
+    return names.has(name) || (names.has(rootOf(name)) && !this.plainPartitions.has(name))
   }
 }

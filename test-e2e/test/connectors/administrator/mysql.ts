@@ -220,7 +220,6 @@ export function mysqlDialect(flavour: Flavour): Dialect {
         'snapshot.locking.mode': model.pick(['minimal', 'minimal', 'extended', 'none']),
       },
       hasTransactionalDdl: false,
-      allowsPartitions: true,
       needsRestartForNewTables: false,
       knowsEmptyTables: false,
       query,
@@ -230,6 +229,7 @@ export function mysqlDialect(flavour: Flavour): Dialect {
         return { [Symbol.asyncDispose]: () => other.end() }
       },
       runSource: (settings, options) => runSource(flavour === 'mysql' ? mysql : mariadb, settings, options),
+      namesOf: (table) => [table.name],
       create(table) {
         const columns = ['id integer NOT NULL', ...table.columns.map(definition), 'PRIMARY KEY (id)'].join(', ')
         const partitions = ` PARTITION BY RANGE (id) (${table.partitions.map(partitionDefinition).join(', ')})`

@@ -1,7 +1,7 @@
 // Judges a connector only by its records, its status and its failure.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Connector } from './connector.ts'
-import type { Database, Row } from './dialect.ts'
+import { type Database, type Row, topicNames } from './dialect.ts'
 import { MARKERS, type Model, SIGNALS } from './model.ts'
 import type { Topics } from './topics.ts'
 
@@ -57,9 +57,10 @@ export class Oracle {
    * `Fault` that outlasts the patience. If the task fails, this returns at once and leaves the judgment to the caller.
    */
   async compare(demands: Demands = {}): Promise<readonly Comparison[]> {
-    const { model, database, topics, connector, quietMs, patienceMs } = this.deps
+    const { database, topics, connector, quietMs, patienceMs } = this.deps
     const tables = new Map<string, readonly Row[]>()
-    for (const { name } of model.captured) tables.set(name, await database.query(`SELECT * FROM ${name} ORDER BY id`))
+    for (const name of topicNames(this.deps))
+      tables.set(name, await database.query(`SELECT * FROM ${name} ORDER BY id`))
     const endMs = performance.now() + MAX_PATIENCES * patienceMs
     for (let last = { state: '', sinceMs: 0 }; performance.now() < endMs; await sleep(MARKER_MS)) {
       await this.catchUp()
@@ -92,7 +93,12 @@ export class Oracle {
       if (difference !== null && !isNamed) return this.fault('silent difference', name, difference)
       if (isNamed && unnamed.includes(name)) return this.fault('lasting warning', name, 'it is named after its repair')
     }
-    const names = [...model.tables.map(({ name }) => name), ...model.plainPartitions, MARKERS, SIGNALS]
+    const names = [
+      ...[...model.tables, ...comparisons].map(({ name }) => name),
+      ...model.plainPartitions,
+      MARKERS,
+      SIGNALS,
+    ]
     const innocent = names.find((name) => this.isNamed(name) && !model.allows('warning', name))
     return innocent === undefined ? null : this.fault('needless warning', innocent, 'nothing harmful happened to it')
   }

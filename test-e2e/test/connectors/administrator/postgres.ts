@@ -18,7 +18,7 @@ import {
   type Session,
   upsert,
 } from './dialect.ts'
-import { type Model, PARTITION_IDS, type Table } from './model.ts'
+import { type Model, PARTITION_IDS, partitionName, type Table } from './model.ts'
 import { createTable, fill, stepsOf } from './steps.ts'
 
 const DEADLOCK = '40P01'
@@ -28,7 +28,6 @@ const STAGING = 'staging'
 /** A role that every server has. */
 const ROLE = 'pg_monitor'
 
-const partitionName = ({ name }: Table, partition: number): string => `${name}_p${partition}`
 const bounds = (partition: number): string =>
   `FOR VALUES FROM (${partition * PARTITION_IDS}) TO (${(partition + 1) * PARTITION_IDS})`
 const publicationMode = ({ settings }: Session): string | undefined => settings['publication.autocreate.mode']
@@ -43,13 +42,21 @@ function decorations({ model }: Session, { name }: Table): readonly string[] {
   ].filter(() => model.oneIn(2))
 }
 
+const isViaRoot = ({ settings }: Session): boolean => settings['publish.via.partition.root'] === 'true'
+
+/** Notes a partition that starts without rows. If it has a topic, it is a new table like any other. */
+function noteEmptyPartition(name: string, session: Session): void {
+  if (isViaRoot(session)) session.model.plainPartitions.add(name)
+  else if (['filtered', 'disabled'].includes(publicationMode(session) ?? '')) session.model.harm({ name })
+}
+
 async function attach(table: Table, session: Session, rows: 'empty' | 'filled'): Promise<void> {
   const { model } = session
   const partition = addPartition(table)
   const name = partitionName(table, partition)
   // Once a partition has rows, the connector cannot know that it had none when it was attached.
-  model.allow('reread', table.name)
-  if (rows === 'empty') model.plainPartitions.add(name)
+  model.allow('reread', isViaRoot(session) ? table.name : name)
+  if (rows === 'empty') noteEmptyPartition(name, session)
   else model.harm(table)
   await session.migrate(
     `CREATE TABLE ${name} (LIKE ${table.name} INCLUDING ALL)`,
@@ -62,7 +69,7 @@ async function attach(table: Table, session: Session, rows: 'empty' | 'filled'):
 function retire(table: Table, session: Session): string {
   const name = partitionName(table, table.partitions.shift() ?? 0)
   session.model.plainPartitions.delete(name)
-  loseRows(session, table)
+  if (isViaRoot(session)) loseRows(session, table)
   return name
 }
 
@@ -122,10 +129,11 @@ const STEPS = stepsOf(
     {
       name: 'create a partition',
       fits: isPartitioned,
-      async run(table, { model, migrate }) {
+      async run(table, session) {
         const partition = addPartition(table)
-        model.plainPartitions.add(partitionName(table, partition))
-        await migrate(`CREATE TABLE ${partitionName(table, partition)} PARTITION OF ${table.name} ${bounds(partition)}`)
+        const name = partitionName(table, partition)
+        noteEmptyPartition(name, session)
+        await session.migrate(`CREATE TABLE ${name} PARTITION OF ${table.name} ${bounds(partition)}`)
       },
     },
     {
@@ -205,7 +213,7 @@ const STEPS = stepsOf(
     },
     {
       name: 'attach a filled partition',
-      fits: isPartitioned,
+      fits: (table, session) => isPartitioned(table) && (isViaRoot(session) || !session.readsNoRows),
       run: (table, session) => attach(table, session, 'filled'),
     },
     {
@@ -269,9 +277,9 @@ async function createDatabase(server: Readonly<Record<string, string>>, name: st
   const sql = await connect(url, name)
   await sql.query(`CREATE SCHEMA ${STAGING}`)
   const mode = model.pick([null, null, 'all_tables', 'all_tables', 'filtered', 'filtered', 'disabled'])
-  const isViaRoot = !model.oneIn(3)
+  const viaRoot = !model.oneIn(3)
   if (mode === 'disabled')
-    await sql.query(`CREATE PUBLICATION ${PUBLICATION} WITH (publish_via_partition_root = ${isViaRoot})`)
+    await sql.query(`CREATE PUBLICATION ${PUBLICATION} WITH (publish_via_partition_root = ${viaRoot})`)
   const query = (statement: string): Promise<readonly Row[]> =>
     sql.query<Row>(statement).then(
       ({ rows }) => rows,
@@ -290,11 +298,10 @@ async function createDatabase(server: Readonly<Record<string, string>>, name: st
       'database.password': PASSWORD,
       'database.dbname': name,
       'slot.name': name,
-      'publish.via.partition.root': String(isViaRoot),
+      'publish.via.partition.root': String(viaRoot),
       ...(mode !== null && { 'publication.autocreate.mode': mode }),
     },
     hasTransactionalDdl: true,
-    allowsPartitions: isViaRoot,
     needsRestartForNewTables: mode === 'filtered',
     knowsEmptyTables: true,
     query,
@@ -304,6 +311,8 @@ async function createDatabase(server: Readonly<Record<string, string>>, name: st
       return { [Symbol.asyncDispose]: () => other.end() }
     },
     runSource: (settings, options) => runSource(postgres, settings, options),
+    namesOf: (table) =>
+      viaRoot || isPlain(table) ? [table.name] : table.partitions.map((partition) => partitionName(table, partition)),
     create(table) {
       const columns = ['id integer PRIMARY KEY', ...table.columns.map(definition)].join(', ')
       return [

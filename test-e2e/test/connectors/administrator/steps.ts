@@ -28,10 +28,10 @@ export const TRAFFIC: Step = {
 }
 
 /** Adds a table to the model. Returns undefined if the names are used up. */
-export function drawTable({ model, database }: Session): Table | undefined {
+export function drawTable({ model }: Session): Table | undefined {
   const name = model.newName()
   if (name === undefined) return undefined
-  const partitions = database.allowsPartitions && model.oneIn(2) ? [0, 1, 2] : []
+  const partitions = model.oneIn(2) ? [0, 1, 2] : []
   const table = { name, columns: [model.newColumn('number'), model.newColumn('text')], partitions }
   model.tables.push(table)
   return table

@@ -11,6 +11,8 @@ export class Topics {
   count = 0
   /** Whether changes may arrive again, because their offsets were lost. */
   mayRepeat = false
+  /** Whether a snapshot may be followed by changes that it already has, because it is not the first attempt. */
+  mayOverlap = false
   /** The first needless record of each table. */
   readonly needless = new Map<string, string>()
   private readonly model: Model
@@ -37,7 +39,7 @@ export class Topics {
 
   /** Shows in each history when something happened. */
   annotate(label: string): void {
-    for (const { name } of this.model.tables) this.record(name, `[${label}]`)
+    for (const name of new Set([...this.model.capturedNames, ...this.histories.keys()])) this.record(name, `[${label}]`)
   }
 
   /** Empties all topics. */
@@ -69,7 +71,7 @@ export class Topics {
 
   private checkNeed(name: string, operation: string, id: number): void {
     const { model, needless } = this
-    if (!model.capturedNames.includes(name) || model.allows('reread', name) || needless.has(name)) return
+    if (this.mayOverlap || !model.isCaptured(name) || model.allows('reread', name) || needless.has(name)) return
     const copy = this.copyOf(name)
     if (operation === 't' && copy.size > 0) needless.set(name, 'its topic was truncated')
     if (operation === 'r' && copy.has(id)) needless.set(name, `row ${id} was read again`)
