@@ -10,6 +10,23 @@ const ROWS = 4_000
 describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour) => {
   const database = useDatabase(flavour)
 
+  it('reads a table while DDL waits for the extended locks', async () => {
+    await database.empty('held')
+    const rows = Array.from({ length: ROWS }, (_, at) => `(${at}, repeat('x', 100))`).join()
+    await database.run(
+      'CREATE TABLE held.a (id int PRIMARY KEY, note text)',
+      `INSERT INTO held.a VALUES ${rows}`,
+      'CREATE TABLE held.b (id int PRIMARY KEY, n int) SELECT -1 AS id',
+    )
+    await using run = await database.source('held', { 'snapshot.locking.mode': 'extended' })
+    await run.take(1)
+    const indexed = database.run('CREATE INDEX n ON held.b (n)')
+    const waiting = "SELECT 1 FROM information_schema.PROCESSLIST WHERE STATE LIKE '%metadata lock'"
+    await expect.poll(() => database.run(waiting)).toHaveLength(1)
+    expect(idsOf(await run.take(ROWS, 20_000)).at(-1)).toBe(-1)
+    await indexed
+  })
+
   it.each([
     'OPTIMIZE TABLE altered.b',
     'ALTER TABLE altered.b MODIFY id bigint',

@@ -3,8 +3,9 @@ import type { SourceContext } from '@millrace/connect'
 import type { BinlogPosition } from '../binlog/position.ts'
 import type { MySqlConfig } from '../config.ts'
 import type { Database } from '../server/connection.ts'
+import { errorCode } from '../server/errors.ts'
 import { awaitPrepared, beginView, preparedTransactions } from '../server/visibility.ts'
-import type { CurrentTable } from '../tables/catalog.ts'
+import { type CurrentTable, lockMetadata } from '../tables/catalog.ts'
 import { SnapshotLock } from './lock.ts'
 
 export interface ViewDeps {
@@ -52,12 +53,20 @@ export async function openView({ context, connect }: ViewDeps, options: ViewOpti
   // MySQL's table locks already wait for prepared transactions, so no separate wait is needed with them.
   const waitsForPrepared = database.isMariaDb || !hasLock
   if (waitsForPrepared) await awaitPrepared(database, context)
-  await lock?.take(async () => (await options.tables(database)).map(({ path }) => path), context.signal)
+  const takeLock = async (): Promise<void> =>
+    lock?.take(async () => (await options.tables(database)).map(({ path }) => path), context.signal)
+  await takeLock()
   let before = hasLock ? null : await options.tables(database)
   for (let attempt = 1; ; attempt++) {
     const position = await beginView(database, { log: context.log, signal: context.signal, hasLock })
     const prepared = waitsForPrepared ? await preparedTransactions(database) : []
     const tables = await options.tables(database)
+    if (lock !== null && mode === 'extended' && !(await holdTables(database, tables))) {
+      await database.run('ROLLBACK')
+      await lock.release()
+      await takeLock()
+      continue
+    }
     if (before === null || isDeepStrictEqual(before, tables) || attempt === MAX_ATTEMPTS) {
       const lacksPrepared = prepared.length > 0
       if (lacksPrepared) context.log.warn({ prepared }, PREPARED)
@@ -67,5 +76,23 @@ export async function openView({ context, connect }: ViewDeps, options: ViewOpti
     }
     await database.run('ROLLBACK')
     before = tables
+  }
+}
+
+/**
+ * Takes the view's metadata locks in advance. Otherwise its reads would queue behind DDL that waits for the extended
+ * locks, which wait for those reads. The server cannot see that deadlock, because the locks have their own connection.
+ * Returns false if DDL is already waiting.
+ */
+async function holdTables(database: Database, tables: readonly CurrentTable[]): Promise<boolean> {
+  await database.run('SET @millrace_wait = @@lock_wait_timeout, lock_wait_timeout = 1')
+  try {
+    for (const { path } of tables) await lockMetadata(database, path)
+    return true
+  } catch (error) {
+    if (!['ER_LOCK_WAIT_TIMEOUT', 'ER_LOCK_DEADLOCK'].includes(errorCode(error))) throw error
+    return false
+  } finally {
+    await database.run('SET lock_wait_timeout = @millrace_wait')
   }
 }
