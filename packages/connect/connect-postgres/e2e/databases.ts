@@ -1,9 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { runSource, type SourceRun, type SourceRunOptions } from '@millrace/connect'
+import { runSource, type SourceMap, type SourceRun, type SourceRunOptions } from '@millrace/connect'
 import { startServer, type TestServer } from '@millrace/test-servers'
 import { Client } from 'pg'
-import { onTestFinished } from 'vitest'
+import { onTestFinished, vi } from 'vitest'
+import { changeOf } from '../../cdc/test/records.ts'
 import { postgres } from '../src/connector.ts'
+import { TableSearch } from '../src/snapshot/table-search.ts'
 
 /** A dedicated database for one test, on a shared server. */
 export interface Database extends AsyncDisposable {
@@ -134,6 +136,39 @@ export async function commitUntil(run: SourceRun, isTrue: () => Promise<boolean>
     })
     await run.commit()
   }
+}
+
+/** A field of the committed position in the WAL. Other offsets store the states of tables. */
+export function offsetField({ offsets }: SourceRun, field: string): SourceMap[string] | undefined {
+  return offsets.find(({ sourceOffset }) => 'lsn' in sourceOffset)?.sourceOffset[field]
+}
+
+/** Consumes and commits records until the connector streams and has an offset. */
+export async function streaming(run: SourceRun): Promise<SourceRun> {
+  const hasOffset = (): boolean => offsetField(run, 'lsn_commit') !== undefined
+  await commitUntil(run, () => hasOffset() && run.reports.statuses[0]?.startsWith('reading changes') === true)
+  return run
+}
+
+/**
+ * Returns the records, such as `items r1`, that arrive until the connector has acted on the current catalog. A search
+ * begins only when the previous one is applied and its tables are read.
+ */
+export async function recordsAfterSearches(run: SourceRun): Promise<readonly string[]> {
+  using search = vi.spyOn(TableSearch.prototype, 'find')
+  const texts: string[] = []
+  for (let isEmpty = false; search.mock.calls.length < 4 || !isEmpty;) {
+    const records = await run.take(1, 100).catch((error: Error) => {
+      if (!error.message.startsWith('only 0')) throw error
+      return []
+    })
+    isEmpty = records.length === 0
+    for (const record of records) {
+      const [operation, row] = changeOf(record)
+      texts.push(`${record.topic.split('.').at(-1)} ${operation}${(row?.['id'] as number | undefined) ?? ''}`)
+    }
+  }
+  return texts
 }
 
 let skippedMs = 0

@@ -4,7 +4,7 @@ import type { SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { changeOf } from '../../cdc/test/records.ts'
-import { commitUntil, createDatabase, type Database, skipAhead, startServer } from './databases.ts'
+import { commitUntil, createDatabase, type Database, offsetField, skipAhead, startServer } from './databases.ts'
 
 let server: TestServer
 beforeAll(async () => {
@@ -37,7 +37,7 @@ async function take(run: SourceRun, count: number): Promise<readonly string[]> {
 
 async function offsetsAfterSnapshot({ read }: Database): Promise<SourceRun['offsets']> {
   await using run = await read(SETTINGS)
-  await commitUntil(run, () => run.offsets[0]?.sourceOffset['lsn_commit'] !== undefined)
+  await commitUntil(run, () => offsetField(run, 'lsn_commit') !== undefined)
   return run.offsets
 }
 
@@ -64,7 +64,7 @@ describe.skipIf(!HAS_SERVERS)('referencing tables follow the truncate event of t
     expect(await take(run, 2)).toEqual(PARENTS_FIRST.slice(0, 2))
     await run.commit()
     await run.stop()
-    expect(run.offsets[0]?.sourceOffset['table_ids']).toContain('"public.files":[-')
+    expect(offsetField(run, 'table_ids')).toContain('"public.files":[-')
     await using next = await database.read(SETTINGS, { offsets: run.offsets })
     expect(await take(next, 6)).toEqual(PARENTS_FIRST)
   })

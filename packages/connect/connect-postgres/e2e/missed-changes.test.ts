@@ -5,7 +5,14 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { changeOf, idsOf } from '../../cdc/test/records.ts'
 import { ask, create, startCluster, startTestWorker } from '../../connect/test/workers.ts'
 import { postgres } from '../src/connector.ts'
-import { commitUntil, connectTo, createDatabase, type Database, startServer } from './databases.ts'
+import {
+  commitUntil,
+  connectTo,
+  createDatabase,
+  type Database,
+  recordsAfterSearches,
+  startServer,
+} from './databases.ts'
 
 const READER = { 'database.user': 'reader', 'database.password': 'secret' }
 const WHEN_NEEDED = { ...READER, 'snapshot.mode': 'when_needed' }
@@ -20,6 +27,11 @@ const CHANGING = {
   constant: ['ALTER TABLE @ ADD more integer DEFAULT 7'],
   numbered: ['ALTER TABLE @ ADD more serial'],
   converted: ['ALTER TABLE @ ALTER n TYPE integer USING n * 100', 'ALTER TABLE @ ADD more integer'],
+  retyped: ['ALTER TABLE @ DROP n, ADD n text'],
+  constant_vacuumed: ['ALTER TABLE @ ADD more integer DEFAULT 7', 'VACUUM FULL @'],
+  converted_vacuumed: ['ALTER TABLE @ ALTER n TYPE integer USING n * 100', 'VACUUM FULL @'],
+  reloaded_constant: ['TRUNCATE @; INSERT INTO @ VALUES (3)', 'ALTER TABLE @ ADD more integer DEFAULT 7'],
+  parts_brief: ['CREATE TABLE @_3 PARTITION OF @ FOR VALUES IN (3); INSERT INTO @ VALUES (3); DROP TABLE @_3'],
   bulk: ['ALTER TABLE @ SET UNLOGGED; INSERT INTO @ VALUES (3); ALTER TABLE @ SET LOGGED'],
   parts_emptied: ['TRUNCATE @_1'],
   parts_refilled: ['TRUNCATE @_1', 'INSERT INTO @ VALUES (1)', 'ANALYZE @'],
@@ -29,6 +41,7 @@ const CHANGING = {
 }
 const HARMLESS = {
   extended: ['ALTER TABLE @ ADD more integer', 'ALTER TABLE @ ALTER more SET DEFAULT 1, ALTER n SET NOT NULL'],
+  exchanged: ['ALTER TABLE @ DROP n, ADD more text'],
   vacuumed: ['VACUUM FULL @', 'UPDATE @ SET n = 0'],
   clustered: ['CLUSTER @ USING @_pkey', 'REINDEX TABLE @'],
   reloaded: ['TRUNCATE @; INSERT INTO @ VALUES (3)'],
@@ -157,6 +170,7 @@ describe.skipIf(!HAS_SERVERS)('a topic that misses changes', () => {
     if (offsets !== null) run = await database.read(READER, { offsets })
     const marked = () => run.offsets.flatMap(({ sourcePartition }) => sourcePartition['stale_table'] ?? [])
     await commitUntil(run, () => marked().includes('public.items'))
+    await recordsAfterSearches(run)
     await runUntil(run, 'may lack changes')
     expect(new Set(marked())).toEqual(new Set(['items', ...Object.keys(CHANGING)].map((name) => `public.${name}`)))
   })
@@ -168,6 +182,51 @@ describe.skipIf(!HAS_SERVERS)('a topic that misses changes', () => {
     await database.sql.query(ITEMS.replaceAll('items', 'later'))
     await using run = await database.read(READER, { offsets })
     await expect.poll(() => run.reports.statuses[0]).toContain('the topic of public.items may lack changes')
+  })
+
+  it('is reported if its table was outside a published schema while the task was stopped', async () => {
+    await using database = await open()
+    await database.sql.query(`CREATE SCHEMA away; CREATE TABLE others (id integer PRIMARY KEY);
+      RESET ROLE; CREATE PUBLICATION dbz_publication FOR TABLES IN SCHEMA public`)
+    const offsets = await runUntil(await database.read(READER))
+    await database.sql.query(
+      'ALTER TABLE items SET SCHEMA away; DELETE FROM away.items; ALTER TABLE away.items SET SCHEMA public',
+    )
+    await database.sql.query('ALTER TABLE others OWNER TO pg_monitor')
+    await using run = await database.read(READER, { offsets })
+    await expect.poll(() => run.reports.statuses[0]).toContain('the topic of public.items may lack changes')
+  })
+
+  it('gets the rows of a table that the connector adds to a filtered publication', async () => {
+    await using database = await open()
+    const settings = { ...READER, 'publication.autocreate.mode': 'filtered' }
+    const first = await database.read({ ...settings, 'table.include.list': 'public.items' })
+    await first.take(2)
+    await database.sql.query(ITEMS.replaceAll('items', 'later'))
+    expect(await recordsAfterSearches(first)).toEqual([])
+    await using run = await database.read(settings, { offsets: await runUntil(first) })
+    expect(await recordsAfterSearches(run)).toEqual(['later r1', 'later r2'])
+    await database.sql.query(ITEMS.replaceAll('items', 'last'))
+    expect(await recordsAfterSearches(run)).toEqual(['last r1', 'last r2'])
+    expect(run.reports.statuses[0]).toMatch(/^reading changes at \S+$/)
+  })
+
+  it('is reported if the slot has advanced but the offsets are gone, and no snapshot is wanted', async () => {
+    await using database = await open()
+    const settings = { ...READER, 'snapshot.mode': 'no_data' }
+    const strict = { ...settings, 'strict.guards.enable': 'true' }
+    // A task that stops before its first commit has not advanced the slot.
+    const first = await database.read(strict)
+    await expect.poll(() => first.reports.statuses[0]).toMatch(/^reading changes/)
+    await first.stop()
+    const [start, second] = [await database.confirmed(), await database.read(strict)]
+    await database.sql.query('INSERT INTO items VALUES (3)')
+    await commitUntil(second, async () => (await database.confirmed()) !== start)
+    await second.stop()
+    const refused = await database.read(strict)
+    await expect(refused.take(1)).rejects.toThrow('the connector has no offset, but has advanced its slot')
+    await refused.stop().catch(() => undefined)
+    await runUntil(await database.read(settings), 'the topic of public.items may lack changes')
   })
 
   it('is reported until a repair', async () => {

@@ -1,10 +1,11 @@
 // Tests where the connector resumes: after a restart, with a busy, lost or new slot, and during long transactions.
+import type { SourceRecord, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import type { Client } from 'pg'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { changeOf, idsOf } from '../../cdc/test/records.ts'
 import { parseLsn } from '../src/replication/position.ts'
-import { commitUntil, connectTo, createDatabase, skipAhead, startServer } from './databases.ts'
+import { commitUntil, connectTo, createDatabase, skipAhead, startServer, streaming } from './databases.ts'
 
 const TABLE = 'CREATE TABLE items (id integer PRIMARY KEY, note text)'
 
@@ -43,7 +44,7 @@ it.skipIf(!HAS_SERVERS)(
 )
 
 it.skipIf(!HAS_SERVERS)(
-  'deletes of rows from an interrupted snapshot are emitted after the next snapshot',
+  'deletes of rows from an interrupted snapshot are emitted before the next snapshot',
   async () => {
     await using database = await createDatabase(server, TABLE)
     const { sql, read } = database
@@ -54,11 +55,32 @@ it.skipIf(!HAS_SERVERS)(
     await first.stop()
     await sql.query('DELETE FROM items WHERE id < 3')
     await using second = await read({}, { offsets: first.offsets })
-    expect(idsOf(await second.take(2_998))[0]).toBe(3)
     const deletions = await second.take(4)
     expect(deletions.map(({ key }) => key?.value)).toEqual([{ id: 1 }, { id: 1 }, { id: 2 }, { id: 2 }])
+    expect(idsOf(await second.take(2_998))[0]).toBe(3)
   },
 )
+
+it.skipIf(!HAS_SERVERS)('changes that are older than a snapshot precede it, once, also across restarts', async () => {
+  await using database = await createDatabase(
+    server,
+    'CREATE TABLE items (id integer PRIMARY KEY, price integer); INSERT INTO items VALUES (1, 5)',
+  )
+  const { sql, read } = database
+  await (await streaming(await read())).stop()
+  await sql.query('UPDATE items SET price = 6; UPDATE items SET price = 7')
+  await sql.query('ALTER TABLE items ALTER price TYPE bigint USING price * 100')
+  const prices: string[] = []
+  // The first run has no offsets, as after a reset.
+  for (let offsets: SourceRun['offsets'] = []; prices.length < 3;) {
+    await using run = await read({}, { offsets })
+    const [operation, row] = changeOf((await run.take(1))[0] as SourceRecord)
+    prices.push(`${operation} ${String(row?.['price'])}`)
+    await run.commit()
+    offsets = run.offsets
+  }
+  expect(prices).toEqual(['u 6', 'u 7', 'r 700'])
+})
 
 it.skipIf(!HAS_SERVERS)('the position counts the rows of a COPY that share one LSN', async () => {
   await using database = await createDatabase(server, TABLE)

@@ -165,6 +165,8 @@ describe.skipIf(!HAS_SERVERS)('a table that is created later', () => {
     await sql.query(COPY)
     await sql.query('DELETE FROM t WHERE id = 1')
     await using second = await read({ 'skipped.operations': 'none' }, { offsets: first.offsets })
+    const earlier = await second.take(1 + 2 * 1_997)
+    expect(changeOf(earlier[0] as SourceRecord)).toEqual(['u', { id: 1, note: 'old' }])
     expect((await second.take(3)).map((record) => [changeOf(record)[0], ...idsOf([record])])).toEqual([
       ['t', undefined],
       ['r', 2],

@@ -81,7 +81,7 @@ const STOPS: Readonly<Record<string, Stop>> = {
   'in a snapshot': {
     statements: ['DELETE FROM items WHERE id = 1'],
     offset: (lsn) => ({ lsn, snapshot: 'INITIAL', last_snapshot_record: false, snapshot_completed: false }),
-    records: 'r2 r3 d1 tombstone',
+    records: 'd1 tombstone r2 r3',
   },
   'in an incremental snapshot': {
     statements: [],

@@ -4,7 +4,7 @@ import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { changeOf } from '../../cdc/test/records.ts'
 import { TableSearch } from '../src/snapshot/table-search.ts'
-import { commitUntil, createDatabase, type Database, skipAhead, startServer } from './databases.ts'
+import { commitUntil, createDatabase, type Database, offsetField, skipAhead, startServer } from './databases.ts'
 
 let server: TestServer
 beforeAll(async () => {
@@ -48,10 +48,7 @@ async function take(run: SourceRun, count: number): Promise<string> {
 
 async function started({ read }: Database, settings: Settings, options: SourceRunOptions = {}): Promise<SourceRun> {
   const run = await read(settings, options)
-  await commitUntil(
-    run,
-    () => run.offsets[0]?.sourceOffset['lsn_commit'] !== undefined && statusOf(run).startsWith('reading'),
-  )
+  await commitUntil(run, () => offsetField(run, 'lsn_commit') !== undefined && statusOf(run).startsWith('reading'))
   return run
 }
 
@@ -148,7 +145,7 @@ describe.skipIf(!HAS_SERVERS)('a topic gets a truncation and the rows of the tab
       await using third = await restarted(second, database, 'CHECKPOINT', settings)
       blockedSearch.mockRestore()
       expect(await take(third, 2)).toBe('r2 r3')
-      const horizon = (): number => Number(third.offsets[0]?.sourceOffset['table_horizon'])
+      const horizon = (): number => Number(offsetField(third, 'table_horizon'))
       const before = horizon()
       await commitUntil(third, async () => {
         skipAhead(60_000)
@@ -184,18 +181,18 @@ describe.skipIf(!HAS_SERVERS)('a topic gets a truncation and the rows of the tab
     const settings = { ...ALL_TABLES, ...TRUNCATIONS, 'snapshot.mode': 'always' }
     const statements = `INSERT INTO shop.orders VALUES (5); ${SWAP}`
     await using run = await restarted(await started(database, settings), database, statements, settings)
-    expect(await take(run, 3)).toBe('t r2 r3')
+    expect(await take(run, 4)).toBe('c5 t r2 r3')
     await database.sql.query('INSERT INTO shop.orders VALUES (4)')
     expect(await take(run, 1)).toBe('c4')
   })
 
-  it('that had another name among the changes which follow a repeated snapshot', async () => {
+  it('that had another name among the changes which precede a repeated snapshot', async () => {
     await using database = await createDatabase(server, ORDERS)
     const settings = { ...TRUNCATIONS, ...LISTED, 'snapshot.mode': 'always' }
     const statements = `INSERT INTO shop.orders VALUES (5); ALTER TABLE shop.orders RENAME TO away;
       DELETE FROM shop.away WHERE id = 5; ALTER TABLE shop.away RENAME TO orders`
     await using run = await restarted(await started(database, settings), database, statements, settings)
-    expect(await take(run, 4)).toBe('r1 c5 t r1')
+    expect(await take(run, 3)).toBe('c5 t r1')
   })
 
   it('when it is published and granted, for a user who may only read; the status says what is missing', async () => {
@@ -207,9 +204,7 @@ describe.skipIf(!HAS_SERVERS)('a topic gets a truncation and the rows of the tab
     const login = { 'database.user': user, 'database.password': 'secret', 'publication.autocreate.mode': 'disabled' }
     await using run = await started(database, { ...login, ...LISTED, ...TRUNCATIONS })
     await sql.query(SWAP)
-    await expect
-      .poll(() => statusOf(run))
-      .toContain('shop.orders was replaced by a table that is not in the publication')
+    await expect.poll(() => statusOf(run)).toContain('not in the publication, and not read: shop.orders')
     await sql.query('ALTER PUBLICATION dbz_publication ADD TABLE shop.orders')
     await expect.poll(() => statusOf(run)).toContain('shop.orders cannot be read: permission denied')
     await sql.query(`GRANT SELECT ON shop.orders TO ${user}`)
@@ -233,7 +228,7 @@ it.skipIf(!HAS_SERVERS)(
     await expect
       .poll(() => statusOf(run))
       .toContain('rows of a former table or partition stay in the topic of shop.orders,')
-    expect(warnings).toEqual([expect.stringContaining('rows of the former table stay in the topic')])
+    expect(warnings).toEqual([expect.stringContaining('rows of a former table or partition stay in the topic')])
   },
 )
 
@@ -244,7 +239,7 @@ it.skipIf(!HAS_SERVERS)('the topic of a partitioned table follows partitions tha
   await using database = await createDatabase(server, tables)
   const { sql } = database
   await using run = await started(database, { 'publish.via.partition.root': 'true', ...LISTED, ...TRUNCATIONS })
-  const known = (): unknown => run.offsets[0]?.sourceOffset['table_ids']
+  const known = (): unknown => offsetField(run, 'table_ids')
   const before = known()
   await sql.query(`CREATE TABLE ${partition(4)}; INSERT INTO shop.orders VALUES (4)`)
   expect(await take(run, 1)).toBe('c4')
@@ -341,9 +336,9 @@ it.skipIf(!HAS_SERVERS)('table and catalog maintenance causes no table to be rer
     REINDEX TABLE CONCURRENTLY shop.copy; CLUSTER shop.copy USING copy_pkey;
     CREATE TABLE shop.next (LIKE shop.orders); ALTER TABLE shop.orders ATTACH PARTITION shop.next FOR VALUES IN (5)`
   const first = await started(database, settings)
-  const before = first.offsets[0]?.sourceOffset['table_ids']
+  const before = offsetField(first, 'table_ids')
   await using run = await restarted(first, database, statements, settings)
-  await expect.poll(() => run.commit().then(() => run.offsets[0]?.sourceOffset['table_ids'] ?? before)).not.toBe(before)
+  await expect.poll(() => run.commit().then(() => offsetField(run, 'table_ids') ?? before)).not.toBe(before)
   await database.sql.query('INSERT INTO shop.orders VALUES (4), (5)')
   expect(await take(run, 2)).toBe('c4 c5')
 })

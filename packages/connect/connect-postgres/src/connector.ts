@@ -1,5 +1,5 @@
 import { VERSION } from '@millrace/base'
-import { eventProblems, hasEventKey, compilePattern, StaleTopics } from '@millrace/cdc'
+import { eventProblems, hasEventKey, compilePattern, TableStates } from '@millrace/cdc'
 import type { ConfigProblem, SourceConnector } from '@millrace/connect'
 import { CONFIG, type PostgresConfig } from './config.ts'
 import { parsePosition } from './replication/position.ts'
@@ -25,7 +25,7 @@ export const postgres: SourceConnector<typeof CONFIG> = {
   checkPosition({ sourcePartition, sourceOffset }) {
     if (typeof sourcePartition['server'] !== 'string')
       throw new Error('A partition of this connector is { "server": TOPIC_PREFIX }.')
-    if (!StaleTopics.isMark(sourcePartition)) parsePosition(sourceOffset)
+    if (!TableStates.isState(sourcePartition)) parsePosition(sourceOffset)
   },
   verifier: (context) => PostgresVerifier.open(context),
   createTask: () => new PostgresTask(),

@@ -1,7 +1,5 @@
-import { AFTER_GAP, type ChangeEvents, selectOverride, snapshotFilter } from '@millrace/cdc'
-import { hasStrictGuards, type Logger, pause, type SourceContext, type SourceMap } from '@millrace/connect'
-import type { Client } from 'pg'
-import { NO_OVERLAP, type Overlap } from './changes/logged-tables.ts'
+import { AFTER_GAP } from '@millrace/cdc'
+import { hasStrictGuards, type Logger, pause, type SourceMap } from '@millrace/connect'
 import type { PostgresConfig } from './config.ts'
 import type { Publications } from './publications/own-publications.ts'
 import {
@@ -25,35 +23,25 @@ import {
   type Slot,
 } from './replication/slot.ts'
 import { closeClient, connect, backendPid } from './server/connection.ts'
-import { batchBytes } from './server/copy-reader.ts'
 import { LostConnection } from './server/errors.ts'
-import { beginWith, Snapshot } from './snapshot/snapshot.ts'
-import { capturedTables, hasTruncations, tableFilter } from './tables/table-filter.ts'
-import { type CurrentTable, currentTables, slotHorizon } from './tables/current-tables.ts'
+import { PendingSnapshot, type TaskDeps, topicsAt } from './snapshot/pending-snapshot.ts'
+import { beginWith } from './snapshot/snapshot.ts'
+import { tableFilter, wantsRows } from './tables/table-filter.ts'
 import { publishedTables } from './tables/published-tables.ts'
-import { TableFiles } from './tables/table-files.ts'
 import { StoredKeys } from './tables/table-keys.ts'
-import type { TableWarnings } from './tables/table-warnings.ts'
-import { tableKey, TopicTables } from './tables/topic-tables.ts'
 
-export interface StartDeps {
-  readonly context: SourceContext<PostgresConfig>
-  readonly events: ChangeEvents
-  readonly partition: SourceMap
-  readonly publications: Publications
-  readonly warnings: TableWarnings
-  /** A connection for queries about the database. */
-  readonly sql: Client
-  /** The position that this task had reached before it lost its connection, or null on its first start. */
+export interface StartDeps extends TaskDeps {
+  /** The position that this task had reached before it lost its connection. Null unless its snapshot is complete. */
   readonly last: Position | null
+  /** The last offset that this task has returned, or else the committed one. It counts only without `last`. */
+  readonly offset: SourceMap | null
 }
 
 export interface Start {
   /** Where streaming starts. */
   readonly position: Position
-  /** The snapshot to read before streaming, or null if the rows are already in the topics. */
-  readonly snapshot: Snapshot | null
-  readonly overlap: Overlap
+  /** The snapshot to read, or null if the rows are already in the topics. */
+  readonly snapshot: PendingSnapshot | null
 }
 
 /**
@@ -68,28 +56,29 @@ const BLOCKERS_MS = 1_000
 
 /** Decides between a snapshot and streaming, and prepares the publication and the slot. */
 export async function prepareStart(deps: StartDeps): Promise<Start | Gap> {
-  const { config, offset: committedOffset } = deps.context
+  const { config } = deps.context
   const replication = await connect(deps.context, 'replication')
   try {
     const server = await identifySystem(replication)
     const slot = await findSlot(deps.sql, config['slot.name'])
     checkSlot(config, slot)
     if (slot?.isPending === true) throw await stillPending(deps, slot)
-    const offset = deps.last === null ? await committedOffset(deps.partition) : null
+    const offset = deps.last === null ? deps.offset : null
     const before = deps.last ?? knownPosition(offset, slot, deps.context)
     const position = before === null ? null : await usablePosition(before, slot, { deps, server, replication })
     if (before !== null && position === null) return { gapOffset: { ...snapshotOffset(before), [AFTER_GAP]: true } }
-    const isWanted = deps.last === null ? isSnapshotWanted(config['snapshot.mode'], position) : position === null
+    const isWanted = deps.last === null ? isSnapshotWanted(config, position) : position === null
     // Adopt the server's current identity, because after a failover the next changes belong to a new timeline.
     if (position !== null && !isWanted)
       return {
         position: { ...position, identity: serverIdentity(server), keys: await keysAt(deps, position) },
         snapshot: null,
-        overlap: NO_OVERLAP,
       }
     const tables = deps.last?.tables ?? storedTables(offset)
-    const hasGap = before === null && offset !== null && hasGapInSnapshot(config, slot, offset)
-    return await freshStart({ ...deps, server, replication, tables, hasGap }, { slot, isWanted, position })
+    const fresh = { ...deps, server, replication, tables }
+    const isInterrupted = before === null && offset !== null
+    const earlier = isInterrupted ? await afterInterruption(fresh, slot, offset) : { position, hasGap: false }
+    return await freshStart(fresh, { slot, isWanted, ...earlier })
   } finally {
     await closeClient(replication)
   }
@@ -143,13 +132,17 @@ function knownPosition(
 }
 
 /**
- * Whether the topics have missed changes before or since an incomplete snapshot. The slot may have been dropped, or be
- * further ahead because the Kafka cluster was restored to a point during the snapshot.
+ * Returns the position of an incomplete snapshot, unless the topics have missed changes before or since it. The slot
+ * may have been dropped, or be further ahead because the Kafka cluster was restored to a point during the snapshot.
  */
-function hasGapInSnapshot(config: PostgresConfig, slot: Slot | null, offset: SourceMap): boolean {
-  if (offset[AFTER_GAP] === true) return true
-  if (slot === null) return config['snapshot.mode'] !== 'initial_only'
-  return offset['system_id'] !== undefined && slot.confirmed > parsePosition(offset).change
+async function afterInterruption(deps: FreshDeps, slot: Slot | null, offset: SourceMap): Promise<Earlier> {
+  if (offset[AFTER_GAP] === true) return { position: null, hasGap: true }
+  if (slot === null) return { position: null, hasGap: deps.context.config['snapshot.mode'] !== 'initial_only' }
+  if (offset['system_id'] === undefined) return { position: null, hasGap: false }
+  const stored = parsePosition(offset)
+  const position = { ...stored, committed: stored.committed || stored.change }
+  const hasGap = (await gapAfter(position, slot, deps)) !== null
+  return { position: hasGap ? null : position, hasGap }
 }
 
 /**
@@ -198,16 +191,33 @@ async function usablePosition(
  * while the tables are idle. So this counts as a gap only with strict guards, and otherwise leaves a warning.
  */
 async function unprovenSlot(position: Position, slot: Slot | null, deps: StartDeps): Promise<string | null> {
-  const { context, events, publications, sql, warnings } = deps
   const reached = Math.max(position.committed, position.change)
   // The restart LSN of Debezium's own slot stays behind the offset for much longer than the confirmed LSN does.
   if (position.identity !== null || slot === null || slot.restart <= reached) return null
   const reason = `the slot begins at ${formatLsn(slot.confirmed)}, after Debezium's offset ${formatLsn(reached)}, and may have been recreated`
-  if (hasStrictGuards(context.properties)) return reason
+  if (hasStrictGuards(deps.context.properties)) return reason
+  await markAll(deps, reason)
+  return null
+}
+
+/**
+ * Handles a slot that has advanced although the connector has no offset and takes no snapshot. After a restore of the
+ * Kafka cluster the topics lack changes, but after a reset of the offsets they do not.
+ */
+async function checkLostOffset(deps: StartDeps, { confirmed }: Slot): Promise<void> {
+  const { context, offset, publications } = deps
+  if (offset !== null || publications.own === null || confirmed <= publications.since) return
+  const reason = `the connector has no offset, but has advanced its slot to ${formatLsn(confirmed)}, as after a restore of the Kafka cluster`
+  if (!hasStrictGuards(context.properties)) return markAll(deps, reason)
+  throw new Error(
+    `Changes may be missing: ${reason}. Take a snapshot with snapshot.mode=when_needed, or drop the slot to stream only new changes.`,
+  )
+}
+
+async function markAll({ context, events, publications, sql, states }: StartDeps, reason: string): Promise<void> {
   const includes = tableFilter(context.config, events)
   for (const { path } of await publishedTables(sql, publications))
-    if (includes(path) && !events.signals.has(path)) warnings.missedChanges(tableKey(path), reason)
-  return null
+    if (includes(path) && !events.signals.has(path)) states.mark(path.join('.'), 'missed', reason)
 }
 
 /**
@@ -232,121 +242,77 @@ export function slotLostError(config: PostgresConfig, { limit }: Slot): Error {
   )
 }
 
-function isSnapshotWanted(mode: PostgresConfig['snapshot.mode'], position: Position | null): boolean {
-  if (mode === 'always') return true
-  return position === null && mode !== 'no_data' && mode !== 'never'
+function isSnapshotWanted(config: PostgresConfig, position: Position | null): boolean {
+  return config['snapshot.mode'] === 'always' || (position === null && wantsRows(config))
 }
 
 interface FreshDeps extends StartDeps, ServerLink {
   /** The serialized mapping of topics to tables from the last offset. */
   readonly tables: string | null
+}
+
+/** What an earlier run has left. */
+interface Earlier {
+  /** The position up to which the topics have all changes, or null if it is unknown. */
+  readonly position: Position | null
   /** Whether the topics have missed changes, and so may still contain deleted rows. */
   readonly hasGap: boolean
 }
 
 /**
- * Creates a slot, which exports a snapshot at a known LSN so that streaming can follow without a gap.
- *
- * If the connector already has a slot, the new one is temporary. The old slot is not advanced until the snapshot is in
- * the topics, and its changes are then replayed. The replay is needed because an earlier, interrupted snapshot may have
- * emitted rows that have since been deleted.
+ * Creates a slot, which exports a snapshot at a known LSN so that streaming can follow without a gap. If the connector
+ * already has a slot, the new one is temporary, and the changes in the old one precede the snapshot's rows.
  */
 async function freshStart(
   deps: FreshDeps,
-  {
-    slot,
-    isWanted,
-    position: last,
-  }: { readonly slot: Slot | null; readonly isWanted: boolean; readonly position: Position | null },
+  { slot, isWanted, position: last, hasGap }: Earlier & { readonly slot: Slot | null; readonly isWanted: boolean },
 ): Promise<Start> {
-  const { context, publications, replication, sql } = deps
+  const { context, publications, replication, sql, tables } = deps
   const { config } = context
   // New publications mean that this is the first snapshot, so the topics are still empty.
   const isAgain = isWanted && !publications.isNew
   const added = (await publications.own?.assignAll(sql, isAgain)) ?? []
-  const keys = await keysAt(deps, last)
+  const state = { keys: await keysAt(deps, last), identity: serverIdentity(deps.server), ...(tables && { tables }) }
   // An existing slot can replay its changes only if the publications already existed when those changes were made.
   // After an interrupted start, the publications may have been created later.
   const isUsable = slot !== null && !slot.isLost
   const hasChanges = isUsable && (last?.committed ?? slot.confirmed) >= publications.since
-  if (hasChanges && !isWanted)
-    return { position: { ...startAt(deps, slot.confirmed), keys }, snapshot: null, overlap: NO_OVERLAP }
+  const resumed = hasChanges ? { ...(last ?? startAt(slot.confirmed)), ...state } : null
+  if (hasChanges && !isWanted) await checkLostOffset(deps, slot)
+  if (resumed !== null && !isWanted) return { position: resumed, snapshot: null }
   if (slot?.isLost === true) await sql.query('SELECT pg_drop_replication_slot($1)', [config['slot.name']])
   if (isWanted) await pause(config['snapshot.delay.ms'], { signal: context.signal })
   context.signal.throwIfAborted()
   // Also use a temporary slot in `initial_only` mode, which never streams. PostgreSQL would retain WAL forever for a
   // permanent slot.
-  const isTemporary = isUsable || config['snapshot.mode'] === 'initial_only'
-  const created = await whileWaiting(deps, () => createSlot(replication, config, isTemporary))
+  const isStreamed = config['snapshot.mode'] !== 'initial_only'
+  const { start: lsn, snapshot } = await whileWaiting(deps, () =>
+    createSlot(replication, config, isUsable || !isStreamed),
+  )
   const { rows } = await sql.query<{ next: string }>(
     'SELECT txid_snapshot_xmax(txid_current_snapshot()) % (2^32)::bigint AS next',
   )
-  const start = hasChanges ? (last?.committed ?? slot.confirmed) : created.start
+  const transaction = Number(rows[0]?.next)
   if (isUsable && !hasChanges)
-    await sql.query('SELECT pg_replication_slot_advance($1, $2)', [config['slot.name'], formatLsn(start)])
-  const position = { ...startAt(deps, start), transaction: Number(rows[0]?.next), keys }
-  if (!isWanted) return withoutRows(deps, position)
-  return beginSnapshot(deps, created, { position, newTables: isAgain ? added.map(({ id }) => id) : [] })
-}
-
-async function withoutRows(deps: FreshDeps, position: Position): Promise<Start> {
-  const { after, files } = await topicsAt(deps.sql, deps, () => false)
-  return { position: { ...position, tables: after, files }, snapshot: null, overlap: NO_OVERLAP }
-}
-
-interface SnapshotTopics {
-  /**
-   * The serialized mapping of topics to tables. Offsets carry `during` while the snapshot runs, and `after` once it is
-   * complete.
-   */
-  readonly during: string
-  readonly after: string
-  readonly files: string
-  /** The tables whose topics contain rows of an earlier table, or have missed deletes. */
-  readonly replaced: readonly { readonly id: number; readonly name: string }[]
-}
-
-/**
- * Maps each topic to its table, using the catalog as `sql` sees it. `isRead` selects the tables that the snapshot
- * includes. A replaced table that is not included is read later.
- */
-async function topicsAt(
-  sql: Client,
-  { context, events, publications, tables, hasGap, warnings }: FreshDeps,
-  isRead: (table: CurrentTable) => boolean,
-): Promise<SnapshotTopics> {
-  const { config } = context
-  const horizon = await slotHorizon(sql, config['slot.name'])
-  const captured = capturedTables(await currentTables(sql, horizon, publications.names), config, events)
-  const published = captured.filter(({ isPublished }) => isPublished)
-  const topics = new TopicTables(tables)
-  topics.compare(published, { filled: new Set(), hasTruncations: true })
-  for (const table of published.filter(({ path }) => !topics.hasFormerRows(tableKey(path)))) {
-    topics.follow(table)
-    if (!hasGap) continue
-    // Truncate the topic only if the snapshot will emit all of the table's rows afterwards.
-    if (isRead(table) && selectOverride(context.properties, table.path) === null) topics.release(tableKey(table.path))
-    else warnings.missedChanges(tableKey(table.path), 'the snapshot after a gap does not read all its rows')
+    await sql.query('SELECT pg_replication_slot_advance($1, $2)', [config['slot.name'], formatLsn(lsn)])
+  if (!hasChanges) await publications.own?.beginAt(sql, lsn)
+  const position = (isStreamed ? resumed : null) ?? { ...startAt(lsn), transaction, ...state }
+  if (!isWanted) {
+    const { after } = await topicsAt(deps, { reached: position, hasGap, isRead: () => false })
+    return { position: { ...position, ...after }, snapshot: null }
   }
-  const replaced = published.filter(({ path }) => topics.hasFormerRows(tableKey(path)))
-  const during = topics.text
-  const read = replaced.filter(isRead)
-  for (const table of read) topics.follow(table)
-  const files = await TableFiles.textOf(sql, captured)
-  return { during, after: topics.text, files, replaced: read.map(({ id, path }) => ({ id, name: tableKey(path) })) }
+  const reader = await connect(context, 'sql')
+  await reader.query(beginWith(snapshot)).catch(async (error: unknown) => {
+    await closeClient(reader)
+    throw error
+  })
+  const newTables = isAgain ? added.map(({ id }) => id) : []
+  return { position, snapshot: new PendingSnapshot(deps, { reader, lsn, transaction, hasGap, newTables }) }
 }
 
-function startAt({ server }: FreshDeps, committed: number): Position {
+function startAt(committed: number): Position {
   const timeMicros = Date.now() * 1000
-  return {
-    committed,
-    transaction: null,
-    change: committed,
-    done: 0,
-    identity: serverIdentity(server),
-    timeMicros,
-    progress: {},
-  }
+  return { committed, transaction: null, change: committed, done: 0, identity: null, timeMicros, progress: {} }
 }
 
 function serverIdentity({ systemId, timeline }: Server): Identity {
@@ -368,31 +334,5 @@ async function whileWaiting(
     return await create()
   } finally {
     clearInterval(timer)
-  }
-}
-
-async function beginSnapshot(
-  deps: FreshDeps,
-  created: CreatedSlot,
-  { position: start, newTables }: Pick<Start, 'position'> & Pick<Overlap, 'newTables'>,
-): Promise<Start> {
-  const { context, events, partition, publications, sql: present, warnings } = deps
-  const { config, properties, log, signal } = context
-  const sql = await connect(context, 'sql')
-  try {
-    await sql.query(beginWith(created.snapshot))
-    const { during, after, files, replaced } = await topicsAt(sql, deps, snapshotFilter(config, events))
-    if (!hasTruncations(config))
-      for (const { name } of replaced) warnings[deps.hasGap ? 'missedDeletions' : 'replaced'](name)
-    const position = { ...start, tables: after, files }
-    const offset = snapshotOffset({ ...start, tables: during })
-    const truncated = [...newTables, ...replaced.map(({ id }) => id)]
-    const about = { config, properties, events, partition, publications, position, offset, truncated, log, signal }
-    const includes = tableFilter(config, events)
-    const snapshot = new Snapshot({ ...about, includes, sql, present, bufferBytes: batchBytes(context) })
-    return { position, snapshot, overlap: { lsn: created.start, newTables } }
-  } catch (error) {
-    await closeClient(sql)
-    throw error
   }
 }

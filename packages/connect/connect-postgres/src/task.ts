@@ -1,14 +1,21 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { AFTER_GAP, ChangeEvents, hasElapsed, readNextChunk, runHeartbeatQuery, type SourceItem } from '@millrace/cdc'
+import {
+  AFTER_GAP,
+  ChangeEvents,
+  hasElapsed,
+  readNextChunk,
+  runHeartbeatQuery,
+  type SourceItem,
+  type TableStates,
+} from '@millrace/cdc'
 import type { SourceContext, SourceMap, SourcePosition, SourceRemoval, SourceTask } from '@millrace/connect'
 import { type Client, DatabaseError } from 'pg'
 import { ChangeReader, type ReaderDeps } from './changes/change-reader.ts'
-import { NO_OVERLAP, type Overlap } from './changes/logged-tables.ts'
 import { SOURCE } from './changes/source-info.ts'
 import type { PostgresConfig } from './config.ts'
 import type { Publications } from './publications/own-publications.ts'
 import { preparePublications } from './publications/publication.ts'
-import { type Identity, formatLsn, type Position } from './replication/position.ts'
+import { type Identity, formatLsn, type Position, tableStates } from './replication/position.ts'
 import { Replication } from './replication/replication.ts'
 import { SlotMonitor } from './replication/slot-monitor.ts'
 import { findSlot, keepSlot } from './replication/slot.ts'
@@ -18,14 +25,15 @@ import { awaitResponse, asLostConnection, LostConnection } from './server/errors
 import { committingTransactions, untilVisible } from './server/visibility.ts'
 import { PostgresChunks } from './snapshot/chunk-source.ts'
 import { AddedTables } from './snapshot/added-tables.ts'
+import type { PendingSnapshot } from './snapshot/pending-snapshot.ts'
 import type { Snapshot } from './snapshot/snapshot.ts'
 import { slotLostError, prepareStart } from './start.ts'
 import { readableTable } from './tables/catalog.ts'
 import { missingTables, nameLister, tableFilter } from './tables/table-filter.ts'
-import { slotHorizon, tablesBefore, wasMovedTo } from './tables/current-tables.ts'
+import { originOf, slotHorizon, tablesBefore } from './tables/current-tables.ts'
 import { publishedTables } from './tables/published-tables.ts'
 import { setIdentities } from './tables/identity-autoset.ts'
-import { TableWarnings } from './tables/table-warnings.ts'
+import { KnownTables } from './tables/known-tables.ts'
 
 /** The longest that `poll` waits for changes, so that heartbeats and offsets are still sent while tables are idle. */
 const IDLE_MS = 1_000
@@ -44,15 +52,19 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   private context!: SourceContext<PostgresConfig>
   private events!: ChangeEvents
   private watch!: SlotMonitor
-  private warnings!: TableWarnings
+  private states!: TableStates<number>
   private missing!: ReturnType<typeof missingTables>
   private partition: SourceMap = {}
   private sql: Client | null = null
   private isPrepared = false
   /** Whether the task waits for the commit of the offset that records a gap. */
   private isGapPending = false
+  private pending: PendingSnapshot | null = null
   private snapshot: Snapshot | null = null
-  /** The position up to which all changes were returned. Null until the snapshot is complete. */
+  /** Whether the topics have the rows of the snapshot, or none is wanted. */
+  private hasRows = false
+  private lastOffset: SourceMap | null = null
+  /** The position up to which all changes were returned. */
   private position: Position | null = null
   private identity: Identity | null = null
   /** The LSN up to which all changes are stored in the topics. */
@@ -62,12 +74,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   private chunks: PostgresChunks | null = null
   private publications: Publications = { names: [], own: null, isNew: false, since: 0 }
   private later: AddedTables | null = null
-  /**
-   * The OIDs of the tables at the first position. The set survives reconnects, so that every table created later gets a
-   * snapshot.
-   */
-  private oldTables: ReadonlySet<number> | null = null
-  private overlap: Overlap = NO_OVERLAP
+  private newTables: readonly number[] = []
   private lastIdleMs = 0
   /**
    * The slot's LSN at the time the task found the slot in use by another client. Null if the task did not have to wait
@@ -78,16 +85,18 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   start(context: SourceContext<PostgresConfig>): void {
     const { config, properties, log } = context
     this.context = context
-    this.events = new ChangeEvents({ config, properties, source: SOURCE, log, context })
+    this.states = tableStates(context)
+    this.events = new ChangeEvents({ config, properties, source: SOURCE, log, context, states: this.states })
     this.watch = new SlotMonitor(context)
-    this.warnings = new TableWarnings(log, this.events.stale)
     this.missing = missingTables(config)
     this.partition = { server: config['topic.prefix'] }
     context.signal.addEventListener('abort', () => void this.disconnect(), { once: true })
   }
 
   async poll(): Promise<readonly (SourceItem | SourceRemoval)[]> {
-    return this.events.stale.saveWith(await this.next())
+    const items = await this.next()
+    this.lastOffset = items.at(-1)?.sourceOffset ?? this.lastOffset
+    return this.states.saveWith(items)
   }
 
   private async next(): Promise<readonly SourceItem[]> {
@@ -95,6 +104,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     try {
       this.sql ??= await connect(this.context, 'sql')
       if (!this.isPrepared) return await this.prepare(this.sql)
+      if (this.pending !== null) return await this.catchUp(this.pending, this.sql)
       if (this.snapshot !== null) return await this.nextRows(this.snapshot, this.sql)
       if (this.context.config['snapshot.mode'] === 'initial_only') return await this.rest(this.sql)
       return await this.nextChanges(this.sql)
@@ -121,31 +131,45 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   }
 
   private async prepare(sql: Client): Promise<readonly SourceItem[]> {
-    const { context, events, partition, position: last, warnings } = this
+    const { context, events, partition, states } = this
     const includes = tableFilter(context.config, events)
-    const transaction = (await context.offset(partition))?.['txId']
-    this.oldTables ??= await tablesBefore(sql, typeof transaction === 'number' ? transaction : null)
-    await events.stale.load(context)
+    states.restore(await context.offsets())
     await setIdentities(sql, context.config, includes)
     const publications = await preparePublications(sql, context, includes)
-    const start = await prepareStart({ context, events, partition, publications, warnings, sql, last })
+    const earlier = {
+      last: this.hasRows ? this.position : null,
+      offset: this.lastOffset ?? (await context.offset(partition)),
+    }
+    const start = await prepareStart({ context, events, partition, publications, states, sql, ...earlier })
     if ('gapOffset' in start) return this.recordGap(start.gapOffset)
-    const { position, snapshot, overlap } = start
+    const { position, snapshot } = start
     this.publications = publications
     this.identity = position.identity
     this.safeLsn = 0
-    this.snapshot = snapshot
-    this.overlap = overlap
-    this.position = snapshot === null ? position : null
+    this.pending = snapshot
+    this.newTables = snapshot?.open.newTables ?? []
+    this.position = position
+    this.hasRows = snapshot === null
     this.isPrepared = true
     return []
   }
 
   private recordGap(sourceOffset: SourceMap): readonly SourceItem[] {
-    this.position = null
+    this.hasRows = false
     this.isGapPending = true
     this.context.status('changes are missing: a new snapshot begins after the next offset commit')
     return [{ sourcePartition: this.partition, sourceOffset, endsTransaction: true }]
+  }
+
+  /** Returns the changes that are older than the snapshot, and then begins its rows. */
+  private async catchUp(pending: PendingSnapshot, sql: Client): Promise<readonly SourceItem[]> {
+    const position = this.position as Position
+    if (position.committed < pending.open.lsn && this.log?.isAtLimit !== true)
+      return (await this.nextChanges(sql)).map((item) => ({ ...item, sourceOffset: pending.mark(item.sourceOffset) }))
+    await this.stopStreaming()
+    this.snapshot = await pending.begin(position)
+    this.pending = null
+    return []
   }
 
   private async nextRows(snapshot: Snapshot, sql: Client): Promise<readonly SourceItem[]> {
@@ -163,12 +187,13 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     if (items !== null) return items
     this.snapshot = null
     this.position = snapshot.position
+    this.hasRows = true
     await snapshot.close()
     return []
   }
 
   private async rest(sql: Client): Promise<readonly SourceItem[]> {
-    this.context.status(`the snapshot is complete${await this.missing.status(nameLister(sql))}`)
+    this.context.status(`the snapshot is complete${this.states.status}${await this.missing.status(nameLister(sql))}`)
     await sleep(IDLE_MS, undefined, { signal: this.context.signal })
     return []
   }
@@ -203,8 +228,9 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     if (hasElapsed(this.lastIdleMs + IDLE_MS, IDLE_MS)) {
       this.lastIdleMs = Date.now()
       const rows = log.snapshot.table === null ? '' : `, and the rows of ${log.snapshot.table}`
-      const more = `${rows}${this.warnings.status}${this.later?.waiting ?? ''}${await this.missing.status(nameLister(sql))}`
-      this.context.status(`reading changes at ${formatLsn(log.position.committed)}${more}`)
+      const more = `${rows}${this.states.status}${this.later?.waiting ?? ''}${await this.missing.status(nameLister(sql))}`
+      const activity = this.pending === null ? 'reading changes' : 'snapshot: reading the earlier changes'
+      this.context.status(`${activity} at ${formatLsn(log.position.committed)}${more}`)
       const idle = log.idlePosition()
       if (idle !== null) items.push(idle)
     }
@@ -218,20 +244,24 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
    * this waits until the slot is free.
    */
   private async startStreaming(): Promise<readonly SourceItem[]> {
-    const { context, events, oldTables, overlap, partition, position: last, publications, warnings } = this
-    if (last === null || oldTables === null) throw new Error('There is no WAL position to start streaming from.')
+    const { context, events, newTables, partition, pending, position: last, publications, states } = this
+    if (last === null) throw new Error('There is no WAL position to start streaming from.')
     const sql = this.sql as Client
-    const position = { ...last, horizon: last.horizon ?? (await slotHorizon(sql, context.config['slot.name'])) }
+    const horizon = last.horizon ?? (await slotHorizon(sql, context.config['slot.name']))
+    const known = last.known ?? KnownTables.textOf(await tablesBefore(sql, { ...last, horizon }, publications))
+    const position = { ...last, horizon, known }
     this.replication = await this.openSlot(sql, position)
     if (this.replication === null) return []
     const log = this.changeReader(position)
     this.log = log
     await log.tables.keys.findGone(sql)
+    log.stopAt(pending?.open.lsn ?? Infinity)
+    if (pending !== null) return []
     const earlier = await committingTransactions(sql)
     const items = await this.nextChanges(sql)
     if (events.signals.path !== null) this.chunks = new PostgresChunks({ context, events, publications, sql, earlier })
-    const start = { overlap, oldTables, startPosition: position }
-    this.later = new AddedTables({ context, events, partition, publications, warnings, sql, log, ...start })
+    const start = { newTables, startPosition: position }
+    this.later = new AddedTables({ context, events, partition, publications, states, sql, log, ...start })
     return items
   }
 
@@ -250,8 +280,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
       this.waitedAt = null
       const isMoved = waitedAt !== null && (await this.confirmed(sql)) > Math.max(waitedAt, committed)
       if (!isMoved) return replication
-      this.isPrepared = false
-      await replication.close()
+      await Promise.all([replication.close(), this.disconnect()])
     } catch (error) {
       await closeClient(client)
       if (!(error instanceof DatabaseError) || error.code !== OBJECT_IN_USE) throw error
@@ -268,14 +297,15 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   }
 
   private changeReader(position: Position): ChangeReader {
-    const { context, events, overlap, partition } = this
+    const { context, events, partition, publications, states } = this
     const { config, log } = context
     const describe: ReaderDeps['describe'] = async (table, transaction, earlier) => {
       if (transaction !== null) await untilVisible(this.sql as Client, transaction, table.id)
       return readableTable(this.sql as Client, config, table, earlier)
     }
-    const wasMoved: ReaderDeps['wasMoved'] = (table) =>
-      wasMovedTo(this.sql as Client, this.log?.position.horizon ?? null, table)
+    const origin: ReaderDeps['originOf'] = (id) =>
+      originOf(this.sql as Client, id, { horizon: this.log?.position.horizon ?? null, publications })
+    const isPublisher = publications.own !== null || config['publication.autocreate.mode'] === 'filtered'
     const includes = tableFilter(config, events)
     const tables = async (): Promise<readonly string[]> => {
       const published = await publishedTables(this.sql as Client, this.publications)
@@ -283,7 +313,8 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
         .filter(({ path }) => includes(path) && !events.signals.has(path))
         .map(({ path }) => path.join('.'))
     }
-    return new ChangeReader({ config, events, partition, position, overlap, describe, wasMoved, includes, tables, log })
+    const catalog = { describe, originOf: origin, includes, tables, isPublisher }
+    return new ChangeReader({ config, events, states, partition, position, log, ...catalog })
   }
 
   /**
@@ -300,7 +331,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
       throw new LostConnection(
         `PostgreSQL ended the replication stream without an error message. Its last message arrived ${seconds} s ago.`,
       )
-    this.context.status(`no message from PostgreSQL for ${seconds} s`)
+    this.context.status(`no message from PostgreSQL for ${seconds} s${this.states.status}`)
     this.lastIdleMs = Date.now()
   }
 
@@ -314,11 +345,17 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   }
 
   private async disconnect(): Promise<void> {
-    const { snapshot, sql } = this
+    const { pending, snapshot, sql } = this
     this.isPrepared = false
+    this.pending = null
     this.snapshot = null
     this.sql = null
-    await Promise.all([this.stopStreaming(), snapshot?.close(), closeClient(sql)])
+    await Promise.all([
+      this.stopStreaming(),
+      snapshot?.close(),
+      closeClient(pending?.open.reader ?? null),
+      closeClient(sql),
+    ])
   }
 }
 

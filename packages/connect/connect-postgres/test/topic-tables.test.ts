@@ -2,11 +2,12 @@ import { expect, it } from 'vitest'
 import type { CurrentTable } from '../src/tables/current-tables.ts'
 import { tableKey, TopicTables } from '../src/tables/topic-tables.ts'
 
-const OPTIONS = { filled: new Set<string>(), hasTruncations: false }
+const OPTIONS = { filled: new Set<string>(), hasTruncations: false, needsRead: () => false }
 
 function table(name: string, id: number, more: Partial<CurrentTable> = {}): CurrentTable {
   const flags = { isPartitioned: false, isPublished: true, hasIdentity: true, isMoved: false }
-  return { id, path: ['s', name], partitions: [], ...flags, ...more }
+  const origin = { isPartition: false, hasTopic: true, isAlwaysPublished: true, entries: [] }
+  return { id, path: ['s', name], partitions: [], ...flags, ...origin, ...more }
 }
 
 it('an offset says which table each topic follows, which it has followed, and which lacks rows', () => {

@@ -22,7 +22,7 @@ import {
   readType,
 } from '../replication/messages.ts'
 import { type ChangeState, LogCursor } from './cursor.ts'
-import { type KnownTable, LoggedTables, type LoggedTablesDeps } from './logged-tables.ts'
+import { type CapturedTable, LoggedTables, type LoggedTablesDeps } from './logged-tables.ts'
 import { LogicalMessages } from './logical-messages.ts'
 import { type Horizon, toOffset, type Position } from '../replication/position.ts'
 import { readRowChange, type RowChange } from './row-change.ts'
@@ -66,7 +66,6 @@ export class ChangeReader {
   private held: HeldChange | null = null
   /** The transaction's BEGIN record. It has no position of its own, so it is held back until the next record. */
   private beginning: readonly SourceRecord[] = []
-  private commitLsn = 0
   /** The LSN set by `stopAt`. Transactions that committed at or after it are not processed yet. */
   private limit = Infinity
   private isHalted = false
@@ -81,7 +80,7 @@ export class ChangeReader {
     // snapshot had no records to store it with.
     this.reportedLsn = position.tables === undefined ? position.committed : -1
     this.tables = new LoggedTables(deps, position)
-    this.snapshot = new IncrementalSnapshot(position.progress, deps.log, deps.events.stale)
+    this.snapshot = new IncrementalSnapshot(position.progress, deps.log, deps.states)
     this.info = new SourceInfo(config['topic.prefix'], config['database.dbname'])
     this.messages = new LogicalMessages(config, deps.events)
   }
@@ -113,9 +112,9 @@ export class ChangeReader {
 
   /** Called between transactions when the known tables have changed, so that the next offset includes the change. */
   noteTables(): void {
-    const [tables, files] = [this.tables.topics.text, this.tables.files.text]
-    if (tables === this.position.tables && files === this.position.files) return
-    this.cursor.move({ tables, files })
+    const { tables, files, known } = this.stateAt(null)
+    if (tables === this.position.tables && files === this.position.files && known === this.position.known) return
+    this.cursor.move({ tables, files, known })
     this.reportedLsn = -1
   }
 
@@ -233,8 +232,7 @@ export class ChangeReader {
 
   private begin(lsn: number): void {
     const { cursor } = this
-    const { commitLsn, timeMicros, transaction } = readBegin(this.reader)
-    this.commitLsn = commitLsn
+    const { timeMicros, transaction } = readBegin(this.reader)
     this.snapshot.begin(transaction)
     this.commitInfo = toCommitInfo(timeMicros, transaction)
     cursor.begin(transaction)
@@ -274,10 +272,10 @@ export class ChangeReader {
    */
   private rowChange(kind: 'I' | 'U' | 'D', lsn: number): Promise<void> | undefined {
     const id = this.reader.uint32()
-    const table = this.tables.of(id, this.commitLsn)
+    const table = this.tables.of(id)
     const change = table === null ? undefined : this.attempt(() => readRowChange(this.reader, kind, table))
     if (table === null || change === undefined) return undefined
-    const write = (known: KnownTable): void => this.attempt(() => this.change(known, change, lsn))
+    const write = (known: CapturedTable): void => this.attempt(() => this.change(known, change, lsn))
     if (table.labels.add(change.after)) return this.tables.withNewLabels(id, table).then(write)
     write(table)
     return undefined
@@ -285,7 +283,7 @@ export class ChangeReader {
 
   /** Applies a signal before emitting its record, so that the record's offset reflects the signal. */
   private async signal(kind: 'I' | 'D', lsn: number): Promise<void> {
-    const table = this.tables.of(this.reader.uint32(), this.commitLsn)
+    const table = this.tables.of(this.reader.uint32())
     if (table === null) return
     const change = readRowChange(this.reader, kind, table)
     const signal = this.cursor.isNextDelivered(lsn)
@@ -317,14 +315,13 @@ export class ChangeReader {
 
   private truncate(lsn: number): void {
     for (const id of readTruncated(this.reader)) {
-      const table = this.tables.of(id, this.commitLsn)
+      const table = this.tables.truncated(id, this.commitInfo?.transaction ?? null)
       if (table === null) continue
-      this.tables.files.onTruncate(id)
       this.attempt(() => this.change(table, { operation: 't', before: null, after: null }, lsn))
     }
   }
 
-  private change(table: KnownTable, change: RowChange, lsn: number): void {
+  private change(table: CapturedTable, change: RowChange, lsn: number): void {
     const { commitInfo, position } = this
     if (commitInfo === null) return
     const { path, events, rows, deferrableKey } = table
@@ -369,9 +366,17 @@ export class ChangeReader {
 
   private stateAt(commitInfo: CommitInfo | null): ChangeState {
     const { transaction = null, timeMicros = 0 } = commitInfo ?? {}
-    const { keys, topics, files } = this.tables
+    const { keys, topics, files, known } = this.tables
     const { progress } = this.snapshot
-    return { transaction, timeMicros, progress, keys: keys.text, tables: topics.text, files: files.text }
+    return {
+      transaction,
+      timeMicros,
+      progress,
+      keys: keys.text,
+      tables: topics.text,
+      files: files.text,
+      known: known.text,
+    }
   }
 
   /** Emits the held records, now that their transaction is known to continue. */

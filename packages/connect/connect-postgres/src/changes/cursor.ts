@@ -3,7 +3,7 @@ import { toOffset, type Position } from '../replication/position.ts'
 
 /** The fields of a position other than its LSNs. */
 export type ChangeState = Required<
-  Pick<Position, 'transaction' | 'timeMicros' | 'progress' | 'keys' | 'tables' | 'files'>
+  Pick<Position, 'transaction' | 'timeMicros' | 'progress' | 'keys' | 'tables' | 'files' | 'known'>
 >
 
 /**
@@ -41,12 +41,25 @@ export class LogCursor {
   }
 
   /** Advances to the next change, and returns the position after it. */
-  next(lsn: number, { transaction, timeMicros, progress, keys, tables, files }: ChangeState): Position {
+  next(lsn: number, { transaction, timeMicros, progress, keys, tables, files, known }: ChangeState): Position {
     this.countAtLsn = this.changeCount(lsn)
     this.lastLsn = lsn
     const { committed, identity, horizon = null } = this.position
     const done = this.countAtLsn
-    return { committed, transaction, change: lsn, done, identity, timeMicros, progress, keys, tables, files, horizon }
+    return {
+      committed,
+      transaction,
+      change: lsn,
+      done,
+      identity,
+      timeMicros,
+      progress,
+      keys,
+      tables,
+      files,
+      known,
+      horizon,
+    }
   }
 
   /**

@@ -1,10 +1,12 @@
-import type { ChangeEvents, TableEvents, Column, Row } from '@millrace/cdc'
+import type { ChangeEvents, TableEvents, Column, Row, TableStates } from '@millrace/cdc'
 import type { PostgresConfig } from '../config.ts'
 import type { Position } from '../replication/position.ts'
 import { RowReader, textReader } from '../replication/rows.ts'
 import { type EarlierKey, type LoggedTable, marksKey, type ReadableTable } from '../tables/catalog.ts'
+import type { Origin } from '../tables/current-tables.ts'
+import { KnownTables } from '../tables/known-tables.ts'
 import { TableFiles } from '../tables/table-files.ts'
-import { hasTruncations } from '../tables/table-filter.ts'
+import { hasTruncations, wantsRows } from '../tables/table-filter.ts'
 import { StoredKeys } from '../tables/table-keys.ts'
 import { tableKey, type NamedTable, TopicTables } from '../tables/topic-tables.ts'
 import { DeferredKeys } from './deferred-keys.ts'
@@ -13,38 +15,28 @@ import type { RowReaders } from './row-change.ts'
 export interface LoggedTablesDeps {
   readonly config: PostgresConfig
   readonly events: ChangeEvents
+  readonly states: TableStates<number>
+  /** Whether the connector itself adds the captured tables to the publication. */
+  readonly isPublisher: boolean
   /** Looks up a table in the catalog. */
   readonly describe: (
     table: LoggedTable,
     transaction: number | null,
     earlier: EarlierKey | undefined,
   ) => Promise<ReadableTable>
-  /**
-   * Queries the catalog to find out whether a table was recently renamed or moved. Such a table may have rows that were
-   * never streamed under its current name.
-   */
-  readonly wasMoved: (table: LoggedTable) => Promise<boolean>
+  readonly originOf: (id: number) => Promise<Origin | null>
   readonly includes: (path: readonly [string, string]) => boolean
-  readonly overlap: Overlap
 }
 
 /**
- * Streaming can start at a position before the most recent snapshot. This describes the changes that are then in both
- * the stream and the snapshot.
+ * What happens to a table whose name has no topic yet: the stream has all its rows, or they are not wanted, or the
+ * connector reads them, or the status reports them.
  */
-export interface Overlap {
-  /** The snapshot contains what was committed before this LSN. */
-  readonly lsn: number
-  /**
-   * The OIDs of the tables that were published just before the snapshot. The stream lacks some of their earlier
-   * changes, so all their changes before `lsn` are skipped.
-   */
-  readonly newTables: readonly number[]
-}
+export type Arrival = 'streamed' | 'ignored' | 'read' | 'reported'
 
-export const NO_OVERLAP: Overlap = { lsn: 0, newTables: [] }
+export const NEWLY_PUBLISHED = 'the table is newly published or included, or its row filter or column list changed'
 
-export interface KnownTable extends RowReaders {
+export interface CapturedTable extends RowReaders {
   readonly path: readonly [string, string]
   readonly events: TableEvents
   readonly labels: EnumLabels
@@ -54,10 +46,11 @@ interface Description {
   readonly logged: LoggedTable
   readonly transaction: number | null
   /** The table's readers and converters, or null if it is not captured. */
-  readonly table: KnownTable | null
+  readonly table: CapturedTable | null
   /** The qualified table name. Null for an uncaptured table and for the signaling table. */
   readonly name: string | null
-  readonly isMoved: boolean
+  /** Decides about the table at its first change under a name that has no topic yet. */
+  readonly needsRead: () => boolean
 }
 
 /** The tables as Relation messages have described them on this connection. */
@@ -65,6 +58,7 @@ export class LoggedTables {
   readonly keys: StoredKeys
   readonly topics: TopicTables
   readonly files: TableFiles
+  readonly known: KnownTables
   readonly deferred: DeferredKeys
   /** The OID of the signaling table. */
   signals: number | null = null
@@ -73,35 +67,80 @@ export class LoggedTables {
   private readonly deps: LoggedTablesDeps
   private readonly hasTruncations: boolean
   private readonly tables = new Map<number, Description>()
+  /** The table of the last Relation message, until the next change. */
+  private described: number | null = null
 
-  constructor(deps: LoggedTablesDeps, { keys = null, tables = null, files = null }: Position) {
+  constructor(deps: LoggedTablesDeps, { keys = null, tables = null, files = null, known }: Position) {
     this.deps = deps
     this.keys = new StoredKeys(keys)
     this.topics = new TopicTables(tables)
     this.files = new TableFiles(files)
+    this.known = new KnownTables(known ?? KnownTables.textOf([]))
     this.deferred = new DeferredKeys(this.topics)
     this.hasTruncations = hasTruncations(deps.config)
   }
 
-  /**
-   * Returns the table for a change, given its OID and the transaction's commit LSN. Null if the change must be skipped.
-   */
-  of(id: number, commitLsn: number): KnownTable | null {
-    const description = this.tables.get(id)
-    if (description === undefined) throw new Error('The WAL stream has a change without a preceding Relation message.')
-    const { table, name } = description
-    const { overlap } = this.deps
-    const isRepeated = commitLsn < overlap.lsn
-    // Changes from before the snapshot are replayed on top of it, which is correct only if all of them reach the same
-    // topic. A change made under another table name does not. In that case, `leave` marks the topic as out of date.
-    if (isRepeated) this.topics.leave(id, name)
-    else this.topics.observeChange(id, name, description)
+  /** Returns the table for a change, given its OID. Null if the change must be skipped. */
+  of(id: number): CapturedTable | null {
+    const { table, name, needsRead } = this.description(id)
+    this.topics.observeChange(id, name, needsRead)
+    if (this.described !== null) this.afterDescription(id, this.described)
     if (name === null) return table
-    if (isRepeated && overlap.newTables.includes(id)) return null
     // Skip the change if the topic still has the rows of an earlier table with this name. The new table will get a
     // snapshot, which includes the change. New changes are not skipped if truncate events are disabled: the topic is
     // then never cleared, so a skipped delete could leave its row there.
-    return this.topics.hasOther(name, id) && (isRepeated || this.hasTruncations) ? null : table
+    return this.hasTruncations && this.topics.hasOther(name, id) ? null : table
+  }
+
+  /** Returns the table for a truncation, like `of`. */
+  truncated(id: number, transaction: number | null): CapturedTable | null {
+    // One message can truncate several tables, so the last description need not be that of a partition.
+    this.described = null
+    const table = this.of(id)
+    if (table !== null) this.files.onEmpty(id, [this.description(id).logged.columns.length, transaction])
+    return table
+  }
+
+  /**
+   * Decides about a table whose name has no topic yet. Recorded facts tell whether the stream has all its rows: the
+   * table is new, and was published from its creation. `isPartition` is true if its rows are in the topic of another.
+   */
+  arrival(table: Origin, isPartition: boolean): Arrival {
+    const { config, isPublisher } = this.deps
+    const [isNew, isAdded] = [!this.known.has(table.id), this.known.hasNewEntry(table)]
+    if (isNew && !isAdded && (table.isAlwaysPublished || !table.isMoved)) return 'streamed'
+    if (table.isMoved || isPartition) return 'read'
+    // Only an offset with files lists all topics.
+    if (this.files.text === null) return 'ignored'
+    if (isNew || (isPublisher && wantsRows(config))) return 'read'
+    if (isPublisher) return 'ignored'
+    return isAdded || wantsRows(config) ? 'reported' : 'ignored'
+  }
+
+  private description(id: number): Description {
+    const description = this.tables.get(id)
+    if (description === undefined) throw new Error('The WAL stream has a change without a preceding Relation message.')
+    return description
+  }
+
+  /** Handles the first change after a Relation message. That of a partition follows that of its published ancestor. */
+  private afterDescription(id: number, described: number): void {
+    const { name } = this.description(id)
+    this.described = null
+    this.known.add({ id: described, entries: [] })
+    if (described !== id && name !== null) this.topics.observePartition(name, described)
+  }
+
+  private async arrivalOf({ id, path, columns }: LoggedTable): Promise<() => boolean> {
+    const found = await this.deps.originOf(id)
+    const isRenamed = tableKey(this.tables.get(id)?.logged.path ?? path) !== tableKey(path)
+    const origin = found ?? { id, path, isMoved: false, isAlwaysPublished: true, entries: [] }
+    return () => {
+      const arrival = isRenamed ? 'read' : this.arrival(origin, this.topics.partitions.has(id))
+      if (arrival === 'streamed') this.files.onEmpty(id, [columns.length, null])
+      if (arrival === 'reported') this.deps.states.mark(path.join('.'), 'missed', NEWLY_PUBLISHED)
+      return arrival === 'read'
+    }
   }
 
   /**
@@ -109,22 +148,22 @@ export class LoggedTables {
    * the table is captured.
    */
   async describe(logged: LoggedTable, transaction: number | null): Promise<boolean> {
-    const { events, includes, wasMoved } = this.deps
+    const { events, includes } = this.deps
     const { id, path } = logged
     const isForSignals = events.signals.has(path)
     if (isForSignals || this.signals === id) this.signals = isForSignals ? id : null
-    const table = includes(path) ? await this.known(logged, transaction) : null
+    const table = includes(path) ? await this.capture(logged, transaction) : null
     const name = table === null || isForSignals ? null : tableKey(path)
-    const before = this.tables.get(id)?.logged.path ?? path
-    const isMoved = name !== null && !this.topics.has(name) && (tableKey(before) !== name || (await wasMoved(logged)))
-    this.tables.set(id, { logged, transaction, table, name, isMoved })
+    const needsRead = name === null || this.topics.has(name) ? () => true : await this.arrivalOf(logged)
+    this.tables.set(id, { logged, transaction, table, name, needsRead })
+    this.described = id
     return table !== null
   }
 
   /** Rebuilds a table's schemas after its enums have gained labels. */
-  async withNewLabels(id: number, { labels }: KnownTable): Promise<KnownTable> {
+  async withNewLabels(id: number, { labels }: CapturedTable): Promise<CapturedTable> {
     const description = this.tables.get(id) as Description
-    const table = { ...(await this.known(description.logged, description.transaction)), labels }
+    const table = { ...(await this.capture(description.logged, description.transaction)), labels }
     this.tables.set(id, { ...description, table })
     return table
   }
@@ -140,6 +179,7 @@ export class LoggedTables {
   /** Updates the known tables after a schema rename. `tables` has their names at the current WAL position. */
   async renameSchemas(tables: readonly NamedTable[]): Promise<void> {
     for (const { logged, transaction } of this.withNewSchemas(tables)) await this.describe(logged, transaction)
+    this.described = null
   }
 
   private withNewSchemas(tables: readonly NamedTable[]): readonly Description[] {
@@ -150,7 +190,7 @@ export class LoggedTables {
     })
   }
 
-  private async known(logged: LoggedTable, transaction: number | null): Promise<KnownTable> {
+  private async capture(logged: LoggedTable, transaction: number | null): Promise<CapturedTable> {
     const { config, events, describe } = this.deps
     const columns = logged.columns.map((column) => ({ ...column, typeName: this.typeNames.get(column.typeId) }))
     const table = await describe({ ...logged, columns }, transaction, this.earlierKey(logged.id, transaction))

@@ -14,6 +14,7 @@ import {
   belongsToSlot,
   isOwnComment,
   recordCreation,
+  recordStart,
   ownerText,
   unreadTables,
 } from './publication-comment.ts'
@@ -84,6 +85,11 @@ export class OwnPublications {
     await sql.query(`CREATE PUBLICATION ${inserts} WITH (${["publish = 'insert, truncate'", ...root].join(', ')})`)
     await recordCreation(sql, this.names[0], ownerText(this.config['slot.name']))
     await sql.query('COMMIT')
+  }
+
+  /** Records where a new slot begins, which later shows whether the slot has advanced. */
+  async beginAt(sql: Client, lsn: number): Promise<void> {
+    await recordStart(sql, this.names[0], lsn)
   }
 
   /** Applies `publish.via.partition.root`, which may have changed. */
@@ -168,8 +174,8 @@ export interface Publications {
   /** Whether the publications were just created. */
   readonly isNew: boolean
   /**
-   * The LSN at which the connector created the publications, or 0 if the connector did not create them. PostgreSQL
-   * cannot send changes from before this LSN.
+   * The LSN at which the connector created the publications or the slot of its own publications, or 0 if it did not
+   * create them. PostgreSQL cannot send changes from before this LSN.
    */
   readonly since: number
 }

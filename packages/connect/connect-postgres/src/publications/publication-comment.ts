@@ -1,5 +1,5 @@
 import { type Client, escapeIdentifier, escapeLiteral } from 'pg'
-import { parseLsn } from '../replication/position.ts'
+import { formatLsn, parseLsn } from '../replication/position.ts'
 import { queryWithTimeout } from '../server/connection.ts'
 
 // Connectors store state in the SQL comments of the publications that they create. A comment can be changed in the same
@@ -44,6 +44,13 @@ export async function recordCreation(sql: Client, publication: string, text: str
     [publication],
   )
   await setComment(sql, publication, text + CREATED + (rows[0]?.origin ?? ''))
+}
+
+/** Replaces the LSN in the comment with a later one, before which the publication's only slot has no changes. */
+export async function recordStart(sql: Client, publication: string, lsn: number): Promise<void> {
+  const { id = '', comment = '' } = (await find(sql, publication)) ?? {}
+  const { owner, text } = parseComment(comment)
+  await setComment(sql, publication, `${owner}${CREATED}${formatLsn(lsn)} as ${id}${comment?.slice(text.length) ?? ''}`)
 }
 
 /**

@@ -1,5 +1,5 @@
-import { progressFields } from '@millrace/cdc'
-import type { SourceMap } from '@millrace/connect'
+import { type EventConfig, progressFields, TableStates } from '@millrace/cdc'
+import type { Logger, SourceMap } from '@millrace/connect'
 
 /** Identifies the database that a position's LSNs belong to. */
 export interface Identity {
@@ -41,6 +41,8 @@ export interface Position {
   readonly tables?: string | null
   /** The serialized `TableFiles`. Absent in offsets from Debezium and earlier releases. */
   readonly files?: string | null
+  /** The serialized `KnownTables`. Absent in offsets from Debezium and earlier releases. */
+  readonly known?: string | null
   /** Absent until streaming starts, and in offsets from Debezium and earlier releases. */
   readonly horizon?: Horizon
 }
@@ -54,6 +56,7 @@ export type Horizon = number | null
 const KEYS = 'table_keys'
 const TABLES = 'table_ids'
 const FILES = 'table_files'
+const KNOWN = 'table_catalog'
 const HORIZON = 'table_horizon'
 
 /**
@@ -78,15 +81,19 @@ export function toOffset(position: Position): SourceMap {
   if (keys !== undefined && keys !== null) offset[KEYS] = keys
   if (tables !== undefined && tables !== null) offset[TABLES] = tables
   if (files !== undefined && files !== null) offset[FILES] = files
+  if (typeof position.known === 'string') offset[KNOWN] = position.known
   if (typeof position.horizon === 'number') offset[HORIZON] = position.horizon
   for (const name in progress) offset[name] = progress[name] as SourceMap[string]
   return offset
 }
 
-/** Returns the offset for records of an unfinished snapshot. A task that restarts from it repeats the snapshot. */
+/** The offset fields that make a restarted task repeat the snapshot. */
+export const UNFINISHED = { snapshot: 'INITIAL', last_snapshot_record: false, snapshot_completed: false }
+
+/** Returns the offset for records of an unfinished snapshot. */
 export function snapshotOffset(position: Position): SourceMap {
   const { lsn_commit: _, lsn_proc: __, ...rest } = toOffset(position)
-  return { ...rest, snapshot: 'INITIAL', last_snapshot_record: false, snapshot_completed: false }
+  return { ...rest, ...UNFINISHED }
 }
 
 /** Whether an initial snapshot was started and not completed. Older Debezium versions write `"snapshot": true`. */
@@ -105,7 +112,7 @@ export function parsePosition(offset: SourceMap): Position {
   if (committed === null || change === null)
     throw new Error('An offset of this connector has the numeric fields lsn, lsn_proc and lsn_commit.')
   const { system_id: systemId, timeline } = offset
-  const { [KEYS]: keys, [FILES]: files, [HORIZON]: horizon } = offset
+  const { [KEYS]: keys, [FILES]: files, [KNOWN]: known, [HORIZON]: horizon } = offset
   const tables = storedTables(offset)
   const isOwn = typeof systemId === 'string' && typeof timeline === 'number'
   return {
@@ -119,6 +126,7 @@ export function parsePosition(offset: SourceMap): Position {
     ...(typeof keys === 'string' && { keys }),
     ...(tables !== null && { tables }),
     ...(typeof files === 'string' && { files }),
+    ...(typeof known === 'string' && { known }),
     ...(typeof horizon === 'number' && { horizon }),
   }
 }
@@ -127,6 +135,17 @@ export function parsePosition(offset: SourceMap): Position {
 export function storedTables(offset: SourceMap | null): string | null {
   const tables = offset?.[TABLES]
   return typeof tables === 'string' ? tables : null
+}
+
+/** Creates the table states of a connector. Their positions are commit LSNs. */
+export function tableStates({
+  config,
+  log,
+}: {
+  readonly config: EventConfig
+  readonly log: Logger
+}): TableStates<number> {
+  return new TableStates({ server: config['topic.prefix'], log, isBefore: (change, read) => change < read })
 }
 
 /** An LSN in PostgreSQL's text format, such as `16/B374D848`. */

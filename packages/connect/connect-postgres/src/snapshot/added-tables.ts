@@ -1,7 +1,5 @@
 import { hasElapsed, inSnapshotOrder, selectOverride, type SourceItem } from '@millrace/cdc'
-import type { SourceMap } from '@millrace/connect'
 import { type Client, DatabaseError } from 'pg'
-import type { Overlap } from '../changes/logged-tables.ts'
 import type { Placement } from '../publications/own-publications.ts'
 import { toOffset } from '../replication/position.ts'
 import { closeClient } from '../server/connection.ts'
@@ -9,7 +7,7 @@ import { batchBytes } from '../server/copy-reader.ts'
 import { isMissing } from '../server/errors.ts'
 import { SHORT_LOCK_MS, unlessLocked } from '../server/locks.ts'
 import { StaleTableName } from '../tables/table-ddl.ts'
-import { hasTruncations } from '../tables/table-filter.ts'
+import { hasTruncations, wantsRows } from '../tables/table-filter.ts'
 import { listPartitions } from '../tables/current-tables.ts'
 import { ForeignKeys } from '../tables/foreign-keys.ts'
 import { type PublishedTable, publishedTables, fromClause } from '../tables/published-tables.ts'
@@ -19,8 +17,8 @@ import { type CatalogState, type SearchDeps, TableSearch, type UnreadTable } fro
 import { markLog, snapshotTable, type TableSnapshot } from './table-snapshot.ts'
 
 export interface AddedTablesDeps extends SearchDeps {
-  readonly partition: SourceMap
-  readonly overlap: Overlap
+  /** The OIDs of the tables that the preceding snapshot has read and the publication's comment still lists. */
+  readonly newTables: readonly number[]
 }
 
 /** A table whose snapshot has been opened. */
@@ -103,10 +101,9 @@ export class AddedTables {
   private readonly delays = new Map<number, Delay>()
 
   constructor(deps: AddedTablesDeps) {
-    const { lsn, newTables } = deps.overlap
     this.deps = deps
     this.search = new TableSearch(deps)
-    this.unconfirmed = newTables.map((id) => ({ id, lsn }))
+    this.unconfirmed = deps.newTables.map((id) => ({ id, lsn: deps.startPosition.committed }))
   }
 
   /**
@@ -128,14 +125,16 @@ export class AddedTables {
     return null
   }
 
-  /** The status text for locked or rejected tables; empty if there are none. */
+  /** The status text for locked, rejected and unpublished tables; empty if there are none. */
   get waiting(): string {
     const delays = [...this.delays.values()]
     const rejected = delays.map(({ table, reason }) =>
       reason === null ? '' : `; warning: ${table} cannot be read: ${reason}`,
     )
     const locked = delays.filter(({ reason }) => reason === null).map(({ table }) => table)
+    const { unpublished } = this.search
     return (
+      (unpublished.length === 0 ? '' : `; warning: not in the publication, and not read: ${unpublished.join(', ')}`) +
       rejected.join('') +
       (locked.length === 0 ? '' : `; waiting for the transactions that write to ${locked.join(', ')}`)
     )
@@ -157,7 +156,9 @@ export class AddedTables {
     this.nextSearchMs = Date.now() + Math.max(INTERVAL_MS, pauseMs)
     if (findings === null) return
     const wanted = await this.publishTables(findings)
-    const unread = this.search.unread(findings, wanted).map(({ table }) => table.id)
+    const due = this.search.unread(findings, wanted)
+    if (!hasChanges) this.search.abandonReads(findings, due)
+    const unread = due.map(({ table }) => table.id)
     const open = new Set([...unread, ...findings.misplaced.map(({ id }) => id)])
     for (const id of this.delays.keys()) if (!open.has(id)) this.delays.delete(id)
     if (!hasChanges && !unread.some((id) => this.isDue(id))) return
@@ -214,12 +215,12 @@ export class AddedTables {
     if (!this.isOld(table) || log.tables.topics.has(tableKey(path))) return true
     // The table already existed at startup, and perhaps was just added to the include list. Its rows count as initial
     // data, which the snapshot modes `no_data` and `never` do not read.
-    return context.config['snapshot.mode'] !== 'no_data' && context.config['snapshot.mode'] !== 'never'
+    return wantsRows(context.config)
   }
 
   /** Whether this is the first search and the table existed before the task started. */
   private isOld({ id, isUnread }: Placement): boolean {
-    return !this.hasSearched && !isUnread && this.deps.oldTables.has(id)
+    return !this.hasSearched && !isUnread && this.deps.log.tables.known.has(id)
   }
 
   private isForSignals({ path }: Pick<Placement, 'path'>): boolean {
@@ -317,10 +318,10 @@ export class AddedTables {
   }
 
   private selectAll({ table }: OpenTable): Selection {
-    const { context, log, warnings } = this.deps
+    const { context, log, states } = this.deps
     const { topics } = log.tables
     const name = tableKey(table.path)
-    if (topics.hasFormerRows(name) && !hasTruncations(context.config)) warnings.replaced(name)
+    if (topics.hasFormerRows(name) && !hasTruncations(context.config)) states.mark(table.path.join('.'), 'former')
     // A pending incremental snapshot chunk may have come from the table that was replaced.
     log.snapshot.onTableReplaced(table.path)
     // In a downstream database with the same foreign keys, the truncate event also deletes rows of dependent tables, so
@@ -336,7 +337,7 @@ export class AddedTables {
   }
 
   private createSnapshot({ reader, table }: OpenTable, { tablesAfter, ...selection }: Selection): Snapshot {
-    const { context, events, log, partition, sql } = this.deps
+    const { context, events, log, partition, sql, states } = this.deps
     const { config, properties } = context
     const position = { ...log.position, timeMicros: Date.now() * 1000 }
     return new Snapshot({
@@ -344,6 +345,7 @@ export class AddedTables {
       properties,
       signal: context.signal,
       events,
+      states,
       partition,
       position: { ...position, tables: tablesAfter },
       offset: toOffset(position),

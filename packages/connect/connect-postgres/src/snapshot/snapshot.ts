@@ -9,6 +9,7 @@ import {
   snapshotFilter,
   type SourceItem,
   type TableEvents,
+  type TableStates,
 } from '@millrace/cdc'
 import type { Logger, Properties, SourceMap, SourceRecord } from '@millrace/connect'
 import { type Client, escapeIdentifier } from 'pg'
@@ -41,6 +42,7 @@ interface CommonDeps {
   readonly properties: Properties
   readonly signal: AbortSignal
   readonly events: ChangeEvents
+  readonly states: TableStates<number>
   readonly partition: SourceMap
   /** Where streaming starts after the snapshot. */
   readonly position: Position
@@ -85,17 +87,18 @@ interface OpenTable {
 
 /** Reads all rows as of one point in time, table by table. `bufferBytes` limits its memory. */
 export class Snapshot {
-  /** The task's status text, which names the table being read. */
-  status = 'starting the snapshot'
   /** Whether all rows have been returned. */
   isComplete = false
   /** Where streaming starts. */
   readonly position: Position
+  private activity = 'starting the snapshot'
   private readonly deps: SnapshotDeps
   private readonly info: SourceInfo
   private readonly commitInfo: CommitInfo
   private tables: PublishedTable[] | null = null
   private table: OpenTable | null = null
+  /** The names of the tables of which all rows are read. */
+  private whole: readonly string[] = []
   private readonly marked = new MarkedRows<OpenTable>()
 
   constructor(deps: SnapshotDeps) {
@@ -106,13 +109,18 @@ export class Snapshot {
     this.commitInfo = toCommitInfo(position.timeMicros, position.transaction)
   }
 
+  /** The task's status text, which names the table being read and those that are not whole. */
+  get status(): string {
+    return this.activity + this.deps.states.status
+  }
+
   /**
    * Returns the next records, an empty array if none arrive within `timeoutMs`, or null at the end. The final records
    * carry the position where streaming starts.
    */
   async next(timeoutMs: number): Promise<readonly SourceItem[] | null> {
     if (this.isComplete) return null
-    this.tables ??= await this.selectTables()
+    this.tables ??= this.beginReads(await this.selectTables())
     if (this.table === null) {
       const next = this.tables.shift()
       if (next === undefined) return this.complete()
@@ -170,6 +178,7 @@ export class Snapshot {
   private async complete(): Promise<readonly SourceItem[]> {
     this.isComplete = true
     await this.deps.sql.query('COMMIT')
+    for (const table of this.whole) this.deps.states.finishRead(table, null)
     const sourceOffset = toOffset(this.deps.position)
     const last = this.toRecords(this.marked.end()).map((record) => ({ ...record, sourceOffset }))
     return asTransaction(last.length > 0 ? last : [{ sourcePartition: this.deps.partition, sourceOffset }])
@@ -182,6 +191,14 @@ export class Snapshot {
       this.deps.events.failed(error, { sourcePartition: this.deps.partition, sourceOffset: this.deps.offset })
       return undefined
     }
+  }
+
+  private beginReads(tables: PublishedTable[]): PublishedTable[] {
+    const { condition, properties, states } = this.deps
+    const whole = tables.filter(({ path }) => condition === undefined && selectOverride(properties, path) === null)
+    this.whole = whole.map(({ path }) => path.join('.'))
+    for (const table of this.whole) states.beginRead(table)
+    return tables
   }
 
   private async selectTables(): Promise<PublishedTable[]> {
@@ -219,7 +236,7 @@ export class Snapshot {
     // Emit the rows under the table's name at the time of the snapshot. If it was renamed since, the new topic gets the
     // rows when streaming reaches the rename.
     const { path } = chosen
-    this.status = `snapshot: reading ${path.join('.')} after ${this.marked.count} rows`
+    this.activity = `snapshot: reading ${path.join('.')} after ${this.marked.count} rows`
     const described = await describeTable(present, chosen)
     const table = await readableTable(present, config, described)
     const own = events.table(table)

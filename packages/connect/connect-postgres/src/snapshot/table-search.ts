@@ -1,34 +1,33 @@
-import type { ChangeEvents } from '@millrace/cdc'
-import type { SourceContext } from '@millrace/connect'
-import { type Client, escapeIdentifier } from 'pg'
+import { escapeIdentifier } from 'pg'
 import type { ChangeReader } from '../changes/change-reader.ts'
-import type { PostgresConfig } from '../config.ts'
-import { Membership, withRows } from '../publications/membership.ts'
-import type { OwnPublications, Placement, Publications } from '../publications/own-publications.ts'
+import { type Arrival, NEWLY_PUBLISHED } from '../changes/logged-tables.ts'
+import type { OwnPublications, Placement } from '../publications/own-publications.ts'
 import type { Horizon, Position } from '../replication/position.ts'
 import { queryWithTimeout } from '../server/connection.ts'
 import { isMissing } from '../server/errors.ts'
 import { unlessLocked } from '../server/locks.ts'
-import { capturedTables, hasTruncations } from '../tables/table-filter.ts'
-import { nonEmptyPartitions, type CurrentTable, currentTables, slotHorizon } from '../tables/current-tables.ts'
+import { capturedTables, hasTruncations, wantsRows } from '../tables/table-filter.ts'
+import {
+  nonEmptyPartitions,
+  type CurrentTable,
+  currentTables,
+  originOf,
+  type Partition,
+  slotHorizon,
+  withRows,
+} from '../tables/current-tables.ts'
+import { KnownTables } from '../tables/known-tables.ts'
 import { fromClause } from '../tables/published-tables.ts'
 import { runTableDdl } from '../tables/table-ddl.ts'
 import type { FileFindings } from '../tables/table-files.ts'
-import type { TableWarnings } from '../tables/table-warnings.ts'
-import { tableKey, type PartitionOptions, TopicTables } from '../tables/topic-tables.ts'
+import { type CompareOptions, plainName, tableKey, type TopicTables } from '../tables/topic-tables.ts'
+import type { TaskDeps } from './pending-snapshot.ts'
 import type { TableRequest } from './table-snapshot.ts'
 
-export interface SearchDeps {
-  readonly context: SourceContext<PostgresConfig>
-  readonly events: ChangeEvents
-  readonly publications: Publications
-  readonly warnings: TableWarnings
-  readonly sql: Client
+export interface SearchDeps extends TaskDeps {
   readonly log: ChangeReader
   /** The position where streaming started. */
   readonly startPosition: Position
-  /** The OIDs of the tables that existed at the position where the task started. */
-  readonly oldTables: ReadonlySet<number>
 }
 
 /** The state of the catalog at one point in time. */
@@ -36,7 +35,12 @@ export interface CatalogState {
   readonly all: readonly CurrentTable[]
   /** The captured tables. */
   readonly tables: readonly CurrentTable[]
-  readonly options: PartitionOptions
+  /** The new partitions that were attached with rows. */
+  readonly filled: ReadonlySet<Partition>
+  /** The OIDs of the tables that may have rows, among those that are newly published or have no topic. */
+  readonly nonEmpty: ReadonlySet<number>
+  /** The known tables and entries that no longer exist. */
+  readonly gone: ReadonlySet<number>
   /** The tables that are missing from their intended publication, or whose rows are still unread. */
   readonly misplaced: readonly Placement[]
   readonly files: FileFindings | null
@@ -53,27 +57,17 @@ export interface UnreadTable extends Pick<TableRequest, 'table' | 'publish'> {
  * topic's source table.
  */
 export class TableSearch {
+  /** The captured tables that cannot be read, because they are not in the publication. */
+  unpublished: readonly string[] = []
   private readonly deps: SearchDeps
   private readonly topics: TopicTables
-  /** Null if the connector itself adds the tables to the publication. */
-  private readonly membership: Membership | null
-  /** The topics at the start of streaming, until the first search has looked for newly included tables. */
-  private atStart: TopicTables | null
   /** The slot's horizon before the last complete search, whose result is applied before the next search begins. */
   private searched: Horizon
 
   constructor(deps: SearchDeps) {
     this.deps = deps
     this.topics = deps.log.tables.topics
-    const { config } = deps.context
-    const { transaction, tables = null, files, horizon = null } = deps.startPosition
-    this.searched = horizon
-    const isUserManaged = deps.publications.own === null && config['publication.autocreate.mode'] !== 'filtered'
-    this.membership = isUserManaged ? new Membership(config['publication.name'], transaction) : null
-    // Only an offset with files lists all tables. The connector reads what it adds to its own publication.
-    const isChecked = typeof files === 'string' && transaction !== null && deps.publications.own === null
-    const wantsRows = config['snapshot.mode'] !== 'no_data' && config['snapshot.mode'] !== 'never'
-    this.atStart = isChecked && wantsRows ? new TopicTables(tables) : null
+    this.searched = deps.startPosition.horizon ?? null
   }
 
   /** Reads the catalog. Returns null if a lock or a concurrent rename prevents that. */
@@ -82,54 +76,93 @@ export class TableSearch {
     log.noteHorizon(this.searched)
     return unlessLocked(sql, async () => {
       const horizon = await slotHorizon(sql, context.config['slot.name'])
-      const all = await currentTables(sql, this.searched, publications.names)
+      const all = await currentTables(sql, this.searched, publications)
       const tables = capturedTables(all, context.config, events)
       const filled = await nonEmptyPartitions(sql, this.topics.newPartitions(tables))
       const misplaced = (await publications.own?.misplaced(sql)) ?? []
-      const files = await log.tables.files.find(sql, tables)
-      await this.warnOfAdded(tables)
+      const files = await log.tables.files.find(sql, tables, this.searched)
+      const { known } = log.tables
+      const added = tables.filter(
+        (one) => one.isPublished && (known.hasNewEntry(one) || !this.topics.has(tableKey(one.path))),
+      )
+      const nonEmpty = await withRows(
+        sql,
+        added.map(({ id }) => id),
+      )
       this.searched = horizon
-      return { all, tables, options: { filled, hasTruncations: hasTruncations(context.config) }, misplaced, files }
+      return { all, tables, filled, nonEmpty, gone: known.goneFrom(all), misplaced, files }
     }).catch((error: unknown) => {
       if (isMissing(error)) return null
       throw error
     })
   }
 
-  /** Warns about tables that the user has published or included with rows, unless they are read as replacements. */
-  private async warnOfAdded(tables: readonly CurrentTable[]): Promise<void> {
-    const { oldTables, sql, warnings } = this.deps
-    const unlisted = tables
-      .filter(
-        ({ id, path, isPublished }) => this.atStart?.has(tableKey(path)) === false && isPublished && oldTables.has(id),
-      )
-      .map(({ id }) => id)
-    const added = new Set([...(await withRows(sql, unlisted)), ...((await this.membership?.added(sql)) ?? [])])
-    this.atStart = null
-    for (const { id, path, isMoved } of tables) {
-      if (!added.has(id)) continue
-      const name = tableKey(path)
-      if (isMoved || this.topics.needsSnapshot(name) || this.topics.hasOther(name, id)) continue
-      warnings.missedChanges(name, 'the table is newly published or included, or its row filter or column list changed')
-    }
-  }
-
   /** Whether the tables or their files differ from those that the change reader knows. */
-  hasChanges({ all, tables, options, files }: CatalogState): boolean {
-    return files !== null || this.topics.differs(tables, options) || this.deps.log.tables.hasOldSchemas(all)
+  hasChanges(state: CatalogState): boolean {
+    const { all, tables, files } = state
+    const { tables: logged } = this.deps.log
+    if (files !== null || logged.known.text !== KnownTables.textOf(all)) return true
+    return this.topics.differs(tables, this.options(state, this.arrivals(tables))) || logged.hasOldSchemas(all)
   }
 
   /** Applies the result of a catalog search. Call this once streaming has reached the WAL position of that search. */
-  async apply({ all, tables, options, files }: CatalogState): Promise<void> {
-    const { log, warnings } = this.deps
-    for (const name of this.topics.compare(tables, options)) warnings.lostPartition(name)
-    for (const { path } of files === null ? [] : log.tables.files.apply(files)) {
-      const name = tableKey(path)
-      if (this.topics.has(name) && !this.topics.needsSnapshot(name))
-        warnings.missedChanges(name, 'ALTER TABLE has filled or rewritten its rows, or a partition was truncated')
+  async apply(state: CatalogState): Promise<void> {
+    const { all, tables, nonEmpty, gone, files } = state
+    const { log, states } = this.deps
+    const { known } = log.tables
+    const arrivals = this.arrivals(tables)
+    for (const name of this.topics.compare(tables, this.options(state, arrivals)))
+      states.mark(plainName(name), 'partition')
+    const changed = files === null ? null : log.tables.files.apply(files)
+    for (const table of tables) {
+      const [key, name, arrival] = [tableKey(table.path), table.path.join('.'), arrivals.get(table)]
+      if (!this.topics.has(key) || this.topics.needsSnapshot(key)) continue
+      const reason = changed?.get(table)
+      // A table that was not published for a while can have lost all its rows, so only a new topic may be empty.
+      if (arrival === undefined ? known.hasNewEntry(table) : arrival === 'reported' && nonEmpty.has(table.id))
+        states.mark(name, 'missed', NEWLY_PUBLISHED)
+      else if (reason !== undefined && arrival !== 'ignored')
+        states.mark(name, reason, 'ALTER TABLE has filled or rewritten its rows, or a partition was truncated')
     }
+    known.update(all, gone)
     await log.tables.renameSchemas(all)
     log.noteTables()
+  }
+
+  /** Ends the recorded reads that nothing continues, because their tables are gone or are not due to be read. */
+  abandonReads({ tables }: CatalogState, unread: readonly UnreadTable[]): void {
+    const { states } = this.deps
+    for (const name of states.reading) {
+      const hasName = ({ path }: Pick<CurrentTable, 'path'>): boolean => path.join('.') === name
+      const table = tables.find(hasName)
+      if (table === undefined || !table.isPublished) states.forgetRead(name)
+      else if (!unread.some((next) => hasName(next.table) && next.isPartial !== true)) states.abandonRead(name)
+    }
+  }
+
+  /** Decides about the tables whose names have no topics yet. */
+  private arrivals(tables: readonly CurrentTable[]): ReadonlyMap<CurrentTable, Arrival> {
+    const { context, log, publications } = this.deps
+    const { partitions } = this.topics
+    const isFiltered = context.config['publication.autocreate.mode'] === 'filtered'
+    const arrival = (table: CurrentTable): Arrival => {
+      if (table.isPublished) return log.tables.arrival(table, partitions.has(table.id))
+      // Without snapshots, only the entry tells after a restart that the table's rows are wanted.
+      const isOwed = publications.own !== null && !wantsRows(context.config) && !log.tables.known.has(table.id)
+      return this.isPublishable(table) && (isFiltered || isOwed || table.isMoved) ? 'read' : 'ignored'
+    }
+    return new Map(tables.filter(({ path }) => !this.topics.has(tableKey(path))).map((one) => [one, arrival(one)]))
+  }
+
+  private options({ all, filled, gone }: CatalogState, arrivals: ReadonlyMap<CurrentTable, Arrival>): CompareOptions {
+    const { context, log } = this.deps
+    const present = new Set(all.map(({ id }) => id))
+    return {
+      filled,
+      hasTruncations: hasTruncations(context.config),
+      needsRead: (table) => arrivals.get(table) === 'read',
+      isNewer: (id) => log.tables.known.has(id) && !present.has(id) && !gone.has(id),
+    }
   }
 
   /**
@@ -145,7 +178,7 @@ export class TableSearch {
   }
 
   private wholeTables(tables: readonly CurrentTable[], wanted: readonly Placement[]): readonly UnreadTable[] {
-    const { publications, warnings } = this.deps
+    const { publications } = this.deps
     const lacking = tables.filter(({ id, path }) => this.topics.needsSnapshot(tableKey(path)) && !wanted.some(is(id)))
     const { own } = publications
     if (own !== null) {
@@ -154,22 +187,36 @@ export class TableSearch {
       return [...published, ...wanted].map((table) => this.toUnreadTable(own, table))
     }
     const isReadable = (table: CurrentTable): boolean => table.isPublished || this.mayPublish(table)
-    const left = lacking.filter((table) => !isReadable(table) && this.topics.hasOther(tableKey(table.path), table.id))
-    warnings.unpublished(left.map(({ path }) => tableKey(path)))
+    this.reportUnpublished(lacking.filter((table) => !isReadable(table) && this.isPublishable(table)))
     return lacking
       .filter(isReadable)
       .map((table) => ({ table, publish: table.isPublished ? null : () => this.add(table) }))
   }
 
+  private reportUnpublished(tables: readonly CurrentTable[]): void {
+    const { config, log } = this.deps.context
+    // If nothing but the user's publication selects the tables, a table that leaves it is no longer captured.
+    const isListed = config['table.include.list'].length > 0 || config['publication.autocreate.mode'] === 'filtered'
+    const names = tables
+      .filter(({ id, path }) => isListed || this.topics.hasOther(tableKey(path), id))
+      .map(({ path }) => path.join('.'))
+    for (const table of names.filter((name) => !this.unpublished.includes(name)))
+      log.warn(
+        { table },
+        'a table is not in the publication; its rows and changes come after ALTER PUBLICATION … ADD TABLE',
+      )
+    this.unpublished = names
+  }
+
   private toUnreadTable(own: OwnPublications, table: Placement | CurrentTable): UnreadTable {
-    const { context, events, sql, warnings } = this.deps
+    const { context, events, sql, states } = this.deps
     const misplaced = 'wanted' in table ? [table] : []
     const [whole, inserts] = own.names
     const hasNewKey = misplaced.some(({ present, wanted }) => present === inserts && wanted === whole)
     const publish = async (): Promise<void> => {
       await own.publish(sql, table.id, misplaced)
       if (hasNewKey && !hasTruncations(context.config) && !events.signals.has(table.path))
-        warnings.missedDeletions(tableKey(table.path))
+        states.mark(table.path.join('.'), 'gap', 'its deletes were not published while it had no key')
     }
     return { table, publish }
   }
@@ -178,16 +225,21 @@ export class TableSearch {
    * Whether the running connector may add a table to a publication in `filtered` mode. A table without a replica
    * identity is never added, because PostgreSQL would then reject updates to it.
    */
-  private mayPublish({ hasIdentity, isPartitioned }: CurrentTable): boolean {
-    const { config } = this.deps.context
-    const isLogged = !isPartitioned || config['publish.via.partition.root']
-    return config['publication.autocreate.mode'] === 'filtered' && hasIdentity && isLogged
+  private mayPublish(table: CurrentTable): boolean {
+    const isFiltered = this.deps.context.config['publication.autocreate.mode'] === 'filtered'
+    return isFiltered && table.hasIdentity && this.isPublishable(table)
+  }
+
+  /** Whether a table would be published under its own name, rather than that of its partitions or its root. */
+  private isPublishable({ isPartition, isPartitioned }: CurrentTable): boolean {
+    return this.deps.context.config['publish.via.partition.root'] ? !isPartition : !isPartitioned
   }
 
   private async add(table: CurrentTable): Promise<void> {
-    const { context, sql } = this.deps
+    const { context, log, publications, sql } = this.deps
     const publication = escapeIdentifier(context.config['publication.name'])
     await runTableDdl(sql, [table], queryWithTimeout(`ALTER PUBLICATION ${publication} ADD TABLE ${fromClause(table)}`))
+    log.tables.known.add((await originOf(sql, table.id, { horizon: null, publications })) ?? table)
   }
 }
 

@@ -1,36 +1,49 @@
 import type { Client } from 'pg'
-import type { Horizon } from '../replication/position.ts'
+import type { Publications } from '../publications/own-publications.ts'
+import type { Horizon, Position } from '../replication/position.ts'
 import { queryWithTimeout } from '../server/connection.ts'
 import { IS_USER_TABLE } from './catalog.ts'
 import { HAS_IDENTITY } from './replica-identity.ts'
 
-/** A table's current state in the catalog. */
-export interface CurrentTable {
+/** What the catalog tells about the past of a table. */
+export interface Origin {
   readonly id: number
   readonly path: readonly [string, string]
+  /** Whether the table seems to have been renamed, moved or attached recently. A change of owner looks the same. */
+  readonly isMoved: boolean
+  /** Whether the publication is FOR ALL TABLES, so that the stream shows a table's changes under any name. */
+  readonly isAlwaysPublished: boolean
+  /** The IDs of the catalog rows through which the table is published, except those of its creation. */
+  readonly entries: readonly number[]
+}
+
+/** A table's current state in the catalog. */
+export interface CurrentTable extends Origin {
   readonly isPartitioned: boolean
+  readonly isPartition: boolean
+  /** False for a partition that is published under the name of an ancestor. */
+  readonly hasTopic: boolean
   /** Whether the table's changes are published under its own name. */
   readonly isPublished: boolean
   /** Whether the table has a replica identity, so that publishing it would not break updates and deletes. */
   readonly hasIdentity: boolean
-  /**
-   * Whether the table was recently renamed, moved or attached. If so, it may have rows that were not streamed under
-   * this name.
-   */
-  readonly isMoved: boolean
   /** The partitions whose changes are published under this table's name. */
   readonly partitions: readonly Partition[]
 }
 
 /**
  * Identifies a partition by its OID and the transactions that attached it, such as `16390.812`. A reattached partition
- * counts as new, because it may have changed while detached.
+ * counts as new, because it may have changed while detached. One that only the stream has shown has just its OID.
  */
 export type Partition = string
 
+/** Queries stop seeing a partition as soon as DETACH CONCURRENTLY begins. The column exists since PostgreSQL 14. */
+const IS_ATTACHED = `(to_jsonb(i) ->> 'inhdetachpending')::boolean IS NOT TRUE`
+
 const PARTITIONS = (id: string): string => `WITH RECURSIVE tree (id, attached) AS (
-    SELECT inhrelid, xmin::text FROM pg_inherits WHERE inhparent = ${id}
-    UNION SELECT inhrelid, attached || '.' || pg_inherits.xmin::text FROM pg_inherits JOIN tree ON inhparent = id)
+    SELECT inhrelid, xmin::text FROM pg_inherits i WHERE inhparent = ${id} AND ${IS_ATTACHED}
+    UNION SELECT inhrelid, attached || '.' || i.xmin::text FROM pg_inherits i JOIN tree ON inhparent = id
+    WHERE ${IS_ATTACHED})
   SELECT id || '.' || attached AS partition FROM tree JOIN pg_class leaf ON leaf.oid = id
   WHERE leaf.relispartition AND leaf.relkind = 'r' ORDER BY id`
 
@@ -62,10 +75,41 @@ const IS_MOVED = `coalesce(
 
 const FROM = `FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace ${CREATION}`
 
-const TABLES = `
-  SELECT c.oid AS id, ARRAY[nspname, relname]::text[] AS path, relkind = 'p' AS "isPartitioned",
-    (nspname, relname) IN (SELECT schemaname, tablename FROM pg_publication_tables WHERE pubname = ANY ($2)) AS "isPublished",
-    ${HAS_IDENTITY('c')} AS "hasIdentity", ${IS_MOVED} AS "isMoved",
+const LINEAGE =
+  'CASE WHEN relispartition THEN ARRAY(SELECT relid::oid FROM pg_partition_ancestors(c.oid)) ELSE ARRAY[c.oid] END'
+
+/**
+ * Selects the entries for a table or its ancestors in the publications `$2`. PostgreSQL replaces an entry when the row
+ * filter or column list changes.
+ */
+const TABLE_ENTRIES = `SELECT r.oid::bigint FROM pg_publication_rel r JOIN pg_publication p ON p.oid = prpubid
+  WHERE pubname = ANY ($2) AND prrelid = ANY (${LINEAGE}) AND NOT r.xmin = creation.xmin`
+
+/**
+ * Selects the entry for a table's schema, which exists since PostgreSQL 15, and the transaction that moved the table
+ * into that schema. The transaction is negated, to keep it apart from OIDs.
+ */
+const SCHEMA_ENTRIES = `SELECT unnest(CASE WHEN d.xmin = creation.xmin THEN ARRAY[s.oid::bigint]
+    ELSE ARRAY[s.oid::bigint, -d.xmin::text::bigint] END)
+  FROM pg_publication_namespace s JOIN pg_publication p ON p.oid = pnpubid JOIN pg_depend d ON refobjid = pnnspid
+  WHERE pubname = ANY ($2) AND pnnspid = relnamespace AND classid = 'pg_class'::regclass AND objid = c.oid
+    AND refclassid = 'pg_namespace'::regclass`
+
+/** The columns of `Origin`. The connector's own publications need no entries, because it reads what it adds to them. */
+async function originColumns(sql: Client, { own }: Publications): Promise<string> {
+  const text = "SELECT FROM pg_class WHERE oid = to_regclass('pg_catalog.pg_publication_namespace')"
+  const hasSchemas = own === null && (await sql.query(queryWithTimeout(text))).rowCount === 1
+  const entries = own === null ? `ARRAY(${TABLE_ENTRIES}${hasSchemas ? ` UNION ALL ${SCHEMA_ENTRIES}` : ''})` : "'{}'"
+  return `c.oid AS id, ARRAY[nspname, relname]::text[] AS path, ${IS_MOVED} AS "isMoved", ${entries}::float8[] AS entries,
+    EXISTS (SELECT FROM pg_publication WHERE pubname = ANY ($2) AND puballtables) AS "isAlwaysPublished"`
+}
+
+const TABLES = (origin: string): string => `
+  WITH published AS (SELECT c.oid FROM pg_publication_tables JOIN pg_namespace n ON nspname = schemaname
+    JOIN pg_class c ON relnamespace = n.oid AND relname = tablename WHERE pubname = ANY ($2))
+  SELECT ${origin}, relkind = 'p' AS "isPartitioned", relispartition AS "isPartition",
+    c.oid IN (TABLE published) AS "isPublished", ${HAS_IDENTITY('c')} AS "hasIdentity",
+    NOT EXISTS (SELECT FROM unnest(${LINEAGE}) up WHERE up <> c.oid AND up IN (TABLE published)) AS "hasTopic",
     CASE relkind WHEN 'p' THEN ARRAY(${PARTITIONS('c.oid')}) ELSE '{}' END AS partitions
   ${FROM} WHERE relkind IN ('r', 'p') AND ${IS_USER_TABLE} ORDER BY nspname, relname`
 
@@ -79,30 +123,42 @@ export async function slotHorizon(sql: Client, slot: string): Promise<Horizon> {
 export async function currentTables(
   sql: Client,
   horizon: Horizon,
-  publications: readonly string[],
+  publications: Publications,
 ): Promise<readonly CurrentTable[]> {
-  return (await sql.query<CurrentTable>(queryWithTimeout(TABLES, [horizon, publications]))).rows
+  const text = TABLES(await originColumns(sql, publications))
+  return (await sql.query<CurrentTable>(queryWithTimeout(text, [horizon, publications.names]))).rows
 }
 
 /**
- * The OIDs of the tables that were created before a transaction, or of all tables if it is null. The query waits for no
- * table lock.
+ * Estimates the known tables for an offset that does not list them: all but those that were created since its
+ * transaction and never moved. The query waits for no table lock.
  */
-export async function tablesBefore(sql: Client, transaction: number | null): Promise<ReadonlySet<number>> {
-  const text = `SELECT c.oid AS id ${FROM}
-    WHERE relkind IN ('r', 'p') AND (age(creation.xmin) BETWEEN 0 AND age($1::text::xid)) IS NOT TRUE`
-  const { rows } = await sql.query<{ id: number }>(queryWithTimeout(text, [transaction && transaction % 2 ** 32]))
-  return new Set(rows.map(({ id }) => id))
+export async function tablesBefore(
+  sql: Client,
+  { horizon = null, transaction }: Position,
+  publications: Publications,
+): Promise<readonly Origin[]> {
+  const text = `SELECT ${await originColumns(sql, publications)} ${FROM} WHERE relkind IN ('r', 'p') AND ${IS_USER_TABLE}
+    AND ((age(creation.xmin) BETWEEN 0 AND age($3::text::xid)) IS NOT TRUE OR ${IS_MOVED})`
+  const values = [horizon, publications.names, transaction && transaction % 2 ** 32]
+  return (await sql.query<Origin>(queryWithTimeout(text, values))).rows
 }
 
-/** Whether a table was recently renamed or moved to `path`. */
-export async function wasMovedTo(
+/** Returns the origin of a table, or null if it was dropped. */
+export async function originOf(
   sql: Client,
-  horizon: Horizon,
-  { id, path }: Pick<CurrentTable, 'id' | 'path'>,
-): Promise<boolean> {
-  const text = `SELECT 1 ${FROM} WHERE c.oid = $2 AND nspname = $3 AND relname = $4 AND ${IS_MOVED}`
-  return (await sql.query(queryWithTimeout(text, [horizon, id, ...path]))).rowCount === 1
+  id: number,
+  { horizon, publications }: { readonly horizon: Horizon; readonly publications: Publications },
+): Promise<Origin | null> {
+  const text = `SELECT ${await originColumns(sql, publications)} ${FROM} WHERE c.oid = $3`
+  return (await sql.query<Origin>(queryWithTimeout(text, [horizon, publications.names, id]))).rows[0] ?? null
+}
+
+/** Returns the OIDs of the given tables that may have rows. */
+export async function withRows(sql: Client, ids: readonly number[]): Promise<ReadonlySet<number>> {
+  const text = `SELECT oid AS id FROM pg_class WHERE oid = ANY ($1) AND (relkind = 'p' OR pg_relation_size(oid) > 0)`
+  const rows = ids.length === 0 ? [] : (await sql.query<{ id: number }>(queryWithTimeout(text, [ids]))).rows
+  return new Set(rows.map(({ id }) => id))
 }
 
 /** Returns the given partitions that were attached from standalone tables and are not empty. */

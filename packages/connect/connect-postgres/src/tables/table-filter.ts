@@ -14,19 +14,24 @@ export function tableFilter(
   return (path) => events.includes(path) && (includesSchema(path[0]) || events.signals.has(path))
 }
 
-/** The captured tables, without the signaling table. */
+/** The captured tables that have topics, without the signaling table. */
 export function capturedTables(
   tables: readonly CurrentTable[],
   config: PostgresConfig,
   events: ChangeEvents,
 ): readonly CurrentTable[] {
   const includes = tableFilter(config, events)
-  return tables.filter(({ path }) => includes(path) && !events.signals.has(path))
+  return tables.filter(({ path, hasTopic }) => hasTopic && includes(path) && !events.signals.has(path))
 }
 
 /** Whether topics get truncate events. */
 export function hasTruncations(config: PostgresConfig): boolean {
   return !config['skipped.operations'].includes('t')
+}
+
+/** Whether `snapshot.mode` asks for the rows that a table has when the connector begins to capture it. */
+export function wantsRows(config: PostgresConfig): boolean {
+  return config['snapshot.mode'] !== 'no_data' && config['snapshot.mode'] !== 'never'
 }
 
 /** The include and exclude settings, grouped by the kind of name that they match. */

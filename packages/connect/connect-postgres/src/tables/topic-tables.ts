@@ -118,14 +118,14 @@ export class TopicTables {
 
   /**
    * Called for each streamed change. `name` is the table's name at the time of the change, or null if the table is not
-   * captured.
+   * captured. `needsRead` decides about a name that has no entry yet.
    */
-  observeChange(id: number, name: string | null, { isMoved }: Pick<CurrentTable, 'isMoved'>): void {
+  observeChange(id: number, name: string | null, needsRead: () => boolean): void {
     const known = name === null ? undefined : this.entries.get(name)?.[0]
     if (known === id) return
     const hadName = this.leave(id, name)
     if (name === null) return
-    if (known === undefined) this.set(name, [isMoved || hadName ? 0 : id])
+    if (known === undefined) this.set(name, [hadName || needsRead() ? 0 : id])
     else this.release(name)
   }
 
@@ -133,11 +133,23 @@ export class TopicTables {
    * Checks whether a table now has a different name, and returns true if so. The topic for the old name is then marked
    * as no longer receiving the table's changes.
    */
-  leave(id: number, name: string | null): boolean {
+  private leave(id: number, name: string | null): boolean {
     const before = this.names.get(id)
     if (before === undefined || before === name) return false
     if (this.entries.get(before)?.[0] === id) this.release(before)
     return true
+  }
+
+  /** Records a partition that the stream has shown, so that a search misses it even if it never saw it attached. */
+  observePartition(name: string, id: number): void {
+    const [table = 0, ...partitions] = this.entries.get(name) ?? []
+    if (table > 0 && !partitions.some((partition) => partitionId(partition) === id))
+      this.set(name, [table, ...partitions, `${id}`])
+  }
+
+  /** The OIDs of the partitions whose rows are in the topics of their tables. */
+  get partitions(): ReadonlySet<number> {
+    return new Set([...this.entries.values()].flatMap(([, ...partitions]) => partitions.map(partitionId)))
   }
 
   /** Returns the table partitions that are not tracked yet. */
@@ -154,15 +166,16 @@ export class TopicTables {
    * Updates the mapping from the captured tables in the catalog. Returns the tables that have lost partitions but will
    * not be reread.
    */
-  compare(tables: readonly CurrentTable[], options: PartitionOptions): readonly string[] {
+  compare(tables: readonly CurrentTable[], options: CompareOptions): readonly string[] {
+    const { isNewer = () => false } = options
     const present = new Map(tables.map((table) => [tableKey(table.path), table]))
     for (const [name, [id]] of new Map(this.entries))
-      if (present.get(name)?.id !== id || present.get(name)?.isPublished !== true) this.release(name)
+      if (!isNewer(id) && (present.get(name)?.id !== id || present.get(name)?.isPublished !== true)) this.release(name)
     const shrunk: string[] = []
     for (const [name, table] of present) {
       const entry = this.entries.get(name)
-      if (entry === undefined) this.add(name, table)
-      else if (entry[0] > 0 && this.comparePartitions(table, entry, options)) shrunk.push(name)
+      if (entry === undefined) this.add(name, table, options)
+      else if (entry[0] === table.id && this.comparePartitions(table, entry, options)) shrunk.push(name)
     }
     const gone = [...this.entries.keys()].filter((name) => !present.has(name))
     for (const name of gone.slice(0, -MAX_GONE)) this.forget(name)
@@ -170,14 +183,14 @@ export class TopicTables {
   }
 
   /** Whether `compare` would change anything. */
-  differs(tables: readonly CurrentTable[], options: PartitionOptions): boolean {
+  differs(tables: readonly CurrentTable[], options: CompareOptions): boolean {
     const copy = new TopicTables(this.text)
     copy.compare(tables, options)
     return copy.text !== this.text
   }
 
-  private add(name: string, table: CurrentTable): void {
-    if (table.isMoved || (this.names.get(table.id) ?? name) !== name) this.set(name, [0])
+  private add(name: string, table: CurrentTable, { needsRead }: CompareOptions): void {
+    if ((this.names.get(table.id) ?? name) !== name || needsRead(table)) this.set(name, [0])
     else if (table.isPublished) this.follow(table)
   }
 
@@ -185,13 +198,14 @@ export class TopicTables {
    * Handles attached and detached partitions, whose rows produce no events in the stream. Returns true if a partition
    * was detached but its rows will stay in the topic.
    */
-  private comparePartitions(table: CurrentTable, [id, ...known]: Entry, options: PartitionOptions): boolean {
+  private comparePartitions(table: CurrentTable, [id, ...known]: Entry, options: CompareOptions): boolean {
     const name = tableKey(table.path)
-    const present = new Set(table.partitions)
+    const newer = known.filter((partition) => options.isNewer?.(partitionId(partition)) === true)
+    const present = new Set([...newer, ...table.partitions.flatMap((one) => [one, `${partitionId(one)}`])])
     const isShrunk = known.some((partition) => !present.has(partition))
     if (isShrunk && options.hasTruncations) this.release(name)
     else if (table.partitions.some((partition) => options.filled.has(partition))) this.set(name, [0])
-    else if (isShrunk || known.length !== present.size) this.set(name, [id, ...table.partitions])
+    else if (known.join() !== table.partitions.join()) this.set(name, [id, ...table.partitions, ...newer])
     return isShrunk && !options.hasTruncations
   }
 
@@ -215,11 +229,19 @@ export class TopicTables {
   }
 }
 
-export interface PartitionOptions {
+export interface CompareOptions {
   /** The new partitions that were attached with existing rows. */
   readonly filled: ReadonlySet<Partition>
   /** Whether truncate events are enabled. They are the only way to remove a partition's rows from a topic. */
   readonly hasTruncations: boolean
+  /** Whether a table whose name has no entry yet must be read. */
+  readonly needsRead: (table: CurrentTable) => boolean
+  /** Whether the stream has shown a table or partition that was created after the catalog was read. */
+  readonly isNewer?: (id: number) => boolean
+}
+
+export function partitionId(partition: Partition): number {
+  return Number.parseInt(partition, 10)
 }
 
 /** Serializes an object for an offset field. */

@@ -1,11 +1,11 @@
-import { ChangeEvents, findRepairProblem, sourceTable, type VerifiedDatabase } from '@millrace/cdc'
+import { ChangeEvents, findRepairProblem, sourceTable, type TableStates, type VerifiedDatabase } from '@millrace/cdc'
 import type { SourceContext, SourceTable, SourceVerifier, Wait } from '@millrace/connect'
 import { type Client, escapeIdentifier, escapeLiteral } from 'pg'
 import { toCommitInfo, SOURCE, SourceInfo } from '../changes/source-info.ts'
 import type { PostgresConfig } from '../config.ts'
 import { OwnPublications, type Publications } from '../publications/own-publications.ts'
 import { readComment, belongsToSlot } from '../publications/publication-comment.ts'
-import { isPartOfSnapshot, formatLsn, parsePosition } from '../replication/position.ts'
+import { isPartOfSnapshot, formatLsn, parsePosition, tableStates } from '../replication/position.ts'
 import { closeClient, connect, queryWithTimeout } from '../server/connection.ts'
 import { PostgresChunks } from '../snapshot/chunk-source.ts'
 import { markLog } from '../snapshot/table-snapshot.ts'
@@ -36,12 +36,14 @@ export class PostgresVerifier implements SourceVerifier {
   private readonly context: Context
   private readonly sql: Client
   private readonly events: ChangeEvents
+  private readonly states: TableStates<number>
   private readonly includes: (path: readonly [string, string]) => boolean
   private ids: readonly number[] = []
 
   private constructor(context: Context, events: ChangeEvents, sql: Client) {
     this.context = context
     this.events = events
+    this.states = tableStates(context)
     this.sql = sql
     this.includes = tableFilter(context.config, events)
     this.repairProblem = findRepairProblem(events)
@@ -55,7 +57,7 @@ export class PostgresVerifier implements SourceVerifier {
   }
 
   async tables(): Promise<readonly SourceTable[]> {
-    if (this.repairProblem === null) await this.events.stale.load(this.context)
+    if (this.repairProblem === null) this.states.restore(await this.context.offsets())
     const publications = await this.publications()
     const published = (await publishedTables(this.sql, publications)).filter(({ path }) => this.isRead(path))
     const names = new Set(published.map(({ path }) => path.join('.')))
@@ -133,7 +135,7 @@ export class PostgresVerifier implements SourceVerifier {
     const info = new SourceInfo(context.config['topic.prefix'], context.config['database.dbname'])
     return {
       chunks,
-      stale: events.stale,
+      stale: this.states,
       signal: context.signal,
       source: (path) => info.at(toCommitInfo(0, null), { path, committed: null, lsn: 0, snapshot: 'true' }),
       among(table, keys) {

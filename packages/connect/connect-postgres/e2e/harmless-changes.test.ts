@@ -1,0 +1,62 @@
+// Tests DDL that leaves every topic a whole copy of its table. It must cause no warning and no reread.
+import type { SourceRun } from '@millrace/connect'
+import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { connectTo, createDatabase, recordsAfterSearches, startServer, streaming } from './databases.ts'
+
+const ALL_TABLES = { 'publication.autocreate.mode': 'all_tables' }
+const VIA_ROOT = { 'publish.via.partition.root': 'true' }
+const EVENTS = `CREATE TABLE events (id integer PRIMARY KEY) PARTITION BY RANGE (id);
+  CREATE TABLE events_1 (LIKE events); ALTER TABLE events ATTACH PARTITION events_1 FOR VALUES FROM (0) TO (10)`
+const SECOND = 'CREATE TABLE events_2 (LIKE events); ALTER TABLE events ATTACH PARTITION events_2 DEFAULT'
+
+const statusOf = (run: SourceRun): string => run.reports.statuses[0] ?? ''
+
+describe.skipIf(!HAS_SERVERS)('a harmless change', () => {
+  let server: TestServer
+  beforeAll(async () => {
+    server = await startServer('postgres')
+  })
+  afterAll(() => server[Symbol.asyncDispose]())
+
+  it.each(['runs', 'is stopped'])('to a new table gives each row once, while the task %s', async (state) => {
+    await using database = await createDatabase(server, 'CREATE TABLE items (id integer)')
+    let run = await streaming(await database.read(ALL_TABLES))
+    if (state !== 'runs') await run.stop()
+    await database.sql.query('CREATE TABLE owned (id integer)')
+    await database.sql.query('ALTER TABLE owned OWNER TO pg_monitor; INSERT INTO owned VALUES (1)')
+    await database.sql.query(`CREATE TABLE plans (id integer PRIMARY KEY);
+      ALTER TABLE plans ADD active boolean NOT NULL DEFAULT true; INSERT INTO plans VALUES (1)`)
+    if (state !== 'runs') run = await database.read(ALL_TABLES, { offsets: run.offsets })
+    await using last = run
+    expect(await recordsAfterSearches(last)).toEqual(['owned c1', 'plans c1'])
+    expect(statusOf(last)).toMatch(/^reading changes at \S+$/)
+  })
+
+  it('that attaches an empty partition under a filtered publication gives that partition no topic', async () => {
+    await using database = await createDatabase(server, EVENTS)
+    await using run = await streaming(await database.read({ ...VIA_ROOT, 'publication.autocreate.mode': 'filtered' }))
+    await database.sql.query(SECOND)
+    expect(await recordsAfterSearches(run)).toEqual([])
+    expect(statusOf(run)).toMatch(/^reading changes at \S+$/)
+    expect(
+      (await database.sql.query("SELECT FROM pg_publication_rel WHERE prrelid = 'events_2'::regclass")).rowCount,
+    ).toBe(0)
+  })
+
+  it('to the other partitions rereads none of them, while DETACH CONCURRENTLY waits for a reader', async () => {
+    await using database = await createDatabase(
+      server,
+      `${EVENTS}; ${SECOND.replace('DEFAULT', 'FOR VALUES FROM (10) TO (20)')}; INSERT INTO events VALUES (1), (11)`,
+    )
+    await using run = await streaming(await database.read({ ...VIA_ROOT, 'table.include.list': 'public.events' }))
+    const report = await connectTo(server, database.sql.database)
+    await report.query('BEGIN; SELECT count(*) FROM events')
+    const detaching = database.sql.query('ALTER TABLE events DETACH PARTITION events_1 CONCURRENTLY')
+    const records = await recordsAfterSearches(run)
+    await report.end()
+    await detaching
+    expect([...records, ...(await recordsAfterSearches(run))]).toEqual([])
+    expect(statusOf(run)).toContain('partition stay in the topic of public.events')
+  })
+})
