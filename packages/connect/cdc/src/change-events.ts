@@ -16,7 +16,6 @@ import { Heartbeats } from './heartbeats.ts'
 import type { ClosedWindow } from './incremental-snapshot.ts'
 import { createFilter, compilePattern, topicName } from './names.ts'
 import { SignalTable } from './signals.ts'
-import { StaleTopics } from './stale-topics.ts'
 import { TableEvents, type EventSettings, Clock } from './table-events.ts'
 import { Transactions, type TransactionStart } from './transactions.ts'
 import type { Column, Row, Table } from './types.ts'
@@ -40,7 +39,6 @@ export interface EventOptions {
 /** Converts database changes to Debezium change events. Each task has one instance. */
 export class ChangeEvents {
   readonly signals: SignalTable
-  readonly stale: StaleTopics
   /** Whether `table.include.list` and `table.exclude.list` capture a table. The signaling table is always captured. */
   readonly includes: (path: Table['path']) => boolean
   private readonly options: EventOptions
@@ -55,7 +53,6 @@ export class ChangeEvents {
     this.options = options
     const { signals, includes } = capturedNames(config)
     this.signals = signals
-    this.stale = new StaleTopics(config)
     this.includes = includes
     this.heartbeats = new Heartbeats(config)
     const transactionTopic = topicName([prefix, config['topic.transaction']].join(delimiter))
@@ -63,7 +60,7 @@ export class ChangeEvents {
       config,
       source,
       signals: this.signals,
-      states: options.states ?? this.stale,
+      states: options.states,
       rules: new ColumnRules(config, properties),
       includesColumn: createFilter(config['column.include.list'], config['column.exclude.list']),
       keyOf: keyColumns(config['message.key.columns']),

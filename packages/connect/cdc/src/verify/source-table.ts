@@ -23,7 +23,7 @@ export interface VerifiedDatabase {
   readonly chunks: ChunkSource
   readonly signal: AbortSignal
   /** The marks that were committed before the comparison began. */
-  readonly stale: Pick<TableStates<unknown>, 'repairSignal'>
+  readonly states: Pick<TableStates<unknown>, 'repairSignal'>
   /** The `source` field of records that have no log position. */
   source(path: Table['path']): Row
   /** An SQL condition for the rows with these primary keys. */
@@ -117,7 +117,7 @@ class VerifiedTable implements OpenSourceTable {
   }
 
   async confirm(): Promise<void> {
-    const signal = this.database.stale.repairSignal(this.name)
+    const signal = this.database.states.repairSignal(this.name)
     if (signal !== null) await this.database.chunks.insertSignal(signal)
   }
 

@@ -68,7 +68,7 @@ export class MySqlVerifier implements SourceVerifier {
     const verified: VerifiedDatabase = {
       chunks: new MySqlChunks({ context, events, database }),
       signal: context.signal,
-      stale: states,
+      states,
       source: (path) => info.at(moment, { path, snapshot: 'true', serverId: 0, file: '', pos: 0, row: 0 }),
       among: ({ path }, keys) => amongKeys(byName.get(path.join('.'))?.shape ?? { columns: [], key: [] }, keys),
     }

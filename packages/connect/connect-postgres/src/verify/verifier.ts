@@ -135,7 +135,7 @@ export class PostgresVerifier implements SourceVerifier {
     const info = new SourceInfo(context.config['topic.prefix'], context.config['database.dbname'])
     return {
       chunks,
-      stale: this.states,
+      states: this.states,
       signal: context.signal,
       source: (path) => info.at(toCommitInfo(0, null), { path, committed: null, lsn: 0, snapshot: 'true' }),
       among(table, keys) {
