@@ -28,6 +28,7 @@ const CHANGING = {
   numbered: ['ALTER TABLE @ ADD more serial'],
   converted: ['ALTER TABLE @ ALTER n TYPE integer USING n * 100', 'ALTER TABLE @ ADD more integer'],
   retyped: ['ALTER TABLE @ DROP n, ADD n text'],
+  brief: ['ALTER TABLE @ ADD more integer', 'UPDATE @ SET more = 1', 'ALTER TABLE @ DROP more, ADD more text'],
   constant_vacuumed: ['ALTER TABLE @ ADD more integer DEFAULT 7', 'VACUUM FULL @'],
   converted_vacuumed: ['ALTER TABLE @ ALTER n TYPE integer USING n * 100', 'VACUUM FULL @'],
   reloaded_constant: ['TRUNCATE @; INSERT INTO @ VALUES (3)', 'ALTER TABLE @ ADD more integer DEFAULT 7'],
@@ -41,6 +42,7 @@ const CHANGING = {
 }
 const HARMLESS = {
   extended: ['ALTER TABLE @ ADD more integer', 'ALTER TABLE @ ALTER more SET DEFAULT 1, ALTER n SET NOT NULL'],
+  tried: ['ALTER TABLE @ ADD more integer', 'UPDATE @ SET more = 1', 'ALTER TABLE @ DROP more, ADD other text'],
   exchanged: ['ALTER TABLE @ DROP n, ADD more text'],
   vacuumed: ['VACUUM FULL @', 'UPDATE @ SET n = 0'],
   clustered: ['CLUSTER @ USING @_pkey', 'REINDEX TABLE @'],
@@ -168,11 +170,16 @@ describe.skipIf(!HAS_SERVERS)('a topic that misses changes', () => {
       for (const statement of statements) await sql.query(statement.replaceAll('@', name))
     await sql.query('ALTER TABLE items ADD last integer DEFAULT 1')
     if (offsets !== null) run = await database.read(READER, { offsets })
-    const marked = () => run.offsets.flatMap(({ sourcePartition }) => sourcePartition['stale_table'] ?? [])
+    const marked = (reasons = /missed|altered|partition/) =>
+      run.offsets.flatMap(({ sourcePartition, sourceOffset }) =>
+        reasons.test(String(sourceOffset['reasons'])) ? [sourcePartition['stale_table']] : [],
+      )
     await commitUntil(run, () => marked().includes('public.items'))
     await recordsAfterSearches(run)
     await runUntil(run, 'may lack changes')
     expect(new Set(marked())).toEqual(new Set(['items', ...Object.keys(CHANGING)].map((name) => `public.${name}`)))
+    // The stream explains a truncation, but these settings skip its event.
+    expect(new Set(marked(/gap/))).toEqual(new Set(['public.reloaded', 'public.reloaded_constant', 'public.parts_truncated']))
   })
 
   it('is reported if its table is included later, and the user manages the publication', async () => {

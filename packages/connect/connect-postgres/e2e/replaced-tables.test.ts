@@ -3,6 +3,7 @@ import type { SourceRecord, SourceRun, SourceRunOptions } from '@millrace/connec
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { changeOf } from '../../cdc/test/records.ts'
+import { parseLsn } from '../src/replication/position.ts'
 import { TableSearch } from '../src/snapshot/table-search.ts'
 import { commitUntil, createDatabase, type Database, offsetField, skipAhead, startServer } from './databases.ts'
 
@@ -291,11 +292,12 @@ describe.skipIf(!HAS_SERVERS)('a topic that has missed deletions', () => {
   async function restoredOffsets(database: Database, rows: number): Promise<SourceRun['offsets']> {
     await using run = await database.read(TRUNCATIONS)
     const { sourcePartition, sourceOffset } = (await run.take(2))[rows - 1] as SourceRecord
-    const before = await database.confirmed()
     await database.sql.query('DELETE FROM shop.orders WHERE id = 1; INSERT INTO shop.orders VALUES (3)')
     await database.sql.query('INSERT INTO shop.orders VALUES (4)')
     expect(await take(run, 3)).toBe('d1 c3 c4')
-    await commitUntil(run, async () => (await database.confirmed()) !== before)
+    await run.commit()
+    const end = Number(offsetField(run, 'lsn_commit'))
+    await commitUntil(run, async () => parseLsn((await database.confirmed()) ?? '') >= end)
     return [{ sourcePartition, sourceOffset }]
   }
 

@@ -29,6 +29,7 @@ import type { PendingSnapshot } from './snapshot/pending-snapshot.ts'
 import type { Snapshot } from './snapshot/snapshot.ts'
 import { slotLostError, prepareStart } from './start.ts'
 import { readableTable } from './tables/catalog.ts'
+import { loggedNames } from './tables/column-names.ts'
 import { missingTables, nameLister, tableFilter } from './tables/table-filter.ts'
 import { originOf, slotHorizon, tablesBefore } from './tables/current-tables.ts'
 import { publishedTables } from './tables/published-tables.ts'
@@ -313,7 +314,8 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
         .filter(({ path }) => includes(path) && !events.signals.has(path))
         .map(({ path }) => path.join('.'))
     }
-    const catalog = { describe, originOf: origin, includes, tables, isPublisher }
+    const names: ReaderDeps['loggedNames'] = (table, transaction) => loggedNames(this.sql as Client, table, transaction)
+    const catalog = { describe, loggedNames: names, originOf: origin, includes, tables, isPublisher }
     return new ChangeReader({ config, events, states, partition, position, log, ...catalog })
   }
 

@@ -23,6 +23,17 @@ it('a detached partition is reported once if truncations are skipped', () => {
   expect(topics.needsSnapshot('s.p')).toBe(false)
 })
 
+it('a topic that waits for a read remembers whose rows it has got meanwhile', () => {
+  const waiting = new TopicTables('{"s.a":[0],"s.p":[0]}')
+  waiting.observeChange(1, 's.a', () => true)
+  waiting.observeChange(3, 's.p', () => true)
+  waiting.observePartition('s.p', 4)
+  const topics = new TopicTables(waiting.text)
+  expect([topics.needsSnapshot('s.a'), topics.hasFormerRows('s.a')]).toEqual([true, false])
+  expect(topics.compare([table('a', 2), table('p', 3, { partitions: ['5.9'] })], OPTIONS)).toEqual(['s.p'])
+  expect([topics.hasFormerRows('s.a'), topics.needsSnapshot('s.p')]).toEqual([true, true])
+})
+
 it('a long table list is compressed, and keeps only the most recently dropped names', () => {
   const topics = new TopicTables(null)
   const tables = Array.from({ length: 10_000 }, (_, at) => table(`orders_${at}`, 16_384 + 7 * at))

@@ -24,6 +24,7 @@ export interface LoggedTablesDeps {
     transaction: number | null,
     earlier: EarlierKey | undefined,
   ) => Promise<ReadableTable>
+  readonly loggedNames: (table: LoggedTable, transaction: number) => Promise<string>
   readonly originOf: (id: number) => Promise<Origin | null>
   readonly includes: (path: readonly [string, string]) => boolean
 }
@@ -97,7 +98,10 @@ export class LoggedTables {
     // One message can truncate several tables, so the last description need not be that of a partition.
     this.described = null
     const table = this.of(id)
-    if (table !== null) this.files.onEmpty(id, [this.description(id).logged.columns.length, transaction])
+    const { logged, name } = this.description(id)
+    if (table === null || name === null) return table
+    this.files.onEmpty(id, [logged.columns.length, transaction])
+    if (!this.hasTruncations) this.deps.states.mark(logged.path.join('.'), 'gap')
     return table
   }
 
@@ -156,6 +160,7 @@ export class LoggedTables {
     const name = table === null || isForSignals ? null : tableKey(path)
     const needsRead = name === null || this.topics.has(name) ? () => true : await this.arrivalOf(logged)
     this.tables.set(id, { logged, transaction, table, name, needsRead })
+    if (name !== null && transaction !== null) this.files.onDescribed(id, await this.deps.loggedNames(logged, transaction))
     this.described = id
     return table !== null
   }

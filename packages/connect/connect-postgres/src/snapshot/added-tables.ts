@@ -321,15 +321,16 @@ export class AddedTables {
     const { context, log, states } = this.deps
     const { topics } = log.tables
     const name = tableKey(table.path)
+    const hadRows = topics.has(name)
+    topics.expectRows(table)
     if (topics.hasFormerRows(name) && !hasTruncations(context.config)) states.mark(table.path.join('.'), 'former')
     // A pending incremental snapshot chunk may have come from the table that was replaced.
     log.snapshot.onTableReplaced(table.path)
     // In a downstream database with the same foreign keys, the truncate event also deletes rows of dependent tables, so
     // reread those tables too. Skip tables with a custom SELECT, which may not return all rows.
-    if (topics.has(name) && hasTruncations(context.config))
+    if (hadRows && hasTruncations(context.config))
       for (const path of this.foreignKeys.dependents(table.id))
         if (selectOverride(context.properties, path) === null) topics.release(tableKey(path))
-    topics.expectRows(name)
     log.noteTables()
     const after = new TopicTables(topics.text)
     after.follow(table)

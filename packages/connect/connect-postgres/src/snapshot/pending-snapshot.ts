@@ -65,7 +65,7 @@ export class PendingSnapshot {
     const options = { reached, hasGap, isRead: snapshotFilter(config, events) }
     const { during, after, replaced } = await topicsAt({ ...this.deps, sql }, options)
     const position = { ...start, ...after }
-    const offset = snapshotOffset({ ...start, tables: during })
+    const offset = snapshotOffset({ ...start, tables: during, files: reached.files ?? after.files })
     const truncated = [...newTables, ...replaced]
     const about = { config, properties, events, partition, publications, position, offset, truncated, log, signal }
     const includes = tableFilter(config, events)
@@ -85,7 +85,7 @@ interface SnapshotTopics {
   /** The serialized mapping of topics to tables while the snapshot runs. */
   readonly during: string
   /** What the offsets record about the tables once the snapshot is complete. */
-  readonly after: Pick<Position, 'tables' | 'files' | 'known'>
+  readonly after: Required<Pick<Position, 'tables' | 'files' | 'known'>>
   /** The OIDs of the tables whose topics contain rows of an earlier table, or have missed deletes. */
   readonly replaced: readonly number[]
 }

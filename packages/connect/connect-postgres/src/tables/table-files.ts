@@ -1,6 +1,7 @@
 import type { Client } from 'pg'
 import type { Horizon } from '../replication/position.ts'
 import { queryWithTimeout } from '../server/connection.ts'
+import { type ColumnNames, countColumns, currentNames, findReused, withNames } from './column-names.ts'
 import { type NamedTable, packJson, partitionId, unpackJson } from './topic-tables.ts'
 
 /** A table's data file, its tablespace, and the number of the last column that was added with a constant default. */
@@ -9,8 +10,8 @@ type FileState = readonly [file: number, tablespace: number, filledColumn: numbe
 interface Catalog {
   /** The states by OID. Tables and partitions that are as they were created are left out, to keep offsets small. */
   readonly files: Readonly<Record<number, FileState>>
-  /** The hashes of each table's column names, in order. Dropped columns keep theirs. Earlier releases have none. */
-  readonly columns?: Readonly<Record<number, string>>
+  /** Absent in the offsets of earlier releases. */
+  readonly columns?: ColumnNames
 }
 
 /** A moment at which a table was empty: its number of columns then, and the transaction if it was a truncation. */
@@ -21,12 +22,14 @@ interface Stored extends Catalog {
   readonly truncated: readonly number[]
   /** The tables that the stream has shown empty since `files` was read. Earlier DDL has changed none of their rows. */
   readonly emptied?: Readonly<Record<number, Emptied>>
+  /** The column names that the stream has shown since `columns` was read, if they differ. */
+  readonly logged?: ColumnNames
 }
 
 /** What DDL has done to the rows in one file of a table. */
 interface FileChange {
   readonly table: NamedTable
-  /** The number of a new column that has a constant default or the name of a dropped column, or 0. */
+  /** The number of a new column that has a constant default, or 0. */
   readonly filledColumn: number
   /** The transaction that has written the rows to a new file, or null. */
   readonly rewrite: number | null
@@ -34,7 +37,8 @@ interface FileChange {
   readonly isReplaced: boolean
 }
 
-export interface FileFindings extends Catalog {
+export interface FileFindings extends Required<Catalog> {
+  readonly tables: readonly NamedTable[]
   readonly changes: readonly FileChange[]
 }
 
@@ -43,13 +47,6 @@ const FILES = `
   LEFT JOIN (SELECT attrelid, max(attnum) AS filled FROM pg_attribute WHERE atthasmissing GROUP BY 1) a
     ON attrelid = oid
   WHERE relkind = 'r' AND (relfilenode <> oid OR reltablespace <> 0 OR filled IS NOT NULL)`
-
-const HASH = /.{3}/g
-const DROPPED = '---'
-const COLUMNS = `
-  SELECT attrelid AS id, string_agg(CASE WHEN attisdropped THEN '${DROPPED}'
-    ELSE lpad(to_hex(hashtext(attname::text) & 4095), 3, '0') END, '' ORDER BY attnum) AS hashes
-  FROM pg_attribute WHERE attrelid = ANY ($1) AND attnum > 0 GROUP BY 1 ORDER BY 1`
 
 /**
  * Describes the transaction that gave a table its file. Later DDL often updates the table's catalog row, but rarely
@@ -99,6 +96,7 @@ export class TableFiles {
   private stored: Stored | null
   /** The tables that were empty after the last search began, so that it may have seen their former files. */
   private justEmptied: Record<number, Emptied> = {}
+  private justLogged: Record<number, string> = {}
 
   constructor(text: string | null) {
     this.text = text
@@ -127,44 +125,65 @@ export class TableFiles {
     if (stored !== null) this.store({ ...stored, emptied: { ...stored.emptied, [id]: emptied } })
   }
 
+  /** Records the column names of a Relation message. */
+  onDescribed(id: number, hashes: string): void {
+    const { stored } = this
+    const seen = stored?.columns?.[id] ?? ''
+    if (stored === null || withNames(hashes, seen) === seen) return
+    this.justLogged[id] = withNames(hashes, stored.logged?.[id] ?? '')
+    this.store({ ...stored, logged: { ...stored.logged, ...this.justLogged } })
+  }
+
   /** Compares the catalog with the stored state. Returns null if they agree. */
   async find(sql: Client, tables: readonly NamedTable[], horizon: Horizon): Promise<FileFindings | null> {
     const { stored } = this
     this.justEmptied = {}
-    const { files, columns: current } = await readCatalog(sql, tables)
-    const columns = { ...current }
+    this.justLogged = {}
+    const { files, columns } = await readCatalog(sql, tables)
+    if (stored === null) return { tables, files, columns, changes: [] }
+    if (JSON.stringify({ files, columns: this.named(columns), truncated: [] }) === JSON.stringify(stored)) return null
     const changes: FileChange[] = []
-    for (const table of stored === null ? [] : tables) {
-      const [seen = '', now = ''] = [stored?.columns?.[table.id], current[table.id]]
-      const { hashes, reusedColumn } = compareColumns(seen, now)
-      columns[table.id] = hashes
-      const knownColumns = seen.match(HASH)?.length ?? null
+    for (const table of tables)
       for (const id of storageIds(table)) {
-        const [before = [id, 0, 0] as const, after = [id, 0, 0] as const] = [stored?.files[id], files[id]]
-        const change = await findChange(sql, id, { table, before, after, reusedColumn, knownColumns, horizon })
+        const [before = [id, 0, 0] as const, after = [id, 0, 0] as const] = [stored.files[id], files[id]]
+        const knownColumns = countColumns(stored.columns?.[table.id] ?? '') || null
+        const change = await findChange(sql, id, { table, before, after, knownColumns, horizon })
         if (change !== null) changes.push(change)
       }
-    }
-    const isSame = JSON.stringify({ files, columns, truncated: [] }) === JSON.stringify(stored)
-    return isSame ? null : { files, columns, changes }
+    return { tables, files, columns, changes }
   }
 
   /**
    * Stores findings once streaming has passed them. Returns the tables whose changes the stream did not explain, each
    * with the reason why its topic is not whole.
    */
-  apply({ changes, ...catalog }: FileFindings): ReadonlyMap<NamedTable, 'altered' | 'missed'> {
-    const { truncated = [], emptied = {} } = this.stored ?? {}
+  apply({ tables, files, columns, changes }: FileFindings): ReadonlyMap<NamedTable, 'altered' | 'missed'> {
+    const { truncated = [], emptied = {}, columns: seen = {}, logged = {} } = this.stored ?? {}
     const reasons = new Map<NamedTable, 'altered' | 'missed'>()
+    for (const table of tables) {
+      const { id } = table
+      if (findReused(columns[id] ?? '', { seen: seen[id] ?? '', logged: logged[id] ?? '' }) > 0) reasons.set(table, 'altered')
+    }
     for (const { table, filledColumn, rewrite, isReplaced } of changes) {
-      const [columns = 0, truncation = null] = emptied[table.id] ?? []
+      const [count = 0, truncation = null] = emptied[table.id] ?? []
       if (truncated.includes(table.id)) continue
       if (truncation === null ? isReplaced : (rewrite ?? truncation) !== truncation) reasons.set(table, 'missed')
-      else if (filledColumn > columns && !reasons.has(table)) reasons.set(table, 'altered')
+      else if (filledColumn > count && !reasons.has(table)) reasons.set(table, 'altered')
     }
-    const hasEmptied = Object.keys(this.justEmptied).length > 0
-    this.store({ ...catalog, truncated: [], ...(hasEmptied && { emptied: { ...this.justEmptied } }) })
+    const newer = Object.entries({ emptied: { ...this.justEmptied }, logged: { ...this.justLogged } })
+    const kept = Object.fromEntries(newer.filter(([, byTable]) => Object.keys(byTable).length > 0))
+    this.store({ files, columns: this.named(columns), truncated: [], ...kept })
     return reasons
+  }
+
+  /** Gives dropped columns the names that they had. */
+  private named(columns: ColumnNames): ColumnNames {
+    const { columns: seen = {}, logged = {} } = this.stored ?? {}
+    const entries = Object.entries(columns).map(([key, now]) => {
+      const id = Number(key)
+      return [id, now === seen[id] ? now : withNames(withNames(now, logged[id] ?? ''), seen[id] ?? '')] as const
+    })
+    return Object.fromEntries(entries)
   }
 
   private store(stored: Stored): void {
@@ -180,24 +199,9 @@ function storageIds({ id, partitions }: NamedTable): readonly number[] {
 async function readCatalog(sql: Client, tables: readonly NamedTable[]): Promise<Required<Catalog>> {
   const ids = new Set(tables.flatMap(storageIds))
   const files = await sql.query<{ id: number; state: FileState }>(queryWithTimeout(FILES))
-  const columns = await sql.query<{ id: number; hashes: string }>(
-    queryWithTimeout(COLUMNS, [tables.map(({ id }) => id)]),
-  )
   return {
     files: Object.fromEntries(files.rows.filter(({ id }) => ids.has(id)).map(({ id, state }) => [id, state])),
-    columns: Object.fromEntries(columns.rows.map(({ id, hashes }) => [id, hashes])),
-  }
-}
-
-/** Gives dropped columns their former hashes, and finds the last new column that has the name of one of them. */
-function compareColumns(seen: string, now: string): { readonly hashes: string; readonly reusedColumn: number } {
-  if (seen === now) return { hashes: now, reusedColumn: 0 }
-  const before: readonly string[] = seen.match(HASH) ?? []
-  const after: readonly string[] = now.match(HASH) ?? []
-  const dropped = before.filter((hash, at) => hash !== DROPPED && after[at] === DROPPED)
-  return {
-    hashes: after.map((hash, at) => (hash === DROPPED ? (before[at] ?? hash) : hash)).join(''),
-    reusedColumn: after.findLastIndex((hash, at) => hash !== before[at] && dropped.includes(hash)) + 1,
+    columns: await currentNames(sql, tables.map(({ id }) => id)),
   }
 }
 
@@ -205,17 +209,16 @@ interface Comparison {
   readonly table: NamedTable
   readonly before: FileState
   readonly after: FileState
-  readonly reusedColumn: number
   /** How many columns the table had at the last search, or null if that is not recorded. */
   readonly knownColumns: number | null
   readonly horizon: Horizon
 }
 
 async function findChange(sql: Client, id: number, comparison: Comparison): Promise<FileChange | null> {
-  const { table, before, after, reusedColumn, knownColumns, horizon } = comparison
+  const { table, before, after, knownColumns, horizon } = comparison
   const [[oldFile, oldTablespace, oldColumn], [file, tablespace, column]] = [before, after]
   const hasNewFile = file !== oldFile && file !== id && tablespace === oldTablespace
-  const newColumn = Math.max(column > oldColumn ? column : 0, reusedColumn)
+  const newColumn = column > oldColumn ? column : 0
   if (newColumn === 0 && !hasNewFile) return null
   const values = [id, oldColumn, knownColumns ?? 0, horizon]
   const [found] = (await sql.query<Rewrite>(queryWithTimeout(REWRITE, values))).rows

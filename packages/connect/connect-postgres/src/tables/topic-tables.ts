@@ -12,10 +12,11 @@ export type NamedTable = Pick<CurrentTable, 'id' | 'path' | 'partitions'>
  * |---|---|
  * | `[id, ...partitions]` | the topic follows the table with this OID |
  * | `[-id]` | the topic has rows of this table, but no longer follows it |
- * | `[0]` | the topic lacks rows, but has no wrong ones |
+ * | `[0]` | the topic has no rows yet |
  *
- * If the topic may lack the rows of certain keys (see `DeferredKeys`), the entry is stored as `[0, id, ...partitions]`,
- * which earlier releases read as `[0]`.
+ * If the topic may lack the rows of certain keys (see `DeferredKeys`), the entry is stored as `[0, id, ...partitions]`.
+ * If it has some rows and waits for a read, it is stored as `[0, 0, id, ...partitions]`. Earlier releases read both
+ * tables again.
  */
 type Entry = readonly [number, ...Partition[]]
 
@@ -41,6 +42,8 @@ export class TopicTables {
    * restart every key of such a topic is treated as possibly missing.
    */
   private readonly suspects = new Map<string, SuspectKeys>()
+  /** The topics that have some rows of their table, and wait for the others. */
+  private readonly partial = new Set<string>()
   private written: string | null
 
   /**
@@ -52,8 +55,10 @@ export class TopicTables {
     this.entries = new Map(Object.entries(unpackJson(text ?? '{}') as Record<string, Entry>))
     for (const [name, [first, id, ...partitions]] of this.entries) {
       if (first !== 0 || id === undefined) continue
-      this.entries.set(name, [Number(id), ...partitions])
-      this.suspects.set(name, 'all')
+      if (Number(id) === 0) this.partial.add(name)
+      else this.suspects.set(name, 'all')
+      const [table, ...rest] = this.partial.has(name) ? partitions : [id, ...partitions]
+      this.entries.set(name, [Number(table), ...rest])
     }
     for (const [name, [id]] of this.entries)
       if (!this.names.has(Math.abs(id)) || id > 0) this.names.set(Math.abs(id), name)
@@ -62,7 +67,8 @@ export class TopicTables {
   /** The serialized state, for storing in an offset. */
   get text(): string {
     if (this.written !== null) return this.written
-    const entries = Array.from(this.entries, ([name, entry]) => [name, this.isSuspect(name) ? [0, ...entry] : entry])
+    const prefix = (name: string): readonly number[] => (this.partial.has(name) ? [0, 0] : this.isSuspect(name) ? [0] : [])
+    const entries = Array.from(this.entries, ([name, entry]) => [name, [...prefix(name), ...entry]])
     return (this.written = packJson(Object.fromEntries(entries)))
   }
 
@@ -72,7 +78,7 @@ export class TopicTables {
 
   /** Whether a table's topic is still waiting for its rows. */
   needsSnapshot(name: string): boolean {
-    return (this.entries.get(name)?.[0] ?? 1) <= 0
+    return this.partial.has(name) || (this.entries.get(name)?.[0] ?? 1) <= 0
   }
 
   /** Whether a table's topic receives its changes, but may lack the rows of certain keys. */
@@ -105,8 +111,12 @@ export class TopicTables {
   }
 
   /** Marks a topic as incomplete while its table's rows are being read. */
-  expectRows(name: string): void {
-    if (!this.needsSnapshot(name)) this.set(name, [0])
+  expectRows({ id, path, partitions }: NamedTable): void {
+    const name = tableKey(path)
+    if (this.hasOther(name, id)) this.release(name)
+    if (this.hasFormerRows(name)) return
+    this.set(name, [id, ...partitions])
+    this.partial.add(name)
   }
 
   /** Records that a topic now has all rows of its table. */
@@ -114,6 +124,7 @@ export class TopicTables {
     const name = tableKey(path)
     this.leave(id, name)
     this.set(name, [id, ...partitions])
+    this.partial.delete(name)
   }
 
   /**
@@ -125,8 +136,9 @@ export class TopicTables {
     if (known === id) return
     const hadName = this.leave(id, name)
     if (name === null) return
-    if (known === undefined) this.set(name, [hadName || needsRead() ? 0 : id])
-    else this.release(name)
+    if (known !== undefined && known !== 0) return this.release(name)
+    if (known === 0 || hadName || needsRead()) this.partial.add(name)
+    this.set(name, [id])
   }
 
   /**
@@ -204,8 +216,10 @@ export class TopicTables {
     const present = new Set([...newer, ...table.partitions.flatMap((one) => [one, `${partitionId(one)}`])])
     const isShrunk = known.some((partition) => !present.has(partition))
     if (isShrunk && options.hasTruncations) this.release(name)
-    else if (table.partitions.some((partition) => options.filled.has(partition))) this.set(name, [0])
-    else if (known.join() !== table.partitions.join()) this.set(name, [id, ...table.partitions, ...newer])
+    else if (known.join() !== table.partitions.join()) {
+      if (table.partitions.some((partition) => options.filled.has(partition))) this.partial.add(name)
+      this.set(name, [id, ...table.partitions, ...newer])
+    }
     return isShrunk && !options.hasTruncations
   }
 
@@ -213,6 +227,7 @@ export class TopicTables {
   release(name: string): void {
     const id = this.entries.get(name)?.[0] ?? 0
     if (id > 0) this.set(name, [-id])
+    this.partial.delete(name)
   }
 
   private set(name: string, entry: Entry): void {
