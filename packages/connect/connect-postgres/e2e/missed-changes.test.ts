@@ -179,7 +179,9 @@ describe.skipIf(!HAS_SERVERS)('a topic that misses changes', () => {
     await runUntil(run, 'may lack changes')
     expect(new Set(marked())).toEqual(new Set(['items', ...Object.keys(CHANGING)].map((name) => `public.${name}`)))
     // The stream explains a truncation, but these settings skip its event.
-    expect(new Set(marked(/gap/))).toEqual(new Set(['public.reloaded', 'public.reloaded_constant', 'public.parts_truncated']))
+    expect(new Set(marked(/gap/))).toEqual(
+      new Set(['public.reloaded', 'public.reloaded_constant', 'public.parts_truncated']),
+    )
   })
 
   it('is reported if its table is included later, and the user manages the publication', async () => {

@@ -160,7 +160,8 @@ export class LoggedTables {
     const name = table === null || isForSignals ? null : tableKey(path)
     const needsRead = name === null || this.topics.has(name) ? () => true : await this.arrivalOf(logged)
     this.tables.set(id, { logged, transaction, table, name, needsRead })
-    if (name !== null && transaction !== null) this.files.onDescribed(id, await this.deps.loggedNames(logged, transaction))
+    if (name !== null && transaction !== null)
+      this.files.onDescribed(id, await this.deps.loggedNames(logged, transaction))
     this.described = id
     return table !== null
   }

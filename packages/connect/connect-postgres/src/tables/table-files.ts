@@ -162,7 +162,8 @@ export class TableFiles {
     const reasons = new Map<NamedTable, 'altered' | 'missed'>()
     for (const table of tables) {
       const { id } = table
-      if (findReused(columns[id] ?? '', { seen: seen[id] ?? '', logged: logged[id] ?? '' }) > 0) reasons.set(table, 'altered')
+      if (findReused(columns[id] ?? '', { seen: seen[id] ?? '', logged: logged[id] ?? '' }) > 0)
+        reasons.set(table, 'altered')
     }
     for (const { table, filledColumn, rewrite, isReplaced } of changes) {
       const [count = 0, truncation = null] = emptied[table.id] ?? []
@@ -201,7 +202,10 @@ async function readCatalog(sql: Client, tables: readonly NamedTable[]): Promise<
   const files = await sql.query<{ id: number; state: FileState }>(queryWithTimeout(FILES))
   return {
     files: Object.fromEntries(files.rows.filter(({ id }) => ids.has(id)).map(({ id, state }) => [id, state])),
-    columns: await currentNames(sql, tables.map(({ id }) => id)),
+    columns: await currentNames(
+      sql,
+      tables.map(({ id }) => id),
+    ),
   }
 }
 

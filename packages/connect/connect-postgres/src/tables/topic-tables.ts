@@ -67,7 +67,8 @@ export class TopicTables {
   /** The serialized state, for storing in an offset. */
   get text(): string {
     if (this.written !== null) return this.written
-    const prefix = (name: string): readonly number[] => (this.partial.has(name) ? [0, 0] : this.isSuspect(name) ? [0] : [])
+    const prefix = (name: string): readonly number[] =>
+      this.partial.has(name) ? [0, 0] : this.isSuspect(name) ? [0] : []
     const entries = Array.from(this.entries, ([name, entry]) => [name, [...prefix(name), ...entry]])
     return (this.written = packJson(Object.fromEntries(entries)))
   }
