@@ -61,6 +61,8 @@ export class Administrator implements Session {
       'tombstones.on.delete': String(model.oneIn(2)),
       'incremental.snapshot.chunk.size': this.hasBulk ? '256' : model.pick(['4', '1024']),
     }
+    // A user who asks for no rows gets none of a table that is published late, which leaves nothing to compare.
+    if (this.readsNoRows && database.needsRestartForNewTables) this.drawnSettings['snapshot.mode'] = 'initial'
     // Each seed uses few kinds of steps, so that they meet often, and many tables see only harmless ones.
     const harmfulOdds = model.pick([3, 6, 6, Infinity])
     this.steps = [...COMMON_STEPS, ...dialect.steps, ...this.connectorSteps()].filter(({ isHarmful }) =>
@@ -116,8 +118,6 @@ export class Administrator implements Session {
 
   private async setUp(): Promise<void> {
     const { model, database } = this
-    // A user who asks for no rows gets none of a table that is published late, which leaves nothing to compare.
-    if (this.readsNoRows && database.needsRestartForNewTables) this.drawnSettings['snapshot.mode'] = 'initial'
     await this.run(
       'CREATE TABLE _migrations (id integer PRIMARY KEY)',
       `CREATE TABLE ${MARKERS} (id integer PRIMARY KEY)`,
