@@ -73,7 +73,7 @@ async function readWindow(snapshot: IncrementalSnapshot, source: ChunkSource, co
   try {
     for (let next = snapshot.request; next !== null; next = snapshot.request) {
       const chunk = await source.readChunk(next)
-      if (chunk === null) snapshot.skip()
+      if (chunk === null) snapshot.finish()
       else snapshot.fill(id, chunk)
     }
   } catch (error) {

@@ -94,6 +94,8 @@ interface Window {
   isOpen: boolean
 }
 
+type States = Pick<TableStates<unknown>, 'onRepaired' | 'markId' | 'onRowsRead'>
+
 const IDLE: State = { tables: [], after: null, until: null, isPaused: false }
 const NOTHING: SourceMap = Object.freeze({})
 /**
@@ -123,7 +125,7 @@ const NO_WATERMARKS_MS = 5_000
 export class IncrementalSnapshot {
   readonly removals: Removals
   private readonly log: Logger
-  private readonly states: Pick<TableStates<unknown>, 'onRepaired'> | undefined
+  private readonly states: States | undefined
   private state: State
   private window: Window | null = null
   /** A ring buffer of the most recent transactions in the log. */
@@ -139,7 +141,7 @@ export class IncrementalSnapshot {
   private cached: { readonly state: State; readonly fields: SourceMap } = { state: IDLE, fields: NOTHING }
 
   /** Resumes from a stored offset. If Debezium wrote the offset, the current table starts over. */
-  constructor(offset: SourceMap, log: Logger, states?: Pick<TableStates<unknown>, 'onRepaired'>) {
+  constructor(offset: SourceMap, log: Logger, states?: States) {
     this.state = parseState(offset)
     this.log = log
     this.states = states
@@ -235,7 +237,14 @@ export class IncrementalSnapshot {
     this.state = { ...this.state, after, until, ...(order !== undefined && { order }) }
   }
 
-  /** Moves on to the next table, because the current one has no more rows or cannot be read. */
+  /** Moves on to the next table, because the current one has no more rows. */
+  finish(): void {
+    const [table] = this.state.tables
+    if (table !== undefined) this.states?.onRowsRead(table.name, table.mark)
+    this.skip()
+  }
+
+  /** Moves on to the next table without reading the rest of the current one. */
   skip(): void {
     this.window = null
     const { tables, isPaused } = this.state
@@ -323,7 +332,11 @@ export class IncrementalSnapshot {
     const added = wanted.filter(
       ({ name }) => !tables.some((table) => table.name === name && table.signal === signal.id),
     )
-    this.state = { ...this.state, tables: [...tables, ...added] }
+    const marked = added.map((table) => {
+      const mark = table.filter === null && table.surrogateKey === null ? this.states?.markId(table.name) : undefined
+      return mark === undefined ? table : { ...table, mark }
+    })
+    this.state = { ...this.state, tables: [...tables, ...marked] }
     this.log.info({ signal: signal.id, tables: added.map(({ name }) => name) }, 'an incremental snapshot was requested')
   }
 
@@ -351,7 +364,7 @@ export class IncrementalSnapshot {
   private close({ chunk, rows }: Window): ClosedWindow {
     const before = { ...this.state, until: chunk.until }
     const last = chunk.lastKey ?? chunk.rows.at(-1)?.key
-    if (chunk.isLast || last === undefined) this.skip()
+    if (chunk.isLast || last === undefined) this.finish()
     else {
       this.window = null
       this.state = { ...before, after: last }
@@ -387,11 +400,12 @@ const PAUSED = 'incremental_snapshot_paused'
 
 function toOffsetFields({ tables, after, until, order, isPaused }: State): SourceMap {
   if (tables.length === 0) return NOTHING
-  const stored = tables.map(({ name, filter, surrogateKey, signal }) => ({
+  const stored = tables.map(({ name, filter, surrogateKey, signal, mark }) => ({
     [`${TABLES}_id`]: name,
     [`${TABLES}_additional_condition`]: filter,
     [`${TABLES}_surrogate_key`]: surrogateKey,
     [`${TABLES}_correlation_id`]: signal,
+    [`${TABLES}_mark`]: mark,
   }))
   return {
     [TABLES]: JSON.stringify(stored),
@@ -420,6 +434,7 @@ function parseState(offset: SourceMap): State {
     filter: entry[`${TABLES}_additional_condition`] || null,
     surrogateKey: entry[`${TABLES}_surrogate_key`] || null,
     signal: entry[`${TABLES}_correlation_id`] ?? null,
+    ...(entry[`${TABLES}_mark`] && { mark: String(entry[`${TABLES}_mark`]) }),
   }))
   if (tables.length === 0) return IDLE
   const order = typeof offset[ORDER] === 'string' ? { order: offset[ORDER] } : {}

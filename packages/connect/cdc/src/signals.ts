@@ -23,6 +23,8 @@ export interface TableToRead {
   readonly surrogateKey: string | null
   /** The ID of the signal that requested the snapshot. */
   readonly signal: string | null
+  /** The ID of the table's mark when the signal arrived, if the snapshot reads all rows. */
+  readonly mark?: string
 }
 
 /** The signaling table, whose new rows are commands to the connector. */

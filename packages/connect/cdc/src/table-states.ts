@@ -79,6 +79,7 @@ const READING = 'reading'
  * | `beginRead` | the table is being read. This replaces the reasons that a read ends |
  * | `finishRead` | the table is whole since the read's position, unless reasons remain |
  * | `abandonRead` | the table is not whole, because rows are unread |
+ * | `onRowsRead` | a requested incremental snapshot has finished, which ends the reasons that a read ends |
  * | `onTruncated`, `onRepaired` | all reasons end. A read that has begun must still finish |
  *
  * Each table has its own source partitions, so that the offsets of changes do not grow.
@@ -158,9 +159,7 @@ export class TableStates<Position> {
 
   /** Call this before the first row of a read of all rows, and before its truncate event. */
   beginRead(table: string): void {
-    const mark = this.marks.get(table)
-    const reasons = mark?.reasons.filter((reason) => !ENDED_BY_READ.has(reason)) ?? []
-    if (mark !== undefined) this.setMark(table, reasons.length === 0 ? null : { id: mark.id, reasons })
+    this.onRowsRead(table, this.markId(table))
     this.setRead(table, READING)
   }
 
@@ -189,9 +188,22 @@ export class TableStates<Position> {
     this.setMark(table, null)
   }
 
+  /** Identifies the table's current reasons. A new event changes it. */
+  markId(table: string): string | undefined {
+    return this.marks.get(table)?.id
+  }
+
+  /** Ends the reasons that a read ends, unless an event has followed `markId`. The read began after that mark. */
+  onRowsRead(table: string, markId: string | undefined): void {
+    const mark = this.marks.get(table)
+    if (mark === undefined || mark.id !== markId) return
+    const reasons = mark.reasons.filter((reason) => !ENDED_BY_READ.has(reason))
+    this.setMark(table, reasons.length === 0 ? null : { id: mark.id, reasons })
+  }
+
   /** Returns the signal that ends a table's current reasons, or null if it has none. */
   repairSignal(table: string): Signal | null {
-    const id = this.marks.get(table)?.id
+    const id = this.markId(table)
     return id === undefined ? null : { id: randomUUID(), type: TABLE_REPAIRED, data: JSON.stringify({ table, id }) }
   }
 

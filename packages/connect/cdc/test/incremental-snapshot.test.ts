@@ -10,6 +10,7 @@ import {
   readNextChunk,
   type Signal,
   sourceSchema,
+  TableStates,
 } from '../src/index.ts'
 import { parsed } from './configs.ts'
 
@@ -112,6 +113,26 @@ describe('an incremental snapshot', () => {
       ['public.items', undefined],
       ['public.empty', undefined],
     ])
+  })
+
+  it.each([
+    { event: 'nothing', kind: 'whole' },
+    { event: 'a filter', kind: 'not-whole' },
+    { event: 'a later mark', kind: 'not-whole' },
+    { event: 'an error', kind: 'not-whole' },
+  ])('leaves a table with unread rows $kind after $event, across a restart', async ({ event, kind }) => {
+    const states = new TableStates({ server: 'shop', log, isBefore: () => false })
+    states.mark('public.orders', 'unread')
+    const conditions = event === 'a filter' ? [{ 'data-collection': 'public.orders', filter: 'id > 0' }] : []
+    const data = JSON.stringify({ 'data-collections': ['public.orders'], 'additional-conditions': conditions })
+    const first = new IncrementalSnapshot({}, log, states)
+    first.signal({ id: 's', type: 'execute-snapshot', data }, TABLES)
+    const rows = new Rows({ 'public.orders': [1, 2, 3] })
+    await window(first, rows)
+    expect(states.of('public.orders').kind).toBe('not-whole')
+    if (event === 'a later mark') states.mark('public.orders', 'altered')
+    await window(new IncrementalSnapshot(first.progress, log, states), event === 'an error' ? new Rows({}) : rows)
+    expect(states.of('public.orders').kind).toBe(kind)
   })
 
   it('leaves out rows that change between the watermarks, by their old and new keys', async () => {
