@@ -23,6 +23,12 @@ const SOURCES = {
   'document timestamp': 'org.elasticsearch.cluster.metadata.DataStream',
 }
 
+interface Answer {
+  readonly status: number
+  readonly error?: ServerError
+  readonly items?: readonly Record<string, Answer>[]
+}
+
 describe.skipIf(!HAS_SERVERS)('the fault of a document', () => {
   let server: TestServer
   beforeAll(async () => {
@@ -34,12 +40,12 @@ describe.skipIf(!HAS_SERVERS)('the fault of a document', () => {
 
   const text = (body: object | string): string => (typeof body === 'string' ? body : JSON.stringify(body))
 
-  async function request(method: string, path: string, body: object | string): Promise<any> {
+  async function request(method: string, path: string, body: object | string): Promise<Answer> {
     const init = { method, body: text(body), headers: { 'content-type': 'application/json' } }
     return (await fetch(`${server.settings['ENDPOINT']}${path}`, init)).json()
   }
 
-  async function provoke(fault: FaultCase, at: number): Promise<{ status: number; error: ServerError }> {
+  async function provoke(fault: FaultCase, at: number): Promise<Answer> {
     const { document, id = 'a', action = 'index', processor, properties = {}, templates = [], index } = fault
     const mappings = { properties, dynamic_templates: templates }
     if (processor === undefined) await request('PUT', `/mapped-${at}`, { ...index, mappings })
@@ -50,7 +56,7 @@ describe.skipIf(!HAS_SERVERS)('the fault of a document', () => {
       '/_bulk',
       `${text({ [action]: { ...target, _id: id } })}\n${text(document)}\n`,
     )
-    return response.items?.[0][action] ?? response
+    return response.items?.[0]?.[action] ?? response
   }
 
   it('is recognized in each case, and each listed error has a case or a source', async () => {

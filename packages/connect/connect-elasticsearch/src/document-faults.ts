@@ -28,15 +28,15 @@ export const FAULT_REASONS: Readonly<Record<string, readonly string[]>> = {
   script_exception: ['runtime error'],
   illegal_argument_exception: [
     // An ingest processor misses a field, or cannot convert its value. OpenSearch does not name the processor.
-    ...['field [', 'as part of path', 'unable to convert', 'unable to parse', 'unable to find match'],
-    ...['is not a boolean', 'is not a valid ipv4', 'ip string literal', 'grok expressions', 'urldecoder'],
-    ...['unmatched quote', 'quoted field', 'com.fasterxml.jackson.core', 'non-map fields', 'object field'],
+    ['field [', 'as part of path', 'unable to convert', 'unable to parse', 'unable to find match'],
+    ['is not a boolean', 'is not a valid ipv4', 'ip string literal', 'grok expressions', 'urldecoder'],
+    ['unmatched quote', 'quoted field', 'com.fasterxml.jackson.core', 'non-map fields', 'object field'],
     // Lucene cannot index a value.
-    ...['immense term', 'docvaluesfield', 'startoffset must', 'inconsistency of field', 'cannot change field'],
+    ['immense term', 'docvaluesfield', 'startoffset must', 'inconsistency of field', 'cannot change field'],
     // The document does not fit the mapping or the data stream.
-    ...['mapper [', "can't merge", 'limit of total', 'limit of mapping', 'limit of nested', 'field name'],
-    ...['mapper for [', 'vector', 'timestamp field', 'document timestamp'],
-  ],
+    ['mapper [', "can't merge", 'limit of total', 'limit of mapping', 'limit of nested', 'field name'],
+    ['mapper for [', 'vector', 'timestamp field', 'document timestamp'],
+  ].flat(),
 }
 
 /** These ingest processors also fail for valid documents while their model or database is unavailable. */

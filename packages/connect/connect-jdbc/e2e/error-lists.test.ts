@@ -23,9 +23,12 @@ const CHECKED_VIEW: Fault = [
   'INSERT INTO v VALUES (0)',
 ]
 
+/** The fields of the three drivers' errors. */
+type DriverError = Error & Record<'sqlState' | 'code' | 'file', string> & Record<'errno' | 'errcode', number>
+
 /** Returns the error of each fault that the database has. */
-async function provoke(query: (sql: string) => unknown, faults: readonly Fault[]): Promise<any[]> {
-  const errors: unknown[] = []
+async function provoke(query: (sql: string) => unknown, faults: readonly Fault[]): Promise<DriverError[]> {
+  const errors: DriverError[] = []
   for (const [columns, ...statements] of faults) {
     const setup = ['DROP VIEW IF EXISTS v', 'DROP TABLE IF EXISTS t', `CREATE TABLE t (${columns})`, ...statements]
     const last = setup.pop() as string
@@ -33,7 +36,7 @@ async function provoke(query: (sql: string) => unknown, faults: readonly Fault[]
       () => true,
       () => false,
     )
-    if (isSupported) await Array.fromAsync([last], query).catch((error: unknown) => errors.push(error))
+    if (isSupported) await Array.fromAsync([last], query).catch((error: unknown) => errors.push(error as DriverError))
   }
   return errors
 }
@@ -96,7 +99,7 @@ describe.skipIf(!HAS_SERVERS)('each listed fault of a record', () => {
       ],
       mariadb: [remove('INET6', '= 1'), insert(LATIN, "CONVERT('😀' USING latin1)")],
     } satisfies Record<string, readonly Fault[]>
-    const errors: any[] = []
+    const errors: DriverError[] = []
     for (const name of ['mysql', 'mariadb'] as const) {
       await using database = await openServer(name)
       errors.push(...(await provoke(database.query, [...common, ...own[name]])))
