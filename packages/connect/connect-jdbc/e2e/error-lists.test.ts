@@ -29,14 +29,17 @@ type DriverError = Error & Record<'sqlState' | 'code' | 'file', string> & Record
 /** Returns the error of each fault that the database has. */
 async function provoke(query: (sql: string) => unknown, faults: readonly Fault[]): Promise<DriverError[]> {
   const errors: DriverError[] = []
+  const run = async (statements: readonly string[]): Promise<void> => {
+    for (const sql of statements) await query(sql)
+  }
   for (const [columns, ...statements] of faults) {
     const setup = ['DROP VIEW IF EXISTS v', 'DROP TABLE IF EXISTS t', `CREATE TABLE t (${columns})`, ...statements]
     const last = setup.pop() as string
-    const isSupported = await Array.fromAsync(setup, query).then(
+    const isSupported = await run(setup).then(
       () => true,
       () => false,
     )
-    if (isSupported) await Array.fromAsync([last], query).catch((error: unknown) => errors.push(error as DriverError))
+    if (isSupported) await run([last]).catch((error: unknown) => errors.push(error as DriverError))
   }
   return errors
 }
