@@ -44,6 +44,18 @@ describe.skipIf(!HAS_SERVERS)('a harmless change', () => {
     ).toBe(0)
   })
 
+  it('that adds a partition with its own topic causes no warning when a restart lists it in the publication', async () => {
+    await using database = await createDatabase(server, EVENTS)
+    const settings = { 'publication.autocreate.mode': 'filtered' }
+    const first = await streaming(await database.read(settings))
+    await database.sql.query('CREATE TABLE events_2 PARTITION OF events DEFAULT; INSERT INTO events VALUES (11)')
+    expect(await recordsAfterSearches(first)).toEqual(['events_2 c11'])
+    await first.stop()
+    await using run = await database.read(settings, { offsets: first.offsets })
+    expect(await recordsAfterSearches(run)).toEqual([])
+    expect(statusOf(run)).toMatch(/^reading changes at \S+$/)
+  })
+
   it('to the other partitions rereads none of them, while DETACH CONCURRENTLY waits for a reader', async () => {
     await using database = await createDatabase(
       server,

@@ -35,6 +35,7 @@ const CHANGING = {
   parts_brief: ['CREATE TABLE @_3 PARTITION OF @ FOR VALUES IN (3); INSERT INTO @ VALUES (3); DROP TABLE @_3'],
   bulk: ['ALTER TABLE @ SET UNLOGGED; INSERT INTO @ VALUES (3); ALTER TABLE @ SET LOGGED'],
   parts_emptied: ['TRUNCATE @_1'],
+  parts_analyzed: ['TRUNCATE @_1', 'VACUUM ANALYZE @'],
   parts_refilled: ['TRUNCATE @_1', 'INSERT INTO @ VALUES (1)', 'ANALYZE @'],
   parts_unlogged: ['ALTER TABLE @_1 SET UNLOGGED'],
   parts_hidden_emptied: ['TRUNCATE @_1'],

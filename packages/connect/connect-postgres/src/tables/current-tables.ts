@@ -75,6 +75,7 @@ const IS_MOVED = `coalesce(
 
 const FROM = `FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace ${CREATION}`
 
+const PUBLICATIONS = 'ARRAY(SELECT oid FROM pg_publication WHERE pubname = ANY ($2))'
 const LINEAGE =
   'CASE WHEN relispartition THEN ARRAY(SELECT relid::oid FROM pg_partition_ancestors(c.oid)) ELSE ARRAY[c.oid] END'
 
@@ -82,18 +83,19 @@ const LINEAGE =
  * Selects the entries for a table or its ancestors in the publications `$2`. PostgreSQL replaces an entry when the row
  * filter or column list changes.
  */
-const TABLE_ENTRIES = `SELECT r.oid::bigint FROM pg_publication_rel r JOIN pg_publication p ON p.oid = prpubid
-  WHERE pubname = ANY ($2) AND prrelid = ANY (${LINEAGE}) AND NOT r.xmin = creation.xmin`
+const TABLE_ENTRIES = `SELECT unnest(ARRAY(SELECT r.oid::bigint FROM pg_publication_rel r
+    WHERE prrelid = up AND prpubid = ANY (${PUBLICATIONS})
+      AND NOT r.xmin = (SELECT xmin FROM pg_attribute WHERE attrelid = up AND attnum = -1)))
+  FROM unnest(${LINEAGE}) up`
 
 /**
- * Selects the entry for a table's schema, which exists since PostgreSQL 15, and the transaction that moved the table
- * into that schema. The transaction is negated, to keep it apart from OIDs.
+ * Selects the entry for a table's schema, which exists since PostgreSQL 15. If a transaction has moved the table into
+ * the schema, the number depends on that transaction too, and is negative to keep it apart from OIDs.
  */
-const SCHEMA_ENTRIES = `SELECT unnest(CASE WHEN d.xmin = creation.xmin THEN ARRAY[s.oid::bigint]
-    ELSE ARRAY[s.oid::bigint, -d.xmin::text::bigint] END)
-  FROM pg_publication_namespace s JOIN pg_publication p ON p.oid = pnpubid JOIN pg_depend d ON refobjid = pnnspid
-  WHERE pubname = ANY ($2) AND pnnspid = relnamespace AND classid = 'pg_class'::regclass AND objid = c.oid
-    AND refclassid = 'pg_namespace'::regclass`
+const SCHEMA_ENTRIES = `SELECT (SELECT CASE WHEN d.xmin = creation.xmin THEN s.oid::bigint
+      ELSE -s.oid::bigint - d.xmin::text::bigint END
+    FROM pg_depend d WHERE classid = c.tableoid AND objid = c.oid AND refclassid = n.tableoid)
+  FROM pg_publication_namespace s WHERE pnnspid = relnamespace AND pnpubid = ANY (${PUBLICATIONS})`
 
 /** The columns of `Origin`. The connector's own publications need no entries, because it reads what it adds to them. */
 async function originColumns(sql: Client, { own }: Publications): Promise<string> {

@@ -31,9 +31,9 @@ export class KnownTables {
     return this.ids.has(id)
   }
 
-  /** Whether a table has entered the publication, or has had its row filter or column list changed. */
+  /** Whether only new entries publish a table: it has entered the publication, or has a new row filter or column list. */
   hasNewEntry({ entries }: Listed): boolean {
-    return entries.some((entry) => !this.ids.has(entry))
+    return entries.length > 0 && !entries.some((entry) => this.ids.has(entry))
   }
 
   add(table: Listed): void {

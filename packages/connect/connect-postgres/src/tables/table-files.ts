@@ -60,6 +60,9 @@ const REWRITE = `
     ARRAY(SELECT a.xmin::text FROM pg_attribute a JOIN pg_attribute creation USING (attrelid)
       WHERE attrelid = c.oid AND creation.attnum = -1 AND a.attnum BETWEEN 1 AND $3 AND NOT a.attisdropped
         AND NOT a.xmin = creation.xmin AND age(a.xmin) BETWEEN 0 AND age($4::text::xid)) AS alterations,
+    EXISTS (SELECT FROM pg_class next WHERE next.relfilenode::bigint = c.relfilenode::bigint + 1
+      AND next.oid = ANY (ARRAY(SELECT indexrelid FROM pg_index WHERE indrelid = c.oid) || c.reltoastrelid))
+      AS "isTruncated",
     has_table_privilege(c.oid, 'SELECT') AND has_schema_privilege(relnamespace, 'USAGE')
       AND NOT row_security_active(c.oid) AS "isReadable"
   FROM pg_class c, (SELECT xmin AS id FROM pg_class
@@ -77,6 +80,11 @@ interface Rewrite {
   readonly alteredColumn: number
   /** The recent transactions that have altered one of the first `$3` columns. A later VACUUM FULL leaves this trace. */
   readonly alterations: readonly string[]
+  /**
+   * Whether the next file number belongs to the table too. Only TRUNCATE does that: VACUUM FULL and CLUSTER spend the
+   * next two numbers on the row types of their temporary table.
+   */
+  readonly isTruncated: boolean
   readonly isReadable: boolean
 }
 
@@ -227,7 +235,7 @@ async function findChange(sql: Client, id: number, comparison: Comparison): Prom
   const values = [id, oldColumn, knownColumns ?? 0, horizon]
   const [found] = (await sql.query<Rewrite>(queryWithTimeout(REWRITE, values))).rows
   if (found === undefined) return null
-  const { name, transaction, rowEstimate, hasPages, alteredColumn, alterations, isReadable } = found
+  const { name, transaction, rowEstimate, hasPages, alteredColumn, alterations, isTruncated, isReadable } = found
   // A rewrite copies the default of a new column into the rows, and updates that column's catalog row.
   const copiedColumn = hasNewFile && alteredColumn > (knownColumns ?? Infinity) ? alteredColumn : 0
   const filledColumn = hasPages ? Math.max(newColumn, copiedColumn) : 0
@@ -236,11 +244,11 @@ async function findChange(sql: Client, id: number, comparison: Comparison): Prom
   if (!hasNewFile) return filled
   if (alteredColumn > 0 && !(isReadable && hasPages))
     return { ...filled, rewrite: Number(transaction), isReplaced: hasPages }
-  if (!isReadable) return { ...filled, isReplaced: isPartition && rowEstimate < 0 }
+  if (!isReadable) return { ...filled, isReplaced: isPartition && (isTruncated || rowEstimate < 0) }
   const { rows } = await sql.query<{ writer: string | null; hasOlder: boolean | null }>(
     queryWithTimeout(SAMPLE(name), [transaction, alterations]),
   )
   const { writer = null, hasOlder = null } = rows[0] ?? {}
   if (writer !== null) return { ...filled, rewrite: Number(writer), isReplaced: true }
-  return { ...filled, isReplaced: isPartition && hasOlder !== true && rowEstimate !== 0 }
+  return { ...filled, isReplaced: isPartition && (isTruncated || (hasOlder !== true && rowEstimate !== 0)) }
 }
