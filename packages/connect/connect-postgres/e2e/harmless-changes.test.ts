@@ -33,6 +33,18 @@ describe.skipIf(!HAS_SERVERS)('a harmless change', () => {
     expect(statusOf(last)).toMatch(/^reading changes at \S+$/)
   })
 
+  it.each([ALL_TABLES, {}])('to a new table that is still empty causes no warning, with %o', async (settings) => {
+    await using database = await createDatabase(server, 'CREATE TABLE items (id integer)')
+    await using run = await streaming(await database.read(settings))
+    await database.sql.query('CREATE TABLE plans (id integer PRIMARY KEY)')
+    await recordsAfterSearches(run)
+    await database.sql.query('ALTER TABLE plans ADD active boolean DEFAULT true; INSERT INTO plans VALUES (1)')
+    expect(await recordsAfterSearches(run)).toEqual(['plans c1'])
+    expect(statusOf(run)).toMatch(/^reading changes at \S+$/)
+    await database.sql.query('ALTER TABLE plans ADD price integer DEFAULT 1')
+    await expect.poll(() => statusOf(run)).toContain('public.plans may lack changes')
+  })
+
   it('that attaches an empty partition under a filtered publication gives that partition no topic', async () => {
     await using database = await createDatabase(server, EVENTS)
     await using run = await streaming(await database.read({ ...VIA_ROOT, 'publication.autocreate.mode': 'filtered' }))

@@ -83,8 +83,9 @@ export class LoggedTables {
 
   /** Returns the table for a change, given its OID. Null if the change must be skipped. */
   of(id: number): CapturedTable | null {
-    const { table, name, needsRead } = this.description(id)
+    const { logged, table, name, needsRead } = this.description(id)
     this.topics.observeChange(id, name, needsRead)
+    this.files.onChange(id, logged.columns.length)
     if (this.described !== null) this.afterDescription(id, this.described)
     if (name === null) return table
     // Skip the change if the topic still has the rows of an earlier table with this name. The new table will get a

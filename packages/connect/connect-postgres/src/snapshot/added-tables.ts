@@ -113,8 +113,9 @@ export class AddedTables {
   async next(safe: number): Promise<readonly SourceItem[] | null> {
     const { log } = this.deps
     if (this.open !== null) return log.isAtLimit ? this.nextRows(this.open) : null
+    if (this.unconfirmed.length > 0) await this.noteSafe(safe)
     if (this.found === null && log.isBetweenTransactions && hasElapsed(this.nextSearchMs, MAX_PAUSE_MS))
-      await this.find(safe)
+      await this.find()
     if (this.found === null || !log.isAtLimit) return null
     const { findings, wanted } = this.found
     this.found = null
@@ -146,9 +147,8 @@ export class AddedTables {
     await (open?.rows?.close() ?? closeClient(open?.reader ?? null))
   }
 
-  private async find(safe: number): Promise<void> {
+  private async find(): Promise<void> {
     const { sql, log } = this.deps
-    await this.noteSafe(safe)
     const begin = performance.now()
     const findings = await this.search.find()
     const hasChanges = findings !== null && this.search.hasChanges(findings)
@@ -301,6 +301,7 @@ export class AddedTables {
     log.tables.deferred.clearSuspects(tableKey(open.table.path))
     if (!open.isPartial) {
       log.tables.topics.follow(open.table)
+      log.tables.files.setUnused(open.table.id, open.rows.rowCount === 0)
       // Add 1, so that the table counts as read only when the committed offset has passed this LSN. The table's earlier
       // rows carry the same LSN, so reaching it does not prove that the last row is stored.
       this.unconfirmed = [...this.unconfirmed, { id: open.table.id, lsn: log.position.committed + 1 }]
@@ -321,6 +322,7 @@ export class AddedTables {
     const { context, log, states } = this.deps
     const { topics } = log.tables
     const name = tableKey(table.path)
+    log.tables.files.setUnused(table.id, false)
     const hadRows = topics.has(name)
     topics.expectRows(table)
     if (topics.hasFormerRows(name) && !hasTruncations(context.config)) states.mark(table.path.join('.'), 'former')

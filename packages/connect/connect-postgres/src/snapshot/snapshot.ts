@@ -109,6 +109,10 @@ export class Snapshot {
     this.commitInfo = toCommitInfo(position.timeMicros, position.transaction)
   }
 
+  get rowCount(): number {
+    return this.marked.count
+  }
+
   /** The task's status text, which names the table being read and those that are not whole. */
   get status(): string {
     return this.activity + this.deps.states.status

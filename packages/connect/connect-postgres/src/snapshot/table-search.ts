@@ -118,6 +118,7 @@ export class TableSearch {
       const [key, name, arrival] = [tableKey(table.path), table.path.join('.'), arrivals.get(table)]
       if (!this.topics.has(key) || this.topics.needsSnapshot(key)) continue
       const reason = changed?.get(table)
+      if (arrival === 'streamed' && reason === undefined) log.tables.files.setUnused(table.id, true)
       // A table that was not published for a while can have lost all its rows, so only a new topic may be empty.
       if (arrival === undefined ? known.hasNewEntry(table) : arrival === 'reported' && nonEmpty.has(table.id))
         states.mark(name, 'missed', NEWLY_PUBLISHED)

@@ -22,6 +22,8 @@ interface Stored extends Catalog {
   readonly truncated: readonly number[]
   /** The tables that the stream has shown empty since `files` was read. Earlier DDL has changed none of their rows. */
   readonly emptied?: Readonly<Record<number, Emptied>>
+  /** The new tables that have had no rows so far. */
+  readonly unused?: readonly number[]
   /** The column names that the stream has shown since `columns` was read, if they differ. */
   readonly logged?: ColumnNames
 }
@@ -102,6 +104,7 @@ export class TableFiles {
   /** The serialized state. It is null until the first search after an offset of Debezium or an earlier release. */
   text: string | null
   private stored: Stored | null
+  private readonly unused: Set<number>
   /** The tables that were empty after the last search began, so that it may have seen their former files. */
   private justEmptied: Record<number, Emptied> = {}
   private justLogged: Record<number, string> = {}
@@ -109,6 +112,9 @@ export class TableFiles {
   constructor(text: string | null) {
     this.text = text
     this.stored = text === null ? null : (unpackJson(text) as Stored)
+    const { unused = [], ...rest } = this.stored ?? { files: {}, truncated: [] }
+    this.unused = new Set(unused)
+    this.stored &&= rest
   }
 
   /**
@@ -125,6 +131,19 @@ export class TableFiles {
         files[id] = [file, tablespace, current[id]?.[2] ?? 0]
       }
     return packJson({ files, columns, truncated: [], ...(emptied && { emptied }) } satisfies Stored)
+  }
+
+  /** Records whether a table has had no rows so far. */
+  setUnused(id: number, isUnused: boolean): void {
+    if (this.stored === null || this.unused.has(id) === isUnused) return
+    if (isUnused) this.unused.add(id)
+    else this.unused.delete(id)
+    this.store(this.stored)
+  }
+
+  /** Called for each streamed change, with the table's number of columns. */
+  onChange(id: number, columns: number): void {
+    if (this.unused.delete(id)) this.onEmpty(id, [columns, null])
   }
 
   onEmpty(id: number, emptied: Emptied): void {
@@ -179,6 +198,8 @@ export class TableFiles {
       if (truncation === null ? isReplaced : (rewrite ?? truncation) !== truncation) reasons.set(table, 'missed')
       else if (filledColumn > count && !reasons.has(table)) reasons.set(table, 'altered')
     }
+    const intact = new Set(tables.filter((table) => !reasons.has(table)).map(({ id }) => id))
+    for (const id of this.unused) if (!intact.has(id)) this.unused.delete(id)
     const newer = Object.entries({ emptied: { ...this.justEmptied }, logged: { ...this.justLogged } })
     const kept = Object.fromEntries(newer.filter(([, byTable]) => Object.keys(byTable).length > 0))
     this.store({ files, columns: this.named(columns), truncated: [], ...kept })
@@ -197,7 +218,7 @@ export class TableFiles {
 
   private store(stored: Stored): void {
     this.stored = stored
-    this.text = packJson(stored)
+    this.text = packJson(this.unused.size === 0 ? stored : { ...stored, unused: [...this.unused] })
   }
 }
 
