@@ -31,7 +31,7 @@ export class KnownTables {
     return this.ids.has(id)
   }
 
-  /** Whether only new entries publish a table: it has entered the publication, or has a new row filter or column list. */
+  /** Whether only new entries publish a table: it is newly published, or has a new row filter or column list. */
   hasNewEntry({ entries }: Listed): boolean {
     return entries.length > 0 && !entries.some((entry) => this.ids.has(entry))
   }
