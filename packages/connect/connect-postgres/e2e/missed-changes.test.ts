@@ -221,6 +221,16 @@ describe.skipIf(!HAS_SERVERS)('a topic that misses changes', () => {
     expect(run.reports.statuses[0]).toMatch(/^reading changes at \S+$/)
   })
 
+  it('gets the rows of a table that becomes the first partition of a new one', async () => {
+    await using database = await open()
+    await database.sql.query('RESET ROLE; CREATE PUBLICATION dbz_publication FOR ALL TABLES WITH (publish_via_partition_root)')
+    const offsets = await runUntil(await database.read(READER))
+    await database.sql.query(`SET ROLE reader; CREATE TABLE parts (id integer PRIMARY KEY) PARTITION BY LIST (id);
+      ALTER TABLE parts ATTACH PARTITION items DEFAULT`)
+    await using run = await database.read(READER, { offsets })
+    expect(await recordsAfterSearches(run)).toEqual(['parts r1', 'parts r2'])
+  })
+
   it('is reported if the slot has advanced but the offsets are gone, and no snapshot is wanted', async () => {
     await using database = await open()
     const settings = { ...READER, 'snapshot.mode': 'no_data' }

@@ -119,6 +119,8 @@ export class TableSearch {
       if (!this.topics.has(key) || this.topics.needsSnapshot(key)) continue
       const reason = changed?.get(table)
       if (arrival === 'streamed' && reason === undefined) log.tables.files.setUnused(table.id, true)
+      // The next search then checks whether a partition was attached with rows.
+      if (arrival === 'streamed') this.topics.follow({ ...table, partitions: [] })
       // A table that was not published for a while can have lost all its rows, so only a new topic may be empty.
       if (arrival === undefined ? known.hasNewEntry(table) : arrival === 'reported' && nonEmpty.has(table.id))
         states.mark(name, 'missed', NEWLY_PUBLISHED)
