@@ -6,6 +6,7 @@ import { closeClient } from '../server/connection.ts'
 import { batchBytes } from '../server/copy-reader.ts'
 import { isMissing } from '../server/errors.ts'
 import { SHORT_LOCK_MS, unlessLocked } from '../server/locks.ts'
+import { countColumns, currentNames } from '../tables/column-names.ts'
 import { StaleTableName } from '../tables/table-ddl.ts'
 import { hasTruncations, wantsRows } from '../tables/table-filter.ts'
 import { listPartitions } from '../tables/current-tables.ts'
@@ -25,6 +26,8 @@ export interface AddedTablesDeps extends SearchDeps {
 interface OpenTable extends TableSnapshot {
   readonly table: PublishedTable & NamedTable
   readonly isPartial: boolean
+  /** The number of columns in the snapshot, including dropped ones. */
+  readonly columnCount: number
   /** The reader for the table's rows. Null until streaming has reached the snapshot's LSN. */
   rows: Snapshot | null
 }
@@ -284,6 +287,7 @@ export class AddedTables {
         lsn,
         table: { ...published, path, partitions: await listPartitions(reader, id) },
         isPartial,
+        columnCount: countColumns((await currentNames(reader, [id]))[id] ?? ''),
         rows: null,
       }
       return true
@@ -301,7 +305,7 @@ export class AddedTables {
     log.tables.deferred.clearSuspects(tableKey(open.table.path))
     if (!open.isPartial) {
       log.tables.topics.follow(open.table)
-      log.tables.files.setUnused(open.table.id, open.rows.rowCount === 0)
+      if (open.rows.rowCount === 0) log.tables.files.setUnused(open.table.id)
       // Add 1, so that the table counts as read only when the committed offset has passed this LSN. The table's earlier
       // rows carry the same LSN, so reaching it does not prove that the last row is stored.
       this.unconfirmed = [...this.unconfirmed, { id: open.table.id, lsn: log.position.committed + 1 }]
@@ -318,11 +322,11 @@ export class AddedTables {
     return { condition: deferred.suspectRows(tableKey(table.path)), truncated: [], tablesAfter: topics.text }
   }
 
-  private selectAll({ table }: OpenTable): Selection {
+  private selectAll({ table, columnCount }: OpenTable): Selection {
     const { context, log, states } = this.deps
     const { topics } = log.tables
     const name = tableKey(table.path)
-    log.tables.files.setUnused(table.id, false)
+    log.tables.files.onRead(table.id, columnCount)
     const hadRows = topics.has(name)
     topics.expectRows(table)
     if (topics.hasFormerRows(name) && !hasTruncations(context.config)) states.mark(table.path.join('.'), 'former')

@@ -118,7 +118,7 @@ export class TableSearch {
       const [key, name, arrival] = [tableKey(table.path), table.path.join('.'), arrivals.get(table)]
       if (!this.topics.has(key) || this.topics.needsSnapshot(key)) continue
       const reason = changed?.get(table)
-      if (arrival === 'streamed' && reason === undefined) log.tables.files.setUnused(table.id, true)
+      if (arrival === 'streamed' && reason === undefined) log.tables.files.setUnused(table.id)
       // The next search then checks whether a partition was attached with rows.
       if (arrival === 'streamed') this.topics.follow({ ...table, partitions: [] })
       // A table that was not published for a while can have lost all its rows, so only a new topic may be empty.

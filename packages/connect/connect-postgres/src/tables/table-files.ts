@@ -14,7 +14,7 @@ interface Catalog {
   readonly columns?: ColumnNames
 }
 
-/** A moment at which a table was empty: its number of columns then, and the transaction if it was a truncation. */
+/** A moment at which a table was empty or read: its number of columns then, and the transaction if it was a truncation. */
 type Emptied = readonly [columns: number, truncation: number | null]
 
 interface Stored extends Catalog {
@@ -133,11 +133,16 @@ export class TableFiles {
     return packJson({ files, columns, truncated: [], ...(emptied && { emptied }) } satisfies Stored)
   }
 
-  /** Records whether a table has had no rows so far. */
-  setUnused(id: number, isUnused: boolean): void {
-    if (this.stored === null || this.unused.has(id) === isUnused) return
-    if (isUnused) this.unused.add(id)
-    else this.unused.delete(id)
+  /** Called before a table's rows are read. They have the defaults of its first `columns` columns. */
+  onRead(id: number, columns: number): void {
+    this.unused.delete(id)
+    this.onEmpty(id, [columns, this.stored?.emptied?.[id]?.[1] ?? null])
+  }
+
+  /** Records that a table has had no rows so far. */
+  setUnused(id: number): void {
+    if (this.stored === null) return
+    this.unused.add(id)
     this.store(this.stored)
   }
 
