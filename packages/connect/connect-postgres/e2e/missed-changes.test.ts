@@ -223,7 +223,9 @@ describe.skipIf(!HAS_SERVERS)('a topic that misses changes', () => {
 
   it('gets the rows of a table that becomes the first partition of a new one', async () => {
     await using database = await open()
-    await database.sql.query('RESET ROLE; CREATE PUBLICATION dbz_publication FOR ALL TABLES WITH (publish_via_partition_root)')
+    await database.sql.query(
+      'RESET ROLE; CREATE PUBLICATION dbz_publication FOR ALL TABLES WITH (publish_via_partition_root)',
+    )
     const offsets = await runUntil(await database.read(READER))
     await database.sql.query(`SET ROLE reader; CREATE TABLE parts (id integer PRIMARY KEY) PARTITION BY LIST (id);
       ALTER TABLE parts ATTACH PARTITION items DEFAULT`)

@@ -14,7 +14,7 @@ interface Catalog {
   readonly columns?: ColumnNames
 }
 
-/** A moment at which a table was empty or read: its number of columns then, and the transaction if it was a truncation. */
+/** A moment at which a table was empty or read: its number of columns then, and the transaction of a truncation. */
 type Emptied = readonly [columns: number, truncation: number | null]
 
 interface Stored extends Catalog {
