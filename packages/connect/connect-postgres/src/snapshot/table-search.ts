@@ -116,8 +116,11 @@ export class TableSearch {
     const changed = files === null ? null : log.tables.files.apply(files)
     for (const table of tables) {
       const [key, name, arrival] = [tableKey(table.path), table.path.join('.'), arrivals.get(table)]
-      if (!this.topics.has(key) || this.topics.needsSnapshot(key)) continue
       const reason = changed?.get(table)
+      // Without a truncate event, a read does not remove the rows that DDL has removed.
+      const keepsRows = reason === 'missed' && arrival === undefined && !hasTruncations(this.deps.context.config)
+      if (keepsRows && this.topics.needsSnapshot(key)) states.mark(name, 'gap')
+      if (!this.topics.has(key) || this.topics.needsSnapshot(key)) continue
       if (arrival === 'streamed' && reason === undefined) log.tables.files.setUnused(table.id)
       // The next search then checks whether a partition was attached with rows.
       if (arrival === 'streamed') this.topics.follow({ ...table, partitions: [] })
