@@ -9,7 +9,6 @@ import { FAULT_CASES, type FaultCase } from './fault-cases.ts'
 
 /** The entries that the test server does not produce, with the Java class that has each. */
 const SOURCES = {
-  mapper_exception: 'org.opensearch.index.mapper.MapperException',
   document_parsing_exception: 'org.elasticsearch.index.mapper.DocumentParsingException',
   'unable to find match': 'org.elasticsearch.dissect.DissectException',
   'ip string literal': 'org.elasticsearch.common.network.InetAddresses',

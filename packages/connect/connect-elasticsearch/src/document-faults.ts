@@ -9,18 +9,19 @@ export interface ServerError {
   readonly header?: { readonly processor_type?: unknown }
 }
 
+/** The ingest processors `fail` and `dissect` have types of their own. No other fault has the status 500. */
+const PROCESSOR_TYPES: readonly string[] = ['fail_processor_exception', 'find_match']
+
+// A plain `mapper_exception` is not listed, because it reports that a busy cluster has not updated the mapping in time.
 export const FAULT_TYPES: readonly string[] = [
   // The document cannot be parsed, does not fit the mapping, or has an invalid ID or version.
-  'mapper_exception',
   'mapper_parsing_exception',
   'document_parsing_exception',
   'strict_dynamic_mapping_exception',
   'parse_exception',
   'x_content_parse_exception',
   'action_request_validation_exception',
-  // The ingest processors `fail` and `dissect` have types of their own, with the status 500.
-  'fail_processor_exception',
-  'find_match',
+  ...PROCESSOR_TYPES,
 ]
 
 /** These types can also concern the index or a pipeline, so only the listed words of their reasons count. */
@@ -43,7 +44,7 @@ export const FAULT_REASONS: Readonly<Record<string, readonly string[]>> = {
 const DEPENDENT_PROCESSORS = /inference|embedding|sparse_encoding|enrich|geoip|ip2geo|ip_location/
 
 export function isDocumentFault(status: number, { type, reason, header }: ServerError): boolean {
-  if (status !== 400) return status === 500 && FAULT_TYPES.includes(type)
+  if (status !== 400) return status === 500 && PROCESSOR_TYPES.includes(type)
   // Elasticsearch names the ingest processor that has rejected the document, unless that has called a missing pipeline.
   if (header?.processor_type !== undefined && !DEPENDENT_PROCESSORS.test(JSON.stringify(header.processor_type)))
     return !/non-existent pipeline/.test(reason)

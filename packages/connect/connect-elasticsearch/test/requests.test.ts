@@ -203,6 +203,17 @@ it.each([
 })
 
 it.each([
+  ['fail_processor_exception', 'no tenant', 1],
+  ['mapper_exception', 'timed out while waiting for a dynamic mapping update', 0],
+])('after the status 500 for one item (%s: %s), skips %i records', async (type, reason, skipped) => {
+  const answers = [{ status: 200, body: { items: [{ index: { status: 500, error: { type, reason } } }] } }]
+  await using cluster = await FakeCluster.start(() => answers.pop() ?? null)
+  await using sink = await run({ 'connection.url': cluster.url })
+  await sink.put(records(1))
+  expect([sink.rejected.length, cluster.documents.size]).toEqual([skipped, 1 - skipped])
+})
+
+it.each([
   ['fail', 1],
   ['text_embedding', 0],
 ])('after an unknown error of the ingest processor %s, skips %i records', async (processor, skipped) => {
