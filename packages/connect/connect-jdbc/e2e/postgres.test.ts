@@ -1,3 +1,4 @@
+import { readFile } from 'node:fs/promises'
 import { runSink, runSource } from '@millrace/connect'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { Client } from 'pg'
@@ -17,6 +18,16 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
     await put({ id: 1, n: 2 ** 31 })
     await expect(put({ n: 1 })).rejects.toThrow('out of range')
     expect(run.rejected).toHaveLength(1)
+  })
+
+  it("reads an ordinary table with the guide's configuration", async () => {
+    const guide = await readFile(new URL('../../../../docs/connect/jdbc.md', import.meta.url), 'utf8')
+    const settings = JSON.parse(/\{\s+"connector.class": "jdbc-source"[^}]+\}/.exec(guide)?.[0] ?? '')
+    await database.query('CREATE TABLE guided (id serial PRIMARY KEY, updated_at timestamptz NOT NULL DEFAULT now())')
+    await database.query("INSERT INTO guided VALUES (1, '2020-01-02 03:04:05.678901Z')")
+    const own = { 'connection.url': database.url, 'table.whitelist': 'guided' }
+    await using run = await runSource(jdbcSource, { ...settings, ...own })
+    expect(await run.take(1)).toMatchObject([{ value: { value: { updated_at: '2020-01-02T03:04:05.678901' } } }])
   })
 
   it('adds a column with its default although a lock timeout has delayed it', async () => {
