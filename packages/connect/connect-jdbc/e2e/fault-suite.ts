@@ -67,6 +67,15 @@ export function describeFaults(database: TestDatabase, name: 'postgres' | 'mysql
       },
     )
 
+    it("is not proved by an exhausted sequence of a trigger's table", async () => {
+      const last = 2 ** 31 - 1
+      const serial = isPostgres ? `GENERATED ALWAYS AS IDENTITY (START ${last})` : 'AUTO_INCREMENT'
+      await database.query(`CREATE TABLE audit (counter INT ${serial} PRIMARY KEY, id INT)`)
+      await database.query(`INSERT INTO audit (counter) VALUES (${isPostgres ? 'DEFAULT' : last})`)
+      await createWithTrigger('audited', 'INSERT INTO audit (id) VALUES (new.id)')
+      expect(await outcome('audited')).toEqual({ fails: true, skipped: 0 })
+    })
+
     it('is proved by a duplicate of the highest value that the record itself has', async () => {
       await database.query(`CREATE TABLE highest (id INTEGER ${isPostgres ? '' : 'AUTO_INCREMENT'} PRIMARY KEY)`)
       await using run = await runSink(jdbcSink, { 'connection.url': database.url })
@@ -136,6 +145,34 @@ export function describeFaults(database: TestDatabase, name: 'postgres' | 'mysql
     await fill(2)
     await database.query('INSERT INTO rotated VALUES (590, 2)')
     expect(await poll(1)).toEqual({ id: 300, n: 2 })
+  })
+
+  it('polls all rows of a table that was recreated, as a user who may only read it', async () => {
+    const create = async (rows: string): Promise<void> => {
+      await database.query('CREATE TABLE recreated (id INTEGER PRIMARY KEY, n INTEGER)')
+      await database.query(`INSERT INTO recreated VALUES ${rows}`)
+      await database.query('GRANT SELECT ON recreated TO poller')
+    }
+    await database.query(`CREATE USER poller ${isPostgres ? 'PASSWORD' : 'IDENTIFIED BY'} 'p'`)
+    await create('(1, 0), (2, 0)')
+    const settings = {
+      'connection.url': database.url.replace(/user=.*/, 'user=poller&password=p'),
+      'table.whitelist': 'recreated',
+      mode: 'incrementing',
+      'incrementing.column.name': 'id',
+      'open.transactions.wait': 'false',
+      'topic.prefix': 'db-',
+    }
+    const first = await runSource(jdbcSource, settings)
+    await first.take(2)
+    await first.commit()
+    await first[Symbol.asyncDispose]()
+    // MySQL shows this user only the second in which a table was created.
+    await database.query(`SELECT ${isPostgres ? 'pg_sleep' : 'SLEEP'}(1.1)`)
+    await database.query('DROP TABLE recreated')
+    await create('(1, 1), (2, 1), (3, 1)')
+    await using second = await runSource(jdbcSource, settings, { offsets: first.offsets })
+    expect(await second.take(1)).toMatchObject([{ value: { value: { id: 1, n: 1 } } }])
   })
 
   it('continues a released progress table as a user who may not alter it', async () => {

@@ -63,6 +63,19 @@ export function checkCounter(error: Error, write: Write, columns: readonly Colum
     )
 }
 
+/** The highest values of SMALLINT to BIGINT. Those of TINYINT are omitted, because they are common in ordinary data. */
+const LAST_VALUES = new Set([15n, 16n, 23n, 24n, 31n, 32n, 63n].map((bits) => String(2n ** bits - 1n)))
+
+/** Like `checkCounter`, for a table that a trigger writes to: the duplicate is a last value, and no record has it. */
+export function checkTriggerCounter(error: Error, writes: readonly Write[]): void {
+  const [, entry = '', key] = /^Duplicate entry '(\d+)' for key (.*)/.exec(error.message) ?? []
+  if (!LAST_VALUES.has(entry)) return
+  if (writes.some(({ rows }) => rows.some((row) => row.some((value) => String(value) === entry)))) return
+  throw new SetupError(
+    `The key ${key} has reached ${entry}, which no record has. If a trigger writes to a table whose AUTO_INCREMENT column has no more values, widen its type.`,
+  )
+}
+
 /** Returns the MySQL error number, or null for a connection error. */
 export function errorNumber(error: unknown): number | null {
   const { errno, sqlState } = error as { readonly errno?: number; readonly sqlState?: string }

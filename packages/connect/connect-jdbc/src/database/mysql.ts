@@ -37,6 +37,7 @@ import { toColumn, type NamedRow, newType, readValue, targetColumn } from './mys
 import {
   ROW_CONFLICTS,
   checkCounter,
+  checkTriggerCounter,
   classifyError,
   NO_SUCH_TABLE,
   errorNumber,
@@ -269,6 +270,7 @@ class MysqlDatabase implements Database {
       checkSize(sql, maxBytes)
       await this.promised.query(sql).catch((error: Error) => {
         for (const write of writes) checkCounter(error, write, this.targets.get(tableSql(this, write.table))?.columns)
+        checkTriggerCounter(error, writes)
         explainValueError(error, namedColumns(error, writes))
         return withoutRows(error)
       })

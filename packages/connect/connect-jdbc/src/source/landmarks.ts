@@ -31,7 +31,9 @@ export const NO_LANDMARKS: Landmarks = { identity: null, first: null, last: null
  * been rotated: some of them remain, and each of those has kept its file.
  */
 export function isSameTable(identity: string | null, other: string | null): boolean {
-  const [[table, ...partitions], [otherTable, ...others]] = [identity?.split(' ') ?? [], other?.split(' ') ?? []]
+  // The table's own part can contain a space, as MySQL's creation time does.
+  const parts = (text: string | null): readonly string[] => text?.split(/ (?=\S+=)/) ?? []
+  const [[table, ...partitions], [otherTable, ...others]] = [parts(identity), parts(other)]
   const name = (partition: string): string => partition.slice(0, partition.lastIndexOf('='))
   const remaining = partitions.filter((partition) => others.map(name).includes(name(partition)))
   return table === otherTable || (remaining.length > 0 && remaining.every((partition) => others.includes(partition)))
