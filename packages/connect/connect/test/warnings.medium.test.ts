@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it } from 'vitest'
-import type { SourceConnector } from '../src/connector.ts'
+import type { SinkConnector, SourceConnector } from '../src/connector.ts'
 import type { ConfigInfos } from '../src/rest/validation.ts'
 import { ask, create, startCluster, startTestWorker } from './workers.ts'
 
@@ -52,4 +52,34 @@ it('a strict worker is strict for each connector that has no value of its own', 
   await create(worker, 'own', { ...CONFIG, 'strict.guards.enable': 'false' })
   expect(seen).toEqual(['true', 'false'])
   expect((await ask(worker, 'GET', '/connectors/safe/config')).body).not.toHaveProperty(['strict.guards.enable'])
+})
+
+it('a sink reports a null that its converter replaces with a default', async () => {
+  await using cluster = await startCluster({ nodes: 1 })
+  const stored: Record<string, unknown[]> = { lenient: [], strict: [], keeping: [] }
+  const connectors = Object.entries(stored).map(([name, values]): SinkConnector => ({
+    kind: 'sink',
+    name,
+    version: '1',
+    config: {},
+    createTask: () => ({ put: async (records) => void values.push(...records.map(({ value }) => value.value)) }),
+  }))
+  await using worker = await startTestWorker(cluster, { connectors })
+  await cluster.client.admin.createTopic({ name: 'rows', partitions: 1 })
+  const schema = { type: 'struct', fields: [{ field: 'n', type: 'int32', optional: true, default: 7 }] }
+  await using producer = cluster.client.producer()
+  await producer.sendAll(
+    [1, null, 2].map((n) => ({ topic: 'rows', value: JSON.stringify({ schema, payload: { n } }) })),
+  )
+  const lenient = { topics: 'rows', 'value.converter': 'JsonConverter', 'errors.tolerance': 'all' }
+  const strict = { ...lenient, 'strict.guards.enable': 'true' }
+  const keeping = { ...strict, 'value.converter.replace.null.with.default': 'false' }
+  for (const [name, config] of Object.entries({ lenient, strict, keeping }))
+    await create(worker, name, { ...config, 'connector.class': name })
+
+  const rows = (...all: (number | null)[]) => all.map((n) => ({ n }))
+  await expect.poll(() => stored).toEqual({ lenient: rows(1, 7, 2), strict: rows(1, 2), keeping: rows(1, null, 2) })
+  const status = async (name: string) => JSON.stringify((await ask(worker, 'GET', `/connectors/${name}/status`)).body)
+  await expect.poll(() => status('lenient')).toContain("rows.n: A null becomes the field's default")
+  expect(await status('keeping')).not.toContain('warning')
 })

@@ -130,7 +130,7 @@ export function converterOf(
 function preservingNull(converter: Converter): Converter {
   return {
     encode: (topic, data) => (isNull(data) ? null : converter.encode(topic, data)),
-    decode: (topic, bytes, headers) => converter.decode(topic, bytes, headers),
+    decode: (...given) => converter.decode(...given),
     nullProblem: (field) => converter.nullProblem?.(field) ?? null,
   }
 }

@@ -74,35 +74,36 @@ export class JsonConverter implements Converter {
     return this.options.nullIsDefault ? defaultProblem(field, 'replace.null.with.default=false') : null
   }
 
-  decode(_topic: string, bytes: Uint8Array | null): Data {
+  decode(...[, bytes, , checkNulls]: Parameters<Converter['decode']>): Data {
     if (bytes === null) return NOTHING
     const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString()
     if (!this.hasSchemas) return text === '' ? NOTHING : { schema: null, value: decodeValue(null, parse(text)) }
-    return this.decodeKnown(text) ?? this.decodeWhole(text)
+    const { schema, value } = this.parseKnown(text) ?? this.parseWhole(text)
+    if (schema === null) return { schema, value: decodeValue(null, value) }
+    checkNulls?.({ schema, value })
+    return { schema, value: decodeValue(schema, value, this.options) }
   }
 
-  private decodeKnown(text: string): Data | null {
+  private parseKnown(text: string): Data | null {
     const known = this.prefixes.find((prefix) => text.startsWith(prefix.text))
     if (known === undefined) return null
-    let payload: unknown
     try {
-      payload = parseExactly(text.slice(known.text.length, -1))
+      return { schema: known.schema, value: parseExactly(text.slice(known.text.length, -1)) }
     } catch {
       return null
     }
-    return { schema: known.schema, value: decodeValue(known.schema, payload, this.options) }
   }
 
-  private decodeWhole(text: string): Data {
+  private parseWhole(text: string): Data {
     const json = parse(text)
     if (!isEnvelope(json))
       throw new DataError(
         'With schemas.enable, JsonConverter requires "schema" and "payload" as the only fields of a document. For plain JSON, set schemas.enable=false together with the converter, such as value.converter=JsonConverter and value.converter.schemas.enable=false.',
       )
-    if (json.schema === null) return { schema: null, value: decodeValue(null, json.payload) }
+    if (json.schema === null) return { schema: null, value: json.payload }
     const schema = schemaFromJson(json.schema)
     this.remember(text, schema)
-    return { schema, value: decodeValue(schema, json.payload, this.options) }
+    return { schema, value: json.payload }
   }
 
   private remember(text: string, schema: Schema): void {
