@@ -41,7 +41,7 @@ describe.skipIf(!HAS_SERVERS)('the fault of a document', () => {
 
   async function request(method: string, path: string, body: object | string): Promise<Answer> {
     const init = { method, body: text(body), headers: { 'content-type': 'application/json' } }
-    return (await fetch(`${server.settings['ENDPOINT']}${path}`, init)).json()
+    return (await fetch(`${server.settings['ENDPOINT']}${path}`, init)).json() as Promise<Answer>
   }
 
   async function provoke(fault: FaultCase, at: number): Promise<Answer> {
