@@ -11,6 +11,7 @@ const TABLE_NAMES = ['orders', 'users', 'events', 'plans', 'invoices', 'carts', 
 export interface Column {
   name: string
   readonly kind: 'number' | 'text'
+  isIndexed?: true
 }
 
 export interface Table {

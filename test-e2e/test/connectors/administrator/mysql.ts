@@ -69,6 +69,11 @@ function stepsFor(flavour: Flavour): readonly Step[] {
         run: (_, session) => createTable(session, ({ name }) => [`ALTER TABLE ${name} COMMENT 'new'`]),
       },
       {
+        name: 'create a table that exists, as Sequelize does at each start',
+        run: (table, { database, run }) =>
+          run(...database.create(table).map((create) => create.replace('TABLE', 'TABLE IF NOT EXISTS'))),
+      },
+      {
         name: 'grant and revoke a privilege',
         run: ({ name }, { run }) =>
           run('CREATE USER IF NOT EXISTS app', `GRANT SELECT ON ${name} TO app`, `REVOKE SELECT ON ${name} FROM app`),
@@ -208,9 +213,11 @@ export function mysqlDialect(flavour: Flavour): Dialect {
     await query(`USE ${name}`)
     const metadata = model.pick(['FULL', flavour === 'mysql' ? 'MINIMAL' : 'NO_LOG'])
     await query(`SET GLOBAL binlog_row_metadata = ${metadata}`)
+    const sqlMode = model.pick(['DEFAULT', 'DEFAULT', "''"])
+    await query(`SET sql_mode = ${sqlMode}`)
     return {
       schema: name,
-      description: `binlog_row_metadata=${metadata}`,
+      description: `binlog_row_metadata=${metadata} sql_mode=${sqlMode}`,
       settings: {
         'database.hostname': HOST,
         'database.port': PORT,

@@ -1,6 +1,6 @@
 // The steps that are written alike for all databases.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { columnOf, definition, insert, isPlain, loseRows, type Session, type Step, upsert } from './dialect.ts'
+import { definition, insert, isPlain, loseRows, type Session, type Step, upsert } from './dialect.ts'
 import type { Column, Table } from './model.ts'
 
 /** Returns a statement that changes rows. */
@@ -119,7 +119,9 @@ const HARMLESS: readonly Omit<Step, 'isHarmful'>[] = [
     name: 'add an index',
     async run(table, session) {
       const { model } = session
-      await session.migrate(`CREATE INDEX index_${model.next()} ON ${table.name} (${columnOf(model, table, 'number')})`)
+      const column = model.pick(table.columns.filter(({ kind }) => kind === 'number')) as Column
+      column.isIndexed = true
+      await session.migrate(`CREATE INDEX index_${model.next()} ON ${table.name} (${column.name})`)
     },
   },
 ]
@@ -137,7 +139,10 @@ const HARMFUL: readonly Omit<Step, 'isHarmful'>[] = [
     async run(table, session) {
       const column = session.model.pick(table.columns) as Column
       session.model.harm(table)
-      await session.migrate(`ALTER TABLE ${table.name} DROP COLUMN ${column.name}, ADD COLUMN ${definition(column)}`)
+      const [drop, add] = [`DROP COLUMN ${column.name}`, `ADD COLUMN ${definition(column)}`]
+      // Within one statement, MySQL keeps the column's index, and rejects it if the new type is narrower.
+      const changes = column.isIndexed ? [drop, add] : [`${drop}, ${add}`]
+      await session.run(...changes.map((change) => `ALTER TABLE ${table.name} ${change}`))
     },
   },
   {
