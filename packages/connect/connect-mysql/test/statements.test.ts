@@ -254,7 +254,14 @@ it.each([
 it.each([
   ['ADD n int, ADD m text DEFAULT NULL, DROP price', null, null],
   ['RENAME COLUMN name TO title, MODIFY id integer(11) NOT NULL', null, null],
-  ['MODIFY id bigint, MODIFY at datetime(6), MODIFY name text', null, 'altered'],
+  ['MODIFY id bigint, MODIFY at datetime(6), MODIFY name text', null, null],
+  ['MODIFY id decimal(10), MODIFY price decimal(12,4), MODIFY name varchar(10)', null, null],
+  ['MODIFY id bigint unsigned', null, 'altered'],
+  ['MODIFY id decimal(9)', null, 'altered'],
+  ['MODIFY price decimal(9,4)', null, 'altered'],
+  ["MODIFY state enum('new', 'paid', 'sent')", null, null],
+  ["MODIFY state enum('new', 'sent')", null, 'altered'],
+  ['MODIFY state varchar(2)', null, 'altered'],
   ['MODIFY name varchar(3)', null, 'altered'],
   ['MODIFY price decimal(9,2) NOT NULL', null, 'altered'],
   ['ADD n char(36) DEFAULT (uuid())', 'altered', 'altered'],
@@ -269,8 +276,12 @@ it.each([
   ['DROP name, ADD name varchar(9)', 'altered', 'altered'],
   ['DROP PRIMARY KEY, ADD PRIMARY KEY (id, at)', 'rekeyed', 'rekeyed'],
   ['DROP PRIMARY KEY, ADD PRIMARY KEY (id)', null, null],
+  ['REORGANIZE PARTITION a, b INTO (PARTITION a VALUES IN (1))', 'missed', 'missed'],
+  ['REORGANIZE PARTITION a INTO (PARTITION a VALUES LESS THAN (9))', null, null],
 ])('knows whether %s changes rows, in strict and in lenient sessions', (clauses, strict, lenient) => {
-  const before = created('CREATE TABLE t (id int PRIMARY KEY, price decimal(9,2), at datetime, name varchar(9))')
+  const before = created(
+    'CREATE TABLE t (id int PRIMARY KEY, price decimal(9,2), at datetime, name varchar(9), state enum("new", "paid"))',
+  )
   const history = [altered(before, 'ALTER TABLE t ADD dropped int'), before] as readonly TableShape[]
   const statement = read(`ALTER TABLE t ${clauses}`) as AlterStatement
   expect(rowEffect(history, statement)).toBe(strict)

@@ -58,10 +58,14 @@ export class ReplacedTables {
     const table = path.join('.')
     if (events.signals.has(path)) return
     if (kind === 'gone' || kind === 'created') rereads.cancel(path)
-    if (kind === 'gone') states.forgetRead(table)
+    if (kind === 'gone') {
+      // No rows are left to read, so no repair could end a warning that asks for them.
+      states.onRowsRead(table, states.markId(table))
+      states.forgetRead(table)
+    }
     if (kind === 'altered') yield* this.onAltered(change, cause)
     if (kind === 'gone' || kind === 'altered') return
-    if (kind === 'created') {
+    if (change.isEmpty) {
       states.beginRead(table)
       states.finishRead(table, cause.coordinates)
     }
@@ -96,7 +100,7 @@ export class ReplacedTables {
     const needsRows = rows === 'altered' && (isReading || isUndone)
     const isKeyless = (isReading || needsRows) && (await this.isKeyless(path))
     if (needsRows && !isKeyless) rereads.request(path)
-    else if (rows === 'rekeyed' || (rows === 'altered' && (await hasRows(catalog, path)))) states.mark(table, rows)
+    else if (rows !== null && (rows !== 'altered' || (await hasRows(catalog, path)))) states.mark(table, rows)
     if (!isReading || !isKeyless) return
     // Chunks need a key, so a table that loses its key is read again from the start, in one pass.
     yield* this.read(change, cause, { truncates: true, withRows: true })

@@ -16,6 +16,8 @@ export interface Version extends TableShape {
    * columns are unknown.
    */
   readonly isExpected?: true
+  /** Set if the binlog has shown the creation of the table, and no row since. */
+  readonly isEmpty?: boolean
   /** Set if the table was dropped or renamed. */
   readonly isGone?: true
   /**
@@ -70,7 +72,11 @@ export class SchemaHistory {
       if (server !== deps.partition['server'] || typeof table !== 'string') continue
       this.tables.set(table, JSON.parse(String(sourceOffset['versions'] ?? '[]')) as readonly Version[])
       this.saved.add(table)
-      if (!deps.includes(parsePath(table))) this.others.add(table)
+      const path = parsePath(table)
+      if (deps.includes(path)) continue
+      this.others.add(table)
+      // The rows of an excluded table go unnoticed.
+      for (const version of this.of(path)) if (version.isEmpty) this.store(path, { ...version, isEmpty: false })
     }
   }
 

@@ -31,6 +31,8 @@ export interface TableChange extends Pick<Effect, 'kind' | 'path'> {
   readonly hadTable: boolean
   /** Whether the statement is being replayed after a restart. */
   readonly isRepeated: boolean
+  /** Whether the table is known to have no rows. */
+  readonly isEmpty: boolean
   readonly rows: RowEffect
   /** The table's structure after the statement. Null if the table is gone or its columns are unknown. */
   readonly shape: TableShape | null
@@ -55,6 +57,10 @@ export class TableVersions {
     this.history = new SchemaHistory(deps)
   }
 
+  get hasHistory(): boolean {
+    return this.history.paths.length > 0
+  }
+
   /** Returns the offset updates for the versions that have changed since the last call. */
   changes(): readonly (SourcePosition | SourceRemoval)[] {
     return this.history.changes()
@@ -72,7 +78,7 @@ export class TableVersions {
    * returns the tables that the other connector may have captured.
    */
   async takeOver(paths: () => Promise<readonly Path[]>, coordinates: BinlogCoordinates): Promise<void> {
-    if (this.history.paths.length > 0) return
+    if (this.hasHistory) return
     for (const path of await paths())
       this.history.store(path, { ...UNKNOWN, since: toCoordinates(coordinates), isExpected: true, isAssumed: true })
   }
@@ -168,10 +174,13 @@ export class TableVersions {
       const isRepeated = this.history.of(path).some(({ since }) => isSameCoordinates(since, coordinates))
       const isKept = kind !== 'created' && kind !== 'moved'
       const hadTable = isKept || isCertain || (isSwap === true && (kind === 'moved' || last !== undefined))
-      const rows =
-        statement.kind === 'alter' && kind === 'altered' ? rowEffect(this.before(path, coordinates), statement) : null
-      const after = withColumns(this.expect(effect, shape, coordinates))
-      return { kind, path, hadTable, isRepeated, shape: after, rows }
+      // `IF NOT EXISTS` may have found a table that the history lacks.
+      const isNew = kind === 'created' && (!isConditional || last?.isGone === true)
+      const isEmpty = isNew || (kind === 'altered' && last?.isEmpty === true)
+      const hasOldRows = statement.kind === 'alter' && kind === 'altered' && !isEmpty
+      const rows = hasOldRows ? rowEffect(this.before(path, coordinates), statement) : null
+      const after = withColumns(this.expect({ ...effect, isEmpty }, shape, coordinates))
+      return { kind, path, hadTable, isRepeated, isEmpty, shape: after, rows }
     })
   }
 
@@ -180,7 +189,11 @@ export class TableVersions {
     return this.history.until(path, coordinates).filter(({ since }) => !isSameCoordinates(since, coordinates))
   }
 
-  private expect({ kind, path }: Effect, shape: TableShape | null, coordinates: BinlogCoordinates): Version {
+  private expect(
+    { kind, path, isEmpty }: Effect & Pick<Version, 'isEmpty'>,
+    shape: TableShape | null,
+    coordinates: BinlogCoordinates,
+  ): Version {
     // If the statement is replayed after a restart, reuse its stored result.
     const stored = this.history.of(path).find(({ since }) => isSameCoordinates(since, coordinates))
     if (stored !== undefined) return stored
@@ -189,6 +202,7 @@ export class TableVersions {
       ...toShape(shape ?? UNKNOWN),
       since,
       isExpected: true,
+      ...(isEmpty && { isEmpty }),
       ...(kind === 'gone' && { isGone: true }),
     }
     this.history.store(path, version)
