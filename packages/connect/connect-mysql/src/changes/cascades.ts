@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Charsets } from '../binlog/charsets.ts'
 import { readRows, type RowsEvent } from '../binlog/rows.ts'
 import type { TableMap } from '../binlog/table-map.ts'
-import type { ForeignKey, ForeignKeys } from '../server/foreign-keys.ts'
+import type { ForeignKeys } from '../server/foreign-keys.ts'
 import type { Path } from '../statements/alter-table.ts'
 import { rowReader } from '../tables/captured-table.ts'
 import type { TableShape } from '../tables/shape.ts'
@@ -26,16 +26,21 @@ export function watchParent(
   const path: Path = [map.database, map.name]
   const reader = rowReader({ columns: [], key: [] }, map, charsets)
   const names = shape?.columns.map(({ name }) => name.toLowerCase()) ?? []
-  const followers = foreignKeys.to(path).filter(({ followsUpdates }) => followsUpdates)
-  const isTriggered = ({ referenced }: ForeignKey, event: RowsEvent): boolean => {
-    const indexes = referenced.map((name) => names.indexOf(name))
-    return Array.from(readRows(event, reader)).some(({ before, after }) =>
-      indexes.some((at) => at < 0 || (after?.[at] !== undefined && !isDeepStrictEqual(before?.[at], after[at]))),
-    )
+  const deleted = foreignKeys.affected(path, null)
+  const referenced = foreignKeys.to(path).flatMap((key) => (key.followsUpdates ? key.referenced : []))
+  const columns = Array.from(new Set(referenced), (name) => ({
+    at: names.indexOf(name),
+    children: foreignKeys.affected(path, [name]),
+  })).filter(({ children }) => children.length > 0)
+  const updated = (event: RowsEvent): readonly Path[] => {
+    const rows = columns.length === 0 ? [] : Array.from(readRows(event, reader))
+    const isChanged = (at: number): boolean =>
+      at < 0 ||
+      rows.some(({ before, after }) => after?.[at] !== undefined && !isDeepStrictEqual(before?.[at], after[at]))
+    return columns.flatMap(({ at, children }) => (isChanged(at) ? children : []))
   }
   return (event) => {
-    if (event.operation === 'c') return
-    const changes = event.operation === 'd' ? [null] : followers.filter((key) => isTriggered(key, event))
-    for (const key of changes) for (const child of foreignKeys.affected(path, key?.referenced ?? null)) onCascade(child)
+    if (event.operation !== 'c')
+      for (const child of event.operation === 'd' ? deleted : updated(event)) onCascade(child)
   }
 }

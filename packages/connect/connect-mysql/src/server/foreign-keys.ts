@@ -8,7 +8,7 @@ import { orNull } from './errors.ts'
 import { globalVariable } from './server-state.ts'
 
 /** A foreign key with `CASCADE` or `SET NULL`. The column names are in lowercase. */
-export interface ForeignKey {
+interface ForeignKey {
   readonly child: Path
   readonly columns: readonly string[]
   readonly parent: Path
