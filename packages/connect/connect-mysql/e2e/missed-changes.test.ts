@@ -103,6 +103,56 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(await namedAfter(filled('d', 'n int', '2'), before, {})).toBe('a b')
   })
 
+  it('spares a new table that is altered before its first row', async () => {
+    const later = (name: string, clause: string, isFilled: boolean): readonly string[] => [
+      `CREATE TABLE ${name} (id int NOT NULL)`,
+      ...(isFilled ? [`INSERT INTO ${name} VALUES (1)`] : []),
+      `ALTER TABLE ${name} COMMENT 'new'`,
+      `ALTER TABLE ${name} ${clause}`,
+      `INSERT INTO ${name} (id) VALUES (2)`,
+    ]
+    const empty = [...later('a', 'ADD PRIMARY KEY (id)', false), ...later('b', 'ADD n int DEFAULT 7', false)]
+    expect(await namedAfter([...empty, ...later('c', 'ADD n int DEFAULT 7', true)])).toBe('c')
+  })
+
+  it('ends the warning about an altered table when the table is gone', async () => {
+    await sql(...filled('a', 'n int', '2'))
+    expect(await namedAfter(['ALTER TABLE a ADD m int DEFAULT 7', 'DROP TABLE a'])).toBe('')
+  })
+
+  it('keeps the warning about a newly included table after CREATE TABLE IF NOT EXISTS', async () => {
+    await sql(...filled('a', 'n int', '2'))
+    const statement = 'CREATE TABLE IF NOT EXISTS a (id int PRIMARY KEY, n int)'
+    expect(await namedAfter([statement], { 'table.exclude.list': 'shop.a' }, {})).toBe('a')
+  })
+
+  it('warns if list partitions are reorganized, which deletes the rows of omitted values', async () => {
+    const list = 'PARTITION BY LIST (id) (PARTITION p VALUES IN (1, 2))'
+    await sql(`CREATE TABLE a (id int PRIMARY KEY) ${list}`, 'INSERT INTO a VALUES (1), (2)')
+    const named = await namedAfter(['ALTER TABLE a REORGANIZE PARTITION p INTO (PARTITION p VALUES IN (1))'])
+    expect([await sql('SELECT id FROM a'), named]).toEqual([[{ id: 1 }], 'a'])
+  })
+
+  it('warns of a table that was excluded during its snapshot, even if it is empty by now', async () => {
+    const rows = Array.from({ length: 3_000 }, (_, at) => `(${at})`).join()
+    await sql('CREATE TABLE a (id int PRIMARY KEY)', `INSERT INTO a VALUES ${rows}`)
+    const first = await source({})
+    await first.take(1)
+    await first.commit()
+    await first.stop()
+    const second = await finish(await source({ 'table.exclude.list': 'shop.a' }, first.offsets), 'r1 r2 r3')
+    await sql('DELETE FROM a', 'INSERT INTO t VALUES (4)')
+    const third = await finish(await source({ 'table.exclude.list': 'shop.a' }, second.offsets), 'c4')
+    await sql('INSERT INTO t VALUES (5)')
+    expect((await finish(await source({}, third.offsets), 'c5')).status).toMatch(/shop\.a may lack changes/)
+  })
+
+  it('warns if only the position was reset in offsets without table states', async () => {
+    const { offsets } = await finish(await source({}), 'r1 r2 r3')
+    const history = offsets.filter(({ sourcePartition }) => 'table' in sourcePartition)
+    expect((await finish(await source({}, history), 'r1 r2 r3')).status).toMatch(/may stay in the topic of shop\.t/)
+  })
+
   it('warns of a table that was excluded for a while', async () => {
     await sql('CREATE TABLE a (id int PRIMARY KEY)', 'INSERT INTO a VALUES (9)')
     const first = await finish(await source({}), 'r9 r1 r2 r3')
@@ -151,12 +201,14 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     ['UPDATE top1 SET id = 2', 'moved'],
     ['UPDATE top1 SET n = 5', ''],
     ['DELETE FROM child', 'grandchild'],
+    ["XA START 'a'; DELETE FROM top1; XA END 'a'; XA PREPARE 'a'; XA COMMIT 'a'", 'child grandchild'],
   ])('names the tables that foreign keys may change after %s', async (statement, expected) => {
     const child = (name: string, key: string): readonly string[] =>
       filled(name, `up int, FOREIGN KEY (up) REFERENCES ${key}`, 'NULL')
     await sql(...filled('top0', 'n int', '0'), ...child('child', 'top0 (id) ON DELETE CASCADE'))
     await sql(...child('moved', 'top0 (id) ON UPDATE CASCADE'))
-    const later = ['RENAME TABLE top0 TO top1', ...child('grandchild', 'child (id) ON DELETE SET NULL'), statement]
+    const later = ['RENAME TABLE top0 TO top1', ...child('grandchild', 'child (id) ON DELETE SET NULL')]
+    later.push(...statement.split('; '))
     const areLogged = (await sql("SHOW VARIABLES LIKE 'innodb_native_foreign_keys'")).length > 0
     expect(await namedAfter(later, { 'table.exclude.list': 'shop.top.' })).toBe(areLogged ? '' : expected)
   })

@@ -28,8 +28,7 @@ import {
   isReached,
   isWithinSnapshot,
   parsePosition,
-  startPosition,
-  withPrepared,
+  wholeTransactions,
 } from './binlog/position.ts'
 import { PreparedTransactions } from './binlog/prepared.ts'
 import { withTicks } from './binlog/ticks.ts'
@@ -41,7 +40,7 @@ import { SchemaChanges } from './changes/schema-changes.ts'
 import { type ConnectorName, SourceInfo, SOURCES } from './changes/source-info.ts'
 import type { MySqlConfig } from './config.ts'
 import { Database } from './server/connection.ts'
-import { MissingChanges, UnreadableChanges } from './server/errors.ts'
+import { MissingChanges, withAdvice } from './server/errors.ts'
 import { ForeignKeys } from './server/foreign-keys.ts'
 import { firstPosition, gtidsBefore, readCharsets, usesGtids } from './server/server-state.ts'
 import { filteredTables, replicaProblems } from './server/unlogged-changes.ts'
@@ -180,7 +179,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
         yield* this.changes(database, charsets)
       } catch (error) {
         if (!(error instanceof MissingChanges)) throw error
-        if (config['snapshot.mode'] !== 'when_needed') throw lost(error)
+        if (config['snapshot.mode'] !== 'when_needed') throw withAdvice(error)
         log.warn({ reason: error.message }, 'the next changes are missing: starting a new snapshot')
         this.due = { withRows: true, since: null, hasGap: true }
       }
@@ -201,10 +200,14 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     if (lists.length > 0) yield lists
     if (offset === null || position === null || isWithinSnapshot(offset) || mode === 'always') {
       const since = position && wholeTransactions(position)
-      // If only the position was reset, the table states show that the topics have rows from before.
-      const hasGap = offset === null ? states.tables.length > states.reading.length : offset[AFTER_GAP] === true
+      const withRows = takesRows(context.config)
+      // If only the position was reset, the other offsets show that the topics have rows from before. Those of earlier
+      // releases have a schema history, but no table states.
+      const { tables, reading } = states
+      const hasOldRows = tables.length > 0 ? tables.length > reading.length : withRows && versions.hasHistory
+      const hasGap = offset === null ? hasOldRows : offset[AFTER_GAP] === true
       if (mode === 'never') this.position = await firstPosition(database)
-      else this.due = { withRows: takesRows(context.config), since, hasGap }
+      else this.due = { withRows, since, hasGap }
       return
     }
     const tables = async (): Promise<readonly CurrentTable[]> =>
@@ -269,10 +272,10 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     await readRows()
     const prepared = new PreparedTransactions({
       start,
-      includes: this.includes,
+      includes: (path) => this.includes(path) || foreignKeys.to(path).length > 0,
       reread: (from) => this.transactionsFrom(from, { hasGtids, serverId: null }),
       onUnknownCommit: () => this.lastSnapshot?.onUnknownCommit(start),
-      onOverflow: (path) => states.mark(path.join('.'), 'uncommitted'),
+      onOverflow: (path) => (this.includes(path) ? states.mark(path.join('.'), 'uncommitted') : undefined),
     })
     const batches = prepared.defer(this.transactionsFrom(start, { hasGtids, serverId: config['database.server.id'] }))
     for await (const batch of withTicks(batches, () => rereads.waitMs ?? (chunks && chunkWaitMs(reader)))) {
@@ -385,23 +388,6 @@ function dumpOptions(config: MySqlConfig, charsets: Charsets, serverId: number |
  */
 function chunkWaitMs({ snapshot }: ChangeReader): number | null {
   return snapshot.request === null ? null : Math.max(0, snapshot.notBefore - performance.now())
-}
-
-/** The position at the start of the partially read transaction. */
-function wholeTransactions({ file, pos, gtids, prepared }: BinlogPosition): BinlogPosition {
-  return withPrepared(startPosition(file, pos, gtids), prepared)
-}
-
-function lost(error: MissingChanges): Error {
-  if (error instanceof UnreadableChanges)
-    return new Error(
-      `${error.message} Then reset the offsets of the connector, so that it takes a new snapshot, or set snapshot.mode=when_needed.`,
-      { cause: error },
-    )
-  return new Error(
-    `The server no longer has the next changes: ${error.message} Reset the offsets of the connector, so that it takes a new snapshot, or set snapshot.mode=when_needed. To retain the binlog longer, raise binlog_expire_logs_seconds.`,
-    { cause: error },
-  )
 }
 
 function untilAborted(signal: AbortSignal): Promise<void> {

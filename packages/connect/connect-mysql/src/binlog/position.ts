@@ -42,6 +42,11 @@ export function withPrepared(position: BinlogPosition, prepared: BinlogPosition[
   return prepared === undefined || prepared.length === 0 ? position : { ...position, prepared }
 }
 
+/** The position at the start of the partially read transaction. */
+export function wholeTransactions({ file, pos, gtids, prepared }: BinlogPosition): BinlogPosition {
+  return withPrepared(startPosition(file, pos, gtids), prepared)
+}
+
 export function gtidSet(text: string, isMariaDb: boolean): GtidSet {
   return isMariaDb ? new MariaDbGtidSet(text) : new MySqlGtidSet(text)
 }

@@ -71,8 +71,8 @@ export class Rereads {
     // The offset decides what is read, because the table states are stored before it and may be ahead.
     for (const name of this.snapshot.tables) {
       const [path, state] = [parsePath(name), states.of(name)]
-      if (state.kind === 'not-whole' && state.reasons.includes('altered')) this.request(path)
-      states.beginRead(name)
+      if (state.kind === 'not-whole' && includes(path) && state.reasons.includes('altered')) this.request(path)
+      if (includes(path)) states.beginRead(name)
       if (!includes(path) || !isChosen({ path })) this.cancel(path)
     }
     for (const name of states.reading) {

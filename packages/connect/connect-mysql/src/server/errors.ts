@@ -71,3 +71,16 @@ export function orNull<Result>(query: Promise<Result>): Promise<Result | null> {
     return null
   })
 }
+
+/** Returns the error that fails the task, which tells the operator how to continue. */
+export function withAdvice(error: MissingChanges): Error {
+  if (error instanceof UnreadableChanges)
+    return new Error(
+      `${error.message} Then reset the offsets of the connector, so that it takes a new snapshot, or set snapshot.mode=when_needed.`,
+      { cause: error },
+    )
+  return new Error(
+    `The server no longer has the next changes: ${error.message} Reset the offsets of the connector, so that it takes a new snapshot, or set snapshot.mode=when_needed. To retain the binlog longer, raise binlog_expire_logs_seconds.`,
+    { cause: error },
+  )
+}

@@ -47,7 +47,7 @@ async function markTables(
     const table = path.join('.')
     const isNew = !wasIncluded(path)
     // An excluded table needs a recorded state, which shows later that its topic has older rows.
-    if (!isIncluded(path) && !isNew && !known.has(table)) {
+    if (!isIncluded(path) && !isNew) {
       states.beginRead(table)
       states.finishRead(table, position)
     }
