@@ -9,7 +9,7 @@ import { describeBatches } from './suites/batch-suite.ts'
 import { Shop } from './suites/shop.ts'
 import { describeMigrations } from './suites/migration-suite.ts'
 import { describeOrder } from './suites/order-suite.ts'
-import type { TestDatabase } from './suites/place.ts'
+import { struct, type TestDatabase } from './suites/place.ts'
 import { describeDuplicates } from './suites/duplicate-suite.ts'
 import { describeProofs } from './suites/proof-suite.ts'
 import { describeSink } from './suites/sink-suite.ts'
@@ -128,4 +128,13 @@ it('a source with a query sleeps between its queries, whatever table.poll.interv
   )
   await run.take(2)
   expect(poll.mock.calls.length).toBeLessThan(20)
+})
+
+it('creates a column whose default is infinite', async () => {
+  await using database = await openFile()
+  await using run = await runSink(jdbcSink, { 'connection.url': database.url, 'auto.create': 'true' })
+  const schema = struct({ low: { type: 'float64', default: -Infinity } })
+  await run.put([{ topic: 'bounds', value: { schema, value: { low: 1 } } }])
+  await database.query('INSERT INTO bounds DEFAULT VALUES')
+  expect(await database.query('SELECT low FROM bounds')).toEqual([{ low: '1' }, { low: '-Infinity' }])
 })

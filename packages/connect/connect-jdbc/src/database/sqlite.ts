@@ -200,7 +200,9 @@ class SqliteDatabase implements Database {
   defaultSql(value: SqlValue, column: Column): string {
     const input = toInputValue(value, column)
     if (typeof input === 'string') return `'${input.replaceAll("'", "''")}'`
-    return typeof input === 'object' ? `X'${Buffer.from(input as Uint8Array).toString('hex')}'` : String(input)
+    if (typeof input === 'object') return `X'${Buffer.from(input as Uint8Array).toString('hex')}'`
+    // SQLite has no word for infinity, but reads a number that overflows as infinite.
+    return String(input).replace('Infinity', '9e999')
   }
 
   async close(): Promise<void> {
