@@ -13,6 +13,7 @@ import { describeProofs } from '../test/suites/proof-suite.ts'
 import { describeSink } from '../test/suites/sink-suite.ts'
 import { describeSource } from '../test/suites/source-suite.ts'
 import { describeFaults } from './fault-suite.ts'
+import { describeRandomSource } from './random-source-suite.ts'
 
 export interface ServerDatabase extends TestDatabase {
   readonly server: TestServer
@@ -46,6 +47,7 @@ export function useServer(name: Name, ...statements: readonly string[]): ServerD
   describeFaults(database, name)
   describeMigrations(shared)
   describeSource(shared)
+  describeRandomSource(database, name === 'postgres')
 
   it('waits for a server that was killed, and continues', async () => {
     await database.query('CREATE TABLE away (id INTEGER PRIMARY KEY, name VARCHAR(20))')

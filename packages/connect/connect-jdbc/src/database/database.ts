@@ -172,7 +172,7 @@ export interface Database {
   /**
    * Returns a token for detecting that the table was replaced. The token may also change for other reasons. Returns
    * null if the database offers no such token. A partitioned table adds a word `PARTITION=FILE` for each of its newest
-   * partitions.
+   * partitions that have rows. An empty partition is omitted, because it also survives a reload of all rows.
    */
   identity(table: TableName): Promise<string | null>
   /** Whether the table has a row with the given key. `rows` must contain exactly one key. */

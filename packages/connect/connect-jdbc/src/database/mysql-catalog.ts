@@ -1,5 +1,8 @@
 import mysql from 'mysql2'
 import { type Constraints, IDENTITY_PARTITIONS, type TableName, type WiderType } from './database.ts'
+import { classifyError } from './mysql-errors.ts'
+
+type Rows = readonly (readonly (Buffer | null)[])[]
 
 function isNamed(schemaColumn: string, nameColumn: string, { schema, name }: TableName): string {
   return `${schemaColumn} = ${schemaSql(schema)} AND ${nameColumn} = ${mysql.escape(name)}`
@@ -46,23 +49,47 @@ export function toConstraints(definition: string, dependencies: readonly (readon
  * Selects the InnoDB ID of a table, or the IDs and names of its partitions. An ID changes when its table or partition
  * is recreated, truncated or rebuilt. The system view requires the PROCESS privilege, and has another name in MariaDB.
  */
-export function tableIdSql({ schema, name }: TableName, isMariadb: boolean): string {
+function tableIdSql({ schema, name }: TableName, isMariadb: boolean): string {
   const path = `CONCAT(${schemaSql(schema)}, '/', ${mysql.escape(name)})`
   return `SELECT table_id, name FROM information_schema.${isMariadb ? 'innodb_sys_tables' : 'innodb_tables'}
     WHERE SUBSTRING_INDEX(name, '#', 1) = ${path} ORDER BY table_id`
 }
 
-/** Derives a table's identity from the rows of `tableIdSql` or `creationSql`. */
-export function toIdentity(rows: readonly (readonly (Buffer | null)[])[]): string | null {
-  const [[lowest = null] = []] = rows
-  const partitions = rows.slice(-IDENTITY_PARTITIONS).flatMap(([id, name]) => {
-    const [, partition] = /#p#(.*)/i.exec(String(name)) ?? []
-    return partition === undefined ? [] : `${partition}=${String(id)}`
+/**
+ * Returns the InnoDB IDs of a table and of its newest partitions that have rows. If those are unavailable, falls back to
+ * the creation time, which has only one-second resolution.
+ */
+export async function readIdentity(
+  query: (sql: string) => Promise<Rows>,
+  table: TableName,
+  isMariadb: boolean,
+): Promise<string | null> {
+  const attempt = (sql: string): Promise<Rows> =>
+    query(sql).catch((error: unknown) => {
+      if (classifyError(error) === 'lost') throw error
+      return []
+    })
+  const ids = await attempt(tableIdSql(table, isMariadb))
+  const [[lowest = null] = []] = ids.length > 0 ? ids : await query(creationSql(table))
+  const partitions = ids.flatMap(([id, path]) => {
+    const [, name] = /#s?p#([^#]*)$/i.exec(String(path)) ?? []
+    return name === undefined ? [] : { name, id: String(id) }
   })
-  return lowest === null ? null : [String(lowest), ...partitions].join(' ')
+  const from = [table.schema ?? [], table.name].flat().map((part) => mysql.escapeId(part, true))
+  const filled: typeof partitions = []
+  while (filled.length < IDENTITY_PARTITIONS && partitions.length > 0) {
+    const newest = partitions.splice(-IDENTITY_PARTITIONS)
+    const probes = newest.map(
+      ({ name }) => `EXISTS (SELECT 1 FROM ${from.join('.')} PARTITION (${mysql.escapeId(name)}))`,
+    )
+    const [found = []] = await attempt(`SELECT ${probes.join()}`)
+    filled.unshift(...newest.filter((_, at) => String(found[at]) === '1'))
+  }
+  const words = filled.slice(-IDENTITY_PARTITIONS).map(({ name, id }) => `${name}=${id}`)
+  return lowest === null ? null : [String(lowest), ...words].join(' ')
 }
 
-export function creationSql(table: TableName): string {
+function creationSql(table: TableName): string {
   return `SELECT create_time FROM information_schema.tables WHERE ${isNamed('table_schema', 'table_name', table)}`
 }
 

@@ -24,15 +24,7 @@ import {
   writableColumns,
   type Write,
 } from './database.ts'
-import {
-  creationSql,
-  dependenciesSql,
-  toConstraints,
-  referencingTablesSql,
-  tableIdSql,
-  toIdentity,
-  widerColumn,
-} from './mysql-catalog.ts'
+import { dependenciesSql, toConstraints, referencingTablesSql, readIdentity, widerColumn } from './mysql-catalog.ts'
 import { toColumn, type NamedRow, newType, readValue, targetColumn } from './mysql-columns.ts'
 import {
   ROW_CONFLICTS,
@@ -159,18 +151,8 @@ class MysqlDatabase implements Database {
     return toConstraints(definition, await queryRows(this.connection, dependenciesSql(table)))
   }
 
-  /**
-   * Returns the InnoDB table ID. If that is unavailable, falls back to the creation time, which has only one-second
-   * resolution.
-   */
-  async identity(table: TableName): Promise<string | null> {
-    const ids = await queryRows(this.connection, tableIdSql(table, this.capabilities.isMariadb)).catch(
-      (error: unknown) => {
-        if (classifyError(error) === 'lost') throw error
-        return []
-      },
-    )
-    return toIdentity(ids.length > 0 ? ids : await queryRows(this.connection, creationSql(table)))
+  identity(table: TableName): Promise<string | null> {
+    return readIdentity((sql) => queryRows(this.connection, sql), table, this.capabilities.isMariadb)
   }
 
   async firstValue(sql: string): Promise<string | null> {

@@ -176,7 +176,8 @@ class PostgresDatabase implements Database {
     const sql = `WITH RECURSIVE parts AS (SELECT to_regclass($1)::oid AS oid UNION SELECT inhrelid FROM pg_inherits JOIN parts ON inhparent = parts.oid),
       files AS (SELECT c.oid, relfilenode::bigint AS file FROM parts JOIN pg_class c ON c.oid = parts.oid WHERE relfilenode <> 0)
       SELECT to_regclass($1)::oid || '.' || coalesce((SELECT min(file) FROM files), 0) || array_to_string(ARRAY(
-        SELECT ' ' || oid || '=' || file FROM files WHERE oid <> to_regclass($1) ORDER BY oid DESC LIMIT ${IDENTITY_PARTITIONS}), '') AS id`
+        SELECT ' ' || oid || '=' || file FROM files WHERE oid <> to_regclass($1) AND pg_relation_size(oid) > 0
+        ORDER BY oid DESC LIMIT ${IDENTITY_PARTITIONS}), '') AS id`
     return (await this.client.query<{ id: string | null }>(sql, [tableSql(this, table)])).rows[0]?.id ?? null
   }
 

@@ -28,15 +28,16 @@ export const NO_LANDMARKS: Landmarks = { identity: null, first: null, last: null
 
 /**
  * Whether two identities belong to a table that was neither replaced nor emptied in between. Its partitions may have
- * been rotated: some of them remain, and each of those has kept its file.
+ * been rotated: some of those that had rows still have rows, and each of those has kept its file.
  */
-export function isSameTable(identity: string | null, other: string | null): boolean {
+export function isSameTable(identity: string | null, earlier: string | null): boolean {
   // The table's own part can contain a space, as MySQL's creation time does.
   const parts = (text: string | null): readonly string[] => text?.split(/ (?=\S+=)/) ?? []
-  const [[table, ...partitions], [otherTable, ...others]] = [parts(identity), parts(other)]
+  const [[table, ...partitions], [earlierTable, ...filled]] = [parts(identity), parts(earlier)]
+  if (filled.length === 0) return table === earlierTable
   const name = (partition: string): string => partition.slice(0, partition.lastIndexOf('='))
-  const remaining = partitions.filter((partition) => others.map(name).includes(name(partition)))
-  return table === otherTable || (remaining.length > 0 && remaining.every((partition) => others.includes(partition)))
+  const remaining = partitions.filter((partition) => filled.map(name).includes(name(partition)))
+  return remaining.length > 0 && remaining.every((partition) => filled.includes(partition))
 }
 
 const MAX_COLUMNS = 24
