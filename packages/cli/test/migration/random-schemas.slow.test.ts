@@ -1,11 +1,13 @@
+import { setTimeout } from 'node:timers/promises'
 import { promoteWithoutSource, startMove } from '@millrace/migration'
+import { encodeBatch } from '@millrace/records'
 import { schemaRegistry } from '@millrace/registry'
 import { startRegistry, topicLog } from '@millrace/registry-server'
 import { MemoryLogger } from '@millrace/runtime'
 import type { TestCluster } from '@millrace/testing'
 import * as fc from 'fast-check'
-import { expect, test } from 'vitest'
-import { besides, smallCluster } from '../../../services/migration/test/sites.ts'
+import { expect, test, vi } from 'vitest'
+import { besides, record, smallCluster } from '../../../services/migration/test/sites.ts'
 import { freePort } from '../dev-ports.ts'
 
 const WAIT = { timeout: 30_000, interval: 50 }
@@ -23,6 +25,17 @@ const lookUp = (url: string, id: number) => fetch(`${url}/schemas/ids/${id}/sche
 /** The model: the name of the schema that any site has given each ID. */
 type Names = Map<number, string>
 
+interface Site {
+  readonly client: TestCluster['client']
+  readonly url: string
+}
+
+interface Move {
+  readonly source: Site
+  readonly target: Site
+  readonly topic: string
+}
+
 async function register(names: Names, url: string): Promise<number> {
   const name = `S${names.size}`
   const schema = JSON.stringify({ type: 'fixed', name, size: 1 })
@@ -38,6 +51,27 @@ async function check(names: Names, url: string, id: number): Promise<void> {
   expect(await response.json()).toMatchObject({ name: names.get(id) })
 }
 
+/** Writes a record whose schema ID the source has not given out yet, and registers it once the target has the record. */
+async function overtake(names: Names, id: number, { source, target, topic }: Move): Promise<void> {
+  const value = Buffer.from([0, 0, 0, 0, 0, names.size])
+  value.writeInt32BE(id, 1)
+  await source.client.admin.writeBatch({ topic, partition: 0 }, encodeBatch([record('', { value })]))
+  const format = schemaRegistry({ url: target.url }).avro()
+  const lookUps = vi.spyOn(format, 'prepareDecode')
+  const read = async (): Promise<unknown> => {
+    for await (const found of target.client.consumer({ assign: [{ topic, partition: 0 }], value: format }))
+      return found.value
+    return null
+  }
+  const registerLate = async (): Promise<number> => {
+    await vi.waitFor(() => expect(lookUps).toHaveBeenCalled(), WAIT)
+    // The pause lets the lookup reach the target's registry before the schema does.
+    await setTimeout(200)
+    return register(names, source.url)
+  }
+  expect(await Promise.all([read(), registerLate()])).toEqual([value.subarray(5), id])
+}
+
 test.each([1, 2, 3])('a schema ID keeps its meaning through a series of failovers (seed %i)', async (seed) => {
   const plans = fc.record({ copied: fc.nat(4), lost: fc.nat(2), restarts: fc.boolean() })
   await using stack = new AsyncDisposableStack()
@@ -47,6 +81,8 @@ test.each([1, 2, 3])('a schema ID keeps its meaning through a series of failover
   const kept = [await register(names, url)]
   for (const { copied, lost, restarts } of fc.sample(plans, { seed, numRuns: SITES })) {
     const target = stack.use(await besides(source))
+    const topic = `orders-${names.size}`
+    await source.client.admin.createTopic({ name: topic, partitions: 1 })
     await startMove(source.client, target.client, { topics: [] })
     const mirrored = stack.use(await registryOf(target))
     for (const id of kept) await check(names, mirrored.url, id)
@@ -54,6 +90,14 @@ test.each([1, 2, 3])('a schema ID keeps its meaning through a series of failover
       kept.push(await register(names, url))
       await check(names, mirrored.url, kept.at(-1) as number)
     }
+    // The first ID after a failover is unpredictable, but the next one follows it.
+    const id = (await register(names, url)) + 1
+    await overtake(names, id, {
+      source: { client: source.client, url },
+      target: { client: target.client, url: mirrored.url },
+      topic,
+    })
+    kept.push(id - 1, id)
     await promoteWithoutSource(target.client, [])
     for (let count = 0; count < lost; count++) await register(names, url)
     source = target
