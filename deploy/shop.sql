@@ -5,6 +5,7 @@ create table orders (
   id serial primary key,
   item text not null,
   price numeric(10, 2),
+  note text default 'none',
   ordered_at timestamptz not null default now()
 );
-insert into orders (item, price) values ('pencil', 0.95);
+insert into orders (item, price, note) values ('pencil', 0.95, null);

@@ -123,8 +123,10 @@ it.skipIf(!HAS_SERVERS)('copies each row into another database and into an index
     id: 1,
     item: 'pencil',
     price: 0.95,
+    note: null,
     ordered_at: expect.stringMatching(/^\d{4}-.*Z$/),
   })
+  expect((await copy.query('select note from orders where id = 1')).rows).toEqual([{ note: null }])
 
   await shop.query('delete from orders')
   await until(async () => (await copy.query('select from orders')).rowCount === 0)
