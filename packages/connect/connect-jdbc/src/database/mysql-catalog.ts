@@ -56,8 +56,8 @@ function tableIdSql({ schema, name }: TableName, isMariadb: boolean): string {
 }
 
 /**
- * Returns the InnoDB IDs of a table and of its newest partitions that have rows. If those are unavailable, falls back to
- * the creation time, which has only one-second resolution.
+ * Returns the InnoDB IDs of a table and of its newest partitions that have rows. If those are unavailable, falls back
+ * to the creation time, which has only one-second resolution.
  */
 export async function readIdentity(
   query: (sql: string) => Promise<Rows>,
