@@ -131,7 +131,7 @@ export function describeRandomSource(database: TestDatabase, isPostgres: boolean
       const found: number[] = []
       while (found.at(-1) !== expected.at(-1))
         for (const { value } of await run.take(1)) found.push((value.value as { readonly id: number }).id)
-      expect(found, history.join()).toEqual(expected)
+      expect({ history, found }).toEqual({ history, found: expected })
       await run.commit()
       offsets = run.offsets
       table.lastRead = Math.max(...found)
