@@ -307,7 +307,11 @@ async function freshStart(
     throw error
   })
   const newTables = isAgain ? added.map(({ id }) => id) : []
-  return { position, snapshot: new PendingSnapshot(deps, { reader, lsn, transaction, hasGap, newTables }) }
+  const newDeletes = added
+    .filter(({ present, wanted }) => present !== wanted && wanted === publications.names[0])
+    .map(({ id }) => id)
+  const open = { reader, lsn, transaction, hasGap, newTables, newDeletes, from: position }
+  return { position, snapshot: new PendingSnapshot(deps, open) }
 }
 
 function startAt(committed: number): Position {

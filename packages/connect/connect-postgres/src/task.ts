@@ -245,11 +245,12 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
    * this waits until the slot is free.
    */
   private async startStreaming(): Promise<readonly SourceItem[]> {
-    const { context, events, newTables, partition, pending, position: last, publications, states } = this
+    const { context, events, newTables, partition, isPublisher, pending, position: last, publications, states } = this
     if (last === null) throw new Error('There is no WAL position to start streaming from.')
     const sql = this.sql as Client
     const horizon = last.horizon ?? (await slotHorizon(sql, context.config['slot.name']))
-    const known = last.known ?? KnownTables.textOf(await tablesBefore(sql, { ...last, horizon }, publications))
+    const known =
+      last.known ?? KnownTables.textOf(await tablesBefore(sql, { ...last, horizon }, { publications, isPublisher }))
     const position = { ...last, horizon, known }
     this.replication = await this.openSlot(sql, position)
     if (this.replication === null) return []
@@ -297,6 +298,11 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     return (await findSlot(sql, this.context.config['slot.name']))?.confirmed ?? 0
   }
 
+  /** Whether the connector itself adds the captured tables to the publication. */
+  private get isPublisher(): boolean {
+    return this.publications.own !== null || this.context.config['publication.autocreate.mode'] === 'filtered'
+  }
+
   private changeReader(position: Position): ChangeReader {
     const { context, events, partition, publications, states } = this
     const { config, log } = context
@@ -306,7 +312,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     }
     const origin: ReaderDeps['originOf'] = (id) =>
       originOf(this.sql as Client, id, { horizon: this.log?.position.horizon ?? null, publications })
-    const isPublisher = publications.own !== null || config['publication.autocreate.mode'] === 'filtered'
+    const readsIncluded = this.isPublisher || this.pending !== null
     const includes = tableFilter(config, events)
     const tables = async (): Promise<readonly string[]> => {
       const published = await publishedTables(this.sql as Client, this.publications)
@@ -315,7 +321,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
         .map(({ path }) => path.join('.'))
     }
     const names: ReaderDeps['loggedNames'] = (table, transaction) => loggedNames(this.sql as Client, table, transaction)
-    const catalog = { describe, loggedNames: names, originOf: origin, includes, tables, isPublisher }
+    const catalog = { describe, loggedNames: names, originOf: origin, includes, tables, readsIncluded }
     return new ChangeReader({ config, events, states, partition, position, log, ...catalog })
   }
 

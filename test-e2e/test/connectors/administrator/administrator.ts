@@ -239,7 +239,10 @@ export class Administrator implements Session {
           const { name } = model.tables.find((each) => model.excluded.has(each.name)) ?? table
           await this.end('stop')
           if (!model.excluded.delete(name)) model.excluded.add(name)
-          model.harm({ name })
+          // The next start reads all rows of a table that was never captured.
+          const isRead = this.drawnSettings['snapshot.mode'] === 'always' && !model.excluded.has(name)
+          if (isRead) model.allow('reread', name)
+          else model.harm({ name })
           this.note(`  -- ${name} is now ${model.excluded.has(name) ? 'excluded' : 'included'}`)
         },
       },

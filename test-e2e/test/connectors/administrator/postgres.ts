@@ -208,7 +208,8 @@ const STEPS = stepsOf(
         const drop = `ALTER PUBLICATION ${PUBLICATION} DROP TABLE ${table.name}`
         const leave = `DO $$ BEGIN ${drop}; EXCEPTION WHEN undefined_object THEN NULL; END $$`
         session.model.harm(table)
-        await session.migrate(leave, upsert(session, table), ...session.database.publish(table.name))
+        const remove = `DELETE FROM ${table.name} WHERE id = ${session.model.drawId(table)}`
+        await session.migrate(leave, upsert(session, table), remove, ...session.database.publish(table.name))
       },
     },
     {

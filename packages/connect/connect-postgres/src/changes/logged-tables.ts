@@ -16,8 +16,8 @@ export interface LoggedTablesDeps {
   readonly config: PostgresConfig
   readonly events: ChangeEvents
   readonly states: TableStates<number>
-  /** Whether the connector itself adds the captured tables to the publication. */
-  readonly isPublisher: boolean
+  /** Whether a newly included table gets its rows, because the connector publishes it or a snapshot is pending. */
+  readonly readsIncluded: boolean
   /** Looks up a table in the catalog. */
   readonly describe: (
     table: LoggedTable,
@@ -111,14 +111,14 @@ export class LoggedTables {
    * table is new, and was published from its creation. `isPartition` is true if its rows are in the topic of another.
    */
   arrival(table: Origin, isPartition: boolean): Arrival {
-    const { config, isPublisher } = this.deps
+    const { config, readsIncluded } = this.deps
     const [isNew, isAdded] = [!this.known.has(table.id), this.known.hasNewEntry(table)]
     if (isNew && !isAdded && (table.isAlwaysPublished || !table.isMoved)) return 'streamed'
     if (table.isMoved || isPartition) return 'read'
     // Only an offset with files lists all topics.
     if (this.files.text === null) return 'ignored'
-    if (isNew || (isPublisher && wantsRows(config))) return 'read'
-    if (isPublisher) return 'ignored'
+    if (isNew || (readsIncluded && wantsRows(config))) return 'read'
+    if (readsIncluded) return 'ignored'
     return isAdded || wantsRows(config) ? 'reported' : 'ignored'
   }
 

@@ -7,9 +7,9 @@ import { type Position, snapshotOffset, UNFINISHED } from '../replication/positi
 import { batchBytes } from '../server/copy-reader.ts'
 import { type CurrentTable, currentTables, slotHorizon } from '../tables/current-tables.ts'
 import { KnownTables } from '../tables/known-tables.ts'
-import { TableFiles } from '../tables/table-files.ts'
+import { TableFiles, truncatedSince } from '../tables/table-files.ts'
 import { capturedTables, hasTruncations, tableFilter } from '../tables/table-filter.ts'
-import { tableKey, TopicTables } from '../tables/topic-tables.ts'
+import { partitionId, tableKey, TopicTables } from '../tables/topic-tables.ts'
 import { Snapshot } from './snapshot.ts'
 
 export interface TaskDeps {
@@ -33,6 +33,10 @@ interface OpenSnapshot {
   readonly hasGap: boolean
   /** The OIDs of the tables that were published just before a repeated snapshot. They get a truncate event. */
   readonly newTables: readonly number[]
+  /** The OIDs of the tables whose deletes the connector has only just begun to publish. */
+  readonly newDeletes: readonly number[]
+  /** Where streaming starts, before the older changes. */
+  readonly from: Position
 }
 
 /**
@@ -62,23 +66,43 @@ export class PendingSnapshot {
     const committed = Math.max(reached.committed, lsn)
     const timeMicros = Date.now() * 1000
     const start = { committed, transaction, change: committed, done: 0, identity, timeMicros, progress, keys }
-    const options = { reached, hasGap, isRead: snapshotFilter(config, events) }
+    const lacksDeletes = await this.findMissedDeletes(reached)
+    const options = { reached, hasGap, lacksDeletes, isRead: snapshotFilter(config, events) }
     const { during, after, replaced } = await topicsAt({ ...this.deps, sql }, options)
     const position = { ...start, ...after }
-    const offset = snapshotOffset({ ...start, tables: during, files: reached.files ?? after.files })
+    const offset = snapshotOffset({ ...position, tables: during, files: reached.files ?? after.files })
     const truncated = [...newTables, ...replaced]
     const about = { config, properties, events, partition, publications, position, offset, truncated, log, signal }
     const includes = tableFilter(config, events)
     return new Snapshot({ ...about, states, includes, sql, present, bufferBytes: batchBytes(context) })
   }
+
+  /** Selects the tables that may have lost rows without a trace in the stream. Reading them does not remove those. */
+  private async findMissedDeletes({ files = null, horizon = null, known }: Position): Promise<TableTest> {
+    const { reader, newDeletes, from } = this.open
+    const topics = new TopicTables(from.tables ?? null)
+    const entries = typeof known === 'string' ? new KnownTables(known) : null
+    // Recorded files show a truncation to the next search. Without them, only its age tells whether it matters.
+    const truncated = files === null ? await truncatedSince(reader, horizon) : new Set<number>()
+    return (table) => {
+      const name = tableKey(table.path)
+      const wasUnpublished = newDeletes.includes(table.id) || entries?.hasNewEntry(table) === true
+      if (wasUnpublished && topics.has(name) && !topics.needsSnapshot(name)) return true
+      return table.partitions.some((partition) => truncated.has(partitionId(partition)))
+    }
+  }
 }
+
+type TableTest = (table: CurrentTable) => boolean
 
 interface TopicOptions {
   /** The position up to which the topics have changes. */
   readonly reached: Position
   readonly hasGap: boolean
+  /** Selects the tables whose topics have missed deletes even without a gap. */
+  readonly lacksDeletes?: TableTest
   /** Selects the tables that the snapshot includes. A replaced table that is not included is read later. */
-  readonly isRead: (table: CurrentTable) => boolean
+  readonly isRead: TableTest
 }
 
 interface SnapshotTopics {
@@ -93,17 +117,18 @@ interface SnapshotTopics {
 /** Maps each topic to its table, using the catalog as `sql` sees it, and marks the topics that will not be whole. */
 export async function topicsAt(
   { context, events, publications, sql, states }: TaskDeps,
-  { reached, hasGap, isRead }: TopicOptions,
+  { reached, hasGap, lacksDeletes, isRead }: TopicOptions,
 ): Promise<SnapshotTopics> {
   const { config, properties } = context
   const all = await currentTables(sql, await slotHorizon(sql, config['slot.name']), publications)
   const captured = capturedTables(all, config, events)
   const published = captured.filter(({ isPublished }) => isPublished)
+  const hasMissed: TableTest = (table) => hasGap || lacksDeletes?.(table) === true
   const topics = new TopicTables(reached.tables ?? null)
   topics.compare(published, { filled: new Set(), hasTruncations: true, needsRead: () => false })
   for (const table of published.filter(({ path }) => !topics.hasFormerRows(tableKey(path)))) {
     topics.follow(table)
-    if (!hasGap) continue
+    if (!hasMissed(table)) continue
     // Truncate the topic only if the snapshot will emit all of the table's rows afterwards.
     if (isRead(table) && selectOverride(properties, table.path) === null) topics.release(tableKey(table.path))
     else states.mark(table.path.join('.'), 'missed', 'the snapshot after a gap does not read all its rows')
@@ -112,7 +137,7 @@ export async function topicsAt(
   const during = topics.text
   for (const table of replaced) {
     topics.follow(table)
-    if (!hasTruncations(config)) states.mark(table.path.join('.'), hasGap ? 'gap' : 'former')
+    if (!hasTruncations(config)) states.mark(table.path.join('.'), hasMissed(table) ? 'gap' : 'former')
   }
   const files = await new TableFiles(reached.files ?? null).afterSnapshot(sql, captured, replaced)
   const after = { tables: topics.text, files, known: KnownTables.textOf(all) }

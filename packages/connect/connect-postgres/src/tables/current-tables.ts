@@ -133,17 +133,21 @@ export async function currentTables(
 
 /**
  * Estimates the known tables for an offset that does not list them: all but those that were created since its
- * transaction and never moved. The query waits for no table lock.
+ * transaction and never moved. Entries that a user has added since count as unknown. No query waits for a table lock.
  */
 export async function tablesBefore(
   sql: Client,
   { horizon = null, transaction }: Position,
-  publications: Publications,
+  { publications, isPublisher }: { readonly publications: Publications; readonly isPublisher: boolean },
 ): Promise<readonly Origin[]> {
   const text = `SELECT ${await originColumns(sql, publications)} ${FROM} WHERE relkind IN ('r', 'p') AND ${IS_USER_TABLE}
     AND ((age(creation.xmin) BETWEEN 0 AND age($3::text::xid)) IS NOT TRUE OR ${IS_MOVED})`
-  const values = [horizon, publications.names, transaction && transaction % 2 ** 32]
-  return (await sql.query<Origin>(queryWithTimeout(text, values))).rows
+  const since = transaction && transaction % 2 ** 32
+  const { rows } = await sql.query<Origin>(queryWithTimeout(text, [horizon, publications.names, since]))
+  if (isPublisher) return rows
+  const recent = `SELECT oid AS id FROM pg_publication_rel r WHERE ${IS_RECENT('r')}`
+  const added = new Set((await sql.query<{ id: number }>(queryWithTimeout(recent, [since]))).rows.map(({ id }) => id))
+  return rows.map((table) => ({ ...table, entries: table.entries.filter((entry) => !added.has(entry)) }))
 }
 
 /** Returns the origin of a table, or null if it was dropped. */

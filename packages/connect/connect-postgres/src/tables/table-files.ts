@@ -50,6 +50,14 @@ const FILES = `
     ON attrelid = oid
   WHERE relkind = 'r' AND (relfilenode <> oid OR reltablespace <> 0 OR filled IS NOT NULL)`
 
+const IS_TRUNCATED = `EXISTS (SELECT FROM pg_class next WHERE next.relfilenode::bigint = c.relfilenode::bigint + 1
+  AND next.oid = ANY (ARRAY(SELECT indexrelid FROM pg_index WHERE indrelid = c.oid) || c.reltoastrelid))`
+
+/** Selects the oldest transaction that has written the catalog row of the table `c` or of one of its indexes. */
+const FILE_WRITER = `SELECT xmin AS id FROM pg_class
+  WHERE oid = ANY (ARRAY(SELECT indexrelid FROM pg_index WHERE indrelid = c.oid) || c.oid)
+  ORDER BY age(xmin) DESC LIMIT 1`
+
 /**
  * Describes the transaction that gave a table its file. Later DDL often updates the table's catalog row, but rarely
  * those of all its indexes. The columns up to `$2` prove nothing: VACUUM FULL updates those added with a default.
@@ -62,14 +70,12 @@ const REWRITE = `
     ARRAY(SELECT a.xmin::text FROM pg_attribute a JOIN pg_attribute creation USING (attrelid)
       WHERE attrelid = c.oid AND creation.attnum = -1 AND a.attnum BETWEEN 1 AND $3 AND NOT a.attisdropped
         AND NOT a.xmin = creation.xmin AND age(a.xmin) BETWEEN 0 AND age($4::text::xid)) AS alterations,
-    EXISTS (SELECT FROM pg_class next WHERE next.relfilenode::bigint = c.relfilenode::bigint + 1
-      AND next.oid = ANY (ARRAY(SELECT indexrelid FROM pg_index WHERE indrelid = c.oid) || c.reltoastrelid))
-      AS "isTruncated",
+    ${IS_TRUNCATED} AS "isTruncated",
+    EXISTS (SELECT FROM pg_index JOIN pg_class i ON i.oid = indexrelid WHERE indrelid = c.oid AND i.xmin = rewrite.id)
+      AS "hasIndexFile",
     has_table_privilege(c.oid, 'SELECT') AND has_schema_privilege(relnamespace, 'USAGE')
       AND NOT row_security_active(c.oid) AS "isReadable"
-  FROM pg_class c, (SELECT xmin AS id FROM pg_class
-    WHERE oid = ANY (ARRAY(SELECT indexrelid FROM pg_index WHERE indrelid = $1::oid) || $1::oid)
-    ORDER BY age(xmin) DESC LIMIT 1) rewrite
+  FROM pg_class c, LATERAL (${FILE_WRITER}) rewrite
   WHERE c.oid = $1::oid`
 
 interface Rewrite {
@@ -87,6 +93,8 @@ interface Rewrite {
    * next two numbers on the row types of their temporary table.
    */
   readonly isTruncated: boolean
+  /** Whether an index still has the file that the transaction gave it, so that `isTruncated` is conclusive. */
+  readonly hasIndexFile: boolean
   readonly isReadable: boolean
 }
 
@@ -227,6 +235,15 @@ export class TableFiles {
   }
 }
 
+/** Returns the OIDs of the partitions that were truncated since a horizon. */
+export async function truncatedSince(sql: Client, horizon: Horizon): Promise<ReadonlySet<number>> {
+  const text = `SELECT c.oid AS id FROM pg_class c, LATERAL (${FILE_WRITER}) rewrite
+    WHERE relispartition AND relkind = 'r' AND relfilenode <> c.oid
+      AND age(rewrite.id) BETWEEN 0 AND age($1::text::xid) AND ${IS_TRUNCATED}`
+  const { rows } = await sql.query<{ id: number }>(queryWithTimeout(text, [horizon]))
+  return new Set(rows.map(({ id }) => id))
+}
+
 function storageIds({ id, partitions }: NamedTable): readonly number[] {
   return [id, ...partitions.map(partitionId)]
 }
@@ -276,5 +293,6 @@ async function findChange(sql: Client, id: number, comparison: Comparison): Prom
   )
   const { writer = null, hasOlder = null } = rows[0] ?? {}
   if (writer !== null) return { ...filled, rewrite: Number(writer), isReplaced: true }
-  return { ...filled, isReplaced: isPartition && (isTruncated || (hasOlder !== true && rowEstimate !== 0)) }
+  const mayBeTruncated = hasOlder !== true && (found.hasIndexFile ? rowEstimate < 0 : rowEstimate !== 0)
+  return { ...filled, isReplaced: isPartition && (isTruncated || mayBeTruncated) }
 }
