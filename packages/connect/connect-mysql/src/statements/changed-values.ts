@@ -29,6 +29,8 @@ export function rowEffect(history: readonly TableShape[], { clauses, isLenient }
     if (origin === undefined) return isComputed === true || !now.isOptional || now.isNumbered === true
     return isComputed === true || !keepsValues(origin, now, isLenient === true)
   }
+  // A read would write the rows under their converted keys, and leave the old ones in the topic.
+  if (before.columns.length > 0 && key.some(changesValues)) return 'rekeyed'
   return columns.some(changesValues) ? 'altered' : null
 }
 
