@@ -146,3 +146,9 @@ export function stateOf(records: readonly SourceRecord[]): ReadonlyMap<string, C
   }
   return state
 }
+
+/** Returns the status after a commit, without which a first snapshot writes no rows. */
+export async function committedStatus(run: SourceRun): Promise<string | undefined> {
+  await run.commit()
+  return run.reports.statuses[0]
+}

@@ -1,4 +1,5 @@
 // Tests the guards against changes that the binlog lacks, as a user with only the documented privileges.
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Properties, SourceRecord, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -115,9 +116,10 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(await namedAfter([...empty, ...later('c', 'ADD n int DEFAULT 7', true)])).toBe('c')
   })
 
-  it('ends the warning about an altered table when the table is gone', async () => {
-    await sql(...filled('a', 'n int', '2'))
-    expect(await namedAfter(['ALTER TABLE a ADD m int DEFAULT 7', 'DROP TABLE a'])).toBe('')
+  it('ends the warnings about a table when it is gone, and warns again if its name is reused', async () => {
+    await sql(...filled('a', 'n int', '2'), ...filled('b', 'n int', '2'))
+    const gone = ['ALTER TABLE a ADD m int DEFAULT 7', 'TRUNCATE a', 'TRUNCATE b', 'DROP TABLE a, b']
+    expect(await namedAfter([...gone, 'CREATE TABLE IF NOT EXISTS b (id int PRIMARY KEY)'])).toBe('b')
   })
 
   it('keeps the warning about a newly included table after CREATE TABLE IF NOT EXISTS', async () => {
@@ -151,6 +153,23 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     const { offsets } = await finish(await source({}), 'r1 r2 r3')
     const history = offsets.filter(({ sourcePartition }) => 'table' in sourcePartition)
     expect((await finish(await source({}, history), 'r1 r2 r3')).status).toMatch(/may stay in the topic of shop\.t/)
+  })
+
+  it('warns if only the position was reset during a snapshot', async () => {
+    const first = await source({})
+    await first.take(1)
+    await first.commit()
+    await first.stop()
+    const states = first.offsets.filter((offset) => !isPosition(offset))
+    expect((await finish(await source({}, states), 'r1 r2 r3')).status).toMatch(/may stay in the topic of shop\.t/)
+  })
+
+  it('writes no row of a first snapshot before its position is committed', async () => {
+    await using run = await source({})
+    const commit = vi.spyOn(run, 'commit').mockImplementation(() => sleep(5))
+    await expect(run.take(1, 2_000)).rejects.toThrow(/only 0 of 1/)
+    commit.mockRestore()
+    expect(idsOf(await run.take(3))).toEqual([1, 2, 3])
   })
 
   it('warns of a table that was excluded for a while', async () => {

@@ -10,7 +10,7 @@ import { drawOf } from '../../connect/test/draw.ts'
 import type { MySqlConfig } from '../src/config.ts'
 import { mysql } from '../src/connector.ts'
 import { MySqlVerifier } from '../src/verify/verifier.ts'
-import { type Flavour, isPosition, stateOf, useDatabase } from './databases.ts'
+import { committedStatus, type Flavour, isPosition, stateOf, useDatabase } from './databases.ts'
 
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 const SETTINGS = { 'table.include.list': 'shop.t,shop.u,shop.marks', 'skipped.operations': 'none' }
@@ -50,7 +50,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
   /** Runs the connector until it has caught up, then stops it. */
   async function session(offsets: readonly SourcePosition[], more: Properties = {}) {
     await using run = await source(offsets, more)
-    await expect.poll(() => run.reports.statuses[0], { interval: 10 }).toMatch(/^reading changes/)
+    await expect.poll(() => committedStatus(run), { interval: 10 }).toMatch(/^reading changes/)
     const records = await caughtUp(run)
     await run.commit()
     return { records, changes: records.map(changeOf), offsets: run.offsets, status: run.reports.statuses[0] }

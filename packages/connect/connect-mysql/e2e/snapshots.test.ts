@@ -2,7 +2,7 @@ import type { SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, onlyIf } from '@millrace/test-servers'
 import { describe, expect, it } from 'vitest'
 import { idsOf } from '../../cdc/test/records.ts'
-import { type Flavour, useDatabase } from './databases.ts'
+import { committedStatus, type Flavour, useDatabase } from './databases.ts'
 
 /** The table size. It exceeds the connector's read-ahead, so the snapshot pauses before it starts the next table. */
 const ROWS = 4_000
@@ -80,7 +80,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     const waiting = "SELECT 1 FROM information_schema.PROCESSLIST WHERE STATE LIKE 'Waiting for semi-sync ACK%'"
     await expect.poll(() => database.run(waiting)).toHaveLength(1)
     const run = stack.use(await database.source('late', { 'snapshot.locking.mode': 'none' }))
-    await expect.poll(() => run.reports.statuses[0]).toMatch(/^reading changes/)
+    await expect.poll(() => committedStatus(run)).toMatch(/^reading changes/)
     await release()
     await committing
     expect(await idsUntilEnd(run, 'late')).toEqual(new Set([1, 2, 3, 4]))
@@ -163,7 +163,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await expect
       .poll(async () => {
         await program.query(`INSERT INTO locked.${table} VALUES ()`)
-        return run.reports.statuses[0]
+        return committedStatus(run)
       })
       .toMatch(/^reading changes/)
     expect(await reports()).toHaveLength(1)

@@ -45,6 +45,7 @@ import { ForeignKeys } from './server/foreign-keys.ts'
 import { firstPosition, gtidsBefore, readCharsets, usesGtids } from './server/server-state.ts'
 import { filteredTables, replicaProblems } from './server/unlogged-changes.ts'
 import { MySqlChunks } from './snapshot/chunk-source.ts'
+import { afterFirstCommit } from './snapshot/first-commit.ts'
 import { Snapshot } from './snapshot/snapshot.ts'
 import type { RowsDeps } from './snapshot/table-rows.ts'
 import type { Path } from './statements/alter-table.ts'
@@ -99,6 +100,8 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
   /** The position to resume streaming from, or null until it is known. */
   private position: BinlogPosition | null = null
   private due: DueSnapshot | null = null
+  /** The offset with the include and exclude lists, while it waits for the first position. */
+  private lists: SourceItem[] = []
   private serverCheck = { dueMs: 0, status: '' }
   private lastSnapshot: Snapshot | null = null
   /** The offset fields that track an incremental snapshot and the rereads of replaced tables. */
@@ -128,7 +131,8 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     this.items ??= this.read()
     try {
       const { value, done } = await this.items.next()
-      if (done !== true) return this.states.saveWith(value)
+      if (done !== true)
+        return this.states.saveWith(this.lists.length === 0 ? value : [...value, ...this.lists.splice(0)])
       await untilAborted(this.context.signal)
       return []
     } catch (error) {
@@ -197,17 +201,15 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     states.restore(offsets)
     const position = offset && parsePosition(offset)
     const lists = await markNewlyIncluded(this.rowsDeps(), offsets, position && toCoordinates(position))
-    if (lists.length > 0) yield lists
+    // A worker commits only the first batch at once, so that batch must have the first position.
+    if (offset === null) this.lists = [...lists]
+    else if (lists.length > 0) yield lists
     if (offset === null || position === null || isWithinSnapshot(offset) || mode === 'always') {
       const since = position && wholeTransactions(position)
-      const withRows = takesRows(context.config)
-      // If only the position was reset, the other offsets show that the topics have rows from before. Those of earlier
-      // releases have a schema history, but no table states.
-      const { tables, reading } = states
-      const hasOldRows = tables.length > 0 ? tables.length > reading.length : withRows && versions.hasHistory
-      const hasGap = offset === null ? hasOldRows : offset[AFTER_GAP] === true
+      // If only the position was reset, the other offsets show that the topics may have rows from before.
+      const hasGap = offset === null ? states.tables.length > 0 || versions.hasHistory : offset[AFTER_GAP] === true
       if (mode === 'never') this.position = await firstPosition(database)
-      else this.due = { withRows, since, hasGap }
+      else this.due = { withRows: takesRows(context.config), since, hasGap }
       return
     }
     const tables = async (): Promise<readonly CurrentTable[]> =>
@@ -226,16 +228,16 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
   }
 
   private async *snapshot({ withRows, since, hasGap }: DueSnapshot): Items {
-    const { context, source, partition, includes } = this
+    const { context, source, partition, includes, rereadBinlog } = this
     const versions = this.versions as TableVersions
     await pause(context.config['snapshot.delay.ms'], { signal: context.signal })
     context.signal.throwIfAborted()
-    const { rereadBinlog } = this
     const schemaChanges = this.schemaChanges()
     const deps = { ...this.rowsDeps(), source, schemaChanges, versions, partition, includes, since, rereadBinlog }
     const snapshot = new Snapshot({ ...deps, hasGap })
     try {
-      yield* snapshot.read({ withRows })
+      const batches = snapshot.read({ withRows })
+      yield* withRows && !hasGap ? afterFirstCommit(batches, context, partition) : batches
     } catch (error) {
       this.due = { withRows, since: snapshot.position ?? since, hasGap: snapshot.hasGap }
       throw error

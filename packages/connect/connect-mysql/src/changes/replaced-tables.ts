@@ -59,8 +59,8 @@ export class ReplacedTables {
     if (events.signals.has(path)) return
     if (kind === 'gone' || kind === 'created') rereads.cancel(path)
     if (kind === 'gone') {
-      // No rows are left to read, so no repair could end a warning that asks for them.
-      states.onRowsRead(table, states.markId(table))
+      // No repair could end the warnings about a missing table. The schema history tells if its name is reused.
+      states.onTruncated(table)
       states.forgetRead(table)
     }
     if (kind === 'altered') yield* this.onAltered(change, cause)
