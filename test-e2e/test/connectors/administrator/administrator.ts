@@ -100,6 +100,14 @@ export class Administrator implements Session {
     }
   }
 
+  async stop({ forgetsPosition } = { forgetsPosition: false }): Promise<void> {
+    const { connector } = this
+    await this.end('stop')
+    if (!forgetsPosition) return
+    this.announce('reset only the position')
+    connector.offsets = connector.offsets.filter(({ sourcePartition }) => Object.keys(sourcePartition).length > 1)
+  }
+
   /** Throws a `Fault` if the connector breaks a promise. */
   async work(): Promise<void> {
     await this.setUp()

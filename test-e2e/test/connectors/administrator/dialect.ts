@@ -13,6 +13,8 @@ export interface Session {
   readonly readsNoRows: boolean
   /** Adds a line to the steps that a failure prints. */
   note(line: string): void
+  /** Stops the connector. With `forgetsPosition`, it also deletes the position, and keeps all other offsets. */
+  stop(options?: { readonly forgetsPosition: boolean }): Promise<void>
   /** Runs statements one after the other. */
   run(...statements: readonly string[]): Promise<void>
   /** Runs statements as a migration tool might: in one transaction, in quick succession, or with pauses. */

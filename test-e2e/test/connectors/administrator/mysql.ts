@@ -20,7 +20,7 @@ import {
   upsert,
 } from './dialect.ts'
 import { type Model, PARTITION_IDS, type Table } from './model.ts'
-import { createTable, stepsOf } from './steps.ts'
+import { createTable, stepsOf, TRAFFIC } from './steps.ts'
 
 type Flavour = 'mysql' | 'mariadb'
 type Server = Readonly<Record<string, string>>
@@ -58,6 +58,10 @@ async function changeOnline(table: Table, session: Session): Promise<void> {
   table.columns.push(column)
 }
 
+function createIfMissing(table: Table, { database, run }: Session): Promise<void> {
+  return run(...database.create(table).map((create) => create.replace('TABLE', 'TABLE IF NOT EXISTS')))
+}
+
 function stepsFor(flavour: Flavour): readonly Step[] {
   /** Returns the start of a statement that changes partitions. Only MySQL accepts options before the clause. */
   const alterPartitions = (model: Model, { name }: Table): string =>
@@ -70,8 +74,7 @@ function stepsFor(flavour: Flavour): readonly Step[] {
       },
       {
         name: 'create a table that exists, as Sequelize does at each start',
-        run: (table, { database, run }) =>
-          run(...database.create(table).map((create) => create.replace('TABLE', 'TABLE IF NOT EXISTS'))),
+        run: createIfMissing,
       },
       {
         name: 'grant and revoke a privilege',
@@ -139,6 +142,26 @@ function stepsFor(flavour: Flavour): readonly Step[] {
         },
       },
       { name: 'change a table online', run: changeOnline },
+      {
+        name: 'reset only the position',
+        async run(table, session) {
+          await session.stop({ forgetsPosition: true })
+          session.model.harm(...session.model.capturedNames.map((name) => ({ name })))
+          await TRAFFIC.run(table, session)
+        },
+      },
+      {
+        name: 'include the excluded tables, and create them if they do not exist',
+        fits: (_, { model }) => model.tables.some(({ name }) => model.excluded.has(name)),
+        async run(_, session) {
+          await session.stop()
+          for (const table of session.model.tables) {
+            if (!session.model.excluded.delete(table.name)) continue
+            session.model.harm(table)
+            await createIfMissing(table, session)
+          }
+        },
+      },
       {
         name: 'drop a partition',
         fits: hasOldPartition,
