@@ -108,6 +108,7 @@ export class Simulation implements NodeWatcher {
       workload: this.workload,
       recovery: this.recovery,
       driver: this.driver,
+      image: () => this.invariants.image,
       nowUs: () => schedule.nowUs,
     })
     const { network, cluster, faultBudget, files } = this

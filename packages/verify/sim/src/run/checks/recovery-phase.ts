@@ -1,7 +1,9 @@
+import type { ClusterImage } from '@millrace/metadata'
 import type { Workload } from '../../workload/types.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { whyNoProgress, whyNotConverged } from './convergence.ts'
 import { type RunDriver, POLL_INTERVAL_US } from '../run-driver.ts'
+import { BALANCER_PATIENCE_US, balancerRateRequest, hasSlowMoves } from '../operations/balancer-rate.ts'
 import type { Plan } from '../plan/plan.ts'
 import type { Recovery } from '../faults/damage-recovery.ts'
 
@@ -19,6 +21,7 @@ interface RecoveryPhaseDeps {
   readonly workload: Workload
   readonly recovery: Recovery
   readonly driver: RunDriver
+  readonly image: () => ClusterImage
   readonly nowUs: () => number
 }
 
@@ -32,9 +35,17 @@ export class RecoveryPhase {
 
   /** Waits until the cluster works without the nodes that are lost. */
   async converge(lost: readonly number[]): Promise<void> {
-    const { plan, ownClients, cluster, workload, driver, nowUs } = this.deps
+    const { plan, ownClients, cluster, workload, driver, image, nowUs } = this.deps
     const { nodes } = cluster
-    await driver.waitUntil('liveness', () => whyNotConverged(nodes, lost))
+    const patientUntilUs = nowUs() + BALANCER_PATIENCE_US
+    let isHurried = false
+    await driver.waitUntil('liveness', () => {
+      if (!isHurried && nowUs() > patientUntilUs && hasSlowMoves(image())) {
+        isHurried = true
+        driver.after(0, () => workload.operate(() => balancerRateRequest(image())))
+      }
+      return whyNotConverged(nodes, lost)
+    })
     if (!ownClients) return
     const { history, recurring } = workload
     const { topics } = plan.clients
