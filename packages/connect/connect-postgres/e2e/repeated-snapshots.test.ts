@@ -66,9 +66,40 @@ describe.skipIf(!HAS_SERVERS)('after a restart, the status', () => {
     expect(await namedAfter({ meanwhile, offsets: () => [] })).toBe('public.events')
   })
 
-  it('spares a partition whose rows were all updated after VACUUM FULL', async () => {
+  it('names a table that was outside the publication before an offset reset, and spares the others', async () => {
+    const meanwhile = ['UPDATE items SET id = id; UPDATE others SET id = id', MISS_DELETE, ADD]
+    expect(await namedAfter({ meanwhile, offsets: () => [] })).toBe('public.items')
+  })
+
+  it.each([{}, ALWAYS])('names a table that a killed run has published again, with %j', async (second) => {
+    const killedRun = `${ADD}; DO $$ BEGIN EXECUTE format('COMMENT ON PUBLICATION dbz_publication IS %L',
+      (SELECT obj_description(oid, 'pg_publication') FROM pg_publication WHERE pubname = 'dbz_publication')
+        || '. It has not read the rows of ' || 'items'::regclass::oid); END $$`
+    expect(await namedAfter({ setUp: [], meanwhile: [MISS_DELETE, killedRun], second })).toBe('public.items')
+  })
+
+  it('names a table that was replaced after the first row of the first snapshot', async () => {
+    await using database = await createDatabase(server, `${TABLES[0]}; INSERT INTO items VALUES (1), (2)`)
+    const killed = await database.read()
+    await killed.take(1)
+    await killed.stop()
+    await database.sql.query('DROP TABLE items; CREATE TABLE items (id integer PRIMARY KEY)')
+    await using run = await database.read({}, { offsets: killed.offsets })
+    await recordsAfterSearches(run)
+    expect(run.reports.statuses[0]).toContain('stay in the topic of public.items,')
+  })
+
+  it('names a table whose partition was truncated, refilled and rebuilt', async () => {
     const setUp = [PUBLISH, 'INSERT INTO events VALUES (1)']
-    expect(await namedAfter({ setUp, meanwhile: ['VACUUM FULL events', 'UPDATE events SET id = 2'] })).toBe('')
+    const meanwhile = ['TRUNCATE events_0', 'INSERT INTO events VALUES (2)', 'VACUUM FULL events']
+    expect(await namedAfter({ setUp, meanwhile })).toBe('public.events')
+  })
+
+  it('spares rebuilt partitions that have an old row or never had one', async () => {
+    const empty = 'CREATE TABLE events_1 PARTITION OF events FOR VALUES FROM (10) TO (20)'
+    const setUp = [empty, PUBLISH, 'INSERT INTO events VALUES (1), (2)']
+    const meanwhile = ['VACUUM FULL events', 'REINDEX TABLE events', 'UPDATE events SET id = 3 WHERE id = 2']
+    expect(await namedAfter({ setUp, meanwhile })).toBe('')
   })
 
   it('names a table that was published again during an upgrade', async () => {

@@ -31,7 +31,7 @@ import { slotLostError, prepareStart } from './start.ts'
 import { readableTable } from './tables/catalog.ts'
 import { loggedNames } from './tables/column-names.ts'
 import { missingTables, nameLister, tableFilter } from './tables/table-filter.ts'
-import { originOf, slotHorizon, tablesBefore } from './tables/current-tables.ts'
+import { isRepublished, originOf, slotHorizon, tablesBefore } from './tables/current-tables.ts'
 import { publishedTables } from './tables/published-tables.ts'
 import { setIdentities } from './tables/identity-autoset.ts'
 import { KnownTables } from './tables/known-tables.ts'
@@ -58,8 +58,8 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   private partition: SourceMap = {}
   private sql: Client | null = null
   private isPrepared = false
-  /** Whether the task waits for the commit of the offset that records a gap. */
-  private isGapPending = false
+  /** Recognizes the offset whose commit the task waits for. */
+  private isAwaited: ((offset: SourceMap) => boolean) | null = null
   private pending: PendingSnapshot | null = null
   private snapshot: Snapshot | null = null
   /** Whether the topics have the rows of the snapshot, or none is wanted. */
@@ -101,7 +101,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   }
 
   private async next(): Promise<readonly SourceItem[]> {
-    if (this.isGapPending) return sleep(COMMIT_CHECK_MS, [], { signal: this.context.signal })
+    if (this.isAwaited !== null) return sleep(COMMIT_CHECK_MS, [], { signal: this.context.signal })
     try {
       this.sql ??= await connect(this.context, 'sql')
       if (!this.isPrepared) return await this.prepare(this.sql)
@@ -117,7 +117,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
 
   committed(positions: readonly SourcePosition[]): void {
     for (const { sourceOffset } of positions) {
-      if (sourceOffset[AFTER_GAP] === true) this.isGapPending = false
+      if (this.isAwaited?.(sourceOffset) === true) this.isAwaited = null
       const { lsn_commit: committed, system_id: systemId, timeline } = sourceOffset
       // Ignore offsets from another server or timeline. After a database restore, old positions are meaningless in the
       // new WAL.
@@ -157,7 +157,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
 
   private recordGap(sourceOffset: SourceMap): readonly SourceItem[] {
     this.hasRows = false
-    this.isGapPending = true
+    this.isAwaited = (offset) => offset[AFTER_GAP] === true
     this.context.status('changes are missing: a new snapshot begins after the next offset commit')
     return [{ sourcePartition: this.partition, sourceOffset, endsTransaction: true }]
   }
@@ -170,7 +170,11 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     await this.stopStreaming()
     this.snapshot = await pending.begin(position)
     this.pending = null
-    return []
+    const first = this.snapshot.offset
+    // A restart must know which tables the topics have rows of. Only the offsets of earlier changes have `lsn_commit`.
+    this.isAwaited = (offset) => offset['lsn'] === first['lsn'] && !('lsn_commit' in offset)
+    this.context.status('snapshot: the rows follow the next offset commit')
+    return [{ sourcePartition: this.partition, sourceOffset: first, endsTransaction: true }]
   }
 
   private async nextRows(snapshot: Snapshot, sql: Client): Promise<readonly SourceItem[]> {
@@ -321,7 +325,10 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
         .map(({ path }) => path.join('.'))
     }
     const names: ReaderDeps['loggedNames'] = (table, transaction) => loggedNames(this.sql as Client, table, transaction)
-    const catalog = { describe, loggedNames: names, originOf: origin, includes, tables, readsIncluded }
+    const republished: ReaderDeps['isRepublished'] = (id, transaction) =>
+      isRepublished(this.sql as Client, id, { transaction, publications })
+    const lookups = { describe, loggedNames: names, originOf: origin, isRepublished: republished }
+    const catalog = { ...lookups, includes, tables, readsIncluded }
     return new ChangeReader({ config, events, states, partition, position, log, ...catalog })
   }
 

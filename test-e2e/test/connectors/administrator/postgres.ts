@@ -85,8 +85,13 @@ const STEPS = stepsOf(
     },
     {
       name: 'vacuum or rebuild a table',
-      run: ({ name }, { model, run }) =>
-        run(`${model.pick(['VACUUM', 'VACUUM FULL', 'VACUUM (FREEZE, ANALYZE)', 'ANALYZE', 'REINDEX TABLE'])} ${name}`),
+      async run(table, session) {
+        const { model } = session
+        const command = model.pick(['VACUUM', 'VACUUM FULL', 'VACUUM (FREEZE, ANALYZE)', 'ANALYZE', 'REINDEX TABLE'])
+        // A rebuilt partition that has only recent rows looks like one that was truncated first.
+        if (command === 'VACUUM FULL' && isPartitioned(table) && isViaRoot(session)) model.allow('warning', table.name)
+        await session.run(`${command} ${table.name}`)
+      },
     },
     {
       name: 'cluster a table',

@@ -26,6 +26,7 @@ export interface LoggedTablesDeps {
   ) => Promise<ReadableTable>
   readonly loggedNames: (table: LoggedTable, transaction: number) => Promise<string>
   readonly originOf: (id: number) => Promise<Origin | null>
+  readonly isRepublished: (id: number, transaction: number) => Promise<boolean>
   readonly includes: (path: readonly [string, string]) => boolean
 }
 
@@ -136,14 +137,17 @@ export class LoggedTables {
     if (described !== id && name !== null) this.topics.observePartition(name, described)
   }
 
-  private async arrivalOf({ id, path, columns }: LoggedTable): Promise<() => boolean> {
+  private async arrivalOf({ id, path, columns }: LoggedTable, transaction: number | null): Promise<() => boolean> {
     const found = await this.deps.originOf(id)
     const isRenamed = tableKey(this.tables.get(id)?.logged.path ?? path) !== tableKey(path)
     const origin = found ?? { id, path, isMoved: false, isAlwaysPublished: true, entries: [] }
+    // No recorded entry shows that the table left the publication if the offset is incomplete or the table is new.
+    const isUnrecorded = this.files.text === null || (!this.hasTruncations && !this.known.has(id))
+    const isRepublished = isUnrecorded && transaction !== null && (await this.deps.isRepublished(id, transaction))
     return () => {
       const arrival = isRenamed ? 'read' : this.arrival(origin, this.topics.partitions.has(id))
       if (arrival === 'streamed') this.files.onEmpty(id, [columns.length, null])
-      if (arrival === 'reported') this.deps.states.mark(path.join('.'), 'missed', NEWLY_PUBLISHED)
+      if (arrival === 'reported' || isRepublished) this.deps.states.mark(path.join('.'), 'missed', NEWLY_PUBLISHED)
       return arrival === 'read'
     }
   }
@@ -159,7 +163,7 @@ export class LoggedTables {
     if (isForSignals || this.signals === id) this.signals = isForSignals ? id : null
     const table = includes(path) ? await this.capture(logged, transaction) : null
     const name = table === null || isForSignals ? null : tableKey(path)
-    const needsRead = name === null || this.topics.has(name) ? () => true : await this.arrivalOf(logged)
+    const needsRead = name === null || this.topics.has(name) ? () => true : await this.arrivalOf(logged, transaction)
     this.tables.set(id, { logged, transaction, table, name, needsRead })
     if (name !== null && transaction !== null)
       this.files.onDescribed(id, await this.deps.loggedNames(logged, transaction))

@@ -109,6 +109,11 @@ export class Snapshot {
     this.commitInfo = toCommitInfo(position.timeMicros, position.transaction)
   }
 
+  /** The offset of all records but the last. */
+  get offset(): SourceMap {
+    return this.deps.offset
+  }
+
   get rowCount(): number {
     return this.marked.count
   }

@@ -107,8 +107,8 @@ export class TableSearch {
 
   /** Applies the result of a catalog search. Call this once streaming has reached the WAL position of that search. */
   async apply(state: CatalogState): Promise<void> {
-    const { all, tables, nonEmpty, gone, files } = state
-    const { log, states } = this.deps
+    const { all, tables, nonEmpty, gone, files, misplaced } = state
+    const { log, publications, states } = this.deps
     const { known } = log.tables
     const arrivals = this.arrivals(tables)
     for (const name of this.topics.compare(tables, this.options(state, arrivals)))
@@ -124,8 +124,11 @@ export class TableSearch {
       if (arrival === 'streamed' && reason === undefined) log.tables.files.setUnused(table.id)
       // The next search then checks whether a partition was attached with rows.
       if (arrival === 'streamed') this.topics.follow({ ...table, partitions: [] })
+      const isRepublished = arrival === undefined && known.hasNewEntry(table)
+      // The connector has published the table again, and was interrupted before it could record why.
+      if (isRepublished && misplaced.some(({ id, isUnread }) => id === table.id && isUnread)) this.topics.release(key)
       // A table that was not published for a while can have lost all its rows, so only a new topic may be empty.
-      if (arrival === undefined ? known.hasNewEntry(table) : arrival === 'reported' && nonEmpty.has(table.id))
+      if (isRepublished ? publications.own === null : arrival === 'reported' && nonEmpty.has(table.id))
         states.mark(name, 'missed', NEWLY_PUBLISHED)
       else if (reason !== undefined && arrival !== 'ignored')
         states.mark(name, reason, 'ALTER TABLE has filled or rewritten its rows, or a partition was truncated')
@@ -223,6 +226,7 @@ export class TableSearch {
       await own.publish(sql, table.id, misplaced)
       if (hasNewKey && !hasTruncations(context.config) && !events.signals.has(table.path))
         states.mark(table.path.join('.'), 'gap', 'its deletes were not published while it had no key')
+      await this.noteEntries(table.id)
     }
     return { table, publish }
   }
@@ -242,10 +246,15 @@ export class TableSearch {
   }
 
   private async add(table: CurrentTable): Promise<void> {
-    const { context, log, publications, sql } = this.deps
+    const { context, sql } = this.deps
     const publication = escapeIdentifier(context.config['publication.name'])
     await runTableDdl(sql, [table], queryWithTimeout(`ALTER PUBLICATION ${publication} ADD TABLE ${fromClause(table)}`))
-    log.tables.known.add((await originOf(sql, table.id, { horizon: null, publications })) ?? table)
+    await this.noteEntries(table.id)
+  }
+
+  private async noteEntries(id: number): Promise<void> {
+    const { log, publications, sql } = this.deps
+    log.tables.known.add((await originOf(sql, id, { horizon: null, publications })) ?? { id, entries: [] })
   }
 }
 

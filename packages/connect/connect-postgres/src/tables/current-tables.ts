@@ -76,6 +76,7 @@ const IS_MOVED = `coalesce(
 const FROM = `FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace ${CREATION}`
 
 const PUBLICATIONS = 'ARRAY(SELECT oid FROM pg_publication WHERE pubname = ANY ($2))'
+const FIRST_PUBLICATION = 'ARRAY(SELECT oid FROM pg_publication WHERE pubname = ($2::name[])[1])'
 const LINEAGE =
   'CASE WHEN relispartition THEN ARRAY(SELECT relid::oid FROM pg_partition_ancestors(c.oid)) ELSE ARRAY[c.oid] END'
 
@@ -83,8 +84,10 @@ const LINEAGE =
  * Selects the entries for a table or its ancestors in the publications `$2`. PostgreSQL replaces an entry when the row
  * filter or column list changes.
  */
-const TABLE_ENTRIES = `SELECT unnest(ARRAY(SELECT r.oid::bigint FROM pg_publication_rel r
-    WHERE prrelid = up AND prpubid = ANY (${PUBLICATIONS})
+const TABLE_ENTRIES = (
+  publications: string,
+): string => `SELECT unnest(ARRAY(SELECT r.oid::bigint FROM pg_publication_rel r
+    WHERE prrelid = up AND prpubid = ANY (${publications})
       AND NOT r.xmin = (SELECT xmin FROM pg_attribute WHERE attrelid = up AND attnum = -1)))
   FROM unnest(${LINEAGE}) up`
 
@@ -97,11 +100,12 @@ const SCHEMA_ENTRIES = `SELECT (SELECT CASE WHEN d.xmin = creation.xmin THEN s.o
     FROM pg_depend d WHERE classid = c.tableoid AND objid = c.oid AND refclassid = n.tableoid)
   FROM pg_publication_namespace s WHERE pnnspid = relnamespace AND pnpubid = ANY (${PUBLICATIONS})`
 
-/** The columns of `Origin`. The connector's own publications need no entries, because it reads what it adds to them. */
+/** The columns of `Origin`. Of the connector's own publications, only the one that publishes deletes counts. */
 async function originColumns(sql: Client, { own }: Publications): Promise<string> {
   const text = "SELECT FROM pg_class WHERE oid = to_regclass('pg_catalog.pg_publication_namespace')"
   const hasSchemas = own === null && (await sql.query(queryWithTimeout(text))).rowCount === 1
-  const entries = own === null ? `ARRAY(${TABLE_ENTRIES}${hasSchemas ? ` UNION ALL ${SCHEMA_ENTRIES}` : ''})` : "'{}'"
+  const entries = `ARRAY(${TABLE_ENTRIES(own === null ? PUBLICATIONS : FIRST_PUBLICATION)}
+    ${hasSchemas ? `UNION ALL ${SCHEMA_ENTRIES}` : ''})`
   return `c.oid AS id, ARRAY[nspname, relname]::text[] AS path, ${IS_MOVED} AS "isMoved", ${entries}::float8[] AS entries,
     EXISTS (SELECT FROM pg_publication WHERE pubname = ANY ($2) AND puballtables) AS "isAlwaysPublished"`
 }
@@ -158,6 +162,18 @@ export async function originOf(
 ): Promise<Origin | null> {
   const text = `SELECT ${await originColumns(sql, publications)} ${FROM} WHERE c.oid = $3`
   return (await sql.query<Origin>(queryWithTimeout(text, [horizon, publications.names, id]))).rows[0] ?? null
+}
+
+/** Whether all entries of a table are newer than a streamed transaction, which an earlier entry must have published. */
+export async function isRepublished(
+  sql: Client,
+  id: number,
+  { transaction, publications }: { readonly transaction: number; readonly publications: Publications },
+): Promise<boolean> {
+  const text = `SELECT FROM pg_class c, unnest(${LINEAGE}) up, pg_publication_rel r
+    WHERE c.oid = $3 AND prrelid = up AND prpubid = ANY (${PUBLICATIONS})
+    HAVING bool_and(${IS_RECENT('r')} AND NOT r.xmin = $1::text::xid)`
+  return (await sql.query(queryWithTimeout(text, [transaction, publications.names, id]))).rowCount === 1
 }
 
 /** Returns the OIDs of the given tables that may have rows. */

@@ -64,15 +64,13 @@ const FILE_WRITER = `SELECT xmin AS id FROM pg_class
  */
 const REWRITE = `
   SELECT c.oid::regclass::text AS name, rewrite.id::text AS transaction, reltuples AS "rowEstimate",
-    pg_relation_size(c.oid) > 0 AS "hasPages",
+    pg_relation_size(c.oid) > 0 AS "hasPages", pg_stat_get_tuples_inserted(c.oid) > 0 AS "hasInserts",
     (SELECT coalesce(max(attnum), 0) FROM pg_attribute a WHERE attrelid = c.oid AND attnum > $2 AND a.xmin = rewrite.id)
       AS "alteredColumn",
     ARRAY(SELECT a.xmin::text FROM pg_attribute a JOIN pg_attribute creation USING (attrelid)
       WHERE attrelid = c.oid AND creation.attnum = -1 AND a.attnum BETWEEN 1 AND $3 AND NOT a.attisdropped
         AND NOT a.xmin = creation.xmin AND age(a.xmin) BETWEEN 0 AND age($4::text::xid)) AS alterations,
     ${IS_TRUNCATED} AS "isTruncated",
-    EXISTS (SELECT FROM pg_index JOIN pg_class i ON i.oid = indexrelid WHERE indrelid = c.oid AND i.xmin = rewrite.id)
-      AS "hasIndexFile",
     has_table_privilege(c.oid, 'SELECT') AND has_schema_privilege(relnamespace, 'USAGE')
       AND NOT row_security_active(c.oid) AS "isReadable"
   FROM pg_class c, LATERAL (${FILE_WRITER}) rewrite
@@ -84,6 +82,8 @@ interface Rewrite {
   /** Until the next ANALYZE, this is -1 after TRUNCATE, and 0 after VACUUM FULL of an empty table. */
   readonly rowEstimate: number
   readonly hasPages: boolean
+  /** Whether the statistics have counted an insert. Neither TRUNCATE nor VACUUM FULL resets that count. */
+  readonly hasInserts: boolean
   /** The last column that the transaction has changed, or 0. */
   readonly alteredColumn: number
   /** The recent transactions that have altered one of the first `$3` columns. A later VACUUM FULL leaves this trace. */
@@ -93,14 +93,12 @@ interface Rewrite {
    * next two numbers on the row types of their temporary table.
    */
   readonly isTruncated: boolean
-  /** Whether an index still has the file that the transaction gave it, so that `isTruncated` is conclusive. */
-  readonly hasIndexFile: boolean
   readonly isReadable: boolean
 }
 
 const SAMPLE = (table: string): string => `
   SELECT max(id::text) FILTER (WHERE id = $1::text::xid OR id::text = ANY ($2)) AS writer,
-    bool_or(age(id) NOT BETWEEN 0 AND age($1::text::xid)) AS "hasOlder"
+    bool_or(age(id) NOT BETWEEN 0 AND greatest(age($1::text::xid), age($3::text::xid))) AS "hasOlder"
   FROM (SELECT xmin AS id FROM ONLY ${table} LIMIT 1000) sample`
 
 /**
@@ -289,10 +287,11 @@ async function findChange(sql: Client, id: number, comparison: Comparison): Prom
     return { ...filled, rewrite: Number(transaction), isReplaced: hasPages }
   if (!isReadable) return { ...filled, isReplaced: isPartition && (isTruncated || rowEstimate < 0) }
   const { rows } = await sql.query<{ writer: string | null; hasOlder: boolean | null }>(
-    queryWithTimeout(SAMPLE(name), [transaction, alterations]),
+    queryWithTimeout(SAMPLE(name), [transaction, alterations, horizon]),
   )
   const { writer = null, hasOlder = null } = rows[0] ?? {}
   if (writer !== null) return { ...filled, rewrite: Number(writer), isReplaced: true }
-  const mayBeTruncated = hasOlder !== true && (found.hasIndexFile ? rowEstimate < 0 : rowEstimate !== 0)
+  // VACUUM FULL erases the traces of a truncation, so only a row from before the last search rules one out.
+  const mayBeTruncated = hasOlder !== true && (hasPages || found.hasInserts || rowEstimate !== 0)
   return { ...filled, isReplaced: isPartition && (isTruncated || mayBeTruncated) }
 }
