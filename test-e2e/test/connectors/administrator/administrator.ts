@@ -93,7 +93,11 @@ export class Administrator implements Session {
 
   readonly migrate = async (...statements: readonly string[]): Promise<void> => {
     const { model, database } = this
-    if (database.hasTransactionalDdl && model.oneIn(2)) return this.run(statements.join('; '))
+    if (database.hasTransactionalDdl && model.oneIn(2)) {
+      const text = statements.join('; ')
+      for (const [, name = ''] of text.matchAll(/UPDATE (\w+) SET/g)) model.trace('backfill', name)
+      return this.run(text)
+    }
     for (const [at, statement] of statements.entries()) {
       if (at > 0 && model.oneIn(8)) await this.wait()
       await this.run(statement)

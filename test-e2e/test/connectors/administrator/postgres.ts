@@ -88,6 +88,7 @@ const STEPS = stepsOf(
       async run(table, session) {
         const { model } = session
         const command = model.pick(['VACUUM', 'VACUUM FULL', 'VACUUM (FREEZE, ANALYZE)', 'ANALYZE', 'REINDEX TABLE'])
+        if (command === 'VACUUM FULL') model.trace('rebuild', table.name)
         // A rebuilt partition that has only recent rows looks like one that was truncated first.
         if (command === 'VACUUM FULL' && isPartitioned(table) && isViaRoot(session)) model.allow('warning', table.name)
         await session.run(`${command} ${table.name}`)
@@ -98,6 +99,7 @@ const STEPS = stepsOf(
       fits: isPlain,
       async run({ name }, { model, run }) {
         const index = `index_${model.next()}`
+        model.trace('rebuild', name)
         await run(`CREATE INDEX CONCURRENTLY ${index} ON ${name} (id DESC)`, `CLUSTER ${name} USING ${index}`)
       },
     },
