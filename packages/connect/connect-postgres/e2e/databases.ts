@@ -58,8 +58,15 @@ export async function createDatabase(server: TestServer, statements: string): Pr
     properties,
     async read(more = {}, options = {}) {
       const run = await runSource(postgres, { ...properties, ...more }, options)
-      const take = run.take.bind(run)
-      return Object.assign(run, { take: (count: number, timeoutMs = TAKE_MS) => take(count, timeoutMs) })
+      const [take, stop] = [run.take.bind(run), run.stop.bind(run)]
+      // A worker commits the start of a snapshot by itself, so a test that only watches the status need not.
+      const timer = setInterval(() => {
+        if (run.reports.statuses[0]?.startsWith('snapshot: the rows follow') === true) void run.commit()
+      }, 10).unref()
+      return Object.assign(run, {
+        take: (count: number, timeoutMs = TAKE_MS) => take(count, timeoutMs),
+        stop: () => stop().finally(() => clearInterval(timer)),
+      })
     },
     async confirmed() {
       const { rows } = await sql.query<{ lsn: string }>(
