@@ -35,6 +35,7 @@ const CHANGING = {
   parts_brief: ['CREATE TABLE @_3 PARTITION OF @ FOR VALUES IN (3); INSERT INTO @ VALUES (3); DROP TABLE @_3'],
   bulk: ['ALTER TABLE @ SET UNLOGGED; INSERT INTO @ VALUES (3); ALTER TABLE @ SET LOGGED'],
   parts_emptied: ['TRUNCATE @_1'],
+  parts_twice: ['TRUNCATE @', 'INSERT INTO @ VALUES (1)', 'TRUNCATE @_1'],
   parts_analyzed: ['TRUNCATE @_1', 'VACUUM ANALYZE @'],
   parts_refilled: ['TRUNCATE @_1', 'INSERT INTO @ VALUES (1)', 'ANALYZE @'],
   parts_unlogged: ['ALTER TABLE @_1 SET UNLOGGED'],
@@ -181,7 +182,7 @@ describe.skipIf(!HAS_SERVERS)('a topic that misses changes', () => {
     expect(new Set(marked())).toEqual(new Set(['items', ...Object.keys(CHANGING)].map((name) => `public.${name}`)))
     // The stream explains a truncation, but these settings skip its event.
     expect(new Set(marked(/gap/))).toEqual(
-      new Set(['public.reloaded', 'public.reloaded_constant', 'public.parts_truncated']),
+      new Set(['public.reloaded', 'public.reloaded_constant', 'public.parts_twice', 'public.parts_truncated']),
     )
   })
 

@@ -285,7 +285,9 @@ async function findChange(sql: Client, id: number, comparison: Comparison): Prom
   if (!hasNewFile) return filled
   if (alteredColumn > 0 && !(isReadable && hasPages))
     return { ...filled, rewrite: Number(transaction), isReplaced: hasPages }
-  if (!isReadable) return { ...filled, isReplaced: isPartition && (isTruncated || rowEstimate < 0) }
+  // A truncation of the whole table explains only the files that its own transaction has created.
+  const emptied = { ...filled, rewrite: Number(transaction), isReplaced: true }
+  if (!isReadable) return isPartition && (isTruncated || rowEstimate < 0) ? emptied : filled
   const { rows } = await sql.query<{ writer: string | null; hasOlder: boolean | null }>(
     queryWithTimeout(SAMPLE(name), [transaction, alterations, horizon]),
   )
@@ -293,5 +295,5 @@ async function findChange(sql: Client, id: number, comparison: Comparison): Prom
   if (writer !== null) return { ...filled, rewrite: Number(writer), isReplaced: true }
   // VACUUM FULL erases the traces of a truncation, so only a row from before the last search rules one out.
   const mayBeTruncated = hasOlder !== true && (hasPages || found.hasInserts || rowEstimate !== 0)
-  return { ...filled, isReplaced: isPartition && (isTruncated || mayBeTruncated) }
+  return isPartition && (isTruncated || mayBeTruncated) ? emptied : filled
 }
