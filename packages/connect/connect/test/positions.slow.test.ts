@@ -137,6 +137,20 @@ it('commits more often than transactions time out, however long their interval i
   expect(values).toEqual(values.map((_, at) => String(at + 1)))
 })
 
+it('commits the first batch without waiting for the interval of transactions', async () => {
+  const numbers = new Numbers('first')
+  numbers.available = 1
+  const properties = { 'group.id': 'first', 'exactly.once.source.support': 'enabled' }
+  await using worker = await startTestWorker(cluster, { connectors: [numbers.connector], properties })
+  await create(worker, 'numbers', {
+    'connector.class': 'numbers',
+    'transaction.boundary': 'interval',
+    'transaction.boundary.interval.ms': '450000',
+    'producer.override.transaction.timeout.ms': '900000',
+  })
+  expect(await valuesOf('first', 1)).toEqual(['1'])
+})
+
 it('starts promptly although a killed worker left a transaction open for a paused connector', async () => {
   const numbers = new Numbers('beside')
   numbers.available = 5

@@ -24,6 +24,7 @@ export class ExactlyOnceDelivery implements Delivery {
   private open: SourceTransaction | null = null
   /** Whether a commit has failed. No later transaction may commit, because that would leave a gap in the records. */
   private hasFailed = false
+  private hasCommitted = false
   /**
    * The promise of the last queued step. Writes and commits run one at a time, because the periodic commit can become
    * due while new records are being written.
@@ -68,7 +69,8 @@ export class ExactlyOnceDelivery implements Delivery {
 
   private endsAfter(items: readonly SourceItem[]): boolean {
     if (this.options.boundary === 'connector') return items.at(-1)?.endsTransaction === true
-    return this.options.boundary === 'poll' || this.open?.shouldEnd === true
+    // The first batch does not wait for the interval, because a source may wait until its start position is stored.
+    return this.options.boundary === 'poll' || !this.hasCommitted || this.open?.shouldEnd === true
   }
 
   private async send(items: readonly SourceItem[]): Promise<void> {
@@ -89,6 +91,7 @@ export class ExactlyOnceDelivery implements Delivery {
     this.hasFailed = true
     const sent = await open.commit(records.map((record) => ({ topic, ...record })))
     this.hasFailed = false
+    this.hasCommitted = true
     assert(sent.length === records.length, 'a transaction commits every source offset')
     offsets.topic.applyCommitted(
       sent.map(({ partition, offset }, at) => ({ ...(records[at] as NewRecord), partition, offset })),
