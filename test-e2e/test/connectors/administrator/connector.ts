@@ -7,6 +7,8 @@ const TAKE_MS = 200
 const UNCOMMITTED_MS = 5
 /** A small buffer makes a snapshot come in many batches. */
 const BUFFER_BYTES = 64 << 10
+/** MySQL cannot show a rebuilt table as of an earlier position, so the connector reads its current rows and logs this. */
+const READ_LATE = 'the snapshot reads an altered table'
 
 /** Runs the source connector as a worker would, and writes its records to the topics. */
 export class Connector {
@@ -40,6 +42,7 @@ export class Connector {
   /** Starts the task. Only its first `maxRecords` records reach the topics. */
   async start(settings: Properties, maxRecords = Infinity): Promise<void> {
     const log = (level: string, event: string, fields: object): void => {
+      if (event === READ_LATE && 'table' in fields) this.topics.readLate.add(String(fields.table))
       if (level === 'warn' || level === 'error') this.note(`-- log: ${event} ${JSON.stringify(fields)}`)
     }
     const run = await this.database.runSource(settings, { offsets: this.offsets, log, bufferBytes: BUFFER_BYTES })

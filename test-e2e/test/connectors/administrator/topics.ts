@@ -13,6 +13,8 @@ export class Topics {
   mayRepeat = false
   /** Whether a snapshot may be followed by changes that it already has, because it is not the first attempt. */
   mayOverlap = false
+  /** The tables (`schema.table`) that a snapshot read later than its position, so that changes repeat their rows. */
+  readonly readLate = new Set<string>()
   /** The first needless record of each table. */
   readonly needless = new Map<string, string>()
   private readonly model: Model
@@ -76,7 +78,7 @@ export class Topics {
     if (operation === 't' && copy.size > 0) needless.set(name, 'its topic was truncated')
     if (operation === 'r' && copy.has(id)) needless.set(name, `row ${id} was read again`)
     // A topic that deserves a warning can still have a row that has left the table.
-    const mayExist = this.mayRepeat || model.allows('warning', name)
+    const mayExist = this.mayRepeat || this.readLate.has(`${this.schema}.${name}`) || model.allows('warning', name)
     if (operation === 'c' && copy.has(id) && !mayExist) needless.set(name, `row ${id} was created twice`)
   }
 
