@@ -182,6 +182,44 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect((await finish(await source({}, second.offsets), 'c5')).status).toMatch(/shop\.a may lack changes/)
   })
 
+  it('warns if a table without a key is rebuilt before the snapshot reads it, which repeats new rows', async () => {
+    await sql('CREATE TABLE u (id int PRIMARY KEY)', 'CREATE TABLE v (id int)')
+    await using run = await source({})
+    // Without a commit, the snapshot waits with its first rows.
+    const commit = vi.spyOn(run, 'commit').mockImplementation(() => sleep(5))
+    await expect.poll(() => run.reports.statuses[0]).toMatch(/^reading shop\.t/)
+    await sql('INSERT INTO v VALUES (9)', 'ALTER TABLE u FORCE, ALGORITHM=COPY', 'ALTER TABLE v FORCE, ALGORITHM=COPY')
+    commit.mockRestore()
+    expect((await finish(run, 'r1 r2 r3 r9 c9')).status?.match(/shop\.\w+/g)).toEqual(['shop.v'])
+  })
+
+  const EXCLUDED = { 'table.exclude.list': 'shop.a' }
+  const [DROP, CREATE] = ['DROP TABLE a', 'CREATE TABLE IF NOT EXISTS a (id int PRIMARY KEY)']
+
+  it.each<[string, ...(readonly [Properties, string])[]]>([
+    ['while it was excluded', [EXCLUDED, DROP], [{}, 'DO 0']],
+    ['before it was excluded', [{}, DROP], [EXCLUDED, 'DO 0'], [EXCLUDED, CREATE], [{}, 'DO 0']],
+  ])('warns of the old rows of a table that was dropped %s', async (_, ...steps) => {
+    await sql(CREATE, 'INSERT INTO a VALUES (9)')
+    let last = await finish(await source({}), 'r9 r1 r2 r3')
+    for (const [at, [settings, statement]] of [...steps, [{}, CREATE] as const].entries()) {
+      await sql(statement, `INSERT INTO t VALUES (${10 + at})`)
+      last = await finish(await source(settings, last.offsets), `c${10 + at}`)
+      if (statement === DROP) expect(last.status).not.toContain('warning')
+    }
+    expect(last.status).toMatch(/warning: .*shop\.a/)
+  })
+
+  it('truncates the topic of a table that was dropped during a gap, once it is created again', async () => {
+    await sql(CREATE, 'INSERT INTO a VALUES (9)')
+    const first = await finish(await source({}), 'r9 r1 r2 r3')
+    await sql(DROP, 'FLUSH BINARY LOGS')
+    await database.purgeLogs()
+    const second = await finish(await source(TRUNCATIONS, first.offsets), 't r1 r2 r3')
+    await sql('CREATE TABLE IF NOT EXISTS t (id int)', CREATE, 'INSERT INTO a VALUES (8), (7)')
+    expect((await finish(await source(TRUNCATIONS, second.offsets), 't c8')).status).not.toContain('warning')
+  })
+
   it('truncates the topics if only the position was reset', async () => {
     const { offsets } = await finish(await source({}), 'r1 r2 r3')
     const states = offsets.filter((offset) => !isPosition(offset))

@@ -200,7 +200,8 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     const versions = (this.versions ??= new TableVersions({ charsets, includes, current, partition, offsets }))
     states.restore(offsets)
     const position = offset && parsePosition(offset)
-    const lists = await markNewlyIncluded(this.rowsDeps(), offsets, position && toCoordinates(position))
+    const deps = { ...this.rowsDeps(), versions }
+    const lists = await markNewlyIncluded(deps, offsets, position && toCoordinates(position))
     // A worker commits only the first batch at once, so that batch must have the first position.
     if (offset === null) this.lists = [...lists]
     else if (lists.length > 0) yield lists

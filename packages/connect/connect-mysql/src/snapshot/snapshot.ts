@@ -21,6 +21,7 @@ import { firstPosition, loggedEnd } from '../server/server-state.ts'
 import type { Path } from '../statements/alter-table.ts'
 import { type CapturedTable, capturedTable } from '../tables/captured-table.ts'
 import { readTables, type CurrentTable } from '../tables/catalog.ts'
+import { recordDrop, vanishedTables } from '../tables/included-tables.ts'
 import { type BinlogCoordinates, toCoordinates } from '../tables/schema-history.ts'
 import type { TableVersions } from '../tables/versions.ts'
 import { type RowsDeps, tableRows } from './table-rows.ts'
@@ -87,14 +88,17 @@ export class Snapshot {
     this.position = position
     this.hasGap ||= this.deps.since !== null && position !== this.deps.since
     if (position === this.seen) versions.skipStatements()
+    const vanished = vanishedTables(this.deps, tables)
     versions.endAt(this.seen)
+    for (const path of vanished) {
+      if (position === this.seen && this.deps.includes(path)) recordDrop(this.deps, path, this.seen)
+      else if (states.of(path.join('.')).kind === 'reading') states.forgetRead(path.join('.'))
+    }
     const sourceOffset = toOffset(position, { serverId: 0, seconds: Math.floor(this.commitInfo.micros / SECOND) })
     this.offset = { ...sourceOffset, snapshot: 'INITIAL', ...(this.hasGap && { [AFTER_GAP]: true }) }
     for (const { path, shape } of tables) versions.add(path, shape, this.seen)
     const read = withRows ? tables.filter(snapshotFilter(context.config, events)) : []
     const names = read.map(({ path }) => path.join('.'))
-    const existing = new Set(tables.map(({ path }) => path.join('.')))
-    for (const name of states.reading) if (!existing.has(name)) states.forgetRead(name)
     for (const name of names) states.beginRead(name)
     // Store the position and table structures before any rows, because the next snapshot needs them after a crash.
     yield [...versions.changes(), { sourcePartition: partition, sourceOffset: this.offset, endsTransaction: true }]

@@ -31,7 +31,8 @@ const BATCH_BYTES = 1 << 20
  * - If the table was dropped, there are no rows.
  * - If another table took its name, rows may be missing. They are read when streaming reaches that statement.
  *
- * Reading the current rows is safe, because streaming replays all changes since the transaction began.
+ * Reading the current rows is safe, because streaming replays all changes since the transaction began. Without
+ * a key, however, consumers cannot tell that a replayed row is one that they already have.
  */
 export async function* tableRows(
   database: Database,
@@ -55,6 +56,8 @@ export async function* tableRows(
   await using now = await deps.connect()
   await beginReadCommitted(now)
   yield* heldRows(now, path, deps)
+  const [table] = await readTables(deps.catalog, path)
+  if (table?.shape.key.length === 0) deps.states.mark(path.join('.'), 'doubled')
 }
 
 function missingColumnsError(path: Path, cause: Error): Error {

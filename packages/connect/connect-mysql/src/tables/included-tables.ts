@@ -2,9 +2,15 @@ import { capturedNames, createFilter, snapshotFilter, type SourceItem } from '@m
 import type { SourceMap, SourcePosition } from '@millrace/connect'
 import type { MySqlConfig } from '../config.ts'
 import type { RowsDeps } from '../snapshot/table-rows.ts'
-import { hasRows, readTables } from './catalog.ts'
-import type { BinlogCoordinates } from './schema-history.ts'
+import type { Path } from '../statements/alter-table.ts'
+import { type CurrentTable, hasRows, readTables } from './catalog.ts'
+import { type BinlogCoordinates, parsePath } from './schema-history.ts'
 import { LISTS, tableFilter } from './table-filter.ts'
+import type { TableVersions } from './versions.ts'
+
+interface IncludedDeps extends RowsDeps {
+  readonly versions: TableVersions
+}
 
 /** The field of the source partition that stores the include and exclude lists. */
 const FIELD = 'include_lists'
@@ -15,10 +21,10 @@ export function storesLists(sourcePartition: SourceMap): boolean {
 
 /**
  * Compares the include and exclude lists with those of the last run, and marks the tables whose topics lack rows or
- * columns as a result. Returns the offset that stores the new lists, or nothing if they are the same.
+ * columns as a result. Returns the offsets that store the change, or nothing if they are the same.
  */
 export async function markNewlyIncluded(
-  deps: RowsDeps,
+  deps: IncludedDeps,
   offsets: readonly SourcePosition[],
   position: BinlogCoordinates | null,
 ): Promise<readonly SourceItem[]> {
@@ -28,29 +34,48 @@ export async function markNewlyIncluded(
   const stored = offsets.find(({ sourcePartition: own }) => own['server'] === server && storesLists(own))
   const former = stored?.sourceOffset['lists']
   if (former === lists) return []
-  if (typeof former === 'string' && position !== null)
-    await markTables(deps, { ...config, ...(JSON.parse(former) as Partial<MySqlConfig>) }, position)
-  return [{ sourcePartition: { server, [FIELD]: true }, sourceOffset: { lists }, endsTransaction: true }]
+  const offset = { sourcePartition: { server, [FIELD]: true }, sourceOffset: { lists }, endsTransaction: true }
+  if (typeof former !== 'string' || position === null) return [offset]
+  await markTables(deps, { ...config, ...(JSON.parse(former) as Partial<MySqlConfig>) }, position)
+  return [...deps.versions.changes(), offset]
 }
 
-async function markTables(
-  { context, events, catalog, states }: RowsDeps,
-  former: MySqlConfig,
-  position: BinlogCoordinates,
-): Promise<void> {
+/** Returns the names that the offsets remember, and that none of the tables has. Their topics may have old rows. */
+export function vanishedTables({ states, versions }: IncludedDeps, tables: readonly CurrentTable[]): readonly Path[] {
+  const names = new Set([...states.tables, ...versions.paths.map((path) => path.join('.'))])
+  for (const { path } of tables) names.delete(path.join('.'))
+  return Array.from(names, parsePath)
+}
+
+/** Does for a table that vanished unnoticed what its `DROP TABLE` would have done. */
+export function recordDrop({ states, versions }: IncludedDeps, path: Path, position: BinlogCoordinates): void {
+  versions.addGone(path, position)
+  states.onTruncated(path.join('.'))
+  states.forgetRead(path.join('.'))
+}
+
+async function markTables(deps: IncludedDeps, former: MySqlConfig, position: BinlogCoordinates): Promise<void> {
+  const { context, events, catalog, states, versions } = deps
   const { config } = context
   const [isIncluded, wasIncluded] = [tableFilter(config, events), tableFilter(former, capturedNames(former))]
   const [hasColumn, hadColumn] = [columnFilter(config), columnFilter(former)]
   const wantsRows = takesRows(config) ? snapshotFilter(config, events) : (): boolean => false
   const known = new Set(states.tables)
-  for (const { path, shape } of await readTables(catalog)) {
+  const followed = new Set(versions.paths.map((path) => path.join('.')))
+  const tables = await readTables(catalog)
+  const vanished = vanishedTables(deps, tables)
+  // An excluded name needs a recorded state, which shows later that its topic has older rows.
+  for (const path of [...vanished, ...tables.map((table) => table.path)]) {
+    if (isIncluded(path) || !wasIncluded(path)) continue
+    states.beginRead(path.join('.'))
+    states.finishRead(path.join('.'), position)
+  }
+  // If the history still has a table, streaming will reach the statement that removed it.
+  for (const path of vanished)
+    if (isIncluded(path) && !wasIncluded(path) && !followed.has(path.join('.'))) recordDrop(deps, path, position)
+  for (const { path, shape } of tables) {
     const table = path.join('.')
     const isNew = !wasIncluded(path)
-    // An excluded table needs a recorded state, which shows later that its topic has older rows.
-    if (!isIncluded(path) && !isNew) {
-      states.beginRead(table)
-      states.finishRead(table, position)
-    }
     if (!isIncluded(path) || events.signals.has(path)) continue
     const hasNewColumn = shape.columns.some(
       ({ name }) => hasColumn(`${table}.${name}`) && !hadColumn(`${table}.${name}`),

@@ -58,7 +58,12 @@ export class TableVersions {
   }
 
   get hasHistory(): boolean {
-    return this.history.paths.length > 0
+    return this.paths.length > 0
+  }
+
+  /** The names that have a history, including those of dropped and uncaptured tables. */
+  get paths(): readonly Path[] {
+    return this.history.paths
   }
 
   /** Returns the offset updates for the versions that have changed since the last call. */
@@ -71,6 +76,12 @@ export class TableVersions {
     const last = this.history.until(path, coordinates).at(-1)
     if (last !== undefined && last.isExpected !== true && isSameShape(last, shape)) return
     this.history.store(path, { ...toShape(shape), since: toCoordinates(coordinates) })
+  }
+
+  /** Records that a name has lost its table by this position, through a statement that the connector did not follow. */
+  addGone(path: Path, coordinates: BinlogCoordinates): void {
+    if (this.history.until(path, coordinates).at(-1)?.isGone === true) return
+    this.history.store(path, { ...UNKNOWN, since: toCoordinates(coordinates), isExpected: true, isGone: true })
   }
 
   /**
