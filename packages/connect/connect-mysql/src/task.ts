@@ -101,7 +101,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
   private position: BinlogPosition | null = null
   private due: DueSnapshot | null = null
   /** The offset with the include and exclude lists, while it waits for the first position. */
-  private lists: SourceItem[] = []
+  private lists: (SourceItem | SourceRemoval)[] = []
   private serverCheck = { dueMs: 0, status: '' }
   private lastSnapshot: Snapshot | null = null
   /** The offset fields that track an incremental snapshot and the rereads of replaced tables. */

@@ -1,5 +1,5 @@
 import { capturedNames, createFilter, snapshotFilter, type SourceItem } from '@millrace/cdc'
-import type { SourceMap, SourcePosition } from '@millrace/connect'
+import type { SourceMap, SourcePosition, SourceRemoval } from '@millrace/connect'
 import type { MySqlConfig } from '../config.ts'
 import type { RowsDeps } from '../snapshot/table-rows.ts'
 import type { Path } from '../statements/alter-table.ts'
@@ -27,7 +27,7 @@ export async function markNewlyIncluded(
   deps: IncludedDeps,
   offsets: readonly SourcePosition[],
   position: BinlogCoordinates | null,
-): Promise<readonly SourceItem[]> {
+): Promise<readonly (SourceItem | SourceRemoval)[]> {
   const { config } = deps.context
   const server = config['topic.prefix']
   const lists = JSON.stringify(config, Object.values(LISTS).flat())
