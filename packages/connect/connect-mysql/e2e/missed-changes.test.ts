@@ -205,7 +205,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     for (const [at, [settings, statement]] of [...steps, [{}, CREATE] as const].entries()) {
       await sql(statement, `INSERT INTO t VALUES (${10 + at})`)
       last = await finish(await source(settings, last.offsets), `c${10 + at}`)
-      if (statement === DROP) expect(last.status).not.toContain('warning')
+      expect(statement === DROP ? last.status : '').not.toContain('warning')
     }
     expect(last.status).toMatch(/warning: .*shop\.a/)
   })
