@@ -3,7 +3,7 @@ import type { SourceRecord } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { changeOf, idsOf } from '../../cdc/test/records.ts'
-import { commitUntil, createDatabase, type Database, startServer } from './databases.ts'
+import { commitUntil, createDatabase, type Database, startServer, streaming } from './databases.ts'
 
 const BOX: unknown = expect.objectContaining({ extensions: new Map([['type', 'box']]) })
 
@@ -104,7 +104,7 @@ it.skipIf(!HAS_SERVERS)(
     ALTER TABLE whole ALTER body SET STORAGE EXTERNAL`)
     const { sql, read } = database
     await using run = await read({ 'replica.identity.autoset.values': 'public.whole:FULL' })
-    await commitUntil(run, () => run.offsets.length > 0)
+    await streaming(run)
     const body = 'x'.repeat(20_000)
     for (const table of ['short', 'whole']) {
       await sql.query(`INSERT INTO ${table} VALUES (1, 'a', $1)`, [body])
@@ -142,7 +142,7 @@ it.skipIf(!HAS_SERVERS)('records follow a table that changes its shape within a 
   await using database = await create('CREATE TABLE evolving (id integer PRIMARY KEY, a text)')
   const { sql, read } = database
   await using run = await read()
-  await commitUntil(run, () => run.offsets.length > 0)
+  await streaming(run)
   await sql.query(`
     BEGIN;
     INSERT INTO evolving VALUES (1, 'first');
@@ -167,7 +167,7 @@ it.skipIf(!HAS_SERVERS)('records report truncations, logical messages and transa
   const { sql, read } = database
   const asked = { 'skipped.operations': 'none', 'provide.transaction.metadata': 'true' }
   await using run = await read({ ...asked, 'message.prefix.include.list': 'app.*' })
-  await commitUntil(run, () => run.offsets.length > 0)
+  await streaming(run)
   await sql.query(`
     BEGIN;
     INSERT INTO items VALUES (1);
