@@ -6,7 +6,7 @@ import { encodeValue, isUnavailable } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { changeOf, idsOf } from '../../cdc/test/records.ts'
-import { commitUnseen, commitUntil, connectTo, createDatabase, startServer } from './databases.ts'
+import { commitUnseen, commitUntil, connectTo, createDatabase, offsetField, startServer } from './databases.ts'
 
 const ROWS = 4_000
 /**
@@ -196,7 +196,7 @@ describe.skipIf(!HAS_SERVERS)('a record', () => {
     const tables = "CREATE TYPE mood AS ENUM ('sad'); CREATE TABLE t (id integer PRIMARY KEY, mood mood)"
     await using database = await createDatabase(server, tables)
     await using run = await database.read()
-    await commitUntil(run, () => run.offsets.length > 0)
+    await commitUntil(run, () => offsetField(run, 'lsn_commit') !== undefined)
     await database.sql.query("INSERT INTO t VALUES (1, 'sad')")
     await run.take(1)
     for (const statement of ["ALTER TYPE mood ADD VALUE 'ok'", "INSERT INTO t VALUES (2, 'ok')"])
@@ -210,7 +210,7 @@ describe.skipIf(!HAS_SERVERS)('a record', () => {
       'CREATE DOMAIN code AS integer; CREATE TABLE t (id code PRIMARY KEY)',
     )
     const first = await database.read()
-    await commitUntil(first, () => first.offsets.length > 0)
+    await commitUntil(first, () => offsetField(first, 'lsn_commit') !== undefined)
     await first.stop()
     await database.sql.query('INSERT INTO t VALUES (1); ALTER TABLE t ALTER id TYPE integer; DROP DOMAIN code')
     await using second = await database.read({}, { offsets: first.offsets })
@@ -221,7 +221,7 @@ describe.skipIf(!HAS_SERVERS)('a record', () => {
     await using database = await createDatabase(server, '')
     const { sql, read } = database
     await using run = await read({ 'publication.autocreate.mode': 'all_tables', 'message.prefix.exclude.list': '.*' })
-    await commitUntil(run, () => run.offsets.length > 0)
+    await commitUntil(run, () => offsetField(run, 'lsn_commit') !== undefined)
     const table =
       'CREATE TABLE t (id integer PRIMARY KEY); ALTER TABLE t REPLICA IDENTITY FULL; INSERT INTO t VALUES (1)'
     await using creation = await commitUnseen(server, sql, table)

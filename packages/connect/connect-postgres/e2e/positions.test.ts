@@ -5,7 +5,7 @@ import type { Client } from 'pg'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { changeOf, idsOf } from '../../cdc/test/records.ts'
 import { parseLsn } from '../src/replication/position.ts'
-import { commitUntil, connectTo, createDatabase, skipAhead, startServer, streaming } from './databases.ts'
+import { commitUntil, connectTo, createDatabase, skipAhead, offsetField, startServer, streaming } from './databases.ts'
 
 const TABLE = 'CREATE TABLE items (id integer PRIMARY KEY, note text)'
 
@@ -86,7 +86,7 @@ it.skipIf(!HAS_SERVERS)('the position counts the rows of a COPY that share one L
   await using database = await createDatabase(server, TABLE)
   const { sql, read } = database
   const first = await read()
-  await commitUntil(first, async () => first.offsets.length > 0)
+  await commitUntil(first, () => offsetField(first, 'lsn_commit') !== undefined)
   await sql.query("COPY items (id) FROM PROGRAM 'seq 1000'")
   expect(idsOf(await first.take(400))).toEqual(Array.from({ length: 400 }, (_, at) => at + 1))
   await first.commit()
@@ -100,7 +100,7 @@ it.skipIf(!HAS_SERVERS)('the position behind a logical message is before the com
   await using database = await createDatabase(server, TABLE)
   const { sql, read, confirmed } = database
   const first = await read()
-  await commitUntil(first, () => first.offsets.length > 0)
+  await commitUntil(first, () => offsetField(first, 'lsn_commit') !== undefined)
   await sql.query(
     "BEGIN; INSERT INTO items VALUES (1), (2), (3); SELECT pg_logical_emit_message(false, 'beat', ''); COMMIT",
   )
@@ -118,7 +118,7 @@ it.skipIf(!HAS_SERVERS)('the position continues from an offset of Debezium', asy
   await using database = await createDatabase(server, TABLE)
   const { sql, read } = database
   const first = await read()
-  await commitUntil(first, async () => first.offsets.length > 0)
+  await commitUntil(first, () => offsetField(first, 'lsn_commit') !== undefined)
   await sql.query('INSERT INTO items SELECT n FROM generate_series(1, 3) AS n')
   await first.take(2)
   await first.commit()
@@ -334,7 +334,7 @@ it.skipIf(!HAS_SERVERS)(
     await using database = await createDatabase(own, TABLE)
     const { read, properties } = database
     const first = await read()
-    await commitUntil(first, async () => first.offsets.length > 0)
+    await commitUntil(first, () => offsetField(first, 'lsn_commit') !== undefined)
     await database.sql.query('INSERT INTO items VALUES (1)')
     await first.take(1)
     await first.commit()

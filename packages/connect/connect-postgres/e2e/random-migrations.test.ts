@@ -7,7 +7,7 @@ import type { Client } from 'pg'
 import { afterAll, beforeAll, expect, inject, it, onTestFailed } from 'vitest'
 import { changeOf } from '../../cdc/test/records.ts'
 import { type Draw, drawOf } from '../../connect/test/draw.ts'
-import { commitUntil, createDatabase, skipAhead, startServer } from './databases.ts'
+import { commitUntil, createDatabase, skipAhead, offsetField, startServer } from './databases.ts'
 
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 const ROUNDS = 10 * inject('depth')
@@ -99,7 +99,7 @@ it.skipIf(!HAS_SERVERS).each(['', 'all_tables', 'filtered'])(
     let run = await read(settings)
     // Ignore errors from `stop`. It rethrows the task's failure, which would then be hidden inside a SuppressedError.
     await using _ = { [Symbol.asyncDispose]: () => run.stop().catch(() => undefined) }
-    await commitUntil(run, () => run.offsets.length > 0)
+    await commitUntil(run, () => offsetField(run, 'lsn_commit') !== undefined)
     for (let step = 1; step <= ROUNDS * STEPS; step++) {
       const isRestart = draw(0, 3) === 0
       if (isRestart) await run.stop()
