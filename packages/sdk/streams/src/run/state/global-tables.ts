@@ -21,6 +21,8 @@ import { sleep } from '../world.ts'
  * can confirm that the tables are up to date.
  */
 const COMPARE_MS = 600_000
+/** How often the worker checks, without a request, whether that comparison is due. */
+const WATCH_MS = 1_000
 /** The retention of tombstones that is assumed for a topic whose settings the user may not read. */
 const UNKNOWN_RETENTION_MS = 3_600_000
 /** The shortest retention with which a running worker can keep up by comparing more often. */
@@ -205,12 +207,28 @@ export class GlobalTables {
       const offset = offsets[partitionKey(assignment)]
       return offset === undefined ? assignment : { ...assignment, from: { offset } }
     })
-    const timer = world.after(Math.min(COMPARE_MS, this.retentionMs / 4), () => this.restarting.abort())
+    const dueMs = world.now() + Math.min(COMPARE_MS, this.retentionMs / 4)
+    const watch = (): void => {
+      if (world.now() >= dueMs || this.isUndeleted) this.restarting.abort()
+      else timer = world.after(WATCH_MS, watch)
+    }
+    let timer = world.after(WATCH_MS, watch)
     try {
       await this.apply(client.consumer({ assign, signal }).batches(), completeAt, this.retentionMs)
     } finally {
       timer.cancel()
     }
+  }
+
+  /**
+   * Whether the client's metadata shows that a topic was undeleted since its table was compared with it. A consumer
+   * notices that itself only if it has read a record before.
+   */
+  private get isUndeleted(): boolean {
+    return this.deps.topology.globals.sources.some(({ topic }) => {
+      const metadata = this.deps.client.cachedMetadata(topic)
+      return metadata ? undeleteCount(metadata) > Number(this.state.position.topicIds[`${topic}/undeletes`]) : false
+    })
   }
 
   /**

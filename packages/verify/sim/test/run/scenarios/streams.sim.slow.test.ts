@@ -7,6 +7,7 @@ const SEEDS = [
   ['an untidy world', 49] as const,
   ['a standby follows re-created internal topics', 104] as const,
   ['an upgrade removes a task that has an open transaction', 154] as const,
+  ['the topic of a global table is undeleted before its consumer has read a record', 834104804823] as const,
 ]
 
 it.each(SEEDS)('streams workers have the results of a batch computation: %s (seed %i)', async (_, seed) => {
