@@ -139,6 +139,8 @@ const HARMFUL: readonly Omit<Step, 'isHarmful'>[] = [
     async run(table, session) {
       const column = session.model.pick(table.columns) as Column
       session.model.harm(table)
+      // Values under a name from before a rename belong to the dropped column, and not to the new one.
+      session.model.formerNames.delete(column.name)
       const [drop, add] = [`DROP COLUMN ${column.name}`, `ADD COLUMN ${definition(column)}`]
       // Within one statement, MySQL keeps the column's index, and rejects it if the new type is narrower.
       const changes = column.isIndexed ? [drop, add] : [`${drop}, ${add}`]
