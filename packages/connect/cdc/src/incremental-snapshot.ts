@@ -362,6 +362,8 @@ export class IncrementalSnapshot {
   }
 
   private close({ chunk, rows }: Window): ClosedWindow {
+    // A row that cannot be converted does not reach the topic, so this read must not end the table's warning.
+    if (chunk.errors?.length) this.state = { ...this.state, tables: withoutFirstMark(this.state.tables) }
     const before = { ...this.state, until: chunk.until }
     const last = chunk.lastKey ?? chunk.rows.at(-1)?.key
     if (chunk.isLast || last === undefined) this.finish()
@@ -375,6 +377,10 @@ export class IncrementalSnapshot {
     const left = Array.from(rows.values(), ({ key, row }) => ({ row, progress: progressAt(key) }))
     return { path, events, errors, rows: left }
   }
+}
+
+function withoutFirstMark(tables: readonly TableToRead[]): readonly TableToRead[] {
+  return tables.map(({ mark, ...table }, at) => (at === 0 || mark === undefined ? table : { ...table, mark }))
 }
 
 function isSame(one: Table['path'], other: Table['path']): boolean {
