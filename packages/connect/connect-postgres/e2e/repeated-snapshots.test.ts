@@ -2,7 +2,7 @@
 import type { SourcePosition } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { createDatabase, recordsAfterSearches, startServer, streaming } from './databases.ts'
+import { commitUntil, createDatabase, recordsAfterSearches, startServer, streaming } from './databases.ts'
 
 let server: TestServer
 beforeAll(async () => {
@@ -47,6 +47,14 @@ async function namedAfter({ setUp = [PUBLISH], first, meanwhile, second, offsets
   return (run.reports.statuses[0]?.match(/public\.\w+/g) ?? []).join()
 }
 
+/** Turns offsets into those of a release that did not record the known tables. */
+function withoutCatalog(committed: readonly SourcePosition[]): readonly SourcePosition[] {
+  return committed.map((position) => {
+    const { table_catalog: _, ...sourceOffset } = position.sourceOffset
+    return { ...position, sourceOffset }
+  })
+}
+
 describe.skipIf(!HAS_SERVERS)('after a restart, the status', () => {
   it('names a table whose deletes your publication has missed before a snapshot', async () => {
     expect(await namedAfter({ meanwhile: [MISS_DELETE, ADD], second: ALWAYS })).toBe('public.items')
@@ -54,6 +62,48 @@ describe.skipIf(!HAS_SERVERS)('after a restart, the status', () => {
 
   it("names a table whose deletes the connector's publication has missed before a snapshot", async () => {
     expect(await namedAfter({ setUp: [], meanwhile: [MISS_DELETE], second: ALWAYS })).toBe('public.items')
+  })
+
+  it.each(['initial', 'no_data'])(
+    "names a table that a user took out of the connector's publication and put back, with %s",
+    async (mode) => {
+      const [first, second] = [{ 'snapshot.mode': mode }, { 'snapshot.mode': mode }]
+      expect(await namedAfter({ setUp: [], first, meanwhile: [MISS_DELETE, ADD], second })).toBe('public.items')
+    },
+  )
+
+  it('spares a table that the connector published with no_data just before a crash', async () => {
+    await using database = await createDatabase(server, `${TABLES[0]}; ${TABLES[1]}`)
+    const settings = { 'snapshot.mode': 'no_data' }
+    const before = await streaming(await database.read({ ...settings, 'table.exclude.list': 'public.items' }))
+    await before.stop()
+    await database.sql.query(ADD)
+    await database.sql.query('INSERT INTO items VALUES (9)')
+    await using run = await database.read(settings, { offsets: before.offsets })
+    expect(await recordsAfterSearches(run)).toEqual(['items c9'])
+    expect(run.reports.statuses[0]).not.toContain('public.items')
+  })
+
+  it('still names a table whose incremental snapshot failed in its last chunk and was stopped', async () => {
+    await using database = await createDatabase(
+      server,
+      `CREATE TABLE items (id integer PRIMARY KEY, price numeric(5, 2)); INSERT INTO items VALUES (1, 1), (2, 'NaN');
+       CREATE TABLE signals (id text PRIMARY KEY, type text, data text)`,
+    )
+    const settings = { 'signal.data.collection': 'public.signals' }
+    const first = await streaming(await database.read({ ...settings, 'decimal.handling.mode': 'string' }))
+    await database.sql.query('ALTER TABLE items ADD stock integer DEFAULT 1')
+    await commitUntil(first, () => first.offsets.some(({ sourcePartition }) => 'stale_table' in sourcePartition))
+    await first.stop()
+    const failed = await streaming(await database.read(settings, { offsets: first.offsets }))
+    await database.sql.query(`INSERT INTO signals VALUES ('1', 'execute-snapshot', '{"data-collections": [".*"]}')`)
+    await expect(commitUntil(failed, () => false)).rejects.toThrow('NaN does not fit')
+    await failed.commit().catch(() => undefined)
+    await failed.stop().catch(() => undefined)
+    await database.sql.query("INSERT INTO signals VALUES ('2', 'stop-snapshot', '{}')")
+    await using run = await database.read(settings, { offsets: failed.offsets })
+    await recordsAfterSearches(run)
+    expect(run.reports.statuses[0]).toContain('public.items may lack changes')
   })
 
   it('spares a newly included table that the snapshot reads', async () => {
@@ -103,11 +153,19 @@ describe.skipIf(!HAS_SERVERS)('after a restart, the status', () => {
   })
 
   it('names a table that was published again during an upgrade', async () => {
-    const offsets: Restart['offsets'] = (committed) =>
-      committed.map((position) => {
-        const { table_catalog: _, ...sourceOffset } = position.sourceOffset
-        return { ...position, sourceOffset }
-      })
-    expect(await namedAfter({ meanwhile: [MISS_DELETE, ADD], offsets })).toBe('public.items')
+    expect(await namedAfter({ meanwhile: [MISS_DELETE, ADD], offsets: withoutCatalog })).toBe('public.items')
+  })
+
+  it('spares a table that the connector published after its last change before an upgrade', async () => {
+    await using database = await createDatabase(server, `${TABLES[0]}; ${TABLES[1]}`)
+    const before = await streaming(await database.read())
+    await database.sql.query('CREATE TABLE plans AS SELECT 1 AS id; ALTER TABLE plans ADD PRIMARY KEY (id)')
+    expect(await recordsAfterSearches(before)).toEqual(['plans r1'])
+    const comment = "SELECT FROM pg_description WHERE description LIKE '%It has not read%'"
+    await commitUntil(before, async () => (await database.sql.query(comment)).rowCount === 0)
+    await before.stop()
+    await using run = await database.read({}, { offsets: withoutCatalog(before.offsets) })
+    expect(await recordsAfterSearches(run)).toEqual([])
+    expect(run.reports.statuses[0]).not.toContain('public.plans')
   })
 })

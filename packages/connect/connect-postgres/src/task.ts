@@ -35,6 +35,7 @@ import { isRepublished, originOf, slotHorizon, tablesBefore } from './tables/cur
 import { publishedTables } from './tables/published-tables.ts'
 import { setIdentities } from './tables/identity-autoset.ts'
 import { KnownTables } from './tables/known-tables.ts'
+import { TopicTables } from './tables/topic-tables.ts'
 
 /** The longest that `poll` waits for changes, so that heartbeats and offsets are still sent while tables are idle. */
 const IDLE_MS = 1_000
@@ -253,8 +254,8 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     if (last === null) throw new Error('There is no WAL position to start streaming from.')
     const sql = this.sql as Client
     const horizon = last.horizon ?? (await slotHorizon(sql, context.config['slot.name']))
-    const known =
-      last.known ?? KnownTables.textOf(await tablesBefore(sql, { ...last, horizon }, { publications, isPublisher }))
+    const estimate = { publications, isPublisher, followed: new TopicTables(last.tables ?? null).followed }
+    const known = last.known ?? KnownTables.textOf(await tablesBefore(sql, { ...last, horizon }, estimate))
     const position = { ...last, horizon, known }
     this.replication = await this.openSlot(sql, position)
     if (this.replication === null) return []

@@ -147,6 +147,8 @@ export class LoggedTables {
     return () => {
       const arrival = isRenamed ? 'read' : this.arrival(origin, this.topics.partitions.has(id))
       if (arrival === 'streamed') this.files.onEmpty(id, [columns.length, null])
+      // The connector has published the table without reading it, perhaps just before a crash. Its topic begins here.
+      if (arrival === 'ignored' && this.deps.readsIncluded) this.known.add(origin)
       if (arrival === 'reported' || isRepublished) this.deps.states.mark(path.join('.'), 'missed', NEWLY_PUBLISHED)
       return arrival === 'read'
     }

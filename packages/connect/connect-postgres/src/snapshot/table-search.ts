@@ -107,7 +107,7 @@ export class TableSearch {
 
   /** Applies the result of a catalog search. Call this once streaming has reached the WAL position of that search. */
   async apply(state: CatalogState): Promise<void> {
-    const { all, tables, nonEmpty, gone, files, misplaced } = state
+    const { all, tables, nonEmpty, gone, files } = state
     const { log, publications, states } = this.deps
     const { known } = log.tables
     const arrivals = this.arrivals(tables)
@@ -125,8 +125,8 @@ export class TableSearch {
       // The next search then checks whether a partition was attached with rows.
       if (arrival === 'streamed') this.topics.follow({ ...table, partitions: [] })
       const isRepublished = arrival === undefined && known.hasNewEntry(table)
-      // The connector has published the table again, and was interrupted before it could record why.
-      if (isRepublished && misplaced.some(({ id, isUnread }) => id === table.id && isUnread)) this.topics.release(key)
+      // The connector records the entries that it adds, so this one comes from a user or an interrupted run.
+      if (isRepublished && publications.own !== null) this.topics.release(key)
       // A table that was not published for a while can have lost all its rows, so only a new topic may be empty.
       if (isRepublished ? publications.own === null : arrival === 'reported' && nonEmpty.has(table.id))
         states.mark(name, 'missed', NEWLY_PUBLISHED)

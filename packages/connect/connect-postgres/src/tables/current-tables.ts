@@ -135,19 +135,27 @@ export async function currentTables(
   return (await sql.query<CurrentTable>(queryWithTimeout(text, [horizon, publications.names]))).rows
 }
 
+interface EstimateOptions {
+  readonly publications: Publications
+  readonly isPublisher: boolean
+  /** The OIDs of the tables that the offset's topics follow. */
+  readonly followed: readonly number[]
+}
+
 /**
  * Estimates the known tables for an offset that does not list them: all but those that were created since its
- * transaction and never moved. Entries that a user has added since count as unknown. No query waits for a table lock.
+ * transaction, were never moved and have no topic. Entries that a user has added since count as unknown. No query waits
+ * for a table lock.
  */
 export async function tablesBefore(
   sql: Client,
   { horizon = null, transaction }: Position,
-  { publications, isPublisher }: { readonly publications: Publications; readonly isPublisher: boolean },
+  { publications, isPublisher, followed }: EstimateOptions,
 ): Promise<readonly Origin[]> {
   const text = `SELECT ${await originColumns(sql, publications)} ${FROM} WHERE relkind IN ('r', 'p') AND ${IS_USER_TABLE}
-    AND ((age(creation.xmin) BETWEEN 0 AND age($3::text::xid)) IS NOT TRUE OR ${IS_MOVED})`
+    AND ((age(creation.xmin) BETWEEN 0 AND age($3::text::xid)) IS NOT TRUE OR c.oid = ANY ($4) OR ${IS_MOVED})`
   const since = transaction && transaction % 2 ** 32
-  const { rows } = await sql.query<Origin>(queryWithTimeout(text, [horizon, publications.names, since]))
+  const { rows } = await sql.query<Origin>(queryWithTimeout(text, [horizon, publications.names, since, followed]))
   if (isPublisher) return rows
   const recent = `SELECT oid AS id FROM pg_publication_rel r WHERE ${IS_RECENT('r')}`
   const added = new Set((await sql.query<{ id: number }>(queryWithTimeout(recent, [since]))).rows.map(({ id }) => id))

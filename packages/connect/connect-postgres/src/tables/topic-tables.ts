@@ -160,6 +160,11 @@ export class TopicTables {
       this.set(name, [table, ...partitions, `${id}`])
   }
 
+  /** The OIDs of the tables that topics follow. */
+  get followed(): readonly number[] {
+    return [...this.entries.values()].map(([id]) => id).filter((id) => id > 0)
+  }
+
   /** The OIDs of the partitions whose rows are in the topics of their tables. */
   get partitions(): ReadonlySet<number> {
     return new Set([...this.entries.values()].flatMap(([, ...partitions]) => partitions.map(partitionId)))
