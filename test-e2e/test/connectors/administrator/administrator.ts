@@ -112,6 +112,17 @@ export class Administrator implements Session {
     connector.offsets = connector.offsets.filter(({ sourcePartition }) => Object.keys(sourcePartition).length > 1)
   }
 
+  async failSnapshot(name: string, settings: Properties): Promise<void> {
+    await this.oracle.compare()
+    await this.end('stop')
+    this.announce('start with settings that reject a row')
+    await this.connector.start({ ...this.settings, ...settings })
+    await this.signal(name)
+    await this.oracle.compare()
+    await this.end('stop')
+    await this.run(`INSERT INTO ${SIGNALS} VALUES ('signal ${this.model.next()}', 'stop-snapshot', '{}')`)
+  }
+
   /** Throws a `Fault` if the connector breaks a promise. */
   async work(): Promise<void> {
     await this.setUp()
@@ -281,8 +292,7 @@ export class Administrator implements Session {
     await this.run(`INSERT INTO ${SIGNALS} VALUES ('signal ${this.model.next()}', 'execute-snapshot', '${data}')`)
   }
 
-  /** Compares all tables, and makes those whole that the connector has named. */
-  private async check(): Promise<void> {
+  async check(): Promise<void> {
     const { connector, database } = this
     if (database.needsRestartForNewTables && this.tablesAtStart !== this.tableVersions) await this.end('stop')
     if (!connector.isRunning) await this.start()

@@ -15,6 +15,10 @@ export interface Session {
   note(line: string): void
   /** Stops the connector. With `forgetsPosition`, it also deletes the position, and keeps all other offsets. */
   stop(options?: { readonly forgetsPosition: boolean }): Promise<void>
+  /** Compares all tables, and makes those whole that the connector has named. */
+  check(): Promise<void>
+  /** Requests an incremental snapshot under settings that make it fail, and stops the connector and the snapshot. */
+  failSnapshot(name: string, settings: Properties): Promise<void>
   /** Runs statements one after the other. */
   run(...statements: readonly string[]): Promise<void>
   /** Runs statements as a migration tool might: in one transaction, in quick succession, or with pauses. */

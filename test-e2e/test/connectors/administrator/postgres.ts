@@ -19,7 +19,7 @@ import {
   upsert,
 } from './dialect.ts'
 import { type Model, PARTITION_IDS, partitionName, type Table } from './model.ts'
-import { createTable, fill, stepsOf } from './steps.ts'
+import { addWithDefault, createTable, fill, stepsOf } from './steps.ts'
 
 const DEADLOCK = '40P01'
 const PUBLICATION = 'dbz_publication'
@@ -220,6 +220,33 @@ const STEPS = stepsOf(
       },
     },
     {
+      name: "take a table out of the connector's publication, and put it back",
+      fits: (_, session) => publicationMode(session) === undefined,
+      async run(table, session) {
+        const { model, database } = session
+        const alter = (change: string): string =>
+          `DO $$ BEGIN ALTER PUBLICATION ${PUBLICATION} ${change}; EXCEPTION WHEN undefined_object OR duplicate_object THEN NULL; END $$`
+        const names = database.namesOf(table).join(', ')
+        model.harm(table)
+        const remove = `DELETE FROM ${table.name} WHERE id = ${model.drawId(table)}`
+        await session.migrate(alter(`DROP TABLE ${names}`), upsert(session, table), remove, alter(`ADD TABLE ${names}`))
+      },
+    },
+    {
+      name: 'stop an incremental snapshot that fails on a row',
+      fits: (_, { settings }) => settings['snapshot.mode'] !== 'always',
+      async run(table, session) {
+        const alter = `ALTER TABLE ${table.name}`
+        await session.check()
+        session.model.harm(table)
+        await session.run(addWithDefault(session, table), `${alter} ADD COLUMN ratio numeric(5, 2) DEFAULT 'NaN'`)
+        // The default reaches no change event, so only a read meets a value that a Connect decimal cannot hold.
+        const name = session.model.pick(session.database.namesOf(table)) ?? table.name
+        await session.failSnapshot(name, { 'decimal.handling.mode': 'precise' })
+        await session.run(`${alter} DROP COLUMN ratio`)
+      },
+    },
+    {
       name: 'attach a filled partition',
       fits: (table, session) => isPartitioned(table) && (isViaRoot(session) || !session.readsNoRows),
       run: (table, session) => attach(table, session, 'filled'),
@@ -278,16 +305,29 @@ async function dropSlots(sql: Client): Promise<void> {
   }
 }
 
+/** Creates a user with the rights that the guide asks for: it owns the tables, or may only read them and add signals. */
+function leastPrivileges(name: string, { isOwner, password }: { isOwner: boolean; password: string }): string {
+  const rights = isOwner
+    ? `DO $$ BEGIN EXECUTE format('GRANT %I, ${ROLE} TO ${name}', current_user); END $$`
+    : `ALTER DEFAULT PRIVILEGES GRANT SELECT, INSERT ON TABLES TO ${name}`
+  return `CREATE ROLE ${name} LOGIN REPLICATION PASSWORD '${password}'; ${rights}`
+}
+
 async function createDatabase(server: Readonly<Record<string, string>>, name: string, model: Model): Promise<Database> {
   const { URL: url = '', HOST = '', PORT = '', USER = '', PASSWORD = '' } = server
   const admin = await connect(url)
-  await admin.query(`CREATE DATABASE ${name} STRATEGY FILE_COPY`)
+  const { rowCount: hasStrategy } = await admin.query(
+    "SELECT WHERE current_setting('server_version_num')::int >= 150000",
+  )
+  await admin.query(`CREATE DATABASE ${name}${hasStrategy === 1 ? ' STRATEGY FILE_COPY' : ''}`)
   const sql = await connect(url, name)
   await sql.query(`CREATE SCHEMA ${STAGING}`)
   const mode = model.pick([null, null, 'all_tables', 'all_tables', 'filtered', 'filtered', 'disabled'])
   const viaRoot = !model.oneIn(3)
   if (mode === 'disabled')
     await sql.query(`CREATE PUBLICATION ${PUBLICATION} WITH (publish_via_partition_root = ${viaRoot})`)
+  const isSuperuser = mode === 'all_tables' || model.oneIn(3)
+  if (!isSuperuser) await sql.query(leastPrivileges(name, { isOwner: mode !== 'disabled', password: PASSWORD }))
   const query = (statement: string): Promise<readonly Row[]> =>
     sql.query<Row>(statement).then(
       ({ rows }) => rows,
@@ -298,11 +338,11 @@ async function createDatabase(server: Readonly<Record<string, string>>, name: st
     )
   return {
     schema: 'public',
-    description: mode === 'disabled' ? 'a publication that lists its tables' : 'no publication',
+    description: `${mode === 'disabled' ? 'a publication that lists its tables' : 'no publication'}, ${isSuperuser ? 'a' : 'no'} superuser`,
     settings: {
       'database.hostname': HOST,
       'database.port': PORT,
-      'database.user': USER,
+      'database.user': isSuperuser ? USER : name,
       'database.password': PASSWORD,
       'database.dbname': name,
       'slot.name': name,
@@ -344,6 +384,7 @@ async function createDatabase(server: Readonly<Record<string, string>>, name: st
       await dropSlots(sql)
       await sql.end()
       await admin.query(`DROP DATABASE ${name} WITH (FORCE)`)
+      await admin.query(`DROP ROLE IF EXISTS ${name}`)
       await admin.end()
     },
   }

@@ -44,7 +44,7 @@ export function fill({ model }: Session, table: Table): string {
   return insert(model, table, [...new Set(ids)])
 }
 
-function addWithDefault({ model }: Session, table: Table): string {
+export function addWithDefault({ model }: Session, table: Table): string {
   const column = model.newColumn()
   table.columns.push(column)
   const constraint = model.pick(['NOT NULL DEFAULT', 'DEFAULT'])
