@@ -1,7 +1,7 @@
 // Tests the keys of changes that are read after their table was dropped, copied or given a new key.
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { commitUntil, createDatabase, startServer } from './databases.ts'
+import { commitUntil, createDatabase, offsetField, startServer, streaming } from './databases.ts'
 
 let server: TestServer
 beforeAll(async () => {
@@ -87,4 +87,15 @@ it.skipIf(!HAS_SERVERS)('new tables are read in the order of table.include.list'
      CREATE TABLE files (id integer PRIMARY KEY, folder integer); INSERT INTO files VALUES (2, 1)`,
   )
   expect((await run.take(2)).map(({ key }) => key?.value)).toEqual([{ id: 1 }, { id: 2 }])
+})
+
+it.skipIf(!HAS_SERVERS)('a running task removes the key of a dropped table from its offsets', async () => {
+  const table = 'CREATE TABLE gone (id integer PRIMARY KEY); ALTER TABLE gone REPLICA IDENTITY FULL'
+  await using database = await createDatabase(server, table)
+  await using run = await streaming(await database.read())
+  expect(offsetField(run, 'table_keys')).toContain('id')
+  await database.sql.query('DROP TABLE gone')
+  const endMs = performance.now() + 20_000
+  await commitUntil(run, () => offsetField(run, 'table_keys') === undefined || performance.now() > endMs)
+  expect(offsetField(run, 'table_keys')).toBeUndefined()
 })

@@ -134,6 +134,7 @@ export class TableSearch {
         states.mark(name, reason, 'ALTER TABLE has filled or rewritten its rows, or a partition was truncated')
     }
     known.update(all, gone)
+    if (gone.size > 0) await log.tables.keys.findGone(this.deps.sql)
     await log.tables.renameSchemas(all)
     log.noteTables()
   }
