@@ -54,10 +54,11 @@ export async function findSlot(sql: Client, name: string): Promise<Slot | null> 
 
 /** Resets the idle timeout of a slot that has no consumer, by advancing the slot to its current position. */
 export async function keepSlot(sql: Client, name: string): Promise<void> {
+  // PostgreSQL 12 has no column `wal_status`.
   await sql.query(
     queryWithTimeout(
-      `SELECT pg_replication_slot_advance(slot_name, confirmed_flush_lsn) FROM pg_replication_slots
-       WHERE slot_name = $1 AND NOT active AND wal_status <> 'lost'
+      `SELECT pg_replication_slot_advance(slot_name, confirmed_flush_lsn) FROM pg_replication_slots s
+       WHERE slot_name = $1 AND NOT active AND to_jsonb(s) ->> 'wal_status' <> 'lost'
          AND EXISTS (SELECT 1 FROM pg_settings WHERE name = '${IDLE_LIMIT}' AND setting::bigint > 0)`,
       [name],
     ),

@@ -7,23 +7,32 @@ import type { PostgresConfig } from '../config.ts'
 import { asLostConnection } from './errors.ts'
 
 /** Session settings that make the output formats independent of the server's configuration. */
-const SESSION = [
-  "SET DateStyle = 'ISO, YMD'",
-  "SET IntervalStyle = 'iso_8601'",
-  "SET TimeZone = 'UTC'",
-  "SET bytea_output = 'hex'",
-  'SET extra_float_digits = 1',
-  'SET standard_conforming_strings = on',
-  'SET quote_all_identifiers = off',
-  "SET lc_monetary = 'C'",
+const SETTINGS = {
+  DateStyle: 'ISO, YMD',
+  IntervalStyle: 'iso_8601',
+  TimeZone: 'UTC',
+  bytea_output: 'hex',
+  extra_float_digits: '1',
+  standard_conforming_strings: 'on',
+  quote_all_identifiers: 'off',
+  lc_monetary: 'C',
   // Disable JIT. With many partitions, the planner overestimates the cost of the query that searches for new tables,
   // and would compile that query on every run.
-  'SET jit = off',
-  // Disable the timeouts that this server version has. They are meant for applications, and would abort a long snapshot
-  // on every attempt.
-  `SELECT set_config(name, '0', false) FROM pg_settings WHERE name IN
-    ('statement_timeout', 'lock_timeout', 'transaction_timeout', 'idle_in_transaction_session_timeout', 'idle_session_timeout')`,
-].join('; ')
+  jit: 'off',
+  // Disable the timeouts. They are meant for applications, and would abort a long snapshot on every attempt.
+  statement_timeout: '0',
+  lock_timeout: '0',
+  transaction_timeout: '0',
+  idle_in_transaction_session_timeout: '0',
+  idle_session_timeout: '0',
+}
+
+/**
+ * Applies the settings that this server version has. It is one statement, because older minor releases reject several
+ * on a replication connection.
+ */
+const SESSION = `SELECT set_config(key, value, false) FROM json_each_text('${JSON.stringify(SETTINGS)}')
+  WHERE current_setting(key, true) IS NOT NULL`
 
 const CLOSE_MS = 1_000
 
