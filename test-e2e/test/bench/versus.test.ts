@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { LOADS } from '../../src/bench/versus/loads.ts'
+import { LOADS, SEGMENT_BYTES } from '../../src/bench/versus/loads.ts'
 import type { Window } from '../../src/bench/versus/measured-cluster.ts'
 import { StillColdError, Turns } from '../../src/bench/versus/turns.ts'
 
@@ -16,12 +16,15 @@ const WARM: Window = {
 }
 
 /** A cluster whose windows have their number, from 1, in `done`. */
-function scripted(play: (number: number, rate: number) => Partial<Window>): Parameters<Turns['warmWindow']>[0] {
+function scripted(
+  play: (number: number, rate: number, seconds: number) => Partial<Window>,
+): Parameters<Turns['warmWindow']>[0] {
   let done = 0
   return {
     name: 'Kafka',
     favorCompilers: () => {},
-    window: async ({ rate }) => ({ ...WARM, done: ++done, ...play(done, rate) }),
+    sync: () => 0,
+    window: async ({ rate }, seconds) => ({ ...WARM, done: ++done, ...play(done, rate, seconds) }),
   }
 }
 
@@ -43,10 +46,19 @@ describe('the rising rate', () => {
 
   it.each([
     [15_000, 14_000],
-    [5_000, 4_600],
-    [0, 0],
+    [8_000, 8_000],
+    [5_000, 0],
   ])('finds the last step below a capacity of %i', async (capacity, found) => {
     expect(await highestRate((_, rate) => ({ p99Ms: rate > capacity ? 500 : 5 }))).toBe(found)
+  })
+
+  it('does not report a rate that fails in the third retention cycle', async () => {
+    const cycleBytes = LOADS.ramp.partitions * SEGMENT_BYTES
+    const play = (_: number, rate: number, seconds: number): Partial<Window> => {
+      const capacity = rate * seconds * LOADS.ramp.recordBytes > 2.9 * cycleBytes ? 15_000 : 50_000
+      return { p99Ms: rate > capacity ? 500 : 5 }
+    }
+    expect(await highestRate(play)).toBe(14_000)
   })
 
   it('ends neither at one stall nor at cold windows', async () => {

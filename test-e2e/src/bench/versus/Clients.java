@@ -20,20 +20,20 @@ public class Clients {
   public record Load(
       String title, String step, int partitions, int writers, int recordBytes, boolean hasKeys, int readers,
       Map<String, String> producer) {}
-  public record Command(String bootstrap, String topic, Load load, int rate, double seconds) {}
+  public record Command(Map<String, String> connection, String topic, Load load, int rate, double seconds) {}
   public record Answer(long done, double seconds, Collection<double[]> samples) {}
 
   /** Answers each line of JSON with one. The first failure ends the process. */
   public static void main(String[] arguments) {
     var json = new ObjectMapper().disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES);
-    Map<String, Clients> byCluster = new HashMap<>();
+    Map<Map<String, String>, Clients> byCluster = new HashMap<>();
     try (var lines = new Scanner(System.in)) {
       while (lines.hasNextLine()) {
         Command command = json.readValue(lines.nextLine(), Command.class);
-        Clients clients = byCluster.get(command.bootstrap);
+        Clients clients = byCluster.get(command.connection);
         if (clients == null || !clients.load.equals(command.load)) {
           if (clients != null) clients.close();
-          byCluster.put(command.bootstrap, clients = new Clients(command));
+          byCluster.put(command.connection, clients = new Clients(command));
         }
         System.out.println(json.writeValueAsString(clients.window(command)));
       }
@@ -63,7 +63,8 @@ public class Clients {
     for (int index = 0; index < load.partitions; index++) partitions.add(new TopicPartition(topic, index));
     boolean isConsuming = is("commit") || is("read-backlog");
     for (int writer = 0; writer < (isConsuming ? 1 : load.writers); writer++) {
-      var settings = new HashMap<String, Object>(Map.of("bootstrap.servers", command.bootstrap, "buffer.memory", 8 << 20));
+      var settings = new HashMap<String, Object>(command.connection);
+      settings.put("buffer.memory", 8 << 20);
       settings.putAll(load.producer);
       if (is("transaction")) settings.put("transactional.id", "writer-" + writer);
       producers.add(new KafkaProducer<>(settings, new ByteArraySerializer(), new ByteArraySerializer()));
@@ -76,7 +77,8 @@ public class Clients {
     if (is("read-backlog")) for (int number = 0; number < BACKLOG_RECORDS; number++) first.send(record(number, 0));
     first.flush();
     for (int reader = 0; reader < (isConsuming ? load.writers : load.readers); reader++) {
-      var settings = new HashMap<String, Object>(Map.of("bootstrap.servers", command.bootstrap, "group.id", "reader-" + reader));
+      var settings = new HashMap<String, Object>(command.connection);
+      settings.put("group.id", "reader-" + reader);
       // A fetch that waits at the end of the backlog would delay the next pass.
       if (is("read-backlog")) settings.put("fetch.max.wait.ms", 10);
       var consumer = new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer());

@@ -11,7 +11,8 @@ const JVM = ['-Dlog4j2.level=OFF', '-Xlog:disable', '-Xms1g', '-Xmx1g', '-XX:+Us
 
 /** One window of a load. A window of 0 seconds only connects the clients. */
 interface Command {
-  readonly bootstrap: string
+  /** The settings with which every client connects, `bootstrap.servers` among them. */
+  readonly connection: Readonly<Record<string, string>>
   readonly topic: string
   readonly load: Load
   readonly rate: number

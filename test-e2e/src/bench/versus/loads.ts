@@ -32,8 +32,13 @@ const NO_LINGER = { 'linger.ms': '0' }
 const LZ4 = { 'batch.size': '131072', 'linger.ms': '10', 'compression.type': 'lz4' }
 const LARGE_BUFFER = { 'buffer.memory': `${64 << 20}` }
 
+/** Retention deletes a segment of each partition whenever the partitions have received this many bytes each. */
+export const SEGMENT_BYTES: number = 256 << 20
+
 /** The light load that runs during a fault. */
 export const PROBE: Load = { ...KEYED, title: 'Probe', rate: 50 }
+/** The light load that runs during routine work. */
+export const QUICK_PROBE: Load = { ...PROBE, rate: 200, producer: NO_LINGER }
 
 /**
  * The loads, in the order in which they run. Those that create internal topics or many partitions come last, because

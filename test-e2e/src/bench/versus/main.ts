@@ -1,9 +1,10 @@
-// Compares Millrace with Apache Kafka or with another checkout, in alternating windows. Takes about 20 minutes. Needs
+// Compares Millrace with Apache Kafka or with another checkout, in alternating windows. Takes about 40 minutes. Needs
 // Linux, a JDK and Maven.
 import { millraceProgram } from '../../harness/cluster/released-program.ts'
 import { cleanAtSignal } from '../../harness/program.ts'
 import { benchmark, type Recorder } from '../../harness/report/benchmark.ts'
 import { killNode, sickenNode } from './faults.ts'
+import { FILE_SYSTEM_USAGE, useFileSystem } from './file-system.ts'
 import { JavaClients, kafkaLibs } from './java-clients.ts'
 import { type Load, LOADS, PROBE } from './loads.ts'
 import { MeasuredCluster, type Window } from './measured-cluster.ts'
@@ -18,6 +19,9 @@ const USAGE = `npm run bench -- versus [options]
                    (default: ${DEFAULT_LOADS})
   --kafka 4.4.0    the version of Kafka and its clients, which is downloaded once
   --no-kafka       runs no Kafka cluster
+  --no-fsync       also measures Millrace with flush.mode=pagecache, which is Kafka's durability
+  --tls            clients and nodes connect with TLS
+${FILE_SYSTEM_USAGE}
   --before SOURCE  also measures an installed checkout or a commit of Millrace; its figures are never published
   --seconds 5      the length of a window; a step of the ramp takes half of it
   --rounds 3       the timed windows of each system in each load
@@ -27,6 +31,9 @@ const bench = benchmark(USAGE, {
   loads: DEFAULT_LOADS,
   kafka: '4.4.0',
   'no-kafka': false,
+  'no-fsync': false,
+  tls: false,
+  'file-system': null,
   before: null,
   seconds: '5',
   rounds: '3',
@@ -39,10 +46,18 @@ const warmUpSeconds = values.cold ? null : whole('warm-up', 1)
 if (bench.isPublishing && (values.cold || values['no-kafka']))
   throw new Error('--publish needs warm windows of Kafka: omit --cold and --no-kafka')
 
+if (names.includes('sick') && (values.tls || values['file-system'] !== undefined))
+  throw new Error('--loads sick runs only without --tls and --file-system')
+
 const libs = kafkaLibs(values.kafka)
-const systems: System[] = [{ name: 'Millrace', program: await millraceProgram() }]
+const program = await millraceProgram()
+const systems: System[] = [{ name: 'Millrace', program }]
+if (values['no-fsync']) systems.push({ name: 'Millrace without fsync', program, lines: ['flush.mode=pagecache'] })
 if (values.before !== undefined) systems.push({ name: 'before', program: await millraceProgram(values.before) })
 if (!values['no-kafka']) systems.push({ name: 'Kafka', program: kafkaProgram(values.kafka) })
+
+/** What distinguishes the rows of this run from those of a default run. */
+const conditions = [...(values.tls ? ['TLS'] : []), ...useFileSystem(values['file-system'])]
 
 const throughput = comparison('kafka-throughput', 'Throughput')
 const cpu = comparison('kafka-cpu', 'CPU time per record or commit')
@@ -57,12 +72,16 @@ function comparison(name: string, heading: string): Recorder {
   const add = bench.record(name, heading, values['no-kafka'] ? [] : [`Apache Kafka ${values.kafka}`])
   const addBefore = bench.details(`${name}-before`, heading)
   return (row, system, ...figure) =>
-    (bench.isPublishing && system === 'before' ? addBefore : add)(row, system, ...figure)
+    (bench.isPublishing && system === 'before' ? addBefore : add)([row, ...conditions].join(', '), system, ...figure)
+}
+
+function prepare(system: System, java: JavaClients, cleanup: AsyncDisposableStack): Promise<MeasuredCluster> {
+  return MeasuredCluster.prepare({ ...system, usesTls: values.tls }, java, cleanup)
 }
 
 async function measureFailover(system: System, victim: number): Promise<void> {
   await using cleanup = (running = new AsyncDisposableStack())
-  const cluster = await MeasuredCluster.prepare(system, cleanup.use(new JavaClients(libs)), cleanup)
+  const cluster = await prepare(system, cleanup.use(new JavaClients(libs)), cleanup)
   const startMs = performance.now()
   await cluster.processes.startAll()
   footprint('Startup', system.name, (performance.now() - startMs) / 1_000, 's')
@@ -73,7 +92,7 @@ async function startClusters(cleanup: AsyncDisposableStack, shared?: JavaClients
   const clusters: MeasuredCluster[] = []
   for (const system of systems) {
     say(`Starting ${system.name}`)
-    const cluster = await MeasuredCluster.prepare(system, shared ?? cleanup.use(new JavaClients(libs)), cleanup)
+    const cluster = await prepare(system, shared ?? cleanup.use(new JavaClients(libs)), cleanup)
     await cluster.processes.startAll()
     clusters.push(cluster)
   }

@@ -2,13 +2,15 @@ import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { getPriority } from 'node:os'
 import { createClient } from '@millrace/client'
+import { TestCa } from '@millrace/test-servers'
 import { compilerCpuMs, compilerThreads, cpuMs, residentBytes } from '../../harness/cluster/proc.ts'
 import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { addTlsListener } from '../../harness/cluster/secure-listeners.ts'
 import { progress } from '../../harness/report/benchmark.ts'
 import { formatNumber } from '../../harness/report/result.ts'
 import { percentile, sum } from '../../harness/report/statistics.ts'
 import type { Answer, JavaClients } from './java-clients.ts'
-import type { Load } from './loads.ts'
+import { type Load, SEGMENT_BYTES } from './loads.ts'
 import type { System } from './systems.ts'
 
 /**
@@ -17,7 +19,7 @@ import type { System } from './systems.ts'
  */
 const SETTINGS = [
   'min.insync.replicas=2',
-  `log.segment.bytes=${256 << 20}`,
+  `log.segment.bytes=${SEGMENT_BYTES}`,
   `log.retention.bytes=${64 << 20}`,
   'log.retention.check.interval.ms=1000',
   'log.segment.delete.delay.ms=100',
@@ -41,24 +43,28 @@ export class MeasuredCluster {
   readonly name: System['name']
   readonly processes: ProcessCluster
   readonly #java: JavaClients
+  #connection: Readonly<Record<string, string>>
   readonly #topics = new Set<string>()
 
   private constructor(name: System['name'], processes: ProcessCluster, java: JavaClients) {
     this.name = name
     this.processes = processes
     this.#java = java
+    this.#connection = { 'bootstrap.servers': processes.bootstrap.join() }
   }
 
   /** Prepares the nodes without starting them. */
   static async prepare(system: System, java: JavaClients, cleanup: AsyncDisposableStack): Promise<MeasuredCluster> {
-    const processes = await ProcessCluster.prepare(3, SETTINGS, system.program)
+    const processes = await ProcessCluster.prepare(3, [...SETTINGS, ...(system.lines ?? [])], system.program)
     cleanup.defer(() => processes.stop())
-    return new MeasuredCluster(system.name, processes, java)
+    const cluster = new MeasuredCluster(system.name, processes, java)
+    if (system.usesTls === true) await cluster.#useTls(cleanup.adopt(new TestCa(), (ca) => ca.remove()))
+    return cluster
   }
 
   async window(load: Load, seconds: number): Promise<Window> {
-    const { bootstrap, nodes, directory } = this.processes
-    const command = { bootstrap: bootstrap.join(), topic: await this.#topicFor(load), load, rate: load.rate }
+    const { nodes, directory } = this.processes
+    const command = { connection: this.#connection, topic: await this.#topicFor(load), load, rate: load.rate }
     await this.#java.run({ ...command, seconds: 0 })
     const total = (read: (pid: number) => number): number =>
       sum(nodes.map((node) => (node.running ? read(node.pid) : NaN)))
@@ -91,6 +97,17 @@ export class MeasuredCluster {
   favorCompilers(levels: number): void {
     const threads = this.processes.nodes.flatMap(({ pid }) => [...compilerThreads(pid).keys()])
     spawnSync('renice', [`${getPriority() - levels}`, '-p', ...threads])
+  }
+
+  async #useTls(ca: TestCa): Promise<void> {
+    const addresses: string[] = []
+    for (const node of this.processes.nodes) addresses.push(`127.0.0.1:${await addTlsListener(node, ca)}`)
+    this.#connection = {
+      'bootstrap.servers': addresses.join(),
+      'security.protocol': 'SSL',
+      'ssl.truststore.type': 'PEM',
+      'ssl.truststore.location': ca.path,
+    }
   }
 
   async #topicFor({ partitions }: Load): Promise<string> {

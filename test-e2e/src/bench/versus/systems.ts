@@ -3,8 +3,12 @@ import { apacheKafka, type NodeProgram } from '../../harness/cluster/node-progra
 import { kafkaLibs } from './java-clients.ts'
 
 export interface System {
-  readonly name: 'Millrace' | 'Kafka' | 'before'
+  readonly name: 'Millrace' | 'Millrace without fsync' | 'Kafka' | 'before'
   readonly program: NodeProgram
+  /** Settings of the nodes that differ from those of the other systems. */
+  readonly lines?: readonly string[]
+  /** Whether clients and nodes connect with TLS. */
+  readonly usesTls?: boolean
 }
 
 /**

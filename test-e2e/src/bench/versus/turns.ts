@@ -1,16 +1,23 @@
 // Decides which windows count.
 import { WARM_SHARE } from '../../harness/cluster/proc.ts'
-import type { Load } from './loads.ts'
+import { type Load, SEGMENT_BYTES } from './loads.ts'
 import type { MeasuredCluster, Window } from './measured-cluster.ts'
 
 const COMPILER_PRIORITY = 10
 const LIMIT_MS = 100
 const GROWTH = 1.2
-const MIN_RATE = 100
+const RETENTION_CYCLES = 3
 
 export class StillColdError extends Error {}
 
-type Cluster = Pick<MeasuredCluster, 'name' | 'window' | 'favorCompilers'>
+type Cluster = Pick<MeasuredCluster, 'name' | 'window' | 'favorCompilers' | 'sync'>
+
+interface WindowOptions {
+  readonly rate?: number
+  readonly seconds?: number
+  /** Whether a window counts although it is cold. */
+  readonly isGood?: (window: Window) => boolean
+}
 
 /** The turns of the clusters under one load. */
 export class Turns {
@@ -18,6 +25,8 @@ export class Turns {
   readonly #seconds: number
   /** The time that is left for warm-ups, or null if cold windows count too. */
   #warmUpSeconds: number | null
+  /** The step of the ramp that each cluster sustained in its previous round. */
+  readonly #steps = new Map<Cluster, number>()
 
   constructor(load: Load, seconds: number, warmUpSeconds: number | null) {
     this.#load = load
@@ -28,12 +37,11 @@ export class Turns {
   /** Returns the next window that is warm or good enough. The window that ends a warm-up does not count. */
   async warmWindow(
     cluster: Cluster,
-    rate: number = this.#load.rate,
-    isGood?: (window: Window) => boolean,
+    { rate = this.#load.rate, seconds = this.#seconds, isGood }: WindowOptions = {},
   ): Promise<Window> {
-    const play = (): Promise<Window> => cluster.window({ ...this.#load, rate }, this.#seconds)
+    const play = (length = this.#seconds): Promise<Window> => cluster.window({ ...this.#load, rate }, length)
     for (;;) {
-      let window = await play()
+      let window = await play(seconds)
       if (this.#warmUpSeconds === null || isWarm(window) || isGood?.(window) === true) return window
       cluster.favorCompilers(COMPILER_PRIORITY)
       while (!isWarm(window) && (this.#warmUpSeconds -= window.seconds) > 0) window = await play()
@@ -43,19 +51,23 @@ export class Turns {
   }
 
   /**
-   * Returns the highest rate with a p99 within the limit. A rate fails only in two warm windows, so that neither one
-   * stall nor a compiler ends the search. If the first rate fails, the search goes downward.
+   * Returns the highest rate with a p99 within the limit across several retention cycles, or 0 if the load's own rate
+   * is too high. Short windows raise the rate until it fails twice, so that neither one stall nor a compiler ends the
+   * search. Long windows then lower it until it holds.
    */
   async highestRate(cluster: Cluster): Promise<number> {
-    const rateAt = (step: number): number => Number((this.#load.rate * GROWTH ** step).toPrecision(2))
-    const attempt = async (step: number): Promise<boolean> =>
-      isTimely(await this.warmWindow(cluster, rateAt(step), isTimely))
-    const holds = async (step: number): Promise<boolean> => (await attempt(step)) || attempt(step)
-    let step = 0
-    while (await holds(step)) step++
-    if (step > 0) return rateAt(step - 1)
-    while (rateAt(--step) >= MIN_RATE) if (await holds(step)) return rateAt(step)
-    return 0
+    const { rate: first, partitions, recordBytes } = this.#load
+    const records = (RETENTION_CYCLES * partitions * SEGMENT_BYTES) / recordBytes
+    const rateAt = (step: number): number => Number((first * GROWTH ** step).toPrecision(2))
+    const holds = async (step: number, seconds = this.#seconds): Promise<boolean> => {
+      cluster.sync()
+      return isTimely(await this.warmWindow(cluster, { rate: rateAt(step), seconds, isGood: isTimely }))
+    }
+    let step = this.#steps.get(cluster) ?? 0
+    while ((await holds(step + 1)) || (await holds(step + 1))) step++
+    while (step >= 0 && !(await holds(step, records / rateAt(step)))) step--
+    this.#steps.set(cluster, step)
+    return step < 0 ? 0 : rateAt(step)
   }
 }
 

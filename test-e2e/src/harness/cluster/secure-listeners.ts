@@ -43,6 +43,22 @@ export async function addSaslListener(
   return { port, certificate }
 }
 
+/** Adds a TLS listener beside the plaintext one, and makes the nodes use TLS too. Returns the listener's port. */
+export async function addTlsListener(node: NodeProcess, ca: TestCa): Promise<number> {
+  const [port] = (await freePorts(1)) as [number]
+  const lines = [
+    `listeners=PLAINTEXT://127.0.0.1:${node.port},SSL://127.0.0.1:${port},CONTROLLER://127.0.0.1:${node.peerPort}`,
+    `advertised.listeners=PLAINTEXT://127.0.0.1:${node.port},SSL://127.0.0.1:${port}`,
+    'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:SSL',
+    'inter.broker.listener.name=SSL',
+    'ssl.keystore.type=PEM',
+    `ssl.keystore.location=${ca.issue(`/OU=nodes/CN=node-${node.id}`).path}`,
+    ...peerLines(ca),
+  ]
+  appendFileSync(node.configFile, `${lines.join('\n')}\n`)
+  return port
+}
+
 function peerLines(ca: TestCa): readonly string[] {
   return [
     'ssl.truststore.type=PEM',

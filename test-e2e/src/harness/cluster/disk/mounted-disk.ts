@@ -1,4 +1,4 @@
-// A small file system in a file, which a test can make fail like a broken disk. Needs root and the ext4 tools of Linux.
+// A file system in a file, which a test can make fail like a broken disk. Needs root and the file system's tools.
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -14,6 +14,9 @@ function run(command: string, ...args: readonly string[]): void {
   if (status !== 0) throw new Error(`${command} ${args.join(' ')}: ${error?.message ?? stderr}`)
 }
 
+export const FILE_SYSTEMS = ['ext4', 'xfs'] as const
+export type FileSystem = (typeof FILE_SYSTEMS)[number]
+
 export class MountedDisk {
   /** The mount point. */
   readonly directory: string
@@ -21,20 +24,28 @@ export class MountedDisk {
   private readonly root: string
   private mounted = false
 
-  constructor(megabytes: number) {
+  constructor(megabytes: number, fileSystem: FileSystem = 'ext4') {
     this.root = mkdtempSync(join(tmpdir(), 'millrace-disk-'))
     this.directory = join(this.root, 'disk')
     this.image = join(this.root, 'image')
     mkdirSync(this.directory)
     writeFileSync(this.image, '')
     run('truncate', '-s', `${megabytes}M`, this.image)
-    run('mkfs.ext4', '-q', '-F', this.image)
+    run(`mkfs.${fileSystem}`, '-q', this.image)
     this.mount()
   }
 
   mount(): void {
     run('mount', '-o', 'loop', this.image, this.directory)
     this.mounted = true
+  }
+
+  /** Keeps the image out of the page cache, so that writes and syncs reach the real disk as they would without it. */
+  useDirectIo(): void {
+    const { stdout } = spawnSync('findmnt', ['--noheadings', '--output', 'SOURCE', this.directory], {
+      encoding: 'utf8',
+    })
+    run('losetup', '--direct-io=on', stdout.trim())
   }
 
   unmount(): void {
