@@ -19,6 +19,8 @@ export interface JudgeDeps {
 
 const POLL_MS = 500
 const TIMEOUT_MS = 40_000
+/** The time in which a worker rejoins the group, and its new tasks read their inputs to the end. */
+const REBALANCE_MS = 10_000
 /** A clock jump that is long enough to close all windows of a program, even if one window feeds another. */
 const IDLE_MS = 48 * 3_600_000
 
@@ -42,11 +44,19 @@ export class Judge {
 
   /** Lets the clock close all windows, stops the workers, and checks the results. */
   async checkResults(): Promise<void> {
-    const { site, machines } = this.deps
+    const { site, machines, process } = this.deps
     await this.settle()
-    site.trace('judge', 'all inputs become idle')
-    site.idleMs += IDLE_MS
-    await this.eventually('results-equal-batch', async () => (await this.findLag()) ?? this.compareResults())
+    let jump = { atMs: -Infinity, tasks: '' }
+    await this.eventually('results-equal-batch', async () => {
+      // A task that starts waits `idle` for its upstream tasks, so the clock jumps again after a late rebalance.
+      const tasks = JSON.stringify(machines.map(({ worker }) => worker?.tasks.map(({ id }) => id)))
+      if (tasks !== jump.tasks && process.now() >= jump.atMs + REBALANCE_MS) {
+        site.trace('judge', 'all inputs become idle')
+        site.idleMs += IDLE_MS
+        jump = { atMs: process.now(), tasks }
+      }
+      return (await this.findLag()) ?? this.compareResults()
+    })
     for (const machine of machines) machine.close('worker')
     await this.stopped(machines)
     await this.resultsAgree()
