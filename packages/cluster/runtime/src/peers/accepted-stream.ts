@@ -2,9 +2,8 @@ import { status } from '@grpc/grpc-js'
 import type { ServerDuplexStream } from '@grpc/grpc-js'
 import type { AcceptPeer, Lane, PeerHandler, PeerStream } from '@millrace/base'
 import type { DedicatedConnection } from './dedicated/dedicated-connection.ts'
-import { FrameQueue, type MessageSink } from './frame-queue.ts'
-import { MessageReader, type MessageReceiver } from './grpc-messages.ts'
-import { arrivingStream, takeMessages } from './http2-streams.ts'
+import { FrameQueue } from './frame-queue.ts'
+import { MessageReader } from './grpc-messages.ts'
 import { runCallback } from './run-callback.ts'
 
 /** A stream is closed if the peer sends no hello within this time. */
@@ -23,8 +22,7 @@ export class AcceptedStream implements PeerStream {
   private readonly lane: Lane
   private readonly accept: AcceptPeer
   private readonly queue: FrameQueue
-  /** Where messages go if they bypass grpc-js. */
-  private readonly stream: MessageSink | null
+  private readonly dedicated: DedicatedConnection | null
   private readonly timeout: NodeJS.Timeout
   private handler: PeerHandler | null = null
   private isEnded = false
@@ -41,21 +39,18 @@ export class AcceptedStream implements PeerStream {
     this.call = call
     this.lane = lane
     this.accept = accept
+    this.dedicated = dedicated
     this.queue = new FrameQueue(call, () => this.notify((handler) => handler.drained()))
     this.timeout = setTimeout(
       () => this.end(status.DEADLINE_EXCEEDED, `no hello within ${HELLO_TIMEOUT_MS} ms`),
       HELLO_TIMEOUT_MS,
     )
-    const receiver: MessageReceiver = {
-      message: this.received,
-      invalid: (code, details) => this.closed('broken', details, code),
-    }
-    this.stream = dedicated ?? takeArrivingStream(receiver)
     call.on('data', this.received)
     call.on('end', () => setImmediate(() => this.halfClosed()))
     call.on('cancelled', () => this.closed('broken', 'the connection to the peer broke'))
     call.on('error', (error) => this.closed('broken', error.message))
-    dedicated?.read(new MessageReader(receiver))
+    const invalid = (code: status, details: string): void => this.closed('broken', details, code)
+    dedicated?.read(new MessageReader({ message: this.received, invalid }))
   }
 
   get queuedBytes(): number {
@@ -94,7 +89,7 @@ export class AcceptedStream implements PeerStream {
     this.handler = result.handler
     if (this.isEnded) return
     this.queue.send(result.hello)
-    if (this.stream !== null) this.queue.useStream(this.stream)
+    if (this.dedicated !== null) this.queue.useStream(this.dedicated)
     for (const frame of this.early ?? []) this.queue.send(frame)
     this.early = null
     this.earlyBytes = 0
@@ -131,9 +126,4 @@ export class AcceptedStream implements PeerStream {
     const { handler } = this
     if (!this.isEnded && handler !== null) runCallback(() => callback(handler))
   }
-}
-
-function takeArrivingStream(receiver: MessageReceiver): MessageSink | null {
-  const stream = arrivingStream()
-  return stream !== null && takeMessages(stream, receiver) ? stream : null
 }

@@ -16,12 +16,12 @@ export interface FrameSink {
   write(frame: Uint8Array, written: () => void): boolean
 }
 
-/** Takes encoded messages past grpc-js: the call's HTTP/2 stream, or its dedicated connection. */
+/** Takes encoded messages past grpc-js: the call's dedicated connection. */
 export interface MessageSink {
   readonly writable: boolean
   readonly destroyed: boolean
   /** Called before the first write, with the size of all messages that went through grpc-js. */
-  takeOver?(sentBytes: number): void
+  takeOver(sentBytes: number): void
   /** Takes a piece of a message. Only the last piece has a callback. */
   write(bytes: Uint8Array, written?: (error?: Error | null) => void): void
 }
@@ -35,7 +35,7 @@ export class FrameQueue {
   private lengths: number[] = []
   private head = 0
   private full = false
-  /** The call's HTTP/2 stream, and whether frames are now written directly to it. */
+  /** The call's dedicated connection, and whether frames are now written directly to it. */
   private stream: MessageSink | null = null
   private isDirect = false
   private indirectBytes = 0
@@ -47,7 +47,7 @@ export class FrameQueue {
   }
 
   /**
-   * Switches to writing directly to the call's HTTP/2 stream. To keep the order, the switch waits until grpc-js has no
+   * Switches to writing directly to the dedicated connection. To keep the order, the switch waits until grpc-js has no
    * frames queued. Call this only after the first frame was sent.
    */
   useStream(stream: MessageSink): void {
@@ -79,7 +79,7 @@ export class FrameQueue {
   private directStream(): MessageSink | null {
     if (!this.isDirect && this.stream !== null && this.lengths.length === 0) {
       this.isDirect = true
-      this.stream.takeOver?.(this.indirectBytes)
+      this.stream.takeOver(this.indirectBytes)
     }
     return this.isDirect ? this.stream : null
   }

@@ -14,7 +14,6 @@ import { addressProblem } from '../address-problem.ts'
 import type { PeerSecurity } from '../tls/peer-security.ts'
 import { Channels } from './channels.ts'
 import { ConnectionBackoff } from './connection-backoff.ts'
-import { watchHttp2Streams } from './http2-streams.ts'
 import { KnownHosts } from './known-hosts.ts'
 import { OpenedStream } from './opened-stream.ts'
 import { PeerListener } from './peer-listener.ts'
@@ -49,7 +48,6 @@ export class GrpcPeers implements Peers {
     this.log = log
     this.security = security
     this.channels = new Channels(security)
-    watchHttp2Streams()
   }
 
   listen(at: Address, accept: AcceptPeer, done: Done<Listener>): void {

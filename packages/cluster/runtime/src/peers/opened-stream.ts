@@ -1,13 +1,11 @@
-import type { Http2Stream } from 'node:http2'
 import { status } from '@grpc/grpc-js'
-import type { ClientDuplexStream, StatusObject } from '@grpc/grpc-js'
+import type { ClientDuplexStream, Metadata, StatusObject } from '@grpc/grpc-js'
 import type { PeerHandler, PeerStream } from '@millrace/base'
 import type { ChannelLease } from './channels.ts'
 import type { DedicatedConnection } from './dedicated/dedicated-connection.ts'
 import { FrameQueue } from './frame-queue.ts'
 import { MessageReader } from './grpc-messages.ts'
-import { type ExpectedStream, expectStream, takeMessages } from './http2-streams.ts'
-import type { FrameMethod } from './peer-service.ts'
+import { type FrameMethod, STREAM_LIMIT_HEADER } from './peer-service.ts'
 import { runCallback } from './run-callback.ts'
 
 /** How long to wait for the peer's hello, and how long to wait for the peer to close its side after `close`. */
@@ -29,7 +27,6 @@ export class OpenedStream implements PeerStream {
   private readonly call: ClientDuplexStream<Uint8Array, Uint8Array>
   private readonly queue: FrameQueue
   private readonly handler: PeerHandler
-  private readonly expected: ExpectedStream
   private timeout: NodeJS.Timeout
   /** The error that made this side cancel the call, or null if there was none. */
   private problem: string | null = null
@@ -41,11 +38,13 @@ export class OpenedStream implements PeerStream {
     this.channel = channel
     this.attempted = attempted
     const { path, requestSerialize, responseDeserialize } = method
-    this.expected = expectStream((stream) => this.takeStream(stream))
-    const { metadata } = this.expected
     channel.onDedicated?.((connection) => this.takeConnection(connection))
-    this.call = channel.client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize, metadata)
+    this.call = channel.client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize)
     this.queue = new FrameQueue(this.call, () => this.notify(() => handler.drained()))
+    this.call.on('metadata', (metadata: Metadata) => {
+      const limit = Number(metadata.get(STREAM_LIMIT_HEADER)[0])
+      if (limit > 0) channel.setStreamLimit(limit)
+    })
     this.call.on('data', this.received)
     this.call.on('error', () => {})
     this.call.on('status', (end: StatusObject) => setImmediate(() => this.ended(end)))
@@ -85,13 +84,6 @@ export class OpenedStream implements PeerStream {
     connection.read(new MessageReader({ message, invalid: this.invalid }))
   }
 
-  private takeStream(stream: Http2Stream): void {
-    if (this.channel.onDedicated !== null) return
-    const limit = stream.session?.remoteSettings.maxConcurrentStreams
-    if (limit !== undefined) this.channel.setStreamLimit(limit)
-    if (takeMessages(stream, { message: this.received, invalid: this.invalid })) this.queue.useStream(stream)
-  }
-
   private readonly invalid = (code: status, details: string): void => this.fail(`${details} (${status[code]})`)
 
   private readonly received = (frame: Uint8Array): void => {
@@ -112,7 +104,6 @@ export class OpenedStream implements PeerStream {
   /** Called when either side has ended the call. */
   private ended(end: StatusObject): void {
     clearTimeout(this.timeout)
-    this.expected.forget()
     // Only these statuses leave a connection fit for new streams. CANCELLED does not: a server closes a connection on
     // which too many streams are reset, and all its other streams break.
     const isAnswered = end.code === status.OK || end.code === status.FAILED_PRECONDITION

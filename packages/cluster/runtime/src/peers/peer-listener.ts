@@ -1,6 +1,6 @@
 import { createServer } from 'node:net'
 import type { AddressInfo, Server as NetServer, Socket } from 'node:net'
-import { Server, ServerCredentials, status } from '@grpc/grpc-js'
+import { Metadata, Server, ServerCredentials, status } from '@grpc/grpc-js'
 import type { ConnectionInjector, ServerDuplexStream } from '@grpc/grpc-js'
 import {
   type AcceptPeer,
@@ -15,7 +15,7 @@ import { ioError } from '../io-error.ts'
 import type { PeerSecurity } from '../tls/peer-security.ts'
 import { AcceptedStream } from './accepted-stream.ts'
 import { DEDICATED_PREFACE, DedicatedConnection } from './dedicated/dedicated-connection.ts'
-import { SERVER_OPTIONS } from './peer-service.ts'
+import { MAX_STREAMS, SERVER_OPTIONS, STREAM_LIMIT_HEADER } from './peer-service.ts'
 import type { peerService } from './peer-service.ts'
 
 /**
@@ -27,6 +27,8 @@ const MAX_CONNECTIONS = 2048
 const UNRESERVED_CONNECTIONS = 1536
 /** A connection without a stream is closed after this time. */
 const IDLE_TIMEOUT_MS = 10_000
+
+const STREAM_LIMIT = Metadata.fromHttp2Headers({ [STREAM_LIMIT_HEADER]: `${MAX_STREAMS}` })
 
 const NOT_A_NODE =
   'closed a connection that does not come from a node: this port is only for nodes; clients and tools must connect to a Kafka listener (--bootstrap-server, not --bootstrap-controller)'
@@ -155,6 +157,7 @@ export class PeerListener {
     if (connection !== undefined && this.connections.size <= UNRESERVED_CONNECTIONS) connection.isReserved = false
     const usesReserve = connection?.isReserved === true
     if (usesReserve) this.log?.warn('crowded', { connections: this.connections.size }, CROWDED)
+    if (lane === 'bulk') call.sendMetadata(STREAM_LIMIT)
     void new AcceptedStream(call, { lane, usesReserve, dedicated: connection?.dedicated ?? null }, this.accept)
   }
 }

@@ -10,6 +10,8 @@ import type { Lane } from '@millrace/base'
 export const MAX_FRAME_BYTES = 16 * 1024 * 1024
 /** The maximum number of streams on one connection. */
 export const MAX_STREAMS = 128
+/** The response header in which a node states that number, because grpc-js does not expose the HTTP/2 settings. */
+export const STREAM_LIMIT_HEADER = 'millrace-stream-limit'
 /**
  * The HTTP/2 flow control window for data sent from the accepting node to the opening node. The other direction keeps
  * the default of 64 KB, so the receiver of bulk data must open the stream. Followers connect to their leader, and a
@@ -71,9 +73,9 @@ export function peerService(): Record<Lane, FrameMethod> & ServiceDefinition {
   const method = (lane: Lane): FrameMethod => ({
     ...(service[METHODS[lane]] as FrameMethod),
     requestSerialize: asBuffer,
-    requestDeserialize: asIs,
+    requestDeserialize: detached,
     responseSerialize: asBuffer,
-    responseDeserialize: asIs,
+    responseDeserialize: detached,
   })
   return { control: method('control'), replication: method('replication'), bulk: method('bulk') }
 }
@@ -87,6 +89,10 @@ function peerProtoPath(): string {
   return path
 }
 
-function asIs(bytes: Buffer): Uint8Array {
-  return bytes
+/** Copies a frame out of a much larger buffer, which a receiver that keeps the frame would otherwise retain. */
+function detached(bytes: Buffer): Uint8Array {
+  if (bytes.buffer.byteLength <= 2 * bytes.length) return bytes
+  const copy = Buffer.allocUnsafeSlow(bytes.length)
+  copy.set(bytes)
+  return copy
 }

@@ -1,10 +1,6 @@
-import type { Http2Stream } from 'node:http2'
 import { Socket } from 'node:net'
-import type { Readable } from 'node:stream'
 
 const TLS_RECORD_BYTES = 16 * 1024
-/** An HTTP/2 stream's own buffer holds only small messages and the beginnings of others. */
-const HTTP2_BUFFER_BYTES = 2048
 
 /**
  * All plaintext sockets of this thread read into this buffer. Allocating a buffer per read would cost 0.1 to 0.2 s of
@@ -12,7 +8,7 @@ const HTTP2_BUFFER_BYTES = 2048
  */
 const sharedBuffer = Buffer.allocUnsafeSlow(64 * 1024)
 
-/** Receives the bytes of a socket or an HTTP/2 stream. */
+/** Receives the bytes of a socket. */
 export interface ChunkReceiver {
   /** Receives a chunk, which is valid only during the call because the next read may overwrite it. */
   receive(chunk: Uint8Array): void
@@ -48,16 +44,11 @@ export function readInto(socket: Socket, receiver: ChunkReceiver): void {
   enableOnread(socket, 'encrypted' in socket ? Buffer.allocUnsafeSlow(TLS_RECORD_BYTES) : sharedBuffer, receiver)
 }
 
-/** Like {@link readInto}. Node can then free each read buffer at once, without a garbage collection. */
-export function readHttp2Into(stream: Http2Stream, receiver: ChunkReceiver): void {
-  enableOnread(stream, Buffer.allocUnsafeSlow(HTTP2_BUFFER_BYTES), receiver)
-}
-
 /**
  * Enables Node's `onread` option through private properties, because Node offers it only for outgoing sockets. If those
  * internals change, all bytes arrive in `data` events instead.
  */
-function enableOnread(stream: Readable, usual: Uint8Array, receiver: ChunkReceiver): void {
+function enableOnread(stream: Socket, usual: Uint8Array, receiver: ChunkReceiver): void {
   stream.on('data', (chunk: Buffer) => receiver.receive(chunk))
   const handle = Reflect.get(stream, findSymbol(stream, 'kHandle') ?? '_handle') as Handle | null | undefined
   if (onreadSymbols === null) process.on('uncaughtExceptionMonitor', onUncaughtException)
@@ -75,7 +66,7 @@ function enableOnread(stream: Readable, usual: Uint8Array, receiver: ChunkReceiv
   const onRead = (bytes: number, into: Uint8Array): boolean => {
     resetLastStream = reset
     const chunk = into.subarray(0, bytes)
-    // TLS and HTTP/2 keep delivering data that they read before a pause. Queue those bytes in the stream, and queue
+    // TLS keeps delivering data that it read before a pause. Queue those bytes in the stream, and queue
     // later bytes behind them to keep the order.
     if (stream.readableFlowing !== true || stream.readableLength > 0) return stream.push(Buffer.from(chunk))
     receiver.receive(chunk)

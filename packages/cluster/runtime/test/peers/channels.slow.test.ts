@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import type { Lane, Listener, PeerStream } from '@millrace/base'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { Channels } from '../../src/peers/channels.ts'
 import { GrpcPeers } from '../../src/peers/grpc-peers.ts'
 
@@ -48,6 +48,15 @@ it('only bulk streams share a channel, up to the limit of the peer, and not afte
   const second = channels.lease(ANY_PORT, 'bulk')
   expect(second.client).not.toBe(first.client)
   for (const lease of [first, second]) lease.release()
+})
+
+it('a node states how many bulk streams may share a connection', async () => {
+  const lease = vi.spyOn(Channels.prototype, 'lease')
+  onTestFinished(() => lease.mockRestore())
+  const { open } = await listening()
+  await open('bulk')
+  await Promise.all(Array.from({ length: 100 }, () => open('bulk')))
+  expect(new Set(lease.mock.results.map(({ value }) => value.client)).size).toBe(1)
 })
 
 it('the streams that a peer closes make room on a connection that stays open', async () => {
