@@ -10,7 +10,10 @@ export class TierState {
   owner: RecordValue<'tierOwner'> | null = null
   /** The names of deleted topics that may still have remote objects, by topic id. */
   deleted = new Map<Uuid, string>()
-  /** The ids of deleted topics whose remote objects have been removed, oldest first. */
+  /**
+   * The ids of deleted topics whose remote objects have been removed, oldest first. They are kept so that sweeps also
+   * remove late writes, such as those of a paused leader.
+   */
   purged = new Set<Uuid>()
   /** The tier heads, keyed by topic id and indexed by partition number. */
   private heads = new Map<Uuid, (TierHead | undefined)[]>()

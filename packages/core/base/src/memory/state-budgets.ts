@@ -1,4 +1,7 @@
-/** The kinds of state that clients leave behind on a broker. */
+/**
+ * The kinds of state that clients leave behind on a broker. Quota meters, traffic counters and fetch sessions can be
+ * rebuilt, so their tables have a fixed size instead of a budget.
+ */
 export const STATE_KINDS = [
   'producers',
   'abortedTransactions',

@@ -190,7 +190,10 @@ export class StateLedger {
     return this.shares.allows(path, bytes, shareBytes, ASSURED_SHARE * this.limits.budgetBytes())
   }
 
-  /** Returns how much loaded state has gone. It has no owner to credit, so each client may replace it. */
+  /**
+   * Returns how much loaded state has gone. It has no owner to credit, so each client may replace it in full. If the
+   * room could be taken only once, a slow leak would take it from a steady application.
+   */
   private goneBytes(usedBytes: number): number {
     return Math.max(0, (this.holder.inheritedBytes?.() ?? 0) - Math.max(0, usedBytes - this.shares.ownedBytes))
   }
