@@ -1,5 +1,5 @@
 // The differences that are kept, because Java's result loses or invents data, or because changing ours would break the
-// schemas or consumers of released connectors. docs/reference/connect/converters.md describes them for users.
+// schemas or consumers of released connectors. docs/reference/connect/converters.md has the main ones for users.
 import type { Case } from '../../../../packages/connect/connect/test/transforms/own-outcome.ts'
 import type { Difference } from './outcomes.ts'
 
