@@ -84,7 +84,12 @@ describe('MessageReader', () => {
 })
 
 describe('FrameQueue', () => {
-  /** Creates a queue whose gRPC call and HTTP/2 stream consume a frame only when the test calls `writeOne`. */
+  class Connection extends Writable {
+    readonly takeovers: number[] = []
+    takeOver = (sentBytes: number): void => void this.takeovers.push(sentBytes)
+  }
+
+  /** Creates a queue whose gRPC call and connection consume a frame only when the test calls `writeOne`. */
   function slowQueue() {
     const sent: string[] = []
     const waiting: (() => void)[] = []
@@ -95,13 +100,15 @@ describe('FrameQueue', () => {
       })
       return true
     }
-    const stream = new Writable({ write: (bytes: Buffer, _encoding, written) => void later('stream', bytes, written) })
+    const stream = new Connection({
+      write: (bytes: Buffer, _encoding, written) => void later('stream', bytes, written),
+    })
     const call = { write: (frame: Uint8Array, written: () => void) => later('call', frame, written) }
     const queue = new FrameQueue(call, () => sent.push('drained'))
     return { queue, stream, sent, writeOne: () => waiting.shift()?.() }
   }
 
-  test('writes to the HTTP/2 stream only when the call has written its frames', () => {
+  test('writes to the connection only when the call has written its frames', () => {
     const { queue, stream, sent, writeOne } = slowQueue()
     queue.send(hex('01'))
     queue.useStream(stream)
@@ -111,9 +118,10 @@ describe('FrameQueue', () => {
     queue.sendParts([hex('04'), hex('05')])
     writeOne()
     expect(sent).toEqual(['call 01', 'call 0203', 'stream 00000000020405'])
+    expect(stream.takeovers).toEqual([5 + 1 + 5 + 2])
   })
 
-  test('makes the sender wait while the HTTP/2 stream does not write', () => {
+  test('makes the sender wait while the connection does not write', () => {
     const { queue, stream, sent, writeOne } = slowQueue()
     queue.useStream(stream)
     expect([queue.send(new Uint8Array(HIGH_WATER_BYTES)), queue.queuedBytes]).toEqual([false, HIGH_WATER_BYTES])
@@ -126,7 +134,7 @@ describe('FrameQueue', () => {
     (outcome) => {
       const send = () => {
         const writes: { bytes: Buffer; done: (error: Error | null) => void }[] = []
-        const stream = new Writable({ write: (bytes: Buffer, _encoding, done) => void writes.push({ bytes, done }) })
+        const stream = new Connection({ write: (bytes: Buffer, _encoding, done) => void writes.push({ bytes, done }) })
         const { queue } = slowQueue()
         queue.useStream(stream.on('error', () => {}))
         queue.send(new Uint8Array(100_000))
@@ -157,7 +165,7 @@ describe('FrameQueue', () => {
     expect(sent.join('').replaceAll(/stream |drained/g, '')).toBe(Buffer.from(encodeMessage(parts)).toString('hex'))
   })
 
-  test('writes nothing to an HTTP/2 stream that has ended', () => {
+  test('writes nothing to a connection that has ended', () => {
     const { queue, stream } = slowQueue()
     queue.useStream(stream.end())
     expect([queue.send(hex('01')), queue.queuedBytes, stream.errored]).toEqual([false, 0, null])
