@@ -36,11 +36,12 @@ export function maxConnections(listeners: readonly string[], properties: Readonl
 /**
  * Returns how many segments each log directory may keep open. `limits` is the text of /proc/self/limits.
  *
- * After reserving descriptors for connections, we divide half of the rest among the directories. The other half is a
- * safety margin, because running out of descriptors would block writes until clients disconnect.
+ * After reserving up to half of the descriptors for connections, we divide half of the rest among the directories. The
+ * other half is a safety margin, because running out of descriptors would block writes until clients disconnect.
  */
 export function openFilesPerDirectory(limits: string, logDirectories: number, connections: number): number {
   const descriptors = Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? 0)
-  const share = Math.min((descriptors - connections) / 2, MAX_OPEN_SEGMENTS) / logDirectories
+  const unreserved = Math.max(descriptors - connections, descriptors / 2)
+  const share = Math.min(unreserved / 2, MAX_OPEN_SEGMENTS) / logDirectories
   return Math.max(LIMIT_TABLE.openFiles.value, Math.floor(share))
 }
