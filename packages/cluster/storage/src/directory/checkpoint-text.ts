@@ -1,21 +1,22 @@
 // Kafka's text formats for checkpoints. Every parser returns null for incomplete or damaged text.
-import { isUuid, type Uuid } from '@millrace/base'
+import { isUuid, type Steps, type Uuid } from '@millrace/base'
 import type { EpochStart, Mark, StoredMarks } from '../types.ts'
 import { dirName } from '../disk/file-names.ts'
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 const VERSION = '0'
+const LINES_PER_STEP = 500
 
 /**
  * Encodes an offset checkpoint: the version, the count, then one `<topic> <partition> <offset>` line per entry.
  * `offsets` is keyed by partition directory name.
  */
-export function encodeOffsets(offsets: ReadonlyMap<string, number>): Uint8Array {
+export function* encodeOffsets(offsets: ReadonlyMap<string, number>): Steps<Uint8Array> {
   const lines: string[] = []
   for (const [dir, offset] of offsets) {
     const at = dir.lastIndexOf('-')
-    lines.push(`${dir.slice(0, at)} ${dir.slice(at + 1)} ${offset}`)
+    if (lines.push(`${dir.slice(0, at)} ${dir.slice(at + 1)} ${offset}`) % LINES_PER_STEP === 0) yield
   }
   return encodeLines(lines)
 }

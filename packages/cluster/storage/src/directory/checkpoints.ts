@@ -1,5 +1,6 @@
-import { readSmallFile, replaceSmallFile, type Done, type IoError, type World } from '@millrace/base'
+import { readSmallFile, replaceSmallFile, type Done, type IoError, type Steps, type World } from '@millrace/base'
 import type { EpochStart } from '../types.ts'
+import type { BackgroundWork } from '../disk/background-work.ts'
 import {
   CLEANED_ENDS,
   HIGH_WATERMARKS,
@@ -9,6 +10,7 @@ import {
   RECOVERY_POINTS,
 } from '../disk/file-names.ts'
 import { eachLimited, inOrder, coalesce, type Step } from '../disk/flow.ts'
+import { LOGS_PER_PAUSE, type PauseDeps, producerPause } from '../disk/producer-pause.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
 import { encodeEpochs, encodeOffsets, parseOffsets } from './checkpoint-text.ts'
 
@@ -32,6 +34,19 @@ interface EpochsToWrite {
   readonly epochs: readonly EpochStart[]
 }
 
+/** What one write puts into the files. The values of each log are from one moment. */
+interface Capture extends Checkpoints {
+  readonly logStarts: ReadonlyMap<string, number>
+  readonly epochs: readonly EpochsToWrite[]
+}
+
+interface CheckpointDeps extends PauseDeps {
+  readonly path: string
+  readonly background: BackgroundWork
+  /** Set when the log directory has failed or is closed. */
+  readonly stopped: IoError | null
+}
+
 /**
  * Reads and writes the offset checkpoints of a log directory and the epoch histories of its logs. One write runs at a
  * time.
@@ -39,17 +54,19 @@ interface EpochsToWrite {
 export class DirectoryCheckpoints {
   private readonly world: World
   private readonly path: string
+  private readonly deps: CheckpointDeps
   private readonly logs: () => Iterable<SegmentedLog>
   private readonly writeNext = coalesce((done) => this.writeNow([...this.logs()], this.clean, done))
   private clean = false
   /** What this process has written to each file. A file is written only when its offsets change. */
   private readonly written = new Map<string, ReadonlyMap<string, number>>()
   /** The partitions that may appear in the checkpoint files on disk. */
-  private mentioned: ReadonlySet<string> = new Set()
+  private mentioned = new Set<string>()
 
-  constructor(world: World, path: string, logs: () => Iterable<SegmentedLog>) {
-    this.world = world
-    this.path = path
+  constructor(deps: CheckpointDeps, logs: () => Iterable<SegmentedLog>) {
+    this.world = deps.world
+    this.path = deps.path
+    this.deps = deps
     this.logs = logs
   }
 
@@ -89,7 +106,7 @@ export class DirectoryCheckpoints {
   }
 
   /**
-   * Checkpoints the state of the logs as of the start of the write. Pass `clean` if the directory is closing and
+   * Checkpoints the state of the logs as of this call or later. Pass `clean` if the directory is closing and
    * accepts no more appends.
    */
   write(done: Done<void>, clean = false): void {
@@ -98,13 +115,26 @@ export class DirectoryCheckpoints {
   }
 
   private writeNow(logs: readonly SegmentedLog[], clean: boolean, done: Done<void>): void {
+    const { deps } = this
+    deps.background.run(this.capture(logs, clean), (capture) => {
+      // A directory that stops closes its logs, so the capture may lack some that still exist.
+      if (deps.stopped === null) this.writeFiles(logs, { ...capture, clean }, done)
+      else done(deps.stopped)
+    })
+  }
+
+  private *capture(logs: readonly SegmentedLog[], clean: boolean): Steps<Capture> {
+    const epochs: EpochsToWrite[] = []
     const recoveryPoints = new Map<string, number>()
     const highWatermarks = new Map<string, number>()
     const logStarts = new Map<string, number>()
     const cleanedEnds = new Map<string, number>()
     const sizes = new Map<string, number>()
     for (const log of logs) {
+      // The name of a log that was deleted since the first step may already belong to a new log.
+      if (log.closed) continue
       const { name } = log
+      this.mentioned.add(name)
       // A quarantined log gets no recovery point, so that the next startup reads all of it.
       const recoveryPoint = clean ? log.endOffset : this.recoveryPointOf(log)
       log.offsets.promiseRecoveryPoint(recoveryPoint)
@@ -114,20 +144,22 @@ export class DirectoryCheckpoints {
       if (logStart > 0) logStarts.set(name, logStart)
       if (clean) sizes.set(name, log.sizeBytes)
       if (log.cleanedEnd > 0) cleanedEnds.set(name, log.cleanedEnd)
+      if (!log.truncation.isDelayed && log.epochs.isOutdated(log.endOffset))
+        epochs.push({ log, epochs: log.epochs.withRecords(log.endOffset) })
+      yield
     }
-    const names = new Set(highWatermarks.keys())
-    this.mentioned = new Set([...this.mentioned, ...names])
-    // Capture all values now, so that every file describes the same moment.
-    const epochs = logs
-      .filter((log) => !log.truncation.isDelayed && log.epochs.isOutdated(log.endOffset))
-      .map((log) => ({ log, epochs: log.epochs.withRecords(log.endOffset) }))
+    return { recoveryPoints, highWatermarks, logStarts, cleanedEnds, sizes, epochs }
+  }
+
+  private writeFiles(logs: readonly SegmentedLog[], capture: Capture & { clean: boolean }, done: Done<void>): void {
+    const { recoveryPoints, highWatermarks, logStarts, cleanedEnds, sizes, epochs, clean } = capture
     inOrder(
       [
         // Write the log start offsets before the epoch files, which omit the epochs below those offsets.
         this.writeStep(LOG_STARTS, logStarts),
         // Write the epoch files before the recovery points. Recovery skips the batches below a recovery point, so it
         // could not rebuild their epochs.
-        (ended) => eachLimited(epochs, PARALLEL_FILES, (entry, written) => this.writeEpochs(entry, written), ended),
+        (ended) => this.writeAllEpochs(epochs, ended),
         // Write the quarantine markers first, because the next step drops the recovery points of quarantined logs. If a
         // corrupt log had neither a marker nor a recovery point, startup would mistake the corruption for a torn tail.
         (ended) => writeQuarantineMarkers(logs, ended),
@@ -137,7 +169,7 @@ export class DirectoryCheckpoints {
         ...(clean ? [this.writeStep(LOG_SIZES, sizes)] : []),
       ],
       (error) => {
-        if (error === null) this.mentioned = names
+        if (error === null) this.mentioned = new Set(highWatermarks.keys())
         done(error)
       },
     )
@@ -161,16 +193,24 @@ export class DirectoryCheckpoints {
     return (done) => {
       if (isSame(this.written.get(name), offsets)) return done(null)
       this.written.delete(name)
-      replaceSmallFile(
-        this.world.disk,
-        this.path,
-        name,
-        encodeOffsets(offsets),
-      )((error) => {
-        if (error === null) this.written.set(name, offsets)
-        done(error)
+      this.deps.background.run(encodeOffsets(offsets), (bytes) => {
+        const replace = replaceSmallFile(this.world.disk, this.path, name, bytes)
+        replace((error) => {
+          if (error === null) this.written.set(name, offsets)
+          done(error)
+        })
       })
     }
+  }
+
+  private writeAllEpochs(epochs: readonly EpochsToWrite[], done: Done<void>, from = 0): void {
+    const to = from + LOGS_PER_PAUSE
+    const pause = producerPause(this.deps)
+    const write = (entry: EpochsToWrite, written: Done<void>): void => this.writeEpochs(entry, written)
+    eachLimited(epochs.slice(from, to), PARALLEL_FILES, write, (error) => {
+      if (error !== null || to >= epochs.length) done(error)
+      else pause(() => this.writeAllEpochs(epochs, done, to))
+    })
   }
 
   private writeEpochs({ log, epochs }: EpochsToWrite, done: Done<void>): void {

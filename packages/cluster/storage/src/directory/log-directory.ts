@@ -32,7 +32,7 @@ import { inOrder, type Step } from '../disk/flow.ts'
 import { reportForeign } from '../disk/foreign-files.ts'
 import { OpenFiles } from '../disk/open-files.ts'
 import { ShortageReporter } from '../disk/shortages.ts'
-import { SyncScheduler } from '../disk/sync-scheduler.ts'
+import { type SyncSchedule, SyncScheduler } from '../disk/sync-scheduler.ts'
 import { type DiskViews, diskViews } from '../disk/disk-views.ts'
 import { IoScheduler } from '../disk/io-scheduler.ts'
 import { IndexCache } from '../segment/index-cache.ts'
@@ -133,7 +133,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
     this.remover = new FileRemover(Object.create(base, { disk: { value: this.disks.remover } }) as World, this.space)
     this.shortages = new ShortageReporter(world, options.path)
     this.observe = options.observe ?? null
-    this.checkpoints = new DirectoryCheckpoints(world, options.path, () => this.dirs.logs())
+    this.checkpoints = new DirectoryCheckpoints(this, () => this.dirs.logs())
     this.dirs = new PartitionDirs(this)
     this.strays = new StrayCopies(this, path)
     this.compactor = new Compactor(this, () => this.dirs.logs())
@@ -242,7 +242,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
         const steps: readonly Step[] = [
           (ended) => this.watchdog.whenResponsive(() => ended(this.failed)),
           // Write everything to the segments first: the checkpoint allows the journal to drop its copy.
-          (ended) => ended(this.writeBuffer?.writeBuffered() ?? null),
+          (ended) => (this.writeBuffer === null ? ended(null) : this.writeBuffer.writeInTurns(ended)),
           (ended) => this.dirs.awaitCreations(ended),
           (ended) => this.syncRemaining(ended, schedule),
           (ended) => this.checkpoint(ended),
@@ -260,7 +260,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
    * the truncated records are still on disk, and only the journal's entry keeps a crash from bringing them back. A
    * truncation can be held up by a full disk, or by a later truncation that is not journaled yet.
    */
-  private syncRemaining(done: Done<void>, schedule?: () => number): void {
+  private syncRemaining(done: Done<void>, schedule?: SyncSchedule): void {
     const again = (): void => {
       if (this.isTruncating && this.failed === null) this.world.timers.after(TRUNCATION_POLL_US, again)
       else this.syncRemaining(done)
@@ -282,7 +282,9 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
     const { world, options } = this
     return new WriteBuffer(world, {
       bytesPerLog: options.delayedBytes ?? LIMITS.delayedBytesPerLog,
+      path: this.path,
       tails: this.tails,
+      background: this.background,
       whenResponsive: (work) => this.watchdog.whenResponsive(work),
       failed: (error) => this.fail(error),
       isResourceExhausted: (error) => this.isResourceExhausted(error),

@@ -2,14 +2,12 @@ import { type Done, IoError, isResourceShortage, LIMITS } from '@millrace/base'
 import type { CreateLog, PartitionLog } from '../types.ts'
 import { deletedDirName, dirName, STRAY, strayDirName } from '../disk/file-names.ts'
 import { tryIo, inOrder, coalesce, type Step } from '../disk/flow.ts'
+import { LOGS_PER_PAUSE, producerPause } from '../disk/producer-pause.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
 import { hasMaxLag } from '../compaction/plan.ts'
 import { PartitionDirClaims, randomHex } from './dir-claims.ts'
 import { createLog, createLogs, type CreationDeps, NO_LOG, type ParentDir, type PendingLog } from './log-creation.ts'
 import { type CopiedLog, installCopy } from './log-installation.ts'
-
-/** When this many log creations are queued, they run together as one group. */
-const GROUP_LOGS = 128
 
 /** The parent log directory. */
 export interface PartitionDirDeps extends CreationDeps {
@@ -33,6 +31,8 @@ export class PartitionDirs {
   /** The callbacks waiting for log creations to finish, with one list per creation in progress. */
   private readonly creating = new Set<(() => void)[]>()
   private readonly creationQueue: PendingLog[] = []
+  /** Whether the queue waits for a group, or for the pause after it. */
+  private isPaused = false
   /** The deleted logs whose directories could not be renamed yet, by name, with the error that prevented it. */
   private readonly pendingDeletes = new Map<string, IoError>()
 
@@ -62,12 +62,27 @@ export class PartitionDirs {
     this.beginCreations()
   }
 
+  /** Begins the queued creations. If there are many, they run in groups, one group at a time. */
   private beginCreations(): void {
     const queue = this.creationQueue
-    while (queue.length > 0 && this.creating.size < LIMITS.parallelLogs) {
-      const next = queue.splice(0, queue.length >= GROUP_LOGS ? GROUP_LOGS : 1)
-      this.createNow(next.map((pending) => this.track(pending)))
+    while (queue.length > 0 && !this.isPaused && this.creating.size < LIMITS.parallelLogs) {
+      const next = queue
+        .splice(0, queue.length >= LOGS_PER_PAUSE ? LOGS_PER_PAUSE : 1)
+        .map((pending) => this.track(pending))
+      if (next.length > 1) this.pauseAfterCreations()
+      this.createNow(next)
     }
+  }
+
+  private pauseAfterCreations(): void {
+    const pause = producerPause(this.directory)
+    this.isPaused = true
+    this.awaitCreations(() =>
+      pause(() => {
+        this.isPaused = false
+        this.beginCreations()
+      }),
+    )
   }
 
   /** Tracks a log creation as in progress until its callback is called. */

@@ -4,6 +4,9 @@ import { eachLimited } from './flow.ts'
 /** How long a sync round pauses when it is ahead of its schedule. */
 const PAUSE_US = 5000
 
+/** Returns the fraction (0 to 1) of a round's targets that should be synced by now. */
+export type SyncSchedule = (targets: number) => number
+
 /** Something that is synced in rounds. */
 export interface SyncTarget {
   /** Begins this target's sync, which covers everything that was written before this call. */
@@ -75,10 +78,9 @@ export class SyncScheduler {
   /**
    * Syncs everything written before this call. `done` receives an error if a sync fails.
    *
-   * `schedule` paces the round by returning the fraction of targets (0 to 1) that should be synced by now. Pacing stops
-   * when another sync is waiting.
+   * `schedule` paces the round until another sync is waiting.
    */
-  sync(done: Done<void>, schedule?: () => number): void {
+  sync(done: Done<void>, schedule?: SyncSchedule): void {
     if (this.ended) return done(this.failure)
     this.waiting.push(done)
     if (!this.running)
@@ -111,7 +113,7 @@ export class SyncScheduler {
     return this.waiting.length > 0 || this.urgent.size > 0 || this.syncAll
   }
 
-  private begin(schedule = (): number => 1): void {
+  private begin(schedule: SyncSchedule = () => 1): void {
     if (this.ended) return
     const waiters = this.waiting
     this.waiting = []
@@ -127,7 +129,7 @@ export class SyncScheduler {
     this.running = true
     const begun: SyncWork[] = []
     const run = (target: SyncTarget, done: Done<void>): void => {
-      if (schedule() < begun.length / targets.size && !this.isRequested && !this.ended)
+      if (schedule(targets.size) < begun.length / targets.size && !this.isRequested && !this.ended)
         return void this.options.timers.after(PAUSE_US, () => run(target, done))
       const work = target.beginSync()
       begun.push(work)

@@ -1,9 +1,13 @@
 import { type Done, type IoError, LIMITS, type Timer, type Timers, type World } from '@millrace/base'
+import type { SyncSchedule } from '../disk/sync-scheduler.ts'
 
 /** Delay before a failed checkpoint is retried. */
 const RETRY_US = 1_000_000
-/** The maximum time over which a checkpoint spreads its syncs. */
-const MAX_SPREAD_US = 2_000_000
+/** The time over which the checkpoint of a full file spreads the syncs of a few logs. */
+const FILE_SPREAD_US = 2_000_000
+/** The time that a paced checkpoint takes for each log, and for all of them. */
+const LOG_SPREAD_US = 2_500
+const MAX_SPREAD_US = 30_000_000
 
 export interface JournalCheckpointsOptions {
   readonly world: Pick<World, 'clock' | 'timers'>
@@ -12,7 +16,7 @@ export interface JournalCheckpointsOptions {
    * Runs a checkpoint, which makes the journal writes numbered below `covered` obsolete. `schedule` is passed to
    * `SyncScheduler.sync` to pace the syncs.
    */
-  readonly run: (done: Done<void>, covered: number, schedule: () => number) => void
+  readonly run: (done: Done<void>, covered: number, schedule: SyncSchedule) => void
   /** Returns the number of the first journal write that is not on disk yet. */
   readonly firstPending: () => number
 }
@@ -76,15 +80,9 @@ export class JournalCheckpoints {
     this.writtenBytes += bytes
   }
 
-  /** Starts a checkpoint that is paced to finish when the next file is half full, to avoid a burst of syncs. */
   fileFilled(): void {
-    if (this.running) return this.due()
-    const beganUs = this.clock.monotonicUs()
-    this.begin(() =>
-      this.requested
-        ? 1
-        : Math.max((2 * this.writtenBytes) / this.fileBytes, (this.clock.monotonicUs() - beganUs) / MAX_SPREAD_US),
-    )
+    if (this.running) this.due()
+    else this.beginPaced(FILE_SPREAD_US)
   }
 
   /** Begins a checkpoint unless one is running, or the last one has failed. */
@@ -118,12 +116,23 @@ export class JournalCheckpoints {
     this.busy = false
     this.timer = this.timers.after(LIMITS.journalQuietUs, () => {
       this.waitedUs += LIMITS.journalQuietUs
-      if (this.busy && this.waitedUs < LIMITS.journalCheckpointUs) this.waitForIdle()
-      else this.begin()
+      if (!this.busy) this.begin()
+      else if (this.waitedUs < LIMITS.journalCheckpointUs) this.waitForIdle()
+      else this.beginPaced(LOG_SPREAD_US)
     })
   }
 
-  private begin(schedule = (): number => 1): void {
+  /** Begins a checkpoint that avoids a burst of syncs, but finishes before half a file has been written. */
+  private beginPaced(minSpreadUs: number): void {
+    const beganUs = this.clock.monotonicUs()
+    this.begin((logs) => {
+      if (this.requested) return 1
+      const spreadUs = Math.min(Math.max(logs * LOG_SPREAD_US, minSpreadUs), MAX_SPREAD_US)
+      return Math.max((2 * this.writtenBytes) / this.fileBytes, (this.clock.monotonicUs() - beganUs) / spreadUs)
+    })
+  }
+
+  private begin(schedule: SyncSchedule = () => 1): void {
     if (this.ended !== null) return
     this.timer?.cancel()
     this.timer = null

@@ -1,4 +1,5 @@
-import { type IoError, LIMITS, type Timer, type World } from '@millrace/base'
+import { IoError, LIMITS, type Steps, type Timer, type World } from '@millrace/base'
+import type { BackgroundWork } from '../disk/background-work.ts'
 import { tryIo } from '../disk/flow.ts'
 import type { Chunk, Slab, TailCache } from '../segment/tail-cache.ts'
 
@@ -17,9 +18,12 @@ export class WriteBuffer {
   readonly bytesPerLog: number
   private readonly tails: TailCache
   private readonly world: World
+  private readonly path: string
+  private readonly background: BackgroundWork
   private readonly failed: (error: IoError) => void
   private readonly isResourceExhausted: (error: IoError) => boolean
   private readonly whenResponsive: (work: () => void) => void
+  /** The logs with buffered appends, in the order of their oldest ones. */
   private readonly logs = new Set<BufferedLog>()
   private bytes = 0
   private timer: Timer | null = null
@@ -27,8 +31,10 @@ export class WriteBuffer {
 
   constructor(world: World, options: WriteBufferOptions) {
     this.world = world
+    this.path = options.path
     this.bytesPerLog = options.bytesPerLog
     this.tails = options.tails
+    this.background = options.background
     this.failed = options.failed
     this.isResourceExhausted = options.isResourceExhausted
     this.whenResponsive = options.whenResponsive
@@ -38,10 +44,17 @@ export class WriteBuffer {
   add(log: BufferedLog, bytes: number): void {
     this.bytes += bytes
     this.logs.add(log)
-    // Write now if this buffer or the tail cache is over its limit. The buffered appends of idle logs pin cache memory
-    // that busy logs need.
-    if (this.bytes > LIMITS.delayedBytes || this.tails.isOverLimit) this.writeBuffered()
-    else this.scheduleWrite()
+    if (this.isOverLimit)
+      for (const oldest of this.logs) {
+        this.write(oldest)
+        if (!this.isOverLimit) break
+      }
+    this.scheduleWrite()
+  }
+
+  /** The tail cache counts too, because the buffered appends of idle logs pin cache memory that busy logs need. */
+  private get isOverLimit(): boolean {
+    return this.bytes > LIMITS.delayedBytes || this.tails.isOverLimit
   }
 
   /** Call this when the buffered appends of a log were written or dropped. */
@@ -57,13 +70,33 @@ export class WriteBuffer {
   writeBuffered(): IoError | null {
     let rejected: IoError | null = null
     for (const log of this.logs) {
-      const error = tryIo(() => log.writeBuffered())
-      if (error === null || this.ended) continue
+      const error = this.write(log)
       rejected ??= error
-      if (!this.isResourceExhausted(error)) this.failed(error)
     }
-    if (this.logs.size > 0) this.scheduleWrite()
     return rejected
+  }
+
+  /** Like `writeBuffered`, but in short turns. Appends that arrive meanwhile may stay in the buffer. */
+  writeInTurns(done: (error: IoError | null) => void): void {
+    this.whenResponsive(() => this.background.run(this.writeEach(), done))
+  }
+
+  private *writeEach(): Steps<IoError | null> {
+    let rejected: IoError | null = null
+    for (const log of [...this.logs]) {
+      if (this.ended) return new IoError('ECLOSED', this.path, 'the log directory is closed')
+      const error = this.logs.has(log) ? this.write(log) : null
+      rejected ??= error
+      yield
+    }
+    return rejected
+  }
+
+  private write(log: BufferedLog): IoError | null {
+    const error = tryIo(() => log.writeBuffered())
+    if (error === null || this.ended) return null
+    if (!this.isResourceExhausted(error)) this.failed(error)
+    return error
   }
 
   /** Stops automatic writes, leaving any remaining appends in the buffer. */
@@ -74,19 +107,21 @@ export class WriteBuffer {
   }
 
   private scheduleWrite(): void {
-    if (this.ended) return
+    if (this.ended || this.logs.size === 0) return
     this.timer ??= this.world.timers.after(LIMITS.delayedWriteUs, () =>
-      this.whenResponsive(() => {
+      this.writeInTurns(() => {
         this.timer = null
-        if (!this.ended) this.writeBuffered()
+        this.scheduleWrite()
       }),
     )
   }
 }
 
 export interface WriteBufferOptions {
+  readonly path: string
   readonly bytesPerLog: number
   readonly tails: TailCache
+  readonly background: BackgroundWork
   /** Runs work in the background; see `DiskWatchdog`. */
   readonly whenResponsive: (work: () => void) => void
   /** Called when a background write fails. */

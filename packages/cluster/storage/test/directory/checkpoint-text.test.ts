@@ -1,3 +1,4 @@
+import { runSteps } from '@millrace/base'
 import { describe, expect, it } from 'vitest'
 import { parseSegmentName, deletedDirName, parseDirName, strayDirName } from '../../src/disk/file-names.ts'
 import { LeaderEpochCache } from '../../src/log/leader-epoch-cache.ts'
@@ -17,9 +18,11 @@ describe('checkpoint files', () => {
       ['a-b.c_d-12', 2 ** 53 - 1],
       ['x-0', 0],
     ])
-    expect(new TextDecoder().decode(encodeOffsets(offsets))).toBe('0\n2\na-b.c_d 12 9007199254740991\nx 0 0\n')
-    expect(parseOffsets(encodeOffsets(offsets))).toEqual(offsets)
-    expect(parseOffsets(encodeOffsets(new Map()))).toEqual(new Map())
+    expect(new TextDecoder().decode(runSteps(encodeOffsets(offsets)))).toBe(
+      '0\n2\na-b.c_d 12 9007199254740991\nx 0 0\n',
+    )
+    expect(parseOffsets(runSteps(encodeOffsets(offsets)))).toEqual(offsets)
+    expect(parseOffsets(runSteps(encodeOffsets(new Map())))).toEqual(new Map())
   })
 
   it.each([

@@ -4,7 +4,7 @@ import type { PartitionLog } from '../../src/index.ts'
 import { batchAt, type Opened, openDirectory, readAll, Reports, SMALL, TOPIC_ID } from '../log-fixture.ts'
 import { SimWorld } from '../sim-world.ts'
 
-/** The first 16 creations start immediately, and the other 128 queue up and run as one group. */
+/** The first 16 creations start immediately, and the other 128 queue up and run in groups. */
 const LOGS = 16 + 128
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 
