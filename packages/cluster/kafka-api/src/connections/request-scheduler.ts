@@ -4,6 +4,8 @@ import { getOrInsert, type World } from '@millrace/base'
 export const TURN_US = 4_000
 /** How long a connection may start requests while others are waiting. */
 const QUANTUM_US = 500
+/** The least that a request or task is charged. It covers the write of the response, which comes later in the turn. */
+const MIN_CHARGE_US = 40
 
 interface ScheduledConnection {
   /** The connections of one client have the same key. */
@@ -48,7 +50,7 @@ export class RequestScheduler {
 
   /** Records the time that the start of a request has taken. */
   charge(connection: ScheduledConnection, us: number): void {
-    this.remainingUs -= us
+    this.remainingUs -= Math.max(us, MIN_CHARGE_US)
     if (this.hasTime) return
     this.lastClient = connection.clientKey
     this.schedule()
@@ -76,11 +78,12 @@ export class RequestScheduler {
 
   private readonly runTurn = (): void => {
     const { clock } = this.world
-    const endUs = clock.monotonicUs() + (this.hasAccepted ? QUANTUM_US : TURN_US)
+    let endUs = clock.monotonicUs() + (this.hasAccepted ? QUANTUM_US : TURN_US)
     // Those who have arrived during a slow request must not wait for a second one of the same client.
     this.moveToBack(this.lastClient)
     for (const [client, tasks] of this.queues) {
       this.runFirst(client, tasks)
+      endUs -= MIN_CHARGE_US
       if (clock.monotonicUs() >= endUs) break
     }
     this.hasAccepted = this.isScheduled = false

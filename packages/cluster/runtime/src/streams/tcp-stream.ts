@@ -114,7 +114,8 @@ export class TcpStream implements ByteStream, ChunkReceiver {
     this.isEnded = true
     const { socket } = this
     setImmediate(() => this.handler?.closed(reason))
-    if (socket.connecting) return void socket.destroy()
+    const isOver = socket.readableEnded && socket.writableLength === 0 && !('encrypted' in socket)
+    if (socket.connecting || isOver) return void socket.destroy()
     const linger = setTimeout(() => socket.destroy(), LINGER_MS)
     socket.once('close', () => clearTimeout(linger))
     const bothEnded = (): void => void socket.end(() => socket.destroy())
