@@ -113,7 +113,7 @@ async function collectMetrics({ broker, controller, kafka, services, certificate
   if (kafka !== null) {
     addQuotaMetrics(into, kafka)
     addRequestMetrics(into, kafka.traffic.latencies)
-    addTrafficMetrics(into, kafka.traffic)
+    await addTrafficMetrics(into, kafka.traffic)
   }
   if (controller !== null) addControllerMetrics(into, controller)
   services.metrics(into)

@@ -1,5 +1,6 @@
 import type { Exposition, MetricFamily } from '@millrace/base'
 import { type ClientTraffic, REQUEST_KINDS, type Traffic, type TrafficCounts } from '@millrace/kafka-api'
+import { timeSlices } from './time-slices.ts'
 
 type Amount = keyof typeof AMOUNTS
 
@@ -62,10 +63,12 @@ const MISSING: MetricFamily = {
 }
 
 /** Adds read and write metrics per topic and client. Zero counts are omitted, so idle topics have no series. */
-export function addTrafficMetrics(into: Exposition, traffic: Traffic): void {
-  for (const [name, counts] of traffic.topics()) {
+export async function addTrafficMetrics(into: Exposition, traffic: Traffic): Promise<void> {
+  const yieldIfDue = timeSlices()
+  for (const [name, counts] of new Map(traffic.topics())) {
     addAmounts(into, TOPIC_AMOUNTS, { labels: [name], counts })
     for (const kind of ['produce', 'fetch'] as const) addTimes(into, TOPIC_SECONDS, [name, kind], counts[kind])
+    await yieldIfDue()
   }
   for (const client of traffic.clients()) addClient(into, client)
   for (const [topic, pair] of traffic.clientTopics())
