@@ -11,17 +11,29 @@ import { javaClientJars, python } from '../service-bugs/clients.ts'
 export const TOPIC = 'load'
 const VALUE = 'x'.repeat(200)
 
+/** The settings that docs/operate/deploy.md recommends. */
+const JAVA_TUNING = ['request.timeout.ms=5000', 'socket.connection.setup.timeout.ms=2000']
+const LIBRDKAFKA_TUNING = ['socket.timeout.ms=5000', 'socket.connection.setup.timeout.ms=2000']
+
 /** Each function returns the command of a producer, or null for Millrace's, which runs in this process. */
 export const CLIENTS = {
   millrace: async (): Promise<null> => null,
-  librdkafka: (): Promise<readonly string[]> => python(join(import.meta.dirname, 'send.py')),
-  async java(): Promise<readonly string[]> {
-    const [source, jars] = [join(import.meta.dirname, 'Send.java'), javaClientJars().join(delimiter)]
-    const classes = await cached('sick-node-java', readFileSync(source, 'utf8'), (target) =>
-      step('javac', ['-cp', jars, '-d', target, source]),
-    )
-    return ['java', ...JAVA_OPTIONS, '-cp', `${classes}${delimiter}${jars}`, 'Send']
-  },
+  librdkafka,
+  java,
+  'librdkafka-tuned': async (): Promise<readonly string[]> => [...(await librdkafka()), ...LIBRDKAFKA_TUNING],
+  'java-tuned': async (): Promise<readonly string[]> => [...(await java()), ...JAVA_TUNING],
+}
+
+function librdkafka(): Promise<readonly string[]> {
+  return python(join(import.meta.dirname, 'send.py'))
+}
+
+async function java(): Promise<readonly string[]> {
+  const [source, jars] = [join(import.meta.dirname, 'Send.java'), javaClientJars().join(delimiter)]
+  const classes = await cached('sick-node-java', readFileSync(source, 'utf8'), (target) =>
+    step('javac', ['-cp', jars, '-d', target, source]),
+  )
+  return ['java', ...JAVA_OPTIONS, '-cp', `${classes}${delimiter}${jars}`, 'Send']
 }
 
 export interface Sent extends Write {
@@ -44,7 +56,7 @@ function settle(records: Records, key: string, outcome: Write['outcome']): void 
   if (sent?.outcome === 'info') records.set(key, { ...sent, endedUs: nowUs(), outcome })
 }
 
-/** An open load from clients with default settings: a record's latency counts from the time at which it was due. */
+/** An open load: a record's latency counts from the time at which it was due. */
 export class Load {
   /** The records of each client by key, and under `end-to-end` those of Millrace's client until they were consumed. */
   readonly records = new Map<string, Records>()
@@ -118,8 +130,11 @@ export class Load {
 
   private otherClient([program = '', ...args]: readonly string[], records: Records): Send {
     const { signal } = this.closing
-    const child = spawn(program, [...args, this.bootstrap.join(), TOPIC], { stdio: ['pipe', 'pipe', 'ignore'], signal })
-    child.on('error', this.warn).on('exit', (code) => this.warn(`${args.at(-1)} exited with ${code}`))
+    const child = spawn(program, [...args, `bootstrap.servers=${this.bootstrap.join()}`, TOPIC], {
+      stdio: ['pipe', 'pipe', 'ignore'],
+      signal,
+    })
+    child.on('error', this.warn).on('exit', (code) => this.warn(`${program} exited with ${code}`))
     child.stdin.on('error', this.warn)
     createInterface(child.stdout).on('line', (line) => {
       const [key = '', outcome] = line.split(' ')

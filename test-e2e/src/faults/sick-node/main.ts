@@ -32,7 +32,7 @@ ${Object.entries(GROUPS)
   .map(([name, group]) => `                     ${name}: ${Object.keys(group).join(', ')}`)
   .join('\n')}
   --victim LIST    other (default), controller, leader (of the only busy partition), or all
-  --clients LIST   millrace, java, librdkafka, or all (default); they run side by side
+  --clients LIST   ${Object.keys(CLIENTS).join(', ')}, or all (default: the first three); they run side by side
   --seconds N      how long a fault lasts (default: 300)
   --rate N         records per second of each client (default: 20)
   --load PERCENT   adds a producer at this share of the cluster's full rate, which is measured first (default: 0)
@@ -43,7 +43,7 @@ ${Object.entries(GROUPS)
 const options = benchmark(USAGE, {
   faults: 'sick',
   victim: 'other',
-  clients: 'all',
+  clients: 'millrace,librdkafka,java',
   seconds: '300',
   rate: '20',
   load: '0',

@@ -1,8 +1,8 @@
-# Sends a record for each line "PARTITION KEY VALUE", and prints "KEY ok" or "KEY fail".
+# Takes SETTING=VALUE... TOPIC. Sends a record for each line "PARTITION KEY VALUE", and prints "KEY ok" or "KEY fail".
 import os, sys, threading
 from confluent_kafka import Producer
 
-producer = Producer({'bootstrap.servers': sys.argv[1]})
+producer = Producer(dict(setting.split('=') for setting in sys.argv[1:-1]))
 
 
 def report(error, message):
@@ -17,5 +17,5 @@ def poll():
 threading.Thread(target=poll, daemon=True).start()
 for line in sys.stdin:
     partition, key, value = line.split()
-    producer.produce(sys.argv[2], value, key, int(partition), on_delivery=report)
+    producer.produce(sys.argv[-1], value, key, int(partition), on_delivery=report)
 os._exit(0)
