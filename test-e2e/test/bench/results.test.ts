@@ -39,12 +39,18 @@ describe('published results', () => {
     expect(() => shown('a')).toThrow('fewer than 3 rounds')
   })
 
-  it('refuses a comparison or a headline from another release, and labels other old figures', () => {
+  it('refuses every figure from another release', () => {
     const old = { ...comparison('Startup'), version: '0.1', commit: null }
     write('a', old)
     for (const name of ['kafka-footprint', 'b']) write(name, { ...old, others: [] })
-    for (const name of ['a', 'headline']) expect(() => shown(name)).toThrow('it measures Millrace 0.1')
-    expect(shown('b')).toContain('*Millrace 0.1; a laptop.')
+    for (const name of ['a', 'b', 'headline']) expect(() => shown(name)).toThrow('it measures Millrace 0.1')
+  })
+
+  it('marks a headline as a tie if the ranges overlap', () => {
+    const result = comparison('Startup')
+    const figures = result.figures.map((figure) => (figure.column === 'Kafka' ? { ...figure, value: 2.5 } : figure))
+    publish('kafka-footprint', { ...result, figures }, directory)
+    expect(shown('headline')).toContain('| Startup (a tie) | 2.12 s (2–3) | 2.5 s |')
   })
 
   it('keeps the rows of an earlier run only for the same commit', () => {

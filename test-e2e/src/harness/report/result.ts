@@ -33,12 +33,17 @@ export interface Result {
   readonly figures: readonly Figure[]
 }
 
-/** Returns why a result cannot be shown as a comparison or a headline, or null if it can. */
-export function whyNotComparable({ version, figures }: Result): string | null {
+/** Returns why a result is not from this release, or null if it is. */
+export function whyOutdated({ version }: Result): string | null {
   const release = (text: string): string => text.split('.', 2).join('.')
-  if (release(version) !== release(VERSION)) return `it measures Millrace ${version}, but this is ${VERSION}`
-  const weak = figures.find(({ rounds = 0 }) => rounds < MIN_ROUNDS)
-  return weak === undefined ? null : `"${weak.row}" has fewer than ${MIN_ROUNDS} rounds of ${weak.column}`
+  return release(version) === release(VERSION) ? null : `it measures Millrace ${version}, but this is ${VERSION}`
+}
+
+/** Returns why a result cannot be shown as a comparison or a headline, or null if it can. */
+export function whyNotComparable(result: Result): string | null {
+  const weak = result.figures.find(({ rounds = 0 }) => rounds < MIN_ROUNDS)
+  const whyWeak = weak === undefined ? null : `"${weak.row}" has fewer than ${MIN_ROUNDS} rounds of ${weak.column}`
+  return whyOutdated(result) ?? whyWeak
 }
 
 /** Rounds to three significant digits. Integers, which are usually counts, stay exact. */
