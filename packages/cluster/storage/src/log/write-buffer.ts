@@ -83,7 +83,8 @@ export class WriteBuffer {
 
   private *writeEach(): Steps<IoError | null> {
     let rejected: IoError | null = null
-    for (const log of [...this.logs]) {
+    // Iterate over a copy, because busy logs return to the end of the set, and the loop would never finish.
+    for (const log of Array.from(this.logs)) {
       if (this.ended) return new IoError('ECLOSED', this.path, 'the log directory is closed')
       const error = this.logs.has(log) ? this.write(log) : null
       rejected ??= error

@@ -1,5 +1,6 @@
 import { type IoError, overrideLimits } from '@millrace/base'
 import { describe, expect, it } from 'vitest'
+import { LOGS_PER_PAUSE } from '../../src/disk/producer-pause.ts'
 import type { PartitionLog } from '../../src/index.ts'
 import { batchAt, type Opened, openDirectory, readAll, Reports, SMALL, TOPIC_ID } from '../log-fixture.ts'
 import { SimWorld } from '../sim-world.ts'
@@ -59,7 +60,7 @@ describe('many new logs', () => {
     world.until(() => created.logs.length >= 16)
     syncs = 0
     complete(world, created)
-    expect(syncs).toBe(1)
+    expect(syncs).toBe((LOGS - 16) / LOGS_PER_PAUSE)
     expectSurvival(world, created, 'all')
   })
 

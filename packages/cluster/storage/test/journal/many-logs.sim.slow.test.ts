@@ -1,6 +1,7 @@
 import { assert, type IoErrorCode, overrideLimits } from '@millrace/base'
 import { expect, inject, it } from 'vitest'
 import type { PartitionLog } from '../../src/index.ts'
+import type { Journal } from '../../src/journal/journal.ts'
 import { batchAt, type Opened, openDirectory, readAll, Reports, SMALL, TOPIC_ID } from '../log-fixture.ts'
 import { SimWorld, TestRandom } from '../sim-world.ts'
 
@@ -40,10 +41,11 @@ class ManyLogs {
   step(): void {
     const random = this.#random
     const { world, directory } = this.opened
+    const { journal } = directory as unknown as { journal: Journal }
     const writer = this.writers[random.below(PARTITIONS)]!
     const { log, written, staged } = writer
     const dice = random.below(100)
-    if (dice < 55) {
+    if (dice < 50) {
       if (staged.push(1 + random.below(random.chance(50) ? 100 : 5000)) === 1) this.#write(writer)
     } else if (dice < 57) {
       log.truncate(Math.max(log.logStart, log.endOffset - random.below(4)))
@@ -59,6 +61,7 @@ class ManyLogs {
       const calls = HANGING_CALLS[random.below(HANGING_CALLS.length)]!
       world.disk.hangs = (operation, path) => calls.test(`${operation} ${path}`)
     } else if (dice < 70) world.disk.resume()
+    else if (dice < 73) journal.checkpoints.due()
     else world.run(random.below(60) ** 2)
   }
 
@@ -107,6 +110,7 @@ it.each(Array.from({ length: 40 * inject('depth') }, (_, at) => first + at))(
     const random = new TestRandom(seed + 1)
     using _ = overrideLimits({
       ioWindowBytes: 4096,
+      backgroundSteps: 1 + (seed % 4) ** 4,
       largeAppendBytes: 1 + random.below(4000),
       delayedBytesPerLog: 1 + random.below(4000),
       journalGroupEntries: 1 + random.below(10),
