@@ -43,6 +43,7 @@ interface Capture extends Checkpoints {
 interface CheckpointDeps extends PauseDeps {
   readonly path: string
   readonly background: BackgroundWork
+  readonly dirs: { logs(): Iterable<SegmentedLog>; includes(log: SegmentedLog): boolean }
   /** Set when the log directory has failed or is closed. */
   readonly stopped: IoError | null
 }
@@ -55,19 +56,17 @@ export class DirectoryCheckpoints {
   private readonly world: World
   private readonly path: string
   private readonly deps: CheckpointDeps
-  private readonly logs: () => Iterable<SegmentedLog>
-  private readonly writeNext = coalesce((done) => this.writeNow([...this.logs()], this.clean, done))
+  private readonly writeNext = coalesce((done) => this.writeNow([...this.deps.dirs.logs()], this.clean, done))
   private clean = false
   /** What this process has written to each file. A file is written only when its offsets change. */
   private readonly written = new Map<string, ReadonlyMap<string, number>>()
   /** The partitions that may appear in the checkpoint files on disk. */
   private mentioned = new Set<string>()
 
-  constructor(deps: CheckpointDeps, logs: () => Iterable<SegmentedLog>) {
+  constructor(deps: CheckpointDeps) {
     this.world = deps.world
     this.path = deps.path
     this.deps = deps
-    this.logs = logs
   }
 
   /** Reads all checkpoints. `clean` means that the last shutdown was clean, so the recorded log sizes are valid. */
@@ -115,12 +114,7 @@ export class DirectoryCheckpoints {
   }
 
   private writeNow(logs: readonly SegmentedLog[], clean: boolean, done: Done<void>): void {
-    const { deps } = this
-    deps.background.run(this.capture(logs, clean), (capture) => {
-      // A directory that stops closes its logs, so the capture may lack some that still exist.
-      if (deps.stopped === null) this.writeFiles(logs, { ...capture, clean }, done)
-      else done(deps.stopped)
-    })
+    this.deps.background.run(this.capture(logs, clean), (capture) => this.writeFiles(logs, { ...capture, clean }, done))
   }
 
   private *capture(logs: readonly SegmentedLog[], clean: boolean): Steps<Capture> {
@@ -132,7 +126,7 @@ export class DirectoryCheckpoints {
     const sizes = new Map<string, number>()
     for (const log of logs) {
       // The name of a log that was deleted since the first step may already belong to a new log.
-      if (log.closed) continue
+      if (!this.deps.dirs.includes(log)) continue
       const { name } = log
       this.mentioned.add(name)
       // A quarantined log gets no recovery point, so that the next startup reads all of it.
@@ -191,9 +185,11 @@ export class DirectoryCheckpoints {
   /** Writes one file, unless it has these offsets already. */
   private writeStep(name: string, offsets: ReadonlyMap<string, number>): Step {
     return (done) => {
-      if (isSame(this.written.get(name), offsets)) return done(null)
+      if (isSame(this.written.get(name), offsets)) return done(this.deps.stopped)
       this.written.delete(name)
       this.deps.background.run(encodeOffsets(offsets), (bytes) => {
+        // A directory that has stopped skips the epoch files of its logs, and another process may own it by now.
+        if (this.deps.stopped !== null) return done(this.deps.stopped)
         const replace = replaceSmallFile(this.world.disk, this.path, name, bytes)
         replace((error) => {
           if (error === null) this.written.set(name, offsets)

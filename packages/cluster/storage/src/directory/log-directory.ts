@@ -133,7 +133,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
     this.remover = new FileRemover(Object.create(base, { disk: { value: this.disks.remover } }) as World, this.space)
     this.shortages = new ShortageReporter(world, options.path)
     this.observe = options.observe ?? null
-    this.checkpoints = new DirectoryCheckpoints(this, () => this.dirs.logs())
+    this.checkpoints = new DirectoryCheckpoints(this)
     this.dirs = new PartitionDirs(this)
     this.strays = new StrayCopies(this, path)
     this.compactor = new Compactor(this, () => this.dirs.logs())
@@ -258,15 +258,17 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
    *
    * If a truncation has not been applied to the files yet, this method waits for it and then syncs again. Until then,
    * the truncated records are still on disk, and only the journal's entry keeps a crash from bringing them back. A
-   * truncation can be held up by a full disk, or by a later truncation that is not journaled yet.
+   * truncation can be held up by a full disk, or by a later truncation that is not journaled yet. One that is applied
+   * during the round needs another round too, because its log may have had its turn already.
    */
   private syncRemaining(done: Done<void>, schedule?: SyncSchedule): void {
     const again = (): void => {
       if (this.isTruncating && this.failed === null) this.world.timers.after(TRUNCATION_POLL_US, again)
       else this.syncRemaining(done)
     }
+    const wasTruncating = this.isTruncating
     this.scheduler.sync((error) => {
-      if (error === null && this.isTruncating) again()
+      if (error === null && (wasTruncating || this.isTruncating)) again()
       else done(error)
     }, schedule)
   }
@@ -275,7 +277,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
   writeSettled(done: Done<void>, covered?: number): void {
     const { settled } = this
     if (this.failed !== null || settled === null) return done(this.failed)
-    settled.write((error) => (error?.code === 'ECLOSED' ? done(error) : this.afterCheckpoint(error, done)), covered)
+    settled.write((error) => this.afterCheckpoint(error, done), covered)
   }
 
   private createWriteBuffer(): WriteBuffer {
@@ -340,6 +342,7 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
   }
 
   private afterCheckpoint(error: IoError | null, done: Done<void>): void {
+    if (this.stopped !== null) return done(error)
     // A resource shortage does not fail the directory: it is temporary, and the previous checkpoint is still on disk.
     if (error?.code === 'ENOSPC') this.space.release()
     else if (error !== null && !this.isResourceExhausted(error)) this.fail(error)

@@ -50,6 +50,10 @@ export class PartitionDirs {
     return this.open.has(name)
   }
 
+  includes(log: SegmentedLog): boolean {
+    return this.open.get(log.name) === log
+  }
+
   adopt(log: SegmentedLog): void {
     this.open.set(log.name, log)
     this.claims.reserve(log.dir)
