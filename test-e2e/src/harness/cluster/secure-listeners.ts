@@ -51,6 +51,7 @@ export async function addTlsListener(node: NodeProcess, ca: TestCa): Promise<num
     `advertised.listeners=PLAINTEXT://127.0.0.1:${node.port},SSL://127.0.0.1:${port}`,
     'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:SSL',
     'inter.broker.listener.name=SSL',
+    'listener.name.ssl.ssl.client.auth=none',
     'ssl.keystore.type=PEM',
     `ssl.keystore.location=${ca.issue(`/OU=nodes/CN=node-${node.id}`).path}`,
     ...peerLines(ca),
