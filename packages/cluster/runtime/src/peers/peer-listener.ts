@@ -28,8 +28,6 @@ const UNRESERVED_CONNECTIONS = 1536
 /** A connection without a stream is closed after this time. */
 const IDLE_TIMEOUT_MS = 10_000
 
-const STREAM_LIMIT = Metadata.fromHttp2Headers({ [STREAM_LIMIT_HEADER]: `${MAX_STREAMS}` })
-
 const NOT_A_NODE =
   'closed a connection that does not come from a node: this port is only for nodes; clients and tools must connect to a Kafka listener (--bootstrap-server, not --bootstrap-controller)'
 const CROWDED =
@@ -157,7 +155,7 @@ export class PeerListener {
     if (connection !== undefined && this.connections.size <= UNRESERVED_CONNECTIONS) connection.isReserved = false
     const usesReserve = connection?.isReserved === true
     if (usesReserve) this.log?.warn('crowded', { connections: this.connections.size }, CROWDED)
-    if (lane === 'bulk') call.sendMetadata(STREAM_LIMIT)
+    if (lane === 'bulk') call.sendMetadata(Metadata.fromHttp2Headers({ [STREAM_LIMIT_HEADER]: `${MAX_STREAMS}` }))
     void new AcceptedStream(call, { lane, usesReserve, dedicated: connection?.dedicated ?? null }, this.accept)
   }
 }
