@@ -7,6 +7,8 @@ const RESTORE_TABLES = new Set<TableName>(['restoreAttempt', 'restoreSource', 'r
 export class MetadataDelta {
   all = false
   configs = false
+  /** Whether clients may be waiting for the change. If not, it concerns only new or deleted replicas. */
+  isUrgent = false
   readonly brokers = new Set<number>()
   readonly topicConfigs = new Set<string>()
   /** The names of the deleted topics, keyed by topic ID. */
@@ -17,6 +19,7 @@ export class MetadataDelta {
 
   add(changes: ImageChanges): void {
     if (changes.all) this.all = true
+    this.isUrgent ||= changes.all || changes.partitions.length > 0 || changes.brokers.length > 0
     for (const { id, name } of changes.deletedTopics) this.deletedTopics.set(id, name)
     for (const { topicId, partition } of changes.partitions) this.touch(topicId, partition)
     for (const { id, partitions } of changes.createdTopics)

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import { LIMITS, type Logger, type Steps, TurnBudget, type World } from '@millrace/base'
+import { LIMITS, type Logger, type Steps, type Timer, TurnBudget, type World } from '@millrace/base'
 import {
   applyCost,
   type FollowedImage,
@@ -22,11 +22,16 @@ const OVERHEAD_BYTES = 128
  * The work per event loop turn is measured in partition changes. Loading this many snapshot bytes counts as one change.
  */
 const SNAPSHOT_CHANGE_BYTES = 128
+/** How long a reaction runs in one event loop turn, and how long it then pauses unless it is urgent. */
+const SLICE_US = 1_500
+const PAUSE_US = 4_000
+/** A reaction stops pausing after about three seconds, because the client that asked for the change is waiting. */
+const MAX_PAUSES = 500
 
 /** Receives notifications about changes to the metadata image. */
 export interface MetadataListener {
   /**
-   * Processes a metadata change in steps, which may be spread over several event loop turns. The first step runs
+   * Processes a metadata change in short steps, which may be spread over several event loop turns. The first step runs
    * immediately, and the image does not change again until the last step has run. `changes` is null if the applied
    * entries changed nothing.
    */
@@ -39,6 +44,15 @@ export interface MetadataListener {
   lostBrokers(brokers: readonly number[]): void
   /** Called if the metadata cannot be applied. Reconnecting will fetch a snapshot. */
   unreadable(): void
+}
+
+interface Reaction {
+  readonly steps: Steps
+  readonly isUrgent: boolean
+  count: number
+  slices: number
+  /** When the previous slice ended. */
+  endedUs: number
 }
 
 interface SnapshotLoad {
@@ -59,6 +73,7 @@ export class MetadataLoader {
   index = 0
   private readonly image: FollowedImage
   private readonly log: Logger
+  private readonly world: Pick<World, 'clock' | 'timers'>
   private readonly listener: MetadataListener
   private readonly budget: TurnBudget
   private frames: MetadataFrame[] = []
@@ -69,8 +84,8 @@ export class MetadataLoader {
    */
   private used = 0
   private loading: SnapshotLoad | null = null
-  private reaction: Steps | null = null
-  private reactionSteps = 0
+  private reaction: Reaction | null = null
+  private pause: Timer | null = null
   /** The term of the last entry in the image. */
   private term: number | null = null
   private checksum: number | null = null
@@ -78,11 +93,12 @@ export class MetadataLoader {
   private broken = false
   private ended = false
 
-  constructor(image: FollowedImage, { timers, log }: Pick<World, 'timers' | 'log'>, listener: MetadataListener) {
+  constructor(image: FollowedImage, world: Pick<World, 'clock' | 'timers' | 'log'>, listener: MetadataListener) {
     this.image = image
-    this.log = log
+    this.world = world
+    this.log = world.log
     this.listener = listener
-    this.budget = new TurnBudget(timers, LIMITS.metadataTurnChanges, () => this.work())
+    this.budget = new TurnBudget(world.timers, LIMITS.metadataTurnChanges, () => this.work())
   }
 
   /**
@@ -114,6 +130,7 @@ export class MetadataLoader {
   end(): void {
     this.ended = true
     this.budget.end()
+    this.endPause()
     this.restart()
   }
 
@@ -121,6 +138,7 @@ export class MetadataLoader {
     if (this.ended) return
     this.frames.push(frame)
     this.backlogBytes += frameBytes(frame)
+    this.endPause()
     // If the backlog is large, do one step per incoming frame even after this turn's budget is spent. We cannot pause
     // the controller's stream, so this extra work is how we slow down reading.
     if (this.budget.isSpent && this.backlogBytes > LIMITS.metadataBacklogBytes / 2) this.step()
@@ -134,7 +152,7 @@ export class MetadataLoader {
   /** Does one unit of work. Returns false if there was nothing to do. */
   private step(): boolean {
     const [frame] = this.frames
-    if (this.ended) return false
+    if (this.ended || this.pause !== null) return false
     if (this.reaction !== null) this.continueReaction(this.reaction)
     else if (frame === undefined) return false
     else if (frame.kind === 'snapshot') this.load(frame)
@@ -143,17 +161,41 @@ export class MetadataLoader {
   }
 
   private react(changes: MetadataDelta | null): void {
-    this.reaction = this.listener.react(changes)
-    this.reactionSteps = 0
+    const steps = this.listener.react(changes)
+    this.reaction = { steps, isUrgent: changes?.isUrgent ?? true, count: 0, slices: 0, endedUs: this.world.clock.monotonicUs() }
     this.continueReaction(this.reaction)
   }
 
-  private continueReaction(reaction: Steps): void {
-    const steps = ++this.reactionSteps
-    if (reaction.next().done !== true) return this.budget.spend()
+  /**
+   * Runs a slice of the reaction. If it is urgent or holds up later metadata, it gets at least half of the time, so
+   * that clients do not delay a failover. Otherwise it pauses, so that it does not delay the clients.
+   */
+  private continueReaction(reaction: Reaction): void {
+    const { clock, timers } = this.world
+    const isUrgent = reaction.isUrgent || this.frames.length > 0 || reaction.slices >= MAX_PAUSES
+    const nowUs = clock.monotonicUs()
+    const endUs = nowUs + Math.max(SLICE_US, isUrgent ? nowUs - reaction.endedUs : 0)
+    reaction.slices++
+    const lastCount = reaction.count + LIMITS.replicasPerTurn
+    do if (reaction.steps.next().done === true) return this.endReaction(reaction)
+    while (++reaction.count < lastCount && clock.monotonicUs() < endUs)
+    reaction.endedUs = clock.monotonicUs()
+    if (isUrgent) return this.budget.spend()
+    this.pause = timers.after(PAUSE_US, () => {
+      this.endPause()
+      this.work()
+    })
+  }
+
+  private endPause(): void {
+    this.pause?.cancel()
+    this.pause = null
+  }
+
+  private endReaction({ count, slices }: Reaction): void {
     this.reaction = null
     this.index = this.image.index
-    if (steps > 1) this.log.info({ index: this.index, steps }, 'a change of many replicas is applied')
+    if (count >= LIMITS.replicasPerTurn) this.log.info({ index: this.index, steps: slices }, 'a change of many replicas is applied')
     this.listener.followed()
   }
 

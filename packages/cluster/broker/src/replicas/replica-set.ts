@@ -1,4 +1,4 @@
-import { ErrorCode, LIMITS, type Steps, type Uuid } from '@millrace/base'
+import { ErrorCode, type Steps, type Uuid } from '@millrace/base'
 import { isElectedUncleanly, type PartitionImage, UNASSIGNED, topicIncarnation } from '@millrace/metadata'
 import type { MetadataDelta } from '../controller-link/metadata-delta.ts'
 import type { DirectoryGenerations } from '../directories/directory-generations.ts'
@@ -30,9 +30,6 @@ const RESTART_US = 1_000_000
  * be damaged too, and then this log may still be needed.
  */
 const KEPT_AFTER_UNCLEAN_ELECTION_US = 2_000_000
-
-/** How long a metadata change may use one event loop turn of a node that has little else to do. */
-const TURN_US = 1_500
 
 /** Creates, replaces and removes the replicas of this broker, according to the committed metadata. */
 export class ReplicaSet implements ReplicaOwner {
@@ -95,24 +92,9 @@ export class ReplicaSet implements ReplicaOwner {
   *imageChanged(changes: MetadataDelta): Steps {
     this.postponed = new Set()
     try {
-      yield* this.inTurns(this.applyChanges(changes, this.postponed))
+      yield* this.applyChanges(changes, this.postponed)
     } finally {
       this.postponed = null
-    }
-  }
-
-  /** Combines steps into turns. Their cost varies: a removal closes files and renames a directory. */
-  private *inTurns(steps: Steps): Steps {
-    const { clock } = this.replicaDeps.world
-    for (let isDone = false, endedUs = clock.monotonicUs(); ;) {
-      // A busy node gives half of its time, so that its clients do not delay a failover.
-      const nowUs = clock.monotonicUs()
-      const endUs = nowUs + Math.max(TURN_US, nowUs - endedUs)
-      for (let left = LIMITS.replicasPerTurn; !isDone && left > 0 && clock.monotonicUs() < endUs; left--)
-        isDone = steps.next().done === true
-      if (isDone) return
-      endedUs = clock.monotonicUs()
-      yield
     }
   }
 
