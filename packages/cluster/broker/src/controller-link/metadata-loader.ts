@@ -162,7 +162,13 @@ export class MetadataLoader {
 
   private react(changes: MetadataDelta | null): void {
     const steps = this.listener.react(changes)
-    this.reaction = { steps, isUrgent: changes?.isUrgent ?? true, count: 0, slices: 0, endedUs: this.world.clock.monotonicUs() }
+    this.reaction = {
+      steps,
+      isUrgent: changes?.isUrgent ?? true,
+      count: 0,
+      slices: 0,
+      endedUs: this.world.clock.monotonicUs(),
+    }
     this.continueReaction(this.reaction)
   }
 
@@ -195,7 +201,8 @@ export class MetadataLoader {
   private endReaction({ count, slices }: Reaction): void {
     this.reaction = null
     this.index = this.image.index
-    if (count >= LIMITS.replicasPerTurn) this.log.info({ index: this.index, steps: slices }, 'a change of many replicas is applied')
+    if (count >= LIMITS.replicasPerTurn)
+      this.log.info({ index: this.index, steps: slices }, 'a change of many replicas is applied')
     this.listener.followed()
   }
 

@@ -155,7 +155,7 @@ export const LIMIT_TABLE = {
   producerSnapshotRemovals: limit(128, 1),
 
   // Storage: background work.
-  /** How many logs are created or opened in parallel. */
+  /** How many logs are opened or closed in parallel. */
   parallelLogs: limit(16, 1),
   /**
    * How many segments are synced in parallel. Kept low, because reads and journal writes also need the disk and the
