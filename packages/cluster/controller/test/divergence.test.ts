@@ -8,7 +8,7 @@ import { Cluster, FakeBroker } from './cluster.ts'
 function positionOf(broker: FakeBroker, { log, time }: Cluster): MetadataLoader['position'] {
   const feed = new MetadataLoader(
     createImage(),
-    { log, timers: time },
+    { log, timers: time, clock: time },
     { *react() {}, followed() {}, lostBrokers() {}, unreadable() {} },
   )
   for (const frame of broker.frames) if (frame.kind === 'records' || frame.kind === 'snapshot') feed.enqueue(frame)

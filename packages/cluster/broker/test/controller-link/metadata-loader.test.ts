@@ -33,7 +33,7 @@ const entryAt = (index: number): { index: number; term: number; payload: Uint8Ar
 class Follower implements MetadataListener {
   readonly time = new VirtualTime()
   readonly image = createImage()
-  readonly feed = new MetadataLoader(this.image, { timers: this.time, log: new MemoryLogger() }, this)
+  readonly feed = new MetadataLoader(this.image, { timers: this.time, clock: this.time, log: new MemoryLogger() }, this)
   /** The settings that this listener has processed. */
   readonly known = new Set<string>()
   unreadables = 0
@@ -85,6 +85,7 @@ test('every change reaches the follower, whatever happens between two turns', ()
     const draw = new Draw(new SeededRandom(String(seed)))
     using _ = overrideLimits({
       metadataTurnChanges: draw.between(1, 5),
+      replicasPerTurn: draw.between(1, 3),
       snapshotTurnRecords: draw.between(1, 5),
       metadataBacklogBytes: draw.pick([1, 1000, 1 << 20]),
     })
@@ -106,7 +107,7 @@ test('every change reaches the follower, whatever happens between two turns', ()
         feed.enqueue({ kind: 'records', entries: [], committedIndex: sent, lost: { brokers: [sent] } })
       else follower.entries(sent + 1, (sent = to))
     }
-    time.pass(1)
+    while (time.step());
     expect([seed, feed.index, follower.known.size, follower.unreadables]).toEqual([seed, ENTRIES, ENTRIES, 0])
   }
 })
@@ -121,8 +122,23 @@ test('one turn applies only so many entries', () => {
   expect(indexes).toEqual([3, 6, 8])
 })
 
+test.each([
+  { steps: 10, isFollowed: false, tookUs: 40_000 },
+  { steps: 10, isFollowed: true, tookUs: 0 },
+  { steps: 5_000, isFollowed: false, tookUs: 2_000_000 },
+])('a routine change pauses for a bounded time, and only while no other waits: %o', ({ steps, isFollowed, tookUs }) => {
+  using _ = overrideLimits({ replicasPerTurn: 1 })
+  const follower = new Follower()
+  const beganUs = follower.time.monotonicUs()
+  follower.steps = () => (follower.image.index === 1 ? steps : 0)
+  follower.entries(1, 1)
+  if (isFollowed) follower.entries(2, 2)
+  while (follower.feed.index === 0) follower.time.step()
+  expect(follower.time.monotonicUs() - beganUs).toBe(tookUs)
+})
+
 test('frames that arrive faster than the turns do not pile up', () => {
-  using _ = overrideLimits({ metadataTurnChanges: 1, metadataBacklogBytes: 1000 })
+  using _ = overrideLimits({ metadataTurnChanges: 1, replicasPerTurn: 1, metadataBacklogBytes: 1000 })
   const follower = new Follower()
   follower.steps = () => 3
   for (let index = 1; index <= 100; index++) follower.entries(index, index)
@@ -150,6 +166,7 @@ test.each([false, true])(
 )
 
 test('nothing happens after the end', () => {
+  using _ = overrideLimits({ replicasPerTurn: 1 })
   const follower = new Follower()
   follower.steps = () => 2
   follower.entries(1, 1)

@@ -1,4 +1,4 @@
-import { type Disk, type Done, type File, type IoError, replaceSmallFile } from '@millrace/base'
+import { type Disk, type Done, type File, type IoError, LIMITS, replaceSmallFile } from '@millrace/base'
 import type { BatchObserver, CreateLog } from '../types.ts'
 import { dirName, PARTITION_METADATA, parseSuffixedDirName, TOPIC_NAME } from '../disk/file-names.ts'
 import { tryIo, eachLimited, inOrder, type Step } from '../disk/flow.ts'
@@ -9,9 +9,6 @@ import { SegmentedLog } from '../log/partition-log.ts'
 import type { LogDeps } from '../log/log-deps.ts'
 import { encodePartitionMetadata } from './checkpoint-text.ts'
 import type { PartitionDirClaims } from './dir-claims.ts'
-
-/** How many logs get their files at once. With more, journal writes wait behind their syncs and blocking calls. */
-export const PARALLEL_CREATIONS = 3
 
 /** A placeholder result to pass with an error. Callers check the error first, so they never use it. */
 export const NO_LOG = null as unknown as SegmentedLog
@@ -53,7 +50,12 @@ export function createLogs(deps: CreationDeps, parent: ParentDir, group: readonl
   const steps: Step[] = [
     (ended) => eachLimited(creations, Infinity, (creation, next) => creation.record(() => next(null)), ended),
     (ended) =>
-      eachLimited(creations, PARALLEL_CREATIONS, (creation, next) => creation.writeFiles([], () => next(null)), ended),
+      eachLimited(
+        creations,
+        LIMITS.parallelCreations,
+        (creation, next) => creation.writeFiles([], () => next(null)),
+        ended,
+      ),
     parent.syncDirEntries,
   ]
   inOrder(steps, (error) => {

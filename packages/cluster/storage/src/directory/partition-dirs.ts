@@ -1,4 +1,4 @@
-import { type Done, IoError, isResourceShortage } from '@millrace/base'
+import { type Done, IoError, isResourceShortage, LIMITS } from '@millrace/base'
 import type { CreateLog, PartitionLog } from '../types.ts'
 import { deletedDirName, dirName, STRAY, strayDirName } from '../disk/file-names.ts'
 import { tryIo, inOrder, coalesce, type Step } from '../disk/flow.ts'
@@ -6,15 +6,7 @@ import { LOGS_PER_PAUSE, producerPause } from '../disk/producer-pause.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
 import { hasMaxLag } from '../compaction/plan.ts'
 import { PartitionDirClaims, randomHex } from './dir-claims.ts'
-import {
-  createLog,
-  createLogs,
-  type CreationDeps,
-  NO_LOG,
-  PARALLEL_CREATIONS,
-  type ParentDir,
-  type PendingLog,
-} from './log-creation.ts'
+import { createLog, createLogs, type CreationDeps, NO_LOG, type ParentDir, type PendingLog } from './log-creation.ts'
 import { type CopiedLog, installCopy } from './log-installation.ts'
 
 /** The parent log directory. */
@@ -77,7 +69,7 @@ export class PartitionDirs {
   /** Begins the queued creations. If there are many, they run in groups, one group at a time. */
   private beginCreations(): void {
     const queue = this.creationQueue
-    while (queue.length > 0 && !this.isPaused && this.creating.size < PARALLEL_CREATIONS) {
+    while (queue.length > 0 && !this.isPaused && this.creating.size < LIMITS.parallelCreations) {
       const next = queue.splice(0, LOGS_PER_PAUSE).map((pending) => this.track(pending))
       if (next.length > 1) this.pauseAfterCreations()
       this.createNow(next)

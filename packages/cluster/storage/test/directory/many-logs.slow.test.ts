@@ -1,12 +1,13 @@
-import { type IoError, overrideLimits } from '@millrace/base'
+import { type IoError, LIMITS, overrideLimits } from '@millrace/base'
 import { describe, expect, it } from 'vitest'
 import { LOGS_PER_PAUSE } from '../../src/disk/producer-pause.ts'
 import type { PartitionLog } from '../../src/index.ts'
 import { batchAt, type Opened, openDirectory, readAll, Reports, SMALL, TOPIC_ID } from '../log-fixture.ts'
 import { SimWorld } from '../sim-world.ts'
 
-/** The first 16 creations start immediately, and the other 128 queue up and run in groups. */
-const LOGS = 16 + 128
+/** The first creations start immediately, and the other 128 queue up and run in groups. */
+const FIRST = LIMITS.parallelCreations
+const LOGS = FIRST + 128
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 
 interface Created {
@@ -57,10 +58,10 @@ describe('many new logs', () => {
     let syncs = 0
     world.disk.fault = (operation, path) => void (syncs += Number(operation === 'syncDir' && path === '/data'))
     const created = createAll(opened)
-    world.until(() => created.logs.length >= 16)
+    world.until(() => created.logs.length >= FIRST)
     syncs = 0
     complete(world, created)
-    expect(syncs).toBe((LOGS - 16) / LOGS_PER_PAUSE)
+    expect(syncs).toBe((LOGS - FIRST) / LOGS_PER_PAUSE)
     expectSurvival(world, created, 'all')
   })
 
@@ -93,7 +94,7 @@ describe('many new logs', () => {
   ] as const)(
     'are neither created after a shutdown nor damaged by it (%s, from offset %i)',
     (flushMode, startOffset) => {
-      using _ = overrideLimits({ parallelLogs: 2 })
+      using _ = overrideLimits({ parallelCreations: 2 })
       const world = new SimWorld(1)
       const { directory } = openDirectory(world, { flushMode })
       let reported = 0

@@ -214,7 +214,7 @@ describe('the sync of a large append', () => {
   })
 
   it('fails concurrent log creations and their waiters if it fails', () => {
-    using _ = overrideLimits({ parallelLogs: 1 })
+    using _ = overrideLimits({ parallelCreations: 1 })
     const { world, directory, append } = settled()
     const errors: (string | undefined)[] = []
     const request = { topic: 'new', topicId: TOPIC_ID, config: DEFAULT_LOG_CONFIG, startOffset: 0 }
