@@ -1,4 +1,4 @@
-// Compares Millrace with Apache Kafka or with another checkout, in alternating windows. Takes about 40 minutes. Needs
+// Compares Millrace with Apache Kafka or with another checkout, in alternating windows. Takes about 70 minutes. Needs
 // Linux, a JDK and Maven.
 import { millraceProgram } from '../../harness/cluster/released-program.ts'
 import { cleanAtSignal } from '../../harness/program.ts'
