@@ -182,9 +182,11 @@ export class MetadataLoader {
     const nowUs = clock.monotonicUs()
     const endUs = nowUs + Math.max(SLICE_US, isUrgent ? nowUs - reaction.endedUs : 0)
     reaction.slices++
-    const lastCount = reaction.count + LIMITS.replicasPerTurn
-    do if (reaction.steps.next().done === true) return this.endReaction(reaction)
-    while (++reaction.count < lastCount && clock.monotonicUs() < endUs)
+    for (let left = LIMITS.replicasPerTurn; left > 0; left--) {
+      if (reaction.steps.next().done === true) return this.endReaction(reaction)
+      reaction.count++
+      if (clock.monotonicUs() >= endUs) break
+    }
     reaction.endedUs = clock.monotonicUs()
     if (isUrgent) return this.budget.spend()
     this.pause = timers.after(PAUSE_US, () => {

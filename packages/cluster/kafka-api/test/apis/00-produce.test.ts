@@ -237,7 +237,7 @@ describe('Produce', () => {
     Object.assign(replica as object, { behind: null })
     for (const done of behind) done()
     for (let i = 0; i < 4; i++) {
-      world.time.turn()
+      world.time.pass(0)
       client.end.deliver()
     }
     expect(replica?.endOffset).toBe(200)
@@ -255,7 +255,7 @@ describe('Produce', () => {
       client.send(ProduceApi, 9, produceRequest('t', records, { acks: 0, transactionalId: 'tx' }))
     const go = (): void => {
       for (let i = 0; i < 4; i++) {
-        world.time.turn()
+        world.time.pass(0)
         client.end.deliver()
       }
     }

@@ -389,7 +389,7 @@ describe('a client that fails to log in all the time', () => {
     if (client.end.closedByServer) return true
     client.send(SaslHandshakeApi, 1, { mechanism: 'PLAIN' })
     client.send(SaslAuthenticateApi, 2, { authBytes: Buffer.from('\0alice\0wrong') })
-    world.time.turn()
+    world.time.pass(0)
     return false
   }
 

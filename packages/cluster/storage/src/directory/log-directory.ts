@@ -281,12 +281,8 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
   }
 
   private createWriteBuffer(): WriteBuffer {
-    const { world, options } = this
-    return new WriteBuffer(world, {
-      bytesPerLog: options.delayedBytes ?? LIMITS.delayedBytesPerLog,
-      path: this.path,
-      tails: this.tails,
-      background: this.background,
+    return new WriteBuffer(this, {
+      bytesPerLog: this.options.delayedBytes ?? LIMITS.delayedBytesPerLog,
       whenResponsive: (work) => this.watchdog.whenResponsive(work),
       failed: (error) => this.fail(error),
       isResourceExhausted: (error) => this.isResourceExhausted(error),

@@ -29,12 +29,12 @@ export class WriteBuffer {
   private timer: Timer | null = null
   private ended = false
 
-  constructor(world: World, options: WriteBufferOptions) {
+  constructor({ world, path, tails, background }: WriteBufferDeps, options: WriteBufferOptions) {
     this.world = world
-    this.path = options.path
+    this.path = path
     this.bytesPerLog = options.bytesPerLog
-    this.tails = options.tails
-    this.background = options.background
+    this.tails = tails
+    this.background = background
     this.failed = options.failed
     this.isResourceExhausted = options.isResourceExhausted
     this.whenResponsive = options.whenResponsive
@@ -118,11 +118,16 @@ export class WriteBuffer {
   }
 }
 
-export interface WriteBufferOptions {
+/** The log directory. */
+interface WriteBufferDeps {
+  readonly world: World
   readonly path: string
-  readonly bytesPerLog: number
   readonly tails: TailCache
   readonly background: BackgroundWork
+}
+
+export interface WriteBufferOptions {
+  readonly bytesPerLog: number
   /** Runs work in the background; see `DiskWatchdog`. */
   readonly whenResponsive: (work: () => void) => void
   /** Called when a background write fails. */

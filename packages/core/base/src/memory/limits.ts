@@ -157,8 +157,8 @@ export const LIMIT_TABLE = {
   // Storage: background work.
   /** How many logs are opened or closed in parallel. */
   parallelLogs: limit(16, 1),
-  /** How many new logs get their files at once. With more, journal writes wait behind their syncs and blocking calls. */
-  parallelCreations: limit(3, 1),
+  /** How many new logs get their files at once. With more, journal writes wait behind their syncs. */
+  parallelCreations: limit(4, 1),
   /**
    * How many segments are synced in parallel. Kept low, because reads and journal writes also need the disk and the
    * thread pool.
