@@ -7,7 +7,7 @@ const RESTORE_TABLES = new Set<TableName>(['restoreAttempt', 'restoreSource', 'r
 export class MetadataDelta {
   all = false
   configs = false
-  /** Whether clients may be waiting for the change. If not, it concerns only new or deleted replicas. */
+  /** Whether brokers or existing partitions have changed, as in a failover. */
   isUrgent = false
   readonly brokers = new Set<number>()
   readonly topicConfigs = new Set<string>()

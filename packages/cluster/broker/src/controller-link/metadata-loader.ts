@@ -49,6 +49,7 @@ export interface MetadataListener {
 interface Reaction {
   readonly steps: Steps
   readonly isUrgent: boolean
+  /** The number of steps that have run. */
   count: number
   slices: number
   /** When the previous slice ended. */

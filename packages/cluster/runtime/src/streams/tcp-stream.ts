@@ -114,8 +114,9 @@ export class TcpStream implements ByteStream, ChunkReceiver {
     this.isEnded = true
     const { socket } = this
     setImmediate(() => this.handler?.closed(reason))
-    const isOver = socket.readableEnded && socket.writableLength === 0 && !('encrypted' in socket)
-    if (socket.connecting || isOver) return void socket.destroy()
+    // After the peer's EOF, a plaintext socket with nothing left to write needs no graceful shutdown.
+    const isDrained = socket.readableEnded && socket.writableLength === 0 && !('encrypted' in socket)
+    if (socket.connecting || isDrained) return void socket.destroy()
     const linger = setTimeout(() => socket.destroy(), LINGER_MS)
     socket.once('close', () => clearTimeout(linger))
     const bothEnded = (): void => void socket.end(() => socket.destroy())
