@@ -4,7 +4,7 @@ import type { BrokerReplica } from '../replicas/replica.ts'
 import { DelayWindow } from './delay-window.ts'
 import type { Pinger } from './pinger.ts'
 
-/** The end of a log that a follower has yet to acknowledge. */
+/** An offset that a follower has yet to acknowledge. */
 interface AwaitedAck {
   readonly replica: BrokerReplica
   readonly offset: number
@@ -34,11 +34,13 @@ export class PeerHealth {
     return this.pinger.timeouts >= HEALTH.probeTimeouts
   }
 
-  /** Starts to time the peer's ack for the end of this log, unless another ack is being timed. */
+  /** Starts to time the ack that the peer owes for this log, unless another ack is being timed. */
   awaitAck(replica: BrokerReplica, nowMs: number): void {
-    if (this.awaited !== null || !this.lacks(replica, replica.log.endOffset)) return
+    if (this.awaited !== null) return
+    const offset = this.owedOffset(replica)
+    if (!this.lacks(replica, offset)) return
     const { hasAnswered, baselineMs } = this.pinger
-    this.awaited = { replica, offset: replica.log.endOffset }
+    this.awaited = { replica, offset }
     this.acks.begin(nowMs + (hasAnswered ? baselineMs : 0))
   }
 
@@ -77,6 +79,16 @@ export class PeerHealth {
     const isStuck = isOverdue && pings.recentMs < HEALTH.slowMs
     const ackDelay = { lastingMs: isStuck ? recentMs : lastingMs, recentMs }
     return { brokerId, brokerEpoch, pings, acks: ackDelay, isUnreachable }
+  }
+
+  /**
+   * A follower that keeps up owes an ack only for what was sent to it. At full load, the producers' whole backlog waits
+   * on the leader for whichever link is slightly slower than the others.
+   */
+  private owedOffset({ sessions, machine, log }: BrokerReplica): number {
+    const keepsUp = !this.isDemoted && machine.followerLagUs(this.brokerId) < HEALTH.outageMs * 1000
+    const session = keepsUp ? sessions.find(({ brokerId }) => brokerId === this.brokerId) : undefined
+    return session?.next ?? log.endOffset
   }
 
   private lacks({ machine, image, outOfService }: BrokerReplica, offset: number): boolean {

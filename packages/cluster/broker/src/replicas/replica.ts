@@ -65,6 +65,8 @@ export interface ReplicaDeps extends LeaderAppendsDeps, FollowerAppendsDeps, Tra
 export interface FollowerSender {
   readonly session: number
   readonly brokerId: number
+  /** The offset to send next. */
+  readonly next: number
   /** Signals that the log has more records to send. */
   wake(): void
   close(): void

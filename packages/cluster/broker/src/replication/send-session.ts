@@ -26,7 +26,6 @@ export class SendSession implements FollowerSender {
   readonly brokerId: number
   /** The session's number on the stream. */
   readonly session: number
-  /** The offset to send next. */
   next: number
   /** Whether the session is in one of its stream's send queues. */
   queued = false
