@@ -13,6 +13,8 @@ updates:
     ignore:
       - dependency-name: millrace
       - dependency-name: '@millrace/*'
+      # Later versions are slower: see packages/core/records/src/crc.ts.
+      - dependency-name: '@node-rs/crc32'
       # The types stay at the version of Node that runs the sources.
       - dependency-name: '@types/node'
         update-types: ['version-update:semver-major']

@@ -10,7 +10,6 @@ import type { Plugin } from 'rolldown'
 const LAZY: ReadonlySet<string> = new Set([
   '@grpc/grpc-js',
   '@grpc/proto-loader',
-  '@node-rs/crc32',
   'classic-level',
   'level',
   'lz4-napi',

@@ -1,16 +1,28 @@
-import { crc32c as native } from '@node-rs/crc32'
+import { readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
 
 type Checksum = (bytes: Uint8Array, before?: number) => number
 
 /** The CRC implementation. It is chosen on first use, because a bundled program may run without the native package. */
 let checksum: Checksum = (bytes, before) => {
-  try {
-    native(new Uint8Array(1))
-    checksum = native
-  } catch {
-    checksum = portableCrc32c
-  }
+  checksum = nativeCrc32c() ?? portableCrc32c
   return checksum(bytes, before)
+}
+
+/**
+ * The package is pinned to 1.10.7, because 1.10.8 is three to five times slower on x64. That version kills the process
+ * as it loads if the CPU lacks SSE4.2, as QEMU's default model does.
+ */
+function nativeCrc32c(): Checksum | null {
+  try {
+    const mayLackSse = process.platform === 'linux' && process.arch === 'x64'
+    if (mayLackSse && !readFileSync('/proc/cpuinfo', 'latin1').includes('sse4_2')) return null
+    // The packaging finds the dependency by the name of this function.
+    const lazyPackage = createRequire(import.meta.url)
+    return (lazyPackage('@node-rs/crc32') as { crc32c: Checksum }).crc32c
+  } catch {
+    return null
+  }
 }
 
 const POLYNOMIAL = 0x82f63b78
