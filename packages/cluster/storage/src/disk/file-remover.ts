@@ -3,6 +3,7 @@ import {
   type DirEntry,
   type Done,
   IoError,
+  isResourceShortage,
   LIMITS,
   type Removal,
   type Steps,
@@ -61,10 +62,13 @@ export class FileRemover {
 
   /** Removes the paths after the delay. With `erases`, `eraseSoon` applies to them once they are due. */
   removeLater(paths: readonly string[], delayMs: number, { erases = false } = {}): void {
+    this.schedule(paths, this.space.full ? 0 : delayMs, { erases })
+  }
+
+  private schedule(paths: readonly string[], delayMs: number, { erases = false } = {}): void {
     if (this.ended) return
     if (this.world.disk.removeGradually !== undefined) for (const path of paths) this.queued.add(path)
-    const delayUs = this.space.full ? 0 : delayMs * 1000
-    const timer = this.world.timers.after(delayUs, () => {
+    const timer = this.world.timers.after(delayMs * 1000, () => {
       this.removeAll(timer)
       if (erases) this.eraseSoon()
     })
@@ -195,11 +199,12 @@ export class FileRemover {
   private afterRemove(path: string, error: IoError | null, done: Done<void>): void {
     const isRetry = this.retried.delete(path)
     if (error === null || error.code === 'ENOENT') return done(null)
-    // Retry once for a deleted log's directory, so that a transient error does not leave a whole log behind. Other
-    // paths are not retried, because their names may be reused.
-    if (!isRetry && isDeletedLog(path)) {
+    // Retry a deleted log's directory, so that a transient error does not leave a whole log behind. A shortage fails
+    // all queued directories at once, so it is waited out. Other errors get one retry. Other paths are not retried,
+    // because their names may be reused.
+    if (isDeletedLog(path) && (!isRetry || isResourceShortage(error))) {
       this.retried.add(path)
-      this.removeLater([path], RETRY_MS)
+      this.schedule([path], RETRY_MS)
     } else this.world.log.warn({ path, error }, 'cannot remove a deleted file; the next startup will retry')
     done(null)
   }

@@ -78,3 +78,16 @@ it('a backlog delays an erasure by a minute at most', () => {
   world.run(2 * SECOND_US)
   expect(sum(steps)).toBe(100_000 * MB)
 })
+
+it.each([false, true])('deleted logs are removed after a long shortage of descriptors (disk full: %s)', (full) => {
+  const world = new SimWorld(1)
+  const space = Object.assign(new DiskSpace({ world, path: '/', reserveBytes: 0, changed: () => {} }), { full })
+  const dir = '/topic-0.0123-delete'
+  let attempts = 0
+  world.disk.put(`${dir}/00000000000000000000.log`, new Uint8Array(1))
+  world.disk.fault = () => (++attempts > 0 && world.nowUs < 10 * SECOND_US ? 'EMFILE' : undefined)
+  new FileRemover(world, space).removeLater([dir], 0)
+  world.run(12 * SECOND_US)
+  expect(world.disk.has(dir)).toBe(false)
+  expect(attempts).toBeLessThan(15)
+})
