@@ -1,6 +1,7 @@
 import { overrideLimits } from '@millrace/base'
 import { describe, expect, inject, it } from 'vitest'
 import { LargeBatchList, MANY_SNAPSHOTS } from './batch-list.ts'
+import { DirectoryScenario, fewAtOnceFor } from './directory-scenario.ts'
 import { LargeAppendsScenario, largeAppendsFor } from './large-appends-scenario.ts'
 import { Scenario } from './scenario.ts'
 import { shortTurnsFor } from './log-fixture.ts'
@@ -32,6 +33,16 @@ describe('a log with random operations and crashes', () => {
     run.run(250)
     expect(run.crashes).toBeGreaterThan(0)
   })
+
+  it.each(Array.from({ length: seeds }, (_, i) => first + i))(
+    'keeps its records beside logs that are deleted and re-created, seed %i',
+    (seed) => {
+      using _ = fewAtOnceFor(seed)
+      const run = new DirectoryScenario(seed)
+      run.run(250)
+      expect(run.lives).toBeGreaterThan(1)
+    },
+  )
 
   it.each(Array.from({ length: seeds }, (_, i) => first + i))('keeps a large observer state, seed %i', (seed) => {
     using _ = overrideLimits(MANY_SNAPSHOTS)

@@ -3,6 +3,7 @@
 import { parseArgs } from 'node:util'
 import { overrideLimits } from '@millrace/base'
 import { LargeBatchList, MANY_SNAPSHOTS } from './batch-list.ts'
+import { DirectoryScenario, fewAtOnceFor } from './directory-scenario.ts'
 import { LargeAppendsScenario, largeAppendsFor } from './large-appends-scenario.ts'
 import { Scenario } from './scenario.ts'
 import { shortTurnsFor } from './log-fixture.ts'
@@ -51,6 +52,10 @@ const KINDS: Readonly<Record<string, (seed: number, trace: string[]) => void>> =
   'a log with large appends': (seed, trace) => {
     using _ = largeAppendsFor(seed)
     new LargeAppendsScenario(seed, trace).run(STEPS)
+  },
+  'a directory of logs': (seed, trace) => {
+    using _ = fewAtOnceFor(seed)
+    new DirectoryScenario(seed, trace).run(STEPS)
   },
   'a compacted log': (seed) => new CompactionLife(seed).run(COMPACTED_STEPS),
 }

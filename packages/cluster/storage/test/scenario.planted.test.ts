@@ -18,10 +18,14 @@ import { SegmentStore } from '../src/log/segment-store.ts'
 import { TruncationState } from '../src/log/truncation-state.ts'
 import { LogTruncator } from '../src/log/truncator.ts'
 import { DirectoryLoader } from '../src/directory/directory-loader.ts'
+import { PartitionDirs } from '../src/directory/partition-dirs.ts'
+import { DirectoryCheckpoints } from '../src/directory/checkpoints.ts'
+import { directoryOf } from './log-fixture.ts'
+import { DirectoryScenario, fewAtOnceFor } from './directory-scenario.ts'
 import { LargeAppendsScenario, largeAppendsFor } from './large-appends-scenario.ts'
 import { Scenario } from './scenario.ts'
 import { isFound, plant, plantValue, restore } from './planting.ts'
-import { TestRandom } from './sim-world.ts'
+import { SimWorld, TestRandom } from './sim-world.ts'
 
 const MAX_SEEDS = 60
 
@@ -172,6 +176,35 @@ const LARGE_APPEND_BUGS: Readonly<Record<string, () => void>> = {
     ),
 }
 
+interface Directory {
+  readonly scheduler: SyncScheduler
+  readonly isTruncating: boolean
+  syncRemaining(done: Done<void>): void
+}
+
+const DIRECTORY_BUGS: Readonly<Record<string, () => void>> = {
+  'a checkpoint that misses a truncation that is applied during its syncs': () =>
+    plant(
+      directoryOf(new SimWorld(1)).constructor as { prototype: Directory },
+      'syncRemaining',
+      (right) =>
+        function (this: Directory, done: Done<void>) {
+          this.scheduler.sync((error) => (this.isTruncating ? right.call(this as never, done as never) : done(error)))
+        },
+    ),
+  'a new log that inherits the checkpoints of a deleted one': () =>
+    plant(DirectoryCheckpoints, 'mentions', () => () => false),
+  'a queue of creations that stays paused': () =>
+    plant(
+      PartitionDirs,
+      'pauseAfterCreations',
+      () =>
+        function (this: PartitionDirs) {
+          this['isPaused'] = true
+        },
+    ),
+}
+
 describe('random operations find', () => {
   it.each(Object.keys(BUGS))('%s', (bug) => {
     BUGS[bug]?.()
@@ -183,6 +216,15 @@ describe('random operations find', () => {
     const live = (seed: number): void => {
       using _ = largeAppendsFor(seed)
       new LargeAppendsScenario(seed).run(250)
+    }
+    expect(isFound(MAX_SEEDS, live)).toBe(true)
+  })
+
+  it.each(Object.keys(DIRECTORY_BUGS))('%s', (bug) => {
+    DIRECTORY_BUGS[bug]?.()
+    const live = (seed: number): void => {
+      using _ = fewAtOnceFor(seed)
+      new DirectoryScenario(seed).run(250)
     }
     expect(isFound(MAX_SEEDS, live)).toBe(true)
   })
