@@ -61,6 +61,15 @@ describe('the rising rate', () => {
     expect(await highestRate(play)).toBe(14_000)
   })
 
+  it('follows a capacity that changes between rounds', async () => {
+    const turns = new Turns(LOADS.ramp, 1, 10)
+    let capacity = 0
+    const cluster = scripted((_, rate) => ({ p99Ms: rate > capacity ? 500 : 5 }))
+    const found = []
+    for (capacity of [15_000, 15_000, 30_000, 5_000, 21_000, 13_000]) found.push(await turns.highestRate(cluster))
+    expect(found).toEqual([14_000, 14_000, 29_000, 0, 20_000, 12_000])
+  })
+
   it('ends neither at one stall nor at cold windows', async () => {
     const play = (number: number, rate: number): Partial<Window> =>
       [4, 5, 6].includes(number)

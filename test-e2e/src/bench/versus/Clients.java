@@ -12,13 +12,13 @@ import org.apache.kafka.common.serialization.*;
 
 /** The producers and consumers of one load on one cluster. They stay connected until the cluster gets another load. */
 public class Clients {
-  static final int TRANSACTION_RECORDS = 10, BACKLOG_RECORDS = 300_000;
+  static final int TRANSACTION_RECORDS = 10, BACKLOG_RECORDS = 300_000, TIMED_EVERY = 16;
   static final Duration POLL = Duration.ofMillis(100);
   static final ExecutorService THREADS = Executors.newCachedThreadPool();
 
   // These three records are described in loads.ts and java-clients.ts.
   public record Load(
-      String title, String step, int partitions, int writers, int recordBytes, boolean hasKeys, int readers,
+      String title, String step, int partitions, int writers, int recordBytes, boolean hasKeys, int readers, int limitMs,
       Map<String, String> producer) {}
   public record Command(Map<String, String> connection, String topic, Load load, int rate, double seconds) {}
   public record Answer(long done, double seconds, Collection<double[]> samples) {}
@@ -50,7 +50,7 @@ public class Clients {
   final List<KafkaProducer<byte[], byte[]>> producers = new ArrayList<>();
   final List<KafkaConsumer<byte[], byte[]>> consumers = new ArrayList<>();
   final Map<TopicPartition, Long> starts = new HashMap<>(), backlogEnds = new HashMap<>();
-  final AtomicLong done = new AtomicLong();
+  final AtomicLong done = new AtomicLong(), lateAllowed = new AtomicLong();
   final Queue<double[]> samples = new ConcurrentLinkedQueue<>();
   volatile Exception refusal;
   volatile long windowStart;
@@ -94,6 +94,7 @@ public class Clients {
   Answer window(Command command) throws Exception {
     done.set(0);
     samples.clear();
+    lateAllowed.set((long) (command.rate * command.seconds / (load.hasKeys ? 1 : TIMED_EVERY) / 100) + 1);
     windowStart = System.nanoTime();
     List<Future<?>> writing = new ArrayList<>(), reading = new ArrayList<>();
     for (int number = 0; number < load.writers; number++) {
@@ -110,7 +111,7 @@ public class Clients {
   Void write(int writer, int rate, long end) throws Exception {
     long pause = rate == 0 ? 0 : 1_000_000_000L * load.writers / rate;
     long next = System.nanoTime() + pause * writer / load.writers;
-    for (long number = writer * 1_000_000L; System.nanoTime() < end; number++, next += pause) {
+    for (long number = writer * 1_000_000L; System.nanoTime() < end && lateAllowed.get() >= 0; number++, next += pause) {
       if (pause > 0) LockSupport.parkNanos(next - System.nanoTime());
       // A latency begins when the record was due, or a producer that blocks would hide the delay of the records behind.
       step(writer, number, pause > 0 ? Math.min(next, System.nanoTime()) : System.nanoTime());
@@ -123,7 +124,7 @@ public class Clients {
     switch (load.step) {
       case "send" -> {
         // The loads without keys are so fast that timing every record would slow the producer.
-        boolean isTimed = load.readers == 0 && (load.hasKeys || number % 16 == 0);
+        boolean isTimed = load.readers == 0 && (load.hasKeys || number % TIMED_EVERY == 0);
         producers.get(writer).send(record(number, due), (answer, error) -> {
           if (error != null) refusal = error;
           done.incrementAndGet();
@@ -162,7 +163,9 @@ public class Clients {
   }
 
   void time(long due) {
-    samples.add(new double[] {(due - windowStart) / 1e6, (System.nanoTime() - due) / 1e6});
+    double latencyMs = (System.nanoTime() - due) / 1e6;
+    samples.add(new double[] {(due - windowStart) / 1e6, latencyMs});
+    if (load.limitMs > 0 && latencyMs > load.limitMs) lateAllowed.decrementAndGet();
   }
 
   /** The first eight bytes of the value hold the time at which the record was due. */

@@ -10,6 +10,8 @@ export interface Load {
   readonly hasKeys: boolean
   /** Records per second of all writers together; 0 for as many as possible. */
   readonly rate: number
+  /** A window ends as soon as its p99 is certain to exceed this; 0 for no limit. */
+  readonly limitMs: number
   /** The number of consumers, each of which reads all records. With consumers, a latency ends at the consumer. */
   readonly readers: number
   /** Settings of the producers that differ from their defaults. */
@@ -23,6 +25,7 @@ const USUAL = {
   recordBytes: 1_000,
   hasKeys: false,
   rate: 0,
+  limitMs: 0,
   readers: 0,
   producer: {},
 } as const
@@ -49,7 +52,7 @@ export const LOADS = {
   large: { ...USUAL, title: 'Batches of 256 KB', producer: { 'batch.size': '262144', 'linger.ms': '20' } },
   lz4: { ...USUAL, title: 'lz4, batches of 128 KB', producer: LZ4 },
   'one-by-one': { ...SMALL, title: 'One send at a time', step: 'send-and-wait', producer: NO_LINGER },
-  ramp: { ...USUAL, title: 'Highest rate with a p99 within 100 ms', rate: 8_000 },
+  ramp: { ...USUAL, title: 'Highest rate with a p99 within 100 ms', rate: 8_000, limitMs: 100 },
   zstd: { ...USUAL, title: 'zstd, 10,000 records/s', rate: 10_000, producer: { 'compression.type': 'zstd' } },
   commits: { ...SMALL, title: 'Offset commits', step: 'commit', writers: 4 },
   backlog: { ...USUAL, title: 'Reading a backlog', step: 'read-backlog' },

@@ -1,10 +1,9 @@
 // Decides which windows count.
 import { WARM_SHARE } from '../../harness/cluster/proc.ts'
-import { type Load, SEGMENT_BYTES } from './loads.ts'
+import { type Load, LOADS, SEGMENT_BYTES } from './loads.ts'
 import type { MeasuredCluster, Window } from './measured-cluster.ts'
 
 const COMPILER_PRIORITY = 10
-const LIMIT_MS = 100
 const GROWTH = 1.2
 const RETENTION_CYCLES = 3
 
@@ -53,7 +52,7 @@ export class Turns {
   /**
    * Returns the highest rate with a p99 within the limit across several retention cycles, or 0 if the load's own rate
    * is too high. Short windows raise the rate until it fails twice, so that neither one stall nor a compiler ends the
-   * search. Long windows then lower it until it holds.
+   * search. Long windows then lower it until it holds. Later rounds use only long windows, from the previous result.
    */
   async highestRate(cluster: Cluster): Promise<number> {
     const { rate: first, partitions, recordBytes } = this.#load
@@ -63,9 +62,12 @@ export class Turns {
       cluster.sync()
       return isTimely(await this.warmWindow(cluster, { rate: rateAt(step), seconds, isGood: isTimely }))
     }
-    let step = this.#steps.get(cluster) ?? 0
-    while ((await holds(step + 1)) || (await holds(step + 1))) step++
-    while (step >= 0 && !(await holds(step, records / rateAt(step)))) step--
+    const lasts = (step: number): Promise<boolean> => holds(step, records / rateAt(step))
+    const previous = this.#steps.get(cluster)
+    let step = previous ?? 0
+    if (previous === undefined) while ((await holds(step + 1)) || (await holds(step + 1))) step++
+    else while (await lasts(step + 1)) step++
+    if (step <= (previous ?? step)) while (step >= 0 && !(await lasts(step))) step--
     this.#steps.set(cluster, step)
     return step < 0 ? 0 : rateAt(step)
   }
@@ -76,5 +78,5 @@ function isWarm({ compilerShare }: Window): boolean {
 }
 
 function isTimely({ p99Ms }: Window): boolean {
-  return p99Ms <= LIMIT_MS
+  return p99Ms <= LOADS.ramp.limitMs
 }
