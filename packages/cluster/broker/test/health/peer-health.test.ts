@@ -18,8 +18,15 @@ it.each([
   expect(peer.acks.waitingMs(60_000)).toBe(waitingMs)
 })
 
+interface Link {
+  readonly queuedMs: number
+  readonly inFlightMs: number
+  readonly isConnected: boolean
+  readonly isDemoted: boolean
+}
+
 /** The lasting delay of a follower under a steady load of one record per millisecond. */
-function ackDelayMs({ queuedMs, inFlightMs, isConnected, isDemoted }): number {
+function ackDelayMs({ queuedMs, inFlightMs, isConnected, isDemoted }: Link): number {
   const peer = new PeerHealth(3, 1, { waits: new DelayWindow(), hasAnswered: true, baselineMs: 0 } as Pinger)
   peer.isDemoted = isDemoted
   const lagMs = queuedMs + inFlightMs
