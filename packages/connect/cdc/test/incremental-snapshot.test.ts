@@ -1,5 +1,7 @@
+import { randomUUID } from 'node:crypto'
 import type { SourceMap } from '@millrace/connect'
-import { beforeEach, describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, inject, it } from 'vitest'
+import { drawOf } from '../../connect/test/draw.ts'
 import {
   ChangeEvents,
   type Chunk,
@@ -14,6 +16,7 @@ import {
 } from '../src/index.ts'
 import { parsed } from './configs.ts'
 
+const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 const notes: string[] = []
 const note = (_fields: object, event: string): void => void notes.push(event)
 const log = { debug: note, info: () => undefined, warn: note, error: note, child: () => log } as never
@@ -27,6 +30,8 @@ class Rows implements ChunkSource {
   readonly requests: ChunkRequest[] = []
   /** The transactions whose changes are not yet visible to chunk reads. */
   readonly unseen = new Set<number>()
+  /** The IDs of the rows that cannot be converted. */
+  readonly bad = new Set<number>()
   private readonly tables: Readonly<Record<string, readonly number[]>>
 
   constructor(tables: Readonly<Record<string, readonly number[]>>) {
@@ -60,7 +65,9 @@ class Rows implements ChunkSource {
       path,
       events: own,
       identity: ['id'],
-      rows,
+      rows: rows.filter(({ row }) => !this.bad.has(row.id)),
+      errors: rows.filter(({ row }) => this.bad.has(row.id)).map(() => new Error('a bad row')),
+      lastKey: rows.at(-1)?.key ?? [],
       until: [String(all.at(-1))],
       isLast: rows.length === left.length,
       mayMiss: (transaction) => this.unseen.has(transaction),
@@ -133,6 +140,58 @@ describe('an incremental snapshot', () => {
     if (event === 'a later mark') states.mark('public.orders', 'altered')
     await window(new IncrementalSnapshot(first.progress, log, states), event === 'an error' ? new Rows({}) : rows)
     expect(states.of('public.orders').kind).toBe(kind)
+  })
+
+  it(`ends a warning exactly if it has read all rows since, whatever happens meanwhile (seed ${SEED})`, async () => {
+    const draw = drawOf(SEED)
+    const name = 'public.orders'
+    const states = new TableStates({ server: 'shop', log, isBefore: () => false })
+    let snapshot = new IncrementalSnapshot({}, log, states)
+    const ids = [1, 2, 3]
+    const rows = new Rows({ [name]: ids })
+    let isNamed = false
+    /** For each request in the queue, the rows that it must still deliver, or null if it cannot end the warning. */
+    let owed: (Set<unknown> | null)[] = []
+    const mark = (): void => {
+      states.mark(name, draw(0, 1) === 0 ? 'unread' : 'altered')
+      isNamed = true
+      owed = owed.map(() => null)
+    }
+    const request = (): void => {
+      const filter = { 'additional-conditions': [{ 'data-collection': name, filter: 'id > 0' }] }
+      const limit = [filter, { 'surrogate-key': 'id' }][draw(0, 5)]
+      const data = JSON.stringify({ 'data-collections': [name], ...limit })
+      snapshot.signal({ id: randomUUID(), type: 'execute-snapshot', data }, TABLES)
+      owed.push(limit === undefined ? new Set(ids) : null)
+    }
+    const stop = (): void => {
+      snapshot.signal({ id: 'stop', type: 'stop-snapshot', data: '{}' }, TABLES)
+      owed = []
+    }
+    const read = async (): Promise<void> => {
+      rows.bad.clear()
+      if (draw(0, 3) === 0) rows.bad.add(draw(1, ids.length))
+      for (const id of await idsOf(snapshot, draw(0, 9) === 0 ? new Rows({}) : rows)) owed[0]?.delete(id)
+      if (snapshot.tables.length < owed.length && owed.shift()?.size === 0) isNamed = false
+    }
+    const restart = (): void => void (snapshot = new IncrementalSnapshot(snapshot.progress, log, states))
+    const actions: readonly (() => Promise<void> | void)[] = [
+      mark,
+      request,
+      request,
+      stop,
+      restart,
+      read,
+      read,
+      read,
+      read,
+      read,
+      read,
+    ]
+    for (let step = 0; step < 2_000 * inject('depth'); step++) {
+      await actions[draw(0, actions.length - 1)]?.()
+      expect(states.status.includes(name), `whether the status names the table at step ${step}`).toBe(isNamed)
+    }
   })
 
   it('leaves out rows that change between the watermarks, by their old and new keys', async () => {
