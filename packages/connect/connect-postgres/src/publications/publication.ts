@@ -109,10 +109,12 @@ async function includedTables(
   sql: Client,
   includes: (path: readonly [string, string]) => boolean,
 ): Promise<readonly TableRef[]> {
+  // PostgreSQL 12 can publish partitions, but not their table.
   const { rows } = await sql.query<TableRef>(
     `SELECT c.oid AS id, ARRAY[nspname, relname]::text[] AS path
      FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-     WHERE relkind IN ('r', 'p') AND ${IS_USER_TABLE}
+     WHERE (relkind = 'r' OR relkind = 'p' AND current_setting('server_version_num')::integer >= 130000)
+       AND ${IS_USER_TABLE}
      ORDER BY nspname, relname`,
   )
   return rows.filter(({ path }) => includes(path))
