@@ -79,11 +79,11 @@ export class PendingSnapshot {
 
   /** Selects the tables that may have lost rows without a trace in the stream. Reading them does not remove those. */
   private async findMissedDeletes({ files = null, horizon = null, known }: Position): Promise<TableTest> {
-    const { reader, newDeletes, from } = this.open
+    const { newDeletes, from } = this.open
     const topics = new TopicTables(from.tables ?? null)
     const entries = typeof known === 'string' ? new KnownTables(known) : null
     // Recorded files show a truncation to the next search. Without them, only its age tells whether it matters.
-    const truncated = files === null ? await truncatedSince(reader, horizon) : new Set<number>()
+    const truncated = files === null ? await truncatedSince(this.deps.sql, horizon) : new Set<number>()
     return (table) => {
       const name = tableKey(table.path)
       const wasUnpublished = newDeletes.includes(table.id) || entries?.hasNewEntry(table) === true

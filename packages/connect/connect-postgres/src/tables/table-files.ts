@@ -1,6 +1,8 @@
 import type { Client } from 'pg'
 import type { Horizon } from '../replication/position.ts'
 import { queryWithTimeout } from '../server/connection.ts'
+import { isMissing } from '../server/errors.ts'
+import { unlessLocked } from '../server/locks.ts'
 import { type ColumnNames, countColumns, currentNames, findReused, withNames } from './column-names.ts'
 import { type NamedTable, packJson, partitionId, unpackJson } from './topic-tables.ts'
 
@@ -30,7 +32,6 @@ interface Stored extends Catalog {
 
 /** What DDL has done to the rows in one file of a table. */
 interface FileChange {
-  readonly table: NamedTable
   /** The number of a new column that has a constant default, or 0. */
   readonly filledColumn: number
   /** The transaction that has written the rows to a new file, or null. */
@@ -41,7 +42,7 @@ interface FileChange {
 
 export interface FileFindings extends Required<Catalog> {
   readonly tables: readonly NamedTable[]
-  readonly changes: readonly FileChange[]
+  readonly changes: readonly (FileChange & { readonly table: NamedTable })[]
 }
 
 const FILES = `
@@ -180,13 +181,13 @@ export class TableFiles {
     const { files, columns } = await readCatalog(sql, tables)
     if (stored === null) return { tables, files, columns, changes: [] }
     if (JSON.stringify({ files, columns: this.named(columns), truncated: [] }) === JSON.stringify(stored)) return null
-    const changes: FileChange[] = []
+    const changes: FileFindings['changes'][number][] = []
     for (const table of tables)
       for (const id of storageIds(table)) {
         const [before = [id, 0, 0] as const, after = [id, 0, 0] as const] = [stored.files[id], files[id]]
         const knownColumns = countColumns(stored.columns?.[table.id] ?? '') || null
-        const change = await findChange(sql, id, { table, before, after, knownColumns, horizon })
-        if (change !== null) changes.push(change)
+        const change = await findChange(sql, id, { isPartition: id !== table.id, before, after, knownColumns, horizon })
+        if (change !== null) changes.push({ ...change, table })
       }
     return { tables, files, columns, changes }
   }
@@ -233,13 +234,23 @@ export class TableFiles {
   }
 }
 
-/** Returns the OIDs of the partitions that were truncated since a horizon. */
+/** Returns the OIDs of the partitions that may have been truncated since a horizon. */
 export async function truncatedSince(sql: Client, horizon: Horizon): Promise<ReadonlySet<number>> {
-  const text = `SELECT c.oid AS id FROM pg_class c, LATERAL (${FILE_WRITER}) rewrite
-    WHERE relispartition AND relkind = 'r' AND relfilenode <> c.oid
-      AND age(rewrite.id) BETWEEN 0 AND age($1::text::xid) AND ${IS_TRUNCATED}`
-  const { rows } = await sql.query<{ id: number }>(queryWithTimeout(text, [horizon]))
-  return new Set(rows.map(({ id }) => id))
+  const text = `SELECT c.oid AS id, relfilenode AS file, relnatts AS columns FROM pg_class c, LATERAL (${FILE_WRITER}) rewrite
+    WHERE relispartition AND relkind = 'r' AND relfilenode <> c.oid AND age(rewrite.id) BETWEEN 0 AND age($1::text::xid)`
+  const { rows } = await sql.query<{ id: number; file: number; columns: number }>(queryWithTimeout(text, [horizon]))
+  const truncated = new Set<number>()
+  for (const { id, file, columns } of rows) {
+    // All columns count as known, because only removed rows matter. A partition that cannot be examined is suspect.
+    const [before, after] = [[id, 0, columns] as const, [file, 0, columns] as const]
+    const comparison = { isPartition: true, before, after, knownColumns: null, horizon }
+    const change = await unlessLocked(sql, () => findChange(sql, id, comparison)).catch((error: unknown) => {
+      if (isMissing(error)) return null
+      throw error
+    })
+    if (change?.isReplaced !== false) truncated.add(id)
+  }
+  return truncated
 }
 
 function storageIds({ id, partitions }: NamedTable): readonly number[] {
@@ -259,7 +270,7 @@ async function readCatalog(sql: Client, tables: readonly NamedTable[]): Promise<
 }
 
 interface Comparison {
-  readonly table: NamedTable
+  readonly isPartition: boolean
   readonly before: FileState
   readonly after: FileState
   /** How many columns the table had at the last search, or null if that is not recorded. */
@@ -268,7 +279,7 @@ interface Comparison {
 }
 
 async function findChange(sql: Client, id: number, comparison: Comparison): Promise<FileChange | null> {
-  const { table, before, after, knownColumns, horizon } = comparison
+  const { isPartition, before, after, knownColumns, horizon } = comparison
   const [[oldFile, oldTablespace, oldColumn], [file, tablespace, column]] = [before, after]
   const hasNewFile = file !== oldFile && file !== id && tablespace === oldTablespace
   const newColumn = column > oldColumn ? column : 0
@@ -280,8 +291,7 @@ async function findChange(sql: Client, id: number, comparison: Comparison): Prom
   // A rewrite copies the default of a new column into the rows, and updates that column's catalog row.
   const copiedColumn = hasNewFile && alteredColumn > (knownColumns ?? Infinity) ? alteredColumn : 0
   const filledColumn = hasPages ? Math.max(newColumn, copiedColumn) : 0
-  const filled = { table, filledColumn, rewrite: null, isReplaced: false }
-  const isPartition = id !== table.id
+  const filled = { filledColumn, rewrite: null, isReplaced: false }
   if (!hasNewFile) return filled
   if (alteredColumn > 0 && !(isReadable && hasPages))
     return { ...filled, rewrite: Number(transaction), isReplaced: hasPages }
