@@ -22,7 +22,7 @@ const WARNINGS = {
   rekeyed: (names: string) =>
     `the topic of ${names} has rows under a former key: recreate the topic, and take a new snapshot`,
   doubled: (names: string) =>
-    `the topic of ${names} may have rows twice, because the table has no key and was rebuilt during a snapshot: recreate the topic, and take a new snapshot`,
+    `the topic of ${names} may have rows twice, because the table has no key and a snapshot has repeated rows: recreate the topic, and take a new snapshot`,
   cascaded: (names: string) =>
     `the topic of ${names} may lack changes of foreign keys with CASCADE or SET NULL, which the binlog omits: ${REPAIR}`,
   unlogged: (names: string) =>

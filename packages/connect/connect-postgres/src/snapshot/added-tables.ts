@@ -36,6 +36,7 @@ interface OpenTable extends TableSnapshot {
 interface Selection {
   readonly condition?: string
   readonly truncated: readonly number[]
+  readonly repeated: readonly number[]
   /** The serialized `TopicTables` to store in the last row's offset. */
   readonly tablesAfter: string
 }
@@ -319,7 +320,12 @@ export class AddedTables {
 
   private selectSuspects({ table }: OpenTable): Selection {
     const { deferred, topics } = this.deps.log.tables
-    return { condition: deferred.suspectRows(tableKey(table.path)), truncated: [], tablesAfter: topics.text }
+    return {
+      condition: deferred.suspectRows(tableKey(table.path)),
+      truncated: [],
+      repeated: [],
+      tablesAfter: topics.text,
+    }
   }
 
   private selectAll({ table, columnCount }: OpenTable): Selection {
@@ -327,7 +333,7 @@ export class AddedTables {
     const { topics } = log.tables
     const name = tableKey(table.path)
     log.tables.files.onRead(table.id, columnCount)
-    const hadRows = topics.has(name)
+    const [hadRows, repeated] = [topics.has(name), topics.followed]
     topics.expectRows(table)
     if (topics.hasFormerRows(name) && !hasTruncations(context.config)) states.mark(table.path.join('.'), 'former')
     // A pending incremental snapshot chunk may have come from the table that was replaced.
@@ -340,7 +346,7 @@ export class AddedTables {
     log.noteTables()
     const after = new TopicTables(topics.text)
     after.follow(table)
-    return { truncated: [table.id], tablesAfter: after.text }
+    return { truncated: [table.id], repeated, tablesAfter: after.text }
   }
 
   private createSnapshot({ reader, table }: OpenTable, { tablesAfter, ...selection }: Selection): Snapshot {

@@ -74,7 +74,8 @@ export class PendingSnapshot {
     const truncated = [...newTables, ...replaced]
     const about = { config, properties, events, partition, publications, position, offset, truncated, log, signal }
     const includes = tableFilter(config, events)
-    return new Snapshot({ ...about, states, includes, sql, present, bufferBytes: batchBytes(context) })
+    const repeated = new TopicTables(reached.tables ?? null).followed
+    return new Snapshot({ ...about, repeated, states, includes, sql, present, bufferBytes: batchBytes(context) })
   }
 
   /** Selects the tables that may have lost rows without a trace in the stream. Reading them does not remove those. */

@@ -59,6 +59,8 @@ interface CommonDeps {
    * same names.
    */
   readonly truncated: readonly number[]
+  /** The OIDs of the tables whose topics may already have some of their rows. */
+  readonly repeated: readonly number[]
   /** An SQL condition that limits the rows to read. It also applies to a select override. */
   readonly condition?: string
 }
@@ -135,7 +137,9 @@ export class Snapshot {
       if (next === undefined) return this.complete()
       this.table = await this.open(next)
       if (this.table === null) return this.unlock()
-      if (this.deps.truncated.includes(next.id)) return this.truncation(this.table)
+      const isDoubled = this.doublesRows(next, this.table)
+      if (isDoubled && !hasTruncations(this.deps.config)) this.deps.states.mark(next.path.join('.'), 'doubled')
+      if (isDoubled || this.deps.truncated.includes(next.id)) return this.truncation(this.table)
     }
     const { table } = this
     const chunks = await this.readChunks(table, timeoutMs)
@@ -143,6 +147,11 @@ export class Snapshot {
     this.table = null
     await closeClient(table.own)
     return this.unlock()
+  }
+
+  /** Whether the read adds rows that the topic already has. Without a key, a record does not replace an earlier one. */
+  private doublesRows({ id, path }: PublishedTable, { events }: OpenTable): boolean {
+    return events.keyColumns.length === 0 && this.deps.repeated.includes(id) && this.whole.includes(path.join('.'))
   }
 
   private async readChunks({ copy, path }: OpenTable, timeoutMs: number): Promise<readonly Chunk[] | null> {
