@@ -71,7 +71,7 @@ const REQUIREMENTS: readonly Requirement[] = [
     fix: 'npm run setup -- docker',
   },
   {
-    name: 'PostgreSQL 18, MySQL 8.4 and SeaweedFS',
+    name: 'PostgreSQL 12 and 18, MySQL 8.4 and SeaweedFS',
     suites: ['connectors'],
     isMet: () => onPath('micromamba'),
     fix: 'install micromamba',

@@ -11,13 +11,13 @@ import { isListening } from '@millrace/chaos/process'
 import { TEST_CACHE, type TestServer } from '@millrace/test-servers'
 import { freePorts } from '@millrace/testing'
 
-export type InstalledName = 'postgresql=14' | 'postgresql=18' | 'mysql-server=8'
+export type InstalledName = 'postgresql=12.3' | 'postgresql=14' | 'postgresql=18' | 'mysql-server=8'
 
 /** Whether this machine can install the servers. If not, the tests that need them are skipped. */
 export const CAN_INSTALL = spawnSync('micromamba', ['--version']).status === 0
 if (!CAN_INSTALL)
   process.stdout.write(
-    'Skipping tests that need PostgreSQL 14 or 18, MySQL 8.4 or SeaweedFS. To get them, put micromamba on the PATH.\n',
+    'Skipping tests that need PostgreSQL 12, 14 or 18, MySQL 8.4 or SeaweedFS. To get them, put micromamba on the PATH.\n',
   )
 
 const run = promisify(execFile)
@@ -28,7 +28,8 @@ const LOGIN = { HOST: '127.0.0.1', USER: 'test', PASSWORD: 'test', DATABASE: 'te
 export async function ensureInstalled(name: InstalledName | 'seaweedfs=4.18' | 'redis-server'): Promise<string> {
   mkdirSync(TEST_CACHE, { recursive: true })
   const directory = join(TEST_CACHE, `conda-${name.replace('=', '-')}`)
-  const install = `[ -e "$0/.complete" ] || { rm -rf "$0" && micromamba create -y -q -p "$0" -c conda-forge "$1" && touch "$0/.complete"; }`
+  // The package of PostgreSQL 12 needs the time zones, but does not depend on them.
+  const install = `[ -e "$0/.complete" ] || { rm -rf "$0" && micromamba create -y -q -p "$0" -c conda-forge "$1" tzdata && touch "$0/.complete"; }`
   await run('flock', [`${directory}.lock`, 'sh', '-c', install, directory, name])
   return directory
 }

@@ -1,6 +1,6 @@
 // Drives one seed: rounds of random steps, each followed by a comparison and by the repairs that the status asks for.
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Properties } from '../../../../packages/connect/connect/src/index.ts'
+import type { Properties, SourcePosition } from '../../../../packages/connect/connect/src/index.ts'
 import { Connector } from './connector.ts'
 import { type Database, type Dialect, insert, isPlain, type Session, type Step, topicNames } from './dialect.ts'
 import { MARKERS, type Model, PARTITION_SUFFIX, SIGNALS, type Table } from './model.ts'
@@ -10,6 +10,7 @@ import { Topics } from './topics.ts'
 
 const ROUNDS = 3
 const PREFIX = 't'
+const CRASH_MS = 2_000
 /** More rows than the harness buffers, so that a snapshot waits for the topics in the middle of the table. */
 const BULK_IDS = Array.from({ length: 1_300 }, (_, at) => 1_000 + at)
 
@@ -110,6 +111,25 @@ export class Administrator implements Session {
     if (!forgetsPosition) return
     this.announce('reset only the position')
     connector.offsets = connector.offsets.filter(({ sourcePartition }) => Object.keys(sourcePartition).length > 1)
+  }
+
+  editOffsets(edit: (offsets: readonly SourcePosition[]) => readonly SourcePosition[]): void {
+    this.announce('edit the offsets')
+    this.connector.offsets = edit(this.connector.offsets)
+    if (this.connector.offsets.length === 0) this.topics.mayOverlap = true
+  }
+
+  async interruptFirstSnapshot(): Promise<void> {
+    await this.resetOffsets()
+    await this.database.loseLog()
+    await this.startAndKill()
+  }
+
+  async startAndCrash(): Promise<void> {
+    this.connector.isCommitLate = true
+    await this.start()
+    await sleep(CRASH_MS)
+    await this.end('kill')
   }
 
   async failSnapshot(name: string, settings: Properties): Promise<void> {

@@ -35,6 +35,10 @@ export class Connector {
     return this.run !== null
   }
 
+  get committed(): readonly SourcePosition[] {
+    return this.run?.offsets ?? this.offsets
+  }
+
   get status(): string {
     return this.run?.reports.statuses[0] ?? ''
   }

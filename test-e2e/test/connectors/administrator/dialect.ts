@@ -1,4 +1,10 @@
-import type { Properties, SourceRun, SourceRunOptions } from '../../../../packages/connect/connect/src/index.ts'
+import type {
+  Properties,
+  SourcePosition,
+  SourceRun,
+  SourceRunOptions,
+} from '../../../../packages/connect/connect/src/index.ts'
+import type { InstalledName } from '../../../src/harness/every-column/installed-server.ts'
 import type { Column, Model, Table } from './model.ts'
 
 export type Row = Readonly<Record<string, unknown>>
@@ -15,6 +21,12 @@ export interface Session {
   note(line: string): void
   /** Stops the connector. With `forgetsPosition`, it also deletes the position, and keeps all other offsets. */
   stop(options?: { readonly forgetsPosition: boolean }): Promise<void>
+  /** Replaces the offsets of the stopped connector, and keeps the topics. */
+  editOffsets(edit: (offsets: readonly SourcePosition[]) => readonly SourcePosition[]): void
+  /** Starts over with empty topics, and kills the connector during its first snapshot. */
+  interruptFirstSnapshot(): Promise<void>
+  /** Lets the stopped connector run until it has acted on the catalog, and kills it before it commits an offset. */
+  startAndCrash(): Promise<void>
   /** Compares all tables, and makes those whole that the connector has named. */
   check(): Promise<void>
   /** Requests an incremental snapshot under settings that make it fail, and stops the connector and the snapshot. */
@@ -39,6 +51,8 @@ export interface Step {
 export interface Database extends AsyncDisposable {
   /** The first part of a qualified table name. */
   readonly schema: string
+  /** The server's major version, if steps depend on it. */
+  readonly version?: number
   /** The drawn settings of the server. */
   readonly description: string
   /** The connection, and the drawn settings that only this connector has. */
@@ -64,6 +78,8 @@ export interface Database extends AsyncDisposable {
   disconnect(): Promise<void>
   /** Discards the log that a stopped connector would continue from. */
   loseLog(): Promise<void>
+  /** Describes what the offsets still store about dropped tables, so that they would grow without bound. */
+  findLeftover?(offsets: readonly SourcePosition[]): Promise<string | undefined>
 }
 
 export interface Dialect {
@@ -72,6 +88,8 @@ export interface Dialect {
   /** How long the connector must stay silent before the administrator believes that nothing more will come. */
   readonly quietMs: number
   readonly steps: readonly Step[]
+  /** Returns the server on which a seed runs, or undefined for that of `@millrace/test-servers`. */
+  versionOf?(seed: number): InstalledName | undefined
   createDatabase(server: Readonly<Record<string, string>>, name: string, model: Model): Promise<Database>
 }
 

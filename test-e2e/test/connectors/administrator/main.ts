@@ -1,4 +1,4 @@
-// Lets the random administrator work on one database server, for a time or for given seeds.
+// Lets the random administrator work on one kind of database, for a time or for given seeds.
 import { randomInt } from 'node:crypto'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,4 +1,4 @@
-// Judges a connector only by its records, its status and its failure.
+// Judges a connector only by its records, its offsets, its status and its failure.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Connector } from './connector.ts'
 import { type Database, type Row, topicNames } from './dialect.ts'
@@ -69,7 +69,7 @@ export class Oracle {
       if (connector.failure !== null) return comparisons
       const state = `${topics.count} ${comparisons.map(({ isNamed }) => isNamed).join()}`
       if (state !== last.state) last = { state, sinceMs: performance.now() }
-      const fault = this.findFault(comparisons, demands)
+      const fault = this.findFault(comparisons, demands) ?? (await this.findLeftover())
       if (performance.now() - last.sinceMs < (fault === null ? quietMs : patienceMs)) continue
       if (fault !== null) throw fault
       return comparisons
@@ -101,6 +101,11 @@ export class Oracle {
     ]
     const innocent = names.find((name) => this.isNamed(name) && !model.allows('warning', name))
     return innocent === undefined ? null : this.fault('needless warning', innocent, 'nothing harmful happened to it')
+  }
+
+  private async findLeftover(): Promise<Fault | null> {
+    const leftover = await this.deps.database.findLeftover?.(this.deps.connector.committed)
+    return leftover === undefined ? null : new Fault('growing offsets', leftover)
   }
 
   private fault(kind: string, name: string, detail: string): Fault {

@@ -1,290 +1,29 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Client, DatabaseError } from 'pg'
 import { postgres } from '../../../../packages/connect/connect-postgres/src/index.ts'
-import { runSource } from '../../../../packages/connect/connect/src/index.ts'
-import {
-  addPartition,
-  columnList,
-  columnOf,
-  type Database,
-  definition,
-  type Dialect,
-  hasOldPartition,
-  insert,
-  isPartitioned,
-  isPlain,
-  loseRows,
-  type Row,
-  type Session,
-  upsert,
-} from './dialect.ts'
-import { type Model, PARTITION_IDS, partitionName, type Table } from './model.ts'
-import { addWithDefault, createTable, fill, stepsOf } from './steps.ts'
+import { unpackJson } from '../../../../packages/connect/connect-postgres/src/tables/topic-tables.ts'
+import { runSource, type SourcePosition } from '../../../../packages/connect/connect/src/index.ts'
+import { type Database, definition, type Dialect, isPlain, type Row } from './dialect.ts'
+import { type Model, partitionName } from './model.ts'
+import { OUTAGES } from './postgres-outages.ts'
+import { bounds, PUBLICATION, ROLE, STAGING, STEPS } from './postgres-steps.ts'
 
 const DEADLOCK = '40P01'
-const PUBLICATION = 'dbz_publication'
-/** A schema whose topics are not compared. */
-const STAGING = 'staging'
-/** A role that every server has. */
-const ROLE = 'pg_monitor'
+/** Consecutive seeds take turns on the oldest supported version, the usual one, and the newest. */
+const VERSIONS = ['postgresql=12.3', undefined, undefined, 'postgresql=18'] as const
 
-const bounds = (partition: number): string =>
-  `FOR VALUES FROM (${partition * PARTITION_IDS}) TO (${(partition + 1) * PARTITION_IDS})`
-const publicationMode = ({ settings }: Session): string | undefined => settings['publication.autocreate.mode']
-
-/** Returns statements that change only the catalog, such as an owner or a grant. */
-function decorations({ model }: Session, { name }: Table): readonly string[] {
-  return [
-    `ALTER TABLE ${name} OWNER TO ${model.pick([ROLE, ROLE, 'CURRENT_USER'])}`,
-    model.pick([`GRANT SELECT ON ${name} TO ${ROLE}`, `REVOKE ALL ON ${name} FROM PUBLIC`]),
-    `ALTER TABLE ${name} ADD CONSTRAINT check_${model.next()} CHECK (id > 0) NOT VALID`,
-    `COMMENT ON TABLE ${name} IS 'comment ${model.next()}'`,
-  ].filter(() => model.oneIn(2))
+/** Looks for the OID of a dropped table in the offset fields that have an entry for each table. */
+async function findLeftover(query: Database['query'], offsets: readonly SourcePosition[]): Promise<string | undefined> {
+  const offset = offsets.find(({ sourceOffset }) => 'lsn' in sourceOffset)?.sourceOffset ?? {}
+  const parse = (field: string): object => unpackJson(String(offset[field] ?? '{}')) as object
+  const present = new Set((await query('SELECT oid FROM pg_class')).map(({ oid }) => String(oid)))
+  for (const [field, byTable] of Object.entries({ table_keys: parse('table_keys'), ...parse('table_files') })) {
+    const ids = Array.isArray(byTable) ? byTable.map(String) : Object.keys(byTable)
+    const dropped = ids.find((id) => !present.has(id))
+    if (dropped !== undefined) return `${field} still has the dropped table ${dropped}`
+  }
+  return undefined
 }
-
-const isViaRoot = ({ settings }: Session): boolean => settings['publish.via.partition.root'] === 'true'
-
-/** Notes a partition that starts without rows. If it has a topic, it is a new table like any other. */
-function noteEmptyPartition(name: string, session: Session): void {
-  if (isViaRoot(session)) session.model.plainPartitions.add(name)
-  else if (['filtered', 'disabled'].includes(publicationMode(session) ?? '')) session.model.harm({ name })
-}
-
-async function attach(table: Table, session: Session, rows: 'empty' | 'filled'): Promise<void> {
-  const { model } = session
-  const partition = addPartition(table)
-  const name = partitionName(table, partition)
-  // Once a partition has rows, the connector cannot know that it had none when it was attached.
-  model.allow('reread', isViaRoot(session) ? table.name : name)
-  if (rows === 'empty') noteEmptyPartition(name, session)
-  else model.harm(table)
-  await session.migrate(
-    `CREATE TABLE ${name} (LIKE ${table.name} INCLUDING ALL)`,
-    ...(rows === 'empty' ? [] : [insert(model, { ...table, name }, [model.drawId(table, partition)])]),
-    `ALTER TABLE ${table.name} ATTACH PARTITION ${name} ${bounds(partition)}`,
-  )
-}
-
-/** Takes the oldest partition out of the model, and returns its name. */
-function retire(table: Table, session: Session): string {
-  const name = partitionName(table, table.partitions.shift() ?? 0)
-  session.model.plainPartitions.delete(name)
-  if (isViaRoot(session)) loseRows(session, table)
-  return name
-}
-
-const STEPS = stepsOf(
-  [
-    {
-      name: 'create a table',
-      run: (_, session) => createTable(session, (table) => decorations(session, table)),
-    },
-    {
-      name: 'change an owner, grant or constraint',
-      run: (table, session) => session.migrate(...decorations(session, table)),
-    },
-    {
-      name: 'vacuum or rebuild a table',
-      async run(table, session) {
-        const { model } = session
-        const command = model.pick(['VACUUM', 'VACUUM FULL', 'VACUUM (FREEZE, ANALYZE)', 'ANALYZE', 'REINDEX TABLE'])
-        if (command === 'VACUUM FULL') model.trace('rebuild', table.name)
-        // A rebuilt partition that has only recent rows looks like one that was truncated first.
-        if (command === 'VACUUM FULL' && isPartitioned(table) && isViaRoot(session)) model.allow('warning', table.name)
-        await session.run(`${command} ${table.name}`)
-      },
-    },
-    {
-      name: 'cluster a table',
-      fits: isPlain,
-      async run({ name }, { model, run }) {
-        const index = `index_${model.next()}`
-        model.trace('rebuild', name)
-        await run(`CREATE INDEX CONCURRENTLY ${index} ON ${name} (id DESC)`, `CLUSTER ${name} USING ${index}`)
-      },
-    },
-    {
-      name: 'widen a text column',
-      run: (table, { model, migrate }) =>
-        migrate(`ALTER TABLE ${table.name} ALTER ${columnOf(model, table, 'text')} TYPE varchar(${40 + model.next()})`),
-    },
-    {
-      name: 'backfill a column and make it required',
-      async run(table, { model, migrate }) {
-        const column = columnOf(model, table, 'number')
-        await migrate(
-          `UPDATE ${table.name} SET ${column} = ${model.next()} WHERE ${column} IS NULL`,
-          `ALTER TABLE ${table.name} ALTER ${column} SET NOT NULL`,
-        )
-      },
-    },
-    {
-      name: 'rebuild a primary key',
-      fits: isPlain,
-      async run({ name }, { model, database, migrate }) {
-        const keys = `SELECT conname FROM pg_constraint WHERE conrelid = '${name}'::regclass AND contype = 'p'`
-        const drop = `DROP CONSTRAINT ${String((await database.query(keys))[0]?.['conname'])}`
-        await migrate(`ALTER TABLE ${name} ${drop}, ADD CONSTRAINT key_${model.next()} PRIMARY KEY (id)`)
-      },
-    },
-    {
-      name: 'change a replica identity',
-      fits: isPlain,
-      run: ({ name }, { model, migrate }) =>
-        migrate(`ALTER TABLE ${name} REPLICA IDENTITY ${model.pick(['FULL', 'DEFAULT'])}`),
-    },
-    {
-      name: 'create a partition',
-      fits: isPartitioned,
-      async run(table, session) {
-        const partition = addPartition(table)
-        const name = partitionName(table, partition)
-        noteEmptyPartition(name, session)
-        await session.migrate(`CREATE TABLE ${name} PARTITION OF ${table.name} ${bounds(partition)}`)
-      },
-    },
-    {
-      name: 'attach an empty partition',
-      fits: isPartitioned,
-      run: (table, session) => attach(table, session, 'empty'),
-    },
-  ],
-  [
-    {
-      name: 'convert a column',
-      async run(table, { model, migrate }) {
-        const column = columnOf(model, table, 'number')
-        const using = model.pick(['', ` USING ${column} * 10`, ` USING ${column} + 1000`])
-        model.harm(table)
-        await migrate(
-          `ALTER TABLE ${table.name} ALTER ${column} TYPE ${model.pick(['bigint', 'numeric(20, 2)'])}${using}`,
-        )
-      },
-    },
-    {
-      name: 'rebuild a table in a copy, and swap it in',
-      fits: isPlain,
-      async run(table, session) {
-        const { model, database } = session
-        const [copy, old] = [{ ...table, name: `_${table.name}_new` }, `_${table.name}_old`]
-        model.harm(table)
-        await session.run(
-          `CREATE TABLE ${copy.name} (LIKE ${table.name} INCLUDING ALL)`,
-          `INSERT INTO ${copy.name} (${columnList(table)}) SELECT ${columnList(table)} FROM ${table.name}`,
-          ...(model.oneIn(2) ? [upsert(session, copy), upsert(session, table)] : []),
-        )
-        const swap = database.rename([table.name, old], [copy.name, table.name])
-        await session.migrate(...swap, ...database.publish(table.name), `DROP TABLE ${old}`)
-      },
-    },
-    {
-      name: 'load a table in another schema, and move it in',
-      fits: isPlain,
-      async run(table, session) {
-        const { model, database } = session
-        const load = { ...table, name: `${STAGING}.load_${model.next()}` }
-        model.harm(table)
-        await session.run(...database.create(load), fill(session, load), ...database.rename([load.name, table.name]))
-        const move = `ALTER TABLE ${STAGING}.${table.name} SET SCHEMA public`
-        await session.migrate(`DROP TABLE ${table.name}`, move, ...database.publish(table.name))
-      },
-    },
-    {
-      name: 'move a table to another schema and back',
-      async run(table, session) {
-        const away = { ...table, name: `${STAGING}.${table.name}` }
-        session.model.harm(table)
-        const [leave, back] = [`${table.name} SET SCHEMA ${STAGING}`, `${away.name} SET SCHEMA public`]
-        await session.migrate(`ALTER TABLE ${leave}`, upsert(session, away), `ALTER TABLE ${back}`)
-      },
-    },
-    {
-      name: 'load rows while a table is unlogged',
-      fits: (table, session) => isPlain(table) && publicationMode(session) === 'all_tables',
-      async run(table, session) {
-        const alter = `ALTER TABLE ${table.name} SET`
-        session.model.harm(table)
-        await session.migrate(`${alter} UNLOGGED`, upsert(session, table), `${alter} LOGGED`)
-      },
-    },
-    {
-      name: 'take a table out of the publication',
-      fits: (_, session) => publicationMode(session) !== 'all_tables',
-      async run(table, session) {
-        // A connector that manages the publication may not have added the table yet, and must add it again itself.
-        const drop = `ALTER PUBLICATION ${PUBLICATION} DROP TABLE ${table.name}`
-        const leave = `DO $$ BEGIN ${drop}; EXCEPTION WHEN undefined_object THEN NULL; END $$`
-        session.model.harm(table)
-        const remove = `DELETE FROM ${table.name} WHERE id = ${session.model.drawId(table)}`
-        await session.migrate(leave, upsert(session, table), remove, ...session.database.publish(table.name))
-      },
-    },
-    {
-      name: "take a table out of the connector's publication, and put it back",
-      fits: (_, session) => publicationMode(session) === undefined,
-      async run(table, session) {
-        const { model, database } = session
-        const alter = (change: string): string =>
-          `DO $$ BEGIN ALTER PUBLICATION ${PUBLICATION} ${change}; EXCEPTION WHEN undefined_object OR duplicate_object THEN NULL; END $$`
-        const names = database.namesOf(table).join(', ')
-        model.harm(table)
-        const remove = `DELETE FROM ${table.name} WHERE id = ${model.drawId(table)}`
-        await session.migrate(alter(`DROP TABLE ${names}`), upsert(session, table), remove, alter(`ADD TABLE ${names}`))
-      },
-    },
-    {
-      name: 'stop an incremental snapshot that fails on a row',
-      fits: (_, { settings }) => settings['snapshot.mode'] !== 'always',
-      async run(table, session) {
-        const alter = `ALTER TABLE ${table.name}`
-        await session.check()
-        session.model.harm(table)
-        await session.run(addWithDefault(session, table), `${alter} ADD COLUMN ratio numeric(5, 2) DEFAULT 'NaN'`)
-        // The default reaches no change event, so only a read meets a value that a Connect decimal cannot hold.
-        const name = session.model.pick(session.database.namesOf(table)) ?? table.name
-        await session.failSnapshot(name, { 'decimal.handling.mode': 'precise' })
-        await session.run(`${alter} DROP COLUMN ratio`)
-      },
-    },
-    {
-      name: 'attach a filled partition',
-      fits: (table, session) => isPartitioned(table) && (isViaRoot(session) || !session.readsNoRows),
-      run: (table, session) => attach(table, session, 'filled'),
-    },
-    {
-      name: 'drop a partition',
-      fits: hasOldPartition,
-      async run(table, session) {
-        const name = retire(table, session)
-        const detach = `ALTER TABLE ${table.name} DETACH PARTITION ${name}`
-        await session.migrate(...(session.model.oneIn(2) ? [detach] : []), `DROP TABLE ${name}`)
-      },
-    },
-    {
-      name: 'detach a partition concurrently, while a report reads the table',
-      fits: hasOldPartition,
-      async run(table, session) {
-        const name = retire(table, session)
-        const report = await session.database.begin(`SELECT count(*) FROM ${table.name}`)
-        const reportMs = session.model.draw(0, 4_000)
-        session.note(`-- the report takes ${reportMs} ms`)
-        await Promise.all([
-          session.run(`ALTER TABLE ${table.name} DETACH PARTITION ${name} CONCURRENTLY`),
-          sleep(reportMs).then(() => report[Symbol.asyncDispose]()),
-        ])
-        await session.run(`ALTER TABLE ${name} RENAME TO _archive_${session.model.next()}`)
-      },
-    },
-    {
-      name: 'truncate a partition',
-      fits: isPartitioned,
-      async run(table, session) {
-        session.model.harm(table)
-        await session.migrate(`TRUNCATE ${partitionName(table, session.model.pick(table.partitions) ?? 0)}`)
-      },
-    },
-  ],
-)
 
 async function connect(url: string, database?: string): Promise<Client> {
   const target = new URL(url)
@@ -314,18 +53,27 @@ function leastPrivileges(name: string, { isOwner, password }: { isOwner: boolean
 }
 
 async function createDatabase(server: Readonly<Record<string, string>>, name: string, model: Model): Promise<Database> {
-  const { URL: url = '', HOST = '', PORT = '', USER = '', PASSWORD = '' } = server
+  const { HOST = '', PORT = '', USER = '', PASSWORD = '', DATABASE = '' } = server
+  const url = `postgresql://${USER}:${PASSWORD}@${HOST}:${PORT}/${DATABASE}`
   const admin = await connect(url)
-  const { rowCount: hasStrategy } = await admin.query(
-    "SELECT WHERE current_setting('server_version_num')::int >= 150000",
-  )
-  await admin.query(`CREATE DATABASE ${name}${hasStrategy === 1 ? ' STRATEGY FILE_COPY' : ''}`)
+  const version = Number.parseInt(String((await admin.query<Row>('SHOW server_version')).rows[0]?.['server_version']))
+  await admin.query(`CREATE DATABASE ${name}${version >= 15 ? ' STRATEGY FILE_COPY' : ''}`)
   const sql = await connect(url, name)
   await sql.query(`CREATE SCHEMA ${STAGING}`)
-  const mode = model.pick([null, null, 'all_tables', 'all_tables', 'filtered', 'filtered', 'disabled'])
-  const viaRoot = !model.oneIn(3)
+  // Version 12 cannot publish a partitioned table, but only its partitions.
+  const mode = model.pick([
+    null,
+    null,
+    'all_tables',
+    'all_tables',
+    'filtered',
+    'filtered',
+    version > 12 ? 'disabled' : null,
+  ])
+  const viaRoot = !model.oneIn(3) && version > 12
   if (mode === 'disabled')
     await sql.query(`CREATE PUBLICATION ${PUBLICATION} WITH (publish_via_partition_root = ${viaRoot})`)
+  const hasFullRows = model.oneIn(3)
   const isSuperuser = mode === 'all_tables' || model.oneIn(3)
   if (!isSuperuser) await sql.query(leastPrivileges(name, { isOwner: mode !== 'disabled', password: PASSWORD }))
   const query = (statement: string): Promise<readonly Row[]> =>
@@ -338,7 +86,8 @@ async function createDatabase(server: Readonly<Record<string, string>>, name: st
     )
   return {
     schema: 'public',
-    description: `${mode === 'disabled' ? 'a publication that lists its tables' : 'no publication'}, ${isSuperuser ? 'a' : 'no'} superuser`,
+    version,
+    description: `version ${version}, ${mode === 'disabled' ? 'a publication that lists its tables' : 'no publication'}, ${isSuperuser ? 'a' : 'no'} superuser`,
     settings: {
       'database.hostname': HOST,
       'database.port': PORT,
@@ -365,6 +114,7 @@ async function createDatabase(server: Readonly<Record<string, string>>, name: st
       const columns = ['id integer PRIMARY KEY', ...table.columns.map(definition)].join(', ')
       return [
         `CREATE TABLE ${table.name} (${columns})${isPlain(table) ? '' : ' PARTITION BY RANGE (id)'}`,
+        ...(hasFullRows && isPlain(table) ? [`ALTER TABLE ${table.name} REPLICA IDENTITY FULL`] : []),
         ...table.partitions.map(
           (partition) =>
             `CREATE TABLE ${partitionName(table, partition)} PARTITION OF ${table.name} ${bounds(partition)}`,
@@ -379,11 +129,12 @@ async function createDatabase(server: Readonly<Record<string, string>>, name: st
       await query(`SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE ${others}`)
     },
     loseLog: () => dropSlots(sql),
+    findLeftover: (offsets) => findLeftover(query, offsets),
     async [Symbol.asyncDispose]() {
       await sql.query('ROLLBACK')
       await dropSlots(sql)
       await sql.end()
-      await admin.query(`DROP DATABASE ${name} WITH (FORCE)`)
+      await admin.query(`DROP DATABASE ${name}${version > 12 ? ' WITH (FORCE)' : ''}`)
       await admin.query(`DROP ROLE IF EXISTS ${name}`)
       await admin.end()
     },
@@ -391,4 +142,10 @@ async function createDatabase(server: Readonly<Record<string, string>>, name: st
 }
 
 /** The connector looks at the catalog about once a second, so a seed mostly waits, and several can run at once. */
-export const POSTGRES: Dialect = { concurrency: 4, quietMs: 2_500, steps: STEPS, createDatabase }
+export const POSTGRES: Dialect = {
+  concurrency: 4,
+  quietMs: 2_500,
+  steps: [...STEPS, ...OUTAGES, ...OUTAGES],
+  versionOf: (seed) => VERSIONS[seed % VERSIONS.length],
+  createDatabase,
+}

@@ -1,5 +1,7 @@
 import { startServer } from '@millrace/test-servers'
 import { drawOf } from '../../../../packages/connect/connect/test/draw.ts'
+import { CAN_INSTALL, type InstalledName, startInstalled } from '../../../src/harness/every-column/installed-server.ts'
+import type { Started } from '../../../src/harness/every-column/servers.ts'
 import { Administrator } from './administrator.ts'
 import type { Dialect } from './dialect.ts'
 import { Model } from './model.ts'
@@ -29,15 +31,26 @@ export interface Plan {
   readonly onOutcome: (outcome: Outcome) => void
 }
 
-/** Runs seeds on one new server. Returns how often each kind of step and comparison occurred. */
+/** Runs seeds on one new server of each version. Returns how often each kind of step and comparison occurred. */
 export async function runSeeds(plan: Plan): Promise<ReadonlyMap<string, number>> {
   const dialect = DIALECTS[plan.database]
   const counts = new Map<string, number>()
   const count = (what: string): void => void counts.set(what, (counts.get(what) ?? 0) + 1)
-  await using server = await startServer(plan.database)
+  await using stack = new AsyncDisposableStack()
+  const servers = new Map<InstalledName | undefined, Promise<Started>>()
+  const serverOf = (seed: number): Promise<Started> => {
+    const version = CAN_INSTALL ? dialect.versionOf?.(seed) : undefined
+    const start = async (): Promise<Started> =>
+      stack.use(await (version === undefined ? startServer(plan.database) : startInstalled(version)))
+    const server = servers.get(version) ?? start()
+    servers.set(version, server)
+    return server
+  }
   const work = async (): Promise<void> => {
-    for (let next = plan.seeds.next(); next.done !== true; next = plan.seeds.next())
-      plan.onOutcome(await runSeed(next.value, { ...plan, dialect, server: server.settings, count }))
+    for (let next = plan.seeds.next(); next.done !== true; next = plan.seeds.next()) {
+      const { settings } = await serverOf(next.value)
+      plan.onOutcome(await runSeed(next.value, { ...plan, dialect, server: settings, count }))
+    }
   }
   await Promise.all(Array.from({ length: dialect.concurrency }, work))
   return counts
