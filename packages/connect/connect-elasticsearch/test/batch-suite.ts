@@ -1,4 +1,4 @@
-import { type Data, type RecordToPut, runSink } from '@millrace/connect'
+import { type Data, type RecordToPut, runSink, type SinkRun } from '@millrace/connect'
 import { expect, it } from 'vitest'
 import { type Draw, drawOf } from '../../connect/test/draw.ts'
 import { batchSeeds, putInRandomBatches } from '../../connect/test/random-batches.ts'
@@ -102,9 +102,22 @@ export function describeBatches(
         'behavior.on.null.values': 'delete',
         'batch.size': String(draw(1, 20)),
       }
-      await putInRandomBatches(records, draw, () =>
-        runSink(elasticsearchSink, config, { topics: { [topic]: { id: 'a', partitions } } }),
-      )
+      const runs: SinkRun[] = []
+      await putInRandomBatches(records, draw, async () => {
+        const run = await runSink(elasticsearchSink, config, { topics: { [topic]: { id: 'a', partitions } } })
+        runs.push(run)
+        return run
+      })
+      // A later record of the same document would hide that a valid one was skipped.
+      const skipped = runs
+        .flatMap(({ rejected }) => rejected)
+        // A key change that is replayed after a crash can be reported too, but its document is written.
+        .filter(({ error }) => !error.message.includes('was written without'))
+        .map(({ record }) => record.value.value as Fields | null)
+      expect(
+        skipped.filter((value) => value?.['n'] !== 'malformed'),
+        'valid records that were skipped',
+      ).toEqual([])
       expect(await index.documents()).toEqual(expected)
     },
   )

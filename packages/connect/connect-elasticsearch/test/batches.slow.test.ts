@@ -2,14 +2,28 @@ import { runSink } from '@millrace/connect'
 import { expect, it } from 'vitest'
 import { elasticsearchSink } from '../src/index.ts'
 import { describeBatches } from './batch-suite.ts'
-import { FakeCluster } from './fake-cluster.ts'
+import { FakeCluster, type ItemFailure } from './fake-cluster.ts'
+
+/** How a server refuses a valid document because of its own state. */
+const SERVER_FAULTS = [
+  [429, 'es_rejected_execution_exception', 'rejected execution of coordinating operation'],
+  [429, 'circuit_breaking_exception', '[parent] Data too large'],
+  [503, 'unavailable_shards_exception', 'primary shard is not active'],
+  [503, 'process_cluster_event_timeout_exception', 'failed to process cluster event (put-mapping) within 30s'],
+  [500, 'mapper_exception', 'timed out while waiting for a dynamic mapping update'],
+  [500, 'i_o_exception', 'No space left on device'],
+] as const
 
 describeBatches(async (name, mappings, draw) => {
   const cluster = await FakeCluster.start()
-  const busyItem = draw(1, 60)
+  const drawFault = (): [number, ItemFailure] => {
+    const [status, type, reason] = SERVER_FAULTS[draw(0, SERVER_FAULTS.length - 1)] ?? SERVER_FAULTS[0]
+    return [draw(1, 30), { status, error: { type, reason } }]
+  }
+  const faults = new Map([drawFault(), drawFault()])
   let items = 0
   cluster.mappings.set(name, mappings)
-  cluster.interceptItem = ({ n }) => (++items === busyItem ? 429 : typeof n === 'string' ? 400 : null)
+  cluster.interceptItem = ({ n }) => faults.get(++items) ?? (typeof n === 'string' ? 400 : null)
   return {
     url: cluster.url,
     documents: async () =>

@@ -16,6 +16,11 @@ export interface OtherAnswer {
   readonly body: object
 }
 
+export interface ItemFailure {
+  readonly status: number
+  readonly error: { readonly type: string; readonly reason: string }
+}
+
 /** An index mapping: the most recent update, plus all fields added so far. */
 interface Mapping {
   readonly properties?: object
@@ -41,8 +46,8 @@ export class FakeCluster implements AsyncDisposable {
   readonly documents = new Map<string, { readonly version: number; readonly document: unknown }>()
   /** Called before each request. If it returns a status, the server responds with that status. */
   intercept: (method: string, path: string) => number | null = () => null
-  /** Called for each item of a bulk request. If it returns a status, that is the item's result. */
-  interceptItem: (document: Fields) => number | null = () => null
+  /** Called for each item of a bulk request. If it returns a status or a failure, that is the item's result. */
+  interceptItem: (document: Fields) => number | ItemFailure | null = () => null
   private readonly deletedVersions = new Map<string, number>()
   private readonly server: Server
   private readonly scheme: string
@@ -147,6 +152,7 @@ export class FakeCluster implements AsyncDisposable {
     fields: Fields,
   ): object {
     const status = this.interceptItem(fields)
+    if (typeof status === 'object' && status !== null) return status
     if (status !== null)
       return {
         status,
