@@ -73,18 +73,20 @@ async function overtake(names: Names, id: number, { source, target, topic }: Mov
 }
 
 test.each([1, 2, 3])('a schema ID keeps its meaning through a series of failovers (seed %i)', async (seed) => {
-  const plans = fc.record({ copied: fc.nat(4), lost: fc.nat(2), restarts: fc.boolean() })
+  const plans = fc.record({ copied: fc.nat(4), lost: fc.nat(2), restarts: fc.boolean(), isOfNode: fc.boolean() })
   await using stack = new AsyncDisposableStack()
   const names: Names = new Map()
   let source = stack.use(await smallCluster())
   let { url } = stack.use(await registryOf(source))
   const kept = [await register(names, url)]
-  for (const { copied, lost, restarts } of fc.sample(plans, { seed, numRuns: SITES })) {
-    const target = stack.use(await besides(source))
+  for (const { copied, lost, restarts, isOfNode } of fc.sample(plans, { seed, numRuns: SITES })) {
+    const listener = `127.0.0.1:${await freePort()}`
+    const own = { 'schema.registry.listener': listener, 'changes.topic.enable': 'true' }
+    const target = stack.use(await besides(source, 1, isOfNode ? own : {}))
     const topic = `orders-${names.size}`
     await source.client.admin.createTopic({ name: topic, partitions: 1 })
     await startMove(source.client, target.client, { topics: [] })
-    const mirrored = stack.use(await registryOf(target))
+    const mirrored = isOfNode ? { url: `http://${listener}` } : stack.use(await registryOf(target))
     for (const id of kept) await check(names, mirrored.url, id)
     for (let count = 0; count < copied; count++) {
       kept.push(await register(names, url))
