@@ -13,6 +13,7 @@ import { describeProofs } from '../test/suites/proof-suite.ts'
 import { describeSink } from '../test/suites/sink-suite.ts'
 import { describeSource } from '../test/suites/source-suite.ts'
 import { describeFaults } from './fault-suite.ts'
+import { describeRandomCounters } from './random-counters-suite.ts'
 import { describeRandomSource } from './random-source-suite.ts'
 
 export interface ServerDatabase extends TestDatabase {
@@ -47,6 +48,7 @@ export function useServer(name: Name, ...statements: readonly string[]): ServerD
   describeFaults(database, name)
   describeMigrations(shared)
   describeSource(shared)
+  describeRandomCounters(database, name === 'postgres')
   describeRandomSource(database, name === 'postgres')
 
   it('waits for a server that was killed, and continues', async () => {
