@@ -199,6 +199,9 @@ class SqliteDatabase implements Database {
 
   defaultSql(value: SqlValue, column: Column): string {
     const input = toInputValue(value, column)
+    // A NUL character would end the statement.
+    if (typeof input === 'string' && input.includes('\0'))
+      return `(CAST(X'${Buffer.from(input).toString('hex')}' AS TEXT))`
     if (typeof input === 'string') return `'${input.replaceAll("'", "''")}'`
     if (typeof input === 'object') return `X'${Buffer.from(input as Uint8Array).toString('hex')}'`
     // SQLite has no word for infinity, but reads a number that overflows as infinite.

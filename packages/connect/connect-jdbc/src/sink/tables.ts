@@ -106,8 +106,10 @@ export class Tables {
     statement: (hasDefaults: boolean) => string,
     isDone: () => Promise<boolean>,
   ): Promise<void> {
-    const sql = statement(true)
+    let sql: string | null = null
     try {
+      // The driver can refuse a default before the database sees it, such as NaN for MySQL.
+      sql = statement(true)
       await database.execute(sql)
       this.log.info({ sql }, 'table changed')
     } catch (error) {

@@ -2,9 +2,10 @@ import { type RecordToPut, runSink, type SinkRun } from '@millrace/connect'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { drawOf } from '../../../connect/test/draw.ts'
 import { batchSeeds, putInRandomBatches } from '../../../connect/test/random-batches.ts'
+import { RandomData } from '../../../connect/test/round-trips/random-data.ts'
 import { jdbcSink } from '../../src/index.ts'
 import { UNAVAILABLE } from './categories.ts'
-import { keyed, type TestDatabase } from './place.ts'
+import { keyed, struct, type TestDatabase } from './place.ts'
 import { Shop, SHOP_TABLES } from './shop.ts'
 
 function asText(rows: ReadonlyMap<number, object>): readonly object[] {
@@ -24,12 +25,13 @@ export function describeBatches(open: () => Promise<TestDatabase>, seeds: number
     await database?.[Symbol.asyncDispose]()
   })
 
-  const start = (): Promise<SinkRun> =>
+  const start = (more = {}): Promise<SinkRun> =>
     runSink(jdbcSink, {
       'connection.url': database.url,
       'insert.mode': 'upsert',
       'pk.mode': 'record_key',
       'delete.enabled': 'true',
+      ...more,
     })
   const takeRows = async (table: string): Promise<readonly object[]> => {
     const rows = await database.query(`SELECT * FROM ${table} ORDER BY id`)
@@ -74,6 +76,19 @@ export function describeBatches(open: () => Promise<TestDatabase>, seeds: number
       await putInRandomBatches(shop.records, draw, start)
       for (const table of SHOP_TABLES.toReversed())
         expect(await takeRows(`shop_${seed}_${table}`)).toEqual(asText(shop.rows[table]))
+    })
+
+    it('lose no record to a new column of any type and with any default', async () => {
+      const [random, topic] = [new RandomData(seed), `growing_${seed}`]
+      const records = Array.from({ length: 30 }, (_, id) => {
+        const { schema, value } = random.primitive()
+        const column = { ...schema, optional: true, default: value() }
+        return keyed(topic, id, { schema: struct({ [`c${id}`]: column }), value: { [`c${id}`]: null } })
+      })
+      await using run = await start({ 'auto.create': 'true', 'auto.evolve': 'true' })
+      for (const record of records) await run.put([record])
+      expect(run.rejected.map(({ error }) => error.message)).toEqual([])
+      expect(await takeRows(topic)).toHaveLength(records.length)
     })
 
     it('give the same table when records lack columns, and the database rejects some', async () => {
