@@ -1,4 +1,3 @@
-import type { RecordHeader } from '@millrace/client'
 import { framed, PREFIX_BYTES, type SchemaKey, writePrefix } from '@millrace/registry/internal'
 import { isDeepStrictEqual } from 'node:util'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
@@ -75,12 +74,14 @@ export class JsonSchemaConverter implements Converter {
     return this.options.nullIsDefault ? defaultProblem(field) : null
   }
 
-  async decode(_topic: string, bytes: Uint8Array | null, headers: readonly RecordHeader[] = []): Promise<Data> {
+  async decode(...[, bytes, headers = [], checkNulls]: Parameters<Converter['decode']>): Promise<Data> {
     if (bytes === null) return NOTHING
     const { key: id, bytes: buffer } = framed(bytes, { part: this.ids.part, headers })
     const reader = this.readers.get(id) ?? (await this.reader(id))
     this.readers.set(id, reader)
-    return { schema: reader.schema, value: reader.read(parseExactly(buffer.toString('utf8', PREFIX_BYTES))) }
+    const json = parseExactly(buffer.toString('utf8', PREFIX_BYTES))
+    checkNulls?.({ schema: reader.schema, value: json })
+    return { schema: reader.schema, value: reader.read(json) }
   }
 
   private async reader(id: SchemaKey, subject?: string): Promise<JsonReader> {

@@ -24,7 +24,11 @@ export class ReplacedNulls {
     for (const check of checks) check(value as Fields)
   }
 
-  private compile({ name = '', fields = [] }: Schema, path: string): readonly Check[] {
+  private compile({ type, name = '', fields = [], values }: Schema, path: string): readonly Check[] {
+    if (values !== undefined)
+      return this.compile(values, path).map((check) => (collection) => {
+        for (const item of itemsOf(type, collection)) if (item !== null && item !== undefined) check(item as Fields)
+      })
     // In a change event, only the new row matters. Elsewhere, a null means that the value is unknown or does not apply.
     if (name.startsWith('io.debezium.')) return []
     const checked = name.endsWith('.Envelope') ? fields.filter((field) => field.name === 'after') : fields
@@ -46,4 +50,11 @@ export class ReplacedNulls {
       }
     })
   }
+}
+
+/** Returns the values of a list or map. In JSON, a map can also be a list of `[key, value]` or `{ key, value }`. */
+function itemsOf(type: Schema['type'], collection: object): Iterable<unknown> {
+  if (collection instanceof Map) return collection.values()
+  if (type !== 'map' || !Array.isArray(collection)) return Object.values(collection)
+  return collection.map((entry: Fields | null) => entry?.[Array.isArray(entry) ? 1 : 'value'])
 }
