@@ -24,7 +24,7 @@ import { readTables, type CurrentTable } from '../tables/catalog.ts'
 import { recordDrop, vanishedTables } from '../tables/included-tables.ts'
 import { type BinlogCoordinates, toCoordinates } from '../tables/schema-history.ts'
 import type { TableVersions } from '../tables/versions.ts'
-import { type RowsDeps, tableRows } from './table-rows.ts'
+import { markIfKeyless, type RowsDeps, tableRows } from './table-rows.ts'
 import { tableStatements } from './table-statements.ts'
 import { openView } from './view.ts'
 
@@ -105,6 +105,8 @@ export class Snapshot {
     if (this.deps.schemaChanges !== null)
       yield asTransaction(await this.statements(database, tables, this.deps.schemaChanges))
     if (this.hasGap) yield* this.truncations(tables, new Set(read))
+    // The topics may have rows of the earlier snapshot, and streaming will repeat the rows that were written since.
+    if (position !== this.seen) for (const table of read) markIfKeyless(table, this.deps)
     if (view.lacksPrepared && position === this.seen) for (const name of names) states.mark(name, 'prepared')
     if (!view.hasLock) this.unlocked = names
     if (withRows) yield* this.tables(database, read)

@@ -4,7 +4,7 @@ import { errorCode } from '../server/errors.ts'
 import { beginReadCommitted } from '../server/visibility.ts'
 import type { Path } from '../statements/alter-table.ts'
 import { type CapturedTable, capturedTable, toRow } from '../tables/captured-table.ts'
-import { lockMetadata, quotedName, readTables } from '../tables/catalog.ts'
+import { type CurrentTable, lockMetadata, quotedName, readTables } from '../tables/catalog.ts'
 import type { BinlogCoordinates } from '../tables/schema-history.ts'
 import { selectList } from './columns.ts'
 import type { ViewDeps } from './view.ts'
@@ -57,7 +57,14 @@ export async function* tableRows(
   await beginReadCommitted(now)
   yield* heldRows(now, path, deps)
   const [table] = await readTables(deps.catalog, path)
-  if (table?.shape.key.length === 0) deps.states.mark(path.join('.'), 'doubled')
+  if (table !== undefined) markIfKeyless(table, deps)
+}
+
+/** Called when a topic may get rows that it already has. Only a record key lets consumers notice that. */
+export function markIfKeyless({ path, shape }: CurrentTable, { context, events, states }: RowsDeps): void {
+  if (shape.key.length > 0) return
+  const { keyColumns } = capturedTable(path, shape, { config: context.config, events }).events
+  if (keyColumns.length === 0) states.mark(path.join('.'), 'doubled')
 }
 
 function missingColumnsError(path: Path, cause: Error): Error {

@@ -1,10 +1,11 @@
 import { capturedNames, createFilter, snapshotFilter, type SourceItem } from '@millrace/cdc'
 import type { SourceMap, SourcePosition, SourceRemoval } from '@millrace/connect'
 import type { MySqlConfig } from '../config.ts'
+import { firstPosition } from '../server/server-state.ts'
 import type { RowsDeps } from '../snapshot/table-rows.ts'
 import type { Path } from '../statements/alter-table.ts'
 import { type CurrentTable, hasRows, readTables } from './catalog.ts'
-import { type BinlogCoordinates, parsePath } from './schema-history.ts'
+import { type BinlogCoordinates, parsePath, toCoordinates } from './schema-history.ts'
 import { LISTS, tableFilter } from './table-filter.ts'
 import type { TableVersions } from './versions.ts'
 
@@ -35,9 +36,25 @@ export async function markNewlyIncluded(
   const former = stored?.sourceOffset['lists']
   if (former === lists) return []
   const offset = { sourcePartition: { server, [FIELD]: true }, sourceOffset: { lists }, endsTransaction: true }
-  if (typeof former !== 'string' || position === null) return [offset]
-  await markTables(deps, { ...config, ...(JSON.parse(former) as Partial<MySqlConfig>) }, position)
+  if (typeof former !== 'string') return [offset]
+  const formerConfig = { ...config, ...(JSON.parse(former) as Partial<MySqlConfig>) }
+  await recordExclusions(deps, formerConfig, position ?? toCoordinates(await firstPosition(deps.catalog)))
+  // Without a position, the next snapshot treats all included tables as having missed changes.
+  if (position === null) return [offset]
+  await markTables(deps, formerConfig, position)
   return [...deps.versions.changes(), offset]
+}
+
+/** Gives each newly excluded name a recorded state, which shows later that its topic has older rows. */
+async function recordExclusions(deps: IncludedDeps, former: MySqlConfig, position: BinlogCoordinates): Promise<void> {
+  const { context, events, catalog, states } = deps
+  const [isIncluded, wasIncluded] = [tableFilter(context.config, events), tableFilter(former, capturedNames(former))]
+  const tables = await readTables(catalog)
+  for (const path of [...vanishedTables(deps, tables), ...tables.map((table) => table.path)]) {
+    if (isIncluded(path) || !wasIncluded(path)) continue
+    states.beginRead(path.join('.'))
+    states.finishRead(path.join('.'), position)
+  }
 }
 
 /** Returns the names that the offsets remember, and that none of the tables has. Their topics may have old rows. */
@@ -63,15 +80,8 @@ async function markTables(deps: IncludedDeps, former: MySqlConfig, position: Bin
   const known = new Set(states.tables)
   const followed = new Set(versions.paths.map((path) => path.join('.')))
   const tables = await readTables(catalog)
-  const vanished = vanishedTables(deps, tables)
-  // An excluded name needs a recorded state, which shows later that its topic has older rows.
-  for (const path of [...vanished, ...tables.map((table) => table.path)]) {
-    if (isIncluded(path) || !wasIncluded(path)) continue
-    states.beginRead(path.join('.'))
-    states.finishRead(path.join('.'), position)
-  }
   // If the history still has a table, streaming will reach the statement that removed it.
-  for (const path of vanished)
+  for (const path of vanishedTables(deps, tables))
     if (isIncluded(path) && !wasIncluded(path) && !followed.has(path.join('.'))) recordDrop(deps, path, position)
   for (const { path, shape } of tables) {
     const table = path.join('.')
