@@ -6,7 +6,16 @@ import { encodeValue, isUnavailable } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { changeOf, idsOf } from '../../cdc/test/records.ts'
-import { commitUnseen, commitUntil, connectTo, createDatabase, offsetField, startServer } from './databases.ts'
+import { Snapshot } from '../src/snapshot/snapshot.ts'
+import {
+  commitUnseen,
+  commitUntil,
+  connectTo,
+  createDatabase,
+  offsetField,
+  startServer,
+  streaming,
+} from './databases.ts'
 
 const ROWS = 4_000
 /**
@@ -59,6 +68,23 @@ describe.skipIf(!HAS_SERVERS)('a snapshot', () => {
     await run.take(1)
     await database.sql.query('ALTER TABLE b RENAME old TO new')
     expect((await run.take(ROWS)).map(changeOf).at(-1)).toEqual(['r', { id: 1, new: 2 }])
+  })
+
+  it('of a new table ends although a partition is attached meanwhile, and a migration waits for it', async () => {
+    await using database = await createDatabase(server, 'CREATE TABLE late (id integer PRIMARY KEY)')
+    const { sql } = database
+    await using run = await streaming(await database.read({ 'publish.via.partition.root': 'true' }))
+    let migration: Promise<unknown> | undefined
+    using next = vi.spyOn(Snapshot.prototype, 'next').mockImplementationOnce(async () => {
+      await sql.query('ALTER TABLE parts ATTACH PARTITION late FOR VALUES IN (2)')
+      migration = sql.query('ALTER TABLE parts ADD note text')
+      return []
+    })
+    await sql.query(`CREATE TABLE parts (id integer PRIMARY KEY) PARTITION BY LIST (id);
+      CREATE TABLE parts_1 PARTITION OF parts FOR VALUES IN (1); INSERT INTO parts VALUES (1)`)
+    expect(idsOf(await run.take(1, 40_000))).toEqual([1])
+    expect(next).toHaveBeenCalled()
+    await migration
   })
 
   it('does not block changes to a table that it has already read', async () => {

@@ -260,7 +260,7 @@ export class Snapshot {
     const own = events.table(table)
     // If the table was rewritten after the snapshot began, the snapshot cannot see its rows, so read the current rows
     // instead. Streaming later replays the changes made since the snapshot.
-    const isRewritten = (await readFileNodes(sql, published)) !== (await readFileNodes(present, published))
+    const isRewritten = await this.isRewritten(published)
     const reading = isRewritten ? await currentReader(this.deps, published) : null
     if (isRewritten && reading === null) {
       this.tables?.unshift(chosen)
@@ -269,6 +269,15 @@ export class Snapshot {
     const copy = new CopyReader(this.statement(published, described.columns), bufferBytes)
     ;(reading ?? sql).query(copy)
     return { path, events: own, rows: new RowReader(table, own, ''), copy, own: reading }
+  }
+
+  private async isRewritten(table: PublishedTable): Promise<boolean> {
+    const { later, present, sql } = this.deps
+    const [seen, current] = [await readFileNodes(sql, table), await readFileNodes(present, table)]
+    // An added table stays locked between attempts, so a second connection would wait forever behind a migration. A
+    // partition that was attached meanwhile is therefore left to the next search.
+    const files = new Set(current)
+    return seen.some((file) => !files.has(file)) || (later === undefined && seen.length !== files.size)
   }
 
   /** Locks a table against DDL while it is read. Returns it with its current name, or null if it was dropped. */
@@ -353,11 +362,11 @@ async function currentReader(owner: ConnectContext, table: PublishedTable): Prom
  * Returns the file nodes of a table and its partitions, as this connection sees them. They change when the table is
  * rewritten.
  */
-async function readFileNodes(sql: Client, { id }: PublishedTable): Promise<string> {
-  const { rows } = await sql.query<{ files: string }>(
+async function readFileNodes(sql: Client, { id }: PublishedTable): Promise<readonly string[]> {
+  const { rows } = await sql.query<{ files: string | null }>(
     `SELECT string_agg(oid || ':' || relfilenode, ' ' ORDER BY oid) AS files FROM pg_class
      WHERE oid = $1 OR oid IN (${leafPartitionsSql('$1::oid')})`,
     [id],
   )
-  return rows[0]?.files ?? ''
+  return rows[0]?.files?.split(' ') ?? []
 }
