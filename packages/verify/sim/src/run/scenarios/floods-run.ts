@@ -15,6 +15,8 @@ const S = 1_000_000
 const KIB = 1024
 /** Each round starts an application. With such small budgets, many more would be a flood themselves. */
 const ROUNDS = 4
+/** With half of this, the reserve holds a single producer, which any client may take before the application. */
+const MIN_PRODUCER_BUDGET = 4 * KIB
 const FLOOD_INTERVAL_US = 25_000
 const MAX_IN_FLIGHT = 100
 const REQUEST_TIMEOUT_MS = 60_000
@@ -84,7 +86,7 @@ export class FloodsRun implements ScenarioRun {
       await this.complete(() => committer.check().then(() => this.retryAll(service)))
     }
     this.phase = 'shrunk'
-    this.budgets.producers /= draw.pick([8, 16])
+    this.budgets.producers = Math.max(MIN_PRODUCER_BUDGET, this.budgets.producers / draw.pick([8, 16]))
     this.restart(deps.cluster.nodes)
     await this.complete(() => this.retryAll(service).then(() => this.startProducer(service, 'last')))
   }
