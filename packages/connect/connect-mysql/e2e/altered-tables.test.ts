@@ -1,4 +1,4 @@
-import type { SourcePosition } from '@millrace/connect'
+import type { SourcePosition, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, onlyIf } from '@millrace/test-servers'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { type Flavour, rowsOf, useDatabase } from './databases.ts'
@@ -40,6 +40,38 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(rowsOf(await run.take(1))).toEqual([{ id: 1, name: 'Zoë' }])
     await database.run(`ALTER TABLE texts.t ${change}`, "INSERT INTO texts.t (id, name) VALUES (2, 'Zoë')")
     expect(rowsOf(await run.take(1))).toMatchObject([{ id: 2, name: 'Zoë' }])
+  })
+
+  /** Includes a table that was written to, and then altered, after the connector's offset. */
+  async function includeAltered(mode: string): Promise<SourceRun> {
+    await database.empty('included')
+    await database.run(...['t', 'late'].map((name) => `CREATE TABLE included.${name} (id int PRIMARY KEY, n int)`))
+    await using first = await database.source('included', {
+      'snapshot.mode': mode,
+      'table.exclude.list': 'included.late',
+    })
+    await expect.poll(() => first.reports.statuses[0]).toMatch(/^reading changes/)
+    await database.run('INSERT INTO included.t VALUES (1, 1)')
+    await first.take(1)
+    await first.commit()
+    await first.stop()
+    await database.run(
+      'INSERT INTO included.late VALUES (2, 2)',
+      'ALTER TABLE included.late MODIFY n bigint',
+      'INSERT INTO included.late VALUES (3, 3)',
+    )
+    return database.source('included', { 'snapshot.mode': mode }, { offsets: first.offsets })
+  }
+
+  it('skips changes whose columns are unknown if the status names their table', async () => {
+    await using run = await includeAltered('initial')
+    expect(rowsOf(await run.take(1))).toEqual([{ id: 3, n: 3 }])
+    await expect.poll(() => run.reports.statuses[0]).toMatch(/included\.late may lack changes/)
+  })
+
+  it('fails at changes whose columns are unknown if their table counts as whole', async () => {
+    const run = await includeAltered('no_data')
+    await expect(run.take(1)).rejects.toThrow('had at this position of the binlog are unknown')
   })
 
   const twoPhases = onlyIf(flavour === 'mariadb', 'only MariaDB logs ALTER TABLE in two phases')

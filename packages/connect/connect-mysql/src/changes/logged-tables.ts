@@ -1,8 +1,9 @@
-import type { ChangeEvents } from '@millrace/cdc'
+import type { ChangeEvents, TableStates } from '@millrace/cdc'
 import type { EventData } from '../binlog/events.ts'
 import type { RowReader, RowsEvent } from '../binlog/rows.ts'
 import type { TableMap } from '../binlog/table-map.ts'
 import type { MySqlConfig } from '../config.ts'
+import { UnreadableChanges } from '../server/errors.ts'
 import type { Path } from '../statements/alter-table.ts'
 import { computeEffects } from '../statements/effects.ts'
 import type { Statement } from '../statements/statement.ts'
@@ -17,6 +18,7 @@ export interface LoggedTablesDeps extends CascadeDeps {
   readonly config: MySqlConfig
   readonly events: ChangeEvents
   readonly versions: TableVersions
+  readonly states: TableStates<BinlogCoordinates>
   readonly includes: (path: Path) => boolean
 }
 
@@ -70,10 +72,25 @@ export class LoggedTables {
     const isParent = foreignKeys.to(path).length > 0
     const watch = isParent ? watchParent(map, await versions.last(path, coordinates()), this.deps) : null
     if (includes(path) && versions.isCovered(path, coordinates())) return void this.byId.set(id, { known: null, watch })
-    const table = { known: includes(path) ? await this.resolveTable(path, map, coordinates()) : null, watch }
-    if (this.described.size >= MAX_DESCRIPTIONS) this.described.clear()
-    this.described.set(description, table)
-    this.byId.set(id, table)
+    try {
+      const table = { known: includes(path) ? await this.resolveTable(path, map, coordinates()) : null, watch }
+      if (this.described.size >= MAX_DESCRIPTIONS) this.described.clear()
+      this.described.set(description, table)
+      this.byId.set(id, table)
+    } catch (error) {
+      this.skipUnreadable(path, error)
+      this.byId.set(id, { known: null, watch })
+    }
+  }
+
+  /** Changes with unknown columns stop all tables, unless their topic needs a repair anyway, as a newly included one. */
+  private skipUnreadable(path: Path, error: unknown): void {
+    const { states } = this.deps
+    const state = states.of(path.join('.'))
+    const reasons = state.kind === 'not-whole' ? state.reasons : []
+    const isMarked = reasons.includes('missed')
+    if (!(error instanceof UnreadableChanges && (isMarked || reasons.includes('unread')))) throw error
+    states.mark(path.join('.'), 'missed', isMarked ? undefined : error.message)
   }
 
   private async resolveTable(path: Path, map: TableMap, coordinates: BinlogCoordinates): Promise<KnownTable | null> {
