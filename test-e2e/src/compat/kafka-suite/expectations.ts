@@ -61,8 +61,8 @@ export class Expectations {
   problem(result: CaseResult): string | null {
     const { method, number, outcome, detail, notes } = result
     const crash = notes.find((note) => note.startsWith('crashed'))
-    if (number === 0) return detail
     if (crash !== undefined) return `a node ${crash}`
+    if (number === 0) return detail
     if (outcome === 'failed' || outcome === 'wording')
       return this.explain(result) === undefined ? `not listed as "${outcome}": ${detail}` : null
     const entry = this.#find('failed', method, number) ?? this.#find('wording', method, number)
