@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { createClient } from '@millrace/client'
+import { NEWEST_LEVEL } from '@millrace/metadata'
 import { expect, it, onTestFinished } from 'vitest'
 import { readBack } from '../../src/harness/cluster/clients/read-back.ts'
 import { ClusterView } from '../../src/harness/cluster/cluster-view.ts'
@@ -64,7 +65,7 @@ it.runIf(releases.includes(RELEASE_0_1))(
     const finalized = await start(released)
     expect(await restore(finalized)).toEqual(['b', 'c', 'd'])
     await upgradeNode(finalized, 1)
-    expect(await run(finalized, ['cluster', 'finalize'])).toContain('from 5 to 10')
+    expect(await run(finalized, ['cluster', 'finalize'])).toContain(`from 5 to ${NEWEST_LEVEL}`)
     await run(finalized, ['topic', 'alter', TOPIC, '--config', 'retention.ms=86400000'])
     await trimAndLose(finalized, 2)
 
