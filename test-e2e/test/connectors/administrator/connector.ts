@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { isDeepStrictEqual } from 'node:util'
 import type { Properties, SourcePosition, SourceRun } from '../../../../packages/connect/connect/src/index.ts'
 import type { Database } from './dialect.ts'
 import type { Topics } from './topics.ts'
@@ -50,9 +51,12 @@ export class Connector {
       if (level === 'warn' || level === 'error') this.note(`-- log: ${event} ${JSON.stringify(fields)}`)
     }
     const run = await this.database.runSource(settings, { offsets: this.offsets, log, bufferBytes: BUFFER_BYTES })
-    // The harness commits whenever records are taken, but a worker commits only now and then.
+    // The harness commits whenever records are taken, but a worker commits only now and then. Unless it is about to
+    // crash, it commits its first batch at once, for which a snapshot may wait with its locks.
     const commit = run.commit.bind(run)
-    run.commit = () => (this.isCommitLate ? sleep(UNCOMMITTED_MS) : commit())
+    const isCrashing = this.isCommitLate
+    const isFirst = (): boolean => !isCrashing && isDeepStrictEqual(run.offsets, this.offsets)
+    run.commit = () => (this.isCommitLate && !isFirst() ? sleep(UNCOMMITTED_MS) : commit())
     this.run = run
     this.failure = null
     this.recordsLeft = maxRecords
