@@ -83,7 +83,7 @@ export class LoggedTables {
     }
   }
 
-  /** Changes with unknown columns stop all tables, unless their topic needs a repair anyway, as a newly included one. */
+  /** Changes with unknown columns fail the task, unless the status already says that their topic lacks rows. */
   private skipUnreadable(path: Path, error: unknown): void {
     const { states } = this.deps
     const state = states.of(path.join('.'))
