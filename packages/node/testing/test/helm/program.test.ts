@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { checkChange } from '../../../../../deploy/helm/files/check.ts'
 import { keyFiles, type Sources } from '../../../../../deploy/helm/files/pod-files.ts'
 import { awaitDns, removeDrainedNodes } from '../../../../../deploy/helm/files/pod-start.ts'
@@ -125,7 +125,9 @@ describe('a pod', () => {
       mkdirSync(dirname(join(directory, 'nodes', file)), { recursive: true })
       writeFileSync(join(directory, 'nodes', file), '')
     }
+    using write = vi.spyOn(process.stdout, 'write').mockReturnValue(true)
     removeDrainedNodes(directory, 2)
+    expect(write).toHaveBeenCalledWith(expect.stringContaining('node 2001. Its stray logs are in'))
     expect(readdirSync(join(directory, 'nodes'))).toEqual(['1001', expect.stringContaining('2001-stray')])
     expect(() => removeDrainedNodes(directory, 1)).toThrow('cluster drain 1001')
     expect(existsSync(join(directory, 'nodes/1001/a-delete-0', segment))).toBe(true)
