@@ -1,6 +1,6 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { expect, test } from 'vitest'
+import { beforeAll, expect, test } from 'vitest'
 import { SeededRandom } from '../../runtime/src/random.ts'
 import { createGroupShard, type GroupRequest, type GroupShard } from '../src/index.ts'
 import { groupsConfig, Topics } from './consumer/harness.ts'
@@ -25,6 +25,11 @@ function heapBytes(): number {
   collect()
   return process.memoryUsage().heapUsed
 }
+
+// V8 frees the code of earlier test files only after it has stayed unused for several collections.
+beforeAll(() => {
+  for (let count = 0; count < 10; count++) collect()
+})
 
 function commit(groupId: string, length: number, metadata = '') {
   const partitions = Array.from({ length }, (_, partition) => ({ partition, offset: 1, leaderEpoch: 0, metadata }))

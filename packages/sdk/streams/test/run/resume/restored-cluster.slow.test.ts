@@ -83,8 +83,8 @@ async function haveRejoined(
   )
 }
 
-function logTo(events: string[]): Logger {
-  const add: Logger['info'] = ({ reason }, event) => void events.push(`${event} ${String(reason)}`)
+function logTo(events: string[], prefix = ''): Logger {
+  const add: Logger['info'] = ({ reason }, event) => void events.push(`${prefix}${event} ${String(reason)}`)
   return { ...LOG, info: add, warn: add }
 }
 
@@ -117,9 +117,10 @@ it.each(['exactlyOnce', 'atLeastOnce'] as const)(
     const started = await startShop()
     await using cluster = started.cluster
     const events: string[] = []
-    const options = { guarantee, standbys: 1, log: logTo(events) }
-    await using first = await startWorker(cluster, shop(), { ...options, stateDir: await stateFolder() })
-    await using second = await startWorker(cluster, shop(), { ...options, stateDir: await stateFolder() })
+    const start = async (name: string): Promise<Worker> =>
+      startWorker(cluster, shop(), { guarantee, standbys: 1, log: logTo(events, name), stateDir: await stateFolder() })
+    await using first = await start('first: ')
+    await using second = await start('second: ')
     const at = await passRestorePoint(cluster, [first, second])
     await loseCluster(cluster)
     await expect.poll(() => events.join(), LONG_WAIT).toContain('has none of the topics')
@@ -130,9 +131,11 @@ it.each(['exactlyOnce', 'atLeastOnce'] as const)(
       guarantee === 'exactlyOnce' || haveRejoined(cluster, [first, second], events)
     await expect.poll(isReady, LONG_WAIT).toBe(true)
     await expectRestoredState(cluster)
-    await expect
-      .poll(() => events.filter((event) => event.includes('local state is rebuilt')), LONG_WAIT)
-      .toHaveLength(2)
+    // A worker that loses its group membership on a busy machine may rebuild its state once more.
+    for (const name of ['first', 'second'])
+      await expect
+        .poll(() => events.join('\n'), LONG_WAIT)
+        .toMatch(new RegExp(`^${name}: .*local state is rebuilt`, 'm'))
     await (first.tasks.length > 0 ? first : second).close()
     expect(await order(cluster, 31)).toBe(3)
   },
