@@ -10,8 +10,8 @@ let checksum: Checksum = (bytes, before) => {
 }
 
 /**
- * The package is pinned to 1.10.7, because 1.10.8 is three to five times slower on x64. That version kills the process
- * as it loads if the CPU lacks SSE4.2, as QEMU's default model does.
+ * The package is pinned to 1.10.7, because 1.10.8 is three to five times slower on x64. Loading 1.10.7 crashes the
+ * process with SIGILL if the CPU lacks SSE4.2, as QEMU's default model does.
  */
 function nativeCrc32c(): Checksum | null {
   try {
