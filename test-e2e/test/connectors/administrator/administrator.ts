@@ -5,6 +5,7 @@ import { Connector } from './connector.ts'
 import { type Database, type Dialect, insert, isPlain, type Session, type Step, topicNames } from './dialect.ts'
 import { MARKERS, type Model, PARTITION_SUFFIX, SIGNALS, type Table } from './model.ts'
 import { type Comparison, Fault, Oracle } from './oracle.ts'
+import { drawSettings } from './settings.ts'
 import { COMMON_STEPS, drawTable, fill, TRAFFIC } from './steps.ts'
 import { Topics } from './topics.ts'
 
@@ -32,9 +33,9 @@ export class Administrator implements Session {
   readonly hasTruncateEvents: boolean
   readonly note: (line: string) => void
   readonly connector: Connector
+  readonly oracle: Oracle
   private readonly count: (what: string) => void
   private readonly topics: Topics
-  private readonly oracle: Oracle
   private readonly steps: readonly Step[]
   private readonly drawnSettings: Record<string, string>
   private readonly hasBulk: boolean
@@ -56,14 +57,8 @@ export class Administrator implements Session {
     this.hasBulk = model.oneIn(5)
     this.hasTruncateEvents = model.oneIn(2)
     this.listKind = model.pick(['include', 'exclude'])
-    this.drawnSettings = {
-      'snapshot.mode': model.pick(['initial', 'initial', 'initial', 'when_needed', 'when_needed', 'always', 'no_data']),
-      'skipped.operations': this.hasTruncateEvents ? 'none' : 't',
-      'tombstones.on.delete': String(model.oneIn(2)),
-      'incremental.snapshot.chunk.size': this.hasBulk ? '256' : model.pick(['4', '1024']),
-    }
-    // A user who asks for no rows gets none of a table that is published late, which leaves nothing to compare.
-    if (this.readsNoRows && database.needsRestartForNewTables) this.drawnSettings['snapshot.mode'] = 'initial'
+    const { hasBulk, hasTruncateEvents } = this
+    this.drawnSettings = drawSettings(model, database, { hasBulk, hasTruncateEvents })
     // Each seed uses few kinds of steps, so that they meet often, and many tables see only harmless ones.
     const harmfulOdds = model.pick([3, 6, 6, Infinity])
     this.steps = [...COMMON_STEPS, ...dialect.steps, ...this.connectorSteps()].filter(({ isHarmful }) =>
@@ -117,6 +112,10 @@ export class Administrator implements Session {
     this.announce('edit the offsets')
     this.connector.offsets = edit(this.connector.offsets)
     if (this.connector.offsets.length === 0) this.topics.mayOverlap = true
+  }
+
+  settle(names: readonly string[]): void {
+    for (const name of names) this.settled.add(name)
   }
 
   async interruptFirstSnapshot(): Promise<void> {
@@ -220,11 +219,11 @@ export class Administrator implements Session {
     this.topics.annotate(action)
   }
 
-  private async start(maxRecords?: number): Promise<void> {
+  private async start(maxRecords?: number, operation?: string): Promise<void> {
     this.announce('start')
     if (this.drawnSettings['snapshot.mode'] === 'always') this.topics.mayOverlap = true
     this.tablesAtStart = this.tableVersions
-    await this.connector.start(this.settings, maxRecords)
+    await this.connector.start(this.settings, maxRecords, operation)
   }
 
   /** Changes whenever a table is created or renamed. */
@@ -232,10 +231,9 @@ export class Administrator implements Session {
     return topicNames(this).join()
   }
 
-  /** Kills the connector after its first records, which are often those of a snapshot. */
-  private async startAndKill(): Promise<void> {
+  async startAndKill(operation?: string): Promise<void> {
     this.connector.isCommitLate = this.model.oneIn(3)
-    await this.start(this.model.draw(1, 8))
+    await this.start(this.model.draw(1, 8), operation)
     await this.connector.untilWritten(2_000)
     await this.end('kill')
   }

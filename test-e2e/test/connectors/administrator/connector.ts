@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
+import { changeOf } from '../../../../packages/connect/cdc/test/records.ts'
 import type { Properties, SourcePosition, SourceRun } from '../../../../packages/connect/connect/src/index.ts'
 import type { Database } from './dialect.ts'
 import type { Topics } from './topics.ts'
@@ -44,8 +45,8 @@ export class Connector {
     return this.run?.reports.statuses[0] ?? ''
   }
 
-  /** Starts the task. Only its first `maxRecords` records reach the topics. */
-  async start(settings: Properties, maxRecords = Infinity): Promise<void> {
+  /** Starts the task. No record reaches the topics after the first `maxRecords` with the `operation`, or with any. */
+  async start(settings: Properties, maxRecords = Infinity, operation?: string): Promise<void> {
     const log = (level: string, event: string, fields: object): void => {
       if (event === READ_LATE && 'table' in fields) this.topics.readLate.add(String(fields.table))
       if (level === 'warn' || level === 'error') this.note(`-- log: ${event} ${JSON.stringify(fields)}`)
@@ -60,7 +61,7 @@ export class Connector {
     this.run = run
     this.failure = null
     this.recordsLeft = maxRecords
-    this.writing = this.write(run)
+    this.writing = this.write(run, operation)
   }
 
   /** Waits until `maxRecords` records are written, but no longer than the given time. */
@@ -81,11 +82,13 @@ export class Connector {
     this.run = null
   }
 
-  private async write(run: SourceRun): Promise<void> {
+  private async write(run: SourceRun, operation?: string): Promise<void> {
     while (this.recordsLeft > 0)
       try {
-        for (const record of await run.take(1, TAKE_MS)) this.topics.apply(record)
-        this.recordsLeft--
+        for (const record of await run.take(1, TAKE_MS)) {
+          this.topics.apply(record)
+          if (operation === undefined || changeOf(record)[0] === operation) this.recordsLeft--
+        }
       } catch (error) {
         const { message } = error as Error
         if (message.startsWith('only 0 of')) continue

@@ -9,11 +9,20 @@ import type { Column, Model, Table } from './model.ts'
 
 export type Row = Readonly<Record<string, unknown>>
 
+/** Waits for the running connector. A wait that outlasts the patience throws. */
+export interface Waits {
+  /** Waits until a change that is written now has arrived. */
+  catchUp(): Promise<void>
+  /** Waits until the topics equal these tables, and writes nothing. */
+  untilCopied(names: readonly string[]): Promise<void>
+}
+
 /** What a step can work with. */
 export interface Session {
   readonly model: Model
   readonly database: Database
   readonly settings: Properties
+  readonly oracle: Waits
   readonly hasTruncateEvents: boolean
   /** Whether the user has asked for no existing rows, with `snapshot.mode=no_data`. */
   readonly readsNoRows: boolean
@@ -23,6 +32,10 @@ export interface Session {
   stop(options?: { readonly forgetsPosition: boolean }): Promise<void>
   /** Replaces the offsets of the stopped connector, and keeps the topics. */
   editOffsets(edit: (offsets: readonly SourcePosition[]) => readonly SourcePosition[]): void
+  /** Declares that these tables have no unfinished first read, so that an interruption justifies no reread. */
+  settle(names: readonly string[]): void
+  /** Starts the stopped connector, and kills it after its first records, or its first with an operation. */
+  startAndKill(operation?: string): Promise<void>
   /** Starts over with empty topics, and kills the connector during its first snapshot. */
   interruptFirstSnapshot(): Promise<void>
   /** Lets the stopped connector run until it has acted on the catalog, and kills it before it commits an offset. */

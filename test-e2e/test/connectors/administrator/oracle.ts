@@ -1,7 +1,7 @@
 // Judges a connector only by its records, its offsets, its status and its failure.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Connector } from './connector.ts'
-import { type Database, type Row, topicNames } from './dialect.ts'
+import { type Database, type Row, topicNames, type Waits } from './dialect.ts'
 import { MARKERS, type Model, SIGNALS } from './model.ts'
 import type { Topics } from './topics.ts'
 
@@ -44,7 +44,7 @@ interface OracleDeps {
   readonly patienceMs: number
 }
 
-export class Oracle {
+export class Oracle implements Waits {
   private readonly deps: OracleDeps
   private markers = 0
 
@@ -112,8 +112,20 @@ export class Oracle {
     return new Fault(kind, `${name}: ${detail}\n  topic: ${this.deps.topics.historyOf(name)}`)
   }
 
-  /** Waits until a change that is written now has arrived. It writes several, because a snapshot can swallow some. */
-  private async catchUp(): Promise<void> {
+  async untilCopied(names: readonly string[]): Promise<void> {
+    const { database, topics, patienceMs } = this.deps
+    const endMs = performance.now() + MAX_PATIENCES * patienceMs
+    for (const name of names) {
+      const rows = await database.query(`SELECT * FROM ${name}`)
+      while (topics.difference(name, rows) !== null) {
+        if (performance.now() > endMs) throw this.fault('stall', name, 'its rows do not arrive')
+        await sleep(POLL_MS)
+      }
+    }
+  }
+
+  /** The method writes several markers, because a snapshot can swallow some. */
+  async catchUp(): Promise<void> {
     const { database, topics, connector, patienceMs } = this.deps
     const first = this.markers + 1
     const endMs = performance.now() + MAX_PATIENCES * patienceMs

@@ -1,6 +1,5 @@
 // Steps that combine other steps while the PostgreSQL connector is stopped, so that it sees only their sum.
 import assert from 'node:assert'
-import type { SourcePosition } from '../../../../packages/connect/connect/src/index.ts'
 import { isPartitioned, type Session, type Step } from './dialect.ts'
 import type { Table } from './model.ts'
 import { publicationMode, STEPS } from './postgres-steps.ts'
@@ -16,6 +15,7 @@ const RELATED = {
     'vacuum or rebuild a table',
     'attach a filled partition',
   ],
+  logging: ['load rows while a table is unlogged', 'vacuum or rebuild a table'],
   entries: ['take a table out of the publication', "take a table out of the connector's publication, and put it back"],
   columns: [
     'add a column, and maybe backfill it',
@@ -52,7 +52,7 @@ interface Outage extends Pick<Step, 'fits'> {
 /** Returns a step that takes several related steps on each table while the connector is stopped. */
 function outage({
   name,
-  kinds = () => ['files', 'entries', 'columns', 'names'],
+  kinds = () => ['files', 'logging', 'entries', 'columns', 'names'],
   begin = (session) => session.stop(),
   end,
   ...rest
@@ -78,16 +78,22 @@ function outage({
   return { ...rest, name: `change all tables during an outage that ${name}`, isHarmful: true, run }
 }
 
-/** Removes the field that earlier releases did not write. */
-function beforeUpgrade(position: SourcePosition): SourcePosition {
-  const { table_catalog: _, ...sourceOffset } = position.sourceOffset
-  return { ...position, sourceOffset }
+/** Removes the field that earlier releases did not write from the offsets of the stopped connector. */
+export function upgrade(session: Session): void {
+  session.editOffsets((offsets) =>
+    offsets.map(({ sourceOffset: { table_catalog: _, ...sourceOffset }, ...rest }) => ({ ...rest, sourceOffset })),
+  )
 }
 
 export const OUTAGES = [
   outage({ name: 'ends with a start' }),
   outage({ name: 'interrupts the first snapshot', begin: (session) => session.interruptFirstSnapshot() }),
   outage({ name: 'ends with a crash', end: (session) => session.startAndCrash() }),
+  outage({
+    name: 'ends with an interrupted snapshot',
+    fits: (_, { settings }) => settings['snapshot.mode'] === 'always',
+    end: (session) => session.startAndKill('r'),
+  }),
   outage({
     name: 'ends with an upgrade',
     // Without a record, the connector cannot tell its own publication entries from those of a user.
@@ -97,7 +103,7 @@ export const OUTAGES = [
       'names',
       ...(publicationMode(session) === 'disabled' ? (['entries'] as const) : []),
     ],
-    end: (session) => session.editOffsets((offsets) => offsets.map(beforeUpgrade)),
+    end: upgrade,
   }),
   outage({
     name: 'ends with an offset reset',

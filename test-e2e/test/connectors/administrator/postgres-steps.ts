@@ -208,7 +208,8 @@ export const STEPS = stepsOf(
       async run(table, session) {
         const alter = `ALTER TABLE ${table.name} SET`
         session.model.harm(table)
-        await session.migrate(`${alter} UNLOGGED`, upsert(session, table), `${alter} LOGGED`)
+        const remove = `DELETE FROM ${table.name} WHERE id = ${session.model.drawId(table)}`
+        await session.migrate(`${alter} UNLOGGED`, upsert(session, table), remove, `${alter} LOGGED`)
       },
     },
     {

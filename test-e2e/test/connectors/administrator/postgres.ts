@@ -6,6 +6,7 @@ import { runSource, type SourcePosition } from '../../../../packages/connect/con
 import { type Database, definition, type Dialect, isPlain, type Row } from './dialect.ts'
 import { type Model, partitionName } from './model.ts'
 import { OUTAGES } from './postgres-outages.ts'
+import { RESTARTS } from './postgres-restarts.ts'
 import { bounds, PUBLICATION, ROLE, STAGING, STEPS } from './postgres-steps.ts'
 
 const DEADLOCK = '40P01'
@@ -145,7 +146,7 @@ async function createDatabase(server: Readonly<Record<string, string>>, name: st
 export const POSTGRES: Dialect = {
   concurrency: 4,
   quietMs: 2_500,
-  steps: [...STEPS, ...OUTAGES, ...OUTAGES],
+  steps: [...STEPS, ...RESTARTS, ...OUTAGES, ...OUTAGES],
   versionOf: (seed) => VERSIONS[seed % VERSIONS.length],
   createDatabase,
 }
