@@ -60,7 +60,7 @@ async function readValues(client: Client, topic: string): Promise<ReadonlySet<st
   return values
 }
 
-/** Starts a Compose cluster on the released image, for the duration of the test. */
+/** Starts a Compose cluster from the image and Compose file of a release, for the duration of the test. */
 async function startReleased(release: string, file: string, environment: Record<string, string> = {}) {
   const image = `millrace:${release}`
   if (!succeeds('image', 'inspect', image))
@@ -90,7 +90,9 @@ async function startReleased(release: string, file: string, environment: Record<
   const compose = `docker compose -f deploy/${file} -f ${overlay}`
   onTestFinished(async () => void (await shell(`${compose} down --volumes --timeout 0`, env)), TIMEOUT_MS)
   // Build first, so that the upgrade finds its layers in the cache and does not compete with the nodes for the CPU.
-  await shell(`${compose} build && docker tag ${image} ${PROJECT} && ${compose} up -d --no-build --wait`, env)
+  await shell(`${compose} build && docker tag ${image} ${PROJECT}`, env)
+  const released = `git show ${release}:deploy/${file} | docker compose --project-directory deploy -f - -f ${overlay}`
+  await shell(`${released} up -d --no-build --wait`, env)
   return {
     connection: { ...(config !== undefined && (await connectionOptions(config))), bootstrap },
     restart: (args = '') =>
