@@ -3,6 +3,8 @@ import type { PersistentFault, DiskFaults, FaultBudget, Schedule } from '../inte
 
 /** The message of every error in a broken directory. */
 export const DISK_FAILED = 'the disk has failed'
+/** How the message of an error begins that fails a single call. */
+export const CALL_FAILED = 'injected into'
 
 /** The kinds of calls that have separate fault rates. */
 export type Operation = 'read' | 'append' | 'sync' | 'open'
@@ -89,7 +91,7 @@ export abstract class FaultyDisk {
   private fail(operation: Operation, path: string, code: IoErrorCode): never {
     this.schedule.note('fault', operation.length)
     if (costsCopy(operation)) this.faultBudget.damaged(this.node)
-    throw new IoError(code, path, `injected into ${operation}`)
+    throw new IoError(code, path, `${CALL_FAILED} ${operation}`)
   }
 }
 

@@ -1,5 +1,5 @@
 import { logName, type Operation } from '@millrace/history-checker'
-import { DISK_FAILED } from '@millrace/sim-world'
+import { CALL_FAILED, DISK_FAILED } from '@millrace/sim-world'
 
 interface Origin {
   readonly log: string
@@ -51,5 +51,6 @@ function isMisplaced(origin: Origin, log: string, offset: number): boolean {
 
 /** Whether a log line reports a finding of the scrubber that only damaged files could explain. */
 export function isFalseFinding(text: string): boolean {
-  return /^(a segment is damaged|an index does not match)/.test(text) && !text.includes(DISK_FAILED)
+  if (!/^(a segment is damaged|an index does not match)/.test(text)) return false
+  return !text.includes(DISK_FAILED) && !text.includes(CALL_FAILED)
 }
