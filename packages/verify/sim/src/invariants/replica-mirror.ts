@@ -138,7 +138,11 @@ export class ReplicaMirror {
       this.generation = log.generation
       this.tainted = this.files.damaged(this.node)
       this.problem = this.readOn(log, how !== 'cut')
-    } else if (log.endOffset > this.list.end) this.problem = this.readOn(log, false)
+    } else if (log.endOffset > this.list.end) {
+      this.problem = this.readOn(log, false)
+      // The skipped part is read when the damage has been repaired.
+      this.tainted ||= this.problem !== null && this.files.damaged(this.node)
+    }
     this.logStart = log.logStart
     this.durableEnd = log.durableEnd
     return before
