@@ -1,5 +1,6 @@
 // Steps that combine other steps while the PostgreSQL connector is stopped, so that it sees only their sum.
 import assert from 'node:assert'
+import type { SourcePosition } from '../../../../packages/connect/connect/src/index.ts'
 import { isPartitioned, type Session, type Step } from './dialect.ts'
 import type { Table } from './model.ts'
 import { publicationMode, STEPS } from './postgres-steps.ts'
@@ -78,12 +79,13 @@ function outage({
   return { ...rest, name: `change all tables during an outage that ${name}`, isHarmful: true, run }
 }
 
-/** Removes the field that earlier releases did not write from the offsets of the stopped connector. */
-export function upgrade(session: Session): void {
-  session.editOffsets((offsets) =>
-    offsets.map(({ sourceOffset: { table_catalog: _, ...sourceOffset }, ...rest }) => ({ ...rest, sourceOffset })),
-  )
+/** Removes the field that earlier releases did not write. */
+function beforeUpgrade(position: SourcePosition): SourcePosition {
+  const { table_catalog: _, ...sourceOffset } = position.sourceOffset
+  return { ...position, sourceOffset }
 }
+
+export const upgrade = (session: Session): void => session.editOffsets((offsets) => offsets.map(beforeUpgrade))
 
 export const OUTAGES = [
   outage({ name: 'ends with a start' }),
