@@ -45,7 +45,7 @@ export class Connector {
     return this.run?.reports.statuses[0] ?? ''
   }
 
-  /** Starts the task. No record reaches the topics after the first `maxRecords` with the `operation`, or with any. */
+  /** Starts the task, and writes up to `maxRecords` records. If `operation` is given, only such records count. */
   async start(settings: Properties, maxRecords = Infinity, operation?: string): Promise<void> {
     const log = (level: string, event: string, fields: object): void => {
       if (event === READ_LATE && 'table' in fields) this.topics.readLate.add(String(fields.table))

@@ -34,7 +34,7 @@ export interface Session {
   editOffsets(edit: (offsets: readonly SourcePosition[]) => readonly SourcePosition[]): void
   /** Declares that these tables have no unfinished first read, so that an interruption justifies no reread. */
   settle(names: readonly string[]): void
-  /** Starts the stopped connector, and kills it after its first records, or its first with an operation. */
+  /** Starts the connector, and kills it after a few records. If `operation` is given, only such records count. */
   startAndKill(operation?: string): Promise<void>
   /** Starts over with empty topics, and kills the connector during its first snapshot. */
   interruptFirstSnapshot(): Promise<void>

@@ -31,7 +31,7 @@ export const RESTARTS: readonly Step[] = stepsOf(
       fits: canCreate,
       async run(_, session) {
         const names = await createAndCopy(session)
-        // The first change moves the offset past the rows. The task polls ahead, so it knows that only at the third.
+        // The first marker moves the offset past the rows. The task polls ahead, so it needs two more to see the commit.
         for (let left = 3; left > 0; left--) await session.oracle.catchUp()
         session.settle(names)
         await session.stop()

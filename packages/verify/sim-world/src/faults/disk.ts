@@ -3,7 +3,7 @@ import type { PersistentFault, DiskFaults, FaultBudget, Schedule } from '../inte
 
 /** The message of every error in a broken directory. */
 export const DISK_FAILED = 'the disk has failed'
-/** How the message of an error begins that fails a single call. */
+/** The message prefix of an error that is injected into a single call. */
 export const CALL_FAILED = 'injected into'
 
 /** The kinds of calls that have separate fault rates. */
