@@ -178,6 +178,8 @@ const LONG_FILES: Readonly<Record<string, string>> = {
  */
 const CYCLIC_DIRECTORIES = ['verify/sim-world/src/network', 'verify/sim/src/cores/raft', 'verify/sim/src/invariants']
 
+const RELATIVE_IMPORT = /(?:from|^import)\s*'(\.[^']+)'/gm
+
 const packages = workspacePackages(ROOT)
 const problems: string[] = []
 const cyclic = new Set<string>()
@@ -241,8 +243,7 @@ function checkImports(name: string, allowed: readonly string[], path: string): v
   const where = relative(ROOT, path)
   for (const [, specifier = ''] of text.matchAll(/(?:from|import)\s*\(?\s*['"]([^'"]+)['"]/g)) {
     const local = workspaceName(specifier)
-    if (local !== null && local !== name && !allowed.includes(local))
-      problems.push(`${where}: ${name} may not import ${local}`)
+    if (local !== null && !allowed.includes(local)) problems.push(`${where}: ${name} may not import ${local}`)
     const isModel = /^@millrace\/[^/]+\/model$/.test(specifier) && name === 'sim'
     // Allow importing these subpaths directly. Importing the whole package would make a Connect worker, console or
     // registry load libraries that only a node needs.
@@ -274,6 +275,8 @@ function checkGroup(name: string, allowed: readonly string[]): void {
   const group = groupOf(name)
   if (!GROUPS.includes(group)) problems.push(`packages/${group}: missing in GROUPS of scripts/layers.ts`)
   const below = ONLY_CORE.includes(group) ? ['core'] : GROUPS.slice(0, GROUPS.indexOf(group))
+  if (reachableFrom(name, new Map(Object.entries(MAY_IMPORT))).has(name))
+    problems.push(`scripts/layers.ts: ${name} is part of a cycle in MAY_IMPORT`)
   for (const other of allowed)
     if (!packages.has(other)) problems.push(`scripts/layers.ts: ${name} may import ${other}, which does not exist`)
     else if (![group, ...below].includes(groupOf(other)))
@@ -283,7 +286,7 @@ function checkGroup(name: string, allowed: readonly string[]): void {
 /** Maps each file under a directory to the files that it imports by relative path. */
 function importsUnder(directory: string): ReadonlyMap<string, readonly string[]> {
   const importsOf = (path: string): string[] =>
-    Array.from(readFileSync(path, 'utf8').matchAll(/from\s*'(\.[^']+)'/g), ([, file = '']) => join(dirname(path), file))
+    Array.from(readFileSync(path, 'utf8').matchAll(RELATIVE_IMPORT), ([, file = '']) => join(dirname(path), file))
   return new Map(filesUnder(directory).map((path) => [path, importsOf(path)]))
 }
 
