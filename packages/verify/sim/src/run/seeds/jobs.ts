@@ -1,4 +1,5 @@
 import { type ChildProcess, fork } from 'node:child_process'
+import { flushCompileCache } from 'node:module'
 import { fileURLToPath } from 'node:url'
 import { BUG_VARIABLE, type Edit, PLANT_ARGUMENTS } from '../../planted/edits.ts'
 import { FEWER_FULL_COLLECTIONS, LARGE_YOUNG_GENERATION } from './heap-flags.ts'
@@ -108,6 +109,8 @@ export class SeedWorker {
 }
 
 function startWorker({ script, bug }: WorkerKind): ChildProcess {
+  // The worker needs the modules that this process has compiled. Node would save them only on exit.
+  flushCompileCache()
   return fork(fileURLToPath(script), {
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     serialization: 'advanced',
