@@ -48,24 +48,26 @@ const SHARED_WORKERS: Settings = {
   execArgv: FEWER_FULL_COLLECTIONS,
 }
 
-const IN_PACKAGES: Settings = {
-  ...SHARED_WORKERS,
-  expect: { poll: { timeout: 240_000 } },
-  execArgv: [
-    ...FEWER_FULL_COLLECTIONS,
-    ...LARGE_YOUNG_GENERATION,
-    // Silence two expected warnings: kafkajs sets a negative timeout on each connection, and tests trigger our client's
-    // warnings on purpose. These flags only stop the printing, so `warning` listeners still receive both.
-    '--disable-warning=TimeoutNegativeWarning',
-    '--disable-warning=MillraceWarning',
-  ],
-}
+const PACKAGE_FLAGS = [
+  ...FEWER_FULL_COLLECTIONS,
+  ...LARGE_YOUNG_GENERATION,
+  // Silence two expected warnings: kafkajs sets a negative timeout on each connection, and tests trigger our client's
+  // warnings on purpose. These flags only stop the printing, so `warning` listeners still receive both.
+  '--disable-warning=TimeoutNegativeWarning',
+  '--disable-warning=MillraceWarning',
+]
+
+/** Most functions of a fast test run too briefly to repay the cost of optimizing them. */
+const LATE_OPTIMIZATION = ['--invocation-count-for-maglev=2000', '--invocation-count-for-turbofan=30000']
+
+const IN_PACKAGES: Settings = { ...SHARED_WORKERS, expect: { poll: { timeout: 240_000 } }, execArgv: PACKAGE_FLAGS }
 
 export const SUITES: Readonly<Record<string, Settings>> = {
   fast: {
     ...IN_PACKAGES,
     include: [`${PACKAGES}/{test,examples}/**/*.test.ts`, SMOKE],
     exclude: ['**/node_modules/**', MEDIUM, SLOW, PLANTED],
+    execArgv: [...PACKAGE_FLAGS, ...LATE_OPTIMIZATION],
   },
   medium: { ...IN_PACKAGES, include: [MEDIUM] },
   slow: { ...IN_PACKAGES, include: [SLOW] },
