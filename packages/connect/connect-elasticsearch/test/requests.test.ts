@@ -20,7 +20,7 @@ function records(count: number): readonly RecordToPut[] {
   return Array.from({ length: count }, (_, n) => ({ topic: 't', value: value(n) }))
 }
 
-it('divides records among requests by their number and size', async () => {
+it.concurrent('divides records among requests by their number and size', async () => {
   await using cluster = await FakeCluster.start()
   const common = { 'connection.url': cluster.url, 'max.in.flight.requests': '1' }
   await using few = await run({ ...common, 'batch.size': '4' })
@@ -31,7 +31,7 @@ it('divides records among requests by their number and size', async () => {
   expect(cluster.written.map(({ ids }) => ids.length)).toEqual([2, 2, 1])
 })
 
-it('retries only the documents that the cluster was too busy for', async () => {
+it.concurrent('retries only the documents that the cluster was too busy for', async () => {
   const stored = { status: 201 }
   const busy = { status: 429, error: { type: 'rejected_execution_exception', reason: 'queue is full' } }
   let isBusy = true
@@ -50,7 +50,7 @@ it('retries only the documents that the cluster was too busy for', async () => {
   expect(sink.reports.statuses).toEqual(['storing records again'])
 })
 
-it('maps the fields of a schema even if the cluster was busy at first', async () => {
+it.concurrent('maps the fields of a schema even if the cluster was busy at first', async () => {
   await using cluster = await FakeCluster.start()
   let errors = 1
   cluster.intercept = (method, path) => (method === 'PUT' && path.endsWith('/_mapping') && errors-- > 0 ? 503 : null)
@@ -64,7 +64,7 @@ it('maps the fields of a schema even if the cluster was busy at first', async ()
   expect(cluster.documents.get('t/t+0+0')?.document).toEqual({ at: '2023-11-14T22:13:20.000Z' })
 })
 
-it('defines the fields again in an index that was deleted', async () => {
+it.concurrent('defines the fields again in an index that was deleted', async () => {
   await using cluster = await FakeCluster.start()
   await using sink = await run({ 'connection.url': cluster.url })
   const schema: Schema = { type: 'struct', fields: [{ name: 'day', schema: { type: 'int32', name: DATE } }] }
@@ -74,7 +74,7 @@ it('defines the fields again in an index that was deleted', async () => {
   expect(cluster.mappings.get('t')?.properties).toEqual({ day: { type: 'date' } })
 })
 
-it('sends no more requests while partition ownership is uncertain', async () => {
+it.concurrent('sends no more requests while partition ownership is uncertain', async () => {
   await using cluster = await FakeCluster.start()
   const sentAtChecks: number[] = []
   const certainty = async (): Promise<void> => {
@@ -93,7 +93,7 @@ it('sends no more requests while partition ownership is uncertain', async () => 
   expect(sentAtChecks).toEqual([0, 1, 1, 2])
 })
 
-it('takes the data stream timestamp from a field, whatever its unit', async () => {
+it.concurrent('takes the data stream timestamp from a field, whatever its unit', async () => {
   await using cluster = await FakeCluster.start()
   const stream = { 'data.stream.type': 'logs', 'data.stream.dataset': 'shop', 'schema.ignore': 'true' }
   await using sink = await run({ 'connection.url': cluster.url, ...stream, 'data.stream.timestamp.field': 'day' })
@@ -106,7 +106,7 @@ it('takes the data stream timestamp from a field, whatever its unit', async () =
   expect(document).toEqual({ day: 19_860, '@timestamp': Date.UTC(2024, 4, 17) })
 })
 
-it('halves requests that are too large for the server', async () => {
+it.concurrent('halves requests that are too large for the server', async () => {
   await using cluster = await FakeCluster.start(({ ids }) => (ids.length > 2 ? { status: 413, body: {} } : null))
   await using sink = await run({ 'connection.url': cluster.url })
   await sink.put(records(7))
@@ -114,7 +114,7 @@ it('halves requests that are too large for the server', async () => {
   expect(stored).toEqual(records(7).map((_, n) => `t+0+${n}`))
 })
 
-it('uses the next address when one does not answer', async () => {
+it.concurrent('uses the next address when one does not answer', async () => {
   await using gone = await FakeCluster.start()
   gone.goAway()
   await using cluster = await FakeCluster.start()
@@ -123,7 +123,7 @@ it('uses the next address when one does not answer', async () => {
   expect(cluster.written).toHaveLength(1)
 })
 
-it.each([
+it.concurrent.each([
   [{ 'connection.username': 'ada', 'connection.password': 'pä:ss' }, 'Basic YWRhOnDDpDpzcw=='],
   [{ 'api.key.value': 'aWQ6a2V5' }, 'ApiKey aWQ6a2V5'],
 ])('authenticates with %j, behind a path and compressed', async (login, authorization) => {
@@ -135,14 +135,14 @@ it.each([
   expect(cluster.written[0]?.path).toMatch(/^\/search\/_bulk/)
 })
 
-it('fails when the user may not write', async () => {
+it.concurrent('fails when the user may not write', async () => {
   const error = { type: 'security_exception', reason: 'no permissions' }
   await using cluster = await FakeCluster.start(() => ({ status: 403, body: { error } }))
   await using sink = await run({ 'connection.url': cluster.url })
   await expect(sink.put(records(1))).rejects.toThrow('no permissions')
 })
 
-it('keeps values that an event marks as unavailable, in any form', async () => {
+it.concurrent('keeps values that an event marks as unavailable, in any form', async () => {
   const marker = Buffer.from('__debezium_unavailable_value')
   const field = (name: string, schema: Schema) => ({ name, schema })
   const decimal: Schema = {
@@ -167,7 +167,7 @@ it('keeps values that an event marks as unavailable, in any form', async () => {
   expect(document).toEqual({ price: 2.56, list: [1, 2], place: { note: String(marker) } })
 })
 
-it.each([
+it.concurrent.each([
   ['false', null],
   ['true', 'a'],
 ])('counts a tombstone that identifies no document: key.ignore=%s, key %s', async (ignore, key) => {
@@ -182,7 +182,7 @@ it.each([
   expect(cluster.written).toEqual([])
 })
 
-it.each([
+it.concurrent.each([
   ['item', 'document_parsing_exception', 'failed to parse field [n]', 1],
   ['item', 'illegal_argument_exception', 'mapper [n] cannot be changed from type [long] to [float]', 1],
   ['item', 'illegal_argument_exception', 'only write ops with an op_type of create are allowed in data streams', 0],
@@ -202,7 +202,7 @@ it.each([
   expect([sink.rejected.length, cluster.documents.size]).toEqual([skipped, 1 - skipped])
 })
 
-it.each([
+it.concurrent.each([
   ['fail_processor_exception', 'no tenant', 1],
   ['mapper_exception', 'timed out while waiting for a dynamic mapping update', 0],
 ])('after the status 500 for one item (%s: %s), skips %i records', async (type, reason, skipped) => {
@@ -213,7 +213,7 @@ it.each([
   expect([sink.rejected.length, cluster.documents.size]).toEqual([skipped, 1 - skipped])
 })
 
-it.each([
+it.concurrent.each([
   ['fail', 1],
   ['text_embedding', 0],
 ])('after an unknown error of the ingest processor %s, skips %i records', async (processor, skipped) => {

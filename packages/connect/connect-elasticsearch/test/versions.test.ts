@@ -11,7 +11,7 @@ const record = (topic: string, offset: number, [key, value]: readonly [string, s
   value: { schema: null, value: { value } },
 })
 
-it('stores the newest values when two tasks with different topics start on the same new index', async () => {
+it.concurrent('stores the newest values when two tasks with different topics start on the same new index', async () => {
   await using cluster = await FakeCluster.start()
   const config = { 'connection.url': cluster.url, 'topic.index.map': 'eu:all,us:all' }
   await using eu = await runSink(elasticsearchSink, config)
@@ -26,7 +26,7 @@ it('stores the newest values when two tasks with different topics start on the s
   expect(stored).toEqual([{ value: 'new' }, { value: 'new' }])
 })
 
-it.each([
+it.concurrent.each([
   ['created again', { id: 'second' }],
   ['restored', { id: 'first', restores: 1 }],
   ['undeleted', { id: 'first', undeletes: 1 }],
@@ -46,7 +46,7 @@ it.each([
   expect(cluster.documents.get('orders/key')?.document).toEqual({ value: 'new' })
 })
 
-it('skips an outdated record, unless its topic was created again while the task ran', async () => {
+it.concurrent('skips an outdated record, unless its topic was created again while the task ran', async () => {
   await using cluster = await FakeCluster.start()
   cluster.mappings.set('orders', { _meta: { document_versions: 'offsets of topic first with 1 partitions' } })
   cluster.documents.set('orders/key', { version: 1_000, document: { value: 'stored' } })
@@ -60,7 +60,7 @@ it('skips an outdated record, unless its topic was created again while the task 
   expect(sink.reports.gauges.get('outdated_records')).toBe(1)
 })
 
-it('keeps timestamps as the versions of an index that is deleted while the task runs', async () => {
+it.concurrent('keeps timestamps as the versions of an index that is deleted while the task runs', async () => {
   await using cluster = await FakeCluster.start()
   cluster.mappings.set('orders', { _meta: { document_versions: 'timestamps' } })
   await using sink = await runSink(elasticsearchSink, { 'connection.url': cluster.url })
@@ -70,7 +70,7 @@ it('keeps timestamps as the versions of an index that is deleted while the task 
   expect(cluster.mappings.get('orders')?._meta).toEqual({ document_versions: 'timestamps' })
 })
 
-it('stores new values in an index that has timestamp versions but no _meta entry', async () => {
+it.concurrent('stores new values in an index that has timestamp versions but no _meta entry', async () => {
   await using cluster = await FakeCluster.start()
   cluster.mappings.set('orders', { _meta: { document_versions: 'offsets of topic id-of-orders with 1 partitions' } })
   cluster.documents.set('orders/key', { version: 1_700_000_000_000, document: { value: 'old' } })
@@ -79,7 +79,7 @@ it('stores new values in an index that has timestamp versions but no _meta entry
   expect(cluster.documents.get('orders/key')?.document).toEqual({ value: 'new' })
 })
 
-it('stores the values that follow a truncation of the partition, although their offsets are smaller', async () => {
+it.concurrent('stores the values that follow a truncation of the partition, although their offsets are smaller', async () => {
   await using cluster = await FakeCluster.start()
   cluster.mappings.set('orders', { _meta: { document_versions: 'offsets of topic id-of-orders with 1 partitions' } })
   await using sink = await runSink(elasticsearchSink, { 'connection.url': cluster.url })
@@ -92,7 +92,7 @@ it('stores the values that follow a truncation of the partition, although their 
   expect(await sink.flush()).toMatchObject([{ offset: 8 }])
 })
 
-it.each([
+it.concurrent.each([
   ['offsets of topic a with 3 partitions', 1_000],
   ['timestamps', 1_700_000_000_000],
 ])(

@@ -70,7 +70,7 @@ async function fetchFrom(answers: readonly Answer[]): Promise<{ arrived: Snapsho
   return { arrived: got[0] as Snapshot, asked }
 }
 
-describe('a snapshot is fetched completely', () => {
+describe.concurrent('a snapshot is fetched completely', () => {
   it('from a node that sends it in pieces', async () => {
     const { arrived, asked } = await fetchFrom([
       () => [chunk(0, file.subarray(0, 10)), chunk(10, file.subarray(10, 500)), chunk(500, file.subarray(500))],
