@@ -52,7 +52,6 @@ export function nodeProperties({ layout, layouts, keys, ca, administrator }: Sec
     `log.dirs=${propertyText(data)}`,
     `default.replication.factor=${replicas}`,
     `min.insync.replicas=${Math.max(1, replicas - 1)}`,
-    'strict.guards.enable=true',
     '',
     '# Clients authenticate with SCRAM. The administrator can do so before any other user exists.',
     `sasl.enabled.mechanisms=SCRAM-SHA-256,${MECHANISM}`,

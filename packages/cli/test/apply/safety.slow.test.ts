@@ -357,15 +357,15 @@ it('reports an extra topic that begins with the name of a streams application', 
   expect(extra).toEqual([{ kind: 'topics', name: 'pay-manual' }])
 })
 
-it("warns about a new prefix that covers another user's streams application, and refuses it if strict", async () => {
+it("refuses a new prefix that covers another user's streams application", async () => {
   await using own = await createTestCluster({ acls: [] })
   const grant = (...names: string[]) =>
     applyCluster(write({ applications: Object.fromEntries(names.map((name) => [name, { kind: 'streams', name }])) }), {
       connection: own.connection,
     })
-  expect((await grant('sales', 'sales-eu')).warnings.join()).toContain('prefix sales- also allow')
-  await own.client.admin.configs.alter([{ type: 'broker', name: '', changes: { 'strict.guards.enable': 'true' } }])
+  await expect(grant('sales', 'sales-eu')).rejects.toThrow('prefix sales- also allow')
+  await grant('sales')
   await expect(grant('sales-us')).rejects.toThrow('prefix sales- also allow')
   expect(await own.client.admin.acls.list({ principal: 'User:sales-us' })).toEqual([])
-  expect((await grant('sales', 'sales-eu', 'stock')).warnings).toEqual([])
+  expect((await grant('sales', 'stock')).warnings).toEqual([])
 })

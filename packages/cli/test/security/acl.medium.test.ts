@@ -103,12 +103,14 @@ describe('millrace acl', () => {
   })
 })
 
-it("warns about a prefix that covers another user's streams application, and refuses it with strict guards", async () => {
+it("refuses a prefix that covers another user's streams application, unless it is granted explicitly", async () => {
   const add = (name: string) => acl('add', '--for', 'streams', '--user', name, '--name', name)
   const stderr = expect.stringContaining('prefix sales- also allow')
   expect(await add('sales-eu')).toMatchObject({ code: 0, stderr: '' })
-  expect(await add('sales')).toMatchObject({ code: 0, stderr })
-  await cluster.client.admin.configs.alter([{ type: 'broker', changes: { 'strict.guards.enable': 'true' } }])
+  expect(await add('sales')).toMatchObject({ code: 1, stderr })
+  expect(await cluster.client.admin.acls.list({ principal: 'User:sales' })).toEqual([])
+  const explicit = await acl('add', '--topic', 'sales-', '--prefixed', '--user', 'sales', '--allow', 'read,delete')
+  expect(explicit.code).toBe(0)
+  for (const name of ['sales', 'sales-eu']) expect(await add(name)).toMatchObject({ code: 0, stderr: '' })
   expect(await add('sales-us')).toMatchObject({ code: 1, stderr })
-  expect(await cluster.client.admin.acls.list({ principal: 'User:sales-us' })).toEqual([])
 })

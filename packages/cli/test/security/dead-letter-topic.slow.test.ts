@@ -2,7 +2,7 @@ import { createClient } from '@millrace/client'
 import { createTestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
 
-it('with strict guards, a worker can direct dead letters only to a topic that it may write to', async () => {
+it('a worker can direct dead letters only to a topic that it may write to', async () => {
   const accepting = { configs: { 'errors.deadletterqueue.group.enable': 'true' } }
   await using cluster = await createTestCluster({
     topics: { 'dlq.own': accepting, 'dlq.other': accepting },
@@ -19,8 +19,9 @@ it('with strict guards, a worker can direct dead letters only to a topic that it
     worker.admin.configs.alter([
       { type: 'group', name: 'jobs', changes: { 'errors.deadletterqueue.topic.name': topic } },
     ])
-  await directTo('dlq.other')
-  await admin.configs.alter([{ type: 'broker', changes: { 'strict.guards.enable': 'true' } }])
+  await admin.configs.alter([
+    { type: 'group', name: 'jobs', changes: { 'errors.deadletterqueue.topic.name': 'dlq.other' } },
+  ])
   for (const allowed of ['dlq.other', 'dlq.own', null]) await directTo(allowed)
   for (const topic of ['dlq.other', ' dlq.other', 'dlq.missing'])
     await expect(directTo(topic)).rejects.toThrow('may not direct dead letters')

@@ -1,10 +1,10 @@
 import { MillraceError } from '@millrace/base'
-import { type Acl, type AclFilter, aclsFor, type ApplicationKind, type NewAcl } from '@millrace/client'
+import { type Acl, type AclFilter, aclsFor, type Admin, type ApplicationKind, type NewAcl } from '@millrace/client'
+import { findSharedPrefix } from '@millrace/operations'
 import { confirm, type ConfirmOptions } from '../../confirm.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { UsageError } from '../../failure.ts'
 import { note, print, printError, printJson, printTable } from '../../output.ts'
-import { checkPrefix } from './shared-prefix.ts'
 
 type ResourceType = NewAcl['resourceType']
 
@@ -63,11 +63,24 @@ export async function addAcls(options: AclOptions): Promise<void> {
   const acls = buildAcls(options)
   if (options.dryRun === true) return printAcls(acls, options)
   await withClient(options, async (client) => {
-    if (options.for === 'streams') await checkPrefix(client, options.name ?? '', toPrincipal(options.user ?? ''))
+    if (options.for === 'streams') await checkPrefix(client.admin, options.name ?? '', toPrincipal(options.user ?? ''))
     await client.admin.acls.create(acls)
     if (options.json === true) return acls.forEach(printJson)
     if (options.for !== undefined) printAcls(acls, options)
     print(`${acls.length === 1 ? 'The ACL was' : `${acls.length} ACLs were`} added.\n`)
+  })
+}
+
+/** Refuses to grant a streams application a prefix that overlaps with another application's. */
+async function checkPrefix(admin: Admin, name: string, principal: string): Promise<void> {
+  const acls = await admin.acls.list({ resourceType: 'topic', patternType: 'prefixed', permission: 'allow' })
+  // Repeating an earlier command exposes nothing new.
+  if (acls.some((acl) => acl.principal === principal && acl.resourceName === `${name}-` && acl.operation === 'delete'))
+    return
+  const shared = findSharedPrefix({ name, principal }, { acls, topics: await admin.listTopics() })
+  if (shared === null) return
+  throw new MillraceError('REQUEST_REFUSED', shared.message, {
+    fix: `${shared.fix} To accept the overlap, add the ACLs that --dry-run prints without --for, using --prefixed.`,
   })
 }
 

@@ -1,7 +1,6 @@
 import { type CertificateAuthority, createCa, type KeyPair, loadCa } from '@millrace/certificates'
 import { commandText, MillraceError, parseProperties, pemText } from '@millrace/base'
 import { parseJaas } from '@millrace/security'
-import { hasStrictGuards } from '@millrace/settings'
 import { randomBytes } from 'node:crypto'
 import { chmodSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
@@ -80,7 +79,7 @@ export function initSecurity(dir: string, options: InitOptions): void {
   if (asked.bucket?.startsWith('file:') && topology.hosts === undefined && topology.containers !== true)
     mkdirSync(fileURLToPath(asked.bucket), { recursive: true })
   if (topology.containers === true) chmodSync(path, 0o700)
-  if (known !== null) checkCa(path, known, options)
+  if (known !== null) checkCa(path, options)
   const ca = caIn(path)
   const [bootstrap, external] = [bootstrapServers(layouts), externalBootstrapServers(layouts)]
   const isRenewal = known?.administrator.name === admin && known.bootstrap === bootstrap && known.external === external
@@ -219,12 +218,12 @@ function splitList(text: string): string[] {
 }
 
 /** Guards against replacing a cluster's CA by accident: running nodes and clients would reject its certificates. */
-function checkCa(path: string, { isStrict }: ExistingSetup, { newCa = false }: InitOptions): void {
+function checkCa(path: string, { newCa = false }: InitOptions): void {
   if (existsSync(join(path, CA_FILE))) {
     if (!newCa) return
     throw new UsageError(`--new-ca: ${path} still has a CA.`, `Move ${CA_FILE} and ${CA_KEY_FILE} out of it first.`)
   }
-  if (isStrict && !newCa)
+  if (!newCa)
     throw new MillraceError('CONFIG_INVALID', `${path} has the settings of a cluster, but not its CA.`, {
       fix: `Restore ${CA_FILE} and ${CA_KEY_FILE}. To replace the CA instead, add --new-ca.`,
     })
@@ -254,8 +253,6 @@ interface ExistingSetup {
   /** The bootstrap addresses for clients in another network, or empty if there are none. */
   readonly external: string
   readonly containers: boolean
-  /** Whether a node has `strict.guards.enable`. */
-  readonly isStrict: boolean
   readonly extras: Extras
 }
 
@@ -270,7 +267,6 @@ function readExistingSetup(path: string): ExistingSetup | null {
   const external = readBootstrap(readSettings(join(path, EXTERNAL_ADMIN)))
   let jaas = admin?.get('sasl.jaas.config')
   let containers = false
-  let isStrict = false
   const extras: Extras = {}
   for (const name of readdirSync(path)) {
     const [, id] = /^node-(\d+)\.properties$/.exec(name) ?? []
@@ -281,14 +277,13 @@ function readExistingSetup(path: string): ExistingSetup | null {
     const outside = advertised.split(',').find((listener) => listener.startsWith(`${EXTERNAL}://`))
     if (outside !== undefined) external[Number(id) - 1] = outside.slice(`${EXTERNAL}://`.length)
     containers ||= advertised.includes(`${HOST}://`)
-    isStrict ||= hasStrictGuards(node)
     Object.assign(extras, readExtras(node))
     jaas ??= [...node].find(([key]) => key.endsWith('.sasl.jaas.config'))?.[1]
   }
   const administrator = administratorFrom(jaas)
   return administrator === null
     ? null
-    : { administrator, bootstrap: addresses.join(), external: external.join(), containers, isStrict, extras }
+    : { administrator, bootstrap: addresses.join(), external: external.join(), containers, extras }
 }
 
 function readBootstrap(client: ReadonlyMap<string, string> | null): string[] {

@@ -145,7 +145,7 @@ interface AlteredResource extends Pick<AlterConfigsRequest['resources'][number],
 
 /**
  * Checks a group's new dead letter topic. Brokers write dead letters without checking ACLs, so whoever chooses the
- * topic must be allowed to write to it or to configure it. Kafka has no such rule, so only strict guards enforce it.
+ * topic must be allowed to write to it or to configure it. Kafka has no such rule.
  */
 function deadLetterError(
   { resourceType, resourceName: group, configs }: AlteredResource,
@@ -158,20 +158,13 @@ function deadLetterError(
     .slice(0, 249)
   const current = deps.broker.image.configs({ kind: 'group', name: group }).get(DEAD_LETTER_TOPIC)?.trim()
   if (!topic || topic === current) return null
-  if (
-    [Operation.WRITE, Operation.ALTER_CONFIGS].some((operation) =>
-      permissions.can(operation, ResourceType.TOPIC, topic),
-    )
-  )
-    return null
-  if (deps.settings.hasStrictGuards && !permissions.mayTopic(Operation.WRITE, topic))
-    return {
-      // Clients would attribute an authorization error to the group.
-      errorCode: ErrorCode.POLICY_VIOLATION,
-      errorMessage: `This user may not direct dead letters to topic ${topic}. Ask for an ACL that allows write on it.`,
-    }
-  deps.audit.unguarded('a user directs dead letters to a topic that the user may not write to', { group, topic })
-  return null
+  if (permissions.can(Operation.ALTER_CONFIGS, ResourceType.TOPIC, topic)) return null
+  if (permissions.mayTopic(Operation.WRITE, topic)) return null
+  return {
+    // Clients would attribute an authorization error to the group.
+    errorCode: ErrorCode.POLICY_VIOLATION,
+    errorMessage: `This user may not direct dead letters to topic ${topic}. Ask for an ACL that allows write on it.`,
+  }
 }
 
 function alterError(resource: AlteredResource, call: Call<unknown>): Failure | null {

@@ -97,7 +97,7 @@ async function readAcls(admin: Admin): Promise<ReadonlyMap<string, Acl>> {
 }
 
 /** Checks each prefix that a streams application gets against the ACLs that the cluster will have. */
-function checkPrefixes({ existing, authorizer, topics }: State, { file, problems, warn }: Planning): void {
+function checkPrefixes({ existing, topics }: State, { file, problems }: Planning): void {
   const created = [...file.acls.declared].flatMap(([name, spec]) => (existing.has(name) ? [] : spec))
   const kept = [...existing].flatMap(([name, acl]) => (file.acls.deleted.has(name) ? [] : acl))
   const cluster = { acls: [...kept, ...created.map(({ acl }) => acl)], topics }
@@ -106,8 +106,8 @@ function checkPrefixes({ existing, authorizer, topics }: State, { file, problems
       file.applications.find((app) => app.kind === 'streams' && `${app.name}-` === acl.resourceName) ?? {}
     const shared = name === undefined ? null : findSharedPrefix({ name, principal: acl.principal }, cluster)
     if (shared === null) continue
-    if (authorizer.isStrict) problems.add(at, `${shared.message} ${shared.fix}`)
-    else warn(`${locationText(at)}: ${shared.message} ${shared.fix}`)
+    const accept = 'To accept the overlap, list the ACLs of the application under acls instead.'
+    problems.add(at, `${shared.message} ${shared.fix} ${accept}`)
   }
 }
 

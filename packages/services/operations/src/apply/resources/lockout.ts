@@ -1,7 +1,6 @@
 // Finds ACL changes that would prevent the current user from applying the file again. Assumes the worst if the
 // principal, its address or the authorizer's settings are unknown.
 import { type Acl, type Admin, isAuthorizationError } from '@millrace/client'
-import { hasStrictGuards } from '@millrace/settings'
 import type { AclSpec, ClusterFile } from '../file/cluster-file.ts'
 import { aclName, CLUSTER_RESOURCE, hasPrefix } from '../file/names.ts'
 
@@ -10,8 +9,6 @@ export interface AuthorizerSettings {
   readonly superUsers: readonly string[]
   /** False if the cluster is known to deny access to resources without ACLs. */
   readonly mayAllowEveryone: boolean
-  /** Whether the cluster is known to have strict guards. */
-  readonly isStrict: boolean
 }
 
 export async function readAuthorizerSettings(admin: Admin): Promise<AuthorizerSettings> {
@@ -22,11 +19,10 @@ export async function readAuthorizerSettings(admin: Admin): Promise<AuthorizerSe
     return {
       superUsers: (settings.get('super.users') ?? '').split(';').map((user) => user.trim()),
       mayAllowEveryone: allowEveryone !== undefined && allowEveryone?.trim().toLowerCase() !== 'false',
-      isStrict: hasStrictGuards(new Map(Array.from(settings, ([name, value]) => [name, value ?? '']))),
     }
   } catch (error) {
     if (!isAuthorizationError(error)) throw error
-    return { superUsers: [], mayAllowEveryone: true, isStrict: false }
+    return { superUsers: [], mayAllowEveryone: true }
   }
 }
 
