@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { ROOT } from '../workspace.ts'
 import { releasedName, ReleasedUses, type Use } from './released-uses.ts'
 import { alias, isValue, type Item, type Report, type ReportExport } from './report.ts'
+import type { Exemption } from './surface.ts'
 import { nameOf } from './syntax.ts'
 
 type Reports = ReadonlyMap<string, Report>
@@ -17,6 +18,16 @@ const COMPILER_OPTIONS = {
   noUnusedParameters: false,
   verbatimModuleSyntax: false,
   isolatedModules: false,
+}
+
+/**
+ * Exempts from the comparison what a release has deprecated, and what the changelog of a later version names as code.
+ */
+export function exemptionOf(changelog: string, releasedVersion: string): Exemption {
+  const heading = `\n## Version ${releasedVersion.split('.', 2).join('.')}\n`
+  if (!changelog.includes(heading)) throw new Error(`CHANGELOG.md lacks the heading "${heading.trim()}". Add it.`)
+  const later = changelog.slice(0, changelog.indexOf(heading))
+  return (path, { isDeprecated }) => isDeprecated || later.includes(`\`${path}\``)
 }
 
 /**
@@ -53,7 +64,7 @@ function lostMembers(old: Report, now: Report): string[] {
     surface.references.flatMap(({ target }) => ('module' in target && report.items.get(target)) || [])
   return [...old.items.values()].flatMap((item) => {
     const current = counterpart(now, item)
-    if (current === undefined) return []
+    if (current === undefined || isExempt(old, item)) return []
     // A member that seems to be missing may have moved to a base type, or from an inline type to a named type. So also
     // search the types that the declaration has started referring to since the release.
     const known = new Set(targets(old, item).map(({ name }) => name))
@@ -65,6 +76,10 @@ function lostMembers(old: Report, now: Report): string[] {
       .filter(({ node, isInline }) => isInline && !names.has(nameOf(node.key)))
       .map(({ path }) => `${path} is gone`)
   })
+}
+
+function isExempt(old: Report, item: Item): boolean {
+  return old.isExempt(item.name, item)
 }
 
 function counterpart(now: Report, { name }: Item): Item | undefined {
@@ -83,6 +98,7 @@ function releasedProgram(packageName: string, old: Report, now: Report): Use[] {
     // is still checked indirectly through the declarations that use it.
     if (current === undefined && !now.exports.has(name)) return old.statements(item).map(line)
     const imported = line(`import { ${name} } from './${packageName}.js'`)
+    if (isExempt(old, item)) return [imported]
     if (current !== undefined && now.statements(current).join() === old.statements(item).join()) return [imported]
     const statements = old.statements(item, releasedName(name))
     return [imported, ...statements.flatMap((text) => [line(text), ...new ReleasedUses(name, text, directions).list()])]

@@ -5,16 +5,16 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { LAST_RELEASE, releases } from '../../test-e2e/src/harness/cluster/released-program.ts'
-import { ROOT } from '../workspace.ts'
-import { findBreaks } from './compatibility.ts'
+import { readManifest, ROOT } from '../workspace.ts'
+import { exemptionOf, findBreaks } from './compatibility.ts'
 import { findUndocumented } from './doc-comments.ts'
 import { readReports } from './read-reports.ts'
 import type { Report } from './report.ts'
 
 const USAGE = `npm run api [-- OPTIONS]
 
-Checks that the reports in api/ are current, that the names and signatures of the last release still work, and that
-public functions and options have doc comments.
+Checks that the reports in api/ are current, that the names and signatures of the last release still work unless
+CHANGELOG.md names them, and that public functions and options have doc comments.
 
   --write   Updates the reports.
   --json    Prints the problems as JSON.
@@ -28,12 +28,13 @@ function compareWithRelease(current: ReadonlyMap<string, Report>, work: string):
   process.stderr.write(`api: comparing with the release ${LAST_RELEASE}\n`)
   const checkout = join(work, 'release')
   mkdirSync(checkout)
-  const paths = ['tsconfig*.json', 'packages/*/package.json', 'packages/*/src/*']
+  const paths = ['package.json', 'tsconfig*.json', 'packages/*/package.json', 'packages/*/src/*']
   const input = execFileSync('git', ['archive', LAST_RELEASE, ...paths], { cwd: ROOT, maxBuffer: 1 << 30 })
   execFileSync('tar', ['-xf', '-'], { cwd: checkout, input })
-  return findBreaks(readReports(checkout, join(work, 'released')), current, join(work, 'uses')).map(
+  const isExempt = exemptionOf(readFileSync(join(ROOT, 'CHANGELOG.md'), 'utf8'), readManifest(checkout).version)
+  return findBreaks(readReports(checkout, join(work, 'released'), isExempt), current, join(work, 'uses')).map(
     (message) =>
-      `${message}\n  Programs for ${LAST_RELEASE} may use it. Keep the released form, and mark it @deprecated.`,
+      `${message}\n  Programs for ${LAST_RELEASE} may use it. Keep the released form, or name it in CHANGELOG.md with the upgrade step.`,
   )
 }
 

@@ -129,7 +129,7 @@ export class Module {
         this.exports.set(name, { ...exported, isTypeOnly: isTypeOnly || exported.isTypeOnly })
   }
 
-  private isDeprecated(node: Node): boolean {
+  isDeprecated(node: Node): boolean {
     return this.docComment(node).includes('@deprecated')
   }
 }

@@ -4,6 +4,7 @@ import { basename, dirname, join } from 'node:path'
 import { entryOf, publicEntry, workspaceName, workspacePackages } from '../workspace.ts'
 import { COMPILER } from './compatibility.ts'
 import { createReports, type Report } from './report.ts'
+import type { Exemption } from './surface.ts'
 
 /**
  * The packages whose types are used by other packages. Their API reports are built first, so that the other reports can
@@ -12,7 +13,7 @@ import { createReports, type Report } from './report.ts'
 const FOUNDATIONS = ['client', 'registry', 'connect', 'streams']
 
 /** Compiles the declarations of a checkout into `output`, and returns the report of each published package. */
-export function readReports(root: string, output: string): ReadonlyMap<string, Report> {
+export function readReports(root: string, output: string, isExempt?: Exemption): ReadonlyMap<string, Report> {
   const args = [COMPILER, '-p', join(root, 'tsconfig.build.json'), '--outDir', output, '--checkers', '1']
   execFileSync(process.execPath, args, { stdio: ['ignore', 2, 2], env: { GOGC: '300', ...process.env } })
   const packages = workspacePackages(root)
@@ -25,5 +26,5 @@ export function readReports(root: string, output: string): ReadonlyMap<string, R
   const read = (path: string): string => readFileSync(join(output, path.replace(/ts$/, 'd.ts')), 'utf8')
   const locate = (specifier: string): string | null =>
     workspaceName(specifier) === null ? null : source(entryOf(specifier))
-  return createReports({ read, locate }, entries)
+  return createReports({ read, locate }, entries, isExempt)
 }

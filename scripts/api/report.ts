@@ -1,6 +1,6 @@
 // The API report of a package: its exports and every type that they refer to, as one declaration file without comments.
 import { type Declaration, type Export, type Import, Modules, type Workspace } from './modules.ts'
-import { type Surface, surfaceOf } from './surface.ts'
+import { type Exemption, type Surface, surfaceOf } from './surface.ts'
 import { declaredName, declaresValue, type Node, unwrap } from './syntax.ts'
 
 /**
@@ -25,13 +25,20 @@ export interface ReportExport extends Omit<Export, 'resolve'> {
 
 const OPAQUE: Surface = { references: [], members: [], omissions: [] }
 
-/** Creates a report for each entry file, keyed by package name. Later reports import the exports of earlier ones. */
-export function createReports(workspace: Workspace, entries: ReadonlyMap<string, string>): ReadonlyMap<string, Report> {
+/**
+ * Creates a report for each entry file, keyed by package name. Later reports import the exports of earlier ones. Exempt
+ * exports and members are left out.
+ */
+export function createReports(
+  workspace: Workspace,
+  entries: ReadonlyMap<string, string>,
+  isExempt: Exemption = () => false,
+): ReadonlyMap<string, Report> {
   const modules = new Modules(workspace)
   const reported = new Map<Declaration, Import>()
   const reports = new Map<string, Report>()
   for (const [packageName, path] of entries) {
-    const report = new Report(modules.load(path).exports, reported)
+    const report = new Report(modules.load(path).exports, reported, isExempt)
     reports.set(packageName, report)
     for (const [name, { declaration }] of report.exports)
       if (!reported.has(declaration)) reported.set(declaration, { name, from: `./${packageName}.js` })
@@ -44,13 +51,16 @@ export class Report {
   readonly items = new Map<Declaration, Item>()
   /** The imports, by their names in the report. */
   readonly imports = new Map<string, Import>()
+  readonly isExempt: Exemption
   private readonly names = new Map<Declaration | string, string>()
   private readonly reported: ReadonlyMap<Declaration, Import>
   private readonly exported: ReadonlySet<Declaration>
 
-  constructor(exports: ReadonlyMap<string, Export>, reported: ReadonlyMap<Declaration, Import>) {
+  constructor(exports: ReadonlyMap<string, Export>, reported: ReadonlyMap<Declaration, Import>, isExempt: Exemption) {
     this.reported = reported
+    this.isExempt = isExempt
     for (const [name, { resolve, isTypeOnly, isDeprecated }] of [...exports].sort(([a], [b]) => compare(a, b))) {
+      if (isExempt(name, { isDeprecated })) continue
       const declaration = resolve()
       if (declaration === undefined || !('module' in declaration))
         throw new Error(`The export ${name} cannot be reported. Export a declaration of the workspace.`)
@@ -116,7 +126,7 @@ export class Report {
     const item = this.items.get(target) ?? {
       name,
       declaration: target,
-      surface: surfaceOf(target, this.exported) ?? OPAQUE,
+      surface: surfaceOf(target, this.exported, this.isExempt) ?? OPAQUE,
       directions: new Set(),
       isDeprecated: use.isDeprecated,
     }

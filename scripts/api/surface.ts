@@ -32,6 +32,9 @@ export interface Surface {
   readonly omissions: { readonly start: number; readonly end: number; readonly text: string }[]
 }
 
+/** Whether an export or a member, such as `RunOptions.retry.attempts`, may change or disappear. */
+export type Exemption = (path: string, facts: { readonly isDeprecated: boolean }) => boolean
+
 /** The AST fields that hold the name of another declaration. */
 const NAME_FIELDS = new Set(['typeName', 'exprName', 'expression', 'superClass', 'qualifier'])
 /**
@@ -43,28 +46,37 @@ const INTERNALS =
 const SETTING = /^\{(?=.*\bdoc: )[^{]*?\btype: ['"]([A-Z]+)['"];/s
 
 /**
- * Returns the public surface of a declaration, or null if the declaration matches `INTERNALS`. Omits private, protected
- * and `@internal` members. Also omits any constructor that needs an instance of an unexported class, because users
- * cannot call such a constructor.
+ * Returns the public surface of a declaration, or null if the declaration matches `INTERNALS`. Omits private, protected,
+ * exempt and `@internal` members. Also omits any constructor that needs an instance of an unexported class, because
+ * users cannot call such a constructor.
  */
-export function surfaceOf(declaration: Declaration, exported: ReadonlySet<Declaration>): Surface | null {
+export function surfaceOf(
+  declaration: Declaration,
+  exported: ReadonlySet<Declaration>,
+  isExempt: Exemption,
+): Surface | null {
   if (INTERNALS.test(declaration.module.path) && !exported.has(declaration)) return null
-  return scan(declaration, (constructor) => {
+  return scan(declaration, isExempt, (constructor) => {
     const needed = new Set([{ ...declaration, statements: [constructor] }])
     for (const type of needed) {
       if (type.statements.some((statement) => unwrap(statement).type === 'ClassDeclaration')) return true
-      for (const { target } of scan(type, () => false).references)
+      for (const { target } of scan(type, isExempt, () => false).references)
         if ('module' in target && !exported.has(target)) needed.add(target)
     }
     return false
   })
 }
 
-function scan({ name, module, statements }: Declaration, isInternal: (constructor: Node) => boolean): Surface {
+function scan(
+  { name, module, statements }: Declaration,
+  isExempt: Exemption,
+  isInternal: (constructor: Node) => boolean,
+): Surface {
   const surface: Surface = { references: [], members: [], omissions: [] }
   const omit = ({ start, end }: Pick<Node, 'start' | 'end'>, text: string): void =>
     void surface.omissions.push({ start, end, text })
-  const isHidden = (member: Member): boolean =>
+  const isHidden = (member: Member, path: string): boolean =>
+    isExempt(path, { isDeprecated: module.isDeprecated(member) }) ||
     /private|protected/.test(member.accessibility ?? '') ||
     member.key.type === 'PrivateIdentifier' ||
     module.docComment(member).includes('@internal') ||
@@ -73,7 +85,7 @@ function scan({ name, module, statements }: Declaration, isInternal: (constructo
   function visit(node: Node, outer: Omit<PublicMember, 'node'>): void {
     const { isReversed, isInline } = outer
     const path = isMember(node) ? `${outer.path}.${nameOf(node.key)}` : outer.path
-    if (isMember(node) && isHidden(node)) return omit(node, '')
+    if (isMember(node) && isHidden(node, path)) return omit(node, '')
     // Report only the name and type of a connector setting. Its description and choices are free to change.
     const setting = node.type === 'TSTypeLiteral' ? SETTING.exec(module.text.slice(node.start, node.end)) : null
     if (setting !== null) return omit(node, `{ type: '${setting[1]}'; doc: string }`)

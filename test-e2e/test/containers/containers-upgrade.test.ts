@@ -145,11 +145,11 @@ describe.skipIf(!succeeds('info') || !releases.includes(LAST_RELEASE))('under lo
     const finalize = async (): Promise<string> => {
       const output = await upgrade()
       const { previousLevel, level } = await client.admin.features.finalize()
-      expect({ level, wasFinalized: previousLevel === 10 }).toEqual({ level: 11, wasFinalized: isFinalized })
+      expect({ level, wasFinalized: previousLevel === 11 }).toEqual({ level: 11, wasFinalized: isFinalized })
       return output
     }
     expect(await underLoad(client, `${file}-upgrade`, upgrade)).toEqual(NOTHING)
-    expect(await underLoad(client, `${file}-rollback`, () => rollBack('0.3'))).toEqual(NOTHING)
+    expect(await underLoad(client, `${file}-rollback`, () => rollBack('0.4'))).toEqual(NOTHING)
     expect(await underLoad(client, `${file}-finalization`, finalize)).toEqual(NOTHING)
   })
 

@@ -9,7 +9,7 @@ import { ClusterView, waitFor } from '../../src/harness/cluster/cluster-view.ts'
 import { flip, segmentFiles } from '../../src/harness/cluster/disk/log-files.ts'
 import { MILLRACE } from '../../src/harness/cluster/node-program.ts'
 import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
-import { LAST_RELEASE, releasedProgram, releases, upgradeNode } from '../../src/harness/cluster/released-program.ts'
+import { RELEASE_0_3, releasedProgram, releases, upgradeNode } from '../../src/harness/cluster/released-program.ts'
 
 const MAIN = join(import.meta.dirname, '../../../packages/cli/src/main.js')
 const VALUES = Array.from({ length: 45 }, (_, at) => `amount=${at}`.padEnd(100_000, '.'))
@@ -119,10 +119,10 @@ it('topic verify repairs, compares, and reports what it cannot repair', async ()
   expect(await verify()).toMatchObject({ code: 0 })
 })
 
-it.runIf(releases.includes(LAST_RELEASE))(
-  'among nodes of the last release, a damaged leader hands over, and can be rolled back',
+it.runIf(releases.includes(RELEASE_0_3))(
+  'among nodes of 0.3, a damaged leader hands over, and can be rolled back',
   async () => {
-    const released = await releasedProgram(LAST_RELEASE)
+    const released = await releasedProgram(RELEASE_0_3)
     await start(3, [], released)
     const view = new ClusterView(cluster)
     await upgradeNode(cluster, 1)

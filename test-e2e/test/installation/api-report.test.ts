@@ -2,9 +2,10 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { findBreaks } from '../../../scripts/api/compatibility.ts'
+import { exemptionOf, findBreaks } from '../../../scripts/api/compatibility.ts'
 import { findUndocumented } from '../../../scripts/api/doc-comments.ts'
 import { createReports, type Report } from '../../../scripts/api/report.ts'
+import type { Exemption } from '../../../scripts/api/surface.ts'
 import { ROOT } from '../../../scripts/workspace.ts'
 
 const RELEASED = `
@@ -25,6 +26,20 @@ export declare class Client<V = string> {
 export declare class Failure extends Error { constructor(code: Code); }
 export declare function create(options: Options): Client;
 export declare const SETTINGS: { url: { type: 'STRING'; doc: 'A URL.'; }; };
+/** @deprecated */
+export declare function connect(): void;
+export interface Limits { /** @deprecated */ least?: number; lossy?: boolean; rate?: number; }
+export interface Mode { isStrict?: boolean; }
+export declare function limit(limits: Limits, mode: Mode): void;
+export declare function guess(): void;
+`
+
+const CHANGELOG = `
+## Version 0.5
+Remove \`guess\`, \`Limits.lossy\` and \`Mode\`. You can create more.
+
+## Version 0.4
+Call \`create\`.
 `
 
 /** Each change is a text replacement in `RELEASED`. Breaking changes also list the start of the expected message. */
@@ -56,9 +71,15 @@ const BREAKS = [
   ['a result that may be missing', 'offset: number', 'offset?: number', 'Result.offset'],
   ['a removed member of a union', " | 'B'", '', 'Code'],
   ["a connector's renamed setting", 'url:', 'uri:', 'SETTINGS.url is gone'],
+  ['a removed neighbor of an option that the changelog names', 'rate?: number;', '', 'Limits.rate'],
 ] as const
 
 const COMPATIBLE = [
+  ['a removed function that was deprecated', '/** @deprecated */\nexport declare function connect(): void;', ''],
+  ['a removed option that was deprecated', '/** @deprecated */ least?: number;', ''],
+  ['a removed function that the changelog names', 'export declare function guess(): void;', ''],
+  ['a removed option that the changelog names', 'lossy?: boolean;', ''],
+  ['a changed type that the changelog names', 'isStrict?: boolean;', 'level: number;'],
   ['a new method', 'close(): void;', 'close(): void; flush(): void;'],
   ['a new optional parameter', 'close()', 'close(timeoutMs?: number)'],
   ['a new option', 'name: string;', 'name: string; id?: number;'],
@@ -72,19 +93,14 @@ const COMPATIBLE = [
   ['a narrower result', 'key: string | null', 'key: string'],
   ['a new member of a union', "'B'", "'B' | 'C'"],
   ['a renamed type that was not exported', 'Base', 'Abortable'],
-  [
-    'a renamed function with an alias',
-    'export declare function create',
-    'export { /** @deprecated */ open as create }; export declare function open',
-  ],
   ['a changed constructor that users cannot call', 'pool: Pool', 'pool: Pool, size: number'],
   ["a setting's new description", 'A URL.', 'An address.'],
 ] as const
 
 /** Builds a report for each file, using its index as the package name. */
-function reportsOf(files: readonly string[]): ReadonlyMap<string, Report> {
+function reportsOf(files: readonly string[], isExempt?: Exemption): ReadonlyMap<string, Report> {
   const workspace = { read: (path: string) => files[Number(path)] as string, locate: () => null }
-  return createReports(workspace, new Map(files.map((_, index) => [String(index), String(index)])))
+  return createReports(workspace, new Map(files.map((_, index) => [String(index), String(index)])), isExempt)
 }
 
 describe('the comparison with a release', () => {
@@ -100,7 +116,11 @@ describe('the comparison with a release', () => {
     mkdirSync(join(ROOT, '.cache'), { recursive: true })
     const directory = mkdtempSync(join(ROOT, '.cache', 'api-'))
     const current = reportsOf(changes.map(([, from, to]) => RELEASED.replaceAll(from, to)))
-    messages = findBreaks(reportsOf([...changes.map(() => RELEASED), RELEASED]), current, directory)
+    messages = findBreaks(
+      reportsOf([...changes.map(() => RELEASED), RELEASED], exemptionOf(CHANGELOG, '0.4.0')),
+      current,
+      directory,
+    )
     return () => rmSync(directory, { recursive: true })
   })
 

@@ -38,7 +38,7 @@ function releasedSite(release: string): PointSite {
   return site
 }
 
-it.each(['a2b24852', '2b69e8157', '86cf13b44'])(
+it.each(['a2b24852', '2b69e8157', '86cf13b44', '651ab63d3'])(
   'restores the last point of a bucket that release %s wrote',
   async (release) => {
     const site = releasedSite(release)

@@ -10,7 +10,7 @@ import { SAMPLE, SAMPLE_VALUES } from './sample.ts'
 
 const AS_JSON = SAMPLE.map(({ schema, value }) => decodeValue(null, parseExactly(encodeValue(schema, value))))
 
-describe.each(['bfbfe45b', '3521d7e3', '3bae461c', 'a2b24852', '2b69e8157', '86cf13b44'])(
+describe.each(['bfbfe45b', '3521d7e3', '3bae461c', 'a2b24852', '2b69e8157', '86cf13b44', '651ab63d3'])(
   'what %s has written',
   (release) => {
     const { backups, topics } = JSON.parse(

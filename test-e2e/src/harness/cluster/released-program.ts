@@ -9,13 +9,24 @@ import type { ProcessCluster } from './process-cluster.ts'
 /** The first release. Its nodes cannot replace a voter while they run. */
 export const FIRST_RELEASE = '95b6782'
 /** The release from which the shop's cluster is upgraded. */
-export const LAST_RELEASE = '86cf13b44'
+export const LAST_RELEASE = '651ab63d3'
+/** The last build of version 0.3. */
+export const RELEASE_0_3 = '86cf13b44'
 /** The last build of version 0.2. */
 export const RELEASE_0_2 = '2b69e8157'
 /** The last build of version 0.1. */
 export const RELEASE_0_1 = 'a2b24852'
-/** The commits whose clients, programs and data must work with every later version. */
-const RELEASES = [FIRST_RELEASE, 'bfbfe45b', '3521d7e3', '3bae461c', RELEASE_0_1, RELEASE_0_2, LAST_RELEASE] as const
+/** The commits whose data must open in every later version. */
+const RELEASES = [
+  FIRST_RELEASE,
+  'bfbfe45b',
+  '3521d7e3',
+  '3bae461c',
+  RELEASE_0_1,
+  RELEASE_0_2,
+  RELEASE_0_3,
+  LAST_RELEASE,
+] as const
 
 const root = join(import.meta.dirname, '../../../..')
 const mains = new Map<string, Promise<string>>()
