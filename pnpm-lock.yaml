@@ -118,19 +118,19 @@ importers:
   examples/shop:
     dependencies:
       '@millrace/client':
-        specifier: 0.4.0
+        specifier: 0.5.0
         version: link:../../packages/sdk/client
       '@millrace/connect-jdbc':
-        specifier: 0.4.0
+        specifier: 0.5.0
         version: link:../../packages/connect/connect-jdbc
       '@millrace/connect-postgres':
-        specifier: 0.4.0
+        specifier: 0.5.0
         version: link:../../packages/connect/connect-postgres
       '@millrace/registry':
-        specifier: 0.4.0
+        specifier: 0.5.0
         version: link:../../packages/sdk/registry
       '@millrace/streams':
-        specifier: 0.4.0
+        specifier: 0.5.0
         version: link:../../packages/sdk/streams
       '@opentelemetry/api':
         specifier: ^1.10.0

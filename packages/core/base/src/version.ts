@@ -4,7 +4,7 @@ import { gauge, type Exposition } from './text/exposition.ts'
 declare const MILLRACE_COMMIT: string | undefined
 
 /** The version of Millrace. `npm version` copies it from the root's `package.json`. */
-export const VERSION: string = '0.4.0'
+export const VERSION: string = '0.5.0'
 
 /**
  * The abbreviated commit hash of this build. It is "unknown" in tests and the simulator, which import the sources
