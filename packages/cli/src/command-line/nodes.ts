@@ -222,14 +222,9 @@ export function addRestore(program: Command): void {
       ).conflicts('bootstrap'),
     )
     .addOption(
-      new Option('--rehearse', 'with --data: only read the bucket, so that its cluster can keep using it').conflicts(
-        'takeOver',
-      ),
+      new Option('--rehearse', 'with --data: only read the bucket, which is the default').conflicts('takeOver'),
     )
-    .option(
-      '--take-over',
-      'with --data: confirm that the local cluster replaces the lost one as the owner of the bucket',
-    )
+    .option('--take-over', 'with --data: make the local cluster the owner of the bucket, in place of the lost one')
     .option('-n, --nodes <count>', 'with --data: number of nodes (default: 1)', unsigned)
     .option('-p, --port <port>', 'with --data: client port of the first node (default: 9092)', unsigned)
     .action(async (url, options, command: Command) => {

@@ -5,7 +5,6 @@ import { describe, expect, it, vi } from 'vitest'
 import { connectTo, run } from '../command.ts'
 import { RARE_POINTS, Site, valuesOf } from '../restore-site.ts'
 
-const STRICT = { 'strict.guards.enable': 'true' }
 const topics = { orders: { partitions: 1 }, scratch: { configs: { 'backup.enable': 'false' } } }
 const start = (properties = {}) => new Site().cluster({ topics, properties: { ...RARE_POINTS, ...properties } })
 const watchPoints = (cluster: TestCluster) =>
@@ -31,17 +30,8 @@ describe.each([
     expect(await valuesOf(cluster, 'orders')).toEqual(['last'])
   })
 
-  it('warns if that fails', async () => {
+  it('keeps the topic if that fails, unless its backup is waived', async () => {
     const cluster = await start()
-    watchPoints(cluster).mockRejectedValue(new Error('the bucket is down'))
-    expect(await remove(cluster, 'orders')).toMatchObject({
-      code: 0,
-      stderr: expect.stringContaining('the bucket is down'),
-    })
-  })
-
-  it('keeps the topic with strict guards, unless its backup is waived', async () => {
-    const cluster = await start(STRICT)
     watchPoints(cluster).mockRejectedValue(new Error('the bucket is down'))
     expect(await remove(cluster, 'orders')).toMatchObject({ code: 1, stderr: expect.stringContaining('--skip-backup') })
     expect(await remove(cluster, 'scratch')).toMatchObject({ code: 0 })

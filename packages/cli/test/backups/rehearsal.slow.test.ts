@@ -23,30 +23,31 @@ it('a rehearsal leaves the bucket to its running owner, also with --force and af
   expect([site.files('owners/*'), site.files(key), site.files('restores/*')]).toEqual([owners, [], []])
   expect(tieringOf(production).ownership.state).toBe('owned')
   expect((await production.client.admin.verifyBackup()).damage).toEqual([])
-  expect((await run(['restore', site.url, '--data', directory])).stderr).toContain('has a rehearsal')
+  expect((await run(['restore', site.url, '--data', directory, '--take-over'])).stderr).toContain('has a rehearsal')
 })
 
-it('a local cluster takes over the bucket of a lost cluster, with a warning', async () => {
+it('with --take-over, a local cluster becomes the owner of the bucket', async () => {
   const [site, { directory }] = [new Site(), new Site()]
   const lost = await site.withOrders({ properties: RARE_POINTS })
   await lost.stop(1)
-  const { client, stop, end } = await startLocal('restore', site.url, '--data', directory)
+  const { client, stop } = await startLocal('restore', site.url, '--data', directory, '--take-over')
   const { key } = await client.admin.backUpCluster()
   await stop()
-  expect((await end).stderr).toContain('takes over the bucket')
   expect([site.files('owners/0000000002-*').length, site.files(key).length]).toEqual([1, 1])
-  expect((await run(['restore', site.url, '--data', directory, '--rehearse'])).stderr).toContain('not a rehearsal')
+  expect((await run(['restore', site.url, '--data', directory])).stderr).toContain('not a rehearsal')
 })
 
-it('the bucket of a stopped cluster with strict guards is taken only with --take-over', async () => {
+it('a local restore rehearses by default, so a stopped cluster keeps its bucket', async () => {
   const [site, { directory }] = [new Site(), new Site()]
-  const stopped = await site.withOrders({ properties: { ...RARE_POINTS, 'strict.guards.enable': 'true' } })
-  await until(() => site.files('snapshots/*').length > 0)
-  await stopped.stop(1)
-  expect((await run(['restore', site.url, '--data', directory])).stderr).toContain('or --take-over')
-  expect(site.files('owners/0000000002-*')).toEqual([])
-  await (await startLocal('restore', site.url, '--data', directory, '--take-over')).stop()
-  expect(site.files('owners/0000000002-*')).toHaveLength(1)
+  const production = await site.withOrders({ properties: RARE_POINTS })
+  await production.client.admin.backUpCluster()
+  await production.stop(1)
+  const { stop, end } = await startLocal('restore', site.url, '--data', directory)
+  await stop()
+  expect((await end).stderr).toContain('This is a rehearsal')
+  await production.start(1)
+  await until(() => tieringOf(production).ownership.state !== 'unconfirmed')
+  expect(tieringOf(production).ownership.state).toBe('owned')
 })
 
 it('a rehearsal never restores into a running cluster', async () => {

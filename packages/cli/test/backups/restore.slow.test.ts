@@ -349,7 +349,7 @@ describe('millrace restore from a snapshot', { timeout: 120_000 }, () => {
     const data = new Site()
     expect((await run(['restore', data.url, '--data', data.directory])).stderr).toContain('has no snapshot')
     expect(readdirSync(data.directory)).not.toContain('owners')
-    const { client } = await startLocal('restore', site.url, '--from-snapshot', '--data', data.directory)
+    const { client } = await startLocal('restore', site.url, '--from-snapshot', '--data', data.directory, '--take-over')
     expect(await client.admin.offsets('orders', 0)).toEqual({ earliest: 0, latest: 2 })
     expect(await client.admin.groups.offsets('late')).toMatchObject([{ offset: 1 }])
   })

@@ -134,7 +134,8 @@ async function restoreLocally(
     }),
   )
   if (options.dryRun === true) return printReport(report, options)
-  await (options.rehearse === true ? beginRehearsal(url, data) : checkTakeover(url, options))
+  if (options.takeOver === true) checkNoRehearsal(data)
+  else await beginRehearsal(url, data)
   const { dev } = await import('../nodes/dev.ts')
   const fill = async (client: Client): Promise<void> => {
     printReport(await client.admin.restoreCluster(url, { ...request, maxReplicationFactor }), options)
@@ -154,37 +155,27 @@ async function restoreLocally(
   })
 }
 
-/** Gives the local cluster an overlay, so that it never writes to the bucket. */
+/**
+ * Gives the local cluster an overlay, so that it never writes to the bucket. This is the default, because a restore
+ * cannot tell a stopped owner from a lost one.
+ */
 async function beginRehearsal(url: string, data: string): Promise<void> {
   if (nodesWithData(data).length === 0) {
     mkdirSync(overlayDirectory(data), { recursive: true })
     await readBucket(bucketUrlFor(data, url), ({ prepareRehearsal }, store, timers) => prepareRehearsal(store, timers))
   } else if (!existsSync(overlayDirectory(data)))
-    throw new UsageError(`${data} has a cluster that is not a rehearsal.`, 'Choose an empty directory.')
-}
-
-/**
- * Guards against a takeover that was meant as a rehearsal. The restore itself refuses while the bucket's owner runs,
- * but it cannot tell a stopped cluster from a lost one.
- */
-async function checkTakeover(
-  url: string,
-  { data, takeOver, force }: Options & { readonly data: string },
-): Promise<void> {
-  if (existsSync(overlayDirectory(data)))
     throw new UsageError(
-      `${data} has a rehearsal, which cannot take over the bucket.`,
-      'Add --rehearse, or choose an empty directory.',
-    )
-  if (takeOver === true || force === true) return
-  if (await readBucket(url, ({ ownerHasStrictGuards }, store, timers) => ownerHasStrictGuards(store, timers)))
-    throw new UsageError(
-      'The local cluster would take over the bucket of a cluster with strict.guards.enable=true.',
-      'Add --rehearse to leave the bucket unchanged, or --take-over if that cluster is lost.',
+      `${data} has a cluster that is not a rehearsal.`,
+      'Choose an empty directory, or add --take-over to continue its restore.',
     )
   note(
-    'Warning: the local cluster takes over the bucket, which its previous owner can then no longer use. To leave the bucket unchanged, interrupt this command now and add --rehearse.',
+    'This is a rehearsal: the local cluster only reads the bucket, and saves no backups there. To replace a lost cluster, use --take-over with an empty directory.',
   )
+}
+
+function checkNoRehearsal(data: string): void {
+  if (existsSync(overlayDirectory(data)))
+    throw new UsageError(`${data} has a rehearsal, which cannot take over the bucket.`, 'Choose an empty directory.')
 }
 
 /** Reads the bucket directly, using the credentials of this process. */

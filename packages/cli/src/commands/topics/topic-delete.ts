@@ -14,7 +14,7 @@ const NO_RECOVERY = 'Records that no earlier restore point has cannot be recover
 
 /**
  * Takes a restore point (a backup), then deletes the topic. If the backup fails, an interactive user must confirm
- * again. A non-interactive run fails if the cluster has strict guards, and otherwise warns.
+ * again. A non-interactive run fails, unless the topic is excluded from backups.
  */
 export async function deleteTopic(name: string, options: Options): Promise<void> {
   await withClient(options, async (client) => {

@@ -1,5 +1,5 @@
 import { exponentialBackoff, type World } from '@millrace/base'
-import { brokerConfigValue, parseInteger, type Properties, hasStrictGuards } from '@millrace/settings'
+import { brokerConfigValue, parseInteger, type Properties } from '@millrace/settings'
 import { type BrokerCall, Bucket, ownerName } from '@millrace/tiering'
 import { avoidsLeadership, isLoading } from '@millrace/metadata'
 import type { TrustedClock } from '../clock/trusted-clock.ts'
@@ -147,12 +147,8 @@ export class Backups {
     }
   }
 
-  /** Whether strict guards forbid tools to delete this topic without a final restore point. */
-  isRequiredFor(topic: string): boolean {
-    return hasStrictGuards(this.properties()) && this.covers(topic)
-  }
-
-  private covers(topic: string): boolean {
+  /** Whether restore points include the topic's records. */
+  covers(topic: string): boolean {
     const { image } = this.deps.membership
     return isCovered(image, topic, { coversAll: coversAllTopics(image, this.properties()) })
   }

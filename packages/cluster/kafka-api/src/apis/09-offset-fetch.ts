@@ -73,7 +73,7 @@ function fetch(
  * Returns the deleted topics for whose offsets a consumer must wait. If it were told that it has no offset, it would
  * reset its position after an undelete, and commit over the restored offset.
  *
- * Clients retry the whole request, so waiting also holds up the other topics in it. Only strict guards accept that.
+ * Clients retry the whole request, so waiting also holds up the other topics in it.
  */
 function awaitedTopics(
   { groupId, topics }: RequestedGroup,
@@ -81,19 +81,9 @@ function awaitedTopics(
 ): readonly string[] {
   const { image, world } = broker
   const sinceMs = world.clock.wallMs() - Number(settings.broker('backup.retention.ms'))
-  const names = (topics ?? []).map(({ name }) => name)
-  const deleted = names.filter((name) => isRecoverable(image, name, sinceMs))
-  if (deleted.length === 0) return deleted
-  const fields = { group: groupId, topic: deleted[0] }
-  if (settings.hasStrictGuards || names.every((name) => image.topicByName(name) === null)) {
-    audit.awaitsUndelete(fields)
-    return deleted
-  }
-  audit.unguarded(
-    'a consumer of a deleted topic has started, and will ignore its offsets if the topic is undeleted',
-    fields,
-  )
-  return []
+  const deleted = (topics ?? []).map(({ name }) => name).filter((name) => isRecoverable(image, name, sinceMs))
+  if (deleted.length > 0) audit.awaitsUndelete({ group: groupId, topic: deleted[0] })
+  return deleted
 }
 
 function requestedGroups({ groups, groupId, topics }: OffsetFetchRequest, version: number): readonly RequestedGroup[] {

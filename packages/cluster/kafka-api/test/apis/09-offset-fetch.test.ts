@@ -37,12 +37,10 @@ describe('OffsetFetch', () => {
     { who: 'an admin tool', requireStable: false, waits: false },
     { who: 'a consumer after backup.retention.ms', ageMs: 90_000_000, waits: false },
     { who: 'a consumer of a new topic with that name', names: ['t'], waits: false },
-    { who: 'a consumer of other topics too', names: ['gone', 't'], waits: false },
-    { who: 'the same with strict guards', names: ['gone', 't'], isStrict: true, waits: true },
+    { who: 'a consumer of other topics too', names: ['gone', 't'], waits: true },
   ])('of a deleted topic by $who waits for an undelete: $waits', (row) => {
-    const { version = 7, requireStable = true, ageMs = 0, names = ['gone'], isStrict = false, waits } = row
+    const { version = 7, requireStable = true, ageMs = 0, names = ['gone'], waits } = row
     const { broker, client, groups, world } = groupHarness()
-    broker.image.set({ kind: 'broker', name: '' }, 'strict.guards.enable', String(isStrict))
     for (const name of names)
       broker.image.table('recoverableTopic').set(name, { deletedMs: world.clock.wallMs() - ageMs })
     client.send(OffsetFetchApi, version, {

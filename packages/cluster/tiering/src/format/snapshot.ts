@@ -41,8 +41,6 @@ export interface SavedState {
    * properties are not in the metadata image.
    */
   readonly retention: Readonly<Record<string, string>>
-  /** The value of `strict.guards.enable`. Snapshots of releases before 0.3 lack it. */
-  readonly hasStrictGuards?: boolean
   readonly ends: readonly SavedOffset[]
   readonly offsets: readonly SavedGroupOffset[]
   readonly schemas: readonly SavedSchema[]
@@ -97,9 +95,9 @@ export function snapshotsIn(objects: readonly ObjectEntry[]): readonly ListedSna
 
 /** Encodes one frame at a time. `image` has the parts of a metadata snapshot. */
 export function encodeSnapshot(state: SavedState, image: Iterable<Uint8Array>): Generator<Uint8Array, void> {
-  const { takenMs, groupsMs, schemasMs, retention, hasStrictGuards } = state
+  const { takenMs, groupsMs, schemasMs, retention } = state
   function* frames(): Iterable<Frame<Kind>> {
-    yield ['header', JSON.stringify({ format: FORMAT, takenMs, groupsMs, schemasMs, retention, hasStrictGuards })]
+    yield ['header', JSON.stringify({ format: FORMAT, takenMs, groupsMs, schemasMs, retention })]
     for (const part of image) yield ['image', part]
     for (const kind of ['ends', 'offsets', 'schemas'] as const)
       for (const rows of jsonArrays(state[kind])) yield [kind, rows]

@@ -180,14 +180,6 @@ export function previewPoints(store: ObjectStore, timers: Timers): Promise<reado
   return withBucket(store, timers, listRestorePoints)
 }
 
-/** Whether the cluster that saved the bucket's newest snapshot had `strict.guards.enable=true`. */
-export function ownerHasStrictGuards(store: ObjectStore, timers: Timers): Promise<boolean> {
-  return withBucket(store, timers, async (bucket) => {
-    const { snapshot } = await bucket.newestSnapshot(await bucket.snapshots())
-    return snapshot?.hasStrictGuards === true
-  })
-}
-
 /** Prepares an overlay of a bucket for a restore, even if the cluster that owns the bucket is running. */
 export function prepareRehearsal(overlay: ObjectStore, timers: Timers): Promise<void> {
   return withBucket(overlay, timers, removeHeartbeats)

@@ -10,14 +10,7 @@ import {
 import type { BrokerContext } from '@millrace/broker'
 import { BatchError, type Client, type NewOffset } from '@millrace/client'
 import { type ClusterImage, type PartitionImage, partitionIdKey, type TopicImage } from '@millrace/metadata'
-import {
-  type ConfigKey,
-  hasStrictGuards,
-  mergeLayers,
-  type Properties,
-  TOPIC_KEYS,
-  topicConfigValue,
-} from '@millrace/settings'
+import { type ConfigKey, mergeLayers, type Properties, TOPIC_KEYS, topicConfigValue } from '@millrace/settings'
 import type { Bucket, SavedGroupOffset, SavedOffset, SavedSchema, SavedState } from '@millrace/tiering'
 
 const PARTITIONS_PER_CALL = 1000
@@ -52,7 +45,6 @@ export async function readState(source: StateSource, before: SavedState): Promis
     ...groups,
     ...schemas,
     ends,
-    hasStrictGuards: hasStrictGuards(mergeLayers(image.configs({ kind: 'broker', name: '' }), config.properties)),
     retention: Object.fromEntries(RETENTION.map((name) => [name, topicDefault(name, image, config.properties)])),
   }
 }

@@ -56,7 +56,7 @@ export async function backUpAndDelete(
     name,
     pointAt: null,
     hasBucket: true,
-    ...((backups as Backups).isRequiredFor(name) && { isBackupRequired: true }),
+    ...((backups as Backups).covers(name) && { isBackupRequired: true }),
   }
   if (blocker !== null) return { ...kept, problem: blocker }
   const target = { id: topicId, name, incarnation: topicIncarnation(image, topicId) }

@@ -104,8 +104,8 @@ export interface DeletionReport {
    */
   readonly problem: string | null
   /**
-   * True if backups cover the topic that was not deleted, and the cluster has `strict.guards.enable=true`. A tool
-   * should then delete it without a restore point only if its user has asked for exactly that.
+   * True if backups cover the topic that was not deleted. A tool should then delete it without a restore point only
+   * if its user has asked for exactly that.
    */
   readonly isBackupRequired?: boolean
 }
