@@ -42,6 +42,7 @@ export function addClusterFile(program: Command): void {
     .option('-y, --yes', 'do not ask; required without a terminal')
     .option('--allow <risk,...>', `make the changes with these risks: ${RISKS.join(', ')}`, collectChoices(RISKS))
     .option('--throttle <size>', 'limit for copying new replicas, per broker and second, such as 50MB', parseRate)
+    .option('--skip-backup', 'delete topics without a final restore point')
     .action(async (file, options) => (await load()).apply(file, options))
   withTarget(program.command('export'))
     .description('print topics, ACLs, users, quotas, group settings, schemas and connectors as a file for apply')

@@ -4,7 +4,7 @@ import { failUploads, RARE_POINTS, Site, TIERED, until, valuesOf } from '../rest
 
 const DAY_MS = 86_400_000
 
-it('new brokers keep long overdue records for an hour, whether uploaded, awaiting upload or untiered', async () => {
+it('restored records outlive their retention for a while, whether uploaded, awaiting upload or untiered', async () => {
   const site = new Site()
   const topics = { plain: { partitions: 1 }, due: { partitions: 1 } }
   const lost = await site.withOrders({ properties: RARE_POINTS, topics })
@@ -21,13 +21,21 @@ it('new brokers keep long overdue records for an hour, whether uploaded, awaitin
   const next = await site.cluster({ properties: RARE_POINTS })
   const untilExpired = (topic: string) => until(async () => (await next.client.admin.offsets(topic, 0)).earliest === 2)
   await next.advance('3d')
-  // A test cluster never doubts its clock.
-  using isNew = vi.spyOn(TrustedClock.prototype, 'isNew', 'get').mockReturnValue(true)
   await site.report(next)
   await until(() => site.files('topics/tail*/0/manifests/*').length > 0)
-  await next.advance('6m')
-  await untilExpired('due')
-  for (const topic of overdue) expect([topic, ...(await valuesOf(next, topic))]).toEqual([topic, 'a', 'b'])
+  await next.client.admin.createTopic({ name: 'new', partitions: 1, configs: { 'retention.ms': '60000' } })
+  await next.send('new', [{ value: 'a' }, { value: 'b' }])
+  await next.client.admin.alterTopicConfigs('due', { 'retention.ms': String(2 * DAY_MS) })
+  await next.advance('23h')
+  for (const topic of ['due', 'new']) await untilExpired(topic)
+  const expectKept = async () => {
+    for (const topic of overdue) expect([topic, ...(await valuesOf(next, topic))]).toEqual([topic, 'a', 'b'])
+  }
+  await expectKept()
+  // A new broker also keeps them, because its date may be wrong. A test cluster never doubts its clock.
+  using isNew = vi.spyOn(TrustedClock.prototype, 'isNew', 'get').mockReturnValue(true)
+  await next.advance('2h')
+  await expectKept()
   isNew.mockReturnValue(false)
   await next.advance('6m')
   for (const topic of overdue) await untilExpired(topic)

@@ -142,17 +142,22 @@ describe('a topic that "topic delete" has deleted', () => {
 })
 
 describe('a deletion that cannot take its restore point', () => {
-  it.each([
-    ['backup.enable', { 'log.backup.enable': 'false' }],
-    ['finalized', { 'finalize.new.cluster': 'false' }],
-  ])('says so, and a script goes on: %s', async (reason, properties) => {
-    const cluster = await start({ properties })
+  it('says so, and a script goes on if the topic is excluded from backups', async () => {
+    const cluster = await start({ properties: { 'log.backup.enable': 'false' } })
+    const stderr = expect.stringContaining('backup.enable')
     await cluster.client.admin.backUpCluster()
-    expect(await topic(cluster, 'delete', 'orders')).toMatchObject({ code: 0, stderr: expect.stringContaining(reason) })
-    expect(await topic(cluster, 'undelete', 'orders')).toMatchObject({
-      code: 1,
-      stderr: expect.stringContaining(reason),
-    })
+    expect(await topic(cluster, 'delete', 'orders')).toMatchObject({ code: 0, stderr })
+    expect(await topic(cluster, 'undelete', 'orders')).toMatchObject({ code: 1, stderr })
+  })
+
+  it('takes an ordinary one if the cluster is not finalized', async () => {
+    const cluster = await start({ properties: { 'finalize.new.cluster': 'false' } })
+    await send(cluster, 'a')
+    await cluster.client.admin.deleteTopic('orders')
+    const stderr = expect.stringContaining('finalized')
+    expect(await topic(cluster, 'undelete', 'orders')).toMatchObject({ code: 1, stderr })
+    await cluster.client.admin.restoreTopic('orders')
+    expect(await valuesOf(cluster, 'orders')).toEqual(['a'])
   })
 
   it('deletes nothing in a cluster without a bucket, or one that forbids it', async () => {
@@ -188,7 +193,7 @@ describe('a script does not delete a topic without a restore point', () => {
     const backups = backupsOf(cluster)
     await admin.backUpCluster()
     vi.spyOn(backups, 'takePoint').mockImplementationOnce(async () => {
-      await admin.deleteTopic('orders')
+      await admin.deleteTopic('orders', { skipBackup: true })
       await (how === 'undeleted' ? admin.undeleteTopic('orders') : admin.createTopic({ name: 'orders' }))
       return backups.takePoint()
     })
@@ -221,7 +226,7 @@ describe('a topic that another client has deleted', () => {
     await admin.backUpCluster()
     await admin.createPartitions('orders', 3)
     await admin.groups.alterOffsets('billing', [{ ...ORDERS, partition: 2, offset: 4 }])
-    await admin.deleteTopic('orders')
+    await admin.deleteTopic('orders', { skipBackup: true })
     expect((await topic(cluster, 'undelete', 'orders')).stdout).toMatch(
       /millrace topic alter orders --partitions 3[^]*2 +0 +0 +4 or more/,
     )
@@ -235,7 +240,7 @@ describe('a topic that another client has deleted', () => {
     await admin.backUpCluster()
     await send(cluster, 'lost', 'lost too')
     await admin.groups.alterOffsets('billing', [{ ...ORDERS, offset: 3 }])
-    await admin.deleteTopic('orders')
+    await admin.deleteTopic('orders', { skipBackup: true })
     await admin.backUpCluster()
     expect((await topic(cluster, 'undelete', 'orders')).stdout).toMatch(
       /are missing[^]*run again[^]*0 +0 +1 +2 or more/,
@@ -261,7 +266,7 @@ describe('a topic that another client has deleted', () => {
     }
     const [commit, abort, commitLater] = [await begin('committed'), await begin('aborted'), await begin('open')]
     await admin.backUpCluster()
-    await admin.deleteTopic('orders')
+    await admin.deleteTopic('orders', { skipBackup: true })
     await Promise.all([commit(), abort()])
     await admin.undeleteTopic('orders')
     await commitLater()
@@ -276,7 +281,7 @@ describe('a topic that another client has deleted', () => {
     await admin.backUpCluster()
     await send(cluster, 'lost')
     await cluster.stop(3)
-    await admin.deleteTopic('orders')
+    await admin.deleteTopic('orders', { skipBackup: true })
     await admin.undeleteTopic('orders')
     await cluster.start(3)
     await cluster.inSync('orders')
@@ -299,10 +304,10 @@ describe('a topic that another client has deleted', () => {
     await write('a')
     await write('b')
     const { takenAt: at } = await admin.backUpCluster()
-    await admin.deleteTopic('orders')
+    await admin.deleteTopic('orders', { skipBackup: true })
     await admin.createTopic({ name: 'orders' })
     await write('other')
-    await admin.deleteTopic('orders')
+    await admin.deleteTopic('orders', { skipBackup: true })
     await admin.undeleteTopic('orders', { at })
     await write('c')
     const seen: unknown[] = []
@@ -318,7 +323,7 @@ describe('a topic that another client has deleted', () => {
     await send(cluster, 'old')
     await admin.groups.alterOffsets('billing', [{ ...ORDERS, offset: 0 }])
     await admin.backUpCluster()
-    await admin.deleteTopic('orders')
+    await admin.deleteTopic('orders', { skipBackup: true })
     await admin.createTopic({ name: 'orders' })
     for (const group of ['billing', 'newcomer']) await admin.groups.alterOffsets(group, [{ ...ORDERS, offset: 5 }])
     await admin.backUpCluster()

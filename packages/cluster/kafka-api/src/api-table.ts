@@ -76,12 +76,7 @@ import {
 } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
 import { type AccessRule, allowAll, onCluster } from './access/access.ts'
-import {
-  alterConfigsAccess,
-  createPartitionsAccess,
-  createTopicsAccess,
-  deleteTopicsAccess,
-} from './access/forwarded.ts'
+import { alterConfigsAccess, createPartitionsAccess, createTopicsAccess } from './access/forwarded.ts'
 import { produce, produceAccess, producedPartitions } from './apis/00-produce.ts'
 import { fetch, fetchAccess } from './apis/01-fetch.ts'
 import { listOffsets, listOffsetsAccess } from './apis/02-list-offsets.ts'
@@ -96,6 +91,7 @@ import { syncGroup, syncGroupAccess } from './apis/14-sync-group.ts'
 import { describeGroups, describeGroupsAccess } from './apis/15-describe-groups.ts'
 import { listGroups, listGroupsAccess } from './apis/16-list-groups.ts'
 import { apiVersions } from './apis/18-api-versions.ts'
+import { deleteTopics, deleteTopicsAccess } from './apis/20-delete-topics.ts'
 import { deleteRecords, deleteRecordsAccess } from './apis/21-delete-records.ts'
 import { initProducerId, initProducerIdAccess } from './apis/22-init-producer-id.ts'
 import { offsetForLeaderEpoch, offsetForLeaderEpochAccess } from './apis/23-offset-for-leader-epoch.ts'
@@ -142,7 +138,6 @@ import {
   alterUserScramCredentialsError,
   createPartitionsError,
   createTopicsError,
-  deleteTopicsError,
   describeQuorumError,
   electLeadersError,
   listPartitionReassignmentsError,
@@ -199,7 +194,7 @@ export const API_TABLE: readonly ServedApi[] = [
   served(SaslHandshakeApi, [0, 1], allowAll, saslHandshake),
   served(ApiVersionsApi, [0, 4], allowAll, apiVersions),
   forwarded(CreateTopicsApi, [2, 7], createTopicsAccess, createTopicsError),
-  forwarded(DeleteTopicsApi, [1, 6], deleteTopicsAccess, deleteTopicsError),
+  served(DeleteTopicsApi, [1, 6], deleteTopicsAccess, deleteTopics),
   served(DeleteRecordsApi, [0, 2], deleteRecordsAccess, awaitingNewPartitions(indexedPartitions, deleteRecords)),
   served(InitProducerIdApi, [0, 5], initProducerIdAccess, initProducerId),
   served(OffsetForLeaderEpochApi, [2, 4], offsetForLeaderEpochAccess, offsetForLeaderEpoch),

@@ -1,4 +1,4 @@
-import type { StateOwner } from '@millrace/base'
+import type { ErrorCode, StateOwner } from '@millrace/base'
 import type { BrokerContext, BrokerListenerConfig } from '@millrace/broker'
 import type {
   ApiVersionsResponse,
@@ -55,6 +55,12 @@ interface AccessControl {
   readonly audit: AuditLog
 }
 
+/** The result of deleting a topic after a final restore point. */
+export interface DeletionOutcome {
+  readonly errorCode: ErrorCode
+  readonly errorMessage: string | null
+}
+
 /** The backups and restores that this broker runs. */
 export interface Restores {
   /** One of `OWNERSHIP_STATES`, which says whether the remote storage bucket belongs to this cluster. */
@@ -65,6 +71,17 @@ export interface Restores {
     /** Requests a restore point, unless this request ID has been seen before, and returns its progress. */
     follow(request: BackUpClusterRequest): BackUpClusterResponse
   }
+  /** Whether a deletion of the topic must wait for a final restore point. */
+  needsFinalPoint(topic: string): boolean
+  /**
+   * Takes a final restore point and deletes the topic, or joins the deletion that is running. Applications have at most
+   * `graceMs` from now to finish the records that they hold.
+   */
+  deleteTopic(
+    topic: { readonly id: string; readonly name: string },
+    options: { readonly graceMs: number },
+    done: (outcome: DeletionOutcome) => void,
+  ): void
   knows(restoreId: string): boolean
   /**
    * Starts the requested action unless its restore ID is already known, and returns its state. A topic restore calls

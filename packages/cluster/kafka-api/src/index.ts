@@ -15,4 +15,4 @@ export {
 } from './authentication/settings.ts'
 export type * from './produce/schema-validator.ts'
 export { RequestLog } from './traffic/request-log.ts'
-export type { Debug, Restores } from './handler-deps.ts'
+export type { Debug, DeletionOutcome, Restores } from './handler-deps.ts'

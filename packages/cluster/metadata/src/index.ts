@@ -1,4 +1,4 @@
-export { wasCreatedWithBackups } from './tiering/backup-default.ts'
+export { coversAllTopics, isCovered } from './tiering/backup-coverage.ts'
 export type { BalancerChange, BalancerProgress } from './balancer/progress.ts'
 export { balancerAuditEntries, balancerSettings, balancerState, isCopyingTo, moveKey } from './balancer/stored.ts'
 export type { BalancerStatus } from './balancer/stored.ts'
@@ -86,7 +86,7 @@ export {
 export { configRecord } from './image/snapshot.ts'
 export { isCordoned, isLogDirCordoned, type LogDirReport } from './brokers/log-dirs.ts'
 export { tierGeneration } from './tiering/tier-generation.ts'
-export { isRecoverable } from './tiering/recoverable-topics.ts'
+export { isRecoverable, retentionSuspendedMs } from './tiering/recoverable-topics.ts'
 export { isDeleteProtected, protectionProblem } from './topics/delete-protection.ts'
 export { rowRecord } from './records/records.ts'
 export {

@@ -35,7 +35,7 @@ it('a worker stores the records at the offsets that an undelete reuses', async (
   await admin.backUpCluster()
   await store('lost')
   await store('also lost')
-  await admin.deleteTopic('events')
+  await admin.deleteTopic('events', { skipBackup: true })
   await admin.undeleteTopic('events')
   await store('new')
   expect(search.documents.get('logs-shop-events/events+0+1+undelete1')?.document).toMatchObject({ text: 'new' })

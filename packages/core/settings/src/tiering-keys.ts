@@ -22,7 +22,7 @@ export function storageLocation(url: string): string {
 export const TIERING_KEYS: Readonly<Record<string, Declared>> = {
   'backup.full.interval.ms': [
     long({ min: 0 }),
-    '0',
+    '604800000',
     'How often a restore point uploads all untiered records again, so that deleted records leave the bucket. The next restore points wait for that upload. 0 disables it.',
     'dynamic',
   ],

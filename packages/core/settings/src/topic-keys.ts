@@ -28,7 +28,7 @@ const DECLARED: Readonly<Record<string, Declared>> = {
   'backup.enable': [
     boolean,
     'true',
-    'Whether restore points have the records of the topic. Internal topics are always included, and the broker default does not apply to tiered topics. In a cluster that was upgraded from a release without restore points, the broker default counts as false until it is set.',
+    'Whether restore points have the records of the topic. Internal topics are always included, and the broker default does not apply to tiered topics.',
     'log.backup.enable',
   ],
   'cleanup.policy': [

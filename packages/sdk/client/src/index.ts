@@ -77,6 +77,7 @@ export type {
   StoredScramCredential,
 } from './admin/scram.ts'
 export type { TopicListing } from './admin/authorized.ts'
+export type { DeleteTopicOptions } from './admin/topic-deletion.ts'
 export type { ChangeOptions, NewPartitionsOptions, NewTopic, TopicListOptions, TopicRef } from './admin/topics.ts'
 export { TransactionAdmin } from './admin/transactions.ts'
 export type {

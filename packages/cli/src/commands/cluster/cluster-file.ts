@@ -37,7 +37,8 @@ interface TargetFlags extends ClusterOptions, Pick<TargetOptions, 'skip'> {
   readonly connect?: string
 }
 
-interface ApplyFlags extends TargetFlags, Pick<ApplyOptions, 'allow' | 'throttle' | 'updateSecrets' | 'development'> {
+interface ApplyFlags
+  extends TargetFlags, Pick<ApplyOptions, 'allow' | 'throttle' | 'skipBackup' | 'updateSecrets' | 'development'> {
   readonly yes?: boolean
   readonly rotatePassword?: readonly string[]
 }

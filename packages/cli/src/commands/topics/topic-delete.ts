@@ -27,7 +27,7 @@ export async function deleteTopic(name: string, options: Options): Promise<void>
       ]
       if (!(await confirm(options, { question: `Delete topic ${name}?`, effects }))) return
     }
-    await (options.skipBackup === true ? deleteAtOnce : deleteWithPoint)(admin, name, shown)
+    await (options.skipBackup === true ? deleteWithoutPoint : deleteWithPoint)(admin, name, shown)
     if (options.json === true) printJson({ topic: name, deleted: true })
     else print(`Deleted topic ${name}.\n`)
   })
@@ -51,12 +51,12 @@ async function deleteWithPoint(admin: Admin, name: string, confirmed: TopicMetad
     const effects = () => [NO_RECOVERY]
     await confirm({ yes: confirmed === null }, { question: 'Delete it anyway?', effects })
   }
-  await deleteAtOnce(admin, name, confirmed)
+  await deleteWithoutPoint(admin, name, confirmed)
 }
 
-async function deleteAtOnce(admin: Admin, name: string, confirmed: TopicMetadata | null): Promise<void> {
+async function deleteWithoutPoint(admin: Admin, name: string, confirmed: TopicMetadata | null): Promise<void> {
   if (confirmed !== null) await requireSameTopic(admin, confirmed)
-  await admin.deleteTopic(name)
+  await admin.deleteTopic(name, { skipBackup: true })
 }
 
 function describeRecovery(admin: Admin): Promise<string> {

@@ -1,7 +1,7 @@
 import { exponentialBackoff, type World } from '@millrace/base'
 import { brokerConfigValue, parseInteger, type Properties } from '@millrace/settings'
 import { type BrokerCall, Bucket, ownerName } from '@millrace/tiering'
-import { avoidsLeadership, isLoading } from '@millrace/metadata'
+import { avoidsLeadership, isLoading, coversAllTopics, isCovered } from '@millrace/metadata'
 import type { TrustedClock } from '../clock/trusted-clock.ts'
 import type { Membership } from '../controller-link/membership.ts'
 import { MetadataRefresh } from '../controller-link/metadata-refresh.ts'
@@ -19,14 +19,7 @@ import {
   serveBackupCalls,
   type TakenPoint,
 } from './backup-calls.ts'
-import {
-  closedTopics,
-  countUncovered,
-  outdatedBrokers,
-  unfencedBrokers,
-  coversAllTopics,
-  isCovered,
-} from './coverage.ts'
+import { closedTopics, countUncovered, outdatedBrokers, unfencedBrokers } from './coverage.ts'
 import { LocalCuts } from './local-cuts.ts'
 import { PointTaker } from './point-taker.ts'
 
@@ -147,10 +140,17 @@ export class Backups {
     }
   }
 
-  /** Whether restore points include the topic's records. */
-  covers(topic: string): boolean {
+  /**
+   * Whether a topic may be deleted only after a final restore point. A cluster that was started with another cluster's
+   * bucket has no backups, and must be able to delete its topics before a restore.
+   */
+  isRequiredFor(topic: string): boolean {
+    return this.deps.tiering.ownership.state !== 'foreign' && this.covers(topic)
+  }
+
+  private covers(topic: string): boolean {
     const { image } = this.deps.membership
-    return isCovered(image, topic, { coversAll: coversAllTopics(image, this.properties()) })
+    return isCovered(image, topic, { coversAll: coversAllTopics(this.properties()) })
   }
 
   /** Returns the reason why restore points cannot include this topic's records, or null if they can. */

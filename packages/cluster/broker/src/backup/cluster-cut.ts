@@ -1,5 +1,5 @@
 import { randomUuid, type Steps, type Uuid, type World, LIMITS } from '@millrace/base'
-import { type FollowedImage, partitionIdKey, type TopicImage } from '@millrace/metadata'
+import { type FollowedImage, partitionIdKey, type TopicImage, isCovered } from '@millrace/metadata'
 import {
   type BrokerCall,
   type Bucket,
@@ -11,7 +11,6 @@ import {
   uploadRanges,
 } from '@millrace/tiering'
 import { BackupError } from './backup-calls.ts'
-import { isCovered } from './coverage.ts'
 
 const NOTES_PER_CALL = 1000
 /**

@@ -1,42 +1,18 @@
-import { isInternalTopic, scheduleTarget, SCHEMAS_TOPIC, type Steps, toChunks } from '@millrace/base'
+import { type Steps, toChunks } from '@millrace/base'
 import {
   avoidsLeadership,
   type ClusterImage,
-  wasCreatedWithBackups,
+  coversAllTopics,
+  isCovered,
   topicClosure,
   topicSource,
   brokersWithout,
 } from '@millrace/metadata'
-import { parseBoolean, type Properties } from '@millrace/settings'
+import { type Properties } from '@millrace/settings'
 import type { BackupStatus } from './backup-calls.ts'
 
-/**
- * Whether topics are backed up by default. This matters only for non-tiered topics that do not set `backup.enable`. A
- * cluster upgraded from a release without restore points must opt in, so that it does not unexpectedly upload all its
- * topics.
- */
-export function coversAllTopics(image: ClusterImage, brokerProperties: Properties): boolean {
-  const value = brokerProperties.get('log.backup.enable')
-  return value === undefined ? wasCreatedWithBackups(image) : parseBoolean(value)
-}
-
-/**
- * Whether restore points include a topic's records. A topic that is being restored is excluded, because it is
- * incomplete.
- */
-export function isCovered(image: ClusterImage, topic: string, { coversAll }: { coversAll: boolean }): boolean {
-  if (isInternalTopic(topic) || topic === SCHEMAS_TOPIC) return true
-  if (topicSource(image, image.topicByName(topic)?.id ?? '') !== null) return false
-  // A schedule topic uses the settings of its target topic.
-  const configs = image.configs({ kind: 'topic', name: scheduleTarget(topic) ?? topic })
-  const own = configs.get('backup.enable')
-  return own === undefined
-    ? coversAll || parseBoolean(configs.get('remote.storage.enable') ?? 'false')
-    : parseBoolean(own)
-}
-
 export function countUncovered(image: ClusterImage, brokerProperties: Properties): number {
-  const coverage = { coversAll: coversAllTopics(image, brokerProperties) }
+  const coverage = { coversAll: coversAllTopics(brokerProperties) }
   return [...image.topics.values()].filter(({ name }) => !isCovered(image, name, coverage)).length
 }
 

@@ -10,7 +10,7 @@ import {
   type Uuid,
   type World,
 } from '@millrace/base'
-import { type ClusterImage, mayUpload, type PartitionImage } from '@millrace/metadata'
+import { type ClusterImage, mayUpload, type PartitionImage, isCovered } from '@millrace/metadata'
 import type { LogSlice, ReadMemory } from '@millrace/storage'
 import {
   type Bucket,
@@ -25,7 +25,6 @@ import type { BrokerReplica, CutPin } from '../replicas/replica.ts'
 import type { ReplicaSlot, ReplicaSlots } from '../replicas/replica-slots.ts'
 import type { BrokerTiering } from '../tiering/broker-tiering.ts'
 import { BackupError, RECORDS_GONE } from './backup-calls.ts'
-import { isCovered } from './coverage.ts'
 
 /**
  * How long high watermarks may stay frozen for a restore point. `HOLD_US_PER_REPLICA` is added for each replica. This

@@ -1,5 +1,5 @@
 import { toChunks, type Uuid, type World } from '@millrace/base'
-import { type FollowedImage, topicSource } from '@millrace/metadata'
+import { type FollowedImage, topicSource, coversAllTopics, isCovered } from '@millrace/metadata'
 import {
   brokerConfigValue,
   type ConfigKey,
@@ -22,14 +22,7 @@ import {
 import type { TrustedClock } from '../clock/trusted-clock.ts'
 import { type BackupCalls, BackupError, type TakenPoint } from './backup-calls.ts'
 import { ClusterCut } from './cluster-cut.ts'
-import {
-  countUncovered,
-  coversAllTopics,
-  cutParticipants,
-  isCovered,
-  metadataMarks,
-  unfencedBrokers,
-} from './coverage.ts'
+import { countUncovered, cutParticipants, metadataMarks, unfencedBrokers } from './coverage.ts'
 
 const RETENTION = ['retention.ms', 'retention.bytes', 'cleanup.policy']
 const UNFINISHED_MS = 3_600_000
@@ -146,7 +139,7 @@ export class PointTaker {
   }
 
   private get coversAll(): boolean {
-    return coversAllTopics(this.deps.image, this.deps.properties())
+    return coversAllTopics(this.deps.properties())
   }
 
   /**

@@ -13,6 +13,7 @@ import {
 import {
   type ClusterImage,
   isLoading,
+  retentionSuspendedMs,
   wasRestored,
   isBeingCopied,
   topicClosure,
@@ -34,6 +35,8 @@ export interface TopicSettings {
   readonly isLoading: boolean
   /** Whether the topic's logs began with the records of a backup. */
   readonly wasRestored: boolean
+  /** The period after a restore in which `retention.ms` deletes nothing, or null. */
+  readonly retentionSuspension: { readonly fromMs: number; readonly untilMs: number } | null
   readonly closure: TopicClosure | null
   /** Why the topic currently rejects produced records, or null if it accepts them. */
   readonly writeRefusal: string | null
@@ -69,6 +72,7 @@ export function topicSettings(image: ClusterImage, topic: string, properties: Pr
     mirror: loading ? null : mirror,
     isLoading: loading,
     wasRestored: wasRestored(image, topic),
+    retentionSuspension: retentionSuspension(image, topic, properties),
     closure: topicClosure(image, topic),
     writeRefusal: writeRefusal(image, topic),
     logAppendTime: config.messageTimestampType === 'LogAppendTime',
@@ -143,3 +147,13 @@ function stricterLimit(limit: number, other: number): number {
  * deletes records only when the source's log start advances.
  */
 export const NO_CLEANUP = { retentionMs: -1, retentionBytes: -1, cleanupPolicy: ['delete'] } as const
+
+function retentionSuspension(
+  image: ClusterImage,
+  topic: string,
+  properties: Properties,
+): TopicSettings['retentionSuspension'] {
+  const fromMs = retentionSuspendedMs(image, topic)
+  if (fromMs === null) return null
+  return { fromMs, untilMs: fromMs + parseInteger(brokerConfigValue(properties, 'backup.retention.ms')) }
+}

@@ -15,7 +15,7 @@ import {
 } from '@millrace/tiering'
 import type { BrokerReplica } from '../replicas/replica.ts'
 import { NO_CLEANUP, totalRetention } from '../replicas/topic-settings.ts'
-import { retentionCorrection } from '../clock/retention-time.ts'
+import { isRetentionSuspended, retentionCorrection } from '../clock/retention-time.ts'
 import type { TrustedClock } from '../clock/trusted-clock.ts'
 import type { UploadBacklog, UploadCounters } from './status.ts'
 import type { TierIo } from './tier-io.ts'
@@ -153,7 +153,11 @@ function leaderPartition(replica: BrokerReplica, mode: LeaderPartition['mode'], 
     localStart: () => log.logStart,
     segments: () => log.inspection.segments,
     stableEnd: () => Math.min(machine.highWatermark, producers.firstUndecidedOffset(machine.highWatermark)),
-    retention: () => (replica.settings.isLoading ? NO_CLEANUP : totalRetention(replica.settings.config)),
+    retention: () => {
+      const { isLoading, config } = replica.settings
+      if (isLoading) return NO_CLEANUP
+      return { ...totalRetention(config), ...(isRetentionSuspended(clock, replica.settings) && { retentionMs: -1 }) }
+    },
     expiredEnd: (limits) =>
       log.retention.expiredEnd(
         { ...limits, correctTimestamp: retentionCorrection(clock, replica.settings) },

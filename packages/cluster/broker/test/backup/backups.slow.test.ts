@@ -209,7 +209,7 @@ it.each(['refused', 'hangs'] as const)('waits for a lease that has lapsed in an 
   expect(await site.values()).toBe('ab')
 })
 
-it('covers the untiered topics of an upgraded cluster only when its operator says so', async () => {
+it('covers the untiered topics of an upgraded cluster, unless its operator excludes them', async () => {
   const site = await Site.with(TIERED)
   const { cluster } = site
   await cluster.topic('u', [[1]])
@@ -217,9 +217,9 @@ it('covers the untiered topics of an upgraded cluster only when its operator say
     { name: 'config', value: { resourceKind: 4, resourceName: 'founding', name: 'backups', value: null } },
   ])
   await cluster.pass(50)
-  expect(await site.take()).toMatchObject({ partitions: 1, uncoveredTopics: 1 })
-  cluster.set(ALL_BROKERS, 'log.backup.enable', 'true')
   expect(await site.take()).toMatchObject({ partitions: 2, uncoveredTopics: 0 })
+  cluster.set(ALL_BROKERS, 'log.backup.enable', 'false')
+  expect(await site.take()).toMatchObject({ partitions: 1, uncoveredTopics: 1 })
 })
 
 it('does not compact a value of the cut away before it is uploaded', async () => {

@@ -1,6 +1,8 @@
 import { ErrorCode, errorName } from '@millrace/base'
+import type { ForwardRequest } from '@millrace/broker'
 import { CreatePartitionsApi, CreateTopicsApi, DeleteTopicsApi } from '@millrace/protocol'
 import { principalText } from '@millrace/security'
+import type { Exchange } from '../connections/exchange.ts'
 import type { Handler } from '../handler-deps.ts'
 
 /** The timeout for requests that do not carry their own. */
@@ -38,11 +40,8 @@ export function forwardToController<Request, Response>(
 ): Handler<Request, Response> {
   return (exchange, request, { broker, changes }) => {
     if (hasTooManyItems(request)) return exchange.respond(errorResponse(request, TOO_MANY_ITEMS, exchange.version))
-    const { api, version, clientId, body, connection } = exchange
-    const principal = principalText(connection.caller.principal)
-    const timeoutMs = Math.min(MAX_TIMEOUT_MS, requestTimeoutMs(request))
-    const forwarded = { apiKey: api.key, apiVersion: version, clientId: clientId ?? '', principal, body, timeoutMs }
-    broker.controller.forward(forwarded, (error, response) =>
+    const { api, version, connection } = exchange
+    broker.controller.forward(forwardedRequest(exchange, request), (error, response) =>
       connection.guard(() => {
         if (response !== null && error === ErrorCode.NONE) {
           if (LIMITED_BY_CONTROLLER.has(api.key)) exchange.throttleTimeMs = firstInt32(response)
@@ -57,13 +56,23 @@ export function forwardToController<Request, Response>(
   }
 }
 
+/** Wraps the authorized part of a client's request for the controller. */
+export function forwardedRequest(
+  { api, version, clientId, body, connection }: Exchange,
+  request: unknown,
+): ForwardRequest {
+  const principal = principalText(connection.caller.principal)
+  const timeoutMs = requestTimeoutMs(request)
+  return { apiKey: api.key, apiVersion: version, clientId: clientId ?? '', principal, body, timeoutMs }
+}
+
 const APPLIED: ForwardingError = { errorCode: ErrorCode.NONE, errorMessage: '' }
 const TOO_MANY_ITEMS: ForwardingError = {
   errorCode: ErrorCode.INVALID_REQUEST,
   errorMessage: `more than ${MAX_FORWARDED_ITEMS} items in one request: split them across several requests`,
 }
 
-function hasTooManyItems(request: unknown): boolean {
+export function hasTooManyItems(request: unknown): boolean {
   return Object.values(request as object).some((value) => Array.isArray(value) && value.length > MAX_FORWARDED_ITEMS)
 }
 
@@ -76,12 +85,12 @@ function firstInt32({ buffer, byteOffset }: Uint8Array): number {
  * fail at once with REQUEST_TIMED_OUT, which librdkafka would treat as success even if the controller rejected the
  * request.
  */
-function requestTimeoutMs(request: unknown): number {
+export function requestTimeoutMs(request: unknown): number {
   const { timeoutMs = 0 } = request as { readonly timeoutMs?: number }
-  return timeoutMs > 0 ? timeoutMs : DEFAULT_TIMEOUT_MS
+  return timeoutMs > 0 ? Math.min(MAX_TIMEOUT_MS, timeoutMs) : DEFAULT_TIMEOUT_MS
 }
 
-function forwardingError(error: ErrorCode): ForwardingError {
+export function forwardingError(error: ErrorCode): ForwardingError {
   return {
     errorCode: error === ErrorCode.NONE ? ErrorCode.UNKNOWN_SERVER_ERROR : error,
     errorMessage: describeError(error),

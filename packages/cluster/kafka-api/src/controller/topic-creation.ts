@@ -1,4 +1,4 @@
-import { originalReplicas } from '@millrace/metadata'
+import { isRecoverable, originalReplicas } from '@millrace/metadata'
 import { autoCreatedSize, mirrorSource } from '@millrace/settings'
 import {
   companionConfigs,
@@ -73,6 +73,7 @@ export class TopicCreation {
   errorFor(name: string): ErrorCode {
     if (isInternalTopic(name)) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     if (scheduleTarget(name) !== null) return ErrorCode.LEADER_NOT_AVAILABLE
+    if (this.awaitsUndelete(name)) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     const replicationFactor = Number(this.settings.broker('default.replication.factor'))
     return replicationFactor > this.broker.image.brokers.size
       ? ErrorCode.INVALID_REPLICATION_FACTOR
@@ -106,6 +107,19 @@ export class TopicCreation {
       this.logRefusals(response, clientId)
       this.changes?.report(exchange, createTopicsChanges({ topics: [] }, this.broker)(response))
     })
+  }
+
+  /** Whether the name belongs to a deleted topic that can still be undeleted, which a new topic would prevent. */
+  private awaitsUndelete(topic: string): boolean {
+    const { image, world } = this.broker
+    const sinceMs = world.clock.wallMs() - Number(this.settings.broker('backup.retention.ms'))
+    if (!isRecoverable(image, topic, sinceMs)) return false
+    this.log.warn(
+      'awaits undelete',
+      { topic },
+      'a client waits for a deleted topic, which is not created automatically while it can be undeleted; run "millrace topic undelete" or "millrace topic create"',
+    )
+    return true
   }
 
   /** Marks a topic as being created, unless it has to wait for other topics or for room in a memory budget. */

@@ -4,6 +4,7 @@ import type { MachineContext } from '../context.ts'
 import { PartitionDecider } from '../partitions/partition-decider.ts'
 import type { PartSteps } from '../split-decision.ts'
 import type { MetadataRecord } from '../records/records.ts'
+import { resumeRetention } from '../tiering/recoverable-topics.ts'
 import { configRecord } from '../image/snapshot.ts'
 import { droppedTier } from '../tiering/tiered-topics.ts'
 
@@ -27,6 +28,8 @@ export function* configChangeRecords(context: MachineContext, altered: ReadonlyM
   const touched: ConfigResource[] = []
   for (const { resource, next } of altered.values()) {
     const old = state.configs(resource)
+    if (resource.kind === 'topic' && old.get('retention.ms') !== next.get('retention.ms'))
+      records.push(...resumeRetention(state, resource.name))
     for (const name of old.keys()) if (!next.has(name)) records.push(configRecord(resource, name, null))
     for (const [name, value] of next) if (old.get(name) !== value) records.push(configRecord(resource, name, value))
     records.push(...droppedTier(state, resource, next))

@@ -55,7 +55,9 @@ export const TABLE_RECORDS = [
   table(38, 'topicDeletion', { attempt: string, brokerId: int32, point: nullableString }),
   // The key is the ID of the topic.
   table(39, 'undeletedTopic', { incarnation: int32 }),
-  // The key is the name of a deleted topic that restore points may still have.
+  // The key is the name of a deleted topic that restore points may still have. With the key `restored/TOPIC_ID`, or
+  // `restored/` for the cluster, the row has the time of a restore. `resumed/TOPIC_ID` has the time of the restore
+  // since which the topic's `retention.ms` has been changed.
   table(45, 'recoverableTopic', { deletedMs: float64 }),
   // The key is a random ID. `index` is that of an entry at the start of the term.
   table(42, 'controllerTerm', { term: int64, index: int64 }),

@@ -17,6 +17,7 @@ import {
 } from './restore-state.ts'
 import { aclRecord, quotaRecord, scramRecord } from '../security/security-state.ts'
 import { configRecord } from '../image/snapshot.ts'
+import { rememberRestore } from './recoverable-topics.ts'
 import { claimRecords } from './tier-location.ts'
 import { checkName, newPartitions } from '../topics/topics.ts'
 import { deletionStep, incarnationRecords, openingRecords } from './undelete.ts'
@@ -31,7 +32,9 @@ const PRODUCER_ID_GAP = 1_000_000_000
 /** Decides one step of a restore. Each step can be repeated. */
 export function restoreMetadata(context: MachineContext, request: RequestOf<'restoreMetadata'>): Decision<Outcome> {
   try {
-    return { records: stepRecords(context, request), response: succeeded }
+    const records = stepRecords(context, request)
+    const times = records.flatMap((record) => restoreTimeRecords(context.state, record, request.nowMs ?? 0))
+    return { records: [...times, ...records], response: succeeded }
   } catch (error) {
     return { records: [], response: Rejected.outcome(error) }
   }
@@ -87,6 +90,15 @@ export function* restoredClusterRecords(
     yield { name: 'deletedTieredTopic', value: { topicId, name: '', purged: true } }
   for (const [topicId, name] of lost.deletedTieredTopics)
     yield { name: 'deletedTieredTopic', value: { topicId, name, purged: false } }
+}
+
+/**
+ * Notes the time whenever a restore changes its phase, because the retention of restored records counts from the last
+ * of these times.
+ */
+function restoreTimeRecords(image: ClusterImage, { name, value }: MetadataRecord, nowMs: number): MetadataRecord[] {
+  if (name === 'restoreAttempt' || name === 'restoreSource') return rememberRestore(image, null, nowMs)
+  return name === 'restoreTopicSource' && image.topics.has(value.key) ? rememberRestore(image, value.key, nowMs) : []
 }
 
 function stepRecords(

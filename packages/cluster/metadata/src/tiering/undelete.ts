@@ -46,7 +46,7 @@ export function deletionStep(
   return [
     ...records,
     ...deleted.flatMap((removed) => removalRecords(state, removed)),
-    ...rememberDeletion(state, topic.name, nowMs),
+    ...rememberDeletion(context, topic.name, nowMs),
     ...forgetDeletions(context, new Set([topic.name]), nowMs),
   ]
 }

@@ -292,7 +292,7 @@ export function* deleteTopics(
         ? deletionOutcome(context, wanted, topic)
         : { error: ErrorCode.INVALID_REQUEST, message: problem }
     if (outcome.error === ErrorCode.NONE && topic !== null) {
-      records.push(...rememberDeletion(state, topic.name, nowMs))
+      records.push(...rememberDeletion(context, topic.name, nowMs))
       const companions = deletedWith(topic.name).filter((name) => !named.has(name))
       for (const removed of [topic, ...companions.flatMap((name) => state.topicByName(name) ?? [])]) {
         splitter.visited += removed.partitions.length

@@ -10,10 +10,11 @@ import {
 } from '@millrace/base'
 import type { Backups } from '@millrace/broker'
 import type { RestorePoint, RestoreReport } from '@millrace/client'
-import type { Restores } from '@millrace/kafka-api'
+import type { DeletionOutcome, Restores } from '@millrace/kafka-api'
 import type { RestoreClusterRequest, RestoreClusterResponse } from '@millrace/protocol'
 import { Bucket, OWNERSHIP_STATES, removeHeartbeats } from '@millrace/tiering'
 import type { HealthReason } from '../http/health.ts'
+import { DeletionQueue } from './deletion-queue.ts'
 import { NodeBackups } from './node-backups.ts'
 import type { RestoreTarget } from './restore-plan.ts'
 import { planRestore, type SourceChoice } from './restore-point-plan.ts'
@@ -55,14 +56,19 @@ export class NodeTiering implements Restores {
   private readonly snapshots: Snapshots
   private readonly workers: RestoreWorkers
   private readonly closedTopics: ClosedTopics
+  private readonly deletions: DeletionQueue
   private readonly restores = new Map<string, TrackedRestore>()
 
   constructor(node: TieringNode) {
     this.node = node
     this.snapshots = new Snapshots(node)
     this.workers = new RestoreWorkers(node)
-    this.closedTopics = new ClosedTopics(node, (attempt) =>
-      [...this.restores.values()].some(({ run, result }) => run.attempt === attempt && result === null),
+    this.deletions = new DeletionQueue(node)
+    this.closedTopics = new ClosedTopics(
+      node,
+      (attempt) =>
+        this.deletions.isRunning(attempt) ||
+        [...this.restores.values()].some(({ run, result }) => run.attempt === attempt && result === null),
     )
     serveTopicCalls(node.broker)
     this.points = node.broker.backups as Backups
@@ -79,6 +85,7 @@ export class NodeTiering implements Restores {
   async stop(): Promise<void> {
     this.workers.stop()
     this.closedTopics.stop()
+    this.deletions.stop()
     await Promise.all([
       this.points.flush(),
       this.snapshots.stop(),
@@ -89,6 +96,18 @@ export class NodeTiering implements Restores {
 
   get ownership(): string {
     return this.node.tiering.ownership.state
+  }
+
+  needsFinalPoint(topic: string): boolean {
+    return this.points.isRequiredFor(topic)
+  }
+
+  deleteTopic(
+    topic: { readonly id: string; readonly name: string },
+    { graceMs }: { readonly graceMs: number },
+    done: (outcome: DeletionOutcome) => void,
+  ): void {
+    void this.deletions.delete(topic, graceMs).then(done)
   }
 
   knows(restoreId: string): boolean {

@@ -22,6 +22,16 @@ const PARTITIONS_PER_STEP = 500
 const TIMEOUT_MS = 30_000
 const TRIES = 3
 
+/** The controller's refusal of a step. */
+export class StepRefused extends MillraceError {
+  readonly errorCode: ErrorCode
+
+  constructor(errorCode: ErrorCode, message: string) {
+    super('REQUEST_REFUSED', message)
+    this.errorCode = errorCode
+  }
+}
+
 /** Sends a restore step to the controller. Resolves once this broker's metadata image reflects it. */
 export async function sendStep(controller: ControllerLink, step: RestoreStep): Promise<void> {
   const { key, request, response } = RestoreMetadataApi
@@ -48,8 +58,8 @@ export async function sendStep(controller: ControllerLink, step: RestoreStep): P
     if (errorCode === ErrorCode.NONE) return
     const subject = ['begin', 'add', 'end'].includes(step.step) ? 'cluster' : 'topic'
     const isDeletion = ['check', 'close', 'reopen', 'delete'].includes(step.step)
-    throw new MillraceError(
-      'REQUEST_REFUSED',
+    throw new StepRefused(
+      errorCode as ErrorCode,
       isDeletion ? (errorMessage ?? '') : `This ${subject} cannot be restored: ${errorMessage}.`,
     )
   }

@@ -1,8 +1,9 @@
 // Deletes a topic in such a way that it can be undeleted: stops writes to the topic, takes a restore point, and only
 // then deletes the topic.
-import { deletedWith, MillraceError, type Uuid } from '@millrace/base'
-import type { Backups, BrokerContext } from '@millrace/broker'
+import { deletedWith, ErrorCode, MillraceError, type Uuid } from '@millrace/base'
+import { type Backups, type BrokerContext, MetadataRefresh } from '@millrace/broker'
 import type { DeletionReport } from '@millrace/client'
+import { decode, encodeToBytes } from '@millrace/codec'
 import {
   type ClusterImage,
   metadataLevel,
@@ -13,10 +14,10 @@ import {
   type TopicImage,
   topicIncarnation,
 } from '@millrace/metadata'
-import type { RestoreClusterRequest } from '@millrace/protocol'
+import { DeleteTopicsApi, type RestoreClusterRequest } from '@millrace/protocol'
 import { Bucket, type ListedPoint, listPoints } from '@millrace/tiering'
 import { refusal } from './restore-points.ts'
-import { sendStep } from './restore-steps.ts'
+import { sendStep, StepRefused } from './restore-steps.ts'
 import type { RestoreContext } from './restore-tasks.ts'
 import type { TieringNode } from './snapshots.ts'
 import { callBrokers, repeat } from './topic-calls.ts'
@@ -27,42 +28,88 @@ const COMMIT_WAIT_MS = 6000
 const BUSY_WAIT_MS = 10_000
 const MINUTE_MS = 60_000
 const MAX_POINT_MINUTES = 30
+const DELETE_TIMEOUT_MS = 30_000
 const CHECK_INTERVAL_MS = 1000
 
 type Point = Pick<ListedPoint, 'key' | 'takenMs'>
 type Target = Pick<TopicImage, 'id' | 'name'> & { readonly incarnation: number }
 
+interface Deletion {
+  readonly topic: Pick<TopicImage, 'id' | 'name'>
+  /** The monotonic time after which the deletion does not wait for applications to finish their records. */
+  readonly graceEndUs: number
+  readonly onDeleted: (pointAt: number) => void
+}
+
+/** Why a topic was left unchanged, without a final restore point. */
+export class TopicKept extends Error {}
+
 /**
- * Takes a final restore point, and deletes the topic.
- *
- * If no restore point can be taken, leaves the topic unchanged and resolves with a report of the problem. The caller
- * may then fall back to an ordinary deletion by name.
- *
- * Rejects in the two cases where that fallback would be unsafe:
- * - The name now refers to another topic.
- * - The failure came after the restore point was taken.
+ * Serves the `delete` action. If no restore point can be taken, resolves with a report of the problem. With `force`, it
+ * takes none.
  */
 export async function backUpAndDelete(
   context: RestoreContext,
-  { topic: name, topicId }: RestoreClusterRequest,
+  { topic: name, topicId, force }: RestoreClusterRequest,
   onDeleted: (pointAt: number) => void,
 ): Promise<DeletionReport> {
+  if (force) {
+    const problem = await deleteAtOnce(context.node.broker.context, { id: topicId, name })
+    if (problem === null) onDeleted(-1)
+    return { name, pointAt: null, hasBucket: true, problem }
+  }
+  try {
+    const pointAt = await deleteAfterPoint(context, { topic: { id: topicId, name }, graceEndUs: Infinity, onDeleted })
+    return { name, pointAt, hasBucket: true, problem: null }
+  } catch (error) {
+    if (!(error instanceof TopicKept)) throw error
+    const isRequired = (context.node.broker.backups as Backups).isRequiredFor(name)
+    return {
+      name,
+      pointAt: null,
+      hasBucket: true,
+      problem: error.message,
+      ...(isRequired && { isBackupRequired: true }),
+    }
+  }
+}
+
+/** Deletes a topic without a restore point. Resolves with the reason if the controller does not confirm that. */
+async function deleteAtOnce(broker: BrokerContext, { id, name }: Deletion['topic']): Promise<string | null> {
+  const { image, controller, config } = broker
+  await new Promise((resolve) => new MetadataRefresh(broker).refresh(resolve))
+  checkSameTopic(image, { id, name, incarnation: topicIncarnation(image, id) })
+  const { key: apiKey, versions, request, response } = DeleteTopicsApi
+  const [, apiVersion] = versions
+  const timeoutMs = DELETE_TIMEOUT_MS
+  const body = encodeToBytes(request, apiVersion, { topics: [{ name: null, topicId: id }], topicNames: [], timeoutMs })
+  const result = await new Promise<Uint8Array | null>((resolve) =>
+    controller.forward({ apiKey, apiVersion, clientId: `broker-${config.nodeId}`, body, timeoutMs }, (_, bytes) =>
+      resolve(bytes),
+    ),
+  )
+  if (!image.topics.has(id)) return null
+  return (result && decode(response, apiVersion, result).responses[0]?.errorMessage) ?? 'no controller has responded'
+}
+
+/**
+ * Takes a final restore point, deletes the topic, and resolves with the time of the restore point. Rejects with
+ * `TopicKept` if no restore point can be taken, and with another error if the name now refers to another topic, or the
+ * failure came after the restore point.
+ */
+export async function deleteAfterPoint(
+  context: RestoreContext,
+  { topic: { id: topicId, name }, graceEndUs, onDeleted }: Deletion,
+): Promise<number> {
   const { context: broker, backups } = context.node.broker
   const { image } = broker
-  const blocker = supports(metadataLevel(image), 'undelete')
-    ? (backups as Backups).blockerFor(name)
-    : 'the upgrade of the cluster is not finalized'
-  const kept = {
-    name,
-    pointAt: null,
-    hasBucket: true,
-    ...((backups as Backups).covers(name) && { isBackupRequired: true }),
-  }
-  if (blocker !== null) return { ...kept, problem: blocker }
+  const blocker = (backups as Backups).blockerFor(name)
+  if (blocker !== null) throw new TopicKept(blocker)
+  if (!supports(metadataLevel(image), 'undelete')) return deleteUnclosed(context, { id: topicId, name }, onDeleted)
   const target = { id: topicId, name, incarnation: topicIncarnation(image, topicId) }
   let pointAt: number | undefined
   try {
-    const point = await closeAndBackUp(context, target)
+    const point = await closeAndBackUp(context, target, graceEndUs)
     pointAt = point.takenMs
     context.progress(`deleting topic ${name}`)
     const records = [deletionRow(context, topicId, point.key)]
@@ -72,12 +119,26 @@ export async function backUpAndDelete(
     pointAt = await abandon(context, topicId)
     if (pointAt === undefined) {
       checkSameTopic(image, target)
-      if (hadPoint) throw error
-      return { ...kept, problem: (error as Error).message }
+      throw hadPoint ? error : new TopicKept((error as Error).message, { cause: error })
     }
   }
   if (image.table('topicDeletion').get(topicId)?.attempt === context.attempt) onDeleted(pointAt)
-  return { name, pointAt, hasBucket: true, problem: null }
+  return pointAt
+}
+
+/** Deletes a topic in a cluster that is not finalized, which cannot stop the topic's writes for the restore point. */
+async function deleteUnclosed(
+  context: RestoreContext,
+  topic: Deletion['topic'],
+  onDeleted: Deletion['onDeleted'],
+): Promise<number> {
+  const { takenMs } = await takePoint(context).catch((error: Error) => {
+    throw new TopicKept(error.message, { cause: error })
+  })
+  const problem = await deleteAtOnce(context.node.broker.context, topic)
+  if (problem !== null) throw new TopicKept(problem)
+  onDeleted(takenMs)
+  return takenMs
 }
 
 /**
@@ -121,10 +182,10 @@ async function checkDeletable(context: RestoreContext, target: Target): Promise<
   await sendStep(controller, { attempt: context.attempt, topics: [], ...step })
   checkSameTopic(image, target)
   const problem = protectionProblem(image, target.name)
-  if (problem !== null) throw new MillraceError('REQUEST_REFUSED', problem)
+  if (problem !== null) throw new StepRefused(ErrorCode.POLICY_VIOLATION, problem)
 }
 
-async function closeAndBackUp(context: RestoreContext, target: Target): Promise<Point> {
+async function closeAndBackUp(context: RestoreContext, target: Target, graceEndUs: number): Promise<Point> {
   const { attempt, bucket } = context
   const { image, controller } = context.node.broker.context
   const { id, name } = target
@@ -145,7 +206,7 @@ async function closeAndBackUp(context: RestoreContext, target: Target): Promise<
     topics: [],
   })
   const closed = [name, ...deletedWith(name)].flatMap((topic) => image.topicByName(topic) ?? [])
-  await Promise.all(closed.map((topic) => drain(context, topic)))
+  await Promise.all(closed.map((topic) => drain(context, topic, graceEndUs)))
   return takePoint(context)
 }
 
@@ -153,7 +214,11 @@ async function closeAndBackUp(context: RestoreContext, target: Target): Promise<
  * Waits until the topic's logs stop growing, and gives consumers time to process the records that they have already
  * fetched.
  */
-async function drain(context: RestoreContext, { id: topicId, name, partitions }: TopicImage): Promise<void> {
+async function drain(
+  context: RestoreContext,
+  { id: topicId, name, partitions }: TopicImage,
+  graceEndUs: number,
+): Promise<void> {
   const { clock } = context.node.broker.context.world
   const beganUs = clock.monotonicUs()
   await repeat(context, `some partitions of ${name} have no leader, or too few in-sync replicas`, async () => {
@@ -163,7 +228,7 @@ async function drain(context: RestoreContext, { id: topicId, name, partitions }:
       result.isBusy ? BUSY_WAIT_MS : 0,
       result.hasConsumers ? COMMIT_WAIT_MS : 0,
     ])
-    if (clock.monotonicUs() - beganUs >= Math.max(...waits) * 1000) return true
+    if (clock.monotonicUs() >= Math.min(graceEndUs, beganUs + Math.max(...waits) * 1000)) return true
     context.progress('waiting for applications to finish the records that they hold')
     return null
   })

@@ -166,7 +166,7 @@ function alreadyUndeleted(name: string, { takenMs }: RestorePoint): MillraceErro
 function nameTaken(name: string, { takenMs }: RestorePoint): MillraceError {
   const at = `--at ${isoTime(takenMs)}`
   return refusal(
-    `Topic ${name} was created again after its deletion, perhaps automatically by a producer.`,
+    `Topic ${name} was created again after its deletion.`,
     `To get the old topic back, stop its producers and consumers, run "millrace topic delete ${name}", and then "millrace topic undelete ${name} ${at}". To keep the new one, copy the old records beside it: millrace restore --topic ${name} --as ${name}-old ${at}`,
   )
 }

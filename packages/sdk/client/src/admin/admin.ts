@@ -41,9 +41,10 @@ import {
   topicOffsets,
   writeBatch,
 } from './records.ts'
+import { deleteWithoutBackup } from './restore.ts'
 import { ScramAdmin } from './scram.ts'
 import { ShareGroupAdmin } from './share-groups.ts'
-import { deleteTopics } from './topic-deletion.ts'
+import { type DeleteTopicOptions, deleteTopics } from './topic-deletion.ts'
 import { FIRST_PAGE, type TopicCursor, type TopicPage, topicPage } from './topic-pages.ts'
 import {
   type ChangeOptions,
@@ -143,9 +144,11 @@ export class Admin extends BackupAdmin {
     unwrapAll('topics', await this.calls.run(options, (call) => createTopics(call, topics, options.validateOnly)))
   }
 
-  /** Deletes a topic with its records. */
-  async deleteTopic(topic: TopicRef, options: CallOptions = {}): Promise<void> {
+  /** Deletes a topic with its records. A cluster that backs up the topic first takes a final restore point. */
+  async deleteTopic(topic: TopicRef, options: DeleteTopicOptions = {}): Promise<void> {
     check('admin.deleteTopic', ADMIN.deleteTopic, { topic, options })
+    if (options.skipBackup === true && (await this.calls.run(options, (call) => deleteWithoutBackup(call, topic))))
+      return
     unwrapOne(await this.calls.run(options, (call) => deleteTopics(call, [topic])))
   }
 

@@ -10,6 +10,7 @@ import type { DescribeGroupsOptions, GroupListOptions, GroupOffsetsOptions, Memb
 import type { OffsetReset } from './group-lag.ts'
 import type { PartitionMove } from './partitions.ts'
 import type { RecordDeletion } from './records.ts'
+import type { DeleteTopicOptions } from './topic-deletion.ts'
 import type { ChangeOptions, NewPartitionsOptions, NewTopic, TopicListOptions } from './topics.ts'
 
 const { flag, listOf, numberAtLeast, objectOf, oneOf, optional, orNull, text, recordOf, whole, integerAtLeast } =
@@ -24,6 +25,7 @@ export const limits = {
 export const options = optional(objectOf<CallOptions>(OPTIONS, limits))
 export const changeFields = { ...limits, validateOnly: optional(flag) }
 export const changeOptions = optional(objectOf<ChangeOptions>(OPTIONS, changeFields))
+const deleteOptions = optional(objectOf<DeleteTopicOptions>(OPTIONS, { ...limits, skipBackup: optional(flag) }))
 
 /** Builds a validator for a function's arguments from one validator per argument name. */
 export function namedArguments(fields: Readonly<Record<string, argument.Validator>>): argument.Validator {
@@ -119,7 +121,7 @@ const offsetSpec = either(
 export const ADMIN = {
   createTopic: namedArguments({ topic: NEW_TOPIC, options: changeOptions }),
   createTopics: namedArguments({ topics: listOf(NEW_TOPIC, 'a list of topics'), options: changeOptions }),
-  deleteTopic: namedArguments({ topic: topicRef, options }),
+  deleteTopic: namedArguments({ topic: topicRef, options: deleteOptions }),
   deleteTopics: namedArguments({ topics: topicRefs, options }),
   createPartitions: namedArguments({
     name: text,

@@ -5,7 +5,7 @@ import { namedArguments, limits, OPTIONS } from './arguments.ts'
 import { lowestBroker } from './backup.ts'
 import type { AdminCall, CallOptions } from './calls.ts'
 import { unwrapOne } from './outcomes.ts'
-import { describeTopics } from './topics.ts'
+import { describeTopics, type TopicRef } from './topics.ts'
 import { callback } from '../options.ts'
 
 const { flag, objectOf, optional, text, integerAtLeast } = argument
@@ -100,7 +100,7 @@ export interface DeletionReport {
   readonly hasBucket: boolean
   /**
    * Why the topic was not deleted, or null if it was. To delete the topic anyway, without a restore point, use
-   * `admin.deleteTopic`.
+   * `admin.deleteTopic` with `skipBackup`.
    */
   readonly problem: string | null
   /**
@@ -332,6 +332,17 @@ export async function backUpAndDelete(
     return { name, pointAt: null, hasBucket: true, problem: 'the brokers run an older release' }
   const topicId = options.topicId ?? unwrapOne(await describeTopics(call, [name])).topicId
   return runRestore(call, 'delete', { ...options, topic: name, topicId })
+}
+
+/**
+ * Deletes a topic without its final restore point, for which DeleteTopics has no field. Resolves with false if the
+ * caller must send DeleteTopics, because the cluster takes no restore points or has an error to report.
+ */
+export async function deleteWithoutBackup(call: AdminCall, topic: TopicRef): Promise<boolean> {
+  const connection = await call.retry('delete a topic', async () => call.connection(await lowestBroker(call)))
+  if (!connection.supports(RestoreClusterApi) || connection.version(RestoreClusterApi) < UNDELETE_SINCE) return false
+  const { name, topicId } = unwrapOne(await describeTopics(call, [topic]))
+  return (await runRestore(call, 'delete', { topic: name, topicId, force: true })).problem === null
 }
 
 async function pollRestore(

@@ -3,7 +3,7 @@ import { DeleteTopicsApi, type DeleteTopicsResponse, type MetadataResponse } fro
 import { checkTopicResponse } from '../cluster/check-response.ts'
 import { ConnectionError, type KafkaError } from '../errors.ts'
 import { afterPendingIo } from '../world.ts'
-import type { AdminCall } from './calls.ts'
+import type { AdminCall, CallOptions } from './calls.ts'
 import { toChangeOutcome, type Outcome } from './outcomes.ts'
 import { idsUnsupported, matchesTopic, isName, reference, formatTopicRef, type TopicRef, topicsAt } from './topics.ts'
 
@@ -23,6 +23,15 @@ const UNKNOWN_TOPIC_ERRORS: ReadonlySet<ErrorCode> = new Set([
 
 /** The known IDs of each topic name. A topic without an ID has `ZERO_UUID`. */
 type TopicIds = ReadonlyMap<string, readonly string[]>
+
+/** Options of `admin.deleteTopic`. */
+export interface DeleteTopicOptions extends CallOptions {
+  /**
+   * Deletes without a final restore point, so that an undelete lacks the newest records. Default: false, with which a
+   * cluster that backs up the topic keeps it if that restore point fails.
+   */
+  readonly skipBackup?: boolean
+}
 
 export async function deleteTopics(call: AdminCall, topics: readonly TopicRef[]): Promise<readonly Outcome<void>[]> {
   const names = topics.filter(isName)

@@ -263,7 +263,7 @@ export const FAILURES: Readonly<Record<string, Failure>> = {
     },
     advice: {
       'To get it back, stop the workers and see "millrace topic undelete".': async (site) => {
-        await site.admin.deleteTopic(CHANGELOG)
+        await site.admin.deleteTopic(CHANGELOG, { skipBackup: true })
         await site.admin.undeleteTopic(CHANGELOG)
         await site.run(counting())
       },
@@ -275,7 +275,7 @@ export const FAILURES: Readonly<Record<string, Failure>> = {
     async cause(site) {
       await site.admin.backUpCluster()
       await site.run(counting())
-      await site.admin.deleteTopic(CHANGELOG)
+      await site.admin.deleteTopic(CHANGELOG, { skipBackup: true })
       await site.admin.undeleteTopic(CHANGELOG)
       await site.ride('ab')
       return site.refusal(counting())

@@ -47,7 +47,7 @@ export function apply(given: ClusterFile, options: ApplyOptions): Promise<Cluste
     await runSteps(target, diff.steps)
     // Skip verification if the plan locked this user out, because the user can no longer read the result.
     if (diff.steps.at(-1)?.phase !== 'lock out') await verify(target, file)
-    return { ...shown, warnings: [...shown.warnings, ...target.warnings] }
+    return shown
   })
 }
 

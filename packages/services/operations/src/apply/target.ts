@@ -11,8 +11,6 @@ export interface Target {
   readonly admin: Admin
   readonly applications: StreamsApplications
   readonly options: ApplyOptions
-  /** The warnings that arise while changes are made. */
-  readonly warnings: string[]
   /** The principal of this client; null if the brokers derive it from a certificate or a token. */
   readonly principal: string | null
   /** Rejects with `Unavailable` if there is no registry. */
@@ -46,7 +44,6 @@ export async function withTarget<T>(options: ApplyOptions, use: (target: Target)
     admin: client.admin,
     applications: new StreamsApplications(client),
     options,
-    warnings: [],
     principal: findPrincipal(connection),
     registry: () => (registry ??= openRegistry(options)),
     connect: typeof connect === 'function' ? connect : connectAt(connect),

@@ -96,6 +96,8 @@ export interface ApplyOptions extends PlanOptions {
   readonly allow?: readonly RiskType[] | undefined
   /** The rate limit for copying new replicas, in bytes per second per broker. */
   readonly throttle?: number | undefined
+  /** Deletes topics without a final restore point. Default: false, with which a topic is kept if that fails. */
+  readonly skipBackup?: boolean | undefined
   /** Aborting this signal stops the run before the next batch of changes. */
   readonly signal?: AbortSignal | undefined
   /** Receives the plan, even if it is empty or has risks that are not allowed. */

@@ -202,7 +202,7 @@ it('continues from a backup after a changelog has lost records', async () => {
   await using first = await start()
   const at = await passRestorePoint(cluster, [first])
   await first.close()
-  await admin.deleteTopic('shop-totals-changelog')
+  await admin.deleteTopic('shop-totals-changelog', { skipBackup: true })
   await admin.undeleteTopic('shop-totals-changelog')
   await expect(start().then(({ finished }) => finished)).rejects.toThrow('but had reached offset')
   await loseCluster(cluster)

@@ -51,7 +51,7 @@ it('a worker continues although its input has lost records that it has counted',
   await admin.backUpCluster()
   await ride(2)
   await expect.poll(total, POLL).toBe(12)
-  await admin.deleteTopic('rides')
+  await admin.deleteTopic('rides', { skipBackup: true })
   await admin.undeleteTopic('rides')
   await ride(3)
   await expect.poll(total, POLL).toBe(15)

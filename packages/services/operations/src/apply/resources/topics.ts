@@ -340,18 +340,15 @@ const DELETE: Operation<TopicMetadata> = {
   },
 }
 
-/** Deletes a topic after a final restore point, if the cluster can take one. */
-async function deleteTopic({ admin, options, warnings }: Target, { name, topicId }: TopicMetadata): Promise<void> {
-  const onProgress = (text: string): void => options.onProgress?.(`${name}: ${text}`)
-  const { problem, hasBucket, isBackupRequired } = await admin.backUpAndDeleteTopic(name, { topicId, onProgress })
-  if (problem === null) return
-  if (isBackupRequired === true)
-    throw new Error(
-      `${problem}; to go without a final restore point, run "millrace topic delete ${name} --skip-backup"`,
-    )
-  await admin.deleteTopic(topicId === ZERO_UUID ? name : { topicId }, LONG_TIMEOUT)
-  if (!hasBucket) return
-  const warning = `Topic ${name} was deleted without a final restore point: ${problem}.`
-  warnings.push(warning)
-  options.onProgress?.(warning)
+/** Deletes a topic. One that backups cover is kept if its final restore point fails, unless that is skipped. */
+async function deleteTopic({ admin, options }: Target, { name, topicId }: TopicMetadata): Promise<void> {
+  const { skipBackup = false } = options
+  if (!skipBackup) {
+    const onProgress = (text: string): void => options.onProgress?.(`${name}: ${text}`)
+    const { problem, isBackupRequired } = await admin.backUpAndDeleteTopic(name, { topicId, onProgress })
+    if (problem === null) return
+    if (isBackupRequired === true)
+      throw new Error(`${problem}; to delete it without a final restore point, add --skip-backup`)
+  }
+  await admin.deleteTopic(topicId === ZERO_UUID ? name : { topicId }, { ...LONG_TIMEOUT, skipBackup })
 }

@@ -148,7 +148,7 @@ export class UndeletesRun implements ScenarioRun {
       // retry would hide a bug that keeps it closed forever.
       if (topicClosure(this.deps.invariants.image, topic) !== null) throw new Error(`${topic} is still closed`)
       if (this.deps.invariants.image.topicByName(topic) === null) return
-      if (!isSafe) return admin.deleteTopic(topic)
+      if (!isSafe) return admin.deleteTopic(topic, { skipBackup: true })
       const { problem } = await admin.backUpAndDeleteTopic(topic)
       if (problem !== null) throw new Error(problem)
     })
@@ -175,7 +175,7 @@ export class UndeletesRun implements ScenarioRun {
     const report = await operator.retry(async () => {
       const topicId = image.topicByName(topic)?.id
       if (topicId === old.topicId && topicClosure(image, topic) === null) return null
-      if (topicId !== undefined && topicId !== old.topicId) await admin.deleteTopic({ topicId })
+      if (topicId !== undefined && topicId !== old.topicId) await admin.deleteTopic({ topicId }, { skipBackup: true })
       return admin.undeleteTopic(topic, isReused ? { at: old.at } : {})
     })
     const isTrue = report === null || (report.isComplete === isSafe && report.topicId === old.topicId)

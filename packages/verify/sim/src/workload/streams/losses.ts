@@ -57,7 +57,8 @@ export class Losses {
       if (kind === 'changelog') await client.admin.createTopic({ name, partitions: partitions.length })
       await this.write(8)
       for (const machine of machines) machine.kill()
-      if ((await client.admin.listTopics()).some((topic) => topic.name === name)) await client.admin.deleteTopic(name)
+      if ((await client.admin.listTopics()).some((topic) => topic.name === name))
+        await client.admin.deleteTopic(name, { skipBackup: true })
       await client.admin.undeleteTopic(name)
     })
   }
@@ -72,7 +73,7 @@ export class Losses {
     await writer.send(writer.drawPrices())
     await judge.settle()
     machine.kill()
-    await client.admin.deleteTopic(PRICES)
+    await client.admin.deleteTopic(PRICES, { skipBackup: true })
     await client.admin.undeleteTopic(PRICES)
     await writer.reconnect()
     await writer.send(writer.drawPrices())

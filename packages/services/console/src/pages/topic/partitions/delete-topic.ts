@@ -32,7 +32,7 @@ export function deletionPanel(topic: TopicState, { visitor, snapshot, query }: P
       effect: html`Its ${records === null ? 'records' : pluralize(records, 'record')}${size} are deleted.
       ${snapshot.topics.get(scheduleTopic(name))?.isInternal === true && 'So are the records that are scheduled for it.'}
       ${usersText(topic)} ${recoveryText(snapshot, { skipsPoint })}`,
-      command: `millrace topic delete ${commandText(name)}`,
+      command: `millrace topic delete ${commandText(name)}${skipsPoint ? ' --skip-backup' : ''}`,
       refusal: deletionRefusal(topic),
       action: {
         address: buildUrl(['topics', name, 'delete']),
@@ -69,13 +69,13 @@ async function remove(request: ChangeRequest): Promise<ChangeResult> {
       `The name that you typed is not ${name}, so the topic was not deleted.`,
       'Go back and type it again.',
     )
-  if (form['point'] !== 'skip' && (await startSafeDeletion(request, { name, id })))
-    return { message: null, to: '/restore-points' }
+  const skipBackup = form['point'] === 'skip'
+  if (!skipBackup && (await startSafeDeletion(request, { name, id }))) return { message: null, to: '/restore-points' }
   const { admin } = visitor.client
   // Delete by ID, in case the topic is being recreated right now. Fall back to the name for old brokers.
-  await admin.deleteTopic({ topicId: id }).catch((error: unknown) => {
+  await admin.deleteTopic({ topicId: id }, { skipBackup }).catch((error: unknown) => {
     if (!(error instanceof KafkaError) || error.code !== ErrorCode.UNSUPPORTED_VERSION) throw error
-    return admin.deleteTopic(name)
+    return admin.deleteTopic(name, { skipBackup })
   })
   return { message: `Deleted topic ${name}. It disappears from lists within 10 seconds.`, to: '/topics' }
 }
