@@ -59,7 +59,7 @@ export declare class Admin extends BackupAdmin {
   prune(kind: PruneKind, options: PruneOptions): Promise<PruneResult>;
   createTopic(topic: NewTopic, options?: ChangeOptions): Promise<void>;
   createTopics(topics: readonly NewTopic[], options?: ChangeOptions): Promise<void>;
-  deleteTopic(topic: TopicRef, options?: CallOptions): Promise<void>;
+  deleteTopic(topic: TopicRef, options?: DeleteTopicOptions): Promise<void>;
   deleteTopics(topics: readonly TopicRef[], options?: CallOptions): Promise<void>;
   createPartitions(name: string, total: number, options?: NewPartitionsOptions): Promise<void>;
   listTopics(options?: TopicListOptions): Promise<readonly TopicListing[]>;
@@ -708,6 +708,10 @@ export declare class DecodingError extends Error {
 
 export interface DecodingOptions<K, V> extends RecordFormats<K, V> {
   readonly onUndecodable?: (record: ConsumedRecord, error: DecodingError) => unknown;
+}
+
+export interface DeleteTopicOptions extends CallOptions {
+  readonly skipBackup?: boolean;
 }
 
 export interface DeletionOptions extends Omit<RestorePointOptions, 'at'> {

@@ -13,6 +13,7 @@ export declare function applyCluster(file: string | ClusterFile, options: ApplyO
 export interface ApplyOptions extends PlanOptions {
   readonly allow?: readonly RiskType[] | undefined;
   readonly throttle?: number | undefined;
+  readonly skipBackup?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
   readonly onPlan?: ((plan: ClusterPlan) => void) | undefined;
   readonly confirm?: ((plan: ClusterPlan) => boolean | Promise<boolean>) | undefined;
