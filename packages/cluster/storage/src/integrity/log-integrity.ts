@@ -27,6 +27,16 @@ export class SegmentedLogIntegrity implements LogIntegrity {
     return found.map(({ offset, below, reason }) => ({ offset, below, reason }))
   }
 
+  get unrepaired(): readonly Omit<Damage, 'reason'>[] {
+    const { findings } = this.#log
+    return findings.segments.flatMap((segment) => {
+      const finding = findings.of(segment)
+      if (finding?.missing === undefined) return []
+      // A repair replaces a whole segment or nothing, so the first damage remains even if a donor has its records.
+      return [{ offset: finding.offset, below: Math.max(finding.below, finding.missing.below) }]
+    })
+  }
+
   get suspects(): readonly number[] {
     return this.#log.findings.segments.map(({ baseOffset }) => baseOffset)
   }

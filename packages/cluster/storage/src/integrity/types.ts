@@ -75,6 +75,8 @@ export interface Scrubbed {
 export interface LogIntegrity {
   /** The confirmed damage, in offset order. */
   readonly damage: readonly Damage[]
+  /** The damaged ranges for which a repair has found no intact copy, in offset order. */
+  readonly unrepaired: readonly Omit<Damage, 'reason'>[]
   /** The base offsets of the segments that are damaged, or that a reader suspects. */
   readonly suspects: readonly number[]
   /** Suspects the segment that contains the offset. */

@@ -51,6 +51,8 @@ interface ReadRequest extends LogRead {
   firstBatchOnly: boolean
   /** The file that could not be opened; null if there is none. */
   failedPath: string | null
+  /** The damage that the read has tried to get around; null if it has met none. */
+  damage: IoError | null
 }
 
 /** The byte range of one segment read. It ends at the size that the segment had when the read began. */
@@ -131,6 +133,7 @@ export class LogReader {
       attempts: MAX_ATTEMPTS,
       firstBatchOnly: false,
       failedPath: null,
+      damage: null,
     })
     return null
   }
@@ -241,7 +244,8 @@ export class LogReader {
     // The file may be short because of a truncation rather than damage. If so, restart the read.
     if (generation !== log.generation || segment.removed) return this.start(request)
     log.reportCorruption(error)
-    if (request.firstBatchOnly || log.quarantined !== null) return request.done(error, EMPTY_SLICE)
+    if (log.quarantined !== null) return request.done(error, EMPTY_SLICE)
+    if (request.firstBatchOnly) return this.skipDamage(request, segment, error)
     request.firstBatchOnly = true
     this.start(request)
   }
@@ -265,6 +269,8 @@ export class LogReader {
     // Restart the read if the log was truncated or the segment was removed meanwhile.
     if (window.generation !== log.generation || window.segment.removed) return this.start(request)
     const found = findBatches(bytes, { window, request, epochs: log.epochs })
+    const isMissed = found.kind === 'slice' ? baseOffset(bytes, found.from) > request.from : found.kind === 'wrongIndex'
+    if (request.damage !== null && isMissed) return request.done(request.damage, EMPTY_SLICE)
     switch (found.kind) {
       case 'slice':
         this.cachePosition(found.nextOffset, window.segment, window.position + found.to)
@@ -289,6 +295,7 @@ export class LogReader {
       case 'damage':
         return this.onDamage(
           request,
+          window.segment,
           new CorruptLogError(window.segment.logPath, `${found.detail}, at byte ${found.position}`),
         )
     }
@@ -301,9 +308,22 @@ export class LogReader {
     })
   }
 
-  private onDamage(request: ReadRequest, error: CorruptLogError): void {
+  private onDamage(request: ReadRequest, segment: Segment, error: CorruptLogError): void {
     this.log.reportCorruption(error)
-    request.done(this.rejection(request.from, request) ?? error, EMPTY_SLICE)
+    const rejected = this.rejection(request.from, request)
+    if (rejected === null) this.skipDamage(request, segment, error)
+    else request.done(rejected, EMPTY_SLICE)
+  }
+
+  /**
+   * Tries the next indexed batch, which may contain the offset. The index lists a batch by its last offset, so a read
+   * from an earlier offset of that batch begins at the previous entry, and passes the batches in between.
+   */
+  private skipDamage(request: ReadRequest, segment: Segment, error: IoError): void {
+    const next = request.damage === null ? segment.index.lookupAfter(segment.relative(request.from)) : null
+    if (next === null) return request.done(request.damage ?? error, EMPTY_SLICE)
+    request.damage = error
+    this.begin(request, segment, next.position, segment.baseOffset + next.lastOffset)
   }
 
   private nextSegment(request: ReadRequest, segment: Segment): void {
@@ -320,7 +340,7 @@ export class LogReader {
       )
     if (next !== undefined && next.baseOffset > request.from) {
       const error = new CorruptLogError(segment.logPath, `the segment ends before offset ${request.from}`)
-      return void this.log.deps.world.timers.after(0, () => this.onDamage(request, error))
+      return void this.log.deps.world.timers.after(0, () => this.onDamage(request, segment, error))
     }
     if (next === undefined) return request.done(null, { parts: [], bytes: 0, nextOffset: request.from })
     this.begin(request, next, 0)

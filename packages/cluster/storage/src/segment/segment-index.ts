@@ -141,6 +141,12 @@ export class SegmentIndex {
     return count === null ? null : this.entry(count - 1)
   }
 
+  /** Returns the first indexed batch that ends after the offset, or null if there is none in memory. */
+  lookupAfter(relativeOffset: number): IndexedPosition | null {
+    const count = this.offsets.countUpTo(relativeOffset, 0)
+    return count === null || count === this.offsets.count ? null : this.entry(count)
+  }
+
   /**
    * Returns the position of the last indexed batch that starts at or before `position`. Returns -1 if that entry is not
    * in memory, or is the last in the index.

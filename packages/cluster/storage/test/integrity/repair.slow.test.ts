@@ -35,6 +35,25 @@ it.each([0, 3, 4])('no changed bit in the header of batch %i is served, and each
   }
 })
 
+describe('the batch after one whose header is damaged', () => {
+  const batches = Array.from({ length: 30 }, (_, at) => batchAt({ at: 3 * at, records: 3, bytes: 300 }))
+  const withZeros = (batch: number): Replica => {
+    const replica = new Replica().append(batches)
+    replica.world.disk.file(replica.path(0)).overwrite(batch * (batches[0]?.length ?? 0), new Uint8Array(100))
+    return replica
+  }
+
+  it('is served from each of its offsets, but not in place of the damaged one', () => {
+    const { world, log } = withZeros(4)
+    for (const from of [15, 16, 17]) expect(hex(readLog(world, log, from, 1).parts)).toBe(hex(batches.slice(5, 6)))
+    for (const from of [12, 13, 14]) expect(() => readLog(world, log, from, 1)).toThrow('at byte')
+  })
+
+  it('repairs another replica', () => {
+    expect(withZeros(5).repair(withZeros(4).donor)).toEqual(['repaired'])
+  })
+})
+
 describe.each([0, 1, -1])('segment %i', (segment) => {
   it.each<[string, (own: Replica, path: string) => void]>([
     ['is shortened', ({ world }, path) => world.disk.file(path).resize(SIZE + 7)],
