@@ -30,6 +30,11 @@ interface Candidate {
   readonly sizeBytes: number
 }
 
+/** Whether a replica's log is damaged or suspect, so that it cannot be copied yet. */
+export function awaitsRepair({ found }: ReplicaSlot): boolean {
+  return found !== null && found.directory.logs.integrity(found.log).suspects.length > 0
+}
+
 /** Decides when to balance this broker's disks, and which replicas may be moved. */
 export class DiskBalancer {
   private readonly deps: DiskBalancerDeps
@@ -90,7 +95,7 @@ export class DiskBalancer {
       const { sizeBytes } = found.log
       usedBytes += sizeBytes
       const isExcluded = excludedTopics.has(image.topic) || (this.excludedUntilUs.get(slot) ?? 0) > nowUs
-      if (replica !== null && image.leader !== -1 && !isReassigning(image) && !isExcluded)
+      if (replica !== null && image.leader !== -1 && !isReassigning(image) && !isExcluded && !awaitsRepair(slot))
         movable.push({ slot, sizeBytes })
     }
     return { capacityBytes: directory.logs.totalBytes, spareBytes: directory.spareBytes, usedBytes, movable }

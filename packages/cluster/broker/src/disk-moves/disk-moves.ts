@@ -11,7 +11,7 @@ import type { ReplicaSlot, ReplicaSlots } from '../replicas/replica-slots.ts'
 import { brokerProperties } from '../replicas/topic-settings.ts'
 import type { FutureReplica, LogDirMoves, LogDirTarget } from '../types.ts'
 import { CopyThrottle } from './copy-throttle.ts'
-import { DiskBalancer } from './disk-balancer.ts'
+import { awaitsRepair, DiskBalancer } from './disk-balancer.ts'
 import { ARRIVAL_TIMEOUT_US, EarlyTargets } from './early-targets.ts'
 import type { MoveList, RequestedMove } from './move-list.ts'
 import { type MoveOutcome, ReplicaMove, type ReplicaMoveDeps } from './replica-move.ts'
@@ -156,10 +156,17 @@ export class DiskMoves implements LogDirMoves {
     for (const slot of slots.slots()) if (this.isMisplaced(slot)) this.corrections.add(slot)
     // Do not balance until the controllers support disk moves. A move could not complete before then, so it would take
     // up space and pause compaction for the rest of a rolling upgrade.
-    if (!membership.assignsDirectories || this.futureReplicas().length > 0) return this.balancer.postpone()
+    if (!membership.assignsDirectories || this.hasActiveMoves) return this.balancer.postpone()
     const planned = this.balancer.plan()
     for (const move of planned) moveList.set(move)
     if (planned.length > 0) moveList.save(() => this.tickSoon())
+  }
+
+  private get hasActiveMoves(): boolean {
+    return [...this.deps.moveList.all()].some((wanted) => {
+      const slot = this.deps.slots.get(wanted.topicId, wanted.partition)
+      return slot !== undefined && slot.found !== null && !awaitsRepair(slot)
+    })
   }
 
   private advance(wanted: RequestedMove): void {
@@ -174,7 +181,14 @@ export class DiskMoves implements LogDirMoves {
     const reason = this.blockingReason(wanted, slot, target)
     if (reason !== null) return move === undefined ? this.giveUp(slot, reason) : move.abort({ kind: 'failed', reason })
     const isDue = (this.retryAtUs.get(wanted) ?? 0) <= world.clock.monotonicUs()
-    if (move === undefined && isDue && this.running.size < PARALLEL_MOVES) this.begin(slot, target as LogDirectory)
+    if (move === undefined && isDue && this.hasRoom && !awaitsRepair(slot)) this.begin(slot, target as LogDirectory)
+  }
+
+  /** Whether another move may begin. A move that waits for a repair does not count, because it may wait forever. */
+  private get hasRoom(): boolean {
+    let copying = 0
+    for (const slot of this.running.keys()) if (!awaitsRepair(slot) && ++copying === PARALLEL_MOVES) return false
+    return true
   }
 
   private blockingReason(wanted: RequestedMove, slot: ReplicaSlot, target: LogDirectory | undefined): string | null {
@@ -184,6 +198,7 @@ export class DiskMoves implements LogDirMoves {
     if (slot.phase === 'offline') return 'the replica is offline'
     if (isLogDirCordoned(membership.image, config.nodeId, target)) return `${target.path} is cordoned`
     if (!wanted.isAutomatic) return null
+    if (awaitsRepair(slot)) return 'its log is damaged'
     if (!this.balancer.isEnabled) return 'automatic balancing was disabled'
     if (balancerSettings(membership.image, config.properties).excludedTopics.has(slot.image.topic))
       return 'its topic was added to auto.balance.excluded.topics'

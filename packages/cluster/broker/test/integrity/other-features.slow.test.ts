@@ -79,6 +79,26 @@ it('a disk move waits for the repair of its log, and copies no damage', async ()
   expect(await firstSegment(cluster, 1)).toEqual(before)
 })
 
+it('logs that cannot be repaired do not keep the others on their disk', async () => {
+  using _ = overrideLimits({ tailCacheBytes: 512 })
+  const cluster = await written({}, [1])
+  const damaged = ['a', 'b', 'c', 'd', 'e']
+  for (const topic of damaged) {
+    await cluster.topic(topic, [[1]])
+    for (const _ of [1, 2, 3]) await cluster.produce(1, topic)
+  }
+  await cluster.stop(1)
+  cluster.moreLogDirs = [{ path: '/more', directoryId: 'AAAAAAAAAAAAAAAAAAAABQ' }]
+  cluster.start(1)
+  await cluster.pass(1_000)
+  for (const topic of damaged) cluster.hardware(1).storage.corrupt(FIRST.replace('t-0', `${topic}-0`), 'flipped')
+  const { logDirMoves } = cluster.broker(1).context
+  const targets = [...damaged, 't'].map((topic) => ({ topic, partition: 0, path: '/more' }))
+  await cluster.answer((done) => logDirMoves.alter(targets, done))
+  await cluster.pass(20_000)
+  expect(logDirMoves.futureReplicas().map(({ topic }) => topic)).toEqual(damaged)
+})
+
 describe('the log of a removed replica, while the remaining one cannot be repaired,', () => {
   async function retired(): Promise<UploadingCluster> {
     const cluster = await written({}, [1, 2])
