@@ -27,6 +27,7 @@ export { type ListedPoint, POINTS_PREFIX } from './points/keys.ts'
 export { PackWriter } from './points/pack.ts'
 export {
   checkPoint,
+  unsavedRanges,
   type DamageHandler,
   listPoints,
   openPoint,

@@ -125,15 +125,17 @@ export class LocalCuts {
     const { tiering } = this.deps
     const refusal = tiering.ownership.writeError(tiering.store.url)
     if (refusal !== null) throw refusal
-    let [count, epochs, offsets] = [0, 0, 0]
-    await this.forEachLeader(coverage, ({ machine, logStart, tierHead }) => {
+    let [count, epochs, offsets, damaged] = [0, 0, 0, 0]
+    await this.forEachLeader(coverage, ({ machine, logStart, tierHead, log, directory }) => {
       count++
+      // After a repair, a new restore point gets the records that the last one lacked.
+      damaged += directory.logs.integrity(log).suspects.length
       epochs += machine.leaderEpoch
       // These values only increase within a leader epoch, so their sum changes whenever any of them does.
       offsets = (offsets + machine.highWatermark + logStart + (tierHead?.version ?? 0)) % 2 ** 50
     })
     this.preparedCount = count
-    return `${count} ${epochs} ${offsets}`
+    return `${count} ${epochs} ${offsets} ${damaged}`
   }
 
   private begin(id: Uuid): void {
@@ -321,7 +323,9 @@ function isIntact({ log }: BrokerReplica, pin: CutPin | null, from: number): boo
   return pin?.generation === log.generation && from >= Math.max(log.retention.storedStart, pin.purgedEnd)
 }
 
-function takeNote({ topicId, partition, log, machine, logStart, tierHead, settings }: BrokerReplica): LogSummary {
+function takeNote(replica: BrokerReplica): LogSummary {
+  const { topicId, partition, log, machine, logStart, tierHead, settings, directory } = replica
+  const { suspects, unrepaired } = directory.logs.integrity(log)
   const tailOffset = Math.max(machine.logStart, log.logStart, deletableEnd(tierHead))
   return {
     topicId,
@@ -336,5 +340,6 @@ function takeNote({ topicId, partition, log, machine, logStart, tierHead, settin
     localBytes: log.sizeBytes,
     isTiered: settings.config.remoteStorageEnable,
     isCompacted: settings.log.cleanupPolicy.includes('compact'),
+    ...(suspects.length > 0 && { damage: unrepaired.map(({ offset, below }) => ({ from: offset, below })) }),
   }
 }

@@ -1,7 +1,7 @@
 import { ErrorCode, IoError, type ObjectDone, overrideLimits } from '@millrace/base'
 import { topicSourceRecord } from '@millrace/metadata'
 import { encodeBatch, readRecords, splitBatches } from '@millrace/records'
-import { Bucket, listPoints, objectKey, openPoint, readLogs, type RestorePoint } from '@millrace/tiering'
+import { Bucket, listPoints, objectKey, openPoint, readLogs, type RestorePoint, unsavedRanges } from '@millrace/tiering'
 import { describe, expect, it, vi } from 'vitest'
 import type { Backups } from '../../src/index.ts'
 import { batchOf } from '../cluster.ts'
@@ -220,6 +220,51 @@ it('covers the untiered topics of an upgraded cluster, unless its operator exclu
   expect(await site.take()).toMatchObject({ partitions: 2, uncoveredTopics: 0 })
   cluster.set(ALL_BROKERS, 'log.backup.enable', 'false')
   expect(await site.take()).toMatchObject({ partitions: 1, uncoveredTopics: 1 })
+})
+
+describe('a log that cannot be repaired', () => {
+  const FIRST = '/data/t-0/00000000000000000000.log'
+  const unsaved = async (site: Site) => (await site.points()).at(-1)?.logs.flatMap(unsavedRanges)
+
+  it.each([
+    ['merges', {}],
+    ['full backups', { 'backup.full.interval.ms': '120000' }],
+  ])('keeps its uploaded records through %s', async (_, broker) => {
+    using _limits = overrideLimits({ tailCacheBytes: 512 })
+    const site = await Site.with({}, { broker })
+    for (let minute = 0; minute < 30; minute++) {
+      if (minute === 4) expect(site.cluster.hardware(1).storage.corrupt(FIRST, 'flipped')).toBe(true)
+      await site.cluster.write(1)
+      await site.cluster.pass(60_000)
+    }
+    await site.take()
+    expect(site.cluster.broker(1).status().integrity.damagedSegments).toBe(1)
+    expect(await site.values()).toHaveLength(site.cluster.leader.log.endOffset)
+  })
+
+  it('is saved without the damaged records if they were never uploaded, and with them after a repair', async () => {
+    using _ = overrideLimits({ tailCacheBytes: 512 })
+    const site = await Site.with({}, { replicas: [1, 2] })
+    const { cluster } = site
+    await cluster.stop(2)
+    cluster.set(ALL_BROKERS, 'log.backup.enable', 'false')
+    cluster.start(2)
+    site.enable(2)
+    await cluster.pass(10_000)
+    await cluster.write(7)
+    await cluster.stop(2)
+    await cluster.pass(10_000)
+    expect(cluster.hardware(1).storage.corrupt(FIRST, 'flipped')).toBe(true)
+    cluster.set(ALL_BROKERS, 'log.backup.enable', 'true')
+    await site.take()
+    const [hole = expect.unreachable(), ...others] = (await unsaved(site)) ?? []
+    expect(others).toEqual([])
+    expect(await site.values()).toHaveLength(cluster.leader.log.endOffset - (hole.below - hole.from))
+    cluster.start(2)
+    site.enable(2)
+    await cluster.pass(180_000)
+    expect(await unsaved(site)).toEqual([])
+  })
 })
 
 it('does not compact a value of the cut away before it is uploaded', async () => {

@@ -17,6 +17,11 @@ export interface LogSummary extends LogBounds {
   readonly isCompacted: boolean
   /** Whether the partition is tiered. Millrace 0.1 brokers omit this field. */
   readonly isTiered?: boolean
+  /**
+   * Present if the log is damaged or suspect, so that the bucket may have records that it cannot read. Lists the ranges
+   * that could not be repaired, in order. The restore point goes without those that the bucket lacks too.
+   */
+  readonly damage?: readonly OffsetRange[]
 }
 
 /** Offsets of a partition that the bucket lacks. */

@@ -36,14 +36,18 @@ export function keptExtents(
   const live = chain.filter(({ endOffset }) => endOffset > note.tailOffset)
   const isSameHistory = isPrefix(live.at(-1), note) || isPrefix(source, note)
   if (live.length > 0 && !isSameHistory) return []
-  if (totalSpanBytes(live) > 2 * note.localBytes) return []
+  // Do not give up an extent of a damaged log merely to save space. It may be the last copy of its records.
+  const isDamaged = note.damage !== undefined
+  if (!isDamaged && totalSpanBytes(live) > 2 * note.localBytes) return []
   // Dropping an extent below `purgedEnd` forces all earlier extents to be uploaded again (see below). So unless this
   // part of the log is small, keep its extents even if their packs are mostly garbage.
   const isPurged = ({ baseOffset }: Extent): boolean => baseOffset < note.purgedEnd
   const hasSmallBase = totalSpanBytes(live.filter(isPurged)) <= LIMITS.packBytes
-  const kept = live
-    .slice(0, mergeStart(live, note))
-    .filter((extent) => !sparsePacks.has(extent.pack) || (isPurged(extent) && !hasSmallBase))
+  const kept = isDamaged
+    ? live
+    : live
+        .slice(0, mergeStart(live, note))
+        .filter((extent) => !sparsePacks.has(extent.pack) || (isPurged(extent) && !hasSmallBase))
   // If a range below `purgedEnd` must be uploaded again, drop all extents before it too. Compaction may have removed
   // tombstones and transaction markers from that range. The earlier extents would then bring back deleted values, or
   // leave transactions open.
@@ -52,7 +56,26 @@ export function keptExtents(
   return result.length === chain.length ? chain : result
 }
 
-/** Returns the offset ranges that the restore point needs and the uploaded extents do not cover. */
+/**
+ * Returns the chain of a damaged log with the extents that the newest restore point has. An attempt may have dropped
+ * them to upload their records again, before it met the damage.
+ */
+export function withSavedExtents(
+  chain: readonly Extent[],
+  saved: readonly Extent[],
+  note: LogSummary,
+): readonly Extent[] {
+  const last = saved.at(-1)
+  if (last === undefined || note.damage === undefined || !isPrefix(last, note)) return chain
+  const fits = (extent: Extent): boolean =>
+    saved.every(({ baseOffset, endOffset }) => endOffset <= extent.baseOffset || baseOffset >= extent.endOffset)
+  const kept = new Set(saved)
+  return [...saved, ...chain.filter((extent) => !kept.has(extent) && fits(extent))].sort(
+    (one, other) => one.baseOffset - other.baseOffset,
+  )
+}
+
+/** Returns the offset ranges that the restore point needs, the uploaded extents do not cover, and the log can supply. */
 export function missingRanges(chain: readonly Extent[], note: LogSummary): LogRange[] {
   const { topicId, partition } = note
   const ranges: LogRange[] = []
@@ -62,7 +85,13 @@ export function missingRanges(chain: readonly Extent[], note: LogSummary): LogRa
     from = endOffset
   }
   if (from < note.endOffset) ranges.push({ topicId, partition, from, below: note.endOffset })
-  return ranges
+  return (note.damage ?? []).reduce((rest, damaged) => rest.flatMap((range) => without(range, damaged)), ranges)
+}
+
+function without(range: LogRange, damaged: Pick<LogRange, 'from' | 'below'>): LogRange[] {
+  const before = { ...range, below: Math.min(range.below, damaged.from) }
+  const after = { ...range, from: Math.max(range.from, damaged.below) }
+  return [before, after].filter(({ from, below }) => from < below)
 }
 
 export function withExtent(chain: readonly Extent[], extent: Extent): readonly Extent[] {

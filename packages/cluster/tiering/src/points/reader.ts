@@ -91,6 +91,14 @@ function* loadImage({ imageParts }: Catalog, key: string): Steps<ClusterImage> {
   }
 }
 
+/** Returns the offsets that a saved log lacks, because they were damaged on the broker before their first upload. */
+export function unsavedRanges({ extents, tailOffset, endOffset }: SavedLog): { from: number; below: number }[] {
+  const starts = [tailOffset, ...extents.map((extent) => extent.endOffset)]
+  return starts
+    .map((from, at) => ({ from, below: extents[at]?.baseOffset ?? endOffset }))
+    .filter(({ from, below }) => from < below)
+}
+
 /** Lists the bucket and reports any missing or truncated packs of these logs. It does not check the remote tier. */
 export async function checkPoint(
   bucket: Bucket,

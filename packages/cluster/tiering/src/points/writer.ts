@@ -3,7 +3,7 @@ import { partitionIdKey } from '@millrace/metadata'
 import { type Owner, ownerName } from '../ownership/owners.ts'
 import { type Bucket, damageIn } from '../restore/bucket.ts'
 import type { LogSummary, LogRange } from './calls.ts'
-import { keptExtents, type LogEnd, logEnd, missingRanges, withExtent } from './chain.ts'
+import { keptExtents, type LogEnd, logEnd, missingRanges, withExtent, withSavedExtents } from './chain.ts'
 import { removeData } from './expiry.ts'
 import {
   type Catalog,
@@ -61,6 +61,8 @@ export class PointWriter {
   private deltaBytes = 0
   /** Each log's uploaded extents, keyed by `partitionIdKey`. There may be holes between the extents. */
   private logs = new Map<string, SavedLog>()
+  /** The logs of the newest point. A damaged log falls back on these extents. */
+  private saved: ReadonlyMap<string, SavedLog> = new Map()
   /** Where each log ended when its uploads were last planned, keyed by `partitionIdKey`. */
   private readonly sources = new Map<string, LogEnd>()
   private sparsePacks: ReadonlySet<string> = new Set()
@@ -90,6 +92,7 @@ export class PointWriter {
     const points = await this.list()
     this.previous = null
     this.logs = new Map()
+    this.saved = new Map()
     this.sources.clear()
     this.base = EMPTY_CATALOG
     this.header = EMPTY_HEADER
@@ -129,6 +132,7 @@ export class PointWriter {
   /** Makes the next point independent of the newest point and its base, because they may be damaged. */
   distrustNewest(): void {
     this.previous = null
+    this.saved = new Map()
     this.header = { ...this.header, base: null }
     this.base = EMPTY_CATALOG
   }
@@ -150,7 +154,8 @@ export class PointWriter {
       for (const note of chunk) {
         const key = partitionIdKey(note)
         const before = this.logs.get(key)
-        const extents = keptExtents(before?.extents ?? [], note, { sparsePacks, source: sources.get(key) })
+        const chain = withSavedExtents(before?.extents ?? [], this.saved.get(key)?.extents ?? [], note)
+        const extents = keptExtents(chain, note, { sparsePacks, source: sources.get(key) })
         sources.set(key, logEnd(note, note.endOffset))
         if (extents !== before?.extents || !hasBounds(before, note)) this.logs.set(key, savedLog(note, extents))
         const savedEnd = before?.extents.at(-1)?.endOffset ?? 0
@@ -190,10 +195,12 @@ export class PointWriter {
     // Update `this.header` before the upload. An upload that reports an error may still have stored the point, so the
     // next point must carry over its `tieredTopics`.
     this.header = { base: this.header.base, retention, tieredTopics }
+    this.saved = new Map()
     const key = newPointKey({ owner, sequence, takenMs }, this.world.random)
     const bytes = await this.upload(key, encodePoint(this.header, catalog, this.base))
     this.deltaBytes = bytes + (this.header.base === null ? 0 : this.deltaBytes)
     this.logBytes = logBytes
+    this.saved = catalog.logs
     this.sequence++
     return (this.previous = { key, bytes, owner, sequence, takenMs })
   }
@@ -231,6 +238,7 @@ export class PointWriter {
       this.base = base
       this.deltaBytes = point.bytes
       this.logs = new Map(catalog.logs)
+      this.saved = catalog.logs
       return true
     } catch (error) {
       const problem = damageIn(error)

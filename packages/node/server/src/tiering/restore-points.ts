@@ -4,6 +4,7 @@ import type { BackupVerification, RestorePoint as PointListing } from '@millrace
 import {
   type Bucket,
   checkPoint,
+  unsavedRanges,
   checkTier,
   type DamageHandler,
   damageIn,
@@ -91,7 +92,15 @@ export async function findDamage({ bucket, progress }: PointReader, point: Resto
     progress(`reading manifests: ${++done} of ${pluralize(tiered.length, 'partition')}`)
     return problem === null ? [] : [`${logName(point, log)}: ${problem}`]
   })
-  return [...(await checkPoint(bucket, point)), ...problems.flat()]
+  return [...(await checkPoint(bucket, point)), ...describeUnsaved(point), ...problems.flat()]
+}
+
+function describeUnsaved(point: RestorePoint): string[] {
+  return point.logs.flatMap((log) =>
+    unsavedRanges(log).map(
+      ({ from, below }) => `${logName(point, log)}: offsets ${from} to ${below - 1} were damaged on the broker's disk`,
+    ),
+  )
 }
 
 /** Builds the error for a damaged restore point, which suggests an earlier point to use instead. */
@@ -127,7 +136,7 @@ export async function verifyPoint(reader: PointReader, atMs: number): Promise<Ba
   const point = await readPoint(reader, choosePoint(bucket, await relatedPoints(bucket), atMs))
   const { logs, owner } = point
   const total = totalBytes(logs)
-  const damage: string[] = []
+  const damage = describeUnsaved(point)
   let bytes = 0
   const readAll = async (chunks: AsyncIterable<{ readonly batches: Uint8Array }>): Promise<void> => {
     for await (const { batches } of chunks)
