@@ -22,7 +22,7 @@ export const RESTORE_BUGS: readonly PlantedBug[] = [
       'cut.notes.push({ ...note, endOffset: stableEnd })',
     ]),
     bug('a point lacks the committed offsets', [
-      'cluster/broker/src/backup/coverage.ts',
+      'cluster/metadata/src/tiering/backup-coverage.ts',
       'topic === SCHEMAS_TOPIC) return true',
       "topic === SCHEMAS_TOPIC) return topic !== '__consumer_offsets'",
     ]),
