@@ -31,11 +31,13 @@ export function loginAuth(
   return {
     kind: 'login',
     logIn: async ({ user, password }) => {
-      const login = await authenticator.checkLogin({ scheme: 'basic', user, password })
+      const credentials = { scheme: 'basic', user, password } as const
+      const login = await authenticator.checkLogin(credentials)
       if ('problem' in login) return { refusal: REFUSALS[login.problem] }
       const own = { mechanism, username: user, password }
       const schemas = shared === null ? null : await registryAs(shared, { username: user, password })
-      return { user, schemas, client: createClient({ ...connection, sasl: own, clientId: 'console' }) }
+      const client = createClient({ ...connection, sasl: own, clientId: 'console' })
+      return { user, schemas, client, isRevoked: () => authenticator.isRevoked(credentials) }
     },
   }
 }

@@ -127,6 +127,8 @@ export function properties(id: number, ports: readonly NodePorts[], dir: string)
     'log.dirs': dir,
     'default.replication.factor': replicas,
     'min.insync.replicas': Math.max(1, replicas - 1),
+    // The cluster has no users, so it must not enforce the ACLs that a restore brings.
+    'authorizer.class.name': '',
     'num.partitions': 3,
     'auto.create.topics.enable': true,
     'group.initial.rebalance.delay.ms': 0,

@@ -92,6 +92,8 @@ export interface Broker {
   reachedMs(): number
   /** Called after each metadata change. `hasNewConfigs` is true if any topic's settings may have changed. */
   onImageChanged: (hasNewConfigs: boolean) => void
+  /** Called when the metadata has changed, before the broker acts on it, so that revoked access ends first. */
+  checkAccess: () => void
   /** Returns the broker's status for health checks and metrics. */
   status(): BrokerStatus
   readonly inspection: BrokerInspection
@@ -125,6 +127,7 @@ class BrokerNode implements Broker, BrokerInspection {
   private readonly slots = new ReplicaSlots()
   private readonly turn: Turn
   onImageChanged: Broker['onImageChanged'] = () => undefined
+  checkAccess: Broker['checkAccess'] = () => undefined
   private readonly clock: TrustedClock
   private readonly membership: Membership
   private readonly health: HealthMonitor
@@ -324,6 +327,7 @@ class BrokerNode implements Broker, BrokerInspection {
    * waiting for a leader election are answered only afterwards.
    */
   private *imageChanged(changes: MetadataDelta): Steps {
+    this.checkAccess()
     const { image, failures } = this.membership
     if (changes.all) this.disks.generations.logOutdated(image.brokers.get(this.context.config.nodeId)?.outdated ?? [])
     this.ignoredSettings.imageChanged(changes)

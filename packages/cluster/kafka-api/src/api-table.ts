@@ -111,6 +111,7 @@ import {
   describeUserScramCredentials,
   describeUserScramCredentialsAccess,
 } from './apis/50-describe-user-scram-credentials.ts'
+import { alterUserScramCredentials, alterUserScramCredentialsAccess } from './apis/51-alter-user-scram-credentials.ts'
 import { describeCluster, describeClusterAccess } from './apis/60-describe-cluster.ts'
 import { describeProducers, describeProducersAccess } from './apis/61-describe-producers.ts'
 import { describeTransactions, describeTransactionsAccess } from './apis/65-describe-transactions.ts'
@@ -135,7 +136,6 @@ import {
   alterClientQuotasError,
   alterConfigsError,
   alterPartitionReassignmentsError,
-  alterUserScramCredentialsError,
   createPartitionsError,
   createTopicsError,
   describeQuorumError,
@@ -238,12 +238,7 @@ export const API_TABLE: readonly ServedApi[] = [
     alterClientQuotasError,
   ),
   served(DescribeUserScramCredentialsApi, [0, 0], describeUserScramCredentialsAccess, describeUserScramCredentials),
-  forwarded(
-    AlterUserScramCredentialsApi,
-    [0, 0],
-    onCluster(Operation.ALTER, alterUserScramCredentialsError),
-    alterUserScramCredentialsError,
-  ),
+  served(AlterUserScramCredentialsApi, [0, 0], alterUserScramCredentialsAccess, alterUserScramCredentials),
   forwarded(DescribeQuorumApi, [0, 2], onCluster(Operation.DESCRIBE, describeQuorumError), describeQuorumError),
   forwarded(UpdateFeaturesApi, [0, 2], onCluster(Operation.ALTER, updateFeaturesError), updateFeaturesError),
   served(DescribeClusterApi, [0, 2], describeClusterAccess, describeCluster),

@@ -16,3 +16,4 @@ export {
 export type * from './produce/schema-validator.ts'
 export { RequestLog } from './traffic/request-log.ts'
 export type { Debug, DeletionOutcome, Restores } from './handler-deps.ts'
+export type { ScramLogin } from './authentication/scram-users.ts'

@@ -11,7 +11,7 @@ import {
   type World,
 } from '@millrace/base'
 import { type BrokerContext, type BrokerListenerConfig, MetadataRefresh } from '@millrace/broker'
-import { createAuthorizer } from '@millrace/security'
+import { createAuthorizer, lacksAuthorizer } from '@millrace/security'
 import { AuditLog } from './access/audit-log.ts'
 import { API_TABLE, TIERED_API_TABLE } from './api-table.ts'
 import type { ListenerSecurity } from './authentication/listener-security.ts'
@@ -52,6 +52,8 @@ export interface KafkaListener {
   start(done: Done<Address>): void
   /** Stops accepting connections and closes all existing ones. Responses that are not written yet are lost. */
   stop(done: Done<void>): void
+  /** Closes the connections that the current metadata no longer admits. Call it whenever the metadata changes. */
+  closeRevoked(): void
 }
 
 export interface ListenerDeps {
@@ -179,7 +181,18 @@ export class ServingListener implements KafkaListener, ConnectionHost {
     else this.listener.close(done)
   }
 
+  closeRevoked(): void {
+    if (this.refusesClients) for (const connection of this.connections) connection.close()
+    else if (this.security.authenticator !== null) for (const { sasl } of this.connections) sasl?.closeIfRevoked()
+  }
+
+  private get refusesClients(): boolean {
+    const { config, image } = this.handlerDeps.broker
+    return !this.isForNodes && lacksAuthorizer(config.properties, image.acls)
+  }
+
   accept(connection: Connection, frame: Uint8Array): void {
+    if (this.refusesClients) return connection.close()
     if (connection.sasl?.admits(frame) !== false) dispatch(connection, frame, this.handlerDeps)
   }
 
@@ -250,6 +263,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
       connection.checkTimeouts(now)
       connection.sasl?.checkTimeout()
     }
+    this.closeRevoked()
     this.handlerDeps.redirector.sweep(this.connections)
     this.handlerDeps.buffers.trim()
     this.refusalDelays.removeIdle()

@@ -15,7 +15,7 @@ export {
 } from './quotas.ts'
 export { type LoginModule, parseJaas } from './jaas.ts'
 export { parsePrincipalMapping, type PrincipalMapping } from './principal-mapping.ts'
-export { type Authorizer, createAuthorizer, StandardAuthorizer } from './standard-authorizer.ts'
+export { type Authorizer, createAuthorizer, lacksAuthorizer, StandardAuthorizer } from './standard-authorizer.ts'
 export { type ClientMeter, ClientMeters } from './quotas/client-meters.ts'
 export { TokenBucket } from './quotas/token-bucket.ts'
 export { type QuotaWindows, UsageRate } from './quotas/usage-rate.ts'

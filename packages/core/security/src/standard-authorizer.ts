@@ -27,6 +27,14 @@ export function createAuthorizer(properties: Properties, acls: Acls): Authorizer
   })
 }
 
+/**
+ * Whether ACLs are stored that a node with these settings would ignore by mistake. Such a node must not serve clients.
+ * An empty `authorizer.class.name` turns authorization off on purpose.
+ */
+export function lacksAuthorizer(properties: Properties, acls: Pick<Acls, 'size'>): boolean {
+  return acls.size > 0 && !properties.has('authorizer.class.name')
+}
+
 export interface StandardAuthorizerOptions {
   /** Principals such as `User:admin` that are authorized for all operations. */
   readonly superUsers: readonly string[]

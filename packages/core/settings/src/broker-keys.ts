@@ -51,7 +51,7 @@ const OWN: Readonly<Record<string, Declared>> = {
   'authorizer.class.name': [
     authorizer,
     '',
-    'Enables authorization with ACLs. Takes the class name of a Kafka authorizer; all supported classes behave identically. If empty, all operations are allowed.',
+    'Enables authorization with ACLs. Takes the class name of a Kafka authorizer; all supported classes behave identically. If empty, all operations are allowed. If unset, the broker serves no clients while ACLs are stored.',
   ],
   'auto.create.topics.enable': [
     boolean,

@@ -38,6 +38,7 @@ import { openNodeDirectories } from './node-directories.ts'
 import type { NodeConfig } from './node-config.ts'
 import { ServiceHost } from './service-host.ts'
 import type { ServiceSupervisor } from './services/supervisor.ts'
+import { missesAuthorizer, reportMissingAuthorizer } from './security/missing-authorizer.ts'
 import type { ListenerProtection } from './security/node-security.ts'
 import { openProtection, type ProtectionDeps, withPeerSecurity } from './security/protections.ts'
 
@@ -221,6 +222,12 @@ class RunningNode implements Node {
     const openCluster = (): Promise<NodeCluster> => this.openCluster()
     this.auditLog = AuditLog.of({ world, broker: broker.context, openCluster })
     const server = (this.kafkaServer = new KafkaServer(broker.context, undefined, this.changed))
+    const reportAuthorizer = reportMissingAuthorizer(broker.context, world.log)
+    broker.checkAccess = () => {
+      // An earlier part of the metadata log may have ACLs that have since been deleted.
+      if (this.hasCaughtUp) reportAuthorizer()
+      for (const listener of this.kafkaListeners) listener.closeRevoked()
+    }
     server.debug = this.debug
     server.sourceClusterId = () => this.services.sourceClusterId()
     server.admitScheduled = (...claim) => this.services.scheduler?.admit(...claim) ?? true
@@ -322,7 +329,10 @@ class RunningNode implements Node {
     const security = await openProtection(protection, this.protectionDeps())
     const httpAuthenticator = new HttpAuthenticator(security, protection.needsCertificate)
     const authorizer = createAuthorizer(this.config.properties, this.protectionDeps().image().acls)
-    const access = new HttpAccess(httpAuthenticator, authorizer, () => this.hasCaughtUp)
+    const access = new HttpAccess(httpAuthenticator, authorizer, {
+      hasCaughtUp: () => this.hasCaughtUp,
+      missesAuthorizer: () => broker !== null && missesAuthorizer(broker.context),
+    })
     const endpoint = new HttpEndpoint(
       world,
       security.streams,

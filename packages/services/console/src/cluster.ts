@@ -55,6 +55,12 @@ export interface UserRegistry {
 
 export type LoginResult =
   /** A successful login. `client` is authenticated as the user. The console is responsible for closing the client. */
-  | { readonly user: string; readonly client: Client; readonly schemas?: UserRegistry | null }
+  | {
+      readonly user: string
+      readonly client: Client
+      readonly schemas?: UserRegistry | null
+      /** Whether the password has since been changed or removed, which ends the session. */
+      readonly isRevoked?: () => Promise<boolean>
+    }
   /** Why authentication failed, in a sentence for the user. */
   | { readonly refusal: string }

@@ -1,9 +1,14 @@
 import { createHash } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { ErrorCode, type HttpCredentials, MillraceError, readHttpCredentials } from '@millrace/base'
 import { type ConnectionOptions, createClient, KafkaError, type SaslOptions } from '@millrace/client'
 
-/** How long a successful authentication is cached, and so how long an old password keeps working. */
+/** How long a password is accepted without asking the cluster again, and so how long a revoked one keeps working. */
+const FRESH_MS = 1_000
+/** How long a token is cached, and how long a known password is accepted while the cluster does not respond. */
 const VALID_MS = 60_000
+/** How long a request with a known password waits for the cluster to confirm it. */
+const RECHECK_MS = 1_000
 const CHECK_MS = 15_000
 /** Limits concurrent checks, because each costs the cluster a SASL authentication. */
 const MAX_CHECKS = 16
@@ -41,13 +46,28 @@ export interface ClusterAuthenticatorOptions {
  */
 export type AuthenticationResult = { readonly user: string } | { readonly problem: 'needs login' | 'busy' }
 
+interface Accepted {
+  readonly user: string
+  /** When the cluster must be asked again. */
+  readonly freshUntilMs: number
+  readonly validUntilMs: number
+}
+
+interface Check {
+  /** Resolves with the user name, or with null if the credentials are invalid. */
+  readonly user: Promise<string | null>
+  /** Resolves with true if the cluster rejects the credentials within `RECHECK_MS`, and otherwise with false. */
+  readonly isRejected: Promise<boolean>
+}
+
 /** Authenticates users against the cluster: the nodes check their passwords and tokens, as for any client. */
 export class ClusterAuthenticator {
   private readonly connection: ConnectionOptions
   private readonly mechanisms: readonly (typeof PASSWORD_MECHANISMS)[number][]
-  /** The checks that are in progress or have succeeded, by a hash of the credentials. */
-  private readonly known = new Map<string, { readonly user: Promise<string | null>; untilMs: number }>()
-  private checks = 0
+  /** The credentials that the cluster has accepted, by their hash. */
+  private readonly accepted = new Map<string, Accepted>()
+  /** The checks in progress, by a hash of the credentials. */
+  private readonly checks = new Map<string, Check>()
   /** The claim that holds the user name, as configured or as last confirmed by the cluster. */
   private claim: string | undefined
 
@@ -73,34 +93,42 @@ export class ClusterAuthenticator {
   /** Checks credentials from another source, such as a form. Rejects if the cluster is unavailable. */
   async checkLogin(login: HttpCredentials): Promise<AuthenticationResult> {
     if (login.scheme === 'other') return { problem: 'needs login' }
-    const checking = this.cachedUser(login)
-    if (checking === null) return { problem: 'busy' }
-    const user = await checking
+    const known = this.accepted.get(cacheKey(login))
+    if (known !== undefined && known.validUntilMs > performance.now())
+      return (await this.isRevoked(login)) ? { problem: 'needs login' } : { user: known.user }
+    const check = this.startCheck(login)
+    if (check === null) return { problem: 'busy' }
+    const user = await check.user
     return user === null ? { problem: 'needs login' } : { user }
   }
 
-  /**
-   * Checks the credentials, or reuses a cached check. The returned promise resolves with the user name, or with null if
-   * the credentials are invalid. Returns null instead of a promise if too many checks are in progress.
-   */
-  private cachedUser(login: Login): Promise<string | null> | null {
-    const key = createHash('sha256').update(JSON.stringify(login)).digest('base64')
-    const known = this.known.get(key)
-    if (known !== undefined && known.untilMs > performance.now()) return known.user
-    if (this.checks >= MAX_CHECKS) return null
-    this.checks++
-    const checking = login.scheme === 'basic' ? this.passwordUser(login) : this.tokenUser(login.token)
-    const user = checking.finally(() => this.checks--)
-    const entry = { user, untilMs: Infinity }
-    if (this.known.size >= MAX_CACHED) this.known.clear()
-    this.known.set(key, entry)
-    user.then(
-      (name) => {
-        entry.untilMs = performance.now() + Math.min(VALID_MS, remainingMs(login))
-        if (name === null) this.known.delete(key)
-      },
-      () => this.known.delete(key),
-    )
+  /** Whether the cluster rejects credentials that it once accepted. False if it does not respond within a second. */
+  async isRevoked(login: Login): Promise<boolean> {
+    if ((this.accepted.get(cacheKey(login))?.freshUntilMs ?? 0) > performance.now()) return false
+    return this.startCheck(login)?.isRejected ?? false
+  }
+
+  /** Starts a check, or joins one of the same credentials. Returns null if too many checks are in progress. */
+  private startCheck(login: Login): Check | null {
+    const key = cacheKey(login)
+    const running = this.checks.get(key)
+    if (running !== undefined || this.checks.size >= MAX_CHECKS) return running ?? null
+    const user = this.askCluster(login, key).finally(() => this.checks.delete(key))
+    const rejection = user.then((name) => name === null).catch(() => false)
+    const check = { user, isRejected: Promise.race([rejection, sleep(RECHECK_MS, false, { ref: false })]) }
+    this.checks.set(key, check)
+    return check
+  }
+
+  private async askCluster(login: Login, key: string): Promise<string | null> {
+    const user = await (login.scheme === 'basic' ? this.passwordUser(login) : this.tokenUser(login.token))
+    this.accepted.delete(key)
+    if (user === null) return null
+    if (this.accepted.size >= MAX_CACHED) this.accepted.clear()
+    const nowMs = performance.now()
+    const validUntilMs = nowMs + Math.min(VALID_MS, remainingMs(login))
+    const freshUntilMs = login.scheme === 'basic' ? nowMs + FRESH_MS : validUntilMs
+    this.accepted.set(key, { user, freshUntilMs, validUntilMs })
     return user
   }
 
@@ -163,6 +191,10 @@ export class ClusterAuthenticator {
 }
 
 type Login = Exclude<HttpCredentials, { readonly scheme: 'other' }>
+
+function cacheKey(login: Login): string {
+  return createHash('sha256').update(JSON.stringify(login)).digest('base64')
+}
 
 /** Returns a token's string claims, with the most likely user name first. */
 function possibleNames(

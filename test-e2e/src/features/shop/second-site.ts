@@ -92,10 +92,10 @@ function passwordOf(deployment: Deployment, user: string): string {
 
 /** Creates the users on the second cluster, because a migration copies ACLs but not credentials. */
 export async function createUsers(deployment: Deployment, { client }: Site): Promise<void> {
-  const mechanism = 'SCRAM-SHA-512'
-  await client.admin.scram.set(
-    APPLICATIONS.map(({ user }) => ({ user, mechanism, password: passwordOf(deployment, user) })),
-  )
+  for (const mechanism of ['SCRAM-SHA-256', 'SCRAM-SHA-512'] as const)
+    await client.admin.scram.set(
+      APPLICATIONS.map(({ user }) => ({ user, mechanism, password: passwordOf(deployment, user) })),
+    )
 }
 
 /**

@@ -108,17 +108,21 @@ function aclRemoved(service: Service): ShopEvent {
   }
 }
 
-/** Gives a user a new password, and starts its service with it. */
+/** Moves a user's service to a new password on the other SCRAM mechanism, and then revokes the former password. */
 export async function rotatePassword(deployment: Deployment, user: string): Promise<void> {
   const { site } = deployment
   const file = `${user}.properties`
   const former = await connectionOptions(join(deployment.directory, file))
   const password = randomBytes(16).toString('hex')
   writeFileSync(site.file('password'), password)
-  await site.run('users-and-acls', 'millrace user add alice', { alice: `${user} --password-file password` })
+  const mechanism = former.sasl?.mechanism === 'SCRAM-SHA-256' ? 'SCRAM-SHA-512' : 'SCRAM-SHA-256'
+  const alice = `${user} --password-file password`
+  await site.run('users-and-acls', 'millrace user add alice', { alice: `${alice} --mechanism ${mechanism}` })
+  deployment.edit(file, /^sasl\.mechanism=.*$/m, `sasl.mechanism=${mechanism}`)
   deployment.edit(file, /password="[^"]*"/, `password="${password}"`)
   const service = deployment.services.find((name) => name === user)
   if (service !== undefined) await deployment.restart(service)
+  await site.run('users-and-acls', 'millrace user add alice', { alice })
   await until(`the former password of ${user} to be rejected`, async () => {
     await using client = createClient(former)
     await expect(client.admin.describeCluster()).rejects.toThrow('invalid credentials')

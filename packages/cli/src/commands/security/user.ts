@@ -2,7 +2,6 @@ import type { ScramMechanism } from '@millrace/client'
 import { MillraceError } from '@millrace/base'
 import { confirm, type ConfirmOptions } from '../../confirm.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
-import { partlyDone } from '../../failure.ts'
 import { printError, printJson, printTable, displayName } from '../../output.ts'
 import { newPassword } from '../../password.ts'
 
@@ -38,15 +37,10 @@ export async function listUsers(options: ClusterOptions): Promise<void> {
 /** Adds a user, or changes the password. */
 export async function addUser(user: string, options: AddUserOptions): Promise<void> {
   const password = await newPassword(user, options.passwordFile)
-  await withClient(options, async ({ admin }, { sasl }) => {
+  await withClient(options, async ({ admin }) => {
     const known = (await admin.scram.list()).some((entry) => entry.user === user)
-    // Start with the mechanism that we logged in with, in case the user is changing their own password. If the command
-    // is interrupted halfway, they can then rerun it with the new password.
-    const mechanisms = selectedMechanisms(options).toSorted(
-      (a, b) => Number(b === sasl?.mechanism) - Number(a === sasl?.mechanism),
-    )
-    await forEach(mechanisms, `the password of ${user} was changed`, (mechanism) =>
-      admin.scram.set([{ user, mechanism, password, iterations: ITERATIONS }]),
+    await admin.scram.set(
+      selectedMechanisms(options).map((mechanism) => ({ user, mechanism, password, iterations: ITERATIONS })),
     )
     printError(known ? `Changed the password of ${displayName(user)}.\n` : `Added ${displayName(user)}.\n`)
   })
@@ -73,32 +67,12 @@ export async function removeUser(user: string, options: UserOptions & ConfirmOpt
         `This command is authenticated as ${displayName(user)}. No password of ${displayName(user)} will be valid afterwards, including one in the node settings.\n`,
       )
     const effects = () => [
-      `Clients will no longer be able to log in as ${user} with ${mechanisms.join(' or ')}. The ACLs of the user stay.`,
+      `Clients will no longer be able to log in as ${user} with ${mechanisms.join(' or ')}, and their connections will be closed. The ACLs of the user stay.`,
     ]
     if (!(await confirm(options, { question: `Remove user ${user}?`, effects }))) return
-    // Leave the mechanism of our own login until last, because the client may need to reconnect.
-    mechanisms.sort((a, b) => Number(a === sasl?.mechanism) - Number(b === sasl?.mechanism))
-    await forEach(mechanisms, `${user} was removed`, (mechanism) => admin.scram.delete([{ user, mechanism }]))
+    await admin.scram.delete(mechanisms.map((mechanism) => ({ user, mechanism })))
     printError(`Removed ${displayName(user)}${options.mechanism === undefined ? '' : ` for ${options.mechanism}`}.\n`)
   })
-}
-
-/**
- * Calls `change` for one mechanism at a time, because Kafka rejects a request that changes two mechanisms of a user.
- * `done` is a phrase such as "ann was removed", for the error message if only some calls succeed.
- */
-async function forEach(
-  mechanisms: readonly ScramMechanism[],
-  done: string,
-  change: (mechanism: ScramMechanism) => Promise<void>,
-): Promise<void> {
-  const changed: ScramMechanism[] = []
-  for (const mechanism of mechanisms) {
-    await change(mechanism).catch((error: unknown) => {
-      throw changed.length === 0 ? error : partlyDone(`For ${changed.join(' and ')} ${done}.`, error)
-    })
-    changed.push(mechanism)
-  }
 }
 
 function selectedMechanisms({ mechanism }: UserOptions): readonly ScramMechanism[] {

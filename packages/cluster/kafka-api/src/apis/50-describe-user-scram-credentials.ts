@@ -36,9 +36,10 @@ function describe({ scramUsers }: ClusterImage, user: string): UserResponse {
   const credentials = scramUsers.get(user)
   if (credentials === undefined)
     return errorResult(user, ErrorCode.RESOURCE_NOT_FOUND, 'this user has no SCRAM credentials')
-  const credentialInfos = Array.from(credentials, ([mechanism, { iterations }]) => ({
+  const credentialInfos = Array.from(credentials, ([mechanism, { iterations, salt }]) => ({
     mechanism: MECHANISMS[mechanism],
     iterations,
+    salt,
   }))
   return { user, errorCode: ErrorCode.NONE, errorMessage: null, credentialInfos }
 }

@@ -5,7 +5,7 @@ import { OAuthBearerExchange } from './oauth-bearer.ts'
 import { PlainExchange, PlainUsers } from './plain.ts'
 import type { SaslExchange } from './sasl-exchange.ts'
 import { ScramExchange } from './scram.ts'
-import { ScramUsers } from './scram-users.ts'
+import { type ScramLogin, ScramUsers } from './scram-users.ts'
 import type { SaslSettings, Mechanism } from './settings.ts'
 
 /** Authenticates the clients of a listener. */
@@ -36,13 +36,23 @@ export class Authenticator {
     return new ScramExchange(mechanism, this.scram, this.world.random)
   }
 
-  /** Checks a password against the PLAIN and SCRAM users. */
-  async checkPassword(user: string, password: string): Promise<boolean> {
+  /**
+   * Checks a password against the PLAIN and SCRAM users. Resolves with null if it is wrong. `login` is null for a PLAIN
+   * user, whose password cannot change while the node runs.
+   */
+  async checkPassword(user: string, password: string): Promise<{ readonly login: ScramLogin | null } | null> {
     const { mechanisms } = this.settings
-    let isValid = mechanisms.includes('PLAIN') && this.plain.check(user, password)
+    const isPlain = mechanisms.includes('PLAIN') && this.plain.check(user, password)
+    let login: ScramLogin | null = null
     for (const mechanism of mechanisms)
-      if (isScram(mechanism)) isValid = (await this.scram.check(user, password, mechanism)) || isValid
-    return isValid
+      if (isScram(mechanism)) login = (await this.scram.check(user, password, mechanism)) ?? login
+    if (isPlain) return { login: null }
+    return login === null ? null : { login }
+  }
+
+  /** Whether the password of a login has since been changed or removed. */
+  isRevoked(login: ScramLogin): boolean {
+    return this.scram.isRevoked(login)
   }
 }
 

@@ -1,3 +1,5 @@
+import type { ScramLogin } from './scram-users.ts'
+
 /** The result of handling a client message. */
 export type SaslStep =
   | { readonly kind: 'challenge'; readonly reply: Uint8Array }
@@ -7,6 +9,8 @@ export type SaslStep =
       readonly user: string
       /** When the credentials expire, in milliseconds since the Unix epoch. */
       readonly expiresAtMs?: number
+      /** The password that was verified, if the cluster can revoke it. */
+      readonly login?: ScramLogin
     }
   | Refused
 

@@ -1,5 +1,6 @@
 import { createHash, createHmac, pbkdf2, pbkdf2Sync, randomBytes, timingSafeEqual } from 'node:crypto'
 import { promisify } from 'node:util'
+import { detachedText } from '@millrace/base'
 import { type ClusterImage, loginSecret, wasRemoved } from '@millrace/metadata'
 import type { ScramCredential, ScramMechanism } from '@millrace/security'
 import type { SaslSettings } from './settings.ts'
@@ -10,8 +11,19 @@ const derive = promisify(pbkdf2)
 /** A credential, and whether it belongs to a real user or is a fake for an unknown name. */
 export interface FoundCredential {
   readonly credential: ScramCredential
-  readonly exists: boolean
+  /** The password with which the user would log in, or null if the credential is a fake. */
+  readonly login: ScramLogin | null
 }
+
+/** Identifies the password that a user has logged in with. It contains no secret. */
+export interface ScramLogin {
+  readonly user: string
+  readonly mechanism: ScramMechanism
+  readonly fingerprint: string
+}
+
+/** The fingerprint of the bootstrap password. Its credential has none, because its salt can change with other users. */
+const BOOTSTRAP = 'bootstrap'
 
 /** A credential's iteration count and salt format. Any client can see these before it has authenticated. */
 interface CredentialParameters {
@@ -38,6 +50,7 @@ export class ScramUsers {
   private readonly first: SaslSettings['firstUsers']
   private readonly cluster: () => ClusterImage
   private readonly firstCredentials = new Map<ScramMechanism, ScramCredential>()
+  private readonly fingerprints = new WeakMap<ScramCredential, string>()
   /** A random fallback secret, used until the node has read the cluster's secret. */
   private readonly ownSecret = randomBytes(16).toString('hex')
 
@@ -49,24 +62,45 @@ export class ScramUsers {
   find(user: string, mechanism: ScramMechanism): FoundCredential {
     const fake = this.fakeCredential(user, mechanism)
     const first = this.firstUser(mechanism)
-    const cluster = this.cluster()
-    const stored = cluster.scramCredential(user, mechanism)
-    if (stored !== null) return { credential: stored, exists: true }
-    // Once the bootstrap user has been given a password in the cluster metadata, the password in the properties file is
-    // never accepted again, for any mechanism.
-    const isReplaced = cluster.scramUsers.has(user) || wasRemoved(cluster, user)
-    if (first !== null && !isReplaced && this.first.get(mechanism)?.name === user)
-      return { credential: first, exists: true }
-    return { credential: fake, exists: false }
+    const fingerprint = this.fingerprint(user, mechanism)
+    if (fingerprint === null) return { credential: fake, login: null }
+    const credential = this.cluster().scramCredential(user, mechanism) ?? first ?? fake
+    return { credential, login: { user: detachedText(user), mechanism, fingerprint } }
   }
 
-  /** Verifies a user's plaintext password, for clients that send the password instead of a SCRAM proof. */
-  async check(user: string, password: string, mechanism: ScramMechanism): Promise<boolean> {
-    const { credential, exists } = this.find(user, mechanism)
+  /** Whether the password of a login has since been changed or removed. */
+  isRevoked({ user, mechanism, fingerprint }: ScramLogin): boolean {
+    return this.fingerprint(user, mechanism) !== fingerprint
+  }
+
+  /**
+   * Verifies a user's plaintext password, for clients that send the password instead of a SCRAM proof. Resolves with
+   * null if it is wrong.
+   */
+  async check(user: string, password: string, mechanism: ScramMechanism): Promise<ScramLogin | null> {
+    const { credential, login } = this.find(user, mechanism)
     const digest = DIGESTS[mechanism]
     const { salt, iterations, storedKey } = credential
     const salted = await derive(password, salt, iterations, storedKey.length, digest)
-    return timingSafeEqual(computeStoredKey(salted, mechanism), storedKey) && exists
+    const isValid = timingSafeEqual(computeStoredKey(salted, mechanism), storedKey)
+    return isValid && login !== null && !this.isRevoked(login) ? login : null
+  }
+
+  /** Returns the fingerprint of the user's valid password, or null if there is none. */
+  private fingerprint(user: string, mechanism: ScramMechanism): string | null {
+    const cluster = this.cluster()
+    const stored = cluster.scramCredential(user, mechanism)
+    if (stored === null) {
+      // Once the bootstrap user has been given a password in the cluster metadata, the password in the properties file
+      // is never accepted again, for any mechanism.
+      const isReplaced = cluster.scramUsers.has(user) || wasRemoved(cluster, user)
+      return !isReplaced && this.first.get(mechanism)?.name === user ? BOOTSTRAP : null
+    }
+    const known = this.fingerprints.get(stored)
+    if (known !== undefined) return known
+    const fingerprint = computeHash(mechanism, stored.storedKey).toString('base64')
+    this.fingerprints.set(stored, fingerprint)
+    return fingerprint
   }
 
   private fakeCredential(user: string, mechanism: ScramMechanism): ScramCredential {

@@ -63,7 +63,7 @@ export class ScramExchange implements SaslExchange {
     return { kind: 'challenge', reply: Buffer.from(reply) }
   }
 
-  private finish(text: string, { user, nonces, transcript, channel, credential, exists }: ClientFirst): SaslStep {
+  private finish(text: string, { user, nonces, transcript, channel, credential, login }: ClientFirst): SaslStep {
     const { mechanism } = this
     const match = /^(c=([^,]*),r=([^,]*)),p=([^,]*)$/.exec(text)
     if (match?.[2] !== channel || !nonces.includes(match[3] ?? ''))
@@ -75,8 +75,10 @@ export class ScramExchange implements SaslExchange {
     const clientKey = signature.map((byte, at) => byte ^ (proof[at] as number))
     const isValid = timingSafeEqual(computeHash(mechanism, clientKey), credential.storedKey)
     const reply = `v=${hmac(mechanism, credential.serverKey, authMessage).toString('base64')}`
-    if (!isValid || !exists) return refused(user, exists ? 'wrong password' : 'unknown user')
-    return { kind: 'accepted', reply: Buffer.from(reply), user }
+    if (login === null) return refused(user, 'unknown user')
+    if (!isValid) return refused(user, 'wrong password')
+    if (this.users.isRevoked(login)) return refused(user, 'the password was changed or removed during the login')
+    return { kind: 'accepted', reply: Buffer.from(reply), user, login }
   }
 
   private newNonce(): string {

@@ -58,6 +58,8 @@ export interface SaslHandler {
   readonly isLoggingIn: boolean
   /** Closes the connection after the responses that are ready, because a request has interrupted the login. */
   abortLogin(): void
+  /** Lets the client receive the response to this request, even if the request revokes the client's own password. */
+  changesPasswords(exchange: Exchange): void
 }
 
 /** A connection as the handlers of its requests see it. */
@@ -286,6 +288,11 @@ export class Exchange<Response = unknown> {
   /** Called when the response has been handed to the socket. */
   written(): void {
     this.parts = null
+  }
+
+  /** Whether the response has been handed to the socket, or never will be. */
+  get isWritten(): boolean {
+    return this.finished && this.parts === null
   }
 
   /** Called when the client disconnects before the response is written. */

@@ -9,6 +9,7 @@ import {
 import type { AuthenticationFailures } from '../authentication/authentication-failures.ts'
 import type { Authenticator } from '../authentication/authenticator.ts'
 import { NO_AUTH_BYTES, type SaslExchange, type SaslStep } from '../authentication/sasl-exchange.ts'
+import type { ScramLogin } from '../authentication/scram-users.ts'
 import type { Mechanism } from '../authentication/settings.ts'
 import { Exchange, type ClientConnection, type SaslHandler } from './exchange.ts'
 
@@ -38,7 +39,8 @@ export interface SaslSessionHost {
 
 /**
  * The SASL session of a connection. Before authentication only ApiVersions is served. The client can re-authenticate on
- * the same connection, and must do so before the session expires (KIP-368).
+ * the same connection, and must do so before the session expires (KIP-368). The connection is closed when its SCRAM
+ * password is changed or removed.
  */
 export class SaslSession implements SaslHandler {
   private readonly connection: SaslConnection
@@ -52,6 +54,9 @@ export class SaslSession implements SaslHandler {
   private isRefused = false
   private isAuthenticated = false
   private expiresUs = Infinity
+  private login: ScramLogin | null = null
+  /** The latest authorized request that changes passwords, possibly the one of this session. */
+  private passwordChange: Exchange | null = null
   private delay: Timer | null = null
 
   constructor(connection: SaslConnection, host: SaslSessionHost) {
@@ -62,7 +67,7 @@ export class SaslSession implements SaslHandler {
 
   /** Whether a request may be served now. Closes the connection of a client that must authenticate first. */
   admits(frame: Uint8Array): boolean {
-    if (this.isRefused) return false
+    if (this.closeIfRevoked() || this.isRefused) return false
     if (this.rawTokens && this.exchange !== null) {
       this.handleRawToken(frame)
       return false
@@ -74,6 +79,20 @@ export class SaslSession implements SaslHandler {
     // Serve requests that arrived before the session expired, however long the node has delayed them.
     if (this.connection.arrivedUs <= this.expiresUs) return true
     return this.close('login-expired', 'the SASL session expired, and the client did not re-authenticate')
+  }
+
+  /** Ends the session if its password was changed or removed, and returns whether that is so. */
+  closeIfRevoked(): boolean {
+    const { login, passwordChange } = this
+    if (login === null || !this.host.authenticator.isRevoked(login)) return false
+    // Administrators who change their own password get the response first. The listener checks again every second.
+    if (passwordChange === null || passwordChange.isWritten)
+      this.close('login-revoked', `the password of ${login.user} was changed or removed`)
+    return true
+  }
+
+  changesPasswords(exchange: Exchange): void {
+    this.passwordChange = exchange
   }
 
   /** Disconnects a client that has not authenticated in time. Called every second. */
@@ -149,7 +168,7 @@ export class SaslSession implements SaslHandler {
     else this.accept(step, respond)
   }
 
-  private accept({ reply, user, expiresAtMs }: Accepted, respond: Respond): void {
+  private accept({ reply, user, expiresAtMs, login }: Accepted, respond: Respond): void {
     const { connection, host } = this
     const { clock } = host.world
     const sessionMs = host.authenticator.settings.sessionMs.get(this.mechanism as Mechanism) ?? 0
@@ -159,6 +178,7 @@ export class SaslSession implements SaslHandler {
     )
     this.expiresUs = clock.monotonicUs() + lifetimeMs * 1000
     this.isAuthenticated = true
+    this.login = login ?? null
     connection.caller = { principal: { type: 'User', name: detachedText(user) }, host: connection.caller.host }
     connection.maxRequestBytes = Infinity
     respond({ ...RESPONSE, authBytes: reply, sessionLifetimeMs: lifetimeMs === Infinity ? 0 : Math.floor(lifetimeMs) })

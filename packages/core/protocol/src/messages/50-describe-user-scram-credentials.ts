@@ -1,4 +1,16 @@
-import { array, int16, int32, int8, message, nullableArray, nullableString, string, struct } from '@millrace/codec'
+import {
+  array,
+  int16,
+  int32,
+  int8,
+  message,
+  nullableArray,
+  nullableBytes,
+  nullableString,
+  string,
+  struct,
+  tagged,
+} from '@millrace/codec'
 import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
@@ -29,7 +41,17 @@ export const DescribeUserScramCredentialsResponse = message({
         user: string,
         errorCode: int16,
         errorMessage: nullableString,
-        credentialInfos: array(struct({ mechanism: int8, iterations: int32 })),
+        credentialInfos: array(
+          struct({
+            mechanism: int8,
+            iterations: int32,
+            /**
+             * A Millrace extension: the salt, which every SCRAM challenge also reveals. With it, a client can set the
+             * same password again without ending the user's sessions.
+             */
+            salt: tagged(19_794, 0, nullableBytes, null),
+          }),
+        ),
       }),
     ),
   },

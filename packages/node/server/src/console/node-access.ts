@@ -47,7 +47,8 @@ function createAccess(cluster: ServiceCluster, own: OwnSchemas): ConsoleAuth {
       const caller = await cluster.authenticate({ host, certificateSubject, headers: { authorization } })
       if (typeof caller === 'string') return { refusal: REFUSALS[caller] }
       const schemas = { registry: own.as(caller), authorizesUser: true }
-      return { user: caller.principal.name, client: cluster.clientAs(caller, CLIENT), schemas }
+      const isRevoked = (): Promise<boolean> => cluster.isRevoked(caller)
+      return { user: caller.principal.name, client: cluster.clientAs(caller, CLIENT), schemas, isRevoked }
     },
   }
 }

@@ -7,9 +7,10 @@ import {
   readHttpCredentials,
   type TlsSettings,
 } from '@millrace/base'
-import type { Authenticator, ListenerSecurity } from '@millrace/kafka-api'
+import type { Authenticator, ListenerSecurity, ScramLogin } from '@millrace/kafka-api'
 import { ANONYMOUS, type Authorizer, type Caller, CLUSTER_NAME, Operation, ResourceType } from '@millrace/security'
 import type { NodeConfig } from '../node-config.ts'
+import { MISSING_AUTHORIZER } from '../security/missing-authorizer.ts'
 import type { ListenerProtection } from '../security/node-security.ts'
 import { type HttpResponse, problem } from './routes.ts'
 
@@ -68,6 +69,12 @@ export function usesHttps(config: Pick<NodeConfig, 'security' | 'listeners'>): b
 /** Why the credentials of a request are rejected. */
 export type AuthenticationProblem = 'needs certificate' | 'needs login' | 'too many failures'
 
+/** The authenticated sender of a request. */
+export interface HttpUser extends Caller {
+  /** The password that was verified, or null if the cluster cannot revoke the credentials. */
+  readonly login: ScramLogin | null
+}
+
 /** Authenticates HTTP requests with the certificates and credentials of a Kafka listener. */
 export class HttpAuthenticator {
   private readonly security: ListenerSecurity
@@ -83,23 +90,23 @@ export class HttpAuthenticator {
     return this.security.authenticator?.settings.mechanisms.some((name) => name.startsWith('SCRAM-')) ?? false
   }
 
-  async authenticate(request: HttpCaller): Promise<Caller | AuthenticationProblem> {
+  async authenticate(request: HttpCaller): Promise<HttpUser | AuthenticationProblem> {
     const { certificateSubject: subject, host } = request
     const named = subject === undefined ? null : this.security.certificates.principalName(subject)
     if (this.needsCertificate && named === null) return 'needs certificate'
     const { authenticator, authenticationFailures } = this.security
     if (authenticator !== null && authenticationFailures.blocks(host)) return 'too many failures'
-    const user = authenticator === null ? named : await this.logIn(authenticator, request)
-    if (authenticator !== null && user === null) return 'needs login'
-    return { principal: user === null ? ANONYMOUS : { type: 'User', name: user }, host }
+    if (authenticator === null)
+      return { principal: named === null ? ANONYMOUS : { type: 'User', name: named }, host, login: null }
+    return (await this.logIn(authenticator, request)) ?? 'needs login'
   }
 
-  /** Returns the authenticated user's name, or null if the request has no valid credentials. */
-  private async logIn(authenticator: Authenticator, { headers, host }: HttpCaller): Promise<string | null> {
+  /** Returns the authenticated user, or null if the request has no valid credentials. */
+  private async logIn(authenticator: Authenticator, { headers, host }: HttpCaller): Promise<HttpUser | null> {
     const credentials = readHttpCredentials(headers.authorization, (text) => Buffer.from(text, 'base64').toString())
     if (credentials === null) return null
-    const { user, reason } = await check(authenticator, credentials)
-    if (reason === null) return user
+    const { user, reason, login = null } = await check(authenticator, credentials)
+    if (reason === null) return { principal: { type: 'User', name: user }, host, login }
     const mechanism = credentials.scheme === 'other' ? credentials.name : credentials.scheme
     this.security.authenticationFailures.add({ listener: LISTENER, host, mechanism, user, reason })
     await sleep(authenticator.settings.failureDelayMs)
@@ -107,25 +114,32 @@ export class HttpAuthenticator {
   }
 }
 
+interface NodeAccess {
+  /** Whether the node knows the current credentials and ACLs. */
+  hasCaughtUp(): boolean
+  /** Whether the node serves no clients, because it would ignore the stored ACLs. */
+  missesAuthorizer(): boolean
+}
+
 /** Authorizes HTTP requests. A caller may read what the same credentials could read through the Kafka listener. */
 export class HttpAccess {
   private readonly httpAuthenticator: HttpAuthenticator
   private readonly authorizer: Authorizer | null
-  private readonly hasCaughtUp: () => boolean
+  private readonly node: NodeAccess
 
-  /** `hasCaughtUp` says whether the node knows the current credentials and ACLs. */
-  constructor(httpAuthenticator: HttpAuthenticator, authorizer: Authorizer | null, hasCaughtUp: () => boolean) {
+  constructor(httpAuthenticator: HttpAuthenticator, authorizer: Authorizer | null, node: NodeAccess) {
     this.httpAuthenticator = httpAuthenticator
     this.authorizer = authorizer
-    this.hasCaughtUp = hasCaughtUp
+    this.node = node
   }
 
   /** The response to a rejected request; null if the request is allowed. */
   async authorize(path: string, request: HttpCaller): Promise<HttpResponse | null> {
     if (isProbe(path)) return null
-    const { httpAuthenticator, authorizer } = this
+    const { httpAuthenticator, authorizer, node } = this
+    if (node.missesAuthorizer()) return problem(503, 'AUTHORIZER_MISSING', MISSING_AUTHORIZER)
     const dependsOnMetadata = authorizer !== null || httpAuthenticator.usesStoredCredentials
-    if (dependsOnMetadata && !this.hasCaughtUp()) return NOT_CAUGHT_UP
+    if (dependsOnMetadata && !node.hasCaughtUp()) return NOT_CAUGHT_UP
     const caller = await httpAuthenticator.authenticate(request)
     if (typeof caller === 'string') return REFUSALS[caller]
     if (authorizer?.isAllowed(caller, Operation.DESCRIBE, ResourceType.CLUSTER, CLUSTER_NAME) ?? true) return null
@@ -142,14 +156,15 @@ interface Checked {
   readonly user: string
   /** Why the credentials are rejected; null if they are valid. */
   readonly reason: string | null
+  readonly login?: ScramLogin | null
 }
 
 async function check(authenticator: Authenticator, credentials: HttpCredentials): Promise<Checked> {
   const { verifyToken } = authenticator.settings
   if (credentials.scheme === 'basic') {
     const { user, password } = credentials
-    const isValid = await authenticator.checkPassword(user, password)
-    return { user, reason: isValid ? null : 'unknown user or wrong password' }
+    const valid = await authenticator.checkPassword(user, password)
+    return valid === null ? { user, reason: 'unknown user or wrong password' } : { ...valid, user, reason: null }
   }
   if (credentials.scheme !== 'bearer' || verifyToken === null)
     return { user: '', reason: 'the listener does not support this authentication scheme' }

@@ -15,6 +15,7 @@ export interface HealthReason {
   readonly reason:
     | 'opening-logs'
     | 'no-controller'
+    | 'no-authorizer'
     | 'starting'
     | 'stopping'
     | 'paused'

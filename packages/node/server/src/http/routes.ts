@@ -16,6 +16,7 @@ import { type Broker, findHttpEndpoint } from '@millrace/broker'
 import type { Controller } from '@millrace/controller'
 import type { GroupView } from '@millrace/groups'
 import type { KafkaServer } from '@millrace/kafka-api'
+import { MISSING_AUTHORIZER, missesAuthorizer } from '../security/missing-authorizer.ts'
 import { addBrokerMetrics } from './broker-metrics.ts'
 import { addControllerMetrics } from './controller-metrics.ts'
 import { groupDetail, groupRebalances, groupSummary, isoTime } from './group-views.ts'
@@ -53,6 +54,7 @@ export interface HttpResponse {
 
 const ENDPOINTS = ['/livez', '/readyz', '/metrics']
 const GROUP_ENDPOINTS = ['/groups', '/groups/NAME', '/groups/NAME/rebalances', '/groups/NAME/deliveries']
+const NO_AUTHORIZER: HealthReason = { reason: 'no-authorizer', message: MISSING_AUTHORIZER }
 const JSON_TYPE = 'application/json; charset=utf-8'
 
 /** Handles a GET request for any path. */
@@ -94,8 +96,10 @@ async function checkReadiness({ nodeId, broker, controller, services }: Roles, h
     ...(broker === null || !isWritable ? [] : partitionStopBlockers(nodeId, broker.context.image, standbysOf)),
     ...(controller === null ? [] : quorumStopBlockers(nodeId, controller.status)),
   ]
+  const isRefusing = broker !== null && missesAuthorizer(broker.context)
   return {
     ...readiness,
+    ...(isRefusing && { ready: false, reasons: [NO_AUTHORIZER, ...readiness.reasons] }),
     warnings: [...readiness.warnings, ...ofController, ...serviceProblems],
     ...(stopBlockers.length > 0 && { stopBlockers }),
   }

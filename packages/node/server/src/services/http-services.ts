@@ -12,6 +12,7 @@ import type { ChangeRecord } from '@millrace/kafka-api'
 import type { NodeCluster } from '../cluster/node-cluster.ts'
 import type { HealthReason } from '../http/health.ts'
 import type { NodeConfig } from '../node-config.ts'
+import { requiringAuthorizer } from '../security/missing-authorizer.ts'
 import { inProcess } from './in-process.ts'
 import { nodeBridge, nodeSettings } from './node-bridge.ts'
 import type { BrokenRecords, NodeSettings } from './protocol.ts'
@@ -111,9 +112,10 @@ export class HttpServiceHost {
       settings: () => settings,
       failed: (error) => this.failed(kind, at, error),
     }
-    const bound = await supervisor.listen(service, security.streams, at)
+    const bound = await supervisor.listen(service, requiringAuthorizer(security.streams, broker.context), at)
     // Also listen for other nodes, which forward requests for the sessions that this console holds.
-    if (kind === 'console') await supervisor.listen(service, broker.nodeStreams.consoleListener, at)
+    if (kind === 'console')
+      await supervisor.listen(service, requiringAuthorizer(broker.nodeStreams.consoleListener, broker.context), at)
     this.deps.world.log.info(
       { url: `${settings.hasTls ? 'https' : 'http'}://${formatAddress(bound)}` },
       `${name} ready`,

@@ -15,7 +15,7 @@ type Reports = Partial<Pick<NodeMethods, 'changed' | 'registryResponded' | 'regi
  * data are the only work that the two services add to the broker's thread.
  */
 export function nodeBridge(
-  { broker: { context, nodeStreams }, httpAuthenticator, protection }: NodeCluster,
+  { broker: { context, nodeStreams }, httpAuthenticator, protection, security }: NodeCluster,
   reports: Reports,
 ): NodeBridge {
   const snapshots = new Map<string, readonly Acl[]>()
@@ -28,8 +28,10 @@ export function nodeBridge(
       async authenticate(request) {
         const caller = await httpAuthenticator.authenticate(request)
         if (typeof caller === 'string') return caller
-        return { name: caller.principal === ANONYMOUS ? null : caller.principal.name, host: caller.host }
+        const { principal, host, login } = caller
+        return { name: principal === ANONYMOUS ? null : principal.name, host, login }
       },
+      isRevoked: (login) => security.authenticator?.isRevoked(login) ?? false,
       addressOf: (nodeId) => nodeStreams.addressOf(nodeId),
       clientAddressOf(nodeId) {
         const name = protection.listenerName ?? context.config.listeners[0]?.name

@@ -3,10 +3,10 @@
 // The node owns every socket, so ports, TLS and certificate renewal do not depend on the service process. Streams that
 // the node accepts have positive IDs, and streams that the service process opens have negative IDs.
 import type { Address, LogFields } from '@millrace/base'
-import type { ChangeRecord } from '@millrace/kafka-api'
+import type { ChangeRecord, ScramLogin } from '@millrace/kafka-api'
 import type { HelloUser } from '@millrace/rpc'
 import type { Acl } from '@millrace/security'
-import type { AuthenticationProblem, HttpCaller } from '../http/access.ts'
+import type { AuthenticationProblem, HttpCaller, HttpUser } from '../http/access.ts'
 import type { SerializedError } from './channel.ts'
 
 /** The methods that the supervisor calls on the service process. */
@@ -54,7 +54,9 @@ export interface LogMethods {
 
 /** The methods that the console and the registry call on their node. */
 export interface NodeMethods {
-  authenticate(request: HttpCaller): Promise<HelloUser | AuthenticationProblem>
+  authenticate(request: HttpCaller): Promise<(HelloUser & Pick<HttpUser, 'login'>) | AuthenticationProblem>
+  /** Whether the password of a login has since been changed or removed. */
+  isRevoked(login: ScramLogin): boolean
   addressOf(nodeId: number): Address | null
   /** The address that a broker advertises for the listener on which the console's users authenticate. */
   clientAddressOf(nodeId: number): Address | null

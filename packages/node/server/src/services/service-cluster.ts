@@ -4,7 +4,7 @@ import type { Client, ClientOptions } from '@millrace/client'
 import { type Acls, AclTable, ANONYMOUS, type Caller } from '@millrace/security'
 import { NodeClientWorld } from '../cluster/node-client.ts'
 import { readFromNode } from '../cluster/node-request.ts'
-import type { AuthenticationProblem, HttpCaller } from '../http/access.ts'
+import type { AuthenticationProblem, HttpCaller, HttpUser } from '../http/access.ts'
 import type { NodeSettings, Purpose } from './protocol.ts'
 import type { ServiceContext } from './service.ts'
 
@@ -40,11 +40,17 @@ export class ServiceCluster {
     host,
     certificateSubject,
     headers: { authorization },
-  }: HttpCaller): Promise<Caller | AuthenticationProblem> {
+  }: HttpCaller): Promise<HttpUser | AuthenticationProblem> {
     const request = { host, certificateSubject, headers: { authorization } }
     const [user] = await Promise.all([this.context.node.call('authenticate', request), this.refreshAcls()])
     if (typeof user === 'string') return user
-    return { principal: user.name === null ? ANONYMOUS : { type: 'User', name: user.name }, host: user.host }
+    const { name, login } = user
+    return { principal: name === null ? ANONYMOUS : { type: 'User', name }, host: user.host, login }
+  }
+
+  /** Whether the password with which a user has logged in has since been changed or removed. */
+  async isRevoked({ login }: HttpUser): Promise<boolean> {
+    return login !== null && this.context.node.call('isRevoked', login)
   }
 
   /** A client with the privileges of a node. */

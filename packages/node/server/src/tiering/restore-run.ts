@@ -19,6 +19,7 @@ import {
   restoreBlocker,
   type RestoreStep,
 } from '@millrace/metadata'
+import { lacksAuthorizer } from '@millrace/security'
 import type { RestoreClusterRequest } from '@millrace/protocol'
 import { brokerConfigValue, mirrorSource, storageLocation } from '@millrace/settings'
 import { Bucket, mapConcurrently, NOTHING_SAVED, ownerName, type RestorePoint, Takeover } from '@millrace/tiering'
@@ -96,7 +97,9 @@ export class RestoreRun {
   private async dryRun(client: Client): Promise<RestoreReport> {
     const isOwner = this.node.tiering.ownership.state === 'owned'
     const plan = await this.plan(isOwner ? null : this.broker.image.tierOwner)
-    const refusals = isOwner ? [] : [await this.notEmpty(client), tooFewBrokers(this.broker.image, plan.topics)]
+    const refusals = isOwner
+      ? []
+      : [await this.notEmpty(client), tooFewBrokers(this.broker.image, plan.topics), this.unenforcedAcls(plan)]
     const notes = [
       ...refusals.flatMap((error) => (error === null ? [] : [`${error.message} ${error.fix}`])),
       ...plan.notes,
@@ -130,13 +133,22 @@ export class RestoreRun {
     return report
   }
 
+  /** Brokers without an authorizer would stop serving clients as soon as the ACLs are restored. */
+  private unenforcedAcls({ snapshot }: RestorePlan): MillraceError | null {
+    if (!lacksAuthorizer(this.broker.config.properties, snapshot.image.acls)) return null
+    return refusal(
+      'The backup has ACLs, but this cluster has no authorizer to enforce them.',
+      'Set authorizer.class.name and super.users on all nodes. To allow everything, set authorizer.class.name to an empty value.',
+    )
+  }
+
   /** Takes ownership of the bucket. Changes nothing until all checks have passed. */
   private async takeOver(client: Client): Promise<Takeover> {
     const { image, world } = this.broker
     refuse(await this.notEmpty(client))
     const token = image.tierOwner as Uuid
     const plan = await this.plan(token)
-    refuse(tooFewBrokers(image, plan.topics))
+    refuse(tooFewBrokers(image, plan.topics) ?? this.unenforcedAcls(plan))
     if (plan.point !== null) checkUpgraded(image)
     const takeover = new Takeover({
       bucket: this.bucket,

@@ -9,13 +9,16 @@ test('an address with too many wrong passwords is throttled, because password ch
     settings: { mechanisms: ['PLAIN'], verifyToken: null, failureDelayMs: 0 },
     checkPassword: async (_user: string, password: string) => {
       checks++
-      return password === 'right'
+      return password === 'right' ? { login: null } : null
     },
   }
   const clock = { monotonicUs: () => 0, wallMs: () => 0 }
   const authenticationFailures = new AuthenticationFailures({ ...memoryWorld({ name: 'n1' }), clock })
   const security = { authenticator, authenticationFailures, certificates: { principalName: () => null } }
-  const access = new HttpAccess(new HttpAuthenticator(security as never, false), null, () => true)
+  const access = new HttpAccess(new HttpAuthenticator(security as never, false), null, {
+    hasCaughtUp: () => true,
+    missesAuthorizer: () => false,
+  })
   const ask = async (host: string, password: string, path = '/metrics') => {
     const headers = { authorization: `Basic ${Buffer.from(`ada:${password}`).toString('base64')}` }
     const refusal = await access.authorize(path, { host, certificateSubject: undefined, headers })

@@ -2,6 +2,7 @@ import { argument, ErrorCode, MillraceError } from '@millrace/base'
 import {
   AlterUserScramCredentialsApi,
   type AlterUserScramCredentialsRequest,
+  type AlterUserScramCredentialsResponse,
   DescribeUserScramCredentialsApi,
 } from '@millrace/protocol'
 import { pbkdf2, randomBytes } from 'node:crypto'
@@ -104,15 +105,20 @@ export class ScramAdmin {
   }
 
   /**
-   * Sets passwords, replacing any existing credential for the same user and mechanism. Rejects with `BatchError` if any
-   * credential fails.
+   * Sets passwords, replacing any existing credential for the same user and mechanism. Millrace closes the connections
+   * that use a replaced password, unless the password and the iterations stay the same. Rejects with `BatchError` if
+   * any credential fails.
    */
   async set(credentials: readonly NewScramCredential[], options: CallOptions = {}): Promise<void> {
     check('admin.scram.set', SCRAM.set, { credentials, options })
-    const upsertions = await Promise.all(credentials.map(hashCredential))
-    const outcomes = await this.calls.run(options, (call) =>
-      call.runBatch('SCRAM credentials', upsertions, (open) => alter(call, { deletions: [], upsertions: open }, open)),
-    )
+    credentials.forEach(checkPassword)
+    const outcomes = await this.calls.run(options, async (call) => {
+      const salts = await readSalts(call, credentials)
+      const upsertions = await Promise.all(credentials.map((given) => hashCredential(given, salts)))
+      return call.runBatch('SCRAM credentials', upsertions, (open) =>
+        alter(call, { deletions: [], upsertions: open }, open),
+      )
+    })
     unwrapAll('credentials', outcomes)
   }
 
@@ -178,27 +184,66 @@ async function checkImports(call: AdminCall): Promise<void> {
   )
 }
 
-async function hashCredential({ user, mechanism, password, iterations = ITERATIONS }: NewScramCredential) {
-  // Check the password here, because the generic validation would quote it in its error message.
+/** The generic validation cannot check a password, because it would quote the password in its error message. */
+function checkPassword({ user, password }: NewScramCredential): void {
   if (typeof password !== 'string' || password === '')
     throw new MillraceError('CONFIG_INVALID', `admin.scram.set: the password of user ${user} must be a string`, {
       fix: 'Pass a non-empty password.',
     })
+}
+
+/**
+ * Reads the users' current salts, by mechanism code and user. With the same salt, an unchanged password gives the same
+ * credential, which is how brokers know that it has not changed. Apache Kafka reports no salts.
+ */
+async function readSalts(call: AdminCall, credentials: readonly ScramCredential[]): Promise<Salts> {
+  const users = [...new Set(credentials.map(({ user }) => user))].map((name) => ({ name }))
+  const { results } = await call.retry('SCRAM users', () => call.sendToAny(DescribeUserScramCredentialsApi, { users }))
+  return new Map(
+    results.flatMap(({ user, credentialInfos }) =>
+      credentialInfos.map(({ mechanism, salt }) => [`${mechanism} ${user}`, salt] as const),
+    ),
+  )
+}
+
+type Salts = ReadonlyMap<string, Uint8Array | null>
+
+async function hashCredential(
+  { user, mechanism, password, iterations = ITERATIONS }: NewScramCredential,
+  salts: Salts,
+) {
   const { code, digest, bytes } = MECHANISMS[mechanism]
-  const salt = randomBytes(SALT_BYTES)
+  const salt = salts.get(`${code} ${user}`) ?? randomBytes(SALT_BYTES)
   const saltedPassword = await derive(password, salt, iterations, bytes, digest)
   return { name: user, mechanism: code, iterations, salt, saltedPassword }
 }
 
+/**
+ * Sends all changes in one request, so that users can replace or delete all their own passwords before their connection
+ * is closed. Apache Kafka rejects two changes of one user, so it gets those again with one request per mechanism.
+ */
 async function alter(
   call: AdminCall,
-  request: AlterUserScramCredentialsRequest,
-  changes: readonly { readonly name: string }[],
+  { deletions, upsertions }: AlterUserScramCredentialsRequest,
+  changes: readonly Change[],
 ): Promise<readonly Outcome<void>[]> {
-  const { results } = await call.sendToController(AlterUserScramCredentialsApi, request)
-  const responses = new Map(results.map((result) => [result.user, result]))
-  return changes.map(({ name }) => toChangeOutcome(responses.get(name), `user ${name}`))
+  const results = new Map<Change, AlterUserScramCredentialsResponse['results'][number] | undefined>()
+  const send = async (batch: readonly Change[]): Promise<void> => {
+    const included = new Set(batch)
+    const response = await call.sendToController(AlterUserScramCredentialsApi, {
+      deletions: deletions.filter((change) => included.has(change)),
+      upsertions: upsertions.filter((change) => included.has(change)),
+    })
+    const byUser = new Map(response.results.map((result) => [result.user, result]))
+    for (const change of batch) results.set(change, byUser.get(change.name))
+  }
+  await send(changes)
+  const rejected = changes.filter((change) => results.get(change)?.errorCode === ErrorCode.DUPLICATE_RESOURCE)
+  for (const batch of Map.groupBy(rejected, ({ mechanism }) => mechanism).values()) await send(batch)
+  return changes.map((change) => toChangeOutcome(results.get(change), `user ${change.name}`))
 }
+
+type Change = AlterUserScramCredentialsRequest['deletions'][number]
 
 function toUser(
   user: string,

@@ -61,6 +61,7 @@ export function createConsoleServer(deps: ConsoleDeps): FastifyInstance {
   const { sessions, peers } = deps
   protect(server, sessions)
   if (peers !== undefined) addForwarding(server, peers, sessions)
+  server.addHook('preHandler', (request) => sessions.verify(readSecret(request)))
   const answers = new PageResponder(deps)
   server.setErrorHandler((error, request, reply) => answers.problem(error, request, reply))
   server.setNotFoundHandler(async ({ url }) => {

@@ -87,6 +87,11 @@ export class Visitor {
     }
   }
 
+  /** Whether work that outlasts a request still uses the client. */
+  get isWorking(): boolean {
+    return this.uses > 0
+  }
+
   /** Logs the user out. The client is closed once no work needs it. */
   async logOut(): Promise<void> {
     this.isLoggedOut = true

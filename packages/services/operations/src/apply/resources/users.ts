@@ -115,35 +115,24 @@ interface Credentials {
   readonly mechanisms: readonly ScramMechanism[]
 }
 
-/** Groups credentials by mechanism, because Kafka rejects a request that changes two mechanisms of one user. */
-function byMechanism<T extends Credentials>(
-  items: readonly T[],
-): Iterable<readonly (T & { readonly mechanism: ScramMechanism })[]> {
-  const credentials = items.flatMap((item) => item.mechanisms.map((mechanism) => ({ ...item, mechanism })))
-  return Map.groupBy(credentials, ({ mechanism }) => mechanism).values()
-}
-
 const SET: Operation<Credentials & { readonly password: Secret }> = {
   batchSize: 100,
   check: checkAlterCluster,
-  async run({ admin }, items) {
-    for (const credentials of byMechanism(items))
-      await admin.scram.set(
-        credentials.map(({ user, mechanism, password }) => ({
-          user,
-          mechanism,
-          password: password.read() ?? '',
-          iterations: ITERATIONS,
-        })),
-        LONG_TIMEOUT,
-      )
-  },
+  run: ({ admin }, items) =>
+    admin.scram.set(
+      items.flatMap(({ user, mechanisms, password }) =>
+        mechanisms.map((mechanism) => ({ user, mechanism, password: password.read() ?? '', iterations: ITERATIONS })),
+      ),
+      LONG_TIMEOUT,
+    ),
 }
 
 const DELETE: Operation<Credentials> = {
   batchSize: 100,
   check: checkAlterCluster,
-  async run({ admin }, items) {
-    for (const credentials of byMechanism(items)) await admin.scram.delete(credentials, LONG_TIMEOUT)
-  },
+  run: ({ admin }, items) =>
+    admin.scram.delete(
+      items.flatMap(({ user, mechanisms }) => mechanisms.map((mechanism) => ({ user, mechanism }))),
+      LONG_TIMEOUT,
+    ),
 }
