@@ -17,7 +17,6 @@ export type { HealthMonitor, HealthSample, HealthSource } from './health/monitor
 export { STALL_TIMEOUT_MS } from './health/monitor.ts'
 export { RateLimitedLog } from './telemetry/rate-limited-log.ts'
 export { isStartMark } from './group/offsets/group-start.ts'
-export { type Handover, mergeHandovers, StartHandover } from './group/offsets/start-handover.ts'
 export { PROCESS } from './process-world.ts'
 export { sleep } from './world.ts'
 export type { LeaderEpochs } from './consumer/leader-epochs.ts'

@@ -87,13 +87,15 @@ test('without autoCommit, a rebalance before the first commit skips nothing', as
 })
 
 test.each([
-  ['skips nothing in a partition without a commit', true, ['0@0', '1@1', '1@2']],
-  ['starts at the end if the group never commits', false, ['0@0', '1@2']],
-])('without autoCommit, a restart %s', async (_, commits, expected) => {
+  ['skips nothing in a partition without a commit', true, {}, ['0@0', '1@1', '1@2']],
+  ['skips nothing before the first commit', false, {}, ['0@0', '0@0', '1@1', '1@2']],
+  ['starts at the end with commitStart: false', false, { commitStart: false }, ['0@0', '1@2']],
+])('without autoCommit, a restart %s', async (_, commits, config, expected) => {
   const { start, send } = await setUp(2)
   const seen: string[] = []
   const options = (consumer: Consumer): ConsumerRunConfig => ({
     autoCommit: false,
+    ...config,
     async eachMessage({ topic, partition, message: { offset } }) {
       if (commits) await consumer.commitOffsets([{ topic, partition, offset: String(Number(offset) + 1) }])
       seen.push(`${partition}@${offset}`)
@@ -108,7 +110,7 @@ test.each([
   await start(options)
   await send(1)
   await expect.poll(() => seen, LONG).toContain('1@2')
-  expect(seen).toEqual(expected)
+  await expect.poll(() => seen.toSorted(), LONG).toEqual(expected)
 })
 
 test('without autoCommit, the restart after a crash does not skip the first message', async () => {
@@ -130,6 +132,20 @@ test('without autoCommit, the restart after a crash does not skip the first mess
   await send(0)
   await expect.poll(() => seen, LONG).toContain('2')
   expect(seen).toEqual(['1', '2'])
+})
+
+test('a group whose topic is recreated reads the new topic from its start', async () => {
+  const { cluster, start, send } = await setUp(1)
+  const seen: string[] = []
+  const consumer = await start(() => ({ eachMessage: async ({ message }) => void seen.push(message.offset) }))
+  await send(0, 0, 0)
+  await cluster.caughtUp('billing')
+  consumer.pause([{ topic: 'orders' }])
+  await cluster.client.admin.deleteTopic('orders')
+  await cluster.client.admin.createTopic({ name: 'orders', partitions: 1 })
+  await send(0)
+  consumer.resume([{ topic: 'orders' }])
+  await expect.poll(() => seen, LONG).toEqual(['0', '1', '2', '0'])
 })
 
 test('a crash at the first message does not skip it', async () => {

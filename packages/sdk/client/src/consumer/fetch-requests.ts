@@ -28,7 +28,7 @@ export interface FetchSettings {
   readonly maxBatchRecords?: number | undefined
   readonly prefetchBytes: number
   readonly committedOnly: boolean
-  readonly onOutOfRange: PerTopic<'earliest' | 'latest' | 'fail'>
+  readonly onOutOfRange: PerTopic<'earliest' | 'latest' | 'nearest' | 'fail'>
   /** Observes fetch requests and responses. It must not throw. */
   readonly onFetch?: ((event: FetchEvent) => void) | undefined
   /** The consumer's rack. Defaults to the client's rack. */

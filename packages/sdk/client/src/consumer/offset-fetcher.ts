@@ -42,7 +42,8 @@ export class OffsetFetcher {
     if (truncatedTo === null && !cluster.isRecreated(cursor)) await cluster.update([topic])
     const isRecreated = cluster.isRecreated(cursor)
     const topicId = cluster.cachedTopic(topic)?.topicId ?? cursor.topicId
-    const timestamps = [forTopic(options.onOutOfRange, topic) === 'earliest' ? EARLIEST : LATEST, LATEST]
+    const policy = forTopic(options.onOutOfRange, topic)
+    const timestamps = [policy === 'latest' ? LATEST : EARLIEST, LATEST]
     const queries = timestamps.map((timestamp) => ({ topic, partition, timestamp }))
     const [byPolicy, logEnd] = (await listOffsets(cluster, queries, options)) as [FoundOffset, FoundOffset]
     // ListOffsets requests carry only names: the response may already be for a recreated topic.
@@ -54,8 +55,9 @@ export class OffsetFetcher {
     // Without a topic ID, there is no way to tell whether the topic was recreated.
     const isSameLog = !isRecreated && topicId !== ZERO_UUID && cursor.wasInLog
     // If an unclean election truncated the log, the remaining records were already read, so resume at the end.
-    const isTruncated = isSameLog && cursor.queue.fetched.offset > logEnd.offset
-    const offset = truncatedTo ?? (isTruncated ? logEnd : byPolicy).offset
+    const staysAtEnd = isSameLog || (policy === 'nearest' && !isRecreated)
+    const isBeyondEnd = cursor.queue.fetched.offset > logEnd.offset
+    const offset = truncatedTo ?? (staysAtEnd && isBeyondEnd ? logEnd : byPolicy).offset
     let { end } = range
     if (range.untilEnd) end = isRecreated ? logEnd.offset : Math.min(end, logEnd.offset)
     owner.replaceCursor({ topicId, start: { offset, epoch: -1 }, unresolvedStart: null, end })

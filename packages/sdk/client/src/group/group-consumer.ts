@@ -177,11 +177,6 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     return fetchLoop.until(() => fetchLoop.owned.every(hasPosition))
   }
 
-  /** @internal Preserves start positions without committing them. Call it before the consumer starts. */
-  useHandover(handover: GroupStart['handover']): void {
-    if (handover !== null) this.groupStart.useHandover(handover)
-  }
-
   /** @internal Records an error as the reason for leaving the group. Call it before `close`. */
   reportFailure(error: unknown): void {
     this.shutdown.reportFailure(error)

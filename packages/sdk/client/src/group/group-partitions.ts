@@ -172,8 +172,6 @@ export class GroupPartitions implements RebalanceListener {
     await committer.ended
     // Also send the commits that have queued up behind those. Waiting for later ones could block the group.
     await committer.ended
-    // A closing consumer does not remove its partitions, but its successor may inherit the handover.
-    for (const owned of held()) this.deps.groupStart.handover?.onReleased(owned)
   }
 
   /**
@@ -220,7 +218,6 @@ export class GroupPartitions implements RebalanceListener {
     if (owned.isHeld && firstUncommitted !== null && delivered > firstUncommitted.offset) this.hasLostProgress = true
     if (owned.isHeld)
       this.previouslyOwned.set(partitionKey(owned), Math.max(owned.lostAt, state === 'lost' ? owned.reached : 0))
-    if (owned.isHeld) this.deps.groupStart.handover?.onReleased(owned)
     this.deps.fetchLoop.remove(owned, state)
   }
 

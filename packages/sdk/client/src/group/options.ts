@@ -43,8 +43,11 @@ export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
    * default it keeps reading.
    */
   readonly until?: 'end'
-  /** What to do if the position is out of range, or the topic was deleted and recreated. Default `earliest`. */
-  readonly onOutOfRange?: PerTopic<'earliest' | 'latest' | 'fail'>
+  /**
+   * What to do if the position is out of range, or the topic was deleted and recreated. `nearest` is like `earliest`,
+   * but a position beyond the end of the log moves to the end. Default `earliest`.
+   */
+  readonly onOutOfRange?: PerTopic<'earliest' | 'latest' | 'nearest' | 'fail'>
   /**
    * Whether to commit a partition's start offset before any record has been handled. If this is false and `from` is
    * `latest`, a restart or rebalance before the first commit starts at the log end again, and skips the records written
@@ -194,7 +197,7 @@ const GROUP_CONSUMER_OPTIONS = objectOf<GroupConsumerOptions>(
     signal: optional(abortSignal),
     ...DECODING,
     ...FETCHING,
-    onOutOfRange: orElse(oneOf('earliest', 'latest', 'fail'), callback.fits),
+    onOutOfRange: orElse(oneOf('earliest', 'latest', 'nearest', 'fail'), callback.fits),
   },
   {
     instead: {

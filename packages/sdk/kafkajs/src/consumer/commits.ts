@@ -1,6 +1,5 @@
 import { getOrInsert, partitionKey } from '@millrace/base'
 import type { GroupConsumer, NewOffset, PartitionBatch, TopicPartition } from '@millrace/client'
-import type { StartHandover } from '@millrace/client/internal'
 import { trackOverlappingCommit } from '../overlapping-commits.ts'
 import type { Session } from '../session.ts'
 import type { Offsets, TopicOffsets } from '../types.ts'
@@ -15,7 +14,6 @@ interface CommitsDeps {
   readonly session: Session
   readonly groupId: string
   readonly consumer: GroupConsumer
-  readonly handover: StartHandover | null
   readonly onCommit: (topics: TopicOffsets[]) => void
   readonly fail: (error: unknown) => void
 }
@@ -126,8 +124,7 @@ export class Commits {
     topics: TopicOffsets[],
     options: { readonly force: boolean },
   ): Promise<void> {
-    const { session, consumer, handover, onCommit } = this.deps
-    for (const { topic } of offsets) handover?.committing.add(topic)
+    const { session, consumer, onCommit } = this.deps
     this.resolvedSinceLast = 0
     if (offsets.length > 0) {
       session.transactionOffsets.forget(this.deps.groupId)

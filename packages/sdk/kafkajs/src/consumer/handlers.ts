@@ -1,5 +1,4 @@
 import type { Client, ConsumedRecord, PartitionBatch } from '@millrace/client'
-import type { StartHandover } from '@millrace/client/internal'
 import { KafkaJSError } from '../errors.ts'
 import type { Logger } from '../logger.ts'
 import { parseOffset } from './arguments.ts'
@@ -15,7 +14,6 @@ export interface HandlerDeps {
   readonly logger: Logger
   readonly commits: Commits
   readonly controls: PartitionControls
-  readonly handover: StartHandover | null
   readonly heartbeat: (batch: PartitionBatch) => Promise<void>
   /** Whether the application has called `stop` or `disconnect`. */
   readonly isStopRequested: () => boolean
@@ -55,7 +53,6 @@ async function callEachMessage(
       throw error
     }
     batch.markHandled(record.offset)
-    deps.handover?.firstHandled.record(topic)
     commits.countResolved(batch, 1)
     if (commits.isAutomatic && commits.isDue) await commits.commitResolved()
   }
@@ -84,7 +81,6 @@ async function callEachBatch(
   const resolve = (offset: number): void => {
     commits.countResolved(batch, offset - (resolved ?? first.offset - 1))
     resolved = offset
-    if (offset >= first.offset) deps.handover?.firstHandled.record(topic)
     if (!hasEnded && offset >= first.offset) batch.markHandled(Math.min(offset, last.offset))
     // Some handlers pause the partition and return at once. They call `resolveOffset` later, from background work.
     else if (hasEnded && !autoResolve) seekPast(offset)

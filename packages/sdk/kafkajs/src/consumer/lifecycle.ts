@@ -1,5 +1,5 @@
 import type { Health } from '@millrace/client'
-import type { ClientTimer, StartHandover } from '@millrace/client/internal'
+import type { ClientTimer } from '@millrace/client/internal'
 import { refuse } from './arguments.ts'
 import { EVENTS } from './events.ts'
 import { fields, mayRestart, shouldRestart } from './failures.ts'
@@ -44,15 +44,14 @@ export class Lifecycle {
     return { ready: false, live: crashed?.restart ?? true, reason: `group ${config.groupId}: ${state}` }
   }
 
-  /** A restart passes the crashed runner's `handover`, so that partitions without a commit keep their start. */
-  async run(config: ConsumerRunConfig, handover: StartHandover | null = null): Promise<void> {
+  async run(config: ConsumerRunConfig): Promise<void> {
     const { logger } = this.deps.session
     const { groupId } = this.deps.config
     if (this.isRunning) return logger.warn('run() has no effect on a consumer that is already running', { groupId })
     this.cancelRestart()
     logger.info('Starting', { groupId })
     const { epoch } = this
-    const runner = new Runner({ ...this.deps, subscriptions: new Map(this.deps.subscriptions) }, config, handover)
+    const runner = new Runner({ ...this.deps, subscriptions: new Map(this.deps.subscriptions) }, config)
     this.runner = runner
     const ended = runner.ended.then(async (error) => {
       if (error !== null) await this.crash(error, config, epoch)
@@ -97,7 +96,6 @@ export class Lifecycle {
     const { logger, emitter, retry, world } = this.deps.session
     const { groupId } = this.deps.config
     const { name, message, stack, retryCount, retryTime = retry.initialRetryTime } = fields(error)
-    const handover = this.runner?.handover
     const isCancelled = (): boolean => epoch !== this.epoch
     logger.error(`Crash: ${name}: ${message}`, { groupId, retryCount, stack })
     if (!isCancelled()) {
@@ -109,7 +107,7 @@ export class Lifecycle {
     emitter.emit(EVENTS.CRASH, { error, groupId, restart })
     if (!restart || isCancelled()) return
     logger.error(`Restarting the consumer in ${retryTime}ms`, { groupId, retryCount, retryTime })
-    this.restartTimer = world.after(retryTime, () => void this.run(config, handover))
+    this.restartTimer = world.after(retryTime, () => void this.run(config))
   }
 
   private cancelRestart(): void {

@@ -9,7 +9,7 @@ import type {
   SkippedOffsets,
   TopicPartition,
 } from '@millrace/client'
-import { STALL_TIMEOUT_MS, StartHandover } from '@millrace/client/internal'
+import { STALL_TIMEOUT_MS } from '@millrace/client/internal'
 import { protocolError } from '../error-mapping.ts'
 import { numberOption, retryTime } from '../retry.ts'
 import type { Session } from '../session.ts'
@@ -21,7 +21,6 @@ import { EVENTS } from './events.ts'
 import type { FailingMessages } from './failing-messages.ts'
 import { crashError, fields, isRebalanceError, mayRestart } from './failures.ts'
 import { callHandler, type HandlerDeps } from './handlers.ts'
-import { withHandover } from './handover.ts'
 import { describeBatch } from './messages.ts'
 import { PartitionControls } from './partition-controls.ts'
 import type { ConsumerConfig, ConsumerRunConfig } from './types.ts'
@@ -54,8 +53,6 @@ export class Runner {
   private readonly deps: RunnerDeps
   private readonly config: ConsumerRunConfig
   private readonly commits: Commits
-  /** Replaces the commit of start offsets if `autoCommit` and `commitStart` are off. */
-  readonly handover: StartHandover | null
   private readonly handlerDeps: HandlerDeps
   private readonly firstJoin = Promise.withResolvers<void>()
   /** Resolves when commits no longer have to wait for the first join. */
@@ -78,7 +75,7 @@ export class Runner {
   private failure: Error | null = null
   private failedMs: number | null = null
 
-  constructor(deps: RunnerDeps, config: ConsumerRunConfig, inherited: StartHandover | null) {
+  constructor(deps: RunnerDeps, config: ConsumerRunConfig) {
     const { session } = deps
     const { groupId } = deps.config
     const concurrency = Math.max(
@@ -89,14 +86,9 @@ export class Runner {
     this.config = config
     this.joinStartMs = session.world.wallMs()
     this.member = { groupId, memberId: '', groupGenerationId: -1 }
-    const readsLatest = [...deps.subscriptions.values()].includes('latest')
-    const needsHandover = readsLatest && config.autoCommit === false && config.commitStart !== true
-    const handover = needsHandover ? (inherited ?? new StartHandover(session.world)) : null
-    this.handover = handover
     const consumer = this.createConsumer(concurrency)
-    consumer.useHandover(handover)
     const onCommit = (topics: unknown): void => session.emitter.emit(EVENTS.COMMIT_OFFSETS, { ...this.member, topics })
-    const commits = new Commits({ session, groupId, consumer, handover, onCommit, fail: this.fail }, config)
+    const commits = new Commits({ session, groupId, consumer, onCommit, fail: this.fail }, config)
     const controls = new PartitionControls({
       consumer,
       commitsSeeks: commits.isAutomatic,
@@ -112,7 +104,6 @@ export class Runner {
       logger: session.logger,
       commits,
       controls,
-      handover,
       heartbeat: this.heartbeat,
       isStopRequested: () => this.isStopRequested,
     }
@@ -186,11 +177,12 @@ export class Runner {
         ...groupOptions(config, concurrency),
         topics,
         from,
-        onOutOfRange: from,
+        // `fromBeginning` says where a new group starts. A group that fell behind must not skip the retained messages.
+        onOutOfRange: (topic) => (from(topic) === 'earliest' ? 'earliest' : 'nearest'),
         // Without this commit, a rebalance or crash before a partition's first commit would skip to its new end.
         commitStart: (topic) =>
-          (this.commits.isAutomatic || this.config.commitStart === true) && from(topic) === 'latest',
-        assignor: assigners.map((assigner) => withHandover(toAssignor(assigner, topics, this.fail), this.handover)),
+          (this.commits.isAutomatic || this.config.commitStart !== false) && from(topic) === 'latest',
+        assignor: assigners.map((assigner) => toAssignor(assigner, topics, this.fail)),
         onMembership: (event) => this.onMembership(event),
         onFetch: (event) => this.onFetch(event),
         // Rebalancing is eager, so each event assigns or revokes all partitions.
@@ -266,7 +258,6 @@ export class Runner {
     await this.announced
     if (batch.interruption !== null) return
     if (!this.config.eachMessage && !this.config.eachBatch) return this.consumer.pause(batch)
-    this.handover?.firstDelivered.record(batch.topic)
     const description = describeBatch(batch)
     const startMs = this.deps.session.world.wallMs()
     emitter.emit(EVENTS.START_BATCH_PROCESS, description)

@@ -124,8 +124,8 @@ export type ConsumerRunConfig = {
   /** Commits after each batch. Default true. */
   autoCommit?: boolean
   /**
-   * Commits each partition's start position even with `autoCommit: false`, so that no restart or outage before the
-   * application's first commit skips messages. Default false. KafkaJS does not have this option.
+   * Whether to commit each partition's start position even with `autoCommit: false`. If false, a restart or rebalance
+   * before the application's first commit skips to the end, as in KafkaJS, which lacks this option. Default true.
    */
   commitStart?: boolean
   /** Also commits within a batch, after this many milliseconds. */

@@ -19,15 +19,15 @@ export function producerOptions(
   kafka: KafkaConfig,
   config: ProducerConfig,
 ): ProducerOptions & Required<Pick<ProducerOptions, 'retryDelay' | 'deliveryTimeoutMs'>> {
-  const idempotent = !!config.idempotent
+  const isRequired = !!config.idempotent
   const retry = resolveRetry(kafka.retry, config.retry)
-  if (idempotent && retry.retries < 1)
+  if (isRequired && retry.retries < 1)
     throw new KafkaJSNonRetriableError('An idempotent producer needs retries. Raise retry.retries above 0.')
-  const isUnlimited = idempotent && (config.retry?.retries ?? kafka.retry?.retries) === undefined
+  const isUnlimited = isRequired && (config.retry?.retries ?? kafka.retry?.retries) === undefined
   const maxInFlight = Math.ceil(numberOption('maxInFlightRequests', config.maxInFlightRequests, 0))
   const responseTimeoutMs = requestTimeoutMs(kafka)
   return {
-    idempotent,
+    idempotent: Boolean((config.idempotent as unknown) ?? retry.retries > 0),
     lingerMs: 0,
     responseTimeoutMs,
     deliveryTimeoutMs: Math.max(MIN_DELIVERY_TIMEOUT_MS, OUTAGE_FACTOR * retryBudgetMs(retry) + responseTimeoutMs),

@@ -57,6 +57,10 @@ interface Connected {
   readonly router: Router
   readonly options: ProducerOptions
   readonly producer: NativeProducer
+  /** Takes the sends with `acks` 0 or 1 if `producer` is idempotent. It is created for the first such send. */
+  plain?: NativeProducer
+  /** The topics whose latest send went to `plain`. */
+  readonly plainTopics: Set<string>
   /**
    * The native transactional producer. It is not created until the first transaction, because it fences other producers
    * with the same transactional ID.
@@ -76,6 +80,7 @@ class ProducerAdapter {
   private readonly options: ReturnType<typeof producerOptions>
   private readonly routing: RouterOptions
   private readonly transactionalId: string | undefined
+  private readonly requiresIdempotence: boolean
   private current: Connected | null = null
   private disconnecting: Promise<void> | null = null
   private disconnectCount = 0
@@ -84,6 +89,7 @@ class ProducerAdapter {
     this.session = session
     this.options = producerOptions(context.config, config)
     this.transactionalId = config.transactionalId
+    this.requiresIdempotence = !!config.idempotent
     this.routing = {
       world: session.world,
       partitioner: (config.createPartitioner ?? Partitioners.DefaultPartitioner)(),
@@ -110,9 +116,8 @@ class ProducerAdapter {
   health(): Health {
     if (this.disconnecting !== null || !this.session.isConnected)
       return { ready: false, live: true, reason: 'producer: not connected' }
-    const { producer, transactional } = this.connected()
-    const health = transactional?.health()
-    return health?.ready === false ? health : producer.health()
+    const { producer, plain, transactional } = this.connected()
+    return [transactional?.health(), plain?.health()].find((health) => health?.ready === false) ?? producer.health()
   }
 
   sender(transaction?: OpenTransaction): Sender {
@@ -168,17 +173,36 @@ class ProducerAdapter {
   ): Promise<RecordMetadata[]> {
     transaction?.handle.checkActive()
     for (const entry of batch) checkMessages(entry)
-    const options = toSendOptions(settings, this.options.idempotent === true || transaction !== undefined)
-    const { router, producer } = this.connected()
+    const options = toSendOptions(settings, this.requiresIdempotence || transaction !== undefined)
+    const { router } = this.connected()
+    const producer = transaction?.producer ?? this.producerFor(options?.acks ?? 'all')
     const writer = transaction?.writer ?? producer
+    const before = transaction === undefined ? this.switchTo(producer, batch) : undefined
     try {
-      const sending = router.route(batch, (records) => writer.sendAll(records, options))
+      const sending = router.route(batch, (records) => writer.sendAll(records, options), before)
       transaction?.handle.track(sending)
       const sent = await sending
-      return options?.acks === 0 ? [] : toRecordMetadata(transaction?.producer ?? producer, sent)
+      return options?.acks === 0 ? [] : toRecordMetadata(producer, sent)
     } catch (error) {
       throw this.session.failure(error)
     }
+  }
+
+  private producerFor(acks: 'all' | 1 | 0): NativeProducer {
+    const connected = this.connected()
+    if (acks === 'all' || this.options.idempotent === false) return connected.producer
+    return (connected.plain ??= this.session.client.producer({ ...connected.options, idempotent: false }))
+  }
+
+  /** If a topic changes between the two producers, returns a function that waits for the other, to keep the order. */
+  private switchTo(next: NativeProducer, batch: readonly TopicMessages[]): (() => Promise<void>) | undefined {
+    const { producer, plain, plainTopics } = this.connected()
+    if (plain === undefined) return undefined
+    const isPlain = next === plain
+    if (batch.every(({ topic }) => plainTopics.has(topic) === isPlain)) return undefined
+    for (const { topic } of batch) plainTopics[isPlain ? 'add' : 'delete'](topic)
+    // The earlier sends report their own errors.
+    return () => (isPlain ? producer : plain).flush().catch(() => undefined)
   }
 
   private connected(): Connected {
@@ -200,7 +224,7 @@ class ProducerAdapter {
       return this.options.retryDelay(attempt)
     }
     const options = { ...this.options, retryDelay }
-    return { router, options, producer: client.producer(options) }
+    return { router, options, producer: client.producer(options), plainTopics: new Set() }
   }
 
   private async close(): Promise<void> {

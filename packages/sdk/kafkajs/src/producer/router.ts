@@ -46,12 +46,12 @@ export class Router {
 
   /**
    * Chooses a partition for each message, and passes the resulting records to `write`. If any message fails in this
-   * step, none is passed on.
+   * step, none is passed on. `before` runs after earlier sends to the topics were passed on, and delays this one.
    */
-  route<T>(batch: readonly TopicMessages[], write: Write<T>): Promise<T> {
+  route<T>(batch: readonly TopicMessages[], write: Write<T>, before?: () => Promise<void>): Promise<T> {
     const topics = batch.map(({ topic }) => this.freshMetadata(topic))
-    return topics.includes(null)
-      ? this.routeLater(batch.map(snapshot), write)
+    return topics.includes(null) || before !== undefined
+      ? this.routeLater(batch.map(snapshot), write, before)
       : write(this.toRecords(batch, topics as TopicMetadata[]))
   }
 
@@ -76,13 +76,18 @@ export class Router {
       : null
   }
 
-  private async routeLater<T>(batch: readonly TopicMessages[], write: Write<T>): Promise<T> {
+  private async routeLater<T>(
+    batch: readonly TopicMessages[],
+    write: Write<T>,
+    before?: () => Promise<void>,
+  ): Promise<T> {
     const earlier = batch.flatMap(({ topic }) => this.waiting.get(topic) ?? [])
     const lookups = Promise.all(batch.map(({ topic }) => this.waitForMetadata(topic)))
     const turn = Promise.withResolvers<void>()
     for (const { topic } of batch) this.waiting.set(topic, turn.promise)
     try {
       await Promise.allSettled([lookups, ...earlier])
+      if (before !== undefined) await before()
       // The write is not awaited, so that the next send does not wait for this acknowledgement.
       return write(this.toRecords(batch, await lookups))
     } finally {

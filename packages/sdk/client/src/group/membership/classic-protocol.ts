@@ -292,8 +292,6 @@ export class ClassicProtocolMember implements Membership {
       this.deps.session.confirmed(sentMs, this.sessionMs)
       this.hasJoined = true
       this.work.assigned(userData)
-      if (typeof this.settings.assignor !== 'string')
-        for (const own of this.settings.assignor) own.onUserData?.(userData)
       this.completeJoin(joined, partitions)
       if (mayInherit && (joined.skipAssignment || joined.leader !== joined.memberId))
         void this.checkInherited(partitions)

@@ -41,13 +41,11 @@ export interface Assignor {
    * unless it is `retriable`.
    */
   assign(input: AssignorInput): AssignorResult | Promise<AssignorResult>
-  /** @internal Receives the user data of each assignment, before its partitions start. */
-  onUserData?(userData: Uint8Array | null): void
 }
 
 export const ASSIGNOR: argument.Validator = objectOf<Assignor>(
   'an assignor',
-  { name: nonEmpty, metadata: optional(callback), assign: callback, onUserData: optional(callback) },
+  { name: nonEmpty, metadata: optional(callback), assign: callback },
   { open: true },
 )
 

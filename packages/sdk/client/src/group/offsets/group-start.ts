@@ -9,29 +9,34 @@ import { KafkaError } from '../../errors.ts'
 import { withRetries } from '../../retry.ts'
 import type { GroupSettings } from '../options.ts'
 import type { GroupOffsets } from './group-offsets.ts'
-import { type IdentifiedTopic, type StartHandover, topicKey } from './start-handover.ts'
-import { earlierOrigin, FIRST_COMMIT_MS, type Origin, startOf } from './start-rule.ts'
 
 /**
  * The format of the offset metadata that `GroupStart.mark` writes: the topic's initial partition count, optionally
  * followed by the group's start time and a checksum of the subscription.
  */
 const MARK = /^partitions=(\d+)(?: since=(\d+) topics=(\w+))?$/
-/** Replaces the checksum if the start time applies only to the offset's own topic. */
+/** Offsets that version 0.4 stored have this in place of the checksum if the start time applies only to their topic. */
 const OWN_TOPIC = 'own'
+
+type IdentifiedTopic = Omit<IdentifiedPartition, 'partition'>
+
+/** When a group began to read a topic. Commits spread it, and the lowest value of each field wins. */
+interface Origin {
+  /** How many partitions the topic had then. */
+  readonly partitions: number
+  /** The time in milliseconds since the Unix epoch, or infinity if it is not recorded. */
+  readonly sinceMs: number
+}
 
 /** Whether the metadata of an offset comes from the client rather than from the application. */
 export function isStartMark(metadata: string): boolean {
   return MARK.test(metadata)
 }
 
-/** Gathers the facts for `startOf` from metadata, committed offsets and rebalances, and records them in commits. */
+/** Decides where a group starts in a partition without a committed offset, and records the facts for that in commits. */
 export class GroupStart {
-  /** Set if only the application may commit. Its commits then carry the start time for the topic's other partitions. */
-  handover: StartHandover | null = null
   /** What the committed offsets say, by `topicKey`. A topic that is not in this map has no commits. */
   private readonly committed = new Map<string, Origin>()
-  private beganMs = 0
   private readonly cluster: Cluster
   private readonly offsets: GroupOffsets
   private readonly settings: Pick<GroupSettings, 'from' | 'topics' | 'commitStart'>
@@ -56,21 +61,10 @@ export class GroupStart {
     this.subscription = crc32c(Buffer.from(settings.topics.map(String).toSorted().join())).toString(16)
   }
 
-  useHandover(handover: StartHandover): void {
-    this.handover = handover
-    handover.origins = () =>
-      Array.from(this.initialTopics, ([topic, initial]) => {
-        const { topicId } = this.cluster.cachedTopic(topic) ?? initial
-        const { partitions, sinceMs } = this.origin({ topic, topicId })
-        return { topic, topicId, partitions, sinceMs: Math.min(sinceMs, this.beganMs) }
-      })
-  }
-
   /** Records which partitions exist. Called before the member joins its group. */
   async recordPartitions(topics: readonly string[], signal: AbortSignal): Promise<void> {
     if (this.settings.from === 'earliest') return
-    this.beganMs = this.handover?.beganMs ?? Math.floor(this.cluster.world.wallMs())
-    if (this.handover !== null) this.handover.beganMs = this.beganMs
+    const beganMs = Math.floor(this.cluster.world.wallMs())
     const errors = await withRetries('topics', this.cluster.retryPolicy(signal), () => this.cluster.update(topics))
     for (const topic of topics) {
       const { topicId = ZERO_UUID, partitions = null } = this.cluster.cachedTopic(topic) ?? {}
@@ -79,7 +73,7 @@ export class GroupStart {
       this.initialTopics.set(topic, { topicId, partitions: partitions?.length ?? unknown })
     }
     if (this.settings.topics.some((topic) => topic instanceof RegExp || this.cluster.cachedTopic(topic) === null))
-      this.since.member = this.beganMs
+      this.since.member = beganMs
   }
 
   /**
@@ -99,30 +93,25 @@ export class GroupStart {
     }
   }
 
+  /** With `from: 'latest'`, a partition starts at the first record that was written after the group began. */
   startPosition(topicPartition: IdentifiedPartition): StartPosition {
     const { topic, partition } = topicPartition
     if (this.from(topic) === 'earliest') return 'earliest'
     const { partitions, sinceMs } = this.origin(topicPartition)
+    // Producers may write to an added partition before the group discovers it (KIP-1327).
+    if (partition >= partitions) return 'earliest'
     // The group's start time applies to all topics, because one may have been created while no member was running.
-    const groupSinceMs = this.since.group < this.since.member ? this.since.group : Infinity
-    const hasCommits = groupSinceMs < Infinity || this.committed.has(topicKey(topicPartition))
-    const { readMs = 0, handledMs = 0, triesToCommit = false } = this.handover?.findTopic(topicPartition) ?? {}
-    return startOf({
-      partition,
-      partitions,
-      sinceMs: Math.min(sinceMs, groupSinceMs),
-      commits: hasCommits || triesToCommit ? 'yes' : handledMs > FIRST_COMMIT_MS ? 'never' : 'not yet',
-      readMs,
-      handedOver: this.handover?.find(topicPartition),
-      hasLeader: this.cluster.leader(topic, partition) >= 0,
-      wallMs: Math.floor(this.cluster.world.wallMs()),
-    })
+    const timestamp = Math.min(sinceMs, this.since.group < this.since.member ? this.since.group : Infinity)
+    if (timestamp < Infinity) return { timestamp }
+    // Producers may write to the next leader before this member can look up the end.
+    return this.cluster.leader(topic, partition) >= 0
+      ? 'latest'
+      : { timestamp: Math.floor(this.cluster.world.wallMs()) }
   }
 
   /** Starts a partition again after its topic was recreated, because the deleted topic's offsets do not apply. */
   restart(owner: OwnedPartition): void {
     owner.committed = -1
-    if (this.handover !== null) owner.startOffset = owner.cursor.queue.handled
     owner.firstUncommitted = null
     owner.mustCommitStart = this.mustCommit(owner.topic)
   }
@@ -162,12 +151,11 @@ export class GroupStart {
    */
   mark(topicPartition: IdentifiedPartition): { readonly metadata?: string } {
     if (this.from(topicPartition.topic) === 'earliest') return {}
-    const { partitions, sinceMs } = this.origin(topicPartition)
+    const { partitions } = this.origin(topicPartition)
     if (partitions === Infinity) return {}
-    const ofGroup = Math.min(this.since.member, this.since.group)
-    const ofTopic = this.handover === null ? Infinity : Math.min(sinceMs, this.beganMs)
-    const [since, scope] = ofTopic < ofGroup ? [ofTopic, OWN_TOPIC] : [ofGroup, this.subscription]
-    return { metadata: `partitions=${partitions}${since === Infinity ? '' : ` since=${since} topics=${scope}`}` }
+    const sinceMs = Math.min(this.since.member, this.since.group)
+    const since = sinceMs === Infinity ? '' : ` since=${sinceMs} topics=${this.subscription}`
+    return { metadata: `partitions=${partitions}${since}` }
   }
 
   /**
@@ -182,6 +170,14 @@ export class GroupStart {
     const initial = this.initialTopics.get(topic.topic)
     const isNew = initial === undefined || areOfDifferentTopics(initial.topicId, topic.topicId)
     const own = { partitions: isNew ? 0 : initial.partitions, sinceMs: Infinity }
-    return earlierOrigin(earlierOrigin(own, this.committed.get(topicKey(topic))), this.handover?.findTopic(topic))
+    return earlierOrigin(own, this.committed.get(topicKey(topic)))
   }
+}
+
+function topicKey({ topic, topicId }: IdentifiedTopic): string {
+  return `${topic} ${topicId}`
+}
+
+function earlierOrigin(a: Origin, b: Origin = a): Origin {
+  return { partitions: Math.min(a.partitions, b.partitions), sinceMs: Math.min(a.sinceMs, b.sinceMs) }
 }
