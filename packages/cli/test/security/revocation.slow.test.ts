@@ -1,22 +1,40 @@
-import type { IncomingMessage } from 'node:http'
-import { request } from 'node:https'
+import { type IncomingMessage, request } from 'node:http'
 import { createClient, type ScramMechanism, text } from '@millrace/client'
 import { ClusterAuthenticator } from '@millrace/http-auth'
+import { MemoryLogger } from '@millrace/runtime'
 import { createTestCluster } from '@millrace/testing'
 import { afterAll, expect, it, onTestFinished } from 'vitest'
+import { loginAuth } from '../../src/console/login-auth.ts'
+import { openConsole } from '../../src/console/open-console.ts'
 import { connectTo, input, propertiesFile, run } from '../command.ts'
 
 const [SHA_256, SHA_512] = ['SCRAM-SHA-256', 'SCRAM-SHA-512'] as const
 const cluster = await createTestCluster({
   nodes: 3,
-  console: true,
   topics: { salaries: { partitions: 3 } },
   acls: [
     { principal: 'User:*', resourceType: 'topic', resourceName: 'salaries', operation: 'read' },
     { principal: 'User:root', resourceType: 'cluster', resourceName: 'kafka-cluster', operation: 'alter' },
   ],
 })
-afterAll(() => cluster.close())
+const { connection } = cluster
+const client = createClient(connection)
+const sasl = { mechanism: SHA_512, username: 'console', password: 'secret' }
+const authenticator = loginAuth({ ...connection, sasl }, null)
+const standaloneConsole = await openConsole({
+  host: '127.0.0.1',
+  port: 0,
+  client,
+  connection,
+  authenticator,
+  log: new MemoryLogger(),
+  schemas: null,
+  serve: null,
+})
+afterAll(async () => {
+  await standaloneConsole.close()
+  await cluster.close()
+})
 
 /** Waits until every node has applied the changes so far. */
 async function settle(): Promise<void> {
@@ -71,9 +89,7 @@ async function consoleSession(name: string, password: string): Promise<() => Pro
 function send(path: string, { method = 'GET', body = '', cookie = '' }): Promise<IncomingMessage> {
   const headers = { cookie, 'content-type': 'application/x-www-form-urlencoded' }
   return new Promise((resolve, reject) =>
-    request(new URL(path, cluster.console), { method, headers, ca: cluster.ca ?? '' }, (response) =>
-      resolve(response.resume()),
-    )
+    request(new URL(path, standaloneConsole.url), { method, headers }, (response) => resolve(response.resume()))
       .on('error', reject)
       .end(body),
   )
@@ -87,7 +103,6 @@ it.each([
   for (const each of [name, other]) await user(['add', each], 'secret')
   const [revoked, innocent] = [await reader(name, 'secret'), await reader(other, 'secret')]
   const pages = [await consoleSession(name, 'secret'), await consoleSession(other, 'secret')]
-  const sasl = { mechanism: SHA_512, username: other, password: 'secret' }
   const standalone = new ClusterAuthenticator({ connection: { ...cluster.connection, sasl } })
   const logIn = (each: string) => standalone.checkLogin({ scheme: 'basic', user: each, password: 'secret' })
   expect(await logIn(name)).toEqual({ user: name })
@@ -95,7 +110,7 @@ it.each([
 
   await user(['add', other], 'secret')
   await user(command, 'another')
-  expect(await Promise.all(pages.map((status) => status()))).toEqual([303, 200])
+  await expect.poll(() => Promise.all(pages.map((status) => status())), { timeout: 10_000 }).toEqual([303, 200])
   await revoked.isCutOff()
   await innocent.receives(`still there, ${other}`)
   await expect.poll(() => logIn(name), { timeout: 10_000 }).toEqual({ problem: 'needs login' })
@@ -118,9 +133,12 @@ it('administrators can change and remove their own password', async () => {
   const as = (password: string) => [
     '--command-config',
     propertiesFile({
-      ...cluster.clientProperties,
-      'sasl.mechanism': SHA_256,
-      'sasl.jaas.config': `org.apache.kafka.common.security.scram.ScramLoginModule required username="root" password="${password}";`,
+      connection,
+      clientProperties: {
+        ...cluster.clientProperties,
+        'sasl.mechanism': SHA_256,
+        'sasl.jaas.config': `org.apache.kafka.common.security.scram.ScramLoginModule required username="root" password="${password}";`,
+      },
     }),
   ]
   expect(await run(['user', 'add', 'root', ...as('first')], input(['second\n']))).toMatchObject({ code: 0 })

@@ -112,4 +112,15 @@ test('a node with logins lets its users into its console over HTTPS, and shows t
   const schemas = await ask('/schemas', { cookie: cookie.split(';')[0] as string })
   expect(schemas.body).toContain('No schema is registered.')
   expect((await cluster.client.admin.listTopics()).map(({ name }) => name)).not.toContain('_schemas')
+
+  const { scram } = cluster.client.admin
+  const bob = { user: 'bob', mechanism: 'SCRAM-SHA-512', password: 'first' } as const
+  await scram.set([bob])
+  const ofBob = await eventually('the login', async () => (await ask('/login', {}, bob)).cookie || null)
+  const statuses = () =>
+    Promise.all([cookie, ofBob].map(async (each) => (await ask('/topics', { accept, cookie: each })).status))
+  await scram.set([bob])
+  expect(await statuses()).toEqual([200, 200])
+  await scram.set([{ ...bob, password: 'second' }])
+  await expect.poll(statuses).toEqual([200, 401])
 })

@@ -132,3 +132,33 @@ test('a controller applies no ACLs before it has caught up with the quorum, and 
   await other.stop()
   expect(await statusOf(restarted, '/metrics')).toBe(403)
 })
+
+test('a broker without an authorizer serves no clients while ACLs are stored, unless the setting is empty', async () => {
+  const [kafka = 0, http = 0] = await freePorts(2)
+  const nodes = new Nodes({
+    'controller.quorum.voters': '1@127.0.0.1:9091',
+    'listener.security.protocol.map': 'CLIENT:PLAINTEXT,CONTROLLER:PLAINTEXT',
+  })
+  await nodes.controller(1)
+  const start = async (settings: Settings): Promise<Node> => {
+    const node = await nodes.broker(kafka, { 'http.listener': `127.0.0.1:${http}`, ...settings })
+    await node.ready
+    return node
+  }
+  const serves = async (node: Node): Promise<readonly unknown[]> => {
+    await using client = createClient({ bootstrap: [`127.0.0.1:${kafka}`] })
+    const [described] = await Promise.allSettled([client.admin.describeCluster({ timeoutMs: 3_000 })])
+    const results = [described.status, await statusOf(node, '/readyz'), await statusOf(node, '/metrics')]
+    await node.stop()
+    return results
+  }
+  expect(await serves(await start({}))).toEqual(['fulfilled', 200, 200])
+  const secured = await start(AUTHORIZER)
+  {
+    await using own = (await secured.openCluster()).client()
+    await own.admin.acls.create([{ resourceType: 'topic', resourceName: 'a', principal: 'User:a', operation: 'read' }])
+  }
+  await secured.stop()
+  expect(await serves(await start({}))).toEqual(['rejected', 503, 503])
+  expect(await serves(await start({ 'authorizer.class.name': '' }))).toEqual(['fulfilled', 200, 200])
+})
