@@ -57,6 +57,8 @@ it.each([
   ['connectors: { c: { config: {} } }', 'no Connect worker'],
   ['acls: [{ user: x, cluster: true, prefixed: true, deny: [alter] }]', ':3: An ACL for the cluster cannot'],
   ['acls: [{ user: x, topic: x, host: build.example.com, deny: [read] }]', ':3: The host'],
+  ['acls: [{ user: x, topic: "shop.*.events", deny: [read] }]', ':3: The name'],
+  ['acls: [{ user: x, topic: x, host: 10.0.0.0/8, deny: [read] }]', ':3: The host'],
   ['acls: [{ user: x, topic: x, host: 10.0.0.0/33, deny: [read] }]', ':3: The host'],
 ])('changes nothing if the file also has %j', async (rest, message) => {
   await expect(apply(`topics:\n  fresh:\n${rest}`)).rejects.toThrow(message)
@@ -340,13 +342,6 @@ it('exports unusual names and values to a file that plans no changes', async () 
   const options = { ...target(cluster), connect: worker.request.bind(worker) }
   const { yaml, document } = await exportCluster({ ...options, prefixes: ['odd'] })
   for (const file of [document, yaml]) expect(await plan(file, options)).toMatchObject({ changes: [], extra: [] })
-})
-
-it.each(['a, b', 'shop.*.events'])('warns that an ACL for "%s" matches no topic', async (topic) => {
-  const { warnings } = await plan({
-    acls: [topic, '*', 'a.*'].map((pattern) => ({ user: 'x', topic: pattern, deny: ['read'] })),
-  })
-  expect(warnings).toEqual([expect.stringContaining('matches no topic')])
 })
 
 it('reports an extra topic that begins with the name of a streams application', async () => {

@@ -19,6 +19,27 @@ beforeAll(async () => {
 afterAll(() => cluster?.close())
 
 describe('millrace acl', () => {
+  it.each([
+    ['--topic pay-* --user eve --deny read', 'matches no topic'],
+    ['--topic * --prefixed --user eve --deny read', 'matches no topic'],
+    ['--topic pay --user user:eve --deny read', 'write "User:eve"'],
+    ['--topic pay --user Group:eve --deny read', 'has only users'],
+    ['--topic pay --user eve --deny read --host build.example', 'matches no client'],
+    ['--topic pay --user eve --deny read --host 10.0.0.0/8', 'no CIDR ranges'],
+    ['--group pay --user eve --deny read,write', 'has no operation write'],
+  ])('refuses an ACL that can never match: %s', async (args, reason) => {
+    expect(await acl('add', ...args.split(' '))).toMatchObject({ code: 1, stderr: expect.stringContaining(reason) })
+    expect((await acl('list')).stdout).not.toContain('eve')
+  })
+
+  it.each([
+    '--topic * --user * --allow describe --host ::1',
+    '--topic google/type/date.proto --user CN=*.example.com --allow describe',
+  ])('accepts an unusual ACL that can match: %s', async (args) => {
+    expect(await acl('add', ...args.split(' '))).toMatchObject({ code: 0, stderr: '' })
+    expect(await acl('remove', '--yes', ...args.split(' '))).toMatchObject({ code: 0 })
+  })
+
   it('adds ACLs, lists those that apply to a resource, and removes them', async () => {
     const rule = ['--topic', 'ord', '--prefixed', '--user', 'ann', '--allow', 'read,write']
     expect(await acl('add', ...rule)).toEqual({ code: 0, stdout: '2 ACLs were added.\n', stderr: '' })

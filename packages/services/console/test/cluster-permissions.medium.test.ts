@@ -85,6 +85,8 @@ const RULE = {
 const rules = (): Promise<readonly unknown[]> => cluster.client.admin.acls.list({ resourceName: 'secrets' })
 
 it('adds and removes ACLs for an authorized user', async () => {
+  const unmatchable = await request('ada', '/access/add', { rule: JSON.stringify({ ...RULE, host: 'build.example' }) })
+  expect(JSON.stringify(unmatchable)).toContain('matches no client')
   expect(await request('ada', '/access/add', { rule: JSON.stringify(RULE) })).toEqual({
     status: 200,
     body: { message: 'The ACL was added: bob may read and write topic secrets.' },

@@ -47,6 +47,8 @@ export type {
   TargetOptions,
 } from './apply/types.ts'
 export { inferSchemaType } from './schema-type.ts'
+export { checkAcls } from './unmatchable-acls.ts'
+export { aclWarnings } from './apply/resources/unmatched.ts'
 export { findSharedPrefix } from './shared-prefix.ts'
 export { readTopology, StreamsApplications } from './streams-applications.ts'
 export { isPublicSetting } from './secret-settings.ts'

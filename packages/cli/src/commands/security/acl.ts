@@ -1,6 +1,6 @@
 import { MillraceError } from '@millrace/base'
 import { type Acl, type AclFilter, aclsFor, type Admin, type ApplicationKind, type NewAcl } from '@millrace/client'
-import { findSharedPrefix } from '@millrace/operations'
+import { aclWarnings, checkAcls, findSharedPrefix } from '@millrace/operations'
 import { confirm, type ConfirmOptions } from '../../confirm.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { UsageError } from '../../failure.ts'
@@ -63,6 +63,8 @@ export async function addAcls(options: AclOptions): Promise<void> {
   const acls = buildAcls(options)
   if (options.dryRun === true) return printAcls(acls, options)
   await withClient(options, async (client) => {
+    await checkAcls(client.admin, acls)
+    for (const text of new Set(acls.flatMap((acl) => [...aclWarnings(acl)]))) note(`The ACL ${text}`)
     if (options.for === 'streams') await checkPrefix(client.admin, options.name ?? '', toPrincipal(options.user ?? ''))
     await client.admin.acls.create(acls)
     if (options.json === true) return acls.forEach(printJson)

@@ -1,3 +1,4 @@
+import { checkAcls } from '@millrace/operations'
 import { type Change, type ChangeRequest, buildUrl, PageError } from '../page.ts'
 import { decodeAcl } from './acl-panels.ts'
 import { expandAcls, type AclGroup, aclText, userText } from './acls.ts'
@@ -6,7 +7,9 @@ const addAcl: Change = {
   path: '/access/add',
   make: async (request) => {
     const acl = toAclGroup(request)
-    await request.visitor.client.admin.acls.create(expandAcls(acl))
+    const { admin } = request.visitor.client
+    await checkAcls(admin, expandAcls(acl))
+    await admin.acls.create(expandAcls(acl))
     return { message: `The ACL was added: ${aclText(acl)}.`, to: pageUrl(acl) }
   },
 }

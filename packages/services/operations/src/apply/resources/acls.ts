@@ -1,8 +1,8 @@
-import { isIP } from 'node:net'
 import { getOrInsert } from '@millrace/base'
 import type { Acl, Admin } from '@millrace/client'
 import { LONG_TIMEOUT } from '../../cluster-view.ts'
 import { findSharedPrefix, ownsPrefix } from '../../shared-prefix.ts'
+import { findUnmatchableAcls } from '../../unmatchable-acls.ts'
 import type { AclSpec } from '../file/cluster-file.ts'
 import { ACL_RESOURCE_KEYS, aclName, hasPrefix, toUser } from '../file/names.ts'
 import { locationText } from '../file/problems.ts'
@@ -15,6 +15,8 @@ import { aclWarnings } from './unmatched.ts'
 interface State {
   readonly existing: ReadonlyMap<string, Acl>
   readonly authorizer: AuthorizerSettings
+  /** The declared ACLs that can never match, with the reason. */
+  readonly unmatchable: ReadonlyMap<Acl, string>
   /** The cluster's topics, if the file has a streams application. */
   readonly topics: readonly { readonly name: string }[]
 }
@@ -24,6 +26,10 @@ export const acls: Resource<State> = {
 
   read: async ({ admin }, file) => ({
     existing: await readAcls(admin),
+    unmatchable: await findUnmatchableAcls(
+      admin,
+      Array.from(file.acls.declared.values(), ({ acl }) => acl),
+    ),
     authorizer: await readAuthorizerSettings(admin),
     topics: file.applications.some(({ kind }) => kind === 'streams') ? await admin.listTopics() : [],
   }),
@@ -62,8 +68,8 @@ export const acls: Resource<State> = {
       const { acl, at } = entry[1]
       // Validate only the ACLs to be created, so that a file can still keep or delete an existing ACL that would fail
       // this check.
-      const problem = creationProblem(acl)
-      if (problem !== null) problems.add(at, problem)
+      const problem = state.unmatchable.get(acl)
+      if (problem !== undefined) problems.add(at, problem)
       addStep(
         entry,
         'create',
@@ -109,14 +115,6 @@ function checkPrefixes({ existing, topics }: State, { file, problems }: Planning
     const accept = 'To accept the overlap, list the ACLs of the application under acls instead.'
     problems.add(at, `${shared.message} ${shared.fix} ${accept}`)
   }
-}
-
-function creationProblem({ resourceType, patternType, host }: Acl): string | null {
-  if (resourceType === 'cluster' && patternType === 'prefixed') return 'An ACL for the cluster cannot be prefixed.'
-  const [, address = '', bits = '0'] = /^\[?(.*?)\]?(?:\/(\d+))?$/.exec(host) ?? []
-  const family = isIP(address)
-  if (host === '*' || (family !== 0 && Number(bits) <= (family === 4 ? 32 : 128))) return null
-  return `The host "${host}" matches no client. Write an IP address, or "*" for all.`
 }
 
 function owners({ principal, resourceType, resourceName }: Acl): readonly string[] {
