@@ -44,6 +44,12 @@ interface HandshakeDeps {
 
 type ServerWithContext = Server & { readonly _sharedCreds?: { context: { setAllowPartialTrustChain?(): void } } }
 
+/** Applies the option of this name, which Node's server does not pass on to its context. */
+export function allowPartialTrustChain(server: Server): void {
+  const { _sharedCreds: credentials } = server as ServerWithContext
+  credentials?.context.setAllowPartialTrustChain?.()
+}
+
 interface Unfinished {
   readonly socket: Socket
   readonly startMs: number
@@ -64,21 +70,14 @@ export class Handshakes {
     this.deps = deps
     const { listener, keys, log, limits, options } = deps
     this.server = createServer({ ...keys.options, ...options, handshakeTimeout: limits.handshakeTimeoutMs })
-    this.allowPartialTrustChain()
+    allowPartialTrustChain(this.server)
     this.server.on('tlsClientError', (error, socket) => closeAfterFailure(log, listener, error, socket))
     this.server.on('secureConnection', (socket) => this.finish(socket))
   }
 
   keysChanged(): void {
     this.server.setSecureContext(this.deps.keys.options)
-    this.allowPartialTrustChain()
-  }
-
-  /** Applies the option of this name, which Node's server does not pass on to its context. */
-  private allowPartialTrustChain(): void {
-    if (this.deps.options.allowPartialTrustChain !== true) return
-    const { _sharedCreds: credentials } = this.server as ServerWithContext
-    credentials?.context.setAllowPartialTrustChain?.()
+    allowPartialTrustChain(this.server)
   }
 
   /** Starts a handshake. On success, `finished` receives the TLS socket. On failure, the connection is closed. */

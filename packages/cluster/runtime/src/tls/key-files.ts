@@ -38,6 +38,9 @@ export async function readKeyMaterial(settings: TlsSettings): Promise<KeyMateria
     cert: certificates.join('\n'),
     minVersion: versions.includes('TLSv1.2') ? 'TLSv1.2' : 'TLSv1.3',
     maxVersion: versions.includes('TLSv1.3') ? 'TLSv1.3' : 'TLSv1.2',
+    // Trust every certificate in the truststore, as Java does. By default, OpenSSL trusts only self-signed ones, and
+    // only one of those that have the same subject.
+    allowPartialTrustChain: true,
   }
   if (truststore !== null) options.ca = [...(await readTruststore(truststore))]
   if (settings.cipherSuites !== null) options.ciphers = cipherList(settings.cipherSuites)

@@ -3,6 +3,7 @@ import { duplexPair } from 'node:stream'
 import { connect, createServer, type TLSSocket } from 'node:tls'
 import type { NodeCertificates } from '@millrace/base'
 import { formatSubject } from '@millrace/certificates'
+import { allowPartialTrustChain } from './handshakes.ts'
 import type { KeyMaterial } from './key-files.ts'
 
 /**
@@ -87,6 +88,7 @@ function loopbackHandshakeProblem(options: KeyMaterial['options']): Promise<stri
     const verdict = ({ authorized, authorizationError }: TLSSocket): string | null =>
       authorized ? null : String(authorizationError)
     const server = createServer({ ...options, requestCert: true, rejectUnauthorized: false })
+    allowPartialTrustChain(server)
     const client = connect({
       ...options,
       socket: near,

@@ -43,9 +43,6 @@ export class SecureStreams implements Pick<ByteStreams, 'listen'> {
     const options = {
       requestCert: clientAuth !== 'none',
       rejectUnauthorized: clientAuth === 'required',
-      // Trust every certificate in the truststore, as Java does. By default, OpenSSL trusts only self-signed ones, and
-      // only one of those that have the same subject.
-      allowPartialTrustChain: clientAuth !== 'none',
     }
     const handshakes = new Handshakes({ ...this.options, listener: name, options })
     const server = createServer({ ...NO_DELAY, pauseOnConnect: true }, (socket) => {

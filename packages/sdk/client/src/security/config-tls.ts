@@ -33,7 +33,8 @@ async function readTruststore(settings: ClientSettings): Promise<TlsOptions> {
   const inline = settings.get('ssl.truststore.certificates')
   const ca = inline === null ? (await readStore(settings, 'truststore'))?.certificates : pemText(inline)
   if (ca === undefined) return {}
-  if (hasCertificate(ca)) return { ca }
+  // Java trusts every certificate in a truststore, also an intermediate CA without its root.
+  if (hasCertificate(ca)) return { ca, allowPartialTrustChain: true }
   const name = inline === null ? locationKey(settings, 'truststore') : 'ssl.truststore.certificates'
   throw settings.invalid(name, ...NO_CERTIFICATE)
 }

@@ -66,6 +66,7 @@ const tlsOptions = objectOf<TlsOptions>(
     minVersion: optional(version),
     maxVersion: optional(version),
     servername: optional(text),
+    allowPartialTrustChain: optional(flag),
     checkName: optional(flag),
     rejectUnauthorized: optional(flag),
   },

@@ -18,6 +18,7 @@ import {
 export interface TlsOptions extends Pick<
   SecureContextOptions,
   | 'ca'
+  | 'allowPartialTrustChain'
   | 'cert'
   | 'key'
   | 'pfx'

@@ -25,7 +25,7 @@ it('a file for librdkafka is read, or the error names the equivalent setting', a
     'sasl.password': 'a "b"',
   }
   expect(await clientConfig(settings)).toEqual({
-    tls: { ca: ca.certificate },
+    tls: { allowPartialTrustChain: true, ca: ca.certificate },
     sasl: { mechanism: 'PLAIN', username: 'alice', password: 'a "b"' },
   })
   await expect(clientConfig({ ...settings, 'ssl.key.location': 'key.pem' })).rejects.toMatchObject({
@@ -51,7 +51,7 @@ it('a properties file has all that a client needs', async () => {
   const config = await clientConfig(path)
   expect(config).toEqual({
     bootstrap: ['kafka-1:9092', 'kafka-2:9092'],
-    tls: { ca: ca.certificate, checkName: false },
+    tls: { allowPartialTrustChain: true, ca: ca.certificate, checkName: false },
     sasl: { mechanism: 'SCRAM-SHA-512', username: 'alice', password: 'a b' },
   })
   expect(() => createClient({ bootstrap: ['127.0.0.1:1'], ...config })).not.toThrow()
@@ -126,7 +126,10 @@ it('a PKCS12 file is read with its password, and refused with another one', asyn
   const stores = join(import.meta.dirname, '../../../../core/certificates/test/stores')
   const settings = { 'security.protocol': 'SSL', 'ssl.truststore.location': join(stores, 'openssl-trusted.p12') }
   const { tls } = await clientConfig({ ...settings, 'ssl.truststore.password': 'pass-word' })
-  expect(tls).toEqual({ ca: new X509Certificate(readFileSync(join(stores, 'java.pem'))).toString() })
+  expect(tls).toEqual({
+    allowPartialTrustChain: true,
+    ca: new X509Certificate(readFileSync(join(stores, 'java.pem'))).toString(),
+  })
   await expect(clientConfig({ ...settings, 'ssl.truststore.password': 'wrong' })).rejects.toThrow(
     'cannot be read as PEM, and not as PKCS12 with ssl.truststore.password',
   )
@@ -166,12 +169,12 @@ it('certificates are used however their file was saved', async () => {
   for (const text of saved) {
     writeFileSync(path, text)
     const { tls } = await clientConfig({ 'security.protocol': 'SSL', 'ssl.truststore.location': path })
-    expect(tls).toEqual({ ca: both })
+    expect(tls).toEqual({ allowPartialTrustChain: true, ca: both })
   }
   // Write the certificate in DER format, as Windows exports it.
   writeFileSync(path, new X509Certificate(other.certificate).raw)
   const { tls } = await clientConfig({ 'security.protocol': 'SSL', 'ssl.truststore.location': path })
-  expect(tls).toEqual({ ca: other.certificate })
+  expect(tls).toEqual({ allowPartialTrustChain: true, ca: other.certificate })
 })
 
 it('a misspelled security.protocol does not mean a connection without encryption', async () => {
