@@ -3,15 +3,15 @@ import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startProcess } from './cli-process.ts'
 
-/** Runs `millrace registry` or `millrace console` as a process until it is disposed. */
+/** Runs a node, a registry or a console as a process until it is disposed. */
 export class Running implements AsyncDisposable {
   readonly child: ChildProcess
   private readonly ready: string
   lines: Record<string, unknown>[] = []
 
-  constructor(command: 'registry' | 'console', ...args: readonly string[]) {
-    this.ready = command === 'registry' ? 'schema registry ready' : 'console ready'
-    const child = startProcess(command, '--json', ...args)
+  constructor(command: 'server' | 'registry' | 'console', ...args: readonly string[]) {
+    this.ready = { server: 'node ready', registry: 'schema registry ready', console: 'console ready' }[command]
+    const child = startProcess(command, ...(command === 'server' ? [] : ['--json']), ...args)
     let text = ''
     child.stdout.on('data', (chunk: Buffer) => {
       text += chunk.toString()

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { Level } from 'level'
 import { MillraceError } from '@millrace/base'
 import { ioError } from './io-error.ts'
+import { DIRECTORY_MODE } from './disk/file-modes.ts'
 
 /** The subdirectory that holds the lock: an empty LevelDB database. */
 export const DIRECTORY_LOCK = '.millrace-lock'
@@ -21,7 +22,7 @@ export interface DirectoryLock {
 export async function lockDirectory(path: string): Promise<DirectoryLock> {
   const at = join(path, DIRECTORY_LOCK)
   try {
-    await mkdir(at, { recursive: true })
+    await mkdir(at, { recursive: true, mode: DIRECTORY_MODE })
   } catch (error) {
     throw ioError(path, error)
   }

@@ -26,6 +26,8 @@ interface ServerOptions extends SettingsOptions {
 /** Runs one node until a signal stops it. */
 export async function server(options: ServerOptions): Promise<void> {
   const heapWarning = restartWithHeapFor(options.memory)
+  // Hide all files from other users, also those of LevelDB, which takes no mode, and of a bucket in a directory.
+  process.umask(process.umask(0o077) | 0o007)
   const read = nodeSettings(options)
   const { config, withoutEffect, ignoredVariables, settings, warnings } = read
   if (options.config === undefined && settings.size === 0 && read.problems.every(({ origin }) => origin === undefined))

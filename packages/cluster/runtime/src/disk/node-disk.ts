@@ -11,6 +11,7 @@ import { Renamer } from './renamer.ts'
 import { NodeFile } from './node-file.ts'
 import { OpenInodes } from './open-inodes.ts'
 import { beginRemoval } from './unlinked-file.ts'
+import { DIRECTORY_MODE, FILE_MODE } from './file-modes.ts'
 
 const { O_CREAT, O_DSYNC, O_RDONLY, O_RDWR, O_TRUNC } = nodeFs.constants
 /** The open flags for each mode. `append` avoids O_APPEND, which would ignore the explicit write position. */
@@ -64,7 +65,7 @@ export class NodeDisk implements Disk {
       opened(error, file)
     }
     const attempt = (flags: number): void =>
-      calls.open(path, flags, 0o644, (error, fd) => {
+      calls.open(path, flags, FILE_MODE, (error, fd) => {
         if (isReadOnly(error, mode, flags)) return attempt(O_RDONLY)
         if (error !== null) return done(ioError(path, error), NO_FILE)
         nodeFs.fstat(fd, (failed, stats) => {
@@ -90,7 +91,7 @@ export class NodeDisk implements Disk {
 
   private descriptor(path: string, mode: OpenMode, flags: number): number {
     try {
-      return this.calls.openSync(path, flags, 0o644)
+      return this.calls.openSync(path, flags, FILE_MODE)
     } catch (error) {
       if (isReadOnly(error as NodeJS.ErrnoException, mode, flags)) return this.descriptor(path, mode, O_RDONLY)
       throw error
@@ -116,7 +117,7 @@ export class NodeDisk implements Disk {
   }
 
   mkdir(path: string, done: Done<void>): void {
-    nodeFs.mkdir(path, { recursive: true }, (error) => done(failure(path, error)))
+    nodeFs.mkdir(path, { recursive: true, mode: DIRECTORY_MODE }, (error) => done(failure(path, error)))
   }
 
   rename(from: string, to: string, done: Done<void>): void {

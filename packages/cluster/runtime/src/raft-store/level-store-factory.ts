@@ -10,6 +10,7 @@ import { LogExtent } from './log-extent.ts'
 import { QuorumStateFile, readQuorumState, rename, syncDirectory } from './quorum-state.ts'
 import { encodeState, sameState } from './stored-state.ts'
 import type { StoredState } from './stored-state.ts'
+import { DIRECTORY_MODE } from '../disk/file-modes.ts'
 
 /** This many damaged logs are kept for inspection; older ones are deleted. */
 const DAMAGED_LOGS_KEPT = 3
@@ -56,7 +57,7 @@ class StoreOpener {
   }
 
   async run(): Promise<RaftStore> {
-    await mkdir(this.path, { recursive: true })
+    await mkdir(this.path, { recursive: true, mode: DIRECTORY_MODE })
     await syncDirectory(dirname(this.path))
     if ((await readdir(this.path)).includes(ACCEPT_DAMAGED_LOG)) await this.acceptDamaged()
     const recorded = await readQuorumState(this.quorumPath)

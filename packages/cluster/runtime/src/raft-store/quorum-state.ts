@@ -6,6 +6,7 @@ import { NodeDisk } from '../disk/node-disk.ts'
 import { currentSystem } from '../system.ts'
 import { decodeState, encodeState } from './stored-state.ts'
 import type { StoredState } from './stored-state.ts'
+import { FILE_MODE } from '../disk/file-modes.ts'
 
 /**
  * The file has two slots, each for one version of the state. A slot fills a whole page, so that a write torn by a power
@@ -31,7 +32,7 @@ export class QuorumStateFile {
   /** Creates or replaces the file with this state. It is on disk when the promise is fulfilled. */
   static async create(path: string, state: StoredState): Promise<QuorumStateFile> {
     const temporary = `${path}.tmp`
-    const handle = await open(temporary, 'w')
+    const handle = await open(temporary, 'w', FILE_MODE)
     try {
       await writeSlot(handle, slot(state), slotAt(state.sequence))
       await writeSlot(handle, Buffer.alloc(SLOT_BYTES, ' '), slotAt(state.sequence + 1))
