@@ -125,6 +125,7 @@ export function addConsole(program: Command): void {
     .description('run the web console for any Kafka cluster')
     .option('-l, --listener <host:port>', 'address to listen on', '127.0.0.1:8080')
     .option('--login', 'require users to log in with their cluster credentials; their ACLs apply')
+    .option('--allow-http', 'accept passwords without TLS on a network address, as behind an HTTPS proxy')
     .addOption(
       new Option(
         '--registry <url>',

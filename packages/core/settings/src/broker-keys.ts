@@ -95,6 +95,11 @@ const OWN: Readonly<Record<string, Declared>> = {
     '600000',
     'The idle timeout after which a client connection is closed. A negative value disables the timeout.',
   ],
+  'console.allow.http': [
+    boolean,
+    'false',
+    'Starts the console on a network address even if it would receive passwords without TLS, as behind a proxy that terminates HTTPS.',
+  ],
   'console.listener': [
     text,
     null,

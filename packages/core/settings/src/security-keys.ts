@@ -1,4 +1,4 @@
-import { int, list, long, password, text, type Declared } from './value-rules.ts'
+import { boolean, int, list, long, password, text, type Declared } from './value-rules.ts'
 
 const STORE_FORMATS = 'PEM or PKCS12. JKS, the default in Kafka, is accepted only if the file is actually PKCS12.'
 
@@ -44,6 +44,11 @@ export const SECURITY_KEYS: Readonly<Record<string, Declared>> = {
     'The accepted audiences (aud claim) of an OAuth token (JWT); one must match. Set it explicitly to an empty value to accept any audience.',
   ],
   'sasl.oauthbearer.expected.issuer': [text, null, 'The expected issuer (iss claim) of an OAuth token (JWT).'],
+  'sasl.oauthbearer.jwks.endpoint.allow.http': [
+    boolean,
+    'false',
+    'Allows an http: URL for the signing keys on another machine. Anyone who can alter that traffic can authenticate as any user.',
+  ],
   'sasl.oauthbearer.jwks.endpoint.refresh.ms': [
     long(),
     '3600000',

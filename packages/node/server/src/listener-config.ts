@@ -1,4 +1,4 @@
-import { type Address, isLoopback } from '@millrace/base'
+import type { Address } from '@millrace/base'
 import { BROKER_KEYS, isSecurityKey, listenerKey, parseList, withoutListener } from '@millrace/settings'
 import type { BrokerListenerConfig, SecurityProtocol } from '@millrace/broker'
 import { isAllInterfaces, parseListeners, type ParsedListener, parseProtocolMap } from './listeners.ts'
@@ -21,7 +21,6 @@ export interface ListenerConfig {
   readonly security: NodeSecurity
   /** TLS and SASL settings that no listener uses. */
   readonly unused: readonly string[]
-  readonly warnings: readonly string[]
 }
 
 export interface ListenerInput {
@@ -40,7 +39,6 @@ const PROTOCOLS: readonly string[] = [
   'SASL_PLAINTEXT',
   'SASL_SSL',
 ] satisfies readonly SecurityProtocol[]
-const JWKS_URL = 'sasl.oauthbearer.jwks.endpoint.url'
 /** A config provider placeholder, which Kafka would substitute. */
 const REFERENCE = /\$\{[^}]*:[^}]*\}/
 
@@ -168,7 +166,7 @@ class ListenerReader {
     own: readonly BrokerListenerConfig[],
     { name, bind = { host: '', port: 0 } }: { readonly name: string | null; readonly bind: Address | undefined },
     protocols: Protocols,
-  ): Pick<ListenerConfig, 'security' | 'unused' | 'warnings'> {
+  ): Pick<ListenerConfig, 'security' | 'unused'> {
     const clients = own.map((listener) => ({ name: listener.name, protocol: listener.securityProtocol }))
     const peer = { name, protocol: protocols.get(name ?? '') ?? 'PLAINTEXT', bind }
     const used = new Set<string>()
@@ -187,8 +185,7 @@ class ListenerReader {
       else if (/^(ssl|sasl)\./.test(withoutListener(key)) && REFERENCE.test(value))
         this.report(key, `${key}: \${…} is not replaced in Millrace: set the value in an environment variable instead`)
     }
-    const keys = [...this.settings].filter(([key]) => withoutListener(key) === JWKS_URL && used.has(key))
-    return { security, unused, warnings: keys.flatMap(([key, { value }]) => plainUrlWarning(key, value) ?? []) }
+    return { security, unused }
   }
 
   /**
@@ -207,13 +204,6 @@ class ListenerReader {
     if (isSet) return { protocol, source: 'security.inter.broker.protocol' }
     return { protocol: first?.protocol ?? 'PLAINTEXT', source: `listener ${first?.name}` }
   }
-}
-
-/** Returns a warning if token verification keys are fetched over plain HTTP. As in Kafka, this is allowed. */
-function plainUrlWarning(key: string, value: string): string | null {
-  const url = URL.parse(value.trim())
-  if (url?.protocol !== 'http:' || isLoopback(url.hostname)) return null
-  return `${key}=${value.trim()}: anyone who can modify this traffic can authenticate as any user, because it carries the keys that verify tokens. Use https:`
 }
 
 interface FoundListeners {

@@ -1,4 +1,4 @@
-import { type Address, canonicalAddress } from '@millrace/base'
+import { type Address, canonicalAddress, isLoopback } from '@millrace/base'
 import {
   BROKER_KEYS,
   brokerConfigConflicts,
@@ -19,7 +19,7 @@ import type { BrokerListenerConfig } from '@millrace/broker'
 import { readListeners } from './listener-config.ts'
 import { isAllInterfaces, parseAddresses, parseHttpListener, parseVoters } from './listeners.ts'
 import { type ConfigProblem, parseProperties, type Property } from './properties.ts'
-import type { NodeSecurity } from './security/node-security.ts'
+import { firstSecuredListener, type NodeSecurity } from './security/node-security.ts'
 
 /** The validated configuration of a node. */
 export interface NodeConfig {
@@ -200,13 +200,12 @@ class Reader {
   private build(): NodeConfig | null {
     const nodeId = this.nodeId()
     const roles = this.roles()
-    const { own, peer, security, unused, warnings } = readListeners(roles, {
+    const { own, peer, security, unused } = readListeners(roles, {
       settings: new Map([...this.set, ...this.ofListeners]),
       hostname: this.hostname,
       report: (key, message) => this.missing(key, message),
     })
     this.withoutEffect.push(...unused)
-    this.warnings.push(...warnings)
     const controllers = this.controllers(
       roles.controller && peer !== null && nodeId !== null ? { id: nodeId, peer } : null,
     )
@@ -229,7 +228,7 @@ class Reader {
       listeners: own,
       http,
       registry: this.service('schema.registry.listener', roles),
-      console: this.service('console.listener', roles),
+      console: this.console(roles, security),
       security,
       logDirs,
       metadataDir,
@@ -330,6 +329,18 @@ class Reader {
     const address = this.address(key)
     if (address === null || broker) return address
     this.warnings.push(`${key} has no effect on a node that is only a controller: set it on a broker`)
+    return null
+  }
+
+  /** Returns the address of the console, or null if it is off or would receive passwords unencrypted. */
+  private console(roles: Pick<NodeConfig, 'broker'>, security: NodeSecurity): Address | null {
+    const address = this.service('console.listener', roles)
+    const isExposed = firstSecuredListener(security)?.[1].protocol === 'SASL_PLAINTEXT'
+    const isAllowed = /^true$/i.test(this.text('console.allow.http')?.trim() ?? '')
+    if (address === null || !isExposed || isLoopback(address.host) || isAllowed) return address
+    this.warnings.push(
+      'the console is not started, because passwords would reach it without TLS: use SASL_SSL in the first secured listener, or put console.listener on 127.0.0.1. Behind a proxy that terminates HTTPS, set console.allow.http=true',
+    )
     return null
   }
 

@@ -364,11 +364,24 @@ sasl.enabled.mechanisms=SCRAM-SHA-512
     ['https://login.example/keys', 0],
     ['http://127.0.0.1:8080/keys', 0],
     ['http://[::1]:8080/keys', 0],
-  ])('warns if token keys are fetched unencrypted: %s', (url, count) => {
+  ])('refuses to fetch token keys unencrypted, unless that is allowed: %s', (url, count) => {
     const lines = `${SASL_SSL.replace('SCRAM-SHA-512', 'OAUTHBEARER')}sasl.oauthbearer.expected.issuer=x
 sasl.oauthbearer.expected.audience=x\nlistener.name.plaintext.sasl.oauthbearer.jwks.endpoint.url=${url}`
-    const { problems, warnings } = readNodeConfig(`${KAFKA_FILE}\n${lines}`, 'host')
-    expect([problems, warnings.length]).toEqual([[], count])
+    expect(problemsOf(`${KAFKA_FILE}\n${lines}`)).toHaveLength(count)
+    expect(problemsOf(`${KAFKA_FILE}\n${lines}\nsasl.oauthbearer.jwks.endpoint.allow.http=true`)).toEqual([])
+  })
+
+  it.each([
+    ['SASL_SSL', 'console.listener=:8080', true],
+    ['SASL_PLAINTEXT', 'console.listener=:8080', false],
+    ['SASL_PLAINTEXT', 'console.listener=127.0.0.1:8080', true],
+    ['SASL_PLAINTEXT', 'console.listener=:8080\nconsole.allow.http=true', true],
+  ])('starts no console that would receive passwords unencrypted: %s, %j', (protocol, lines, isStarted) => {
+    const { config, warnings } = readNodeConfig(
+      `${KAFKA_FILE}\n${SASL_SSL.replaceAll('SASL_SSL', protocol)}${lines}`,
+      'host',
+    )
+    expect([config?.console !== null, warnings.length]).toEqual([isStarted, isStarted ? 0 : 1])
   })
 
   it('accepts a controller that is missing in controller.quorum.voters, because it can be added to a running cluster', () => {

@@ -21,6 +21,8 @@ interface ServeConsoleOptions extends ClusterOptions {
   readonly listener: string
   /** Whether users must log in. */
   readonly login?: boolean
+  /** Whether passwords may reach the console over the network without TLS. */
+  readonly allowHttp?: boolean
   /** A file with settings of the console itself. */
   readonly config?: string
 }
@@ -32,6 +34,11 @@ export async function serveConsole(options: ServeConsoleOptions): Promise<void> 
   fitInto(memoryLimit(), { consoles: 1 }, log)
   const settings = serverSettings(options.config)
   const serve = await secureServe(settings, log)
+  if (options.login === true && serve === null && !isLoopback(at.host) && options.allowHttp !== true)
+    throw new UsageError(
+      `Passwords would reach the console on ${at.host} without TLS.`,
+      'Set ssl.keystore.location in a file for --config. Behind a proxy that terminates HTTPS, add --allow-http.',
+    )
   // Do not default to the local registry, because it may belong to another cluster.
   const registry = namesRegistry(options) ? await registryConnection(options) : null
   const schemas = registry === null ? null : schemaRegistry(registry)
@@ -62,7 +69,7 @@ export async function serveConsole(options: ServeConsoleOptions): Promise<void> 
       { url: running.url, bootstrap: String(connection.bootstrap), version: VERSION, commit: COMMIT },
       'console ready',
     )
-    warnOfExposure(authenticator, { log, isSecure: serve !== null || isLoopback(at.host) })
+    warnOfExposure(authenticator, log)
     log.info({ cluster: await waitForClusterId(client, log) }, 'connected to the cluster')
     await new Promise(() => undefined)
   }
@@ -77,15 +84,10 @@ function parseConnectUrls({ connect = '' }: ServeConsoleOptions): readonly strin
 }
 
 /** Warns about what the listener exposes. */
-function warnOfExposure(
-  authenticator: ConsoleAuth,
-  { log, isSecure }: { readonly log: Logger; readonly isSecure: boolean },
-): void {
+function warnOfExposure(authenticator: ConsoleAuth, log: Logger): void {
   if (authenticator.kind === 'open' && !authenticator.mayChange)
     log.info(
       {},
       'the console is read-only and requires no authentication, so anyone who can reach it can see the cluster; use --login to enable authentication',
     )
-  if (authenticator.kind === 'login' && !isSecure)
-    log.warn({}, 'passwords are sent to the console without TLS; set a keystore in --config to enable HTTPS')
 }

@@ -68,3 +68,9 @@ function parseIpv6Groups(text: string): readonly number[] | null {
 export function isLoopback(host: string): boolean {
   return /^(?:localhost|127\.\d+\.\d+\.\d+|::1)$/i.test(canonicalAddress(host))
 }
+
+/** Whether requests to a valid URL leave this machine without TLS. */
+export function isUnencryptedUrl(url: string): boolean {
+  const { protocol, hostname } = new URL(url)
+  return protocol === 'http:' && !isLoopback(hostname)
+}

@@ -11,7 +11,7 @@ import type { Authenticator, ListenerSecurity, ScramLogin } from '@millrace/kafk
 import { ANONYMOUS, type Authorizer, type Caller, CLUSTER_NAME, Operation, ResourceType } from '@millrace/security'
 import type { NodeConfig } from '../node-config.ts'
 import { MISSING_AUTHORIZER } from '../security/missing-authorizer.ts'
-import type { ListenerProtection } from '../security/node-security.ts'
+import { firstSecuredListener, type ListenerProtection } from '../security/node-security.ts'
 import { type HttpResponse, problem } from './routes.ts'
 
 const LISTENER = 'HTTP'
@@ -45,7 +45,7 @@ export interface HttpProtection extends ListenerProtection {
  */
 export function httpProtection({ security, listeners }: Pick<NodeConfig, 'security' | 'listeners'>): HttpProtection {
   const { peers } = security
-  const [listenerName, first] = [...security.listeners].find(([, { protocol }]) => protocol !== 'PLAINTEXT') ?? []
+  const [listenerName, first] = firstSecuredListener(security) ?? []
   if (first !== undefined) return { ...first, ...forHttp(first.tls), listenerName }
   const certificates = { principalName: (subject: string): string | null => subject }
   if (listeners.length > 0 || peers === null)

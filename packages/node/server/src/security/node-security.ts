@@ -229,3 +229,8 @@ function checkOpenPeers({ settings, peer }: SecurityInput, report: Report): void
       `peer.principals: must be removed, or the listener for nodes must use SSL in listener.security.protocol.map; otherwise any client could act as a node`,
     )
 }
+
+/** Returns the name and protection of the client listener whose security the HTTP endpoints inherit. */
+export function firstSecuredListener({ listeners }: NodeSecurity): readonly [string, ListenerProtection] | undefined {
+  return [...listeners].find(([, { protocol }]) => protocol !== 'PLAINTEXT')
+}

@@ -1,3 +1,4 @@
+import { isUnencryptedUrl } from '@millrace/base'
 import { parseList, parseInteger } from '@millrace/settings'
 import { type SaslSettings, type Mechanism, MECHANISMS, type VerifyToken } from '@millrace/kafka-api'
 import { type LoginModule, parseJaas, type ScramMechanism } from '@millrace/security'
@@ -123,11 +124,17 @@ function readTokens(settings: ListenerSettings, report: Report): VerifyToken | n
       `sasl.oauthbearer.${name}`,
       `sasl.oauthbearer.${name} is missing: tokens are checked with it. Write e.g. sasl.oauthbearer.${name}=${example}`,
     )
+  const allowsHttp = /^true$/i.test(text('jwks.endpoint.allow.http').trim())
   if (url === '') missing('jwks.endpoint.url', 'https://login.example.com/.well-known/jwks.json')
   else if (!/^(https?|file):/.test(url) || !URL.canParse(url))
     report(
       'sasl.oauthbearer.jwks.endpoint.url',
       `sasl.oauthbearer.jwks.endpoint.url=${url}: must be a URL that begins with https: or file:`,
+    )
+  else if (isUnencryptedUrl(url) && !allowsHttp)
+    report(
+      'sasl.oauthbearer.jwks.endpoint.url',
+      'sasl.oauthbearer.jwks.endpoint.url uses http:, so anyone who can alter that traffic could authenticate as any user. Use https:, or accept the risk with sasl.oauthbearer.jwks.endpoint.allow.http=true',
     )
   if (issuer === '') missing('expected.issuer', 'https://login.example.com')
   if (!settings.has('sasl.oauthbearer.expected.audience'))

@@ -51,6 +51,7 @@ const KNOWN = new Set([
   'sasl.password',
   'sasl.client.callback.handler.class',
   'sasl.oauthbearer.token.endpoint.url',
+  'sasl.oauthbearer.token.endpoint.allow.http',
   'sasl.oauthbearer.scope',
   'sasl.oauthbearer.client.credentials.client.id',
   'sasl.oauthbearer.client.credentials.client.secret',

@@ -1,4 +1,4 @@
-import { argument, isLoopback } from '@millrace/base'
+import { argument, isUnencryptedUrl, MillraceError } from '@millrace/base'
 import { ConnectionError } from '../errors.ts'
 import { check } from '../options.ts'
 import { PROCESS } from '../process-world.ts'
@@ -16,6 +16,8 @@ export interface ClientCredentials {
    * Kafka.
    */
   readonly urlEncode?: boolean
+  /** Allows an `http:` URL on another machine, to which the secret is sent unencrypted. Default false. */
+  readonly allowHttp?: boolean
 }
 
 interface IssuedToken {
@@ -42,7 +44,10 @@ const MARGIN_MS = 10_000
  */
 export function clientCredentials(options: ClientCredentials): () => Promise<string> {
   check('clientCredentials', CLIENT_CREDENTIALS, options)
-  warnOfPlainUrl(options.url)
+  if (isUnencryptedUrl(options.url) && options.allowHttp !== true)
+    throw new MillraceError('CONFIG_INVALID', 'clientCredentials: url uses http:, which would expose the secret', {
+      fix: 'Use https:, or accept the risk with allowHttp: true.',
+    })
   let current: IssuedToken | null = null
   let asking: Promise<IssuedToken> | null = null
   return async () => {
@@ -55,16 +60,6 @@ export function clientCredentials(options: ClientCredentials): () => Promise<str
     asking.catch(() => undefined)
     return current.value
   }
-}
-
-/** Warns about an unencrypted token URL. It is not an error, because Kafka's clients accept such URLs too. */
-function warnOfPlainUrl(url: string): void {
-  const { protocol, hostname } = new URL(url)
-  if (protocol !== 'http:' || isLoopback(hostname)) return
-  process.emitWarning(`The secret of this client is sent unencrypted to ${url}. Use https:`, {
-    type: 'MillraceWarning',
-    code: 'MILLRACE_UNENCRYPTED_SECRET',
-  })
 }
 
 async function requestToken(options: ClientCredentials): Promise<IssuedToken> {
@@ -152,4 +147,5 @@ const CLIENT_CREDENTIALS = objectOf<ClientCredentials>('an object with url, clie
   clientSecret: secret,
   scope: optional(text),
   urlEncode: optional(flag),
+  allowHttp: optional(flag),
 })

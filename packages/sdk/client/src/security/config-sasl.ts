@@ -1,6 +1,7 @@
 import { type LoginModule, parseJaas } from '@millrace/security'
 import { readFile } from 'node:fs/promises'
 import { fileURLToPath } from 'node:url'
+import { isUnencryptedUrl } from '@millrace/base'
 import { clientCredentials } from './client-credentials.ts'
 import { cloudMechanism } from './config-cloud.ts'
 import type { TokenOptions } from './mechanism.ts'
@@ -71,8 +72,15 @@ function tokenSource(settings: ClientSettings, module: LoginModule | null): () =
     )
   // Read the file each time, because Kubernetes and other platforms renew the token in place.
   if (url.startsWith('file:')) return async () => (await readFile(fileURLToPath(url), 'utf8')).trim()
+  const allowHttp = isEnabled(settings, 'sasl.oauthbearer.token.endpoint.allow.http')
+  if (isUnencryptedUrl(url) && !allowHttp)
+    throw settings.invalid(
+      'sasl.oauthbearer.token.endpoint.url',
+      'uses http:, which would expose the secret',
+      'Use https:, or accept the risk with sasl.oauthbearer.token.endpoint.allow.http=true.',
+    )
   if (clientId && clientSecret)
-    return clientCredentials({ url, clientId, clientSecret, urlEncode, ...(scope ? { scope } : {}) })
+    return clientCredentials({ url, clientId, clientSecret, urlEncode, allowHttp, ...(scope ? { scope } : {}) })
   throw settings.invalid(
     `${credentials}.${clientId ? 'secret' : 'id'}`,
     'is missing',

@@ -104,13 +104,10 @@ it('a truncated response is retriable', async () => {
   await expect(clientCredentials({ url, ...client })()).rejects.toMatchObject({ retriable: true })
 })
 
-it('warns if the secret would be sent unencrypted to another machine', () => {
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
+it('refuses to send the secret unencrypted to another machine, unless that is allowed', () => {
   for (const url of ['https://login.example/token', 'http://127.0.0.1:1/token', 'http://[::1]:1/token'])
     clientCredentials({ url, ...client })
-  expect(warn).not.toHaveBeenCalled()
-  clientCredentials({ url: 'http://login.example/token', ...client })
-  expect(warn).toHaveBeenCalledExactlyOnceWith(expect.stringContaining('unencrypted'), expect.anything())
-  expect(JSON.stringify(warn.mock.calls)).not.toContain('top-secret')
-  warn.mockRestore()
+  const remote = { url: 'http://login.example/token', ...client }
+  expect(() => clientCredentials(remote)).toThrow('would expose the secret')
+  clientCredentials({ ...remote, allowHttp: true })
 })
