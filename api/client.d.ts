@@ -343,6 +343,7 @@ export interface ClientCredentials {
   readonly clientSecret: string;
   readonly scope?: string;
   readonly urlEncode?: boolean;
+  readonly allowHttp?: boolean;
 }
 
 export declare class ClientError extends Error {
@@ -928,7 +929,7 @@ export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array> extends De
   readonly topics: readonly (string | RegExp)[];
   readonly from?: PerTopic<'earliest' | 'latest'>;
   readonly until?: 'end';
-  readonly onOutOfRange?: PerTopic<'earliest' | 'latest' | 'fail'>;
+  readonly onOutOfRange?: PerTopic<'earliest' | 'latest' | 'nearest' | 'fail'>;
   readonly commitStart?: PerTopic<boolean>;
   readonly commit?: 'handled' | 'manual';
   readonly commitIntervalMs?: number;
@@ -1897,7 +1898,7 @@ export declare class TimeoutError extends ClientError {
   readonly fix: string;
 }
 
-export interface TlsOptions extends Pick<SecureContextOptions, 'ca' | 'cert' | 'key' | 'pfx' | 'passphrase' | 'ciphers' | 'minVersion' | 'maxVersion' | 'crl' | 'ecdhCurve' | 'sigalgs' | 'secureProtocol' | 'secureOptions'> {
+export interface TlsOptions extends Pick<SecureContextOptions, 'ca' | 'allowPartialTrustChain' | 'cert' | 'key' | 'pfx' | 'passphrase' | 'ciphers' | 'minVersion' | 'maxVersion' | 'crl' | 'ecdhCurve' | 'sigalgs' | 'secureProtocol' | 'secureOptions'> {
   readonly servername?: string;
   readonly checkName?: boolean;
   readonly rejectUnauthorized?: boolean;

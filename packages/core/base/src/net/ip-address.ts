@@ -69,8 +69,7 @@ export function isLoopback(host: string): boolean {
   return /^(?:localhost|127\.\d+\.\d+\.\d+|::1)$/i.test(canonicalAddress(host))
 }
 
-/** Whether requests to a valid URL leave this machine without TLS. */
-export function isUnencryptedUrl(url: string): boolean {
-  const { protocol, hostname } = new URL(url)
+/** Whether requests to a URL leave this machine without TLS. */
+export function isUnencryptedUrl({ protocol, hostname }: Readonly<Record<'protocol' | 'hostname', string>>): boolean {
   return protocol === 'http:' && !isLoopback(hostname)
 }

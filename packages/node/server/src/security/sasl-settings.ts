@@ -131,7 +131,7 @@ function readTokens(settings: ListenerSettings, report: Report): VerifyToken | n
       'sasl.oauthbearer.jwks.endpoint.url',
       `sasl.oauthbearer.jwks.endpoint.url=${url}: must be a URL that begins with https: or file:`,
     )
-  else if (isUnencryptedUrl(url) && !allowsHttp)
+  else if (isUnencryptedUrl(new URL(url)) && !allowsHttp)
     report(
       'sasl.oauthbearer.jwks.endpoint.url',
       'sasl.oauthbearer.jwks.endpoint.url uses http:, so anyone who can alter that traffic could authenticate as any user. Use https:, or accept the risk with sasl.oauthbearer.jwks.endpoint.allow.http=true',

@@ -44,7 +44,7 @@ const MARGIN_MS = 10_000
  */
 export function clientCredentials(options: ClientCredentials): () => Promise<string> {
   check('clientCredentials', CLIENT_CREDENTIALS, options)
-  if (isUnencryptedUrl(options.url) && options.allowHttp !== true)
+  if (isUnencryptedUrl(new URL(options.url)) && options.allowHttp !== true)
     throw new MillraceError('CONFIG_INVALID', 'clientCredentials: url uses http:, which would expose the secret', {
       fix: 'Use https:, or accept the risk with allowHttp: true.',
     })

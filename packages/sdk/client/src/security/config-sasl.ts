@@ -73,7 +73,7 @@ function tokenSource(settings: ClientSettings, module: LoginModule | null): () =
   // Read the file each time, because Kubernetes and other platforms renew the token in place.
   if (url.startsWith('file:')) return async () => (await readFile(fileURLToPath(url), 'utf8')).trim()
   const allowHttp = isEnabled(settings, 'sasl.oauthbearer.token.endpoint.allow.http')
-  if (isUnencryptedUrl(url) && !allowHttp)
+  if (isUnencryptedUrl(new URL(url)) && !allowHttp)
     throw settings.invalid(
       'sasl.oauthbearer.token.endpoint.url',
       'uses http:, which would expose the secret',
