@@ -37,11 +37,14 @@ export async function listUsers(options: ClusterOptions): Promise<void> {
 /** Adds a user, or changes the password. */
 export async function addUser(user: string, options: AddUserOptions): Promise<void> {
   const password = await newPassword(user, options.passwordFile)
-  await withClient(options, async ({ admin }) => {
+  await withClient(options, async ({ admin }, { sasl }) => {
     const known = (await admin.scram.list()).some((entry) => entry.user === user)
-    await admin.scram.set(
-      selectedMechanisms(options).map((mechanism) => ({ user, mechanism, password, iterations: ITERATIONS })),
+    // Apache Kafka changes one mechanism at a time. Start with the one that we logged in with, so that users who change
+    // their own password can rerun an interrupted command with the new password.
+    const mechanisms = selectedMechanisms(options).toSorted(
+      (a, b) => Number(b === sasl?.mechanism) - Number(a === sasl?.mechanism),
     )
+    await admin.scram.set(mechanisms.map((mechanism) => ({ user, mechanism, password, iterations: ITERATIONS })))
     printError(known ? `Changed the password of ${displayName(user)}.\n` : `Added ${displayName(user)}.\n`)
   })
 }
@@ -70,6 +73,8 @@ export async function removeUser(user: string, options: UserOptions & ConfirmOpt
       `Clients will no longer be able to log in as ${user} with ${mechanisms.join(' or ')}, and their connections will be closed. The ACLs of the user stay.`,
     ]
     if (!(await confirm(options, { question: `Remove user ${user}?`, effects }))) return
+    // Leave the mechanism of our own login until last, because the client may need to reconnect to Apache Kafka.
+    mechanisms.sort((a, b) => Number(a === sasl?.mechanism) - Number(b === sasl?.mechanism))
     await admin.scram.delete(mechanisms.map((mechanism) => ({ user, mechanism })))
     printError(`Removed ${displayName(user)}${options.mechanism === undefined ? '' : ` for ${options.mechanism}`}.\n`)
   })

@@ -12,6 +12,7 @@ import {
   DeleteRecordsApi,
   DeleteTopicsApi,
   DescribeLogDirsApi,
+  DescribeUserScramCredentialsApi,
   ElectLeadersApi,
   FindCoordinatorApi,
   IncrementalAlterConfigsApi,
@@ -264,8 +265,29 @@ describe('the admin', () => {
     expect(cluster.seen).toEqual([])
   })
 
+  const noUsers = () => ({ throttleTimeMs: 0, errorCode: 0, errorMessage: null, results: [] })
+
+  it('changes one mechanism at a time if the cluster rejects two changes of a user, as Apache Kafka does', async () => {
+    await using cluster = await FakeCluster.start()
+    const requests: number[][] = []
+    cluster.script(DescribeUserScramCredentialsApi, noUsers)
+    cluster.script(
+      AlterUserScramCredentialsApi,
+      ({ request: { upsertions } }) => {
+        requests.push(upsertions.map(({ mechanism }) => mechanism))
+        const errorCode = upsertions.length > 1 ? ErrorCode.DUPLICATE_RESOURCE : ErrorCode.NONE
+        return { throttleTimeMs: 0, results: [{ user: 'ann', errorCode, errorMessage: null }] }
+      },
+      ALWAYS,
+    )
+    const mechanisms = ['SCRAM-SHA-512', 'SCRAM-SHA-256'] as const
+    await cluster.client().admin.scram.set(mechanisms.map((mechanism) => ({ user: 'ann', mechanism, password: 'a' })))
+    expect(requests).toEqual([[2, 1], [2], [1]])
+  })
+
   it('salts passwords and never sends them', async () => {
     await using cluster = await FakeCluster.start()
+    cluster.script(DescribeUserScramCredentialsApi, noUsers)
     cluster.script(AlterUserScramCredentialsApi, ({ request }) => {
       const [sent] = request.upsertions
       expect(sent).toMatchObject({ name: 'ann', mechanism: 1, iterations: 5_000 })
