@@ -81,10 +81,10 @@ test('only a group that had moved is rewound by a recreated mirror topic, until 
   expect(await states()).toEqual(['moved', 'ready'])
 })
 
-test('strict guards let a protected topic follow a lower retention only until it is promoted', async () => {
+test('a protected topic follows a lower retention only until it is promoted', async () => {
   const configs = { 'delete.protection': 'true', 'retention.ms': '9000000' }
   await using theirs = await smallCluster({ topics: { orders: { configs } } })
-  await using ours = await smallCluster({ properties: { 'strict.guards.enable': 'true' } })
+  await using ours = await smallCluster()
   const [source, target] = [theirs.client, ours.client]
   await startMove(source, target, { topics: [] })
   await source.admin.alterTopicConfigs('orders', { 'retention.ms': '5000000' })

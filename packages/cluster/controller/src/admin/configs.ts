@@ -5,7 +5,7 @@ import type {
   IncrementalAlterConfigsRequest,
   IncrementalAlterConfigsResponse,
 } from '@millrace/protocol'
-import type { AdminDeps, AdminHandler } from './handler.ts'
+import type { AdminHandler } from './handler.ts'
 import { settingsUpgradeProblem, splitByUpgrade } from './outdated-nodes.ts'
 
 const OPERATIONS = ['set', 'delete', 'append', 'subtract'] as const
@@ -27,7 +27,6 @@ export const incrementalAlterConfigs: AdminHandler<IncrementalAlterConfigsReques
   const { validateOnly } = request
   const { possible, tooEarly } = splitByUpgrade(resources, ({ operations }) => settingsUpgradeProblem(deps, operations))
   deps.proposals.submit({ kind: 'incrementalAlterConfigs', resources: possible, validateOnly }, (results, index) => {
-    logWarnings(deps, results ?? [])
     reply(results === null ? null : { throttleTimeMs: 0, responses: [...results, ...tooEarly].map(toResponse) }, index)
   })
 }
@@ -41,18 +40,8 @@ export const alterConfigs: AdminHandler<AlterConfigsRequest, AlterConfigsRespons
   const { validateOnly } = request
   const { possible, tooEarly } = splitByUpgrade(resources, ({ configs }) => settingsUpgradeProblem(deps, configs))
   deps.proposals.submit({ kind: 'alterConfigs', resources: possible, validateOnly }, (results, index) => {
-    logWarnings(deps, results ?? [])
     reply(results === null ? null : { throttleTimeMs: 0, responses: [...results, ...tooEarly].map(toResponse) }, index)
   })
-}
-
-function logWarnings({ log }: AdminDeps, results: readonly Outcome[]): void {
-  for (const { warning } of results)
-    if (warning !== undefined)
-      log.warn(
-        { warning },
-        'a risky change of settings was accepted; set strict.guards.enable=true to refuse such changes',
-      )
 }
 
 function toResponse({ kind, name, error, message }: Outcome & ConfigTarget): AlterConfigsResponse['responses'][number] {

@@ -2,7 +2,6 @@ import { deletedWith, ErrorCode, scheduleTarget } from '@millrace/base'
 import {
   DELETE_PROTECTION,
   effectiveTopicConfig,
-  hasStrictGuards,
   mergeLayers,
   mirrorSource,
   parseBoolean,
@@ -45,19 +44,16 @@ export function protectionProblem(image: ClusterImage, topic: string): string | 
 }
 
 /**
- * Guards protected topics against a change of settings that removes their records. `earlier` has the changes that the
- * same request has already made.
- *
- * Throws `Rejected` if the change drops a remote tier. A stricter retention or compaction is rejected only with strict
- * guards, and otherwise returned as a warning.
+ * Throws `Rejected` if a change of settings would remove records of a protected topic, by a shorter retention, by
+ * compaction, or by dropping its remote tier. `earlier` has the changes that the same request has already made.
  */
 export function checkProtection(
   context: MachineContext,
   { resource, next }: Altered,
   earlier: ReadonlyMap<string, Altered>,
-): string | null {
-  const { state, config } = context
-  if (resource.kind === 'group') return null
+): void {
+  const { state } = context
+  if (resource.kind === 'group') return
   const before: SettingsOf = (wanted) => earlier.get(`${wanted.kind}/${wanted.name}`)?.next ?? state.configs(wanted)
   const after: SettingsOf = (wanted) =>
     wanted.kind === resource.kind && wanted.name === resource.name ? next : before(wanted)
@@ -67,14 +63,12 @@ export function checkProtection(
     throw refusal(resource, 'disabling tiered storage')
   const isTopic = resource.kind === 'topic'
   if ((isTopic ? CLEANUP_SETTINGS : CLEANUP_DEFAULTS).every((name) => before(resource).get(name) === next.get(name)))
-    return null
+    return
   // A mirror topic removes only what its source has removed, and must follow the source's settings.
-  if (isTopic && mirrorSource(next) !== null) return null
+  if (isTopic && mirrorSource(next) !== null) return
   const topics = (isTopic ? [resource.name] : [...state.configured('topic').keys()]).filter(staysProtected)
-  const loss = topics.length === 0 ? null : findLoss(context, topics, { before, after })
-  if (loss === null) return null
-  if (hasStrictGuards(mergeLayers(state.configs(CLUSTER_WIDE), config.properties))) throw refusal(resource, loss.cause)
-  return `${loss.cause} removes records of topic "${loss.topic}", which has ${DELETE_PROTECTION}=true`
+  const cause = topics.length === 0 ? null : findLoss(context, topics, { before, after })
+  if (cause !== null) throw refusal(resource, cause)
 }
 
 /** The error for a broker default names no topic, because the user may not be allowed to describe it. */
@@ -87,12 +81,12 @@ function refusal({ kind, name }: ConfigResource, cause: string): Rejected {
   )
 }
 
-/** Finds a topic that keeps fewer records on some broker. Topics or brokers with equal settings are compared once. */
+/** Returns why one of the topics would keep fewer records on some broker. Equal settings are compared once. */
 function findLoss(
   { state, config }: MachineContext,
   topics: readonly string[],
   { before, after }: { readonly before: SettingsOf; readonly after: SettingsOf },
-): { readonly topic: string; readonly cause: string } | null {
+): string | null {
   const distinct = (kind: 'topic' | 'broker', names: readonly string[], keys: readonly string[]): ConfigResource[] => {
     const valuesOf = (name: string): string =>
       JSON.stringify([before({ kind, name }), after({ kind, name })].map((own) => keys.map((key) => own.get(key))))
@@ -110,7 +104,7 @@ function findLoss(
         )
       const old = limits(before)
       const [cause] = Object.entries(limits(after)).find(([name, limit]) => limit < (old[name] as number)) ?? []
-      if (cause !== undefined) return { topic: topic.name, cause }
+      if (cause !== undefined) return cause
     }
   return null
 }

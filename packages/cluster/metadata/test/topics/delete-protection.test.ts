@@ -1,15 +1,13 @@
 import { ErrorCode } from '@millrace/base'
-import { describe, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { Harness } from '../harness.ts'
 
 const { NONE, POLICY_VIOLATION } = ErrorCode
-const STRICT = { 'strict.guards.enable': 'true' }
 const COMPACT = { 'cleanup.policy': 'compact' }
 
-function withProtected(settings: Record<string, string>, defaults: Record<string, string> = {}): Harness {
+function withProtected(settings: Record<string, string>): Harness {
   const cluster = new Harness().start(1)
   cluster.ask({ kind: 'locateTier', brokerId: 1, location: 's3://a', outdatedNodes: [] })
-  cluster.configure('broker', '', defaults)
   cluster.topic('ledger', [[1]], { 'delete.protection': 'true', ...settings })
   return cluster
 }
@@ -24,7 +22,7 @@ test('tiered storage can be disabled only by lifting the protection', () => {
   expect(cluster.configure('topic', 'ledger', lifted)).toMatchObject([{ error: NONE }])
 })
 
-describe.each([
+test.each([
   ['topic', 'ledger', { 'retention.ms': '1' }, {}],
   ['topic', 'ledger', { 'retention.ms': null }, { 'retention.ms': '-1' }],
   ['topic', 'ledger', { 'retention.bytes': '0' }, {}],
@@ -34,16 +32,8 @@ describe.each([
   ['broker', '', { 'log.retention.ms': '1' }, {}],
   ['broker', '', { 'log.cleanup.policy': 'compact' }, {}],
   ['broker', '1', { 'log.retention.bytes': '1' }, {}],
-] as const)('changing %s "%s" with %j', (kind, name, changes, settings) => {
-  test('is refused with strict guards', () => {
-    expect(withProtected(settings, STRICT).configure(kind, name, changes)).toMatchObject([{ error: POLICY_VIOLATION }])
-  })
-
-  test('causes a warning without them', () => {
-    expect(withProtected(settings).configure(kind, name, changes)).toMatchObject([
-      { error: NONE, warning: expect.stringContaining('"ledger"') },
-    ])
-  })
+] as const)('changing %s "%s" with %j is refused', (kind, name, changes, settings) => {
+  expect(withProtected(settings).configure(kind, name, changes)).toMatchObject([{ error: POLICY_VIOLATION }])
 })
 
 test.each([
@@ -51,12 +41,5 @@ test.each([
   ['topic', 'ledger', { 'retention.ms': '1' }, COMPACT],
   ['broker', '', { 'log.retention.ms': '1' }, { 'retention.ms': '5000' }],
 ] as const)('changing %s "%s" with %j is allowed if it removes nothing', (kind, name, changes, settings) => {
-  expect(withProtected(settings, STRICT).configure(kind, name, changes)).toMatchObject([{ error: NONE }])
-})
-
-test('strict guards survive a request that replaces all cluster settings', () => {
-  const cluster = withProtected({}, STRICT)
-  const resources = [{ kind: 4, name: '', configs: [] }]
-  expect(cluster.ask({ kind: 'alterConfigs', resources, validateOnly: false })).toMatchObject([{ error: NONE }])
-  expect(cluster.configure('topic', 'ledger', { 'retention.ms': '1' })).toMatchObject([{ error: POLICY_VIOLATION }])
+  expect(withProtected(settings).configure(kind, name, changes)).toMatchObject([{ error: NONE }])
 })
