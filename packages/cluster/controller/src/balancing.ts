@@ -44,9 +44,7 @@ export class Balancing {
   /** Starts balancing if it is enabled. Call it at startup and after each metadata change. */
   wake(): void {
     const settings = this.deps.image.configs({ kind: 'broker', name: '' })
-    if (this.timer !== null || this.isEnded || settings === this.checked) return
-    this.checked = settings
-    this.schedule(IDLE_US)
+    if (this.timer === null && !this.isEnded && settings !== this.checked) this.schedule(IDLE_US)
   }
 
   end(): void {
@@ -56,6 +54,7 @@ export class Balancing {
 
   private schedule(delayUs: number): void {
     const { image, properties, world } = this.deps
+    this.checked = image.configs({ kind: 'broker', name: '' })
     const { status, moves } = balancerState(image)
     const isNeeded = balancerSettings(image, properties).isEnabled || status.state !== 'off' || moves.size > 0
     this.timer = isNeeded ? world.timers.after(delayUs, () => this.step()) : null
