@@ -203,6 +203,7 @@ export class GroupFixture implements GroupCoordinatorHost {
   readonly coordinator: GroupCoordinator
   replica: TestReplica
   isServing = true
+  readonly logStarts = { of: () => 0, end: () => {} }
   readonly rebalances: Rebalance[] = []
 
   constructor() {
