@@ -113,7 +113,6 @@ export interface DevCluster {
 /** The `server.properties` of a node with its data in `dir`. */
 export function properties(id: number, ports: readonly NodePorts[], dir: string): string {
   const { client, peer, http, registry, settings } = ports[id - 1] as NodePorts
-  const replicas = Math.min(3, ports.length)
   const all = {
     'process.roles': 'broker,controller',
     'node.id': id,
@@ -125,8 +124,6 @@ export function properties(id: number, ports: readonly NodePorts[], dir: string)
     'controller.listener.names': 'CONTROLLER',
     'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT',
     'log.dirs': dir,
-    'default.replication.factor': replicas,
-    'min.insync.replicas': Math.max(1, replicas - 1),
     // The cluster has no users, so it must not enforce the ACLs that a restore brings.
     'authorizer.class.name': '',
     'num.partitions': 3,

@@ -31,7 +31,6 @@ export function nodeName(id: number): string {
  */
 export function nodeProperties({ layout, layouts, keys, ca, administrator }: SecuredNode): string {
   const { id, clients, peers, http, data } = layout
-  const replicas = Math.min(3, layouts.length)
   const bound = [...clients.map(({ listener, bind }) => `${listener}://${bind}`), `${PEERS}://${peers.bind}`]
   const advertised = [
     ...clients.map(({ listener, advertised: address }) => `${listener}://${address}`),
@@ -50,8 +49,6 @@ export function nodeProperties({ layout, layouts, keys, ca, administrator }: Sec
     `inter.broker.listener.name=${clients[0]?.listener}`,
     `http.listener=${http}`,
     `log.dirs=${propertyText(data)}`,
-    `default.replication.factor=${replicas}`,
-    `min.insync.replicas=${Math.max(1, replicas - 1)}`,
     '',
     '# Clients authenticate with SCRAM. The administrator can do so before any other user exists.',
     `sasl.enabled.mechanisms=SCRAM-SHA-256,${MECHANISM}`,

@@ -7,7 +7,7 @@ import {
   topicConfigProblem,
   withoutListener,
 } from '@millrace/settings'
-import type { ClusterImage } from '@millrace/metadata'
+import { type ClusterImage, PENDING_FACTOR } from '@millrace/metadata'
 import type { MetadataDelta } from './controller-link/metadata-delta.ts'
 
 type Kind = 'topic' | 'broker'
@@ -65,6 +65,7 @@ export class IgnoredSettings {
 
   private check(kind: Kind, name: string, settings: Properties): void {
     for (const [setting, value] of settings) {
+      if (setting === PENDING_FACTOR) continue
       if (isKafkaOnly(kind, setting)) this.logKafkaOnly(kind, setting)
       const problem = kind === 'topic' ? topicConfigProblem(setting, value) : brokerConfigProblem(setting, value)
       const key = `${kind}/${name}/${setting}=${value}`

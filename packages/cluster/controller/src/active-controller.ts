@@ -147,6 +147,7 @@ export class ActiveController {
       nodesBelow(this.image, quorum.controllerLevels, NEWEST_LEVEL).length === 0
     const start = { term: this.term, index: quorum.status.commitIndex }
     this.proposals.submit({ kind: 'formCluster', clusterId, isFinalized, start }, () => {})
+    this.addPendingReplicas()
     this.liveness.start(this.deps.previousLeader, this.deps.lastTerm)
     this.leaderless.start()
     this.balance.start()
@@ -161,6 +162,7 @@ export class ActiveController {
   committed(index: number, changes: ImageChanges): void {
     shareMemory(this.machine.image, this.deps.committed.image, changes)
     this.proposals.committed(index)
+    if (changes.brokers.length > 0 || changes.configs.some(({ kind }) => kind === 'broker')) this.addPendingReplicas()
     this.balancing.wake()
     if (this.pumping) return
     this.pumping = true
@@ -195,6 +197,17 @@ export class ActiveController {
     this.proposals.submit({ kind: 'settlePartitions' }, (partitions) => {
       if (partitions !== null && partitions > 0)
         this.deps.world.log.info({ partitions }, 'the unfinished decision of the previous controller was settled')
+    })
+  }
+
+  /** Call this whenever a broker may have joined or been uncordoned. */
+  private addPendingReplicas(): void {
+    this.proposals.submit({ kind: 'addPendingReplicas' }, (topics) => {
+      if (topics !== null && topics.length > 0)
+        this.deps.world.log.info(
+          { count: topics.length, topics: topics.slice(0, 10) },
+          'adding replicas to topics that were created with too few brokers',
+        )
     })
   }
 

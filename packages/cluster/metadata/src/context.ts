@@ -22,7 +22,8 @@ export interface MachineContext {
   readonly config: Required<MachineConfig> & {
     readonly maxPartitions: number
     readonly defaultPartitions: number
-    readonly defaultReplicationFactor: number
+    /** The value of `default.replication.factor`, or null if it is not set. */
+    readonly defaultReplicationFactor: number | null
     readonly deleteTopics: boolean
   }
 }

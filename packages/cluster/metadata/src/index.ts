@@ -99,3 +99,4 @@ export {
 } from './partitions/isr-floor.ts'
 export { isOutsideTerms, latestTermId } from './controller-terms.ts'
 export { METADATA_TOPIC } from './topics/topics.ts'
+export { automaticFactor, PENDING_FACTOR } from './placement/pending-replicas.ts'

@@ -16,6 +16,7 @@ import { CREATED_WITH_BACKUPS, wasCreatedWithBackups } from './tiering/backup-de
 import { balanceReplicas } from './balancer/balancer.ts'
 import { alterConfigs, incrementalAlterConfigs } from './configs/configs.ts'
 import type { MachineConfig, MachineContext } from './context.ts'
+import { addPendingReplicas } from './placement/pending-replicas.ts'
 import { balanceLeaders, electLeaders, settlePartitions } from './partitions/elections.ts'
 import { FINALIZATION, updateFeatures } from './records/features.ts'
 import type { ClusterImage } from './image/image.ts'
@@ -96,6 +97,7 @@ const HANDLERS: Handlers = {
   replaceLeaders,
   alterReassignments,
   listReassignments,
+  addPendingReplicas,
   electLeaders,
   balanceLeaders,
   balanceReplicas,
@@ -111,6 +113,7 @@ const HANDLERS: Handlers = {
 }
 
 const PRODUCER_ID_BLOCK = 1000
+const DEFAULT_FACTOR = 'default.replication.factor'
 
 /** Creates a machine that starts with a copy of the image `from`, or with an empty state. */
 export function createControllerMachine(config: MachineConfig, from?: ClusterImage): ControllerMachine {
@@ -126,7 +129,7 @@ export function createControllerMachine(config: MachineConfig, from?: ClusterIma
       ...config,
       maxPartitions: number('max.partitions'),
       defaultPartitions: number('num.partitions'),
-      defaultReplicationFactor: number('default.replication.factor'),
+      defaultReplicationFactor: config.properties.has(DEFAULT_FACTOR) ? number(DEFAULT_FACTOR) : null,
       deleteTopics: parseBoolean(brokerConfigValue(config.properties, 'delete.topic.enable')),
     },
   }
@@ -202,12 +205,16 @@ function formCluster(
       response: succeeded,
     }
   }
+  // Without a value in the file, `addPendingReplicas` sets one when the cluster is large enough.
   const name = 'min.insync.replicas'
+  const minIsr = config.properties.has(name)
+    ? [configRecord({ kind: 'broker', name: '' }, name, brokerConfigValue(config.properties, name))]
+    : []
   const records: MetadataRecord[] = [
     ...(isFinalized ? [FINALIZATION] : []),
     { name: 'cluster', value: { clusterId } },
     FIRST_MARK,
-    configRecord({ kind: 'broker', name: '' }, name, brokerConfigValue(config.properties, name)),
+    ...minIsr,
     CREATED_WITH_BACKUPS,
     ...secret,
   ]

@@ -11,8 +11,6 @@ import type { TierCommit } from './tiering/tier-head.ts'
 export interface Outcome {
   readonly error: ErrorCode
   readonly message: string | null
-  /** The risk of a change that was made, but that strict guards would have refused. */
-  readonly warning?: string
 }
 
 export interface NewTopic {
@@ -304,6 +302,8 @@ export interface Requests {
    * change (see `SplitDecision`). Returns the number of changes.
    */
   settlePartitions: { request: object; response: number }
+  /** Adds the replicas for which the cluster had too few brokers. Returns the topics that it has reassigned. */
+  addPendingReplicas: { request: object; response: readonly string[] }
   unregisterBroker: { request: { readonly brokerId: number }; response: Outcome }
   /**
    * Sets the demotion of brokers, or lifts it with null. At most one machine can be demoted or on probation, and an

@@ -175,7 +175,7 @@ const DECLARED: Readonly<Record<string, Declared>> = {
   'min.insync.replicas': [
     int({ min: 1 }),
     '1',
-    'The minimum number of in-sync replicas (ISR) required for a write with acks=all to succeed, and for new records to become visible to consumers.',
+    'The minimum number of in-sync replicas (ISR) required for a write with acks=all to succeed, and for new records to become visible to consumers. Capped at the replication factor. A cluster that has no value sets it to 2 when its third machine joins.',
     'min.insync.replicas',
   ],
   'mirror.promoted': [

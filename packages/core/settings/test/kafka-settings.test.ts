@@ -58,6 +58,9 @@ const OTHER_DEFAULTS: Readonly<Record<string, string>> = {
   'group.consumer.min.heartbeat.interval.ms': '3000',
   'consumer.heartbeat.interval.ms': '3000',
   'log.dir': '/tmp/millrace',
+  // Kafka's defaults lose records with one disk, and write dead letters that cannot be sent back.
+  'default.replication.factor': '3',
+  'errors.deadletterqueue.copy.record.enable': 'true',
 }
 
 /**

@@ -40,7 +40,6 @@ export function buildNodeConfig(
   const main = `${isSecured ? 'CLIENTS' : 'PLAINTEXT'}://127.0.0.1:${ports[id - 1]}`
   const clients = [main, ...extraPorts.map((port) => `EXTRA${port}://127.0.0.1:${port}`)].join()
   const extraProtocols = extraPorts.map((port) => `,EXTRA${port}:PLAINTEXT`).join('')
-  const replicas = Math.min(3, ports.length)
   const settings: Record<string, string> = {
     'process.roles': 'broker,controller',
     'node.id': String(id),
@@ -50,8 +49,6 @@ export function buildNodeConfig(
     'controller.listener.names': 'CONTROLLER',
     'listener.security.protocol.map': `PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,CLIENTS:SASL_SSL${extraProtocols}`,
     'log.dirs': '/data',
-    'default.replication.factor': String(replicas),
-    'min.insync.replicas': String(Math.max(1, replicas - 1)),
     'group.initial.rebalance.delay.ms': '0',
     // Disable the audit log, so that topic listings show only the topics that the test created.
     'changes.topic.enable': 'false',

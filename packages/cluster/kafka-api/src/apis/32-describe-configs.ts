@@ -9,7 +9,7 @@ import {
   writtenValue,
 } from '@millrace/settings'
 import type { ConfigKey, ConfigType, Properties } from '@millrace/settings'
-import { balancerState } from '@millrace/metadata'
+import { automaticFactor, balancerState } from '@millrace/metadata'
 import type { DescribeConfigsRequest, DescribeConfigsResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
 import {
@@ -236,7 +236,9 @@ class ConfigDescriber {
     const isListed = (key: ConfigKey): boolean =>
       !THROTTLE_RATES.has(key.name) || resource.keys !== null || findSynonyms(key, layers).length > 0
     const keys = [
-      ...requestedKeys(resource, BROKER_KEYS).filter(isListed),
+      ...requestedKeys(resource, BROKER_KEYS)
+        .filter(isListed)
+        .map((key) => this.withCurrentDefault(key)),
       ...(isRequested(resource, VERSION_KEY.name) ? [VERSION_KEY] : []),
       ...(isRequested(resource, SOURCE_KEY.name) ? this.sourceKeys() : []),
       ...(isRequested(resource, BALANCER_KEY.name) ? this.balancerKeys() : []),
@@ -245,6 +247,12 @@ class ConfigDescriber {
     ]
     const known = keys.map((key) => this.entry(key, [...findSynonyms(key, layers), ...defaultSynonyms(key)]))
     return successResult(resource, [...known, ...this.unknownKeys(resource, layers)])
+  }
+
+  /** Tools create topics with the replication factor that they read here, so it must be one that is possible. */
+  private withCurrentDefault(key: ConfigKey): ConfigKey {
+    if (key.name !== 'default.replication.factor') return key
+    return { ...key, default: String(automaticFactor(this.deps.broker.image)) }
   }
 
   private sourceKeys(): readonly ConfigKey[] {

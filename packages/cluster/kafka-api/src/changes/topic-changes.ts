@@ -1,6 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import type { BrokerContext } from '@millrace/broker'
-import type { PartitionImage, TopicImage } from '@millrace/metadata'
+import { type PartitionImage, PENDING_FACTOR, type TopicImage } from '@millrace/metadata'
 import type {
   AlterPartitionReassignmentsRequest,
   AlterPartitionReassignmentsResponse,
@@ -65,7 +65,8 @@ export function restoredTopicChanges(
 }
 
 function creation(topic: TopicImage, configs: Iterable<[string, string]>): Change {
-  const settings = diffSettings(undefined, new Map([...sizeSettings(topic), ...configs]))
+  const visible = [...configs].filter(([name]) => name !== PENDING_FACTOR)
+  const settings = diffSettings(undefined, new Map([...sizeSettings(topic), ...visible]))
   return { type: 'topic', name: topic.name, id: topic.id, action: 'create', settings }
 }
 

@@ -1,4 +1,4 @@
-import { isRecoverable, originalReplicas } from '@millrace/metadata'
+import { automaticFactor, isRecoverable, targetReplicas } from '@millrace/metadata'
 import { autoCreatedSize, mirrorSource } from '@millrace/settings'
 import {
   companionConfigs,
@@ -74,8 +74,7 @@ export class TopicCreation {
     if (isInternalTopic(name)) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     if (scheduleTarget(name) !== null) return ErrorCode.LEADER_NOT_AVAILABLE
     if (this.awaitsUndelete(name)) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-    const replicationFactor = Number(this.settings.broker('default.replication.factor'))
-    return replicationFactor > this.broker.image.brokers.size
+    return this.replicationFactor() > this.broker.image.brokers.size
       ? ErrorCode.INVALID_REPLICATION_FACTOR
       : ErrorCode.LEADER_NOT_AVAILABLE
   }
@@ -122,14 +121,18 @@ export class TopicCreation {
     return true
   }
 
+  private replicationFactor(): number {
+    const { replicationFactor } = autoCreatedSize(this.broker.config.properties)
+    return replicationFactor === -1 ? automaticFactor(this.broker.image) : replicationFactor
+  }
+
   /** Marks a topic as being created, unless it has to wait for other topics or for room in a memory budget. */
   private begin(name: string, exchange: Exchange): boolean {
     const { inProgress } = this
     if (inProgress.has(name) || inProgress.size >= MAX_TOPICS) return false
     const { ledgers, image } = this.broker
     const partitions = Number(this.settings.broker('num.partitions'))
-    const factor = Number(this.settings.broker('default.replication.factor'))
-    const replicas = Math.ceil((partitions * Math.max(1, factor)) / Math.max(1, image.brokers.size))
+    const replicas = Math.ceil((partitions * this.replicationFactor()) / Math.max(1, image.brokers.size))
     const kind = scheduleTarget(name) === null ? 'topics' : 'schedules'
     const bytes = kind === 'topics' ? topicBytes({ topics: 1, partitions, replicas }) : SCHEDULER_BYTES
     if (inProgress.size * bytes > ledgers.budgetBytes(kind) * IN_PROGRESS_SHARE) return false
@@ -154,7 +157,7 @@ export class TopicCreation {
     return {
       name,
       numPartitions: 1,
-      replicationFactor: first === undefined ? -1 : originalReplicas(first).length,
+      replicationFactor: first === undefined ? -1 : targetReplicas(first).length,
       assignments: [],
       configs: Object.entries(configs).map(([key, value]) => ({ name: key, value })),
     }

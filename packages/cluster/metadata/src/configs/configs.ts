@@ -15,7 +15,6 @@ import {
   MIRROR_SETTINGS,
   mirrorSource,
   parseList,
-  STRICT_GUARDS,
   TOPIC_KEYS,
   topicConfigProblem,
   topicConfigsProblem,
@@ -27,6 +26,7 @@ import type { ConfigKey, Properties } from '@millrace/settings'
 import { addInheritedChanges, keepFixedConfigs } from '../topics/companion-settings.ts'
 import { type Altered, configChangeRecords } from './config-records.ts'
 import { newDeadLetterTopicProblem } from '../topics/dead-letter-topics.ts'
+import { PENDING_FACTOR } from '../placement/pending-replicas.ts'
 import { checkProtection } from '../topics/delete-protection.ts'
 import type { ConfigResource } from '../image/image.ts'
 import { withCompaction } from '../topics/internal-topics.ts'
@@ -107,9 +107,9 @@ export function alterConfigs(
  */
 function keptSettings(resource: ConfigResource, stored: Properties): Iterable<string> {
   if (resource.kind !== 'topic')
-    return isClusterWide(resource) ? [MIN_ISR, 'producer.id.first', RESTORE_COUNT_SETTING, STRICT_GUARDS] : []
+    return isClusterWide(resource) ? [MIN_ISR, 'producer.id.first', RESTORE_COUNT_SETTING] : []
   const areInherited = authorizingTopic(resource.name) !== resource.name
-  return areInherited ? stored.keys() : [...MIRROR_SETTINGS, DELETE_PROTECTION]
+  return areInherited ? stored.keys() : [...MIRROR_SETTINGS, DELETE_PROTECTION, PENDING_FACTOR]
 }
 
 function* alterEach<T extends ConfigTarget & (HasOperations | HasConfigs)>(
@@ -139,9 +139,9 @@ function* alterEach<T extends ConfigTarget & (HasOperations | HasConfigs)>(
       if (resource.kind === 'topic') checkTiering(context.state, resource.name, next)
       checkCombination(context, resource, next)
       if (resource.kind === 'topic') checkNotBecomingMirror(context.state.configs(resource), next)
-      const warning = checkProtection(context, { resource, next }, altered)
+      checkProtection(context, { resource, next }, altered)
       altered.set(`${resource.kind}/${resource.name}`, { resource, next })
-      return { ...succeeded, kind, name, ...(warning !== null && !validateOnly && { warning }) }
+      return { ...succeeded, kind, name }
     } catch (error) {
       return { ...Rejected.outcome(error), kind, name }
     }

@@ -13,6 +13,7 @@ import {
 } from './reassignment.ts'
 import type { ResponseOf, RequestOf, Reassignment, ReassignmentResult } from '../requests.ts'
 import { PartitionDecider } from '../partitions/partition-decider.ts'
+import { endPending } from './pending-replicas.ts'
 import { newReplicasProblem } from './placement.ts'
 import { reassign } from './safe-reassignment.ts'
 import type { ImageState } from '../image/state.ts'
@@ -31,6 +32,8 @@ export function* alterReassignments(
   const decider = new PartitionDecider(state, config.properties)
   const response: ReassignmentResult[] = []
   const decided = new Set<string>()
+  // An operator who changes a topic's replication factor, or cancels its growth, has the last word.
+  const resized = new Set<string>()
   const records = yield* splitter.each(partitions, (wanted) => {
     const { topic, partition } = wanted
     try {
@@ -38,6 +41,7 @@ export function* alterReassignments(
       if (!isFirstMention(decided, found))
         throw new Rejected(ErrorCode.INVALID_REQUEST, 'the request names this partition twice')
       const record = reassign(decider, found, assignmentFor(state, found, wanted, mayChangeFactor))
+      if (wanted.replicas?.length !== targetReplicas(found).length) resized.add(topic)
       response.push({ ...succeeded, topic, partition })
       return record
     } catch (error) {
@@ -45,7 +49,7 @@ export function* alterReassignments(
       return null
     }
   })
-  return { records, response }
+  return { records: [...records, ...[...resized].flatMap((topic) => endPending(state, topic))], response }
 }
 
 function requirePartition(state: ImageState, { topic, partition }: Reassignment): PartitionImage {

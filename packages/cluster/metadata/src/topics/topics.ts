@@ -18,6 +18,7 @@ import { checkMayGrow, withCompaction } from './internal-topics.ts'
 import type { MachineContext } from '../context.ts'
 import type { SplitDecision } from '../split-decision.ts'
 import { validateAssignments, Placement } from '../placement/placement.ts'
+import { PENDING_FACTOR, replicationOf } from '../placement/pending-replicas.ts'
 import { targetReplicas } from '../placement/reassignment.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import { duplicates, Rejected, succeeded } from '../outcome.ts'
@@ -134,7 +135,9 @@ interface Plan {
 function planTopic(context: MachineContext, topic: NewTopic, budget: Budget): Plan {
   const settings = withCompaction(topic.name, topicSettings(context, topic.configs))
   checkTiering(context.state, topic.name, settings)
-  const assignments = assignReplicas(context, topic, budget)
+  const { factor, wanted } = replicationOf(context, topic)
+  const assignments = assignReplicas(context, { ...topic, factor }, budget)
+  const isPending = topic.assignments.length === 0 && factor < wanted
   budget.partitions -= assignments.length
   const topicId = newTopicId(context)
   const partitions = newPartitions(
@@ -148,6 +151,7 @@ function planTopic(context: MachineContext, topic: NewTopic, budget: Budget): Pl
       { name: 'topic', value: { topicId, name: topic.name } },
       ...partitions,
       ...[...settings].map(([name, value]) => configRecord(resource, name, value)),
+      ...(isPending ? [configRecord(resource, PENDING_FACTOR, String(wanted))] : []),
     ],
     result: {
       ...succeeded,
@@ -167,7 +171,11 @@ function newTopicId({ state, config }: MachineContext): Uuid {
   }
 }
 
-function assignReplicas(context: MachineContext, topic: NewTopic, budget: Budget): readonly (readonly number[])[] {
+function assignReplicas(
+  context: MachineContext,
+  topic: NewTopic & { readonly factor: number },
+  budget: Budget,
+): readonly (readonly number[])[] {
   if (topic.assignments.length > 0) {
     if (topic.partitions !== -1 || topic.replicationFactor !== -1)
       throw new Rejected(
@@ -189,8 +197,7 @@ function assignReplicas(context: MachineContext, topic: NewTopic, budget: Budget
   }
   const count = topic.partitions === -1 ? context.config.defaultPartitions : topic.partitions
   checkCount(context, count, budget)
-  const factor = topic.replicationFactor === -1 ? context.config.defaultReplicationFactor : topic.replicationFactor
-  return budget.placement.assign({ count, factor, existing: [] })
+  return budget.placement.assign({ count, factor: topic.factor, existing: [] })
 }
 
 /** Checks the number of new partitions against the limits of the request and of the cluster. */
@@ -380,7 +387,7 @@ function morePartitions(
     )
   checkCount(context, more, budget)
   const existing = topic.partitions.map(targetReplicas)
-  const factor = existing[0]?.length ?? context.config.defaultReplicationFactor
+  const factor = existing[0]?.length ?? 1
   const replicas =
     assignments === null
       ? budget.placement.assign({ count: more, factor, existing })

@@ -1,5 +1,5 @@
 import { ErrorCode, type World } from '@millrace/base'
-import { type ClusterImage, isCordoned } from '@millrace/metadata'
+import type { ClusterImage } from '@millrace/metadata'
 import { CreateTopicsApi } from '@millrace/protocol'
 import { decode, encodeToBytes } from '@millrace/codec'
 import type { BrokerConfig, ControllerLink } from '../../types.ts'
@@ -7,8 +7,8 @@ import type { BrokerConfig, ControllerLink } from '../../types.ts'
 const VERSION = CreateTopicsApi.versions[1]
 const TIMEOUT_MS = 10_000
 /**
- * How long to wait for more brokers before creating the topic. In a new cluster, some brokers may still be starting,
- * and the topic would get too few replicas. We use the number of controllers to estimate how many brokers to expect.
+ * How long to wait for as many brokers as there are controllers. In a new cluster, some brokers may still be starting,
+ * and waiting for them saves a reassignment.
  */
 const MAX_WAIT_US = 10_000_000
 
@@ -16,7 +16,7 @@ const MAX_WAIT_US = 10_000_000
 export interface InternalTopicSettings {
   readonly name: string
   readonly partitions: number
-  /** The desired replication factor, which is reduced if there are too few brokers. */
+  /** The replication factor. If there are too few brokers, the controller adds the missing replicas as they join. */
   readonly replicas: number
   readonly segmentBytes: number
   /** Defaults to the cluster's `min.insync.replicas`. */
@@ -46,22 +46,20 @@ export class InternalTopic {
 
   /** Asks the controller to create the topic, which then appears in the metadata. Clients retry in the meantime. */
   create(): void {
-    if (this.isRequested) return
-    const replicas = this.replicas()
-    if (replicas === 0) return
+    if (this.isRequested || this.awaitsBrokers()) return
     this.isRequested = true
     const request = {
       apiKey: CreateTopicsApi.key,
       apiVersion: VERSION,
       clientId: `broker-${this.broker.config.nodeId}`,
-      body: this.request(replicas),
+      body: this.request(),
       timeoutMs: TIMEOUT_MS,
     }
     this.broker.controller.forward(request, (error, body) => {
       this.isRequested = false
       const outcome = body === null ? { errorCode: error, errorMessage: null } : decodeResult(body)
       if (outcome.errorCode === ErrorCode.NONE || outcome.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS) return
-      const { name } = this.settings
+      const { name, replicas } = this.settings
       this.broker.world.log.warn(
         { topic: name, replicas, ...outcome },
         `cannot create ${name}; retrying when a client needs it`,
@@ -69,25 +67,16 @@ export class InternalTopic {
     })
   }
 
-  /**
-   * Returns the replication factor with which to create the topic, or 0 to wait for more brokers to register.
-   *
-   * The configured factor is capped at the number of brokers. Stopped brokers count, because they will catch up later.
-   * Cordoned brokers do not count: they accept no new replicas, so the controller would reject the topic and groups
-   * would be unavailable.
-   */
-  private replicas(): number {
+  private awaitsBrokers(): boolean {
     const { image, config, world } = this.broker
     const now = world.clock.monotonicUs()
     if (this.firstNeededUs < 0) this.firstNeededUs = now
     const expected = Math.min(this.settings.replicas, config.controllers.length)
-    if (image.brokers.size < expected && now - this.firstNeededUs < MAX_WAIT_US) return 0
-    const open = [...image.brokers.keys()].filter((id) => !isCordoned(image, id)).length
-    return Math.min(this.settings.replicas, Math.max(open, 1))
+    return image.brokers.size < expected && now - this.firstNeededUs < MAX_WAIT_US
   }
 
-  private request(replicationFactor: number): Uint8Array {
-    const { name, partitions, segmentBytes, minInSyncReplicas, retentionMs } = this.settings
+  private request(): Uint8Array {
+    const { name, partitions, replicas, segmentBytes, minInSyncReplicas, retentionMs } = this.settings
     const configs = [
       { name: 'cleanup.policy', value: retentionMs === undefined ? 'compact' : 'delete' },
       { name: 'compression.type', value: 'producer' },
@@ -96,8 +85,8 @@ export class InternalTopic {
     if (retentionMs !== undefined) configs.push({ name: 'retention.ms', value: String(retentionMs) })
     // Cap `min.insync.replicas` at the replication factor, or the topic could never be written.
     if (minInSyncReplicas !== undefined)
-      configs.push({ name: 'min.insync.replicas', value: String(Math.min(minInSyncReplicas, replicationFactor)) })
-    const topic = { name, numPartitions: partitions, replicationFactor, assignments: [], configs }
+      configs.push({ name: 'min.insync.replicas', value: String(Math.min(minInSyncReplicas, replicas)) })
+    const topic = { name, numPartitions: partitions, replicationFactor: replicas, assignments: [], configs }
     return encodeToBytes(CreateTopicsApi.request, VERSION, {
       topics: [topic],
       timeoutMs: TIMEOUT_MS,

@@ -328,19 +328,12 @@ describe('__consumer_offsets', () => {
     )
   }
 
-  test('is created when it is first needed, compacted, with one replica per broker but at most three', () => {
-    for (const [brokers, replicas] of [
-      [1, 1],
-      [2, 2],
-      [3, 3],
-      [5, 3],
-    ] as const) {
-      const fixture = without(brokers)
-      expect(fixture.commit('g', 1).outcome).toBe(ErrorCode.COORDINATOR_NOT_AVAILABLE)
-      expect(made(fixture)).toMatchObject([{ name: OFFSETS_TOPIC, numPartitions: 50, replicationFactor: replicas }])
-      expect(made(fixture)[0]?.configs).toContainEqual({ name: 'cleanup.policy', value: 'compact' })
-      expect(made(fixture)[0]?.configs).toContainEqual({ name: 'segment.bytes', value: '104857600' })
-    }
+  test('is created when it is first needed, compacted, and asks for three replicas even of one broker', () => {
+    const fixture = without(1)
+    expect(fixture.commit('g', 1).outcome).toBe(ErrorCode.COORDINATOR_NOT_AVAILABLE)
+    expect(made(fixture)).toMatchObject([{ name: OFFSETS_TOPIC, numPartitions: 50, replicationFactor: 3 }])
+    expect(made(fixture)[0]?.configs).toContainEqual({ name: 'cleanup.policy', value: 'compact' })
+    expect(made(fixture)[0]?.configs).toContainEqual({ name: 'segment.bytes', value: '104857600' })
   })
 
   test('is requested once at a time, and again after a failure', () => {
@@ -364,6 +357,6 @@ describe('__consumer_offsets', () => {
     expect(made(fixture)).toHaveLength(0)
     fixture.world.time.pass(11_000)
     fixture.coordinator.coordinatorPartition('g')
-    expect(made(fixture)).toMatchObject([{ replicationFactor: 1 }])
+    expect(made(fixture)).toHaveLength(1)
   })
 })
