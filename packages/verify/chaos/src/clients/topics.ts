@@ -15,7 +15,6 @@ const PARTITIONS: Readonly<Record<string, number>> = {
   [TRANSFERS_TOPIC]: 3,
   [COPIES_TOPIC]: 3,
 }
-const MAX_REPLICAS = 3
 
 /**
  * Translates the names of topics, groups and transactional IDs between the cluster and the history. The names have a
@@ -43,16 +42,12 @@ export function allPartitions(...topics: readonly string[]): readonly TopicParti
   )
 }
 
-/** Creates the topics. A replication factor of three tolerates one failed node. */
+/** Creates the topics with the cluster's default replication, which is what its applications get. */
 export async function createTopics({ admin }: Client, names: Names): Promise<void> {
-  const { brokers } = await admin.describeCluster()
-  const replicationFactor = Math.min(MAX_REPLICAS, brokers.length)
-  const minInSync = Math.max(1, replicationFactor - 1)
   const topics: NewTopic[] = Object.entries(PARTITIONS).map(([name, partitions]) => ({
     name: names.real(name),
     partitions,
-    replicationFactor,
-    configs: { 'min.insync.replicas': String(minInSync), 'retention.ms': '-1', 'retention.bytes': '-1' },
+    configs: { 'retention.ms': '-1', 'retention.bytes': '-1' },
   }))
   await admin.createTopics(topics)
 }

@@ -1,5 +1,5 @@
 import { hostOf } from '../plan/action.ts'
-import { type NodePlan, type Plan, defaultReplication } from '../plan/plan.ts'
+import type { NodePlan, Plan } from '../plan/plan.ts'
 
 /** The changes that operators have made to the nodes' config files during the run. */
 export interface FileChanges {
@@ -20,7 +20,6 @@ export function formatProperties(
 ): string {
   const node = plan.nodes.find((each) => each.id === id) as NodePlan
   const roles = [...(node.broker ? ['broker'] : []), ...(node.controller ? ['controller'] : [])]
-  const { replicas, minInSync } = defaultReplication(plan.nodes)
   const listeners = [
     `CONTROLLER://${host}:${changes.controllerPort(id)}`,
     ...(node.broker ? [`PLAINTEXT://${host}:9092`] : []),
@@ -40,9 +39,6 @@ export function formatProperties(
     'controller.listener.names': 'CONTROLLER',
     'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT',
     'log.dirs': '/data',
-    'default.replication.factor': String(replicas),
-    'min.insync.replicas': String(minInSync),
-    'offsets.topic.replication.factor': String(replicas),
     'changes.topic.enable': 'false',
     ...(budget === undefined ? {} : { 'queued.max.request.bytes': String(budget) }),
     ...(node.rack !== undefined && { 'broker.rack': node.rack }),

@@ -175,7 +175,7 @@ function drawBasicPlan(seed: number, scenario?: ScenarioName): Plan {
       ...properties,
       ...retention,
       ...directories,
-      ...(transactions === null ? {} : transactionProperties(nodes)),
+      ...(transactions === null ? {} : TRANSACTION_PROPERTIES),
     },
     clients: { ...clients, ...(transactions === null ? {} : { transactions }), ...recurring },
     network: faultless ? FAULTLESS_NETWORK : { ...drawNetwork(rates), ...(scenario === 'operations' ? LOSSLESS : {}) },
@@ -324,15 +324,10 @@ function drawRecurring(draw: Draw): Pick<ClientsPlan, 'recurring'> {
   return draw.chance(RECURRING_PERCENT) ? { recurring: draw.between(1, 2) } : {}
 }
 
-/** Returns transaction settings under which abandoned transactions time out within a run. */
-function transactionProperties(nodes: readonly NodePlan[]): Readonly<Record<string, string>> {
-  const { replicas, minInSync } = defaultReplication(nodes)
-  return {
-    'transaction.state.log.num.partitions': '2',
-    'transaction.state.log.replication.factor': String(replicas),
-    'transaction.state.log.min.isr': String(minInSync),
-    'transaction.abort.timed.out.transaction.cleanup.interval.ms': '1000',
-  }
+/** Transaction settings under which abandoned transactions time out within a run. */
+const TRANSACTION_PROPERTIES: Readonly<Record<string, string>> = {
+  'transaction.state.log.num.partitions': '2',
+  'transaction.abort.timed.out.transaction.cleanup.interval.ms': '1000',
 }
 
 /**

@@ -55,8 +55,6 @@ export function withLastingFault(plan: Plan): Plan {
     'group.consumer.session.timeout.ms': '5000',
     'offsets.topic.num.partitions': '3',
     'transaction.state.log.num.partitions': '3',
-    'transaction.state.log.replication.factor': '3',
-    'transaction.state.log.min.isr': '2',
     ...(/^(first|last)-disk/.test(kind) ? { 'log.dirs': '/data,/more' } : {}),
   }
   return {

@@ -25,7 +25,7 @@ export function withQueues(plan: Plan): Plan {
   const lasting = lastingKindForSeed(plan.seed)
   const usual = { ...drawQueues(new Draw(random.fork('group'))), lasting, boundUs: BOUND_US }
   const queues = lasting === 'disk-crawls' ? { ...usual, ...FOR_CRAWLING_DISK } : usual
-  const properties = { ...plan.properties, ...buildProperties(plan, queues) }
+  const properties = { ...plan.properties, ...buildProperties(queues) }
   const calm = { ...plan, properties, queues, clients: { count: 0, topics: [] }, lost: [] }
   if (queues.lasting !== null)
     return { ...calm, network: FAULTLESS_NETWORK, disk: FAULTLESS_DISK, horizonUs: 0, acts: [] }
@@ -57,7 +57,7 @@ export function withQueueRaces(plan: Plan): Plan {
     lasting: null,
     boundUs: BOUND_US,
   }
-  return { ...plan, queues, properties: { ...plan.properties, ...buildProperties(plan, queues) } }
+  return { ...plan, queues, properties: { ...plan.properties, ...buildProperties(queues) } }
 }
 
 /** Returns the compacted topics. These include the share group's state topic if any job topic is compacted. */
@@ -66,16 +66,10 @@ export function compactedQueueTopics(plan: QueuesPlan | undefined): readonly str
   return names.length === 0 ? [] : [...names, SHARE_STATE_TOPIC]
 }
 
-function buildProperties({ nodes }: Plan, queues: QueuesRunPlan): Plan['properties'] {
-  const replicas = Math.min(3, nodes.filter(({ broker }) => broker).length)
-  const internal = (prefix: string, partitions: number): Plan['properties'] => ({
-    [`${prefix}.num.partitions`]: String(partitions),
-    [`${prefix}.replication.factor`]: String(replicas),
-    [`${prefix}.min.isr`]: String(Math.max(1, replicas - 1)),
-  })
+function buildProperties(queues: QueuesRunPlan): Plan['properties'] {
   return {
-    ...internal('transaction.state.log', 1),
-    ...internal('share.coordinator.state.topic', 2),
+    'transaction.state.log.num.partitions': '1',
+    'share.coordinator.state.topic.num.partitions': '2',
     ...(queues.lasting === 'first-disk-hangs' ? { 'log.dirs': '/data,/more' } : {}),
     'flush.mode': 'fsync',
     'log.retention.ms': '-1',

@@ -60,14 +60,11 @@ export function withConsumers(
   drawGroup: typeof drawConsumers = drawConsumers,
 ): Plan {
   const consumers = drawGroup(new Draw(new SeededRandom(`consumers/${seed}`)), nodes.length)
-  const [replicas, minInSync] = [String(nodes.length), String(Math.max(1, nodes.length - 1))]
   return {
     seed,
     nodes: nodes.map((node) => ({ ...node, driftPpm: 0, wallOffsetMs: 0 })),
     properties: {
       'auto.create.topics.enable': 'false',
-      'default.replication.factor': replicas,
-      'min.insync.replicas': minInSync,
       'broker.session.timeout.ms': '3000',
       'broker.heartbeat.interval.ms': '750',
       'controller.quorum.election.timeout.ms': '2000',
@@ -83,8 +80,6 @@ export function withConsumers(
       'group.consumer.session.timeout.ms': String(SESSION_MS),
       'group.consumer.heartbeat.interval.ms': '800',
       'transaction.state.log.num.partitions': '1',
-      'transaction.state.log.replication.factor': replicas,
-      'transaction.state.log.min.isr': minInSync,
       'transaction.abort.timed.out.transaction.cleanup.interval.ms': '1000',
     },
     clients: { count: 0, topics: [] },

@@ -16,7 +16,6 @@ export function withRestorePoints(plan: Plan): Plan {
   const draw = new Draw(new SeededRandom(`restores/${plan.seed}`))
   const isMistake = draw.chance(25)
   const nodes = plan.nodes.map(({ id }) => id)
-  const replicas = Math.min(3, plan.nodes.filter(({ broker }) => broker).length)
   // Exclude faults that can lose acknowledged records, or make brokers reject records.
   const without = ['damage', 'restore', 'clock-jump'] as const
   const acts = drawFaultSequence(draw, { nodes, clients: ['applications'], fromUs: 4 * S, toUs: HORIZON_US, without })
@@ -35,8 +34,6 @@ export function withRestorePoints(plan: Plan): Plan {
     properties: {
       ...plan.properties,
       ...PROPERTIES,
-      'transaction.state.log.replication.factor': String(replicas),
-      'transaction.state.log.min.isr': String(Math.max(1, replicas - 1)),
       'remote.log.roll.ms': String(draw.pick([700, 2_000])),
       'backup.interval.ms': String(draw.pick([300, 1_000, 2_500])),
       'backup.retention.ms': String(isMistake ? 3_600_000 : draw.pick([1_000, 4_000, 3_600_000])),

@@ -23,7 +23,7 @@ const WITHOUT = ['damage', 'restore', 'wipe', 'dead-directory', 'io-error', 'dis
 export function withSchedules(plan: Plan): Plan {
   const draw = new Draw(new SeededRandom(`schedules/${plan.seed}`))
   const nodes = plan.nodes.map(({ id }) => id)
-  const { replicas, minInSync } = defaultReplication(plan.nodes)
+  const { replicas } = defaultReplication(plan.nodes)
   const first = draw.between(0, nodes.length - 1)
   const assigned = [...nodes, ...nodes].slice(first, first + replicas)
   const wrongNode = draw.chance(65) ? (assigned[0] as number) : draw.pick(nodes)
@@ -41,8 +41,6 @@ export function withSchedules(plan: Plan): Plan {
     properties: {
       ...plan.properties,
       ...PROPERTIES,
-      'transaction.state.log.replication.factor': String(replicas),
-      'transaction.state.log.min.isr': String(minInSync),
     },
     clients: { count: 0, topics: [] },
     // Checkpoint the journal often, because compaction stops at the last checkpoint.

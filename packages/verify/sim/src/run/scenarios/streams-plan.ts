@@ -2,12 +2,11 @@ import { Draw } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
 import { BUCKET_URL } from '../../workload/restores/site-operator.ts'
 import { drawStreams } from '../../workload/streams/plan.ts'
-import { defaultReplication, type Plan } from '../plan/plan.ts'
+import type { Plan } from '../plan/plan.ts'
 
 /** Adds a stream processing application. The nodes get exact clocks and small internal topics. */
 export function withStreams(plan: Plan): Plan {
   const streams = drawStreams(plan.seed, new Draw(new SeededRandom(`streams/${plan.seed}`)))
-  const { replicas, minInSync } = defaultReplication(plan.nodes)
   return {
     ...plan,
     nodes: plan.nodes.map((node) => ({ ...node, driftPpm: 0, wallOffsetMs: 0 })),
@@ -22,8 +21,6 @@ export function withStreams(plan: Plan): Plan {
       'group.min.session.timeout.ms': '1000',
       'offsets.topic.num.partitions': '1',
       'transaction.state.log.num.partitions': '1',
-      'transaction.state.log.replication.factor': String(replicas),
-      'transaction.state.log.min.isr': String(minInSync),
       ...(streams.episodes.some((episode) => episode === 'restore' || episode.startsWith('undelete')) && {
         'remote.log.storage.url': BUCKET_URL,
         'remote.log.owner.lease.ms': '2000',

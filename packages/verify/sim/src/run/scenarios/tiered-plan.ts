@@ -34,8 +34,6 @@ export function withTiers(plan: Plan): Plan & { readonly tiered: TieredPlan } {
       ...plan.properties,
       ...drawProperties(new Draw(random.fork('properties'))),
       ...(electsUncleanly(plan.seed) ? QUICK_FENCING : {}),
-      'transaction.state.log.replication.factor': String(usual.replicas),
-      'transaction.state.log.min.isr': String(usual.minInSync),
     },
     clients: { count: 0, topics: tiered.topics.map(({ name, partitions }) => ({ name, partitions, ...shape })) },
     limits: drawLimits(new Draw(random.fork('limits'))),
