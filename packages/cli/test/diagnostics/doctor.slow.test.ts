@@ -40,11 +40,10 @@ describe('millrace doctor', () => {
   })
 
   it.each([
-    [false, [/off for broker 1,/, /off for streams application copy,/]],
-    [true, [/^No broker/]],
+    [false, [/off for streams application copy,/]],
+    [true, [/^No running streams/]],
   ])('lists what lacks strict guards (strict: %s)', async (strictGuards, messages) => {
-    const properties = { 'strict.guards.enable': String(strictGuards) }
-    await using cluster = await createTestCluster({ properties, topics: { in: {}, out: {} } })
+    await using cluster = await createTestCluster({ topics: { in: {}, out: {} } })
     using state = mkdtempDisposableSync(join(tmpdir(), 'millrace-doctor-'))
     const app = streams('copy')
     app.stream('in').to('out')
@@ -56,13 +55,13 @@ describe('millrace doctor', () => {
   })
 
   it('lists the connectors that a strict worker runs without strict guards', async () => {
-    await using cluster = await createTestCluster({ properties: { 'strict.guards.enable': 'true' } })
+    await using cluster = await createTestCluster()
     await using worker = await startTestWorker(cluster, { properties: { 'strict.guards.enable': 'true' } })
     const at = ['doctor', '--json', ...(await asMonitor(cluster))]
     const guards = async () => jsonLines(await run(at)).filter(({ check }) => check === 'guards')
     const notes = { 'connector.class': 'file-source', file: join(tmpdir(), 'millrace-absent'), topic: 'notes' }
     await create(worker, 'strict', notes)
-    await expect.poll(guards).toMatchObject([{ message: expect.stringMatching(/^No broker/) }])
+    await expect.poll(guards).toMatchObject([{ message: expect.stringMatching(/^No running streams/) }])
     await create(worker, 'lenient', { ...notes, 'strict.guards.enable': 'false' })
     await expect.poll(guards).toMatchObject([{ message: expect.stringMatching(/off for connector lenient,/) }])
   })

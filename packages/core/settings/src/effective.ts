@@ -2,7 +2,6 @@ import { LONG_MAX, bySimilarity } from '@millrace/base'
 import { BROKER_KEYS } from './broker-keys.ts'
 import { DROPPED_TOPIC_KEYS, TOPIC_KEYS, UNLIMITED_RECORD_BYTES } from './topic-keys.ts'
 import { withoutListener } from './listener-keys.ts'
-import { STRICT_GUARDS } from './operator-keys.ts'
 import { parseBoolean, parseList, parseInteger, writtenValue } from './value-rules.ts'
 import type { ConfigKey, Properties } from './config-key.ts'
 
@@ -90,11 +89,6 @@ export function brokerConfigValue(properties: Properties, name: string): string 
 export function hasFastFencing(properties: Properties): boolean {
   const value = brokerConfigValue(properties, 'broker.fast.fencing.enable')
   return value === '' ? !properties.has('broker.session.timeout.ms') : parseBoolean(value)
-}
-
-/** Whether guards refuse a risky action instead of warning. `properties` must combine dynamic and static settings. */
-export function hasStrictGuards(properties: Properties): boolean {
-  return parseBoolean(brokerConfigValue(properties, STRICT_GUARDS))
 }
 
 /** Returns a conflict between a topic's individually valid settings, or null if there is none. */

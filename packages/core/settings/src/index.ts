@@ -9,7 +9,6 @@ export { isConnectionLimit, parseAddressCounts, USUAL_CONNECTIONS } from './quot
 export { isSecurityKey } from './security-keys.ts'
 export { mirrorBytesPerSecond, firstProducerId, mirrorOrigin, mirrorSource, mirrorSourceText } from './mirror.ts'
 export type { MirrorSource } from './mirror.ts'
-export { STRICT_GUARDS } from './operator-keys.ts'
 export { storageLocation } from './tiering-keys.ts'
 export { schemaValidation, VALIDATION_SETTINGS } from './schema-validation.ts'
 export type { SchemaValidation, SubjectStrategy } from './schema-validation.ts'

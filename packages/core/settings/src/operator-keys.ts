@@ -6,9 +6,6 @@ const logLevel: ValueRule = {
   problem: (value) => (parseLogLevel(value) === null ? `must be one of ${LOG_LEVELS.join(', ')}` : null),
 }
 
-/** The cluster setting that makes guards refuse a risky action instead of warning about it. */
-export const STRICT_GUARDS = 'strict.guards.enable'
-
 /** The broker settings for logs, displayed names and guards. */
 export const OPERATOR_KEYS: Readonly<Record<string, Declared>> = {
   'auto.create.cluster.enable': [
@@ -27,10 +24,10 @@ export const OPERATOR_KEYS: Readonly<Record<string, Declared>> = {
     'info',
     'The lowest level of the messages that the node logs: debug, info, warn, error or off. To change it while the node runs, use millrace log level.',
   ],
-  [STRICT_GUARDS]: [
+  'strict.guards.enable': [
     boolean,
-    'false',
-    'Whether to refuse the risky actions that otherwise only cause a warning, such as deleting a topic whose final restore point failed. Recommended for production; millrace security init sets it.',
+    'true',
+    'Has no effect: a node always refuses an action that would lose data.',
     'dynamic',
   ],
 }

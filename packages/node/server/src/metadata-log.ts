@@ -1,7 +1,7 @@
-import type { DirEntry, Disk, Logger, MillraceError, World } from '@millrace/base'
+import type { DirEntry, Disk, MillraceError, World } from '@millrace/base'
 import { readControllers } from '@millrace/broker'
 import { type QuorumConfig, readIdentity } from '@millrace/controller'
-import { brokerConfigValue, hasStrictGuards, parseBoolean, type Properties } from '@millrace/settings'
+import { brokerConfigValue, parseBoolean, type Properties } from '@millrace/settings'
 import { type FormattedDirectory, METADATA_LOG } from './directories.ts'
 import { fromCallback } from './from-callback.ts'
 import { foreignDirectoryError, readMeta } from './meta-properties.ts'
@@ -53,35 +53,28 @@ interface NodeSetup {
 }
 
 export async function findClusterEvidence(
-  { disk, log }: World,
+  { disk }: World,
   directories: readonly FormattedDirectory[],
   setup: NodeSetup,
 ): Promise<ClusterEvidence> {
   const paths = directories.filter(({ failure }) => failure === null).map(({ path }) => path)
   const known = await new Promise<ClusterEvidence['known']>((resolve) => readControllers(disk, paths, resolve))
   if (directories.some(({ clusterId }) => clusterId !== null)) return { known, bootstrapBlocker: null }
-  return { known, bootstrapBlocker: (await bootstrapBlocker(disk, directories)) ?? missingDiskError(setup, log) }
+  return { known, bootstrapBlocker: (await bootstrapBlocker(disk, directories)) ?? missingDiskError(setup) }
 }
 
 /** Returns an error if the directories seem to be empty only because the node lacks its disk, and otherwise null. */
-function missingDiskError({ properties, missingMounts: [mount] }: NodeSetup, log: Logger): MillraceError | null {
+function missingDiskError({ properties, missingMounts: [mount] }: NodeSetup): MillraceError | null {
   if (!parseBoolean(brokerConfigValue(properties, 'auto.create.cluster.enable')))
     return foreignDirectoryError(
       'This node would create a new cluster, because its directories are empty, but auto.create.cluster.enable is false.',
       'Mount its disk, or correct log.dirs. For a new cluster, start it once with --override auto.create.cluster.enable=true.',
     )
   if (mount === undefined) return null
-  const problem = `${mount} is listed in /etc/fstab and is not mounted`
-  if (hasStrictGuards(properties))
-    return foreignDirectoryError(
-      `This node would create a new cluster, but ${problem}.`,
-      'Mount the disk, or remove its line from /etc/fstab.',
-    )
-  log.warn(
-    { mount },
-    `this node starts with empty directories and may create a new cluster, but ${problem}: stop the node and mount the disk. With strict.guards.enable=true, it would refuse`,
+  return foreignDirectoryError(
+    `This node would create a new cluster, but ${mount} is listed in /etc/fstab and is not mounted.`,
+    'Mount the disk, or remove its line from /etc/fstab.',
   )
-  return null
 }
 
 /**

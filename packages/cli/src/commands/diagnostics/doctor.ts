@@ -111,7 +111,7 @@ async function examine(
     ['backups', async () => checkBackups(await ofDisks())],
     ['backups', async () => checkExcludedState(client.admin, await ofDisks())],
     ['settings', async () => checkSettings(await settings)],
-    ['guards', async () => checkGuards(client.admin, await settings)],
+    ['guards', () => checkGuards(client.admin)],
     ['clocks', async () => checkClocks(await reports)],
     ['permissions', () => checkPermissions(client.admin)],
   ]

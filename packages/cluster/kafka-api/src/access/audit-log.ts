@@ -39,11 +39,6 @@ export class AuditLog {
     )
   }
 
-  /** Logs a risky request that is served only because guards are not strict. `risk` must be a constant text. */
-  unguarded(risk: string, fields: LogFields): void {
-    this.limited.warn(risk, fields, `${risk}; set strict.guards.enable=true to prevent this`)
-  }
-
   /**
    * Logs an accepted administrative request. `request` holds only the parts that passed authorization. If the node has
    * no authorizer, anonymous requests are not logged.

@@ -1,10 +1,4 @@
-import {
-  brokerConfigValue,
-  effectiveTopicConfig,
-  hasStrictGuards,
-  mergeLayers,
-  schemaValidation,
-} from '@millrace/settings'
+import { brokerConfigValue, effectiveTopicConfig, mergeLayers, schemaValidation } from '@millrace/settings'
 import type { Properties, SchemaValidation, TopicConfig } from '@millrace/settings'
 import type { ProduceLimits } from '@millrace/records'
 import type { BrokerContext } from '@millrace/broker'
@@ -55,12 +49,6 @@ export class EffectiveSettings {
   broker(name: string): string {
     this.refresh()
     return brokerConfigValue(this.properties, name)
-  }
-
-  /** Whether guards refuse a risky request instead of warning about it. */
-  get hasStrictGuards(): boolean {
-    this.refresh()
-    return hasStrictGuards(this.properties)
   }
 
   /** Whether a broker setting was set, even if to its default. */

@@ -1,5 +1,5 @@
 import { asBuffer, listText } from '@millrace/base'
-import type { Admin, ConfigEntry, GroupDescription, GroupMember } from '@millrace/client'
+import type { Admin, GroupDescription, GroupMember } from '@millrace/client'
 import { decodeSubscription } from '@millrace/client/internal'
 import { type CheckResult, orOk } from './check-result.ts'
 
@@ -12,20 +12,17 @@ interface WorkerGuards {
   readonly lenient?: readonly string[]
 }
 
-/** Lists the brokers, running streams applications and connectors that only warn where data can be lost. */
-export async function checkGuards(
-  admin: Admin,
-  settings: ReadonlyMap<number, readonly ConfigEntry[]>,
-): Promise<readonly CheckResult[]> {
-  const brokers = [...settings].flatMap(([id, entries]) =>
-    entries.some(({ name, value }) => name === SETTING && value?.trim().toLowerCase() !== 'true') ? id : [],
-  )
+/** Lists the running streams applications and connectors that only warn where data can be lost. */
+export async function checkGuards(admin: Admin): Promise<readonly CheckResult[]> {
   const ids = (await admin.groups.list({ describableOnly: true }))
     .filter(({ protocolType, type }) => ['streams', 'connect'].includes(protocolType) && type !== 'streams')
     .map(({ groupId }) => groupId)
   const groups = ids.length === 0 ? [] : await admin.groups.describe(ids, { raw: true })
-  const found = [...lenient('broker', brokers, `Set ${SETTING}=true in their files.`), ...groups.flatMap(checkWorkers)]
-  return orOk('guards', found, 'No broker, running streams application or connector lacks strict guards.')
+  return orOk(
+    'guards',
+    groups.flatMap(checkWorkers),
+    'No running streams application or connector lacks strict guards.',
+  )
 }
 
 function checkWorkers({ groupId, protocolType, members }: GroupDescription): readonly CheckResult[] {
@@ -54,7 +51,7 @@ function readGuards({ raw }: GroupMember): WorkerGuards {
   }
 }
 
-function lenient(kind: string, names: readonly (string | number)[], fix: string): readonly CheckResult[] {
+function lenient(kind: string, names: readonly string[], fix: string): readonly CheckResult[] {
   if (names.length === 0) return []
   const message = `Strict guards are off for ${kind}${names.length === 1 ? '' : 's'} ${listText(names)}, so actions that can lose data only cause a warning.`
   return [{ check: 'guards', severity: 'warning', message, fix }]
