@@ -46,7 +46,7 @@ export const GROUP_KEYS: ReadonlyMap<string, ConfigKey> = new Map(
     groupOnlyKey(
       'errors.deadletterqueue.copy.record.enable',
       boolean,
-      'false',
+      'true',
       'Whether a dead letter of a share group contains the key and value of the original record. Otherwise it has only the headers that identify that record.',
     ),
     groupOnlyKey(

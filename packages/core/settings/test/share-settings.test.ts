@@ -5,7 +5,7 @@ const NONE: ReadonlyMap<string, string> = new Map()
 const one = (name: string, value: string): ReadonlyMap<string, string> => new Map([[name, value]])
 
 describe('the settings of a share group', () => {
-  test('have the defaults of Kafka', () => {
+  test('have the defaults of Kafka, but copy records to dead letters', () => {
     expect(effectiveShareSettings(NONE, NONE)).toEqual({
       sessionTimeoutMs: 45_000,
       heartbeatIntervalMs: 5000,
@@ -16,7 +16,7 @@ describe('the settings of a share group', () => {
       maxRecordLocks: 2000,
       mayRenew: true,
       deadLetterTopic: null,
-      copiesRecords: false,
+      copiesRecords: true,
     })
   })
 
@@ -27,7 +27,7 @@ describe('the settings of a share group', () => {
     ['share.renew.acknowledge.enable', 'FALSE', { mayRenew: false }],
     ['share.partition.max.record.locks', '100', { maxRecordLocks: 100 }],
     ['errors.deadletterqueue.topic.name', ' dlq.jobs', { deadLetterTopic: 'dlq.jobs' }],
-    ['errors.deadletterqueue.copy.record.enable', 'true', { copiesRecords: true }],
+    ['errors.deadletterqueue.copy.record.enable', 'false', { copiesRecords: false }],
   ])('follow %s=%s', (name, value, expected) => {
     expect(groupConfigProblem(name, value, NONE)).toBeNull()
     expect(effectiveShareSettings(one(name, value), NONE)).toMatchObject(expected)
