@@ -99,7 +99,7 @@ podAnnotations:
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
-# Each of podAntiAffinity, podAffinity and nodeAffinity replaces the default, which prefers one pod per machine.
+# By default, each pod needs its own machine. `podAntiAffinity: {}` lets pods, and thus replicas, share one.
 affinity: {}
 # These replace the spreading over zones. A missing labelSelector selects the nodes' pods.
 topologySpreadConstraints: []

@@ -77,9 +77,7 @@ function nodeFile({ release, secrets }: Sources, ordinal: number): Buffer {
 function quorumSettings({ controllers }: Release, file: Buffer): readonly string[] {
   const voters = setting(file, 'controller.quorum.voters').split(',')
   if (voters.length <= controllers) return []
-  // The topics of a cluster that began with one pod have one replica, and must stay writable.
-  const minInSync = controllers === 1 ? ['min.insync.replicas=1'] : []
-  return [`controller.quorum.voters=${voters.slice(0, controllers).join()}`, ...minInSync]
+  return [`controller.quorum.voters=${voters.slice(0, controllers).join()}`]
 }
 
 function advertisedListeners(release: Release, ordinal: number): string {

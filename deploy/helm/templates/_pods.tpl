@@ -34,8 +34,8 @@ securityContext: {{- include "millrace.override" (list $context .Values.containe
 {{/* Spreads the nodes' pods over machines and zones. */}}
 {{- define "millrace.placement" -}}
 {{- $selector := dict "matchLabels" (include "millrace.selector" . | fromYaml) }}
-{{- $apart := dict "weight" 100 "podAffinityTerm" (dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $selector) }}
-{{- $affinity := dict "podAntiAffinity" (dict "preferredDuringSchedulingIgnoredDuringExecution" (list $apart)) }}
+{{- $apart := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $selector }}
+{{- $affinity := dict "podAntiAffinity" (dict "requiredDuringSchedulingIgnoredDuringExecution" (list $apart)) }}
 {{- $rack := include "millrace.rackLabel" . }}
 {{- $zones := dict "maxSkew" 1 "topologyKey" (default "topology.kubernetes.io/zone" $rack) }}
 {{- $_ := set $zones "whenUnsatisfiable" (ternary "ScheduleAnyway" "DoNotSchedule" (empty $rack)) -}}

@@ -70,9 +70,6 @@ process.roles=broker,controller
 controller.quorum.voters={{ join "," $voters }}
 http.listener=:8080
 log.dirs=/var/lib/millrace/data
-default.replication.factor={{ min 3 (int .Values.nodes) }}
-{{- /* The topics of a cluster that began with one pod have one replica, and must stay writable. */}}
-min.insync.replicas={{ min 2 $controllers }}
 {{- if .Values.security.tlsSecret }}
 listeners=CLIENTS://:9092,NODES://:9093{{ if $external }},EXTERNAL://:9094{{ end }}
 listener.security.protocol.map=CLIENTS:SASL_SSL,NODES:SSL{{ if $external }},EXTERNAL:SASL_SSL{{ end }}
@@ -84,7 +81,6 @@ ssl.truststore.location=/etc/millrace/ca.pem
 sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:admin
-strict.guards.enable=true
 {{- else }}
 listeners=PLAINTEXT://:9092,CONTROLLER://:9093{{ if $external }},EXTERNAL://:9094{{ end }}
 {{- if $external }}
@@ -110,6 +106,15 @@ package.json: '{ "type": "module" }'
 {{- define "millrace.checkInstalled" -}}
 {{- $name := include "millrace.name" . }}
 {{- $kubectl := printf "kubectl --namespace %s" .Release.Namespace }}
+{{- if not (hasKey (default dict .Values.affinity) "podAntiAffinity") }}
+{{- $machines := list }}
+{{- range (lookup "v1" "Pod" .Release.Namespace "").items }}
+{{- if and (regexMatch (printf "^%s-\\d+$" $name) .metadata.name) .spec.nodeName }}{{ $machines = append $machines .spec.nodeName }}{{ end }}
+{{- end }}
+{{- if lt (len (uniq $machines)) (len $machines) }}
+{{- fail (printf "Pods of %s share a machine, so its failure can lose acknowledged records, and a pod that restarts would find no place. Move them to separate machines, or accept this with --set-json 'affinity.podAntiAffinity={}'." $name) }}
+{{- end }}
+{{- end }}
 {{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
 {{- $labels := default dict .metadata.labels }}
 {{- if and (eq (get $labels "app.kubernetes.io/instance") $.Release.Name) (regexMatch (printf "^%s-\\d+\\." $.Chart.Name) (get $labels "helm.sh/chart")) }}

@@ -3,6 +3,9 @@ import type { Kubernetes, Running } from './cluster.ts'
 
 const WAIT = '--timeout=10m'
 
+/** The Kubernetes cluster of the tests has one machine. */
+const SHARED_MACHINE = '--set-json=affinity.podAntiAffinity={}'
+
 const asFlags = (values: readonly string[]): string[] => values.map((value) => `--set=${value}`)
 
 /** The Helm release `millrace` in a namespace of its own, with a pod `client` that runs the CLI. */
@@ -56,7 +59,7 @@ export class HelmRelease {
   }
 
   async install(chart: string, values: readonly string[]): Promise<void> {
-    await this.helm('install', chart, ...asFlags(values))
+    await this.helm('install', chart, SHARED_MACHINE, ...asFlags(values))
     await this.settle()
   }
 

@@ -52,6 +52,15 @@ describe.skipIf(!HAS_HELM)('the Helm chart', () => {
     expect(find(manifests, 'StatefulSet').spec.template).toEqual(find(render(), 'StatefulSet').spec.template)
   })
 
+  it('requires a machine for each pod, unless the values have their own rule', () => {
+    const affinity = (...values: string[]) => find(render(...values), 'StatefulSet').spec.template.spec.affinity
+    expect(affinity().podAntiAffinity).toMatchObject({
+      requiredDuringSchedulingIgnoredDuringExecution: [{ topologyKey: 'kubernetes.io/hostname' }],
+    })
+    const own = 'preferredDuringSchedulingIgnoredDuringExecution'
+    expect(Object.keys(affinity(`affinity.podAntiAffinity.${own}[0].weight=1`).podAntiAffinity)).toEqual([own])
+  })
+
   it('gives the pods a bucket and its credentials', () => {
     const url = 's3://events/prod?region=eu-west-1&forcePathStyle=true'
     const manifests = render(

@@ -21,7 +21,12 @@ export interface Manifest {
   readonly data: Readonly<Record<string, string>>
   readonly spec: {
     readonly replicas: number
-    readonly template: { readonly spec: { readonly containers: readonly [Container] } }
+    readonly template: {
+      readonly spec: {
+        readonly containers: readonly [Container]
+        readonly affinity: { readonly podAntiAffinity: object }
+      }
+    }
   }
 }
 
