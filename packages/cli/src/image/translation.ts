@@ -88,8 +88,15 @@ function chooseDataDirectory(draft: Draft): void {
   if (!draft.has('log.dirs') && (!draft.has('log.dir') || hasData(OWN_DIRECTORY)))
     draft.set('log.dirs', [OWN_DIRECTORY, ...volumes].find(hasData) ?? volumes[0] ?? OWN_DIRECTORY)
   const used = draft.logDirs
-  if (volumes.length > 0 && !used.some(isMounted))
+  if (volumes.length === 0 || used.some(isMounted)) return
+  // A node that already has data there must start, or its records could not even be copied.
+  if (used.some(hasData))
     draft.warnings.push(
       `The data is in ${used.join()}, not in the volume at ${volumes[0]}. To keep it when the container is removed, move it there and set KAFKA_LOG_DIRS`,
+    )
+  else
+    draft.refuse(
+      draft.origin(draft.has('log.dirs') ? 'log.dirs' : 'log.dir') as string,
+      `${used.join()} is not in the volume at ${volumes[0]}, so the records would be deleted with the container: set KAFKA_LOG_DIRS=${volumes[0]}, or remove the volume`,
     )
 }

@@ -33,13 +33,13 @@ function node(text: string, { mounts = [], files = {}, flags = '' }: Extras = {}
     clients: config?.listeners.map(({ bind, advertised }) => `${bind.port} ${formatAddress(advertised)}`).join(),
     peer: config && `${formatAddress(config.peer.bind)} ${formatAddress(config.peer.advertised)}`,
     voters: config?.voters.map(({ id, address }) => `${id}@${formatAddress(address)}`).join(),
-    replicas: config?.number('default.replication.factor'),
+    replicas: config?.properties.get('default.replication.factor') ?? 'automatic',
     users: logins.flatMap(({ login }) => [...(login?.plainUsers ?? [])]).join(),
   }
 }
 
 it.each([
-  ['no variables', '', { clients: '9092 localhost:9092', voters: '1@127.0.0.1:9093', replicas: 1 }],
+  ['no variables', '', { clients: '9092 localhost:9092', voters: '1@127.0.0.1:9093' }],
   ['empty variables', 'NUM_PARTITIONS= LISTENERS= BROKER_ID=-1', { clients: '9092 localhost:9092' }],
   ['only an advertised port', 'ADVERTISED_LISTENERS=PLAINTEXT://k:29092', { clients: '29092 k:29092' }],
   ['an advertised port for Bitnami', 'CFG_ADVERTISED_LISTENERS=PLAINTEXT://k:29092', { clients: '9092 k:29092' }],
@@ -52,7 +52,7 @@ it.each([
     `${ZOOKEEPER} ${MAP} BROKER_ID=2 OFFSETS_TOPIC_REPLICATION_FACTOR=1 ADVERTISED_LISTENERS=IN://k:9094,OUT://localhost:9093`,
     { voters: '2@127.0.0.1:9095', warnings: expect.stringContaining('a cluster of its own') },
   ],
-  ['ZooKeeper and added voters', `${ZOOKEEPER} ${THREE}`, { peer: '0.0.0.0:9099 b:9099', replicas: 1 }],
+  ['ZooKeeper and added voters', `${ZOOKEEPER} ${THREE}`, { peer: '0.0.0.0:9099 b:9099', replicas: 'automatic' }],
   [
     'itself as the bootstrap server',
     'CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=k:9093 ADVERTISED_LISTENERS=PLAINTEXT://k:9092',
@@ -142,11 +142,19 @@ describe('the data directory', () => {
     expect(node('', { mounts: ['/', mount] })).toMatchObject({ 'log.dirs': directory, warnings: '' })
   })
 
-  it('stays where the node has its data, or where a variable puts it, with a warning', () => {
+  it('stays where the node has its data, with a warning', () => {
     const [mounts, warnings] = [['/bitnami'], expect.stringContaining('not in the volume')]
     const files = { '/var/lib/millrace/data/meta.properties': '' }
     expect(node('', { mounts, files })).toMatchObject({ 'log.dirs': '/var/lib/millrace/data', warnings })
-    expect(node('LOG_DIRS=/tmp/x', { mounts })).toMatchObject({ 'log.dirs': '/tmp/x', warnings })
+    const started = { mounts, files: { '/tmp/x/meta.properties': '' } }
+    expect(node('LOG_DIRS=/tmp/x', started)).toMatchObject({ 'log.dirs': '/tmp/x', warnings, problems: '' })
+  })
+
+  it('must be in the volume at the first start, if there is one', () => {
+    const problems = expect.stringContaining('set KAFKA_LOG_DIRS=/bitnami/kafka/data')
+    expect(node('LOG_DIRS=/tmp/x', { mounts: ['/bitnami'] })).toMatchObject({ problems })
+    expect(node('LOG_DIRS=/tmp/x', { mounts: ['/etc/kafka/secrets'] })).toMatchObject({ problems: '' })
+    expect(node('LOG_DIRS=/data', { mounts: ['/bitnami', '/data'] })).toMatchObject({ problems: '' })
   })
 })
 
@@ -170,15 +178,15 @@ describe('a service that was written for Millrace', () => {
   it.each(['/data', '/var/lib/millrace/data'])('keeps its defaults if it has earlier data in %s', (directory) => {
     const start = (files: Record<string, string>) => node(`${THREE} LOG_DIRS=/empty,${directory}`, { files })
     const joined = { [`${directory}/meta.properties`]: 'node.id=2\ncluster.id=a' }
-    const kept = { replicas: 3, 'min.insync.replicas': '2', 'schema.registry.listener': '0.0.0.0:8081' }
+    const kept = { replicas: '3', 'min.insync.replicas': '2', 'schema.registry.listener': '0.0.0.0:8081' }
     expect(start(joined)).toMatchObject({ ...kept, warnings: expect.stringContaining('min.insync.replicas=2') })
-    expect(start({ ...joined, [`${directory}/kafka-defaults`]: '' })).toMatchObject({ replicas: 1 })
-    expect(start({ [`${directory}/meta.properties`]: 'node.id=2' })).toMatchObject({ replicas: 1 })
+    expect(start({ ...joined, [`${directory}/kafka-defaults`]: '' })).toMatchObject({ replicas: 'automatic' })
+    expect(start({ [`${directory}/meta.properties`]: 'node.id=2' })).toMatchObject({ replicas: 'automatic' })
   })
 
   it('keeps three replicas on the only controller of separate brokers', () => {
     const variables = 'PROCESS_ROLES=controller CONTROLLER_QUORUM_VOTERS=1@k:9093'
-    expect(node(variables, { mounts: ['/var/lib/millrace'] })).toMatchObject({ problems: '', replicas: 3 })
+    expect(node(variables, { mounts: ['/var/lib/millrace'] })).toMatchObject({ problems: '', replicas: '3' })
   })
 
   it("keeps its data where the file's log.dirs has overridden log.dir", () => {
@@ -192,8 +200,10 @@ describe('a service that was written for Millrace', () => {
 
   it('keeps three replicas if it mounts a volume of its own at /var/lib/millrace', () => {
     const mounts = (volume: string) => parseMounts(`7 6 8:1 /volumes/${volume}/_data /var/lib/millrace rw - ext4\n`)
-    expect(node(THREE, { mounts: mounts('shop_n2') })).toMatchObject({ replicas: 3, 'min.insync.replicas': '2' })
-    expect(node(THREE, { mounts: mounts('0f'.repeat(32)) })).toMatchObject({ replicas: 1 })
-    expect(node('CONTROLLER_QUORUM_VOTERS=1@k:9093', { mounts: mounts('shop') })).toMatchObject({ replicas: 1 })
+    expect(node(THREE, { mounts: mounts('shop_n2') })).toMatchObject({ replicas: '3', 'min.insync.replicas': '2' })
+    expect(node(THREE, { mounts: mounts('0f'.repeat(32)) })).toMatchObject({ replicas: 'automatic' })
+    expect(node('CONTROLLER_QUORUM_VOTERS=1@k:9093', { mounts: mounts('shop') })).toMatchObject({
+      replicas: 'automatic',
+    })
   })
 })
