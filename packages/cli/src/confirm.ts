@@ -16,19 +16,19 @@ interface Confirmation {
   readonly question: string
   /**
    * Returns sentences that describe what will be lost and who uses it, or an empty array if the change is harmless.
-   * Called only for a prompt or a dry run, so that scripts need no extra requests or permissions.
+   * Not called with `--yes`, so that scripts need no extra requests or permissions.
    */
   readonly effects: () => readonly string[] | Promise<readonly string[]>
 }
 
-/** Whether the command previews its effects, which it does in a dry run and before an interactive confirmation. */
+/** Whether the command previews its effects, which it does in a dry run and before a confirmation. */
 export function showsEffects({ yes, dryRun }: ConfirmOptions): boolean {
-  const { stdin, stderr } = commandProcess()
-  return dryRun === true || (yes !== true && stdin.isTTY && stderr.isTTY)
+  return dryRun === true || yes !== true
 }
 
 /**
- * Resolves with true if the command may make its change, and with false after a dry run. Rejects if the user declines.
+ * Resolves with true if the command may make its change, and with false after a dry run. Rejects if the user declines,
+ * or if there is no terminal on which to ask.
  */
 export async function confirm(options: ConfirmOptions, confirmation: Confirmation): Promise<boolean> {
   if (!showsEffects(options)) return true
@@ -41,7 +41,13 @@ export async function confirm(options: ConfirmOptions, confirmation: Confirmatio
     return false
   }
   printError(text)
-  if (effects.length === 0 || (await askYesOrNo(confirmation.question))) return true
+  if (effects.length === 0) return true
+  const { stdin, stderr } = commandProcess()
+  if (!stdin.isTTY || !stderr.isTTY)
+    throw new MillraceError('REQUEST_REFUSED', 'Nothing was changed, because there is no terminal to confirm this.', {
+      fix: 'To make the change, add --yes.',
+    })
+  if (await askYesOrNo(confirmation.question)) return true
   throw new MillraceError('REQUEST_REFUSED', 'Nothing was changed.', {
     fix: 'To make the change, answer y or add --yes.',
   })

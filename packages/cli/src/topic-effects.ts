@@ -74,7 +74,7 @@ export async function rejectProtected(admin: Admin, name: string): Promise<void>
 }
 
 /** Whether a topic has delete protection, as far as this user may know. */
-export async function isProtected(admin: Admin, topic: string): Promise<boolean> {
+async function isProtected(admin: Admin, topic: string): Promise<boolean> {
   const configs = await admin.topicConfigs(topic).catch(() => [])
   return configs.some(({ name, value }) => name === DELETE_PROTECTION && parseBoolean(value ?? ''))
 }

@@ -167,6 +167,12 @@ export function run(args: readonly string[], stdin: Input = input([])): Promise<
   return start(args, { stdin }).ended
 }
 
+/** Runs a command of the manual or of a message, and confirms it if it asks, as its reader would on a terminal. */
+export async function runConfirmed(args: readonly string[]): Promise<Ended> {
+  const ended = await run(args)
+  return ended.stderr.includes('no terminal to confirm') ? run([...args, '--yes']) : ended
+}
+
 /** The lines of JSON that a command printed. */
 export function jsonLines<T = Record<string, unknown>>({ stdout }: Ended): T[] {
   return stdout

@@ -86,7 +86,7 @@ describe.skipIf(!hasKafka)('kafka-transactions', () => {
   const aborts: Record<string, (start: string) => Promise<string>> = {
     'kafka-transactions': (start) => tool('abort', '--topic', TOPIC, '--partition', '1', '--start-offset', start),
     'millrace transaction': async () => {
-      const args = ['transaction', 'abort', '--topic', TOPIC, '-b', cluster.bootstrap.join(',')]
+      const args = ['transaction', 'abort', '--yes', '--topic', TOPIC, '-b', cluster.bootstrap.join(',')]
       return (await execute(process.execPath, [CLI, ...args])).stdout
     },
   }
@@ -110,7 +110,7 @@ describe.skipIf(!hasKafka)('kafka-transactions', () => {
   it('a young transaction is not aborted, because its coordinator may only be starting', async () => {
     await begin('young', 1)
     await forget('young')
-    const args = ['transaction', 'abort', '--topic', `${TOPIC}:1`, '-b', cluster.bootstrap.join(',')]
+    const args = ['transaction', 'abort', '--yes', '--topic', `${TOPIC}:1`, '-b', cluster.bootstrap.join(',')]
     await expect(execute(process.execPath, [CLI, ...args])).rejects.toThrow(/too recent.*\n.*15 min/)
     expect(await tool('describe-producers', '--topic', TOPIC, '--partition', '1')).toMatch(/\s\d+\s*$/m)
   })

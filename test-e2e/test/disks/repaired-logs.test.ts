@@ -76,13 +76,13 @@ describe('the only log of a partition', () => {
       out: `orders-0 is damaged. A repair keeps all other records. The records at these offsets are lost: ${BROKEN}.\n`,
       err: '',
     })
-    const { out } = await millrace('log', 'repair', directory, '--json')
+    const { out } = await millrace('log', 'repair', '--yes', directory, '--json')
     expect(JSON.parse(out)).toMatchObject({ partition: 'orders-0', damaged: true, lost: [{ from: 12, to: 13 }] })
     await restart()
     await waitFor('a leader', 10_000, async () => ((await view.partition('orders')).leader === 1 ? true : null))
     expect(await values('orders')).toEqual(rest)
     await node.kill('SIGTERM')
-    const again = await millrace('log', 'repair', directory)
+    const again = await millrace('log', 'repair', '--yes', directory)
     expect(again).toEqual({ code: 0, out: 'Every record of orders-0 can be read. Nothing was changed.\n', err: '' })
     await restart()
   })
@@ -95,14 +95,14 @@ describe('the only log of a partition', () => {
     await waitFor('the quarantine', 10_000, async () =>
       (await view.partition('payments')).leader === -1 ? true : null,
     )
-    const refused = await millrace('log', 'repair', directory)
+    const refused = await millrace('log', 'repair', '--yes', directory)
     expect([refused.code, refused.err]).toEqual([1, expect.stringContaining('is in use by another process')])
     await node.kill('SIGTERM')
-    const { code, out } = await millrace('log', 'repair', directory)
+    const { code, out } = await millrace('log', 'repair', '--yes', directory)
     expect([code, out]).toEqual([0, expect.stringContaining('topic elect payments --partition 0 --unclean')])
     await restart()
     const at = ['-b', cluster.bootstrap.join()]
-    const elected = await millrace('topic', 'elect', 'payments', '--partition', '0', '--unclean', ...at)
+    const elected = await millrace('topic', 'elect', 'payments', '--partition', '0', '--unclean', '--yes', ...at)
     expect(elected).toEqual({ code: 0, out: 'Elected a leader of payments-0.\n', err: '' })
     expect(await values('payments')).toEqual(rest)
     expect((await view.askNode(1, (wire) => wire.produce('payments', 'later'))).error).toBe(0)
@@ -114,7 +114,7 @@ describe('the only log of a partition', () => {
 
   it('is not repaired after a kill, because the journal may have records that it lacks', async () => {
     await node.kill('SIGKILL')
-    const { code, err } = await millrace('log', 'repair', join(node.data, 'orders-0'))
+    const { code, err } = await millrace('log', 'repair', '--yes', join(node.data, 'orders-0'))
     expect([code, err]).toEqual([1, expect.stringContaining('was not closed cleanly')])
     await restart()
   })

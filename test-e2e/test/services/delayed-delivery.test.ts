@@ -67,7 +67,7 @@ describe.skipIf(!hasKafka)('delayed delivery', () => {
       expect(await produce('--value due --deliver-after 100ms')).toMatchObject({ code: 0 })
       const records = client.consumer({ assign: [{ topic: 'emails' }], value: text })[Symbol.asyncIterator]()
       expect((await records.next()).value).toMatchObject({ value: 'due' })
-      expect(await admin('scheduled', 'release', 'emails', 'a')).toMatchObject({ code: 0 })
+      expect(await admin('scheduled', 'release', '--yes', 'emails', 'a')).toMatchObject({ code: 0 })
       expect((await records.next()).value).toMatchObject({ value: 'released' })
 
       await client.admin.createTopics([{ name: 'orders-eu' }, { name: '__retry.mailer' }])

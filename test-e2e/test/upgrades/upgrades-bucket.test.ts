@@ -33,7 +33,7 @@ async function run({ bootstrap }: ProcessCluster, args: readonly string[], input
 
 /** Deletes the records before an offset, takes a restore point, and destroys the cluster. */
 async function trimAndLose(cluster: ProcessCluster, offset: number): Promise<void> {
-  await run(cluster, ['topic', 'delete-records', TOPIC, '--before', `offset:${offset}`])
+  await run(cluster, ['topic', 'delete-records', '--yes', TOPIC, '--before', `offset:${offset}`])
   await run(cluster, ['backup', 'now'])
   await cluster.stop()
 }
@@ -65,8 +65,8 @@ it.runIf(releases.includes(RELEASE_0_1))(
     const finalized = await start(released)
     expect(await restore(finalized)).toEqual(['b', 'c', 'd'])
     await upgradeNode(finalized, 1)
-    expect(await run(finalized, ['cluster', 'finalize'])).toContain(`from 5 to ${NEWEST_LEVEL}`)
-    await run(finalized, ['topic', 'alter', TOPIC, '--config', 'retention.ms=86400000'])
+    expect(await run(finalized, ['cluster', 'finalize', '--yes'])).toContain(`from 5 to ${NEWEST_LEVEL}`)
+    await run(finalized, ['topic', 'alter', TOPIC, '--config', 'retention.ms=86400000', '--yes'])
     await trimAndLose(finalized, 2)
 
     // The old release cannot read the restore point taken after finalization. It must report that, instead of silently
@@ -105,15 +105,15 @@ it.runIf(releases.includes(RELEASE_0_1))(
     await admin.groups.alterOffsets('billing', [{ topic: TOPIC, partition: 0, offset: 2 }])
     await admin.shareGroups.alterOffsets('payments', [{ topic: TOPIC, partition: 0, offset: 1 }])
     await admin.backUpCluster()
-    await run(cluster, ['topic', 'delete', TOPIC])
+    await run(cluster, ['topic', 'delete', '--yes', TOPIC])
     await expect(admin.undeleteTopic(TOPIC)).rejects.toMatchObject({ fix: 'Upgrade it.' })
     await upgradeNode(cluster, 1)
     await expect(admin.undeleteTopic(TOPIC)).rejects.toThrow('finalized')
-    await run(cluster, ['cluster', 'finalize'])
+    await run(cluster, ['cluster', 'finalize', '--yes'])
     expect(await admin.undeleteTopic(TOPIC)).toMatchObject({ isComplete: false, companions: ['__scheduled.orders'] })
     expect(await admin.groups.offsets('billing')).toMatchObject([{ offset: 2 }])
     await expect.poll(() => admin.shareGroups.offsets('payments'), WAIT).toMatchObject([{ offset: 1 }])
-    await run(cluster, ['scheduled', 'release', TOPIC, 'reminder'])
+    await run(cluster, ['scheduled', 'release', '--yes', TOPIC, 'reminder'])
     await expect.poll(() => run(cluster, ['consume', TOPIC, '--until-end']), WAIT).toMatch(/a\n.*b\n.*scheduled\n$/)
   },
 )

@@ -58,7 +58,7 @@ it.skipIf(!releases.includes(RELEASE_0_1))(
     ])
     for (const { topic = '' } of schedules)
       for (const { scheduleId = '' } of await releasedCommand('scheduled', 'list', topic))
-        await releasedCommand('scheduled', 'release', topic, scheduleId)
+        await releasedCommand('scheduled', 'release', '--yes', topic, scheduleId)
     await work(present, ['failing 1', 'failing 2', 'next 1', 'scheduled 1'])
   },
 )

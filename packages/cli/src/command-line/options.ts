@@ -114,5 +114,5 @@ export function asksToDecode(command: Command): boolean {
 
 /** The options of a destructive command. `dryRun` is the help text of `--dry-run`. */
 export function withConfirmation(command: Command, dryRun = 'show the effects, without changing anything'): Command {
-  return command.option('-y, --yes', 'do not ask for confirmation on a terminal').option('--dry-run', dryRun)
+  return command.option('-y, --yes', 'do not ask; required without a terminal').option('--dry-run', dryRun)
 }

@@ -18,7 +18,7 @@ function applyDeletion(topic: string): string[] {
 }
 
 describe.each([
-  ['topic delete', (topic: string) => ['topic', 'delete', topic]],
+  ['topic delete', (topic: string) => ['topic', 'delete', '--yes', topic]],
   ['apply', applyDeletion],
 ])('%s in a script', (_, command) => {
   const remove = (cluster: TestCluster, topic: string) => run([...command(topic), '--yes', ...connectTo(cluster)])

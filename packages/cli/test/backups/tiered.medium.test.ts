@@ -44,7 +44,7 @@ describe('a tiered topic', () => {
   })
 
   it('keeps only its local records when tiered storage is disabled', async () => {
-    const off = ['alter', 'events', '--config', 'remote.storage.enable=false']
+    const off = ['alter', '--yes', 'events', '--config', 'remote.storage.enable=false']
     expect((await topic(...off)).stderr).toContain('remote.log.delete.on.disable=true')
     expect((await topic(...off, '--config', 'remote.log.delete.on.disable=true')).code).toBe(0)
     await expect.poll(() => cluster.client.admin.partitionOffsets(PARTITIONS, 'earliest')).toEqual([2])

@@ -3,7 +3,7 @@ import { createClient, text } from '@millrace/client'
 import { createTestCluster, type TestCluster, type TestClusterOptions } from '@millrace/testing'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { expectIntactReplicas } from '../../../node/testing/test/intact-replicas.ts'
-import { connectTo, run } from '../command.ts'
+import { connectTo, run, runConfirmed } from '../command.ts'
 import { AUTHORIZER, RARE_POINTS, Site, stallPacks, tieringOf, until, upload, valuesOf } from '../restore-site.ts'
 
 const POLL = { timeout: 40_000, interval: 50 }
@@ -58,7 +58,7 @@ describe('a topic that "topic delete" has deleted', () => {
     await admin.shareGroups.alterOffsets('payments', [{ ...ORDERS, offset: 1 }])
     await cluster.client.producer().send({ topic: 'orders', value: 'scheduled', deliverAfter: '10m' })
     await send(cluster, 'c')
-    expect((await topic(cluster, 'delete', 'orders')).stderr).toContain('millrace topic undelete orders')
+    expect((await topic(cluster, 'delete', '--yes', 'orders')).stderr).toContain('millrace topic undelete orders')
     expect((await topic(cluster, 'undelete', 'orders', '--dry-run')).stdout).toMatch(
       /would undelete.*No record is missing[^]*__scheduled.orders[^]*group billing[^]*queue payments/,
     )
@@ -146,7 +146,7 @@ describe('a deletion that cannot take its restore point', () => {
     const cluster = await start({ properties: { 'log.backup.enable': 'false' } })
     const stderr = expect.stringContaining('backup.enable')
     await cluster.client.admin.backUpCluster()
-    expect(await topic(cluster, 'delete', 'orders')).toMatchObject({ code: 0, stderr })
+    expect(await topic(cluster, 'delete', '--yes', 'orders')).toMatchObject({ code: 0, stderr })
     expect(await topic(cluster, 'undelete', 'orders')).toMatchObject({ code: 1, stderr })
   })
 
@@ -197,7 +197,7 @@ describe('a script does not delete a topic without a restore point', () => {
       await (how === 'undeleted' ? admin.undeleteTopic('orders') : admin.createTopic({ name: 'orders' }))
       return backups.takePoint()
     })
-    expect(await topic(cluster, 'delete', 'orders')).toMatchObject({ code: 1 })
+    expect(await topic(cluster, 'delete', '--yes', 'orders')).toMatchObject({ code: 1 })
     expect(imageOf(cluster).topicByName('orders')).not.toBeNull()
   })
 
@@ -330,7 +330,7 @@ describe('a topic that another client has deleted', () => {
     const { stderr } = await topic(cluster, 'undelete', 'orders')
     expect(stderr).toContain('was created again')
     for (const [, command = ''] of stderr.matchAll(/"millrace topic (.*?)"/g))
-      expect(await topic(cluster, ...command.split(' '))).toMatchObject({ code: 0 })
+      expect(await runConfirmed(['topic', ...command.split(' '), ...connectTo(cluster)])).toMatchObject({ code: 0 })
     expect((await run(['consume', 'orders', '--until-end', ...connectTo(cluster)])).stdout).toContain('old')
     const { groups } = cluster.client.admin
     expect(await groups.offsets('billing')).toMatchObject([{ offset: 0 }])

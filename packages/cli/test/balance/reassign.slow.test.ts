@@ -139,6 +139,7 @@ describe('millrace topic elect', () => {
       'elect',
       'torn',
       '--unclean',
+      '--yes',
       ...connectTo(broken).with(1, broken.bootstrap[0] as string),
     ])
     expect(elected.stderr).toBe('Records of torn-0 that only brokers that are offline have (2) are permanently lost.\n')

@@ -24,7 +24,7 @@ test('the doctor warns until the upgrade is finalized, and the audit log records
   })
   expect((await millrace(cluster, 'cluster finalize --dry-run')).stdout).toContain('Nothing was changed.')
   expect((await millrace(cluster, 'doctor')).stdout).toMatch(/WARNING versions +The upgrade is not finalized/)
-  expect(jsonLines(await millrace(cluster, 'cluster finalize --json'))).toMatchObject([{ level: 11, done: true }])
+  expect(jsonLines(await millrace(cluster, 'cluster finalize --json --yes'))).toMatchObject([{ level: 11, done: true }])
   expect((await millrace(cluster, 'doctor')).stdout).toMatch(/ok +versions/)
   const audited = async (): Promise<unknown> =>
     (await millrace(cluster, 'changes --json')).stdout.split('\n').filter((line) => line.includes('millrace.version'))

@@ -33,7 +33,9 @@ describe('millrace quorum', () => {
     // Repeating the command, as after an interruption, must succeed.
     const again = { code: 0, stdout: 'Controller 2 is already a voter.\n', stderr: '' }
     expect(await quorum('add-controller', '2')).toEqual(again)
-    expect(jsonLines(await quorum('remove-controller', '2', '--json'))).toMatchObject([{ id: 2, removed: true }])
+    expect(jsonLines(await quorum('remove-controller', '2', '--yes', '--json'))).toMatchObject([
+      { id: 2, removed: true },
+    ])
     expect(jsonLines(await quorum('remove-controller', '2', '--json'))).toMatchObject([{ id: 2, removed: false }])
     expect(jsonLines(await quorum('describe', '--json'))).toMatchObject([{ id: 1 }, { id: 2, role: 'observer' }])
   })
@@ -43,6 +45,6 @@ describe('millrace quorum', () => {
     expect(absent).toMatchObject({ code: 1, stdout: '' })
     expect(absent.stderr).toContain('Controller 7 is not connected to the active controller.\nStart it first')
     expect((await quorum('remove-controller', '7')).stderr).toContain('Controller 7 is not a voter.')
-    expect((await quorum('remove-controller', '1')).stderr).toContain('is the last voter')
+    expect((await quorum('remove-controller', '1', '--yes')).stderr).toContain('is the last voter')
   })
 })

@@ -37,14 +37,14 @@ describe('millrace topic delete-records', () => {
     for (const number of [1, 2, 3, 4])
       await producer.send({ topic, partition: number % 2, value: `${number}`, timestamp: day(number) })
     const before = async (...args: string[]): Promise<string[]> => {
-      const { code } = await run(['topic', 'delete-records', topic, '--before', ...args, ...at])
+      const { code } = await run(['topic', 'delete-records', '--yes', topic, '--before', ...args, ...at])
       expect(code).toBe(0)
       return (await values(topic)).toSorted()
     }
     expect(await before('2026-01-02T00:00:00Z')).toEqual(['2', '3', '4'])
     expect(await before('offset:1', '-p', '0')).toEqual(['3', '4'])
     expect(await before('latest')).toEqual([])
-    const refused = await run(['topic', 'delete-records', topic, '--before', 'offset:1', ...at])
+    const refused = await run(['topic', 'delete-records', '--yes', topic, '--before', 'offset:1', ...at])
     expect(refused.stderr).toContain('each of the 2 partitions has its own offsets')
   })
 })
@@ -60,19 +60,29 @@ describe('millrace topic', () => {
     const described = await run(['topic', 'describe', 'people', ...at])
     expect(described.stdout).toMatch(/^Topic people, id \S+\n {2}retention.ms=1000\nPARTITION +LEADER/)
     expect(described.stdout.trim().split('\n')).toHaveLength(5)
-    const altered = await run(['topic', 'alter', 'people', '-p', '3', '--delete-config', 'retention.ms', ...at])
+    const altered = await run([
+      'topic',
+      'alter',
+      '--yes',
+      'people',
+      '-p',
+      '3',
+      '--delete-config',
+      'retention.ms',
+      ...at,
+    ])
     expect(altered).toMatchObject({
       code: 0,
       stdout:
         'Changed topic people.\n  retention.ms: was 1 s (1000), is now the default, 7 days\n  partitions: was 2, is now 3\n',
     })
     expect((await cluster.client.admin.describeTopic('people')).partitions).toHaveLength(3)
-    expect((await run(['topic', 'delete', 'people', ...at])).stdout).toBe('Deleted topic people.\n')
+    expect((await run(['topic', 'delete', '--yes', 'people', ...at])).stdout).toBe('Deleted topic people.\n')
   })
 
   it('completes a change that was interrupted after adding partitions', async () => {
     const topic = await newTopic(3)
-    const alter = (...args: string[]) => run(['topic', 'alter', topic, '-p', '3', ...args, ...at])
+    const alter = (...args: string[]) => run(['topic', 'alter', '--yes', topic, '-p', '3', ...args, ...at])
     expect(await alter('--config', 'retention.ms=1000')).toEqual({
       code: 0,
       stdout: `Changed topic ${topic}.\n  retention.ms: was 7 days (604800000), is now 1 s (1000)\n`,
@@ -120,7 +130,7 @@ describe('millrace topic', () => {
       underReplicated: 0,
       leaderless: 0,
     })
-    expect(await json('alter', 'j1', '--config', 'retention.ms=5')).toEqual([
+    expect(await json('alter', '--yes', 'j1', '--config', 'retention.ms=5')).toEqual([
       { topic: 'j1', configs: { 'retention.ms': '5' }, partitions: null },
     ])
     expect(await json('describe', 'j1')).toMatchObject([
@@ -131,7 +141,7 @@ describe('millrace topic', () => {
         partitions: [{ partition: 0, leader: 1, earliest: 0, latest: 0 }, {}],
       },
     ])
-    expect(await json('delete', 'j1')).toEqual([{ topic: 'j1', deleted: true }])
+    expect(await json('delete', '--yes', 'j1')).toEqual([{ topic: 'j1', deleted: true }])
   })
 
   it('exits with 1 after an error and says what to do', async () => {

@@ -75,13 +75,16 @@ test('an open transaction survives a dry run and a declined abort', async () => 
   expect(await cluster.records('ledger', { count: 1 })).toHaveLength(1)
 })
 
-test('scripts, --yes and harmless changes skip the prompt, and a dry run supports JSON', async () => {
+test('--yes and harmless changes skip the prompt, a script needs --yes, and a dry run supports JSON', async () => {
   await admin.createTopics([{ name: 'first' }, { name: 'second' }])
   expect(await answer('topic alter first --config retention.ms=30d', '')).toMatchObject({ code: 0, stderr: '' })
   expect(jsonLines(await script('topic delete first --dry-run --json'))).toEqual([
     { dryRun: true, effects: expect.any(Array) },
   ])
-  expect(await script('topic delete first')).toMatchObject({ code: 0, stdout: 'Deleted topic first.\n' })
+  expect(await script('topic alter first --config retention.ms=60d')).toMatchObject({ code: 0, stderr: '' })
+  const stderr = expect.stringMatching(/^Topic first will be deleted[^]*no terminal[^]*add --yes/)
+  expect(await script('topic delete first')).toMatchObject({ code: 1, stderr })
+  expect(await script('topic delete first --yes')).toMatchObject({ code: 0, stdout: 'Deleted topic first.\n' })
   expect(await answer('topic delete second --yes', '')).toMatchObject({ code: 0, stdout: 'Deleted topic second.\n' })
 })
 
@@ -119,17 +122,17 @@ test('no command or call deletes a protected topic, its schedule or its records'
   expect(await cluster.records('safe')).toHaveLength(3)
   expect(await exists('unrelated')).toBe(false)
   await script('topic alter safe --config delete.protection=false')
-  expect(await script('topic delete safe')).toMatchObject({ code: 0 })
+  expect(await script('topic delete safe --yes')).toMatchObject({ code: 0 })
 })
 
-test('a script that lowers the retention of a protected topic gets a warning', async () => {
+test('the retention of a protected topic can be lowered only by lifting the protection', async () => {
   await admin.createTopic({ name: 'guarded', configs: { 'delete.protection': 'true' } })
-  const alter = (config: string) => script(`topic alter guarded --config ${config}`)
+  const alter = (config: string) => script(`topic alter guarded --yes --config ${config}`)
   expect(await alter('retention.ms=1h')).toMatchObject({
-    code: 0,
-    stderr: expect.stringMatching(/delete.protection=true.*records older than/),
+    code: 1,
+    stderr: expect.stringContaining('delete.protection'),
   })
-  for (const config of ['retention.ms=2h', 'retention.ms=1h --config delete.protection=false', 'retention.ms=1000'])
+  for (const config of ['retention.ms=30d', 'retention.ms=1h --config delete.protection=false', 'retention.ms=1000'])
     expect(await alter(config)).toMatchObject({ code: 0, stderr: '' })
 })
 

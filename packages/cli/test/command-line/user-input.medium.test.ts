@@ -54,7 +54,7 @@ describe('durations and sizes', () => {
     )
     await admin.quotas.alter([{ entity: { user: 'ann' }, quotas: { producer_byte_rate: '1MB' } }])
     expect((await millrace('quota remove producer_byte_rate consumer_byte_rate --user ann')).code).toBe(1)
-    expect((await millrace('quota remove --user ann')).stdout).toContain('was 1 MB/s (1000000)')
+    expect((await millrace('quota remove --user ann --yes')).stdout).toContain('was 1 MB/s (1000000)')
   })
 })
 

@@ -2,7 +2,7 @@
 import type { CheckResult } from '@millrace/diagnostics'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { expect, test } from 'vitest'
-import { connectTo, jsonLines, run } from '../command.ts'
+import { connectTo, jsonLines, run, runConfirmed } from '../command.ts'
 
 const SOON = { timeout: 60_000, interval: 500 }
 
@@ -17,7 +17,7 @@ async function follow(cluster: TestCluster, about: RegExp): Promise<string> {
   const advised = async (): Promise<string> =>
     (command = (await finding(cluster, about))?.fix?.match(/: millrace (.*)$/)?.[1] ?? '')
   await expect.poll(advised, SOON).not.toBe('')
-  const { code, stderr } = await run([...command.replace('SIZE', '100000').split(' '), ...connectTo(cluster)])
+  const { code, stderr } = await runConfirmed([...command.replace('SIZE', '100000').split(' '), ...connectTo(cluster)])
   expect(code, `${command}: ${stderr}`).toBe(0)
   return command
 }
@@ -37,7 +37,7 @@ test('the removal of a voter that the quorum needs is refused with the advice of
   await using cluster = await createTestCluster({ nodes: 3 })
   await cluster.stop(3)
   await expect.poll(() => finding(cluster, /Controller 3 is a voter, but does not respond/), SOON).toBeDefined()
-  const { code, stderr } = await run(['quorum', 'remove-controller', '2', ...connectTo(cluster)])
+  const { code, stderr } = await run(['quorum', 'remove-controller', '--yes', '2', ...connectTo(cluster)])
   expect(code).toBe(1)
   expect(stderr).toMatch(/too many do not respond: 3\.\n.*millrace quorum remove-controller 3/)
 })

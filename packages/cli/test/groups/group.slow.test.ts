@@ -177,7 +177,7 @@ describe('millrace group reset-offsets', () => {
   ] as const)('%j resets to the expected offsets', async (args, [first, second], third) => {
     const name = `reset-${args.join('')}`
     await newGroup(name)
-    const { code, stdout } = await group('reset-offsets', name, ...args)
+    const { code, stdout } = await group('reset-offsets', '--yes', name, ...args)
     expect(code).toBe(0)
     expect(stdout).toMatch(/^\nGROUP +TOPIC +PARTITION {2}NEW-OFFSET\n/)
     expect(await committed(name)).toEqual([
@@ -193,7 +193,7 @@ describe('millrace group reset-offsets', () => {
     await cluster.client.admin.createTopic({ name: topic, partitions: 1 })
     await cluster.client.producer().send({ topic, value: 'done' })
     await cluster.client.admin.groups.alterOffsets('retrying', [{ topic, partition: 0, offset: 1 }])
-    const { stderr } = await group('reset-offsets', 'retrying', '--to-earliest', '--all-topics')
+    const { stderr } = await group('reset-offsets', '--yes', 'retrying', '--to-earliest', '--all-topics')
     expect(stderr).toContain(`${topic} is not rewound`)
     expect(await committed('retrying')).toEqual(
       expect.arrayContaining([
@@ -201,7 +201,7 @@ describe('millrace group reset-offsets', () => {
         [ORDERS, 0, 0],
       ]),
     )
-    await group('reset-offsets', 'retrying', '--to-earliest', '--topic', topic)
+    await group('reset-offsets', '--yes', 'retrying', '--to-earliest', '--topic', topic)
     expect(await committed('retrying')).toContainEqual([topic, 0, 0])
   })
 
@@ -234,19 +234,19 @@ describe('millrace group reset-offsets', () => {
     expect(exported.stdout).toBe('orders,0,3\norders,1,3\n')
     const file = join(directory, 'plan.csv')
     writeFileSync(file, exported.stdout)
-    expect((await group('reset-offsets', 'from', '--from-file', file)).code).toBe(0)
+    expect((await group('reset-offsets', '--yes', 'from', '--from-file', file)).code).toBe(0)
     expect(await committed('from')).toEqual([
       [ORDERS, 0, 3],
       [ORDERS, 1, 3],
     ])
     writeFileSync(file, '"a ""b"", c",orders,0,1\nfrom,orders,1,99\n\n"from",orders,0,2\n')
-    const { stderr } = await group('reset-offsets', 'from', '--from-file', file)
+    const { stderr } = await group('reset-offsets', '--yes', 'from', '--from-file', file)
     expect(stderr).toContain('offset 99 is outside topic orders partition 1, which has offsets 0 to 5. 5 is used.')
     expect(await committed('from')).toEqual([
       [ORDERS, 0, 2],
       [ORDERS, 1, 5],
     ])
-    await group('reset-offsets', 'a "b", c', '--from-file', file)
+    await group('reset-offsets', '--yes', 'a "b", c', '--from-file', file)
     expect(await committed('a "b", c')).toEqual([[ORDERS, 0, 1]])
   })
 
@@ -313,7 +313,7 @@ describe('millrace group reset-offsets', () => {
 describe('millrace group delete', () => {
   it('deletes all groups that can be deleted, and reports the others', async () => {
     await newGroup('unwanted')
-    const { code, stdout, stderr } = await group('delete', 'unwanted', 'active', 'nowhere')
+    const { code, stdout, stderr } = await group('delete', '--yes', 'unwanted', 'active', 'nowhere')
     expect({ code, stdout }).toEqual({
       code: 1,
       stdout: "Deletion of requested consumer groups ('unwanted') was successful.\n",
@@ -321,7 +321,7 @@ describe('millrace group delete', () => {
     expect(stderr).toMatch(/group active: [^]*group nowhere: [^]*Stop its consumers first/)
     expect(await committed('unwanted')).toEqual([])
     await newGroup('unwanted')
-    expect(jsonLines(await group('delete', 'unwanted', '--json'))).toEqual([
+    expect(jsonLines(await group('delete', '--yes', 'unwanted', '--json'))).toEqual([
       { group: 'unwanted', deleted: true, error: null },
     ])
   })

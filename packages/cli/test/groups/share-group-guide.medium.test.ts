@@ -3,7 +3,7 @@ import { NonRetriableError, text } from '@millrace/client'
 import { createTestCluster } from '@millrace/testing'
 import { afterAll, expect, test } from 'vitest'
 import { QUICK_COORDINATORS } from '../../../node/testing/test/quick-groups.ts'
-import { connectTo, run } from '../command.ts'
+import { connectTo, runConfirmed } from '../command.ts'
 
 const cluster = await createTestCluster({ nodes: 2, properties: QUICK_COORDINATORS })
 afterAll(() => cluster.close())
@@ -18,7 +18,7 @@ async function follow(heading: string): Promise<string> {
   const section = PAGE.split(`## ${heading}\n`)[1]?.split('\n## ')[0] ?? ''
   let output = ''
   for (const [, line = ''] of section.matchAll(/^millrace (.*)$/gm)) {
-    const { code, stdout, stderr } = await run([...line.split(' '), ...connectTo(cluster)])
+    const { code, stdout, stderr } = await runConfirmed([...line.split(' '), ...connectTo(cluster)])
     expect(code, `${line}: ${stderr}`).toBe(0)
     output += stdout
   }

@@ -26,13 +26,13 @@ test('a share group is created, listed, described, reset and deleted', async () 
     'GROUP TOPIC PARTITION START-OFFSET LOG-END-OFFSET LAG #MEMBERS\nidle idle 0 1 3 2 0',
   )
   await millrace('group reset-offsets idle --all-topics --to-latest --dry-run')
-  expect(jsonLines(await millrace('group reset-offsets idle --all-topics --shift-by -1 --json'))).toEqual([
+  expect(jsonLines(await millrace('group reset-offsets idle --all-topics --shift-by -1 --json --yes'))).toEqual([
     { group: 'idle', topic: 'idle', partition: 0, newOffset: 0, done: true },
   ])
   expect(jsonLines(await millrace('group describe --all --json'))).toMatchObject([
     { group: 'idle', type: 'share', state: 'Empty', offsets: [{ currentOffset: 0, logEndOffset: 3, lag: 3 }] },
   ])
-  expect(await millrace('group delete idle')).toMatchObject({ code: 0 })
+  expect(await millrace('group delete idle --yes')).toMatchObject({ code: 0 })
   expect((await millrace('group describe idle')).stderr).toContain('There is no group idle.')
 })
 
@@ -45,7 +45,7 @@ test('the lag of a share group counts unfinished records, and a group with membe
   expect(await words('group describe busy --members --verbose')).toContain('busy:0')
   expect(await words('group describe busy --state')).toContain('Stable 1')
   expect((await millrace('group reset-offsets busy --all-topics --to-latest')).stderr).toContain('has 1 member')
-  expect(await millrace('group delete busy')).toMatchObject({ code: 1 })
+  expect(await millrace('group delete busy --yes')).toMatchObject({ code: 1 })
   await expect(admin.groups.resetOffsets('busy', { to: 'latest' })).rejects.toMatchObject(NOT_EMPTY)
   await expect(admin.shareGroups.deleteOffsets('busy', ['busy'])).rejects.toMatchObject(NOT_EMPTY)
   release()

@@ -8,7 +8,8 @@ const RECORD = { topic: 't', value: 'x' }
 const WAIT = { timeout: 60_000 }
 let cluster: TestCluster
 
-const prune = (...args: string[]): Promise<Ended> => run(['transaction', 'prune', ...args, ...connectTo(cluster)])
+const prune = (...args: string[]): Promise<Ended> =>
+  run(['transaction', 'prune', '--yes', ...args, ...connectTo(cluster)])
 const pruned = async (pattern: string): Promise<string[]> =>
   jsonLines<{ transactionalId: string }>(await prune(pattern, '--idle-for', '0', '--json'))
     .map(({ transactionalId }) => transactionalId)

@@ -33,14 +33,14 @@ const DENIED = { code: 1, stderr: expect.stringContaining('is not authorized') }
 
 test('write on the target allows scheduling and cancelling, and an ACL on the schedule topic allows nothing', async () => {
   for (const id of ['kept', 'cancelled']) expect(await schedule('writer', id)).toMatchObject({ code: 0 })
-  expect(await as('writer', 'scheduled cancel emails cancelled')).toMatchObject({
+  expect(await as('writer', 'scheduled cancel emails cancelled --yes')).toMatchObject({
     code: 0,
     stderr: expect.stringContaining('The IDs were not checked'),
   })
   for (const user of ['reader', 'outsider']) {
     expect(await schedule(user, 'denied')).toMatchObject(DENIED)
-    expect(await as(user, 'scheduled cancel emails kept')).toMatchObject(DENIED)
-    expect(await as(user, 'scheduled release emails kept')).toMatchObject(DENIED)
+    expect(await as(user, 'scheduled cancel emails kept --yes')).toMatchObject(DENIED)
+    expect(await as(user, 'scheduled release emails kept --yes')).toMatchObject(DENIED)
   }
   await using outsider = createClient(cluster.login('outsider').connection)
   const direct = { topic: '__scheduled.emails', key: 'direct', value: 'x', headers: { 'millrace-deliver-after': '0' } }
@@ -49,7 +49,7 @@ test('write on the target allows scheduling and cancelling, and an ACL on the sc
 
   for (const user of ['writer', 'outsider']) expect(await as(user, 'scheduled show emails kept')).toMatchObject(DENIED)
   expect((await as('writer', 'scheduled list')).stderr).toContain('Topic emails is omitted')
-  expect(await as('operator', 'scheduled release emails kept')).toMatchObject({ code: 0 })
+  expect(await as('operator', 'scheduled release emails kept --yes')).toMatchObject({ code: 0 })
   expect(await cluster.records('emails', { count: 1 })).toMatchObject([{ value: 'kept' }])
 })
 

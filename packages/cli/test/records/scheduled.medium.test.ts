@@ -1,7 +1,7 @@
 import { createTestCluster } from '@millrace/testing'
 import { afterAll, expect, test } from 'vitest'
 import { avro, temporaryFiles } from '../apply/fixtures.ts'
-import { connectTo, input, jsonLines, run } from '../command.ts'
+import { connectTo, input, jsonLines, run, runConfirmed } from '../command.ts'
 import { manualCommands } from './delayed-delivery-page.ts'
 
 const cluster = await createTestCluster({ registry: true, timeoutMs: 60_000 })
@@ -15,7 +15,7 @@ const topicNames = async () => (await client.admin.listTopics()).map(({ name }) 
 test('the commands of the manual deliver the released record, and not the cancelled one', async () => {
   const outputs: string[] = []
   for (const args of manualCommands('See what is waiting')) {
-    const { code, stdout, stderr } = await run([...args, ...connectTo(cluster)])
+    const { code, stdout, stderr } = await runConfirmed([...args, ...connectTo(cluster)])
     expect({ code, stderr }).toMatchObject({ code: 0 })
     outputs.push(stdout)
   }

@@ -74,7 +74,7 @@ describe('millrace transaction', () => {
   })
 
   it('aborts the transaction of a transactional id', async () => {
-    expect((await transaction('abort', 'billing')).stdout).toBe(
+    expect((await transaction('abort', '--yes', 'billing')).stdout).toBe(
       'Aborted the transaction of billing, and fenced its producer.\n',
     )
     expect(jsonLines(await transaction('describe', 'billing', '--json'))).toMatchObject([

@@ -59,7 +59,7 @@ test.each(['consumer', 'queue'] as const)('the tools show and release the retrie
   expect(metrics + (await get('/retries'))).not.toContain('bank')
 
   worker.bank.isUp = true
-  const release = ['scheduled', 'release', retryTopic(GROUP), '--all']
+  const release = ['scheduled', 'release', '--yes', retryTopic(GROUP), '--all']
   expect((await millrace(...release, '--dry-run')).stdout).toMatch(/^72 records will be delivered/)
   expect(await millrace(...release)).toMatchObject({ code: 0, stdout: 'Released 72 records.\n' })
   await expect.poll(() => worker.bank.retried).toBe(72)

@@ -285,20 +285,20 @@ describe('schema delete', () => {
   it('keeps the schema readable, or removes it in one step that can be repeated', async () => {
     const at = files({ 'old.avsc': '"long"' })
     const [{ id }] = jsonLines<{ id: number }>(await schema('register', at, '--json')) as [{ id: number }]
-    expect((await schema('delete', 'old')).stdout).toMatch(/^Deleted old\. Records .* can still be read/)
+    expect((await schema('delete', '--yes', 'old')).stdout).toMatch(/^Deleted old\. Records .* can still be read/)
     expect((await schema('show', '--id', `${id}`)).stdout).toBe('"long"\n')
-    const again = await schema('delete', 'old')
+    const again = await schema('delete', '--yes', 'old')
     expect(again.code).toBe(1)
     expect(again.stderr).toMatch(/already soft-deleted[^]*use --permanent/)
-    expect((await schema('delete', 'old', '--permanent')).stdout).toBe('Deleted old permanently.\n')
-    expect((await schema('delete', 'old', '--permanent')).code).toBe(1)
-    expect(await schema('delete', 'old', '--permanent', '--if-exists')).toMatchObject({
+    expect((await schema('delete', '--yes', 'old', '--permanent')).stdout).toBe('Deleted old permanently.\n')
+    expect((await schema('delete', '--yes', 'old', '--permanent')).code).toBe(1)
+    expect(await schema('delete', '--yes', 'old', '--permanent', '--if-exists')).toMatchObject({
       code: 0,
       stdout: 'There is no old.\n',
     })
     expect((await schema('show', '--id', `${id}`)).code).toBe(1)
     await schema('register', at)
-    expect(jsonLines(await schema('delete', 'old', '--permanent', '--json'))).toEqual([
+    expect(jsonLines(await schema('delete', '--yes', 'old', '--permanent', '--json'))).toEqual([
       { subject: 'old', permanent: true, deleted: true },
     ])
   })
@@ -307,9 +307,9 @@ describe('schema delete', () => {
     const at = files({ '1.avsc': record('Old', ID), '2.avsc': record('Old', ID, { ...NOTE, default: '' }) })
     await schema('register', 'older', join(at, '1.avsc'), join(at, '2.avsc'))
     // The suggested command must not delete the other version as well.
-    const { stderr } = await schema('delete', 'older', '--version', '2')
+    const { stderr } = await schema('delete', '--yes', 'older', '--version', '2')
     expect(stderr).toMatch(/: millrace schema delete older --version 2 --permanent\n$/)
-    expect((await schema('delete', 'older', '--version', '2', '--permanent')).stdout).toMatch(
+    expect((await schema('delete', '--yes', 'older', '--version', '2', '--permanent')).stdout).toMatch(
       /version 2 of older permanently/,
     )
     expect(jsonLines(await schema('show', 'older', '--json'))).toMatchObject([{ version: 1 }])

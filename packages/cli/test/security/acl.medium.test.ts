@@ -49,7 +49,7 @@ describe('millrace acl', () => {
     expect((await acl('list')).stdout).toMatch(
       /^RESOURCE +NAME .*\ncluster +kafka-cluster +User:\* +deny +alter +10\.0\.0\.1\ntopic +ord… +User:ann +allow +read +\*\n/,
     )
-    expect((await acl('remove', ...rule)).stdout).toBe('2 ACLs were removed.\n')
+    expect((await acl('remove', '--yes', ...rule)).stdout).toBe('2 ACLs were removed.\n')
     expect(await acl('remove', ...rule)).toMatchObject({ code: 1, stderr: expect.stringContaining('No matching ACL') })
     expect(await acl('remove', ...rule, '--if-exists')).toMatchObject({ code: 0, stdout: '' })
     const none = ['list', '--user', 'ann']
@@ -95,7 +95,7 @@ describe('millrace acl', () => {
       /topic +refunds-… +User:billing +allow +read[^]*4 ACLs were added/,
     )
     expect(new Set(await listed())).toEqual(new Set(expected))
-    expect((await acl('remove', ...billing)).stdout).toBe('4 ACLs were removed.\n')
+    expect((await acl('remove', '--yes', ...billing)).stdout).toBe('4 ACLs were removed.\n')
   })
 
   it.each([

@@ -25,10 +25,10 @@ describe('millrace quota', () => {
     expect(jsonLines(await quota('list', '--user', 'alice', '--json'))).toEqual([
       { user: 'alice', quotas: { producer_byte_rate: 10_000_000, request_percentage: 50 } },
     ])
-    expect((await quota('remove', '--user', 'alice', 'request_percentage')).stdout).toBe(
+    expect((await quota('remove', '--user', 'alice', 'request_percentage', '--yes')).stdout).toBe(
       'Removed request_percentage for user alice.\n  request_percentage: was 50, is now not set\n',
     )
-    expect(jsonLines(await quota('remove', '--user', 'alice', '--json'))).toEqual([
+    expect(jsonLines(await quota('remove', '--user', 'alice', '--yes', '--json'))).toEqual([
       { user: 'alice', removed: ['producer_byte_rate'] },
     ])
     expect(await quota('remove', '--user', 'alice')).toEqual({

@@ -88,7 +88,7 @@ describe('a cluster with logins', () => {
     expect(refused.stderr).not.toContain('from stdin')
 
     expect((await user('list')).stdout).toMatch(/^alice +SCRAM-SHA-256, SCRAM-SHA-512$/m)
-    expect(await user('remove', 'alice')).toMatchObject({ code: 0 })
+    expect(await user('remove', '--yes', 'alice')).toMatchObject({ code: 0 })
     expect(await user('remove', 'alice')).toMatchObject({ code: 1, stderr: expect.stringContaining('no password') })
   })
 
@@ -109,7 +109,7 @@ describe('a cluster with logins', () => {
     const own = join(directory, 'boss.properties')
     writeFileSync(own, settings('boss', 'boss-secret'))
     await cluster.client.admin.scram.set([{ user: 'boss', mechanism: 'SCRAM-SHA-256', password: 'boss-secret' }])
-    const { code, stderr } = await run(['user', 'remove', 'boss', '--command-config', own])
+    const { code, stderr } = await run(['user', 'remove', '--yes', 'boss', '--command-config', own])
     expect(stderr).toMatch(
       /^This command is authenticated as boss\. No password of boss will be valid afterwards.*\nRemoved boss\.\n$/,
     )

@@ -103,7 +103,7 @@ describe('millrace connector', () => {
       .poll(async () => jsonLines(await connector('status', 'notes', '--json')))
       .toMatchObject([{ connector: { state: 'PAUSED' } }])
     await connector('resume', 'notes')
-    await connector('delete', 'notes')
+    await connector('delete', '--yes', 'notes')
     await expect.poll(async () => (await connector('list')).stderr).toBe('There are no connectors.\n')
   })
 
@@ -129,7 +129,7 @@ describe('millrace connector', () => {
       expect(await create(content)).toMatchObject({ code: 0, stderr: '' })
       const stored = (await (await fetch(`${url}/connectors/sink/config`)).json()) as object
       expect(stored).toMatchObject({ topics: 'orders,payments' })
-      await connector('delete', 'sink')
+      await connector('delete', '--yes', 'sink')
     }
     expect((await create([{ name: 'other', config }])).stderr).toContain('has no connector sink, but other.')
     expect((await create({ ...config, topics: [['orders']] })).stderr).toContain('Use a comma-separated string')
@@ -147,7 +147,7 @@ describe('millrace connector', () => {
     expect(stdout.split('\n').slice(1, -1)).toEqual(['  topics: was quiet, is now calm', '  pin: has a new value'])
     writeFileSync(file, 'connector.class="file-sink"')
     expect((await connector('create', 'plain', '--config', file)).stderr).toContain(':1: the quotation marks')
-    await connector('delete', 'plain')
+    await connector('delete', '--yes', 'plain')
   })
 
   it('says what is wrong with a configuration, and that no worker answers', async () => {

@@ -270,7 +270,18 @@ export class Site {
     return running
   }
 
+  /** Runs a command, and confirms it if it asks, as its reader would on a terminal. */
   private shell(command: string, killAfterMs = 180_000): Running {
+    let running = this.spawn(command, killAfterMs)
+    const ended = running.ended.then((result) => {
+      if (!result.err.includes('no terminal to confirm')) return result
+      running = this.spawn(`${command} --yes`, killAfterMs)
+      return running.ended
+    })
+    return { printed: () => running.printed(), ended, kill: () => running.kill() }
+  }
+
+  private spawn(command: string, killAfterMs: number): Running {
     const child = spawn('bash', ['-c', `exec ${command}`], {
       env: this.env,
       cwd: this.cluster.directory,

@@ -82,7 +82,7 @@ export class Migration implements AsyncDisposable {
       await this.returnReaders()
       // Before moving the consumers a second time, delete their groups on the target, as the manual says. The migration
       // stops mirroring a group's offsets once the group has run on the target.
-      for (const { group } of this.readers) await this.commands.repeat('group', 'delete', group)
+      for (const { group } of this.readers) await this.commands.repeat('group', 'delete', '--yes', group)
       await this.moveReaders()
     }
     const pauseSeconds = await this.moveWriters(arrivals, () => this.promote())

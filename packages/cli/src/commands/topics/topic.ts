@@ -1,7 +1,7 @@
 import { describeTopicRisks, StreamsApplications, viewCluster } from '@millrace/operations'
 import { commandText, durationText, ErrorCode, inheritingCompanions, pluralize, sizeText } from '@millrace/base'
 import { type Client, isAuthorizationError, KafkaError, type RemoteLog, type TopicMetadata } from '@millrace/client'
-import { DELETE_PROTECTION, parseBoolean } from '@millrace/settings'
+import { parseBoolean } from '@millrace/settings'
 import { newReplicas } from '../../balance/replication-factor.ts'
 import { confirm, type ConfirmOptions, showsEffects } from '../../confirm.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
@@ -10,7 +10,6 @@ import { note, print, printError, printJson, printTable, displayName } from '../
 import { withProgramName } from '../../program-name.ts'
 import { changeLine, parseChanges, previewChanges, type SettingOptions } from '../../setting-changes.ts'
 import { parseSettings } from '../../setting-units.ts'
-import { isProtected } from '../../topic-effects.ts'
 
 interface CreateOptions extends ClusterOptions {
   readonly partitions?: number
@@ -199,7 +198,6 @@ export async function alterTopic(name: string, options: AlterOptions): Promise<v
     const before = (partitions ?? factor) === undefined ? [] : (await admin.describeTopic(name)).partitions
     if (factor !== undefined) await checkFactor(admin, name, { factor, minInSync: changes['min.insync.replicas'] })
     if (partitions !== undefined && hasSettings) await admin.alterTopicConfigs(name, changes, { validateOnly: true })
-    if (hasSettings) await warnIfProtected(admin, name, changes)
     // Skip this step if the partition count already matches, so that an interrupted command can be rerun.
     const grows = partitions !== undefined && before.length !== partitions
     const warnings = [
@@ -239,18 +237,6 @@ export async function alterTopic(name: string, options: AlterOptions): Promise<v
     if (moves.length > 0)
       note(`Its replicas are being reassigned. To check progress: millrace topic reassign ${commandText(name)}`)
   })
-}
-
-/** Warns, also in a script, if the cluster accepts settings that put the records of a protected topic at risk. */
-async function warnIfProtected(
-  admin: Client['admin'],
-  name: string,
-  changes: ReturnType<typeof parseChanges>,
-): Promise<void> {
-  const { [DELETE_PROTECTION]: protection = 'true' } = changes
-  if (!parseBoolean(protection ?? '') || !(await isProtected(admin, name))) return
-  for (const effect of await alterationEffects(admin, name, { changes }))
-    note(`Warning: ${DELETE_PROTECTION}=true does not prevent this change. ${effect}`)
 }
 
 /** Validates a change to a topic, and describes what would be lost. */
