@@ -88,6 +88,8 @@ export {
   OVERDUE_MS,
   RESTORE_COUNT_SETTING,
   RESTORE_GAP,
+  RESTORE_OFFSET_GAP,
+  withoutRestoreGaps,
   restoreCount,
   UNDELETE_GAP,
   undeleteCount,

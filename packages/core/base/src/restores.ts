@@ -6,8 +6,19 @@
 export const RESTORE_GAP = 100_000
 
 /**
+ * How many offsets a cluster restore skips at the end of each log, so that new records do not reuse the offsets of lost
+ * ones. Like `RESTORE_GAP`, it is added once for each cluster that has taken over the bucket.
+ */
+export const RESTORE_OFFSET_GAP = 1_000_000_000
+
+/** Subtracts from a number of offsets the gaps that fit into it, in a topic with this `restoreCount`. */
+export function withoutRestoreGaps(offsets: number, restores: number): number {
+  return offsets - RESTORE_OFFSET_GAP * Math.max(0, Math.min(restores, Math.floor(offsets / RESTORE_OFFSET_GAP)))
+}
+
+/**
  * Returns a counter that increases whenever the topic's cluster is restored from its bucket. The topic ID does not
- * reveal a restore: the topic keeps its ID, although the offsets after the restore point are reused.
+ * reveal a restore: the topic keeps its ID, although it loses the records after the restore point.
  *
  * The counter is derived from the leader epoch, so it also increases after 100,000 leader elections.
  */

@@ -1,4 +1,4 @@
-import { formatAddress, MillraceError } from '@millrace/base'
+import { formatAddress, MillraceError, RESTORE_OFFSET_GAP, restoreCount, withoutRestoreGaps } from '@millrace/base'
 import type { Admin, Client, CommittedOffset, GroupDescription, GroupMember, TopicPartition } from '@millrace/client'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { UsageError } from '../../failure.ts'
@@ -90,12 +90,19 @@ async function offsetRows({ admin }: Client, group: GroupDescription): Promise<r
   const behind = rows.flatMap(({ committed: own, logEnd }) => (own !== null && own.offset < (logEnd ?? 0) ? [own] : []))
   const firsts = await admin.firstRecords(behind)
   const nexts = new Map(behind.map((own, at) => [own, firsts[at]?.offset ?? own.offset]))
+  const gapped = rows.filter(
+    ({ committed: own, logEnd }) => own !== null && (logEnd ?? 0) - own.offset >= RESTORE_OFFSET_GAP,
+  )
+  const restores = new Map<string, number>()
+  for (const topic of new Set(gapped.map((row) => row.topic)))
+    restores.set(topic, restoreCount(await admin.describeTopic(topic)))
   return rows.map((row) => {
     const { committed: own, logEnd } = row
     if (own === null || logEnd === null) return { ...row, lag: null }
     const next = nexts.get(own)
     // As in Kafka's tool, an offset beyond the end has a negative lag.
-    return { ...row, lag: next === undefined ? logEnd - own.offset : Math.max(0, logEnd - next) }
+    const lag = next === undefined ? logEnd - own.offset : Math.max(0, logEnd - next)
+    return { ...row, lag: withoutRestoreGaps(lag, restores.get(row.topic) ?? 0) }
   })
 }
 

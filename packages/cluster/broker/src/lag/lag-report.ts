@@ -1,3 +1,4 @@
+import { withoutRestoreGaps } from '@millrace/base'
 import { type GroupMemberView, type GroupView, type LagStatus, type LogHistory, worstStatus } from '@millrace/groups'
 import { findStop } from './group-stop.ts'
 import { NO_REBALANCES } from './rebalance-counter.ts'
@@ -14,6 +15,8 @@ export interface Retention {
 export interface LogInfo {
   readonly history: LogHistory | null
   readonly retention: Retention
+  /** The topic's `restoreCount`. */
+  readonly restores: number
   /** Returns the first offset at or after `offset` that may have a readable record. */
   readonly firstRecord: (offset: number) => number
 }
@@ -104,7 +107,7 @@ function partitionLag({ commit, logInfo, status, member, nowMs }: CommitInfo): P
   // Report no lag for a negative offset. Clients commit -1 when they have no position in a partition.
   if (offset < 0) return { ...known, ...nothing, logStart, logEnd }
   const { next, hasLost } = computePosition(offset, logStart, logInfo.firstRecord)
-  const lag = Math.max(0, logEnd - offset - skippedOffsets(commit, next))
+  const lag = withoutRestoreGaps(Math.max(0, logEnd - offset - skippedOffsets(commit, next)), logInfo.restores)
   const seconds = lag === 0 ? 0 : logInfo.history.lagSeconds(next)
   // Add the time that has passed since the scan.
   const lagSeconds = seconds === null || lag === 0 ? seconds : seconds + Math.max(0, nowMs - last.nowMs) / 1000

@@ -6,6 +6,7 @@ import {
   type Steps,
   type Timer,
   type World,
+  restoreCount,
 } from '@millrace/base'
 import { brokerConfigValue, parseInteger } from '@millrace/settings'
 import type { GroupView, Rebalance } from '@millrace/groups'
@@ -140,7 +141,12 @@ export class LagService implements GroupLags {
       if (topic === null) return null
       const retention = getOrInsert(retentions, name, () => this.topicRetention(name))
       const log = this.logs.find(topic, partition)
-      return { history: log?.history ?? null, retention, firstRecord: this.measureLog(log) }
+      return {
+        history: log?.history ?? null,
+        retention,
+        restores: restoreCount(topic),
+        firstRecord: this.measureLog(log),
+      }
     }
     return buildReport(group, {
       positions: this.positions.of(group),

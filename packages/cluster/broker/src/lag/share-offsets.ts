@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, restoreCount, withoutRestoreGaps } from '@millrace/base'
 import { partitionIdKey } from '@millrace/metadata'
 import type { SharePartitionKey, ShareStates } from '../share/types.ts'
 import { leaderBounds, type LogBounds } from './log-bounds.ts'
@@ -25,7 +25,11 @@ export class CurrentShareOffsets implements ShareOffsets {
     summarize(this.deps.shareStates, { keys }, (summaries) =>
       this.queryLeaders(keys, (bounds) =>
         done(
-          keys.map((key, at) => toShareOffset(summaries[at] as Summary | ErrorCode, bounds.get(partitionIdKey(key)))),
+          keys.map((key, at) => {
+            const offset = toShareOffset(summaries[at] as Summary | ErrorCode, bounds.get(partitionIdKey(key)))
+            const topic = this.deps.membership.image.topics.get(key.topicId)
+            return { ...offset, lag: withoutRestoreGaps(offset.lag, topic === undefined ? 0 : restoreCount(topic)) }
+          }),
         ),
       ),
     )

@@ -1,5 +1,15 @@
-import { ErrorCode, MillraceError } from '@millrace/base'
+import {
+  ErrorCode,
+  isInternalTopic,
+  MillraceError,
+  RESTORE_OFFSET_GAP,
+  restoreCount,
+  SCHEMAS_TOPIC,
+  type Uuid,
+} from '@millrace/base'
 import type { Replica } from '@millrace/broker'
+import type { ClusterImage } from '@millrace/metadata'
+import { mirrorSource } from '@millrace/settings'
 import { baseOffset, encodeGap, isGap, leaderEpoch, nextOffset, restOfGap } from '@millrace/records'
 import type { Bucket } from '@millrace/tiering'
 
@@ -7,6 +17,18 @@ const BYTES_PER_APPEND = 2 ** 20
 const MAX_GAP_OFFSETS = 2 ** 30
 /** The retry delay while the disk is busy. The wait is usually for one log sync, which takes a few milliseconds. */
 const BUSY_DISK_MS = 2
+
+/**
+ * Returns how many offsets a cluster restore skips at the end of a topic's saved logs. A mirror topic must continue at
+ * the offsets of its source, and only Millrace reads the internal topics.
+ */
+export function offsetGap(saved: ClusterImage, restored: ClusterImage, topicId: Uuid): number {
+  const [before, after] = [saved.topics.get(topicId), restored.topics.get(topicId)]
+  if (before === undefined || after === undefined || isInternalTopic(after.name) || after.name === SCHEMAS_TOPIC)
+    return 0
+  if (mirrorSource(saved.configs({ kind: 'topic', name: after.name })) !== null) return 0
+  return (restoreCount(after) - restoreCount(before)) * RESTORE_OFFSET_GAP
+}
 
 /**
  * Appends saved batches to a partition that this broker leads, skipping those already in the log. This is safe after a

@@ -1,8 +1,9 @@
 import { isInternalTopic, SCHEMAS_TOPIC, type Steps } from '@millrace/base'
 import type { LoweredOffset, RestoredPartition, RestoredTopic, RestoreReport } from '@millrace/client'
-import { NO_TIER_HEAD, partitionIdKey, type TierHead } from '@millrace/metadata'
+import { type ClusterImage, NO_TIER_HEAD, partitionIdKey, type TierHead } from '@millrace/metadata'
 import { parseBoolean } from '@millrace/settings'
 import type { SavedGroupOffset } from '@millrace/tiering'
+import { offsetGap } from './restore-log-writer.ts'
 import { CLOCK_SKEW_MS, type PlannedTopic, type RestorePlan } from './restore-plan.ts'
 import { tailBytes } from './restore-points.ts'
 import { groupInSteps } from './saved-state.ts'
@@ -26,6 +27,25 @@ export function restoredOffsets({ snapshot, topics }: RestorePlan): readonly Res
     return [
       { ...row, topic: topic.topic, saved: row.offset, offset: Math.min(row.offset, headEndOffset(adoption.head)) },
     ]
+  })
+}
+
+/**
+ * Moves the offsets at the end of a restored log past its gap. Some clients commit only after a record, so Kafka's tools
+ * would show the gap as lag. An offset with metadata stays, because the metadata may refer to it.
+ */
+export function offsetsAfterGaps(
+  { snapshot, topics, point }: RestorePlan,
+  image: ClusterImage,
+): readonly RestoredOffset[] {
+  if (point === null) return []
+  const byId = new Map(topics.map((topic) => [topic.topicId, topic]))
+  return snapshot.offsets.flatMap((row) => {
+    const topic = byId.get(row.topicId)
+    if (topic === undefined || row.metadata !== '' || row.offset !== topic.partitions[row.partition]?.log?.endOffset)
+      return []
+    const gap = offsetGap(point.image, image, row.topicId)
+    return gap === 0 ? [] : [{ ...row, topic: topic.topic, saved: row.offset, offset: row.offset + gap }]
   })
 }
 

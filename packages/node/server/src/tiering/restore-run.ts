@@ -26,7 +26,7 @@ import { Bucket, mapConcurrently, NOTHING_SAVED, ownerName, type RestorePoint, T
 import { checkOneHistory, type RestorePlan } from './restore-plan.ts'
 import { planRestore } from './restore-point-plan.ts'
 import { damagedPoint, listRestorePoints, refusal, verifyPoint } from './restore-points.ts'
-import { buildReport, type RestoredOffset, restoredOffsets } from './restore-report.ts'
+import { buildReport, offsetsAfterGaps, type RestoredOffset, restoredOffsets } from './restore-report.ts'
 import { brokerOverrides, checkUpgraded, clusterProperties, tooFewBrokers } from './restore-settings.ts'
 import { registryStep, sendStep, topicSteps } from './restore-steps.ts'
 import { type RestoreContext, runTask } from './restore-tasks.ts'
@@ -117,7 +117,7 @@ export class RestoreRun {
     if (plan.point === null) await this.restoreSchemas(client, plan)
     else plan = await this.restoreLogs(client, plan, plan.point)
     const offsets = restoredOffsets(plan)
-    await this.restoreGroups(client, offsets)
+    await this.restoreGroups(client, [...offsets, ...offsetsAfterGaps(plan, broker.image)])
     // Save a snapshot with the new leader epochs and producer IDs before clients can write. Otherwise a second restore
     // from this bucket would assign the same epochs and IDs again.
     this.progress = 'saving a snapshot of the restored cluster'

@@ -17,7 +17,7 @@ import {
 } from '@millrace/tiering'
 import { committedOnly, findUncommitted } from './restore-committed.ts'
 import { fenceClients } from './restore-fencing.ts'
-import { LogWriter } from './restore-log-writer.ts'
+import { LogWriter, offsetGap } from './restore-log-writer.ts'
 import { describeDamage, tieredPartition } from './restore-points.ts'
 import type { TieringNode } from './snapshots.ts'
 import { readTieredProducers } from './undelete-producers.ts'
@@ -64,8 +64,10 @@ interface LeaderLog {
 /** The logs that a task works on, in the same order in every broker. */
 export function taskLogs({ image, logs }: RestorePoint, { kind, sourceId }: RestoreTask): readonly SavedLog[] {
   const coordinated = COORDINATED.map((name) => image.topicByName(name)?.id)
-  return logs.filter(({ topicId, startOffset, endOffset }) => {
-    if (startOffset >= endOffset) return false
+  const isEmpty = ({ startOffset, endOffset }: SavedLog): boolean => startOffset >= endOffset
+  // A cluster restore also appends the offset gap to the empty logs.
+  const empty = kind === 'load' && sourceId === ZERO_UUID ? logs.filter(isEmpty) : []
+  return [...logs.filter((log) => !isEmpty(log)), ...empty].filter(({ topicId }) => {
     if (sourceId !== ZERO_UUID) return topicId === sourceId
     return kind === 'load' ? topicSource(image, topicId) === null : coordinated.includes(topicId)
   })
@@ -134,13 +136,24 @@ export class RestoreWorker {
     }
     this.status.done = led
       .filter(({ log, replica }) => !isUndelete || log.head === null || replica.copied.isStateReplicated)
-      .filter(({ log, replica }) => (replica.copied.committedEnd ?? -1) >= log.endOffset)
+      .filter(({ log, replica }) => (replica.copied.committedEnd ?? -1) >= this.endOf(point, log, replica))
       .map(({ index }) => index)
     const behind = led.filter(
-      ({ log, replica }) => replica.copied.isLoading && replica.copied.endOffset < log.endOffset,
+      ({ log, replica }) => replica.copied.isLoading && replica.copied.endOffset < this.endOf(point, log, replica),
     )
     const writers = new Map(behind.map(({ log, replica }) => [log, new LogWriter(replica, this.bucket)]))
     await (this.task.kind === 'load' ? this.load(point, writers) : this.copy(point, writers))
+    for (const { log, replica } of behind) {
+      // With the new leader epoch on the gap, a consumer that had read lost records sees a truncated log.
+      const epoch = this.broker.image.partition(log.topicId, log.partition)?.leaderEpoch
+      await writers.get(log)?.skipTo(this.endOf(point, log, replica), epoch)
+    }
+  }
+
+  /** The offset at which a log ends when it is loaded. */
+  private endOf(point: RestorePoint, log: SavedLog, replica: Replica): number {
+    const hasGap = this.task.sourceId === ZERO_UUID && replica.copied.isLoading
+    return log.endOffset + (hasGap ? offsetGap(point.image, this.broker.image, log.topicId) : 0)
   }
 
   private async open(): Promise<RestorePoint> {

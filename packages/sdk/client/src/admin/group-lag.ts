@@ -1,4 +1,4 @@
-import { partitionKey } from '@millrace/base'
+import { partitionKey, restoreCount, withoutRestoreGaps } from '@millrace/base'
 import type { CommittedOffset, NewOffset } from '../cluster/committed-offsets.ts'
 import { LATEST, listAvailableOffsets, startOffsets } from '../cluster/list-offsets.ts'
 import { sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
@@ -89,7 +89,9 @@ export async function computeLag(
   const nexts = new Map(behind.map((topicPartition, at) => [partitionKey(topicPartition), firsts[at]?.offset]))
   const partitions = known.map((entry) => {
     const { offset, end } = entry
-    const lag = offset === null || end === null ? null : Math.max(0, end - (nexts.get(partitionKey(entry)) ?? offset))
+    const next = nexts.get(partitionKey(entry)) ?? offset
+    const restores = restoreCount(call.cluster.cachedTopic(entry.topic) ?? { partitions: [] })
+    const lag = next === null || end === null ? null : withoutRestoreGaps(Math.max(0, end - next), restores)
     const unfinished = lag === null ? null : Math.min(lag, reported.get(partitionKey(entry)) ?? lag)
     return { ...entry, lag: unfinished, member: readers.get(partitionKey(entry)) ?? null }
   })

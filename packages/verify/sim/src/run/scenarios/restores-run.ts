@@ -55,6 +55,8 @@ export class RestoresRun implements ScenarioRun {
   private readonly bucket: SimBucket
   private readonly clients: Clients
   private readonly remains: Promise<LostCluster>
+  /** The offset gaps in each log of the last restored cluster. */
+  private gaps = 0
 
   constructor(plan: Plan, restores: RestoresPlan, deps: ScenarioDeps) {
     this.plan = plan
@@ -129,6 +131,9 @@ export class RestoresRun implements ScenarioRun {
     for (let left = interruptions; left > 0; left--) driver.after(draw.between(3 * S, 9 * S), () => site.interrupt())
     driver.after(12 * S, () => site.heal())
     await this.complete('restore-ends', clients, () => operator.restore(isExact ? backup.takenAt : null))
+    const gaps = await this.complete('restored-is-readable', clients, () => operator.countGaps())
+    assertInvariant(gaps > this.gaps, 'restore-skips-lost-offsets', () => `a log has only ${gaps} gaps`)
+    this.gaps = gaps
     const steps = await this.check(clients, backup.before)
     // One step may have been committed without being acknowledged yet.
     const maxSteps = isExact ? backup.after.steps + 1 : Infinity

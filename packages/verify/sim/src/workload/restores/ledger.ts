@@ -62,8 +62,8 @@ export class Ledger {
   }
 
   /**
-   * Returns a record value that is unique in the run. Offsets cannot identify records, because they are reused after a
-   * restore.
+   * Returns a record value that is unique in the run. Offsets cannot identify records, because the scenario counts them
+   * without the gaps of restores.
    */
   newName(): string {
     return `v${++this.names}`

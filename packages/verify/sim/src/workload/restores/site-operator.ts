@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, RESTORE_OFFSET_GAP } from '@millrace/base'
 import { type Client, KafkaError, text } from '@millrace/client'
 import { TIMEOUTS } from '../consumers/member.ts'
 import type { ClientProcess } from '../programs/client-process.ts'
@@ -95,6 +95,17 @@ export class SiteOperator {
     )
   }
 
+  /** Returns how many restores have left a gap in every partition. */
+  countGaps(): Promise<number> {
+    const partitions = this.topics.flatMap((topic) => PARTITIONS.map((partition) => ({ topic, partition })))
+    return this.retry(async () => {
+      const ends = await Promise.all(
+        partitions.map(({ topic, partition }) => this.client.admin.offsets(topic, partition)),
+      )
+      return Math.floor(Math.min(...ends.map(({ latest }) => latest)) / RESTORE_OFFSET_GAP)
+    })
+  }
+
   /** Waits until no transaction is open, and reads everything. */
   read(): Promise<Content> {
     return this.retry(async () => {
@@ -119,20 +130,24 @@ export class SiteOperator {
     const assign = this.topics.map((topic) => ({ topic, from: 'earliest' as const }))
     const consumer = this.client.consumer({ assign, until: 'end', committedOnly: true, key: text, value: text })
     for await (const { topic, partition, offset, key, value } of consumer)
-      rows.push({ topic, partition, offset, key, value })
+      rows.push({ topic, partition, offset: withoutGaps(offset), key, value })
     return rows
   }
 
   private ends(topics: readonly string[]): Promise<number[]> {
     const { admin } = this.client
-    return Promise.all(topics.flatMap((topic) => PARTITIONS.map(async (at) => (await admin.offsets(topic, at)).latest)))
+    return Promise.all(
+      topics.flatMap((topic) => PARTITIONS.map(async (at) => withoutGaps((await admin.offsets(topic, at)).latest))),
+    )
   }
 
   private async groupOffsets(): Promise<Pick<Content, 'copierOffsets' | 'workerOffsets'>> {
     const { groups, shareGroups } = this.client.admin
     const byPartition = async (rows: Promise<readonly Pick<Row, 'partition' | 'offset'>[]>): Promise<number[]> => {
       const found = await rows.catch(ignoring(ErrorCode.GROUP_ID_NOT_FOUND))
-      return PARTITIONS.map((at) => Math.max(0, found?.find(({ partition }) => partition === at)?.offset ?? 0))
+      return PARTITIONS.map((at) =>
+        withoutGaps(Math.max(0, found?.find(({ partition }) => partition === at)?.offset ?? 0)),
+      )
     }
     return {
       copierOffsets: await byPartition(groups.offsets(COPIER_GROUP)),
@@ -149,6 +164,11 @@ export class SiteOperator {
         await this.process.sleep(RETRY_MS)
       }
   }
+}
+
+/** Returns the offset that a record would have if restores left no gaps. */
+function withoutGaps(offset: number): number {
+  return offset % RESTORE_OFFSET_GAP
 }
 
 function ignoring(code: number): (error: unknown) => undefined {
