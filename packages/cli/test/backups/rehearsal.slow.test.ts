@@ -1,3 +1,4 @@
+import { RESTORE_OFFSET_GAP } from '@millrace/base'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { run } from '../command.ts'
 import { RARE_POINTS, Site, startLocal, tieringOf, until, upload } from '../restore-site.ts'
@@ -8,7 +9,7 @@ it('a rehearsal leaves the bucket to its running owner, also with --force and af
   await production.client.admin.backUpCluster()
   const owners = site.files('owners/*')
   const drill = await startLocal('restore', site.url, '--data', directory, '--rehearse', '--force')
-  expect(await drill.client.admin.offsets('orders', 0)).toEqual({ earliest: 0, latest: 2 })
+  expect(await drill.client.admin.offsets('orders', 0)).toEqual({ earliest: 0, latest: RESTORE_OFFSET_GAP + 2 })
   await upload(production, 'orders', ['c'])
   await production.client.admin.backUpCluster()
   await drill.stop()

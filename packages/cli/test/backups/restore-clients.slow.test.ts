@@ -1,3 +1,4 @@
+import { RESTORE_OFFSET_GAP } from '@millrace/base'
 import { text } from '@millrace/client'
 import { createClientIn } from '@millrace/client/internal'
 import type { TestCluster } from '@millrace/testing'
@@ -64,7 +65,7 @@ it('clients that keep running during a restore continue at the restored offsets'
   await site.report(next)
   cluster = next
   await order('new 1', 'new 2')
-  await committed(4)
+  await committed(RESTORE_OFFSET_GAP + 4)
   for (const { protocol, seen } of applications) {
     expect(seen.slice(-3)).toEqual(['pending', 'new 1', 'new 2'])
     await expect.poll(() => valuesOf(next, protocol)).toEqual(['handled', 'pending', 'new 1', 'new 2'])

@@ -1,4 +1,5 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { RESTORE_OFFSET_GAP } from '@millrace/base'
 import { createClient, text } from '@millrace/client'
 import { WriteTxnMarkersApi } from '@millrace/protocol'
 import { createTestCluster, type TestCluster, type TestClusterOptions } from '@millrace/testing'
@@ -156,7 +157,7 @@ describe('millrace restore from a point', { timeout: 120_000 }, () => {
       ['ahead', 'classic', 'consumer', 'jobs'].map((groupId) => ({ groupId, state: 'Empty' })),
     )
     expect(await admin.groups.offsetsOfAll(['ahead', 'classic', 'consumer'])).toMatchObject(
-      [0, 2, 2].map((offset) => [{ offset }]),
+      [0, RESTORE_OFFSET_GAP + 2, RESTORE_OFFSET_GAP + 2].map((offset) => [{ offset }]),
     )
     await send(next, 'plain', 'c')
     const queue = application(next).queue({ group: 'jobs', topics: ['plain'], value: text })
@@ -319,7 +320,7 @@ describe('millrace restore from a point', { timeout: 120_000 }, () => {
       expect.stringContaining('plain-0: offsets 1 to 1'),
     ])
     await send(next, 'plain', 'third')
-    expect((await next.records('plain')).map(({ offset }) => offset)).toEqual([0, 2])
+    expect((await next.records('plain')).map(({ offset }) => offset)).toEqual([0, RESTORE_OFFSET_GAP + 2])
   })
 
   it.each(['orders', 'newer'])('refuses a point that is much older than the uploads of topic %s', async (topic) => {

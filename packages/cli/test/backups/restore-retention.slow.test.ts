@@ -19,7 +19,7 @@ it('restored records outlive their retention for a while, whether uploaded, awai
   lost.kill(1)
 
   const next = await site.cluster({ properties: RARE_POINTS })
-  const untilExpired = (topic: string) => until(async () => (await next.client.admin.offsets(topic, 0)).earliest === 2)
+  const untilExpired = (topic: string) => until(async () => (await next.client.admin.offsets(topic, 0)).earliest >= 2)
   await next.advance('3d')
   await site.report(next)
   await until(() => site.files('topics/tail*/0/manifests/*').length > 0)

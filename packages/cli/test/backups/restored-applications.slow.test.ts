@@ -95,7 +95,7 @@ describe('after a restore', { timeout: 180_000 }, () => {
     expect((await ask(worker, 'GET', '/connectors')).body).toEqual(['sink', 'source'])
   })
 
-  it('a running queue receives the jobs that were unfinished at the point, and new jobs that reuse lost offsets', async () => {
+  it('a running queue receives the jobs that were unfinished at the point, and new jobs', async () => {
     const { cluster, backUp, loseAndRestore } = await openSite()
     const client = createClient(cluster.connection)
     onTestFinished(() => client.close({ timeoutMs: 0 }))
