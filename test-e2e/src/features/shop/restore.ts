@@ -68,9 +68,9 @@ export const RESTORE_EVENTS = [
  * payments that must survive a restore.
  */
 async function takePoint({ shop, site }: Deployment): Promise<{ saved: ReadonlySet<string>; savedPayments: number }> {
-  // Enable backups explicitly, because they may be off if an earlier event upgraded the cluster. The long interval
-  // prevents further automatic restore points: the test needs some orders that are newer than the last restore point.
-  const changes = { 'log.backup.enable': 'true', 'backup.interval.ms': '3600000' }
+  // The long interval prevents further automatic restore points: the test needs some orders that are newer than the
+  // last restore point.
+  const changes = { 'backup.interval.ms': '3600000' }
   await site.client.admin.configs.alter([{ type: 'broker', changes }])
   await until('a dead letter to send back', async () => (await shop.sendBack()) > 0)
   const saved = new Set(shop.ledger.acknowledgements().map(({ orderId }) => orderId))
