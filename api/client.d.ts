@@ -698,6 +698,8 @@ export type { DeadLetters };
 
 export type DeadLetterState = 'waiting' | 'sent' | 'no-origin' | 'no-payload';
 
+export declare function deadLetterTopic(group: string): string;
+
 export declare class DecodingError extends Error {
   readonly name = "DecodingError";
   readonly retriable = false;
@@ -1475,6 +1477,7 @@ export interface QueueOptions<K = Uint8Array, V = Uint8Array> extends DecodingOp
   readonly group: string;
   readonly topics: readonly (string | RegExp)[];
   readonly from?: 'earliest' | 'latest';
+  readonly committedOnly?: boolean;
   readonly prefetchBytes?: number;
   readonly onAcknowledged?: (acknowledgement: Acknowledgement) => unknown;
   readonly stallTimeoutMs?: number | undefined;
@@ -1484,7 +1487,7 @@ export interface QueueOptions<K = Uint8Array, V = Uint8Array> extends DecodingOp
 export interface QueueRunOptions extends Pick<RunOptions, 'optionalOutputs'> {
   readonly concurrency?: number;
   readonly retry?: RetryOptions;
-  readonly deadLetter?: string;
+  readonly deadLetter?: string | false;
   readonly signal?: AbortSignal;
 }
 

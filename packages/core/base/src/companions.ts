@@ -2,7 +2,7 @@
 // and settings of companions.
 //
 // A topic can have companions for scheduled records, for undeliverable records, and for tracking which dead letters
-// were sent back for another attempt. A group can have a retry topic.
+// were sent back for another attempt. A group can have a retry topic, and a queue a dead letter topic.
 import { isInternalTopic, topicNameProblem } from './names.ts'
 
 const SCHEDULE_PREFIX = '__scheduled.'
@@ -10,6 +10,8 @@ const UNDELIVERABLE_PREFIX = '__undeliverable.'
 const PROGRESS_SUFFIX = '.sent-back'
 /** The name prefix of a group's retry topic, which holds its delayed retries. The group's name follows the prefix. */
 export const RETRY_PREFIX = '__retry.'
+/** The name prefix of a queue's automatic dead letter topic. The group's name follows the prefix. */
+export const DEAD_LETTER_PREFIX = '__dead.'
 
 /** Returns the name of the topic in which records scheduled for `target` wait until they are due. */
 export function scheduleTopic(target: string): string {
@@ -90,12 +92,19 @@ export function isRetryTopic(topic: string): boolean {
   return topic.startsWith(RETRY_PREFIX)
 }
 
+/** Whether the topic is the automatic dead letter topic of a queue, or the progress topic of one. */
+export function isQueueDeadLetterTopic(topic: string): boolean {
+  return topic.startsWith(DEAD_LETTER_PREFIX)
+}
+
 /**
- * Whether a topic holds scheduled, undeliverable or retried records. Subscription patterns never match such topics,
+ * Whether a topic holds scheduled, undeliverable, retried or failed records. Subscription patterns never match such topics,
  * because their records are undelivered or belong to a single group.
  */
 export function isDeliveryTopic(topic: string): boolean {
-  return topic.startsWith(SCHEDULE_PREFIX) || topic.startsWith(UNDELIVERABLE_PREFIX) || isRetryTopic(topic)
+  return [SCHEDULE_PREFIX, UNDELIVERABLE_PREFIX, RETRY_PREFIX, DEAD_LETTER_PREFIX].some((prefix) =>
+    topic.startsWith(prefix),
+  )
 }
 
 /**
@@ -104,7 +113,7 @@ export function isDeliveryTopic(topic: string): boolean {
  * topic `a_b` may still exist when a topic `a.b` needs its own.
  */
 export function mayCollide(topic: string): boolean {
-  return ownerOf(topic) === null && !isRetryTopic(topic)
+  return ownerOf(topic) === null && !isRetryTopic(topic) && !isQueueDeadLetterTopic(topic)
 }
 
 /**
@@ -167,7 +176,7 @@ export function companionConfigs(
   { maxMessageBytes, minInSync }: OwnerSettings,
 ): Record<string, string> {
   return {
-    ...(scheduleTarget(companion) === null ? UNDELIVERABLE_CONFIGS : scheduleTopicConfigs(maxMessageBytes)),
+    ...(scheduleTarget(companion) === null ? DEAD_LETTER_CONFIGS : scheduleTopicConfigs(maxMessageBytes)),
     ...(minInSync !== undefined && { [MIN_IN_SYNC]: minInSync }),
   }
 }
@@ -193,10 +202,16 @@ export function inheritConfigs(
 }
 
 /**
- * The settings of a topic for undeliverable records. A dead letter that is too large for this topic would block all
- * later records, so the topic accepts nearly any size that a producer can send.
+ * The settings of every dead letter topic that Millrace creates. A dead letter waits for a person, so it never expires.
+ * One that is too large for the topic would block later records, so the topic accepts nearly any size that a producer
+ * can send.
  */
-const UNDELIVERABLE_CONFIGS = { 'cleanup.policy': 'delete', 'max.message.bytes': String(100 << 20) }
+export const DEAD_LETTER_CONFIGS: Readonly<Record<string, string>> = {
+  'cleanup.policy': 'delete',
+  'retention.ms': '-1',
+  'retention.bytes': '-1',
+  'max.message.bytes': String(100 << 20),
+}
 
 /** Returns the settings of a schedule topic, given its target's `max.message.bytes`. */
 export function scheduleTopicConfigs(maxMessageBytes: number): Record<string, string> {

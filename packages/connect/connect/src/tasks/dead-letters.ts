@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { DEAD_LETTER_CONFIGS, ErrorCode } from '@millrace/base'
 import {
   type Client,
   type ConsumedRecord,
@@ -116,6 +116,6 @@ export class DeadLetters {
   private async create(): Promise<void> {
     const { admin } = this.deps.client
     const replicationFactor = this.deps.settings['errors.deadletterqueue.topic.replication.factor']
-    await ensureTopic(admin, { name: this.topic, partitions: 1, replicationFactor })
+    await ensureTopic(admin, { name: this.topic, partitions: 1, replicationFactor, configs: DEAD_LETTER_CONFIGS })
   }
 }

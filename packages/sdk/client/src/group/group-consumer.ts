@@ -30,6 +30,7 @@ import {
   type RunOptions,
 } from './handling/options.ts'
 import { BatchPace } from './handling/batch-pace.ts'
+import { checkNotSubscribed } from './handling/dead-letters.ts'
 import { DelayedRetries } from './handling/delayed-retries.ts'
 import { type BatchHandler, runBatches } from './handling/run-batches.ts'
 import { runHandler } from './handling/run-handler.ts'
@@ -251,11 +252,12 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     check('consumer.run', RUN_OPTIONS, options)
     check('consumer.run', HANDLER, { handler })
     const { cluster, fetchLoop, decoder, stopped: signal, fail, rethrow: close } = this
-    const { group, commit } = this.settings
+    const { group, topics, commit } = this.settings
+    checkNotSubscribed(group, topics, options.deadLetter)
     const retries = DelayedRetries.of({ cluster, group, signal, commit }, options.retry)
     this.begin('run', options.deadLetter, retries)
     this.shutdown.follow(options.signal)
-    await runHandler({ cluster, group, fetchLoop, decoder, retries, signal, fail, close }, options, handler)
+    await runHandler({ cluster, group, topics, fetchLoop, decoder, retries, signal, fail, close }, options, handler)
   }
 
   /**

@@ -1,11 +1,12 @@
 import { decide, type FailurePolicy } from '../failure-scope.ts'
-import { DeadLetterWriter, type HandlerFailure } from '../group/handling/dead-letters.ts'
+import { checkNotSubscribed, DeadLetterWriter, type HandlerFailure } from '../group/handling/dead-letters.ts'
 import { DelayedRetries } from '../group/handling/delayed-retries.ts'
 import { describeWait, logFailedCall } from '../group/handling/failure-log.ts'
 import { failurePolicy, type RecordHandler, RETRY_DEFAULTS } from '../group/handling/options.ts'
 import { RecordBackups } from '../group/handling/record-backups.ts'
 import { observedHandler, type RawHandler, type RunDeps } from '../group/handling/run-handler.ts'
 import { withDefaults } from '../options.ts'
+import { deadLetterTopic } from '../records/group-topics.ts'
 import { readRetried, type Retried } from '../records/retried.ts'
 import { backoff } from '../retry.ts'
 import { isAccessError } from '../security/authorization-error.ts'
@@ -16,6 +17,7 @@ import { type Job, JobContext } from './job.ts'
 import type { Acknowledgement, QueueOptions, QueueRunOptions } from './options.ts'
 
 export interface AttemptDeps<K, V> extends Pick<RunDeps<K, V>, 'cluster' | 'group' | 'decoder' | 'signal'> {
+  readonly topics: QueueOptions['topics']
   readonly config: Pick<ShareGroupConfig, 'deliveryLimit' | 'isLimitKnown' | 'deadLetterTopic'>
 }
 
@@ -39,29 +41,36 @@ export class Attempts<K, V> {
   private readonly deps: AttemptDeps<K, V>
   private readonly retry: typeof RETRY_DEFAULTS
   private readonly handler: RawHandler
-  private readonly deadLetters: DeadLetterWriter | null
+  private readonly deadLetter: QueueRunOptions['deadLetter']
+  private readonly writer: DeadLetterWriter
   private readonly retries: DelayedRetries | null
   private readonly backups = new RecordBackups()
   private isFormatWaiting = false
+  /** The last authorization error of a dead letter write. */
+  private lastRefusal: string | null = null
   /** The reasons for waits that were already warned about. The set is cleared when a job succeeds after a wait. */
   private readonly warned = new Set<string>()
 
   constructor(deps: AttemptDeps<K, V>, options: QueueRunOptions, handler: RecordHandler<K, V>) {
-    const { deadLetter: topic, retry = {} } = options
+    const { deadLetter, retry = {}, ...others } = options
     this.deps = deps
     this.retries = DelayedRetries.of(deps, retry)
     this.retry = withDefaults(RETRY_DEFAULTS, retry)
-    this.policy = { ...failurePolicy({ ...options, retry }), exhausted: 'dead letter', denied: 'wait' }
+    this.policy = { ...failurePolicy({ ...others, retry }), exhausted: 'dead letter', denied: 'wait' }
     this.handler = observedHandler(deps, handler)
-    this.deadLetters = topic === undefined ? null : new DeadLetterWriter({ ...deps, topic })
+    this.deadLetter = deadLetter
+    const topic = deadLetter || deadLetterTopic(deps.group)
+    if (deadLetter !== false) checkNotSubscribed(deps.group, deps.topics, topic)
+    this.writer = new DeadLetterWriter({ ...deps, topic })
   }
 
   /**
    * Checks that the dead letter topic and the retry topic are usable, if they are configured. Returns the topics to
-   * subscribe to.
+   * subscribe to. The automatic dead letter topic is created only when a job needs it.
    */
-  async prepare(topics: QueueOptions['topics']): Promise<QueueOptions['topics']> {
-    await this.deadLetters?.check()
+  async prepare(): Promise<QueueOptions['topics']> {
+    const { topics } = this.deps
+    if (typeof this.deadLetter === 'string') await this.writer.prepare()
     return (await this.retries?.prepare(topics)) ?? topics
   }
 
@@ -133,7 +142,16 @@ export class Attempts<K, V> {
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.deadLetters?.close(), this.retries?.close()])
+    await Promise.all([this.writer.close(), this.retries?.close()])
+  }
+
+  /**
+   * The writer of dead letters, or null if failed jobs are rejected: the application discards them, or leaves them to
+   * the dead letter topic that the group has on the broker.
+   */
+  private get deadLetters(): DeadLetterWriter | null {
+    const isWritten = this.deadLetter ?? this.deps.config.deadLetterTopic === null
+    return isWritten === false ? null : this.writer
   }
 
   private retried({ record, attempt }: Pick<Job, 'record' | 'attempt'>): Retried {
@@ -204,7 +222,7 @@ export class Attempts<K, V> {
   }
 
   /**
-   * Writes a failed job to the `deadLetter` topic, or rejects the job if that option is not set. After the write, the
+   * Writes a failed job to the dead letter topic, or rejects the job if the worker writes none. After the write, the
    * job is acknowledged with `accept`, because `reject` would make the broker write a second dead letter to the share
    * group's own dead letter topic.
    */
@@ -224,10 +242,14 @@ export class Attempts<K, V> {
    */
   private keep(job: Job, failure: HandlerFailure, error: unknown): Verdict {
     const { cluster, group, signal } = this.deps
-    if (job.failure === null && job.loss === null && !signal.aborted)
+    // Warn again if the cause changes, as when the first of two missing ACLs has been granted.
+    const refusal = isAccessError(error) ? describeThrown(error).message : null
+    const isNew = job.failure === null || (refusal !== null && refusal !== this.lastRefusal)
+    this.lastRefusal = refusal ?? this.lastRefusal
+    if (isNew && job.loss === null && !signal.aborted)
       cluster.world.warn(
         'MILLRACE_DEAD_LETTER_WAITS',
-        `group ${group}: the dead letter of ${job.name} cannot be written. The worker keeps the record and retries. Repair the deadLetter topic before you restart the worker, because a restart can use up a delivery. ${String(error)}`,
+        `group ${group}: the dead letter of ${job.name} cannot be written. The worker keeps the record and retries. Repair the dead letter topic before you restart the worker, because a restart can use up a delivery. ${String(error)}`,
       )
     job.failure = failure
     job.isAtFault = false
@@ -239,7 +261,7 @@ export class Attempts<K, V> {
     const { name, message } = describeThrown(error)
     const advice =
       config.deadLetterTopic === null
-        ? 'To keep such records, set deadLetter, or errors.deadletterqueue.topic.name of the group.'
+        ? 'It is discarded because of deadLetter: false.'
         : `The dead letter topic of the group is ${config.deadLetterTopic}.`
     cluster.world.warn(
       'MILLRACE_JOB_REJECTED',

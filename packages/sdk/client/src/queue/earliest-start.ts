@@ -1,11 +1,11 @@
-import { ErrorCode, partitionKey } from '@millrace/base'
+import { partitionKey } from '@millrace/base'
 import { AdminCalls } from '../admin/calls.ts'
 import { ShareGroupAdmin } from '../admin/share-groups.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { KafkaError } from '../errors.ts'
 import type { SubscribedTopics } from '../group/membership/subscribed-topics.ts'
 import { AuthorizationError } from '../security/authorization-error.ts'
-import { type ConfigDeps, isRefusal, type ShareGroupConfig } from './group-config.ts'
+import { type ConfigDeps, isRefusal, OFFSET_RESET, type ShareGroupConfig } from './group-config.ts'
 import { sharePartitionKey, type SharePartition } from './job.ts'
 
 /**
@@ -34,7 +34,7 @@ export class EarliestStart {
   async prepare(topics: SubscribedTopics): Promise<void> {
     const { cluster, group } = this.deps
     try {
-      return await this.config.setEarliest()
+      return await this.config.setDefault(OFFSET_RESET, 'earliest')
     } catch (thrown) {
       if (!isRefusal(thrown)) throw thrown
       const error = this.explain(thrown)
@@ -58,18 +58,10 @@ export class EarliestStart {
       [...partitions].every((entry) => refusal.started.has(sharePartitionKey(entry.topicId, entry.partition)))
     )
       return null
-    return this.confirm(leader, connection).catch((error: unknown) => {
-      throw isRefusal(error) ? this.explain(error) : error
-    })
-  }
-
-  private async confirm(leader: number, connection: Connection): Promise<void> {
-    if (await this.config.hasOffsetReset(connection)) return void this.confirmed.add(leader)
-    // The leader does not have the config. Usually its metadata is just lagging, but someone may have removed the
-    // config, so set it again.
-    await this.config.setEarliest()
-    const problem = `broker ${leader} does not know share.auto.offset.reset of the group yet`
-    throw new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, `group ${this.deps.group}`, problem)
+    return this.config.confirm(connection, OFFSET_RESET, 'earliest').then(
+      () => void this.confirmed.add(leader),
+      (error: unknown) => Promise.reject(isRefusal(error) ? this.explain(error) : error),
+    )
   }
 
   /**

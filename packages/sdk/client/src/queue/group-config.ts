@@ -11,11 +11,13 @@ import { KafkaError } from '../errors.ts'
 import { withDeadline } from '../retry.ts'
 import { sleep } from '../world.ts'
 
-const OFFSET_RESET = 'share.auto.offset.reset'
+export const OFFSET_RESET = 'share.auto.offset.reset'
+export const ISOLATION_LEVEL = 'share.isolation.level'
 const DELIVERY_LIMIT = 'share.delivery.count.limit'
 const BROKER_LIMIT = `group.${DELIVERY_LIMIT}`
 const RENEW = 'share.renew.acknowledge.enable'
 const DEAD_LETTER_TOPIC = 'errors.deadletterqueue.topic.name'
+const GROUP_CONFIGS = [OFFSET_RESET, ISOLATION_LEVEL, DELIVERY_LIMIT, RENEW, DEAD_LETTER_TOPIC]
 /**
  * DescribeConfigs codes: the resource types for a broker and a group, and the config source for a value set on a group.
  */
@@ -39,6 +41,8 @@ export class ShareGroupConfig {
   mayRenew = true
   /** The topic to which the broker writes rejected records, or null if the broker discards them. */
   deadLetterTopic: string | null = null
+  /** The configs that were explicitly set on the group, according to the last response. */
+  private own: ReadonlySet<string> = new Set()
   private readonly deps: ConfigDeps
   private readonly call: AdminCall
   /** The group's own delivery limit, or null if none is reported. Apache Kafka 4.2 has only a broker-level limit. */
@@ -69,22 +73,28 @@ export class ShareGroupConfig {
     await this.call.retry(`group ${this.deps.group}`, () => this.readAll())
   }
 
-  /**
-   * Sets `share.auto.offset.reset=earliest`, unless the group has a value of its own. Rejects if the brokers refuse to
-   * read or to set it.
-   */
-  async setEarliest(): Promise<void> {
+  /** Sets a config, unless the group has a value of its own. Rejects if the brokers refuse to read or to set it. */
+  async setDefault(name: string, value: string): Promise<void> {
     const { group } = this.deps
-    if (await this.call.retry(`group ${group}`, () => this.read())) return
-    unwrapOne(await alterConfigs(this.call, [{ type: 'group', name: group, changes: { [OFFSET_RESET]: 'earliest' } }]))
+    if ((await this.call.retry(`group ${group}`, () => this.read())).has(name)) return
+    unwrapOne(await alterConfigs(this.call, [{ type: 'group', name: group, changes: { [name]: value } }]))
   }
 
-  /** Whether the broker on this connection reports `share.auto.offset.reset` as explicitly set on the group. */
-  async hasOffsetReset(connection: Connection): Promise<boolean> {
-    const { group } = this.deps
-    const { results } = await connection.send(DescribeConfigsApi, requestFor(GROUP_RESOURCE, group, [OFFSET_RESET]))
-    checkResponse(results[0], `group ${group}`)
-    return results[0]?.configs.find(({ name }) => name === OFFSET_RESET)?.configSource === GROUP_SOURCE
+  /** Whether the last response has reported the config as explicitly set on the group. */
+  isSet(name: string): boolean {
+    return this.own.has(name)
+  }
+
+  /**
+   * Resolves if the broker on this connection reports the config as explicitly set on the group, and otherwise rejects
+   * with a retriable error. Usually the broker's metadata is just lagging, but someone may have removed the config, so
+   * it is set again.
+   */
+  async confirm(connection: Connection, name: string, value: string): Promise<void> {
+    if ((await this.read(connection)).has(name)) return
+    await this.setDefault(name, value)
+    const problem = `the leader does not know ${name} of the group yet`
+    throw new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, `group ${this.deps.group}`, problem)
   }
 
   /** Keeps the configs up to date until the signal is aborted. Never rejects. */
@@ -125,17 +135,19 @@ export class ShareGroupConfig {
     }
   }
 
-  /** Reads the group's configs. Resolves with true if `share.auto.offset.reset` is explicitly set on the group. */
-  private async read(): Promise<boolean> {
+  /** Reads the group's configs, from any broker unless a connection is given. */
+  private async read(connection?: Connection): Promise<ReadonlySet<string>> {
     const { group } = this.deps
-    const request = requestFor(GROUP_RESOURCE, group, [OFFSET_RESET, DELIVERY_LIMIT, RENEW, DEAD_LETTER_TOPIC])
-    const { results } = await this.call.sendToAny(DescribeConfigsApi, request)
+    const request = requestFor(GROUP_RESOURCE, group, GROUP_CONFIGS)
+    const { results } = await (connection?.send(DescribeConfigsApi, request) ??
+      this.call.sendToAny(DescribeConfigsApi, request))
     checkResponse(results[0], `group ${group}`)
     const configs = new Map(results[0]?.configs.map((config) => [config.name, config]))
     this.groupLimit = Number(configs.get(DELIVERY_LIMIT)?.value) || null
     this.mayRenew = configs.get(RENEW)?.value?.toLowerCase() !== 'false'
     this.deadLetterTopic = configs.get(DEAD_LETTER_TOPIC)?.value || null
-    return configs.get(OFFSET_RESET)?.configSource === GROUP_SOURCE
+    this.own = new Set(GROUP_CONFIGS.filter((name) => configs.get(name)?.configSource === GROUP_SOURCE))
+    return this.own
   }
 
   /**

@@ -1,11 +1,11 @@
 import { argument } from '@millrace/base'
 import { RUN_FIELDS, type RetryOptions, type RunOptions } from '../group/handling/options.ts'
 import { TOPICS } from '../group/options.ts'
-import { abortSignal, callback, nonEmpty } from '../options.ts'
+import { abortSignal, callback, nonEmpty, topicName } from '../options.ts'
 import { DECODING, type DecodingOptions } from '../records/decoder.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 
-const { numberAtLeast, objectOf, oneOf, optional } = argument
+const { flag, numberAtLeast, objectOf, oneOf, optional } = argument
 
 /** What a worker reported to the broker about a record, and whether the broker confirmed it. */
 export interface Acknowledgement extends TopicPartition {
@@ -39,6 +39,11 @@ export interface QueueOptions<K = Uint8Array, V = Uint8Array> extends DecodingOp
    * which skips records written before the first worker started.
    */
   readonly from?: 'earliest' | 'latest'
+  /**
+   * Whether the worker sets the group's `share.isolation.level` to `read_committed`, so that it runs no job of an open
+   * or aborted transaction. Ignored if the group already has that config. Default true.
+   */
+  readonly committedOnly?: boolean
   /** The worker stops fetching while it holds this many bytes of records. Default 32 MiB. */
   readonly prefetchBytes?: number
   /**
@@ -63,10 +68,11 @@ export interface QueueRunOptions extends Pick<RunOptions, 'optionalOutputs'> {
   readonly retry?: RetryOptions
   /**
    * The dead letter topic for records that failed their last attempt, cannot be decoded, or have reached the delivery
-   * limit. The worker writes such a record to this topic and then acknowledges it with `accept`. Without this option,
-   * the worker rejects the record and emits a warning.
+   * limit. The worker writes such a record to this topic and then acknowledges it with `accept`. A missing topic is
+   * created, with unlimited retention. `false` discards such records. Default: the group's
+   * `errors.deadletterqueue.topic.name` if it has one, and otherwise `__dead.GROUP` (see `deadLetterTopic`).
    */
-  readonly deadLetter?: string
+  readonly deadLetter?: string | false
   /**
    * Aborting this signal closes the queue. `run` then resolves once the records in progress are handled and
    * acknowledged.
@@ -80,6 +86,7 @@ export const QUEUE_OPTIONS = objectOf<QueueOptions>(
     group: nonEmpty,
     topics: TOPICS,
     from: optional(oneOf('earliest', 'latest')),
+    committedOnly: optional(flag),
     prefetchBytes: optional(numberAtLeast(1)),
     stallTimeoutMs: optional(numberAtLeast(1)),
     onAcknowledged: optional(callback),
@@ -93,11 +100,19 @@ export const QUEUE_OPTIONS = objectOf<QueueOptions>(
       concurrency: 'pass it to run',
       retry: 'pass it to run',
       deadLetter: 'pass it to run',
-      committedOnly: 'set share.isolation.level of the group',
     },
   },
 )
 
-export const QUEUE_RUN_OPTIONS = objectOf<QueueRunOptions>('an options object', RUN_FIELDS, {
-  instead: { orderBy: 'a queue keeps no order; use client.consumer' },
-})
+const TOPIC_OR_FALSE: argument.Validator = {
+  expected: `${topicName.expected}, or false`,
+  fits: (value) => value === false || topicName.fits(value),
+}
+
+export const QUEUE_RUN_OPTIONS = objectOf<QueueRunOptions>(
+  'an options object',
+  { ...RUN_FIELDS, deadLetter: optional(TOPIC_OR_FALSE) },
+  {
+    instead: { orderBy: 'a queue keeps no order; use client.consumer' },
+  },
+)

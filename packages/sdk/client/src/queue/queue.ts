@@ -5,6 +5,7 @@ import { ConnectionPool } from '../cluster/connection-pool.ts'
 import { Coordinators } from '../cluster/coordinators.ts'
 import { FETCHING_DEFAULTS } from '../consumer/options.ts'
 import { ClosedError } from '../errors.ts'
+import { checkNotSubscribed } from '../group/handling/dead-letters.ts'
 import type { RecordHandler } from '../group/handling/options.ts'
 import { SubscribedTopics } from '../group/membership/subscribed-topics.ts'
 import { Shutdown } from '../group/shutdown.ts'
@@ -12,6 +13,7 @@ import { type Health, HealthMonitor, type HealthSample } from '../health/monitor
 import { check, HANDLER, validOrDefaults } from '../options.ts'
 import { RecordDecoder } from '../records/decoder.ts'
 import { Attempts } from './attempts.ts'
+import { CommittedJobs } from './committed-jobs.ts'
 import { EarliestStart } from './earliest-start.ts'
 import { ShareGroupConfig } from './group-config.ts'
 import type { Job } from './job.ts'
@@ -40,6 +42,7 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
   private readonly leaving = new AbortController()
   private readonly config: ShareGroupConfig
   private readonly earliest: EarliestStart | null
+  private readonly committed: CommittedJobs | null
   private readonly sessions: ShareSessions
   private readonly member: ShareMember
   private readonly monitor: HealthMonitor
@@ -67,11 +70,13 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
     const context = { cluster, pool: this.pool, group: options.group, signal: this.ending.stopped }
     this.config = new ShareGroupConfig(context)
     this.earliest = options.from === 'latest' ? null : new EarliestStart(context, this.config)
+    this.committed = options.committedOnly === false ? null : new CommittedJobs(context, this.config)
     this.sessions = new ShareSessions({
       cluster,
       identity,
       config: this.config,
       earliest: this.earliest,
+      committed: this.committed,
       demand: (roundTripMs) => this.worker?.demand(roundTripMs) ?? null,
       acquired: (jobs) => this.worker?.add(jobs),
       ended: (job, error) => this.ended(job, error),
@@ -98,8 +103,8 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
    * rejects if the worker cannot continue, for example because it lacks an ACL.
    *
    * A record is accepted when its handler resolves. If the handler throws, any worker may retry the record after the
-   * `retry` delay. After the last attempt or a `NonRetriableError`, the record is written to `deadLetter`. Without that
-   * option, it is acknowledged with `reject`.
+   * `retry` delay. After the last attempt or a `NonRetriableError`, the record is written to the dead letter topic (see
+   * `deadLetter`).
    */
   async run(options: QueueRunOptions, handler: RecordHandler<K, V>): Promise<void>
   async run(handler: RecordHandler<K, V>): Promise<void>
@@ -115,7 +120,8 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
     const { stopped: signal } = ending
     if (signal.aborted) return ending.closeAndRethrow()
     const decoder = new RecordDecoder(this.options, cluster.retryPolicy(signal))
-    const attempts = new Attempts({ cluster, group: this.options.group, decoder, config, signal }, options, handler)
+    const { group, topics } = this.options
+    const attempts = new Attempts({ cluster, group, topics, decoder, config, signal }, options, handler)
     this.worker = this.newWorker(options, attempts)
     ending.follow(options.signal)
     this.join(attempts, options).catch((error: unknown) => {
@@ -177,11 +183,14 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
     // Exclude the dead letter topics. A worker that read its own dead letters would loop until the disks are full.
     const isOwn = (topic: string): boolean => topic === deadLetter || topic === config.deadLetterTopic
     await member.check()
-    const subscribed = new SubscribedTopics(this.cluster, await attempts.prepare(this.options.topics), isOwn)
+    const subscribed = new SubscribedTopics(this.cluster, await attempts.prepare(), isOwn)
     await subscribed.checkAccess(this.options.group, stopped)
     // Run this before `config.start`, so that an authorization error names the one ACL that covers both calls.
     await this.earliest?.prepare(subscribed)
+    await this.committed?.prepare()
     await config.start()
+    if (typeof deadLetter !== 'string')
+      checkNotSubscribed(this.options.group, this.options.topics, config.deadLetterTopic)
     // Resolve the topic patterns after reading the group's config. The config names the group's dead letter topic,
     // which the patterns must exclude.
     const topics = await subscribed.names()
@@ -255,7 +264,8 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
     if (worker === null) return { notReady: 'not started' }
     const [wait = null] = [...worker.running].flatMap((job) => job.wait?.reason ?? [])
     const outage = member.outage ?? sessions.outage
-    return { notReady: member.isJoined ? null : 'joining the group', outage, wait, pending: worker.pending }
+    const notReady = member.isJoined ? null : (this.committed?.wait ?? 'joining the group')
+    return { notReady, outage, wait, pending: worker.pending }
   }
 
   private closed(): void {

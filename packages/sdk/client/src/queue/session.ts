@@ -12,6 +12,7 @@ import { ConnectionError, isUnsupported, type KafkaError, mayContinue } from '..
 import { backoff } from '../retry.ts'
 import { readAcquired } from './acquired.ts'
 import { type BrokerDemand, Supply } from './demand.ts'
+import type { CommittedJobs } from './committed-jobs.ts'
 import type { EarliestStart } from './earliest-start.ts'
 import { byKey, type Job, sharePartitionKey, type SharePartition } from './job.ts'
 import { Locks, type PartitionAcknowledgements } from './locks.ts'
@@ -34,6 +35,8 @@ export interface SessionDeps {
   readonly config: { readonly mayRenew: boolean; refresh(maxAgeMs: number): Promise<void> }
   /** Enforces `from: 'earliest'`. Null with `from: 'latest'`. */
   readonly earliest: EarliestStart | null
+  /** Enforces `committedOnly`. Null if that option is false. */
+  readonly committed: CommittedJobs | null
   /** Receives the jobs that were acquired. */
   readonly acquired: (jobs: readonly Job[]) => void
   /** Called once per job, when the broker responds to its acknowledgement or its lock is lost. */
@@ -171,12 +174,14 @@ export class ShareSession {
   }
 
   private fetch(sent: readonly PartitionAcknowledgements[], demand: BrokerDemand, waitMs: number): Promise<void> {
-    const { cluster, identity, earliest } = this.deps
+    const { cluster, identity, earliest, committed } = this.deps
     const wanted = new Map([...this.wanted].filter(([, { topic }]) => demand.topics.has(topic)))
     return this.exchange(sent, waitMs, {
       send: async (connection) => {
         const confirming = earliest?.beforeFetch(this.leader, connection, wanted.values())
         if (confirming) await confirming
+        const isolating = committed?.beforeFetch(this.leader, connection)
+        if (isolating) await isolating
         // The broker adds every partition in the request to the session, even one that only has acknowledgements. So
         // list those partitions as forgotten too, unless they are to be fetched.
         const named = byKey([...this.joined.values(), ...sent.map(({ sharePartition }) => sharePartition)])

@@ -1,15 +1,13 @@
 // The format of the records in a group's retry topic. Each is a copy of a failed record, with extra headers that say
 // where the record came from and how it failed.
 import { DELIVERY_HEADER_PREFIX } from '@millrace/records'
-import { hash } from 'node:crypto'
-import { isRetryTopic, RETRY_PREFIX } from '@millrace/base'
+import { isRetryTopic } from '@millrace/base'
 import { describeThrown } from '../thrown.ts'
 import type { ConsumedRecord, RecordHeader } from './record.ts'
 
 const PREFIX = 'millrace-retry-'
 /** The prefix that escapes an original header whose name would clash with a retry or scheduler header. */
 const ESCAPE = `${PREFIX}header-`
-const MAX_GROUP_CHARACTERS = 200
 const MAX_ERROR_CHARACTERS = 60
 const MAX_MESSAGE_CHARACTERS = 300
 const MAX_HEADER_BYTES = 1_000
@@ -41,12 +39,6 @@ export interface WaitingRetries {
   readonly isOutage: boolean
   /** The latest failure, with the offset of its retry in the schedule topic. */
   readonly last: (Omit<RetryCause, 'group'> & { readonly atMs: number; readonly offset: number }) | null
-}
-
-/** The topic from which a group reads the records that `retry.delays` has postponed. */
-export function retryTopic(group: string): string {
-  const name = group.replaceAll(/[^a-zA-Z0-9._-]/g, '-').slice(0, MAX_GROUP_CHARACTERS)
-  return RETRY_PREFIX + (name === group ? name : `${name}-${hash('sha256', group).slice(0, 16)}`)
 }
 
 /** The headers of the record in the retry topic. */

@@ -1,8 +1,9 @@
 // The ACLs of each kind of application. `aclsFor`, `millrace acl add --for` and docs/reference/acls.md all come from
 // this table.
-import { argument, MillraceError } from '@millrace/base'
+import { argument, DEAD_LETTER_PREFIX, MillraceError } from '@millrace/base'
 import type { NewAcl } from '../admin/acls.ts'
 import { check, nonEmpty } from '../options.ts'
+import { deadLetterTopic } from '../records/group-topics.ts'
 
 const { listOf, objectOf, oneOf, optional } = argument
 
@@ -43,7 +44,7 @@ export interface Application {
   readonly group?: string
   /** The `transactionalId` of the application's producer. */
   readonly transactionalId?: string
-  /** The topic that holds the application's dead letters. */
+  /** The topic that holds the application's dead letters. For a queue, the default is `deadLetterTopic(group)`. */
   readonly deadLetterTopic?: string
   /** The retry topic, if the application uses `retry.delays`. Get its name from `retryTopic(group)`. */
   readonly retryTopic?: string
@@ -73,6 +74,7 @@ interface Row {
 const CLUSTER = 'kafka-cluster'
 const OUTPUTS: Grant = ['topic', '{outputs}', ['write'], 'Results']
 const DEAD_LETTERS: Grant = ['topic', '{deadLetterTopic}', ['write'], 'Dead letters']
+const AUTOMATIC_DEAD_LETTERS = `${DEAD_LETTER_PREFIX}{group}`
 const RETRIES: readonly Grant[] = [
   ['topic', '{retryTopic}', ['create', 'read', 'write'], 'Delayed retries'],
   ['topic', '__scheduled.{retryTopic}', ['write'], 'Delayed retries, on Apache Kafka'],
@@ -115,9 +117,15 @@ export const APPLICATION_ACLS: Readonly<Record<ApplicationKind, Row>> = {
     grants: [
       ['topic', '{topics}', ['read'], 'Jobs'],
       ['group', '{group}', ['read'], 'Membership and acknowledgements'],
-      ['group', '{group}', ['alter-configs'], 'The start position, and reading the delivery limit'],
+      [
+        'group',
+        '{group}',
+        ['alter-configs'],
+        'The start position, the isolation level, and reading the delivery limit',
+      ],
       OUTPUTS,
       DEAD_LETTERS,
+      ['topic', AUTOMATIC_DEAD_LETTERS, ['create', 'write'], 'Dead letters, unless a topic is given'],
       ...RETRIES,
     ],
   },
@@ -308,6 +316,11 @@ function values(application: Application, parameter: Parameter): readonly string
  * omitted, because the prefix already covers it.
  */
 function expand(template: string, application: Application): readonly string[] {
+  if (template === AUTOMATIC_DEAD_LETTERS) {
+    const { group = '', deadLetterTopic: given } = application
+    if (given !== undefined) return []
+    if (!group.endsWith('*')) return [deadLetterTopic(group)]
+  }
   const found = PLACEHOLDER.exec(template)
   if (found === null) return [template]
   const before = template.slice(0, found.index)

@@ -13,7 +13,7 @@ import { expect, test } from 'vitest'
 import { Causes } from '../../src/dead-letters/causes.ts'
 import { parseDeadLetter, headersToSend } from '../../src/dead-letters/headers.ts'
 import type { DeadLetter } from '../../src/dead-letters/types.ts'
-import { retryTopic } from '../../src/records/retried.ts'
+import { retryTopic } from '../../src/records/group-topics.ts'
 
 type Pairs = readonly (readonly [string, string | null])[]
 type Stored = { readonly key: string | null; readonly value: string | null; readonly headers: Pairs }

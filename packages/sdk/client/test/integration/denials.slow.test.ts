@@ -134,7 +134,9 @@ test('a worker with only read permissions serves a group that has started, and s
   const { name, client, warnings } = await reader()
   await admin.shareGroups.alterOffsets(name, [{ topic: name, partition: 0, offset: 0 }])
   const values: unknown[] = []
-  const running = client.queue({ group: name, topics: [name], value: text }).run(({ value }) => values.push(value))
+  const running = client
+    .queue({ group: name, topics: [name], value: text, committedOnly: false })
+    .run(({ value }) => values.push(value))
   const failure = running.catch((error: unknown) => error)
   await expect.poll(() => values, LONG_WAIT).toEqual(['first'])
   expect(warnings.join()).toContain(`--group ${name} --allow alter-configs`)
@@ -208,6 +210,27 @@ test('a worker keeps a job whose schema is denied, warns, and handles it at its 
   await expect.poll(() => warnings, LONG_WAIT).toEqual([expect.stringMatching(/grant it$/)])
   grant()
   await expect.poll(() => attempts, LONG_WAIT).toEqual([1])
+})
+
+test('a worker that may not write its dead letter keeps the job, and names each missing ACL', async () => {
+  const { name, client, warnings } = await reader()
+  const topic = `__dead.${name}`
+  const grant = (
+    resourceType: 'topic' | 'group',
+    resourceName: string,
+    operation: 'alter-configs' | 'write' | 'create',
+  ) => admin.acls.create([{ principal: `User:${name}`, resourceType, resourceName, operation }])
+  await grant('group', name, 'alter-configs')
+  const types: string[] = []
+  const queue = client.queue({ group: name, topics: [name], onAcknowledged: ({ type }) => types.push(type) })
+  void queue.run({ retry: { attempts: 1 } }, () => Promise.reject(new Error('no mail server')))
+  for (const operation of ['write', 'create'] as const) {
+    await expect.poll(() => warnings.join(), LONG_WAIT).toContain(`--topic ${topic} --allow ${operation}`)
+    expect(types).toEqual([])
+    await grant('topic', topic, operation)
+  }
+  await expect.poll(() => types, LONG_WAIT).toEqual(['accept'])
+  expect(await cluster.records(topic)).toMatchObject([{ value: 'first' }])
 })
 
 test('no worker fetches before the leader knows where its group starts', async () => {

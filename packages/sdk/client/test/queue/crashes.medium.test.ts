@@ -42,16 +42,16 @@ test.each(SEEDS)('a job that crashes its workers is the only one that is given u
   const healthy = numbered(30)
   for (const value of healthy.toSpliced(Math.floor(time.random() * 30), 0, 'deadly'))
     model.append([value], Math.floor(time.random() * brokers))
-  const options = { concurrency: time.pick([1, 4, 30]), ...time.pick([{}, { deadLetter: TOPIC }]) }
+  const options = { concurrency: time.pick([1, 4, 30]), ...time.pick([{ deadLetter: false as const }, {}]) }
   const done = new Set<unknown>()
   for (let workers = time.pick([1, 2, 5]); workers > 0; workers--) supervise(model, options, done)
   await model.until(() => isDrained(model))
   expect(done).toEqual(new Set(healthy))
   expect(model.slots.filter(({ value, state }) => value !== 'deadly' && state !== 'accepted')).toEqual([])
-  expect(model.count('Produce')).toBe('deadLetter' in options ? 1 : 0)
+  expect(model.count('Produce')).toBe('deadLetter' in options ? 0 : 1)
 })
 
-test.each([{}, { deadLetter: TOPIC }])('the jobs between two that crash are done (%j)', async (options) => {
+test.each([{ deadLetter: false as const }, {}])('the jobs between two that crash are done (%j)', async (options) => {
   const model = new ShareModel()
   model.append(['a', 'deadly', 'b', 'c', 'd', 'deadly', 'e'])
   const done = new Set<unknown>()
@@ -60,7 +60,7 @@ test.each([{}, { deadLetter: TOPIC }])('the jobs between two that crash are done
   expect(done).toEqual(new Set('abcde'))
 })
 
-test.each([{}, { deadLetter: TOPIC }])(
+test.each([{ deadLetter: false as const }, {}])(
   'jobs that merely fail stay concurrent at each attempt (%j)',
   async (options) => {
     const model = new ShareModel()

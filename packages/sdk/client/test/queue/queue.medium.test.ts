@@ -36,10 +36,10 @@ const fail = (): never => {
   throw new Error('no mail server')
 }
 
-test('a handler that resolves accepts, NonRetriableError rejects with a warning, and offsets without a record are gaps', async () => {
+test('a handler that resolves accepts, NonRetriableError rejects with deadLetter: false, and offsets without a record are gaps', async () => {
   const model = new ShareModel()
   model.append(['good', null, null, 'bad'])
-  const { told } = start(model, {}, ({ value }) => {
+  const { told } = start(model, { deadLetter: false }, ({ value }) => {
     if (value === 'bad') throw new NonRetriableError('no such customer')
   })
   await model.until(() => told().length === 2)
@@ -54,7 +54,7 @@ test('a failed record is released after its delay, keeps its lock meanwhile, and
   const model = new ShareModel({ lockMs: 3_000 })
   model.append(['bad', 'good'])
   const calls: [string | null, number, number][] = []
-  const { told } = start(model, { retry: { attempts: 3, delayMs: 10_000 } }, ({ value }, { attempt }) => {
+  const { told } = start(model, { retry: { attempts: 3, delayMs: 10_000 }, deadLetter: false }, ({ value }, { attempt }) => {
     calls.push([value, attempt, model.time.nowMs])
     if (value === 'bad') fail()
   })
@@ -69,7 +69,11 @@ test('attempts beyond the delivery limit are made without a release, so the last
   const model = new ShareModel({ deliveryLimit: 4 })
   model.append(['bad'])
   const attempts: number[] = []
-  const { told } = start(model, { retry: { attempts: 6 } }, (_, { attempt }) => attempts.push(attempt) && fail())
+  const { told } = start(
+    model,
+    { retry: { attempts: 6 }, deadLetter: false },
+    (_, { attempt }) => attempts.push(attempt) && fail(),
+  )
   await model.until(() => told().length === 2)
   expect(attempts).toEqual([1, 2, 3, 4, 5, 6])
   expect(told()).toEqual(['release 1', 'reject 6'])
@@ -109,7 +113,7 @@ test.each([
 test('a last delivery that ends without a result causes a warning', async () => {
   const model = new ShareModel({ deliveryLimit: 2, mayRenew: false })
   model.append(['endless'])
-  start(model, { concurrency: 2 }, () => new Promise(() => undefined))
+  start(model, { concurrency: 2, deadLetter: false }, () => new Promise(() => undefined))
   await model.until(() => states(model)[0] === 'exhausted')
   expect(warned(model)).toEqual(['MILLRACE_JOB_EXHAUSTED'])
 })
@@ -206,7 +210,7 @@ test.each([1, 5])('a record whose dead letter is refused at delivery %i is kept,
   Object.assign(model.slots[0] ?? {}, { deliveries: at - 1 })
   model.errors.set('Produce', ErrorCode.TOPIC_AUTHORIZATION_FAILED)
   const values: unknown[] = []
-  const { told } = start(model, { retry: { attempts: 1 }, deadLetter: TOPIC }, ({ value }) => {
+  const { told } = start(model, { retry: { attempts: 1 }, deadLetter: 'jobs.dead' }, ({ value }) => {
     if (values.push(value) && value === 'bad') fail()
   })
   await model.pass(100_000)
@@ -223,22 +227,81 @@ test('a last delivery becomes a dead letter without waiting for a slot, where a 
   model.append(['slow'], 0)
   model.append(['used up'], 1)
   Object.assign(model.slots[1] ?? {}, { deliveries: 4 })
-  const { queue } = start(model, { deadLetter: TOPIC }, () => model.sleep(10_000))
+  const { queue } = start(model, { deadLetter: 'jobs.dead' }, () => model.sleep(10_000))
   await model.pass(1_000)
   await model.time.within(30_000, queue.close())
   expect(states(model)).toEqual(['accepted', 'accepted'])
   expect(model.count('Produce')).toBe(1)
 })
 
-test.each([
-  ['', 'To keep such records, set deadLetter'],
-  ['dlq.jobs', 'The dead letter topic of the group is dlq.jobs.'],
-])('the warning about a rejected record fits the dead letter topic "%s" of the group', async (topic, advice) => {
-  const model = new ShareModel({ deadLetterTopic: topic })
+test('a failed job goes to the dead letter topic of its group by default', async () => {
+  const model = new ShareModel()
   model.append(['bad'])
   const { told } = start(model, { retry: { attempts: 1 } }, fail)
   await model.until(() => told().length === 1)
-  expect(model.warnings[0]?.message).toContain(advice)
+  expect(told()).toEqual(['accept 1'])
+  expect(model.requests.filter(({ api }) => api === 'Produce')).toHaveLength(1)
+  expect(JSON.stringify(model.requests.map(({ request }) => request))).toContain('"__dead.workers"')
+})
+
+test('a failed job is left to the broker if the group has a dead letter topic there', async () => {
+  const model = new ShareModel({ deadLetterTopic: 'dlq.jobs' })
+  model.append(['bad'])
+  const { told } = start(model, { retry: { attempts: 1 } }, fail)
+  await model.until(() => told().length === 1)
+  expect([told(), model.count('Produce')]).toEqual([['reject 1'], 0])
+  expect(model.warnings[0]?.message).toContain('The dead letter topic of the group is dlq.jobs.')
+})
+
+test.each([
+  ['the option', '', { deadLetter: TOPIC }, [TOPIC]],
+  ['the broker', TOPIC, {}, [TOPIC]],
+  ['default', '', {}, ['__dead.workers']],
+])('a worker refuses to read the dead letter topic that it has by %s', async (_, deadLetterTopic, run, topics) => {
+  const model = new ShareModel({ deadLetterTopic })
+  const { running } = start(model, run, fail, { topics })
+  await expect(model.time.within(5_000, running)).rejects.toThrow('would read its own dead letter topic')
+})
+
+test.each([
+  { committedOnly: true, own: null, result: 'read_committed' },
+  { committedOnly: true, own: 'read_uncommitted', result: 'read_uncommitted' },
+  { committedOnly: false, own: null, result: null },
+])(
+  'with committedOnly $committedOnly, the isolation level $own becomes $result',
+  async ({ committedOnly, own, result }) => {
+    const model = new ShareModel()
+    model.isolationLevel = own
+    start(model, {}, fail, { committedOnly })
+    await model.until(() => model.count('ShareFetch') > 0)
+    expect(model.isolationLevel).toBe(result)
+  },
+)
+
+test('a worker that may not set the isolation level waits, names the ACL, and starts after the grant', async () => {
+  const model = new ShareModel()
+  model.errors.set('IncrementalAlterConfigs', ErrorCode.GROUP_AUTHORIZATION_FAILED)
+  model.append(['job'])
+  const { told } = start(model, {}, () => undefined, { from: 'latest' })
+  await model.pass(30_000)
+  expect(model.count('ShareGroupHeartbeat')).toBe(0)
+  expect(model.warnings).toMatchObject([{ message: expect.stringContaining('--group workers --allow alter-configs') }])
+  model.errors.clear()
+  await model.until(() => told().length === 1)
+})
+
+test('a worker does not fetch from a leader that lacks the isolation level, and sets a removed level again', async () => {
+  const model = new ShareModel({ brokers: 2 })
+  model.isolationLevel = 'read_committed'
+  model.lagging.add(2)
+  model.assigned = [1]
+  start(model, {}, () => undefined, { from: 'latest' })
+  await model.pass(10_000)
+  expect(model.count('ShareFetch')).toBe(0)
+  model.lagging.clear()
+  await model.until(() => model.count('ShareFetch') > 0)
+  model.isolationLevel = null
+  await model.until(() => model.isolationLevel === 'read_committed', 40_000)
 })
 
 test('a format that cannot load its schema holds the record back without using up attempts', async () => {
@@ -287,7 +350,7 @@ test('a worker that may not read the delivery limit warns, and releases no faile
   const model = new ShareModel({ deliveryLimit: 2 })
   model.errors.set('DescribeConfigs', ErrorCode.GROUP_AUTHORIZATION_FAILED)
   model.append(['job'])
-  const { told } = start(model, {}, (_, { attempt }) => attempt > 3 || fail(), { from: 'latest' })
+  const { told } = start(model, {}, (_, { attempt }) => attempt > 3 || fail(), { from: 'latest', committedOnly: false })
   await model.until(() => told().length === 1)
   expect(told()).toEqual(['accept 4'])
   expect(model.warnings).toEqual([
@@ -388,19 +451,24 @@ test.each(['queue', 'client'] as const)('%s.close waits for a handler as long as
   expect(worker.told()).toEqual(['accept 1'])
 })
 
-test.each([{}, { deadLetter: TOPIC }])('a job is given up whatever its handler throws (%j)', async (options) => {
-  const bare: unknown = Object.create(null)
-  const fields = [{ message: null }, { message: bare }, { name: Symbol('name') }, { stack: 7 }]
-  const thrown = [
-    null,
-    undefined,
-    bare,
-    Symbol('error'),
-    ...fields.map((extra) => Object.assign(new Error('no'), extra)),
-  ]
-  const model = new ShareModel()
-  model.append(numbered(thrown.length))
-  const { told } = start(model, { retry: { attempts: 1 }, ...options }, ({ offset }) => Promise.reject(thrown[offset]))
-  await model.until(() => told().length === thrown.length, 5_000)
-  expect(new Set(told())).toEqual(new Set(['deadLetter' in options ? 'accept 1' : 'reject 1']))
-})
+test.each([{ deadLetter: false as const }, {}])(
+  'a job is given up whatever its handler throws (%j)',
+  async (options) => {
+    const bare: unknown = Object.create(null)
+    const fields = [{ message: null }, { message: bare }, { name: Symbol('name') }, { stack: 7 }]
+    const thrown = [
+      null,
+      undefined,
+      bare,
+      Symbol('error'),
+      ...fields.map((extra) => Object.assign(new Error('no'), extra)),
+    ]
+    const model = new ShareModel()
+    model.append(numbered(thrown.length))
+    const { told } = start(model, { retry: { attempts: 1 }, ...options }, ({ offset }) =>
+      Promise.reject(thrown[offset]),
+    )
+    await model.until(() => told().length === thrown.length, 5_000)
+    expect(new Set(told())).toEqual(new Set(['deadLetter' in options ? 'reject 1' : 'accept 1']))
+  },
+)

@@ -16,12 +16,12 @@ function start(model: ShareModel, error: Error, options: QueueRunOptions = {}) {
 test.each([
   ['no delivery during an outage', OUTAGE, {}, 0],
   ['no delivery after a failure of the process', FENCED, {}, 0],
-  ['no delivery while the dead letter waits', new NonRetriableError('invalid'), { deadLetter: TOPIC }, 0],
+  ['no delivery while the dead letter waits', new NonRetriableError('invalid'), { deadLetter: 'jobs.dead' }, 0],
   [
     'the deliveries of a failing job',
     new Error('a bug'),
     { retry: { attempts: 9, delayMs: 60_000, maxDelayMs: 60_000 } },
-    5,
+    4,
   ],
 ])('restarts use up %s', async (_, error, options, deliveries) => {
   const model = new ShareModel({ hasUncountedRelease: true })

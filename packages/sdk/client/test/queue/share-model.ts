@@ -2,6 +2,8 @@ import { ErrorCode } from '@millrace/base'
 import {
   decodeRequest,
   type DescribeConfigsRequest,
+  type IncrementalAlterConfigsRequest,
+  type MetadataRequest,
   encodeResponse,
   type ProduceRequest,
   type ShareFetchRequest,
@@ -72,7 +74,9 @@ export class ShareModel {
   readonly throttlesMs: number[] = []
   /** The group's own `share.auto.offset.reset`. */
   offsetReset: string | null = null
-  /** The brokers that do not know `offsetReset` yet. */
+  /** The group's own `share.isolation.level`. */
+  isolationLevel: string | null = null
+  /** The brokers that do not know `offsetReset` and `isolationLevel` yet. */
   readonly lagging = new Set<number>()
   /** The partitions that members are assigned. */
   assigned: readonly number[]
@@ -276,14 +280,15 @@ export class ShareModel {
     if (api === 'ApiVersions') return this.versionsOf(broker)
     if (api === 'SaslHandshake') return { ...fields, mechanisms: [] }
     if (api === 'SaslAuthenticate') return { ...fields, authBytes: Buffer.alloc(0), sessionLifetimeMs: 0 }
-    if (api === 'Metadata') return { ...this.metadata(), ...fields }
+    if (api === 'Metadata') return { ...this.metadata(request as MetadataRequest), ...fields }
     if (api === 'FindCoordinator') return { ...FINE, nodeId: 0, host: '', port: 0, coordinators: [coordinator] }
     if (api === 'DescribeConfigs' && (request as DescribeConfigsRequest).resources[0]?.resourceType === BROKER_RESOURCE)
       return { ...FINE, results: [this.brokerConfigs(broker)] }
     if (api === 'DescribeConfigs') return { ...FINE, results: [{ ...group, configs: this.configs(broker) }] }
     if (api === 'DescribeShareGroupOffsets') return { ...FINE, groups: [] }
     if (api === 'IncrementalAlterConfigs') {
-      if (fields.errorCode === 0) this.offsetReset = 'earliest'
+      const { name, value = null } = (request as IncrementalAlterConfigsRequest).resources[0]?.configs[0] ?? {}
+      if (fields.errorCode === 0) this[name === 'share.isolation.level' ? 'isolationLevel' : 'offsetReset'] = value
       return { ...FINE, responses: [group] }
     }
     if (api === 'InitProducerId') return { ...FINE, producerId: 1, producerEpoch: 0 }
@@ -313,9 +318,11 @@ export class ShareModel {
 
   private configs(broker: number): readonly object[] {
     const offsetReset = this.lagging.has(broker) ? null : this.offsetReset
+    const level = this.lagging.has(broker) ? null : this.isolationLevel
     const { deliveryLimit, mayRenew, deadLetterTopic } = this.options
     return [
       { name: 'share.auto.offset.reset', value: offsetReset ?? 'latest', configSource: offsetReset ? 8 : 5 },
+      { name: 'share.isolation.level', value: level ?? 'read_uncommitted', configSource: level ? 8 : 5 },
       ...(this.hasBrokerWideLimit
         ? []
         : [{ name: 'share.delivery.count.limit', value: `${deliveryLimit}`, configSource: 5 }]),
@@ -324,19 +331,23 @@ export class ShareModel {
     ].map((config) => ({ ...config, ...CONFIG }))
   }
 
-  private metadata(): object {
+  /** Besides the topic with the jobs, every dead letter topic exists. */
+  private metadata({ topics }: MetadataRequest): object {
     const ids = this.time.view.brokers
     const partitions = this.logs.map(({ leader: leaderId, leaderEpoch }, partitionIndex) => {
       const replicas = { replicaNodes: ids, isrNodes: ids, offlineReplicas: [] }
       return { errorCode: 0, partitionIndex, leaderId, leaderEpoch, ...replicas }
     })
     const topic = { errorCode: 0, name: TOPIC, topicId: TOPIC_ID, isInternal: false, partitions }
+    const dead = (topics ?? []).flatMap(({ name }) =>
+      name?.includes('dead') ? { ...topic, name, topicId: topicIdOf(1_000_000) } : [],
+    )
     return {
       ...FINE,
       brokers: ids.map((nodeId) => ({ nodeId, host: this.hosts.get(nodeId) ?? 'model', port: nodeId, rack: null })),
       clusterId: 'a',
       controllerId: 1,
-      topics: [{ ...topic, topicAuthorizedOperations: -2147483648 }],
+      topics: [topic, ...dead].map((found) => ({ ...found, topicAuthorizedOperations: -2147483648 })),
       clusterAuthorizedOperations: -2147483648,
     }
   }

@@ -23,7 +23,7 @@ test.each([
   ['during a long retry delay', 100_000],
 ])('a job reaches deadLetter although the delivery limit is lowered %s', async (_, delayMs) => {
   const model = new ShareModel()
-  start(model, { retry: { delayMs, maxDelayMs: delayMs }, deadLetter: TOPIC }, (_record, { attempt }) => {
+  start(model, { retry: { delayMs, maxDelayMs: delayMs }, deadLetter: 'jobs.dead' }, (_record, { attempt }) => {
     if (attempt === 2) model.options.deliveryLimit = 2
     return model.sleep(2_000).then(fail)
   })
@@ -45,7 +45,7 @@ test('a job reaches deadLetter if only the brokers have a delivery limit', async
   const model = new ShareModel({ deliveryLimit: 3 })
   model.hasBrokerWideLimit = true
   model.append(['bad'])
-  start(model, { deadLetter: TOPIC }, fail)
+  start(model, { deadLetter: 'jobs.dead' }, fail)
   await model.until(() => isOver(model))
   expect(states(model)).toEqual(['accepted'])
   expect(model.count('Produce')).toBe(1)

@@ -1,4 +1,4 @@
-import { ErrorCode, type Logger, MillraceError } from '@millrace/base'
+import { DEAD_LETTER_CONFIGS, ErrorCode, type Logger, MillraceError } from '@millrace/base'
 import {
   BatchError,
   type CallOptions,
@@ -111,7 +111,18 @@ export async function prepareTopics(
   { stored, placements }: { readonly stored: Description | undefined; readonly placements: TopicPlacements },
 ): Promise<Map<string, number>> {
   const { deadLetterTopic, log } = settings
-  const deadLetters = deadLetterTopic === null ? [] : [{ name: deadLetterTopic, configs: { ...ANY_TIME, ...LARGE } }]
+  if (topology.nodes.some((node) => node.kind === 'source' && node.topic === deadLetterTopic))
+    throw new MillraceError(
+      'CONFIG_INVALID',
+      `${topology.name} would read its own dead letter topic ${deadLetterTopic}`,
+      {
+        fix: 'A record that keeps failing would be copied without end. Set onError.deadLetter to another topic.',
+      },
+    )
+  const deadLetters =
+    deadLetterTopic === null
+      ? []
+      : [{ name: deadLetterTopic, configs: { ...DEAD_LETTER_CONFIGS, ...ANY_TIME, ...LARGE } }]
   const outputs = [...resultTopics(topology), ...deadLetters]
   const hasState = topology.parts.some(({ stores }) => stores.length > 0)
   const others = [...outputs, ...(hasState ? [processedTopic(topology.name)] : [])].map(({ name }) => name)

@@ -1,4 +1,11 @@
-import { isDeliveryTopic, isRetryTopic, ownerOf, scheduleTarget, ZERO_UUID } from '@millrace/base'
+import {
+  isDeliveryTopic,
+  isQueueDeadLetterTopic,
+  isRetryTopic,
+  ownerOf,
+  scheduleTarget,
+  ZERO_UUID,
+} from '@millrace/base'
 import type { Acl, BatchPosition, BatchReader, Client } from '@millrace/client'
 import { MALFORMED, wholeBatchBytes } from '@millrace/records'
 import { parseBoolean, type Properties } from '@millrace/settings'
@@ -93,11 +100,13 @@ export async function checkDelayedDelivery(
     (name) => !names.has(name) && (isRetryTopic(name) || names.has(scheduleTarget(name) ?? '')),
   )
   return [
-    ...noteForNames([...names].filter(isDeliveryTopic), (list) =>
-      attentionNote(
-        `These topics of delayed delivery are copied and promoted with their topics and groups: ${list}.`,
-        'Stop the scheduler of the source before the promotion.',
-      ),
+    ...noteForNames(
+      [...names].filter((name) => isDeliveryTopic(name) && !isQueueDeadLetterTopic(name)),
+      (list) =>
+        attentionNote(
+          `These topics of delayed delivery are copied and promoted with their topics and groups: ${list}.`,
+          'Stop the scheduler of the source before the promotion.',
+        ),
     ),
     ...noteForNames([...(await deniedTopics(source, unlisted)).keys()], (list) =>
       attentionNote(

@@ -1,8 +1,8 @@
-import type { Cluster } from '../../cluster/cluster.ts'
+import { DEAD_LETTER_CONFIGS, MillraceError } from '@millrace/base'
 import { Producer } from '../../producer/producer.ts'
 import type { ConsumedRecord, RecordHeader } from '../../records/record.ts'
-import { rethrowNeeding } from '../../security/authorization-error.ts'
 import { describeThrown } from '../../thrown.ts'
+import { ensureFailureTopic, type FailureTopicDeps } from './failure-topics.ts'
 
 /** Kafka Connect's dead letter queue headers, which tools and scripts know; the values are strings. */
 const PREFIX = '__connect.errors.'
@@ -16,34 +16,42 @@ export interface HandlerFailure {
   readonly attempts: number
 }
 
-export interface DeadLetterTarget {
-  readonly cluster: Cluster
+export interface DeadLetterTarget extends Omit<FailureTopicDeps, 'signal'> {
   /** The dead letter topic. */
   readonly topic: string
   /** The group that failed to handle the records. */
   readonly group: string
-  /** Aborts `check`. */
-  readonly signal: AbortSignal
+}
+
+/** Throws `MillraceError` CONFIG_INVALID if a group would read its own dead letters, and so copy them without end. */
+export function checkNotSubscribed(group: string, topics: FailureTopicDeps['topics'], deadLetter: unknown): void {
+  if (typeof deadLetter !== 'string' || !topics.includes(deadLetter)) return
+  throw new MillraceError('CONFIG_INVALID', `group ${group} would read its own dead letter topic ${deadLetter}`, {
+    fix: 'A record that keeps failing would be copied without end. Set deadLetter to another topic, or remove this one from topics.',
+  })
 }
 
 /** Writes failed records to the dead letter topic, with their key, value and headers, and the details of the error. */
 export class DeadLetterWriter {
   private readonly target: DeadLetterTarget
-  private readonly producer: Producer
+  private readonly closing = new AbortController()
+  private producer: Producer | null = null
+  private creation: Promise<void> | null = null
 
   constructor(target: DeadLetterTarget) {
     this.target = target
-    // Compress, because the record may fit into a topic only when compressed. Every client can read gzip.
-    this.producer = new Producer(target.cluster, { compression: 'gzip', injectTraceContext: false })
   }
 
-  /**
-   * Rejects with `KafkaError` if the topic is missing and cannot be created, so that the consumer fails at startup
-   * rather than at the first dead letter.
-   */
-  async check(): Promise<void> {
-    const { cluster, topic, signal } = this.target
-    await cluster.topicOrNew(topic, signal).catch(rethrowNeeding('write'))
+  /** Creates the topic if it is missing. Rejects with `KafkaError` if the cluster refuses. */
+  prepare(): Promise<void> {
+    // The creation outlasts the start of a shutdown, because records can still fail while the consumer finishes.
+    const { cluster, topics, topic: name } = this.target
+    const deps = { cluster, topics, signal: this.closing.signal }
+    this.creation ??= ensureFailureTopic(deps, { name, configs: DEAD_LETTER_CONFIGS }).catch((error: unknown) => {
+      this.creation = null
+      throw error
+    })
+    return this.creation
   }
 
   /** Resolves when all in-sync replicas have the record. */
@@ -51,6 +59,10 @@ export class DeadLetterWriter {
     const { key, value } = record
     const own = record.headers.filter((header) => !header.key.startsWith(PREFIX))
     const { cluster, group, topic } = this.target
+    await this.prepare()
+    this.closing.signal.throwIfAborted()
+    // Compress, because the record may fit into a topic only when compressed. Every client can read gzip.
+    this.producer ??= new Producer(cluster, { compression: 'gzip', injectTraceContext: false })
     await this.producer.send({ topic, key, value, headers: [...own, ...this.headers(record, why)] })
     const { counts, log } = cluster.options.telemetry
     counts.deadLetters++
@@ -60,7 +72,8 @@ export class DeadLetterWriter {
 
   /** Closes the producer immediately, because the consumer has already awaited all writes. */
   async close(): Promise<void> {
-    await this.producer.close({ timeoutMs: 0 })
+    this.closing.abort()
+    await this.producer?.close({ timeoutMs: 0 })
   }
 
   private headers(record: ConsumedRecord, { error, attempts }: HandlerFailure): readonly RecordHeader[] {

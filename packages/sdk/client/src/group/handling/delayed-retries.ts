@@ -1,17 +1,14 @@
 import { ErrorCode, fixedConfigs, MillraceError, scheduleTopic } from '@millrace/base'
-import { AdminCalls } from '../../admin/calls.ts'
-import { unwrapOne } from '../../admin/outcomes.ts'
-import { createTopics } from '../../admin/topics.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import { ConnectionPool } from '../../cluster/connection-pool.ts'
 import { KafkaError } from '../../errors.ts'
 import { NonRetriableError } from '../../failure-scope.ts'
 import { Producer } from '../../producer/producer.ts'
+import { retryTopic } from '../../records/group-topics.ts'
 import type { Duration } from '../../records/record.ts'
-import { type Retried, retryHeaders, retryTopic } from '../../records/retried.ts'
-import { withRetries } from '../../retry.ts'
+import { type Retried, retryHeaders } from '../../records/retried.ts'
 import { rethrowNeeding } from '../../security/authorization-error.ts'
 import { isSubscribed } from '../membership/subscribed-topics.ts'
+import { ensureFailureTopic } from './failure-topics.ts'
 import type { RetryOptions } from './options.ts'
 
 export interface RetryDeps {
@@ -73,12 +70,10 @@ export class DelayedRetries {
   async prepare(topics: readonly (string | RegExp)[]): Promise<readonly (string | RegExp)[]> {
     const { cluster, signal } = this.deps
     const { topic } = this
-    await withRetries(`topic ${topic}`, cluster.retryPolicy(signal), () => cluster.refresh([topic])).catch(
-      rethrowNeeding('write'),
-    )
-    if (cluster.cachedTopic(topic) === null) await this.createTopic()
+    this.subscription = [...topics, topic]
+    await this.createTopic()
     await cluster.topic(scheduleTopic(topic), signal).catch(rethrowNeeding('write'))
-    return (this.subscription = [...topics, topic])
+    return this.subscription
   }
 
   /**
@@ -130,20 +125,13 @@ export class DelayedRetries {
 
   private async createTopic(): Promise<void> {
     const { cluster, signal } = this.deps
-    const pool = new ConnectionPool(cluster.options)
-    try {
-      unwrapOne(
-        await new AdminCalls(cluster, pool).run({ signal }, (call) =>
-          createTopics(call, [{ name: this.topic, configs: fixedConfigs(this.topic) }]),
-        ),
-      )
-    } catch (error) {
-      if (!(error instanceof KafkaError)) throw error
-      if (error.code === ErrorCode.INVALID_TOPIC_EXCEPTION) throw Object.assign(error, { fix: COLLISION_FIX })
-      if (error.code !== ErrorCode.TOPIC_ALREADY_EXISTS) throw error
-    } finally {
-      pool.close()
-    }
+    const { topic: name, subscription: topics } = this
+    await ensureFailureTopic({ cluster, topics, signal }, { name, configs: fixedConfigs(name) }).catch(
+      (error: unknown) => {
+        const isCollision = error instanceof KafkaError && error.code === ErrorCode.INVALID_TOPIC_EXCEPTION
+        throw isCollision ? Object.assign(error, { fix: COLLISION_FIX }) : error
+      },
+    )
   }
 }
 

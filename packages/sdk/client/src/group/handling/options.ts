@@ -62,7 +62,8 @@ export interface RunOptions {
   readonly retry?: RetryOptions
   /**
    * The dead letter topic for records that fail their last attempt or cannot be decoded. A record counts as handled
-   * once it is written to this topic. Without this option, such a record stops the consumer with the error.
+   * once it is written to this topic. A missing topic is created, with unlimited retention. Without this option, such a
+   * record stops the consumer with the error.
    */
   readonly deadLetter?: string
   /**

@@ -11,7 +11,7 @@ import { readRetried, type Retried } from '../../records/retried.ts'
 import { backoff } from '../../retry.ts'
 import { isAccessError } from '../../security/authorization-error.ts'
 import { HANDLED } from '../../telemetry/telemetry.ts'
-import { DeadLetterWriter } from './dead-letters.ts'
+import { type DeadLetterTarget, DeadLetterWriter } from './dead-letters.ts'
 import { type DelayedRetries, isUnknownTopic } from './delayed-retries.ts'
 import { logFailedCall, reportHealth } from './failure-log.ts'
 import {
@@ -45,33 +45,36 @@ const AWAIT_EARLIER = { backoffMs: 10, backoffMaxMs: 1_000 }
 
 /** Calls a handler for the tasks of a fetch loop, concurrently, until the consumer stops; see `GroupConsumer.run`. */
 export async function runHandler<K, V>(
-  deps: RunDeps<K, V> & { readonly retries: DelayedRetries | null },
+  deps: RunDeps<K, V> & Pick<DeadLetterTarget, 'topics'> & { readonly retries: DelayedRetries | null },
   options: RunOptions,
   handler: RecordHandler<K, V>,
 ): Promise<void> {
   const { cluster, group, fetchLoop, retries, signal } = deps
   const { telemetry } = cluster.options
   const { concurrency = 1, orderBy = 'partition', deadLetter: topic } = options
-  const deadLetters = topic === undefined ? null : new DeadLetterWriter({ cluster, group, topic, signal })
+  const deadLetters = topic === undefined ? null : new DeadLetterWriter({ cluster, group, topic, topics: deps.topics })
   const observed = observedHandler(deps, handler)
   const afterFailure = failureHandler(deps, options, deadLetters)
   const needsBackups = failurePolicy(options).attempts > 1 || retries !== null || deadLetters !== null
   const backups = needsBackups ? new RecordBackups() : null
+  const unwrap: typeof withFailures = retries === null ? withFailures : readRetried
   let running = 0
 
   const handle = async (task: Task): Promise<void> => {
     const raw = task.entry.records[0] as ConsumedRecord
-    const retried = retries === null ? withFailures(raw, task) : readRetried(raw)
-    const backup = backups?.save(retried.record)
-    const given = backup?.copy ?? raw
+    // Back up the fetched record rather than the original inside it, because the next attempt starts from that.
+    const backup = backups?.save(raw)
+    const attempted = unwrap(backup?.copy ?? raw, task)
+    const given = attempted.record
     let dueMs: number | null = null
     try {
       try {
-        retries?.checkOrigin(retried)
-        await observed(given, raw, { attempt: retried.failures + 1, signal: task.cursor.owner.signal })
+        retries?.checkOrigin(attempted)
+        await observed(given, raw, { attempt: attempted.failures + 1, signal: task.cursor.owner.signal })
         telemetry.counts.recordsHandled++
       } catch (error) {
         if (backup !== undefined) backups?.restore(backup)
+        const retried = unwrap(raw, task)
         dueMs = await afterFailure(task, { retried, error, given })
         logFailedCall(deps, { at: retried.record, attempt: retried.failures + 1, error })
       }
@@ -90,7 +93,7 @@ export async function runHandler<K, V>(
   }
 
   fetchLoop.scheduler.mode = { records: 1, order: orderBy }
-  await deadLetters?.check().catch((error: unknown) => signal.aborted || deps.fail(error))
+  await deadLetters?.prepare().catch((error: unknown) => signal.aborted || deps.fail(error))
   // Keep dispatching while the consumer closes, because some records may still have to be handled before the final
   // commit.
   void fetchLoop.until(begin)

@@ -206,7 +206,7 @@ export const ROWS: Readonly<Record<string, Row>> = {
         committed: 3,
         error: 'DecodingError',
       },
-      'Rejects the record, and continues.': { delivered: [0, 1, 2, 4], committed: 5, error: null },
+      'Writes a dead letter, and continues.': { delivered: [0, 1, 2, 4], committed: 5, error: null },
     },
   },
   'Decoding error with `onUndecodable`': {
@@ -229,7 +229,7 @@ export const ROWS: Readonly<Record<string, Row>> = {
       },
       'Commits up to the batch, and stops with the error.': { delivered: ALL, committed: 2, error: 'RangeError' },
       'Aborts the transaction, and stops with the error.': { output: [0, 1], committed: 2, error: 'RangeError' },
-      'Retries the record, then rejects it, and continues.': {
+      'Retries the record, then writes a dead letter, and continues.': {
         delivered: [0, 1, 2, 3, 3, 4],
         committed: 5,
         error: null,

@@ -1,7 +1,7 @@
 // The format of cluster files. Validation, the JSON Schema and docs/reference/cluster-file.md all come from this
 // declaration.
 import { isIP } from 'node:net'
-import { fixedConfigs, isRetryTopic, MillraceError, topicNameProblem } from '@millrace/base'
+import { fixedConfigs, isQueueDeadLetterTopic, isRetryTopic, MillraceError, topicNameProblem } from '@millrace/base'
 import { type Acl, aclsFor, type Application, type ApplicationKind } from '@millrace/client'
 import { APPLICATION_ACLS } from '@millrace/client/internal'
 import { GROUP_KEYS, MIRROR_SETTINGS, TOPIC_KEYS } from '@millrace/settings'
@@ -28,7 +28,7 @@ import { connectorSettings, QUOTA_KEYS, secret, settings } from './values.ts'
 
 function checkTopic<T extends Located>(name: string, spec: T): T {
   const problem =
-    isSystemTopic(name) && !isRetryTopic(name)
+    isSystemTopic(name) && !isRetryTopic(name) && !isQueueDeadLetterTopic(name)
       ? `${name} is internal, and a file cannot change it`
       : topicNameProblem(name)
   if (problem !== null) throw new FileProblem(spec.at, `Invalid topic: ${problem}.`)
@@ -75,7 +75,7 @@ const APPLICATION = refine(
       outputs: [list(text), 'The topics to which it writes results.'],
       group: [text, 'Its group.', 'groupId'],
       transactionalId: [text, 'Its transactional ID.'],
-      deadLetterTopic: [text, 'Its dead letter topic.'],
+      deadLetterTopic: [text, 'Its dead letter topic. For a queue, the default is `__dead.GROUP`.'],
       retryTopic: [text, 'The topic of its delayed retries, `__retry.GROUP`.'],
       name: [text, 'The name of a streams application or a connector.'],
     },
