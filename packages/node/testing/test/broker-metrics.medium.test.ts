@@ -110,7 +110,7 @@ it('nodes count the records of share groups by what happened to them', async () 
 
   const mayFinish = Promise.withResolvers<void>()
   const queue = client.queue({ group: 'workers', topics: ['jobs'] })
-  const running = queue.run({ concurrency: 3, retry: { attempts: 1 } }, async ({ offset }) => {
+  const running = queue.run({ concurrency: 3, retry: { attempts: 1 }, deadLetter: false }, async ({ offset }) => {
     await mayFinish.promise
     if (offset === 2) throw new Error('a bad job')
   })

@@ -1,4 +1,4 @@
-import { type GroupConsumer, type Health, type Producer, type RunOptions, text } from '../../src/index.ts'
+import { type GroupConsumer, type Health, type Producer, type QueueRunOptions, type RunOptions, text } from '../../src/index.ts'
 import type { Failure } from './failures.ts'
 import type { Host } from './host.ts'
 
@@ -59,7 +59,7 @@ function withDeadLetters(options: RunOptions): Mode {
   return { start, outcome: discards('stops') }
 }
 
-function inQueue(options: (topic: string) => RunOptions): Mode {
+function inQueue(options: (topic: string) => QueueRunOptions): Mode {
   const start: Mode['start'] = (application) => {
     const { host, topic, handle, onRejected } = application
     const queue = host.client.queue({
@@ -132,7 +132,7 @@ export const MODES = {
       }),
     ),
   },
-  queue: inQueue(() => ({ retry: TWICE })),
+  queue: inQueue(() => ({ retry: TWICE, deadLetter: false })),
   'queue with dead letters': inQueue((topic) => ({ retry: TWICE, concurrency: 4, deadLetter: `${topic}-dead` })),
   'queue with a retry topic': inQueue((topic) => ({ retry: { delays: [100] }, deadLetter: `${topic}-dead` })),
   eachMessage: inKafkaJS('eachMessage'),

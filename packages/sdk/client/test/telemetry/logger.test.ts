@@ -8,7 +8,7 @@ async function runWith(write: (level: string) => ClientLogger['warn']): Promise<
   const model = new ShareModel()
   const logger = { debug: write('debug'), info: write('info'), warn: write('warn'), error: write('error') }
   const queue = model.client({ logger, clientId: 'mailer' }).queue({ group: 'workers', topics: [TOPIC] })
-  void queue.run(() => Promise.reject(new NonRetriableError('hopeless')))
+  void queue.run({ deadLetter: false }, () => Promise.reject(new NonRetriableError('hopeless')))
   model.append(['job'])
   await model.until(() => model.slots[0]?.state === 'rejected')
   for (const link of model.links) model.disconnect(link)
