@@ -20,7 +20,12 @@ export async function arrival({ signal, onRead, ...connection }: ServiceOptions)
   const arrivals = client.producer({ key: text, value: json<Arrival>() })
   const lastSent = new Map<string, Arrival>()
 
-  const positions = client.consumer({ group: 'arrival', topics: [POSITIONS], value: json<Position>() })
+  const positions = client.consumer({
+    group: 'arrival',
+    topics: [POSITIONS],
+    value: json<Position>(),
+    onOutOfRange: 'earliest',
+  })
   // Each driver's positions are handled in order, and different drivers concurrently. After a crash, some riders get a
   // message twice.
   await positions.run({ concurrency: 1_000, orderBy: 'key' }, async ({ value: position, timestamp }) => {

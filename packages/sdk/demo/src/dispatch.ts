@@ -9,7 +9,12 @@ export async function dispatch({ signal, onRead, ...connection }: ServiceOptions
   const drivers = new FreeDrivers()
 
   // Positions need no transaction, because reading one twice is harmless.
-  const positions = client.consumer({ group: 'dispatch', topics: [POSITIONS], value: json<Position>() })
+  const positions = client.consumer({
+    group: 'dispatch',
+    topics: [POSITIONS],
+    value: json<Position>(),
+    onOutOfRange: 'earliest',
+  })
   const following = positions.run(({ value: position, timestamp }) => {
     if (position === null) return
     drivers.observe(position, timestamp)
@@ -17,7 +22,12 @@ export async function dispatch({ signal, onRead, ...connection }: ServiceOptions
   })
 
   // Handling a request twice would send two drivers, so the response and the offsets are written in one transaction.
-  const requests = client.consumer({ group: 'dispatch-requests', topics: [REQUESTS], value: json<RideRequest>() })
+  const requests = client.consumer({
+    group: 'dispatch-requests',
+    topics: [REQUESTS],
+    value: json<RideRequest>(),
+    onOutOfRange: 'earliest',
+  })
   const answers = client.producer({ transactionalId: 'dispatch-1', key: text, value: json<Answer>() })
   const answering = requests.runInTransactions(answers, (records, transaction) => {
     const asked = records.flatMap(({ value }) => value ?? [])

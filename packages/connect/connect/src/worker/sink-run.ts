@@ -104,6 +104,7 @@ export function sinkSubscription(
   return {
     // Use the classic protocol. With the newer one, brokers would keep a killed worker's partitions for 45 s.
     protocol: 'classic',
+    onOutOfRange: 'earliest',
     sessionTimeoutMs: config['session.timeout.ms'],
     ...consumerOptions(config.properties, properties),
     group: sinkGroupId(connector, properties),

@@ -52,6 +52,8 @@ export class Cursor {
   logEnd = -1
   logEndAt = Number.NEGATIVE_INFINITY
   highWatermark = -1
+  /** Whether the start offset stands for `earliest`, so that the application has not asked for that very offset. */
+  startsAtEarliest = false
   /** Whether a request for this cursor is in flight. */
   inFlight = false
   /** Whether a key or value format is loading data, such as a schema, to decode the next records. */

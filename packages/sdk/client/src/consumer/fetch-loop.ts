@@ -137,7 +137,9 @@ export class FetchLoop {
     owner.seeking = seeking
     try {
       const offset = await seeking
-      if (owner.seeking === seeking && owner.isHeld) this.moveTo(owner, offset)
+      if (owner.seeking !== seeking || !owner.isHeld) return offset
+      this.moveTo(owner, offset)
+      owner.cursor.startsAtEarliest = to === 'earliest'
       return offset
     } finally {
       if (owner.seeking === seeking) owner.seeking = null

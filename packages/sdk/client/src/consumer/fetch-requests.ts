@@ -28,7 +28,8 @@ export interface FetchSettings {
   readonly maxBatchRecords?: number | undefined
   readonly prefetchBytes: number
   readonly committedOnly: boolean
-  readonly onOutOfRange: PerTopic<'earliest' | 'latest' | 'nearest' | 'fail'>
+  /** Null, the default of groups, fails if unread records were deleted, and otherwise acts as `earliest`. */
+  readonly onOutOfRange: PerTopic<'earliest' | 'latest' | 'nearest' | 'fail'> | null
   /** Observes fetch requests and responses. It must not throw. */
   readonly onFetch?: ((event: FetchEvent) => void) | undefined
   /** The consumer's rack. Defaults to the client's rack. */

@@ -328,7 +328,7 @@ export class Fetcher {
    * offset was deleted or never existed.
    */
   private resetPosition(cursor: Cursor, truncatedTo: number | null): void {
-    if (forTopic(this.settings.onOutOfRange, cursor.topic) === 'fail')
+    if (forTopic(this.settings.onOutOfRange ?? 'earliest', cursor.topic) === 'fail')
       this.fail(outOfRangeError(this.deps.cluster, cursor, truncatedTo))
     else void this.lookUp(cursor, () => this.offsetFetcher.resetPosition(cursor, truncatedTo))
   }

@@ -27,8 +27,9 @@ export class OffsetFetcher {
     const starts = [{ topic, partition, from: range.unresolvedStart as StartPosition, to: range.end }]
     const ranges = await findRanges(this.cluster, starts, { ...this.options, untilEnd: range.untilEnd })
     const { start: offset, end } = ranges[0] as ReadingRange
-    if (cursor.isLive)
-      owner.replaceCursor({ start: { offset, epoch: -1 }, unresolvedStart: null, end: Math.min(range.end, end) })
+    if (!cursor.isLive) return
+    owner.replaceCursor({ start: { offset, epoch: -1 }, unresolvedStart: null, end: Math.min(range.end, end) })
+    owner.cursor.startsAtEarliest = range.unresolvedStart === 'earliest'
   }
 
   /**
@@ -42,7 +43,7 @@ export class OffsetFetcher {
     if (truncatedTo === null && !cluster.isRecreated(cursor)) await cluster.update([topic])
     const isRecreated = cluster.isRecreated(cursor)
     const topicId = cluster.cachedTopic(topic)?.topicId ?? cursor.topicId
-    const policy = forTopic(options.onOutOfRange, topic)
+    const policy = forTopic(options.onOutOfRange ?? 'earliest', topic)
     const timestamps = [policy === 'latest' ? LATEST : EARLIEST, LATEST]
     const queries = timestamps.map((timestamp) => ({ topic, partition, timestamp }))
     const [byPolicy, logEnd] = (await listOffsets(cluster, queries, options)) as [FoundOffset, FoundOffset]
@@ -52,6 +53,7 @@ export class OffsetFetcher {
     // If the leader has changed, try the new leader before resetting. In Apache Kafka, a deposed leader reports a valid
     // offset as out of range if only its successor has that offset.
     if (!isRecreated && truncatedTo === null && cluster.leader(topic, partition) !== lastLeader) return
+    if (options.onOutOfRange === null && !isRecreated) checkNothingMissed(cursor, byPolicy.offset)
     // Without a topic ID, there is no way to tell whether the topic was recreated.
     const isSameLog = !isRecreated && topicId !== ZERO_UUID && cursor.wasInLog
     // If an unclean election truncated the log, the remaining records were already read, so resume at the end.
@@ -61,9 +63,21 @@ export class OffsetFetcher {
     let { end } = range
     if (range.untilEnd) end = isRecreated ? logEnd.offset : Math.min(end, logEnd.offset)
     owner.replaceCursor({ topicId, start: { offset, epoch: -1 }, unresolvedStart: null, end })
+    owner.cursor.startsAtEarliest = offset === byPolicy.offset
     // Forget the committed offset, so that the next commit is not skipped as redundant. After the reset, the same
     // offset may refer to a different record.
     owner.committed = UNKNOWN_OFFSET
     if (isRecreated) this.onRecreated(owner)
   }
+}
+
+/** Throws if the log now starts after the cursor's position, unless the cursor only wants the first record there is. */
+function checkNothingMissed(cursor: Cursor, logStart: number): void {
+  const { topic, partition, range, queue } = cursor
+  const { offset } = queue.fetched
+  if (offset >= logStart || (cursor.startsAtEarliest && offset === range.start.offset)) return
+  const problem = `offsets ${offset} to ${logStart - 1} were deleted before the group read them`
+  throw Object.assign(new KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, `topic ${topic} partition ${partition}`, problem), {
+    fix: `To continue without these records, set onOutOfRange: 'earliest', or move the group to offset ${logStart} with millrace group reset-offsets. If retention deleted them, raise the topic's retention.`,
+  })
 }

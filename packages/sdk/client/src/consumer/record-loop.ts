@@ -20,7 +20,7 @@ type Batch<K, V> = readonly ConsumedRecord<K, V>[]
 /** The next value, or null if none is available now. A promise that resolves with null means "try again". */
 type Ready<T> = T | null | Promise<T | null>
 
-interface BatchOptions extends Pick<DispatchMode, 'targetRecords'> {
+interface BatchOptions extends Pick<DispatchMode, 'targetRecords' | 'maxRecords'> {
   readonly yieldsSkipped?: boolean
   readonly includeEmpty?: boolean
   /** Called when the loop has handled a batch, before the next one is formed. */
@@ -57,14 +57,21 @@ export class RecordLoop<K, V> {
    * transaction can commit that record's offset. With `includeEmpty`, an empty batch is also yielded when the position
    * advances without any records, for example past transaction markers.
    */
-  batches({ yieldsSkipped = false, includeEmpty = false, targetRecords, onHandled }: BatchOptions = {}): AsyncIterator<
+  batches({ yieldsSkipped = false, includeEmpty = false, onHandled, ...sizes }: BatchOptions = {}): AsyncIterator<
     Batch<K, V>,
     undefined
   > {
     let hasAdvanced = false
     const skipped = (): void => void (hasAdvanced = includeEmpty)
     const { scheduler, settings } = this.deps.fetchLoop
-    scheduler.mode = { records: settings.maxBatchRecords ?? MAX_BATCH_RECORDS, order: 'loop', targetRecords, skipped }
+    const { targetRecords, maxRecords } = sizes
+    scheduler.mode = {
+      records: settings.maxBatchRecords ?? MAX_BATCH_RECORDS,
+      order: 'loop',
+      targetRecords,
+      maxRecords,
+      skipped,
+    }
     return this.iterate(() => {
       hasAdvanced = false
       if (this.current !== null) onHandled?.(this.current)

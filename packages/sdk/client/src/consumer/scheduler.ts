@@ -28,6 +28,8 @@ export interface DispatchMode {
    * batch from the log is never split to meet it.
    */
   readonly targetRecords?: ((cursor: Cursor, firstOffset: number) => number) | undefined
+  /** Returns a hard limit for a cursor's next task, in addition to `records`. */
+  readonly maxRecords?: ((cursor: Cursor) => number) | undefined
   /** Whether handlers are expected to return early when their partition is revoked or lost. */
   readonly isInterruptible?: boolean
   /** Whether keys and values must be instances of `Buffer`. */
@@ -283,9 +285,10 @@ export class Scheduler {
     const entry = mayDispatch(owner) ? this.nextEntry(cursor, nowMs) : undefined
     if (entry === undefined) return null
     const isBatch = this.mode.records > 1 && !cursor.isLoading
-    if (isBatch && queue.hasOpenRecords) queue.extend(entry, this.mode.records)
+    const maxRecords = isBatch ? Math.min(this.mode.records, this.mode.maxRecords?.(cursor) ?? Infinity) : 1
+    if (entry.count < maxRecords && queue.hasOpenRecords) queue.extend(entry, maxRecords)
     const { count } = entry
-    if (isBatch) this.fillBatch(cursor, entry)
+    if (isBatch) this.fillBatch(cursor, entry, maxRecords)
     owner.running++
     entry.isRunning = true
     if (entry.next > queue.begun) queue.begun = entry.next
@@ -298,9 +301,9 @@ export class Scheduler {
   }
 
   /** Builds a batch by adding a cursor's buffered records to its newest entry, up to the size limits. */
-  private fillBatch(cursor: Cursor, entry: Entry): void {
+  private fillBatch(cursor: Cursor, entry: Entry, maxRecords: number): void {
     const { queue } = cursor
-    const { records: maxRecords, targetRecords } = this.mode
+    const { targetRecords } = this.mode
     const target = Math.min(
       maxRecords,
       targetRecords?.(cursor, (entry.records[0] as ConsumedRecord).offset) ?? maxRecords,

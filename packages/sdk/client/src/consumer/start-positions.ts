@@ -114,7 +114,7 @@ export async function findRanges(
   options: StartOptions,
 ): Promise<readonly ReadingRange[]> {
   const ranges = [...(await readingRanges(cluster, starts, options))]
-  if (options.onOutOfRange !== 'earliest') return ranges
+  if ((options.onOutOfRange ?? 'earliest') !== 'earliest') return ranges
   for (const [at, { topic, partition, to }] of starts.entries()) {
     const { start, end } = ranges[at] as ReadingRange
     if (start <= end || Number.isFinite(to)) continue

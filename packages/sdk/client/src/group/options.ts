@@ -44,8 +44,9 @@ export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
    */
   readonly until?: 'end'
   /**
-   * What to do if the position is out of range, or the topic was deleted and recreated. `nearest` is like `earliest`,
-   * but a position beyond the end of the log moves to the end. Default `earliest`.
+   * What to do if the position is out of range, or the topic was deleted and recreated. By default, the consumer stops
+   * with OFFSET_OUT_OF_RANGE if records were deleted before the group read them, and otherwise acts as with `earliest`.
+   * `nearest` is like `earliest`, but a position beyond the end of the log moves to the end.
    */
   readonly onOutOfRange?: PerTopic<'earliest' | 'latest' | 'nearest' | 'fail'>
   /**
@@ -129,6 +130,7 @@ export type GroupSettings = Required<
     GroupConsumerOptions,
     | 'until'
     | 'rack'
+    | 'onOutOfRange'
     | 'maxBatchRecords'
     | 'stallTimeoutMs'
     | 'instanceId'
@@ -146,6 +148,7 @@ export type GroupSettings = Required<
     | 'commit'
   >
 > & {
+  readonly onOutOfRange: NonNullable<GroupConsumerOptions['onOutOfRange']> | null
   readonly rack?: string | undefined
   readonly maxBatchRecords?: number | undefined
   readonly instanceId: string | null
@@ -227,7 +230,7 @@ const DEFAULTS = {
   sessionTimeoutMs: 45_000,
   rebalanceTimeoutMs: 300_000,
   ...FETCHING_DEFAULTS,
-  onOutOfRange: 'earliest' as const,
+  onOutOfRange: null,
   instanceId: null,
 }
 

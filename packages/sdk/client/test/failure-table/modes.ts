@@ -1,4 +1,11 @@
-import { type GroupConsumer, type Health, type Producer, type QueueRunOptions, type RunOptions, text } from '../../src/index.ts'
+import {
+  type GroupConsumer,
+  type Health,
+  type Producer,
+  type QueueRunOptions,
+  type RunOptions,
+  text,
+} from '../../src/index.ts'
 import type { Failure } from './failures.ts'
 import type { Host } from './host.ts'
 

@@ -88,7 +88,9 @@ test('a broken process stops, but its restarts leave a job one delivery for the 
   for (const isBroken of [true, true, true, true, false]) {
     const queue = model.client().queue({ group: 'workers', topics: [TOPIC], value: text })
     queue
-      .run({ deadLetter: false }, ({ value }) => (isBroken ? Promise.reject(new ClosedError('closed')) : handled.push(value)))
+      .run({ deadLetter: false }, ({ value }) =>
+        isBroken ? Promise.reject(new ClosedError('closed')) : handled.push(value),
+      )
       .catch(() => undefined)
     await model.pass(30_000)
     live.push(queue.health().live)

@@ -54,10 +54,14 @@ test('a failed record is released after its delay, keeps its lock meanwhile, and
   const model = new ShareModel({ lockMs: 3_000 })
   model.append(['bad', 'good'])
   const calls: [string | null, number, number][] = []
-  const { told } = start(model, { retry: { attempts: 3, delayMs: 10_000 }, deadLetter: false }, ({ value }, { attempt }) => {
-    calls.push([value, attempt, model.time.nowMs])
-    if (value === 'bad') fail()
-  })
+  const { told } = start(
+    model,
+    { retry: { attempts: 3, delayMs: 10_000 }, deadLetter: false },
+    ({ value }, { attempt }) => {
+      calls.push([value, attempt, model.time.nowMs])
+      if (value === 'bad') fail()
+    },
+  )
   await model.until(() => told().length === 4)
   expect(told()).toEqual(['accept 1', 'release 1', 'release 2', 'reject 3'])
   const [first = 0, second = 0, third = 0] = calls.filter(([value]) => value === 'bad').map(([, , ms]) => ms)

@@ -1,6 +1,9 @@
 import { ErrorCode } from '@millrace/base'
+import type { ProduceRequest } from '@millrace/protocol'
 import { expect, inject, test } from 'vitest'
 import { type Acknowledgement, type Client, NonRetriableError, text } from '../../src/index.ts'
+import { parseDeadLetter } from '../../src/dead-letters/headers.ts'
+import { BatchReader } from '../../src/records/batch-reader.ts'
 import { TOPIC } from '../cluster/model-cluster.ts'
 import type { Slot } from './share-log.ts'
 import { ShareModel } from './share-model.ts'
@@ -57,19 +60,22 @@ class Program {
     const queue = client.queue({ group: 'workers', topics: [TOPIC], value: text, onAcknowledged })
     const retry = { attempts: time.pick([1, 3, 8]), delayMs: time.pick([0, 100]), maxDelayMs: 2_000 }
     let running = 0
-    const run = queue.run({ concurrency, retry }, async (record, { signal }) => {
-      const slot = this.slotOf(record)
-      signal.addEventListener('abort', () => {
-        if (DISK_ERRORS.has(signal.reason.code)) problems.push('a valid lock was given up')
-      })
-      if (++running > concurrency) problems.push('more handlers than slots')
-      if (this.confirmed.has(slot) && time.nowMs > (this.staleUntil.get(slot) ?? 0))
-        problems.push(`${record.partition}:${record.offset} came back`)
-      if (time.random() < 0.3) await model.sleep(time.pick([1, 20, 20, 200, 2_000]))
-      running--
-      if (time.random() < 0.2) throw time.random() < 0.1 ? new NonRetriableError('never') : new Error('not now')
-      this.handled.add(slot)
-    })
+    const run = queue.run(
+      { concurrency, retry, ...time.pick([{}, { deadLetter: false as const }]) },
+      async (record, { signal }) => {
+        const slot = this.slotOf(record)
+        signal.addEventListener('abort', () => {
+          if (DISK_ERRORS.has(signal.reason.code)) problems.push('a valid lock was given up')
+        })
+        if (++running > concurrency) problems.push('more handlers than slots')
+        if (this.confirmed.has(slot) && time.nowMs > (this.staleUntil.get(slot) ?? 0))
+          problems.push(`${record.partition}:${record.offset} came back`)
+        if (time.random() < 0.3) await model.sleep(time.pick([1, 20, 20, 200, 2_000]))
+        running--
+        if (time.random() < 0.2) throw time.random() < 0.1 ? new NonRetriableError('never') : new Error('not now')
+        this.handled.add(slot)
+      },
+    )
     this.clients.push(client)
     this.runs.push(run)
   }
@@ -93,6 +99,16 @@ class Program {
   }
 }
 
+/** The positions of the jobs for which a worker has sent a dead letter. */
+function deadLetterOrigins({ requests }: ShareModel): ReadonlySet<string> {
+  const range = { topic: '', partition: 0, from: 0, below: Infinity, aborted: [] }
+  const letters = requests
+    .flatMap(({ api, request }) => (api === 'Produce' ? (request as ProduceRequest).topicData : []))
+    .flatMap(({ partitionData }) => partitionData)
+    .flatMap(({ records }) => new BatchReader(records as Uint8Array, range).read())
+  return new Set(letters.map(parseDeadLetter).map((letter) => `${letter.originPartition}:${letter.originOffset}`))
+}
+
 test.each(SEEDS)('every job is done or reported, and none returns after its confirmation (seed %i)', async (seed) => {
   const program = new Program(seed)
   const { model, clients, runs, handled } = program
@@ -111,13 +127,16 @@ test.each(SEEDS)('every job is done or reported, and none returns after its conf
   await model.until(() => model.links.size === 0, 1_000)
 
   expect(program.problems).toEqual([])
+  const deadLetters = deadLetterOrigins(model)
   for (const [partition, { slots }] of model.logs.entries())
     for (const [offset, slot] of slots.entries()) {
       const isReported = model.warnings.some(({ message }) => message.includes(`${partition} offset ${offset} `))
       // A worker must report every record that is dropped. The exception is a record whose last allowed delivery was in
       // a lost fetch response.
       const isExplained =
-        slot.state === 'accepted' ? handled.has(slot) : slot.value === null || isReported || model.wasCutOff(slot)
+        slot.state === 'accepted'
+          ? handled.has(slot) || deadLetters.has(`${partition}:${offset}`)
+          : slot.value === null || isReported || model.wasCutOff(slot)
       expect(isExplained, `${partition}:${offset} is ${slot.state}`).toBe(true)
     }
 })

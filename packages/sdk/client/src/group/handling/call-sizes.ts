@@ -22,6 +22,10 @@ const TIMEOUT_FRACTION = 0.1
 const COMPARABLE = 0.75
 /** A quick call lowers the latency only by this factor, because it may just have avoided the one slow broker. */
 const DECAY = 0.9
+/** Until a topic's records have been timed, each is assumed to take this long. */
+const ASSUMED_RECORD_MS = 250
+/** After a call has outlasted its transaction, the next ones have at most this fraction of its records. */
+const AFTER_TIMEOUT = 0.25
 
 interface Pace {
   readonly size: number
@@ -45,8 +49,13 @@ export class CallSizes {
   private partitions = new WeakMap<OwnedPartition, Pace>()
   /** Each partition's last call that took too long. */
   private readonly slowCalls = new WeakMap<OwnedPartition, TimedCall>()
+  /** The longest call that leaves its transaction a safe margin. */
+  private readonly maxCallMs: number
+  /** The results of `limit`, by topic. They outlast `reset`, because they must prevent the next timeout. */
+  private readonly limits = new Map<string, number>()
 
   constructor(transactionTimeoutMs: number) {
+    this.maxCallMs = transactionTimeoutMs / 2
     this.maxLatencyMs = TIMEOUT_FRACTION * transactionTimeoutMs
   }
 
@@ -54,9 +63,20 @@ export class CallSizes {
     return Math.max(this.topics.get(owner.topic)?.size ?? 1, this.partitions.get(owner)?.size ?? 1)
   }
 
+  /** The most records that fit into a transaction. Unlike `next`, this limit splits a record batch of the log. */
+  limit(topic: string): number {
+    return Math.max(1, Math.floor(this.limits.get(topic) ?? this.maxCallMs / ASSUMED_RECORD_MS))
+  }
+
+  /** Learns from a call of a transaction that has timed out. A short call was not the cause. */
+  timedOut(topic: string, { count, ms }: TimedCall): void {
+    if (ms >= this.maxCallMs) this.limits.set(topic, AFTER_TIMEOUT * count)
+  }
+
   /** Learns from a call. `isMerged` says that it had several record batches, so that it could have been smaller. */
   adjust(owner: OwnedPartition, call: TimedCall & { readonly isMerged: boolean }): void {
     const { count: records, ms: durationMs } = call
+    this.limits.set(owner.topic, Math.max(this.limit(owner.topic), (records * this.maxCallMs) / durationMs))
     const earlier = this.topics.get(owner.topic) ?? { size: 1, latencyMs: durationMs }
     // The latency can rise at any time. It has risen if a smaller call takes as long as the last slow one.
     const slow = this.slowCalls.get(owner)

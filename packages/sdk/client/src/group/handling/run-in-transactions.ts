@@ -64,8 +64,9 @@ export async function handleInTransactions<K, V, OutK, OutV>(
   // attempts then drops only the failing batch, and not the batches around it.
   const targetRecords = ({ owner }: Cursor, offset: number): number =>
     attempts.next(owner, offset) > 1 ? 1 : sizes.next(owner)
-  for await (const first of { [Symbol.asyncIterator]: () => loop.batches({ yieldsSkipped: true, targetRecords }) }) {
-    const calls: Call[] = []
+  const options = { yieldsSkipped: true, targetRecords, maxRecords: ({ topic }: Cursor) => sizes.limit(topic) }
+  for await (const first of { [Symbol.asyncIterator]: () => loop.batches(options) }) {
+    const calls: (Call & { readonly count: number; ms: number })[] = []
     let hasHandlerFailed = false
     const handleAll = async (transaction: Transaction<OutK, OutV>): Promise<void> => {
       const isIsolated = world.now() - failedAt <= ISOLATION_MS
@@ -76,8 +77,7 @@ export async function handleInTransactions<K, V, OutK, OutV>(
         if (records.length === 0) continue
         const { cursor, isMerged } = loop.current as Task
         const { owner } = cursor
-        const call = { owner, ...offsetRange(records) }
-        const count = records.length
+        const call = { owner, ...offsetRange(records), count: records.length, ms: 0 }
         calls.push(call)
         const calledMs = world.now()
         try {
@@ -87,8 +87,10 @@ export async function handleInTransactions<K, V, OutK, OutV>(
           cluster.options.telemetry.counts.handlerErrors++
           if (!transaction.signal.aborted) keepSeek(cursor)
           throw error
+        } finally {
+          call.ms = world.now() - calledMs
         }
-        sizes.adjust(owner, { count, ms: world.now() - calledMs, isMerged })
+        sizes.adjust(owner, { count: call.count, ms: call.ms, isMerged })
         if (isIsolated || transaction.signal.aborted || world.now() >= untilMs) return
       }
     }
@@ -99,6 +101,7 @@ export async function handleInTransactions<K, V, OutK, OutV>(
     } catch (error) {
       failedAt = world.now()
       sizes.reset()
+      if (error instanceof TransactionTimeoutError) for (const call of calls) sizes.timedOut(call.owner.topic, call)
       const { action, health } = afterAbort(error, calls)
       if (action !== 'wait') for (const call of calls) attempts.aborted(call)
       // If it is unknown whether this transaction committed, wait for the outcome.

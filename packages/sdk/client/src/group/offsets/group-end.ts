@@ -2,7 +2,7 @@ import { partitionKey } from '@millrace/base'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { IdentifiedPartition } from '../../cluster/committed-offsets.ts'
 import type { ConnectionPool } from '../../cluster/connection-pool.ts'
-import { LATEST, listOffsets } from '../../cluster/list-offsets.ts'
+import { EARLIEST, LATEST, listOffsets } from '../../cluster/list-offsets.ts'
 import type { FetchRange } from '../../consumer/cursor.ts'
 import type { FetchLoop } from '../../consumer/fetch-loop.ts'
 import type { TopicPartition } from '../../records/topic-partition.ts'
@@ -12,6 +12,8 @@ import type { GroupSettings } from '../options.ts'
 import type { GroupOffsets } from './group-offsets.ts'
 
 const CHECK_MS = 250
+/** Twice the longest session that brokers allow by default in a KIP-848 group, whose members are not told its length. */
+const UNCOMMITTED_WAIT_MS = 120_000
 
 interface GroupEndDeps {
   readonly cluster: Cluster
@@ -25,7 +27,7 @@ interface GroupEndDeps {
 export class GroupEnd {
   private readonly deps: GroupEndDeps
   private readonly settings: GroupSettings
-  private readonly ends = new Map<string, IdentifiedPartition & { readonly end: number }>()
+  private readonly ends = new Map<string, IdentifiedPartition & { readonly end: number; readonly isEmpty: boolean }>()
   /** How many partitions the member owned at the last check, or null if it had to wait for the other ones. */
   private settledCount: number | null = null
 
@@ -43,9 +45,20 @@ export class GroupEnd {
     const { cluster, pool, signal } = this.deps
     for (const topic of topics) {
       const { topicId, partitions } = await cluster.topicWith(Infinity, topic, signal)
-      const queries = partitions.map(({ partition }) => ({ topic, topicId, partition, timestamp: LATEST }))
-      const found = await listOffsets(cluster, queries, { pool, signal, committedOnly: this.settings.committedOnly })
-      queries.forEach((query, at) => this.ends.set(partitionKey(query), { ...query, end: found[at]?.offset ?? 0 }))
+      const all = partitions.map(({ partition }) => ({ topic, topicId, partition }))
+      const options = { pool, signal, committedOnly: this.settings.committedOnly }
+      const find = (timestamp: number) =>
+        listOffsets(
+          cluster,
+          all.map((entry) => ({ ...entry, timestamp })),
+          options,
+        )
+      const ends = await find(LATEST)
+      const starts = await find(EARLIEST)
+      for (const [at, entry] of all.entries()) {
+        const end = ends[at]?.offset ?? 0
+        this.ends.set(partitionKey(entry), { ...entry, end, isEmpty: (starts[at]?.offset ?? 0) >= end })
+      }
     }
   }
 
@@ -56,14 +69,18 @@ export class GroupEnd {
 
   /**
    * Calls `onReached` when the member has read its partitions, and the group has committed the others. Until then, they
-   * may be on their way to this member. If they stay away for two sessions, their owner is alive and keeps them.
+   * may be on their way to this member.
+   *
+   * Members whose application does not commit would wait for each other forever. Such a member stops after two
+   * sessions, and the remaining members take over its partitions.
    */
   async watch(member: Member, onReached: () => void): Promise<void> {
     const { cluster, fetchLoop, signal } = this.deps
     for (let idleMs = 0; !signal.aborted; await sleep(cluster.world, CHECK_MS, signal)) {
       idleMs = member.isJoined && member.outage === null && this.hasReadOwn ? idleMs + CHECK_MS : 0
       const { length } = fetchLoop.owned
-      const isSettled = idleMs > 2 * this.settings.sessionTimeoutMs || (idleMs > 0 && (await this.areOthersCommitted()))
+      const isStuck = idleMs > Math.max(UNCOMMITTED_WAIT_MS, 2 * this.settings.sessionTimeoutMs) && this.lacksOwnCommits
+      const isSettled = isStuck || (idleMs > 0 && (await this.areOthersCommitted()))
       this.settledCount = isSettled ? length : null
       if (this.isReached) onReached()
     }
@@ -73,8 +90,21 @@ export class GroupEnd {
     return this.deps.fetchLoop.owned.every((owner) => owner.isAtEnd && !owner.mustCommitStart)
   }
 
+  /** The partitions that had records at the start, and whose topics still exist. */
+  private get required(): readonly (IdentifiedPartition & { readonly end: number })[] {
+    const { cluster } = this.deps
+    const isGone = (entry: IdentifiedPartition): boolean =>
+      cluster.cachedTopic(entry.topic) === null || cluster.isRecreated(entry)
+    return [...this.ends.values()].filter((entry) => !entry.isEmpty && !isGone(entry))
+  }
+
+  private get lacksOwnCommits(): boolean {
+    if (this.settings.commit !== 'manual') return false
+    return this.required.some((entry) => (this.deps.fetchLoop.find(entry)?.committed ?? entry.end) < entry.end)
+  }
+
   private async areOthersCommitted(): Promise<boolean> {
-    const others = [...this.ends.values()].filter((entry) => this.deps.fetchLoop.find(entry) === undefined)
+    const others = this.required.filter((entry) => this.deps.fetchLoop.find(entry) === undefined)
     const committed = others.length === 0 ? null : await this.deps.offsets.fetch(others).catch(() => null)
     return others.every((entry) => {
       const found = committed?.get(partitionKey(entry))

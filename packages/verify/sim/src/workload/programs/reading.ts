@@ -69,6 +69,7 @@ export class ReadingProgram extends Program<MemberPlan> {
       sessionTimeoutMs: 6_000,
       rebalanceTimeoutMs: 15_000,
       commitIntervalMs,
+      onOutOfRange: 'earliest',
       ...(this.plan.loadsFormat === true ? { value: this.format(process) } : {}),
       onRebalance: ({ assigned, revoked, reason }) => {
         this.hasJoined = true

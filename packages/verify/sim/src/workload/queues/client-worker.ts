@@ -43,7 +43,9 @@ export class ClientWorker implements Worker {
     // The plan decides the isolation level and the dead letter topic, as settings of the group.
     const queue = this.client.queue({ group: GROUP, topics, from: plan.from, committedOnly: false })
     const retry = { attempts: draw.pick([2, 5, 10]), delayMs: draw.pick([1, 100, 400]), maxDelayMs: 500 }
-    await queue.run({ concurrency: Math.max(2, records), retry, deadLetter: false }, ({ value }) => this.handle(jobs.of(value) as Job))
+    await queue.run({ concurrency: Math.max(2, records), retry, deadLetter: false }, ({ value }) =>
+      this.handle(jobs.of(value) as Job),
+    )
   }
 
   private async handle(job: Job): Promise<void> {
