@@ -1,5 +1,5 @@
 import { listText, MillraceError, pluralize } from '@millrace/base'
-import type { Admin, GroupListing } from '@millrace/client'
+import { type Admin, type GroupListing, retryTopic } from '@millrace/client'
 import { confirm, type ConfirmOptions, orUnknown } from '../../confirm.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { UsageError } from '../../failure.ts'
@@ -112,7 +112,10 @@ async function deletionEffects(admin: Admin, groupIds: readonly string[]): Promi
       const offsets = await (type === 'share' ? admin.shareGroups : admin.groups).offsets(groupId)
       const topics = [...new Set(offsets.map(({ topic }) => topic))]
       if (topics.length === 0) return `Group ${groupId} has no offsets.`
-      return `Group ${groupId} will lose its offsets in ${listText(topics)}. If it starts again, it will repeat or skip records.`
+      const retries = topics.includes(retryTopic(groupId))
+        ? ' Its retry topic will be deleted, with any waiting retries.'
+        : ''
+      return `Group ${groupId} will lose its offsets in ${listText(topics)}. If it starts again, it will repeat or skip records.${retries}`
     }),
   )
 }

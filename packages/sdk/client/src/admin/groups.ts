@@ -27,6 +27,7 @@ import { check } from '../options.ts'
 import { byTopic, sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
 import { rethrowNeeding } from '../security/authorization-error.ts'
 import { GROUPS } from './arguments.ts'
+import { deleteRetryTopic } from './retry-topic-deletion.ts'
 import { describableGroups } from './authorized.ts'
 import type { AdminCall, AdminCalls, CallOptions } from './calls.ts'
 import { queryCoordinators, describeGroups, describeShareGroups, missingStates } from './describe-groups.ts'
@@ -249,13 +250,13 @@ export class GroupAdmin {
     unwrapAll('members', outcomes)
   }
 
-  /** Deletes a group with its committed offsets. Rejects with NON_EMPTY_GROUP if it has members. */
+  /** Deletes a group with its committed offsets and its retry topic. Rejects with NON_EMPTY_GROUP if it has members. */
   async delete(groupId: string, options: CallOptions = {}): Promise<void> {
     check('admin.groups.delete', GROUPS.delete, { groupId, options })
     await this.calls.run(options, (call) => this.deleteOne(call, groupId))
   }
 
-  /** Deletes several groups with their committed offsets. Rejects with `BatchError` if any group fails. */
+  /** Deletes several groups, as `delete` does. Rejects with `BatchError` if any group fails. */
   async deleteAll(groupIds: readonly string[], options: CallOptions = {}): Promise<void> {
     check('admin.groups.deleteAll', GROUPS.deleteAll, { groupIds, options })
     const outcomes = await this.calls.run(options, (call) => {
@@ -266,12 +267,13 @@ export class GroupAdmin {
     unwrapAll('groups', outcomes)
   }
 
-  private deleteOne(call: AdminCall, groupId: string): Promise<void> {
-    return this.change(call, groupId, async (connection, uncertain) => {
+  private async deleteOne(call: AdminCall, groupId: string): Promise<void> {
+    await this.change(call, groupId, async (connection, uncertain) => {
       const { results } = await connection.send(DeleteGroupsApi, { groupsNames: [groupId] })
       const result = results.find((entry) => entry.groupId === groupId)
       if (!(uncertain && result?.errorCode === ErrorCode.GROUP_ID_NOT_FOUND)) checkResponse(result, `group ${groupId}`)
     }).catch(rethrowNeeding('delete'))
+    await deleteRetryTopic(call, groupId)
   }
 
   private async isShareGroup(call: AdminCall, groupId: string): Promise<boolean> {

@@ -1,0 +1,91 @@
+import { afterAll, expect, test } from 'vitest'
+import { createTestCluster } from '../../../../node/testing/src/index.ts'
+import { QUICK_COORDINATORS } from '../../../../node/testing/test/quick-groups.ts'
+import { type GroupConsumerOptions, retryTopic } from '../../src/index.ts'
+
+const cluster = await createTestCluster({ properties: QUICK_COORDINATORS, timeoutMs: 60_000 })
+const { client } = cluster
+const { admin } = client
+afterAll(() => cluster.close())
+
+const LONG_WAIT = { timeout: 40_000 }
+
+async function createTopic(name: string, records: number): Promise<void> {
+  await admin.createTopic({ name, partitions: 1 })
+  if (records > 0)
+    await cluster.send(
+      name,
+      Array.from({ length: records }, (_, at) => ({ value: `${at}` })),
+    )
+}
+
+/** Reads a topic to its end, in the group of the same name. */
+async function read(name: string, options: Partial<GroupConsumerOptions> = {}): Promise<number[]> {
+  const offsets: number[] = []
+  const consumer = client.consumer({ group: name, topics: [name], until: 'end', ...options })
+  await consumer.run(({ offset }) => void offsets.push(offset))
+  return offsets
+}
+
+test('a group stops at records that were deleted unread, until the loss is accepted', async () => {
+  await createTopic('gap', 6)
+  await admin.groups.alterOffsets('gap', [{ topic: 'gap', partition: 0, offset: 1 }])
+  await admin.deleteRecords('gap', 0, 4)
+  await expect(read('gap')).rejects.toMatchObject({
+    message: 'topic gap partition 0: offsets 1 to 3 were deleted before the group read them',
+    fix: expect.stringContaining("onOutOfRange: 'earliest'"),
+  })
+  expect(await admin.groups.offsets('gap')).toMatchObject([{ offset: 1 }])
+  expect(await read('gap', { onOutOfRange: 'earliest' })).toEqual([4, 5])
+})
+
+test('a new group starts at the first record, even if the log start moves before its first fetch', async () => {
+  await createTopic('new', 6)
+  await admin.deleteRecords('new', 0, 2)
+  const partition = { topic: 'new', partition: 0 }
+  const offsets: number[] = []
+  const onRebalance = (): void => void (consumer.assignment.length > 0 && consumer.pause(partition))
+  await using consumer = client.consumer({ group: 'new', topics: ['new'], onRebalance })
+  void consumer.run(({ offset }) => void offsets.push(offset))
+  await expect.poll(() => consumer.health().ready, LONG_WAIT).toBe(true)
+  await admin.deleteRecords('new', 0, 4)
+  consumer.resume(partition)
+  await expect.poll(() => offsets, LONG_WAIT).toEqual([4, 5])
+})
+
+test('a group continues if only handled records and transaction markers were deleted', async () => {
+  await createTopic('markers', 0)
+  await using producer = client.producer({ transactionalId: 'markers' })
+  await producer.transaction((tx) => tx.send({ topic: 'markers', value: 'a' }))
+  await cluster.records('markers', { count: 1 })
+  expect(await read('markers')).toEqual([0])
+  await admin.deleteRecords('markers', 0, 2)
+  await cluster.send('markers', [{ value: 'b' }])
+  expect(await read('markers')).toEqual([2])
+})
+
+test('a group whose offset is beyond the log starts again', async () => {
+  await createTopic('beyond', 2)
+  await admin.groups.alterOffsets('beyond', [{ topic: 'beyond', partition: 0, offset: 9 }])
+  const offsets: number[] = []
+  await using consumer = client.consumer({ group: 'beyond', topics: ['beyond'] })
+  void consumer.run(({ offset }) => void offsets.push(offset))
+  await expect.poll(() => offsets, LONG_WAIT).toEqual([0, 1])
+})
+
+test('deleting a group deletes its retries, but only if the group can be deleted', async () => {
+  await createTopic('retried', 1)
+  const attempts: number[] = []
+  const consumer = client.consumer({ group: 'retried', topics: ['retried'] })
+  void consumer.run({ retry: { delays: [10] } }, (_, { attempt }) => {
+    if (attempts.push(attempt) === 1) throw new Error('not now')
+  })
+  await expect.poll(() => attempts, LONG_WAIT).toEqual([1, 2])
+  await expect(admin.groups.delete('retried')).rejects.toMatchObject({ codeName: 'NON_EMPTY_GROUP' })
+  expect(await cluster.records(retryTopic('retried'))).toHaveLength(1)
+  await consumer.close()
+  await admin.groups.delete('retried')
+  await expect(admin.describeTopic(retryTopic('retried'))).rejects.toMatchObject({
+    codeName: 'UNKNOWN_TOPIC_OR_PARTITION',
+  })
+})
