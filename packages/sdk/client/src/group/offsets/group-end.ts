@@ -12,8 +12,8 @@ import type { GroupSettings } from '../options.ts'
 import type { GroupOffsets } from './group-offsets.ts'
 
 const CHECK_MS = 250
-/** Twice the longest session that brokers allow by default in a KIP-848 group, whose members are not told its length. */
-const UNCOMMITTED_WAIT_MS = 120_000
+/** The longest session that brokers allow by default in a KIP-848 group, whose members are not told its length. */
+const MAX_SESSION_MS = 60_000
 
 interface GroupEndDeps {
   readonly cluster: Cluster
@@ -76,10 +76,12 @@ export class GroupEnd {
    */
   async watch(member: Member, onReached: () => void): Promise<void> {
     const { cluster, fetchLoop, signal } = this.deps
+    const { protocol, sessionTimeoutMs } = this.settings
+    const sessionMs = Math.max(sessionTimeoutMs, protocol === 'classic' ? 0 : MAX_SESSION_MS)
     for (let idleMs = 0; !signal.aborted; await sleep(cluster.world, CHECK_MS, signal)) {
       idleMs = member.isJoined && member.outage === null && this.hasReadOwn ? idleMs + CHECK_MS : 0
       const { length } = fetchLoop.owned
-      const isStuck = idleMs > Math.max(UNCOMMITTED_WAIT_MS, 2 * this.settings.sessionTimeoutMs) && this.lacksOwnCommits
+      const isStuck = idleMs > 2 * sessionMs && this.lacksOwnCommits
       const isSettled = isStuck || (idleMs > 0 && (await this.areOthersCommitted()))
       this.settledCount = isSettled ? length : null
       if (this.isReached) onReached()
