@@ -1,4 +1,5 @@
 import { type argument, errorMessage } from '@millrace/base'
+import { parseExactly, stringifyExactly } from './exact-json.ts'
 import type { ConsumedRecord, RecordHeader } from './record.ts'
 
 /** Tells a format where a key or value belongs. Schema registry formats derive the subject name from this context. */
@@ -117,13 +118,24 @@ export const text: PlainFormat<string> = {
 
 /** The format that `json()` returns for every type, so that callers can recognize it by identity. */
 const JSON_FORMAT: PlainFormat<unknown> = {
+  encode: (value) => text.encode(stringifyExactly(value)),
+  decode: (bytes) => parseExactly(text.decode(bytes)),
+}
+
+const LOSSY_JSON_FORMAT: PlainFormat<unknown> = {
   encode: (value) => text.encode(JSON.stringify(value)),
   decode: (bytes) => JSON.parse(text.decode(bytes)),
 }
 
-/** Returns the format for JSON in UTF-8. `T` is what the application expects; it is not validated. */
-export function json<T = unknown>(): PlainFormat<T> {
-  return JSON_FORMAT as PlainFormat<T>
+/**
+ * Returns the format for JSON in UTF-8. `T` is what the application expects; it is not validated.
+ *
+ * A bigint is written as an integer, and an integer whose digits a number would change is read as a bigint. Encoding
+ * throws for a value that JSON would lose, such as a `Map`, a `Set` or `NaN`. With `lossy`, the format is plain
+ * `JSON.stringify` and `JSON.parse`.
+ */
+export function json<T = unknown>(options?: { readonly lossy?: boolean }): PlainFormat<T> {
+  return (options?.lossy === true ? LOSSY_JSON_FORMAT : JSON_FORMAT) as PlainFormat<T>
 }
 
 export interface RecordFormats<K, V> {

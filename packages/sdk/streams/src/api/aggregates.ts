@@ -1,5 +1,6 @@
 import { MillraceError } from '@millrace/base'
 import { type Format, json } from '@millrace/client'
+import { PLAIN_JSON } from '../json/small-json.ts'
 import { WriterSchemas } from '../task/writer-schemas.ts'
 
 /**
@@ -259,9 +260,9 @@ export function statesFormat<T>(
   const schemas = WriterSchemas.of(readerSchema)
   return {
     readerSchema,
-    encode: (entry) => schemas.withTag(json().encode(entry)),
+    encode: (entry) => schemas.withTag(PLAIN_JSON.encode(entry)),
     decode(bytes, { topic }) {
-      const [entry, upgrade] = [json<T>().decode(bytes), schemas.upgrader(bytes, topic)]
+      const [entry, upgrade] = [PLAIN_JSON.decode(bytes) as T, schemas.upgrader(bytes, topic)]
       for (const states of statesOf(entry) as Record<string, unknown[] | undefined>[])
         for (const name of collecting) states[name] &&= states[name].map((value) => upgrade(value))
       return entry

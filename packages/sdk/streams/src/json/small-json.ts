@@ -11,8 +11,16 @@ const MAX_SHAPES = 8
  */
 const BACKOFF = 16
 
+/** Tasks compute with rounded numbers, and keep the digits of unchanged values in `long-integers.ts`. */
+export const PLAIN_JSON: PlainFormat<unknown> = json({ lossy: true })
+
+/** Returns a format that decodes and encodes as the tasks do, for code that runs outside them. */
+export function asInTasks<T>(format: Format<T>): Format<T> {
+  return format === json() ? (PLAIN_JSON as Format<T>) : format
+}
+
 /**
- * A faster equivalent of `json()` for small values, for which `JSON.parse` and `JSON.stringify` would take much of a
+ * A faster equivalent of `PLAIN_JSON` for small values, for which `JSON.parse` and `JSON.stringify` would take much of a
  * task's time. An instance specializes itself for the field names that it sees, so each topic and store has its own.
  */
 export class SmallJson implements PlainFormat<unknown> {
@@ -28,17 +36,17 @@ export class SmallJson implements PlainFormat<unknown> {
 
   /** Replaces `json()` with a new `SmallJson`, and returns any other format unchanged. */
   static for<T>(format: Format<T>, options?: { readonly keepsDigits: boolean }): Format<T> {
-    return format === json() ? (new SmallJson(options) as Format<T>) : format
+    return asInTasks(format) === PLAIN_JSON ? (new SmallJson(options) as Format<T>) : format
   }
 
   encode(value: unknown, context?: FormatContext): Uint8Array {
     // Equal keys must have equal bytes, wherever they come from.
     const original = context?.part === 'value' ? originalBytes(value) : undefined
     if (original !== undefined) return original
-    if (this.skippedWrites > 0 && this.skippedWrites-- > 0) return json().encode(value)
+    if (this.skippedWrites > 0 && this.skippedWrites-- > 0) return PLAIN_JSON.encode(value)
     const bytes = writeSmall(value)
     if (bytes === undefined) this.skippedWrites = BACKOFF
-    return bytes ?? json().encode(value)
+    return bytes ?? PLAIN_JSON.encode(value)
   }
 
   decode(bytes: Uint8Array): unknown {
@@ -53,7 +61,7 @@ export class SmallJson implements PlainFormat<unknown> {
   }
 
   private parse(bytes: Uint8Array): unknown {
-    const value = json().decode(bytes)
+    const value = PLAIN_JSON.decode(bytes)
     if (this.keepsDigits) rememberDigits(value, bytes)
     return value
   }

@@ -1,4 +1,5 @@
 import { type ConsumedRecord, type Format, partitionOfKey } from '@millrace/client'
+import { asInTasks } from '../../json/small-json.ts'
 import { isEnvironmentError } from '../../errors.ts'
 import type { SourceNode } from '../../graph/node.ts'
 import type { Partitioner, Placement } from '../../graph/placement.ts'
@@ -67,7 +68,7 @@ export async function decodeKeys(format: Format<unknown>, records: readonly Keye
       const context = { topic, part: 'key', headers } as const
       const loading = key === null ? undefined : format.prepareDecode?.(key, context)
       if (loading !== undefined) await loading
-      keys.push(key && (format.decode(key, context) ?? null))
+      keys.push(key && (asInTasks(format).decode(key, context) ?? null))
     } catch (error) {
       if (isEnvironmentError(error)) throw error
       keys.push(null)

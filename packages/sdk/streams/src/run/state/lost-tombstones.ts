@@ -1,6 +1,7 @@
 import { MillraceError, pluralize } from '@millrace/base'
 import type { Client, ConsumedRecord } from '@millrace/client'
 import { hasMissingOffset } from '@millrace/client/internal'
+import { asInTasks } from '../../json/small-json.ts'
 import { isEnvironmentError } from '../../errors.ts'
 import type { SourceNode } from '../../graph/node.ts'
 import { type SubTopology, tableSource } from '../../graph/topology.ts'
@@ -156,7 +157,7 @@ async function decodeKey(
   const context = { topic, part: 'key', headers } as const
   try {
     await format.prepareDecode?.(bytes, context)
-    return format.decode(bytes, context)
+    return asInTasks(format).decode(bytes, context)
   } catch (error) {
     if (isEnvironmentError(error)) throw error
     return undefined
