@@ -1047,7 +1047,9 @@ export declare function isAccessError(error: unknown): boolean;
 
 export declare function isAuthorizationError(error: unknown): boolean;
 
-export declare function json<T = unknown>(): PlainFormat<T>;
+export declare function json<T = unknown>(options?: {
+  readonly lossy?: boolean;
+}): PlainFormat<T>;
 
 export declare class KafkaError extends ClientError {
   readonly name = "KafkaError";
@@ -1789,6 +1791,8 @@ export declare class SendAllError extends BatchError {
 export interface SendBackOptions extends Omit<DeadLetterOptions, 'last'> {
   readonly origin: string;
   readonly dryRun?: boolean | undefined;
+  readonly allGroups?: boolean | undefined;
+  readonly overwrite?: boolean | undefined;
   readonly rate?: number | undefined;
   readonly endOffsets?: readonly number[] | undefined;
 }
@@ -1804,6 +1808,7 @@ export interface SendBackResult {
     readonly noPayload: number;
     readonly noOrigin: number;
     readonly otherOrigin: number;
+    readonly superseded: number;
   };
   readonly rejected: (DeadLetterPosition & {
     readonly message: string;
@@ -1812,6 +1817,7 @@ export interface SendBackResult {
   readonly compacted: boolean | null;
   readonly groups: readonly string[];
   readonly uncheckedGroups: number;
+  readonly needsAllGroups: boolean;
 }
 
 export interface SendError extends Error {

@@ -20,6 +20,8 @@ export function addDeadLetters(program: Command): void {
     .description('send dead letters back to the topic they were read from, each exactly once')
     .requiredOption('--origin <topic>', 'the topic that gets its records back, as shown by list')
     .option('--dry-run', 'show what would be sent and which groups would receive it, and change nothing')
+    .option('--all-groups', 'send even if several groups read the topic; all of them receive the records again')
+    .option('--overwrite', 'in a compacted topic, also send records whose keys have newer values, and replace those')
     .option('--rate <records>', 'send at most this many records per second', positive)
     .action(async (topic, options) => (await load()).sendDeadLettersBack(topic, options))
 }

@@ -62,7 +62,6 @@ test('the job of the queue guide fails three times, is found by its cause, is se
   const lines: string[] = []
   const log = (line: string): void => void lines.push(line)
   await follow('Create a job', QUEUE_PAGE)
-  await follow('Handle failed jobs', QUEUE_PAGE)
   const logAndThrow = (line: string): never => {
     log(line)
     throw new Error('no bucket is configured')

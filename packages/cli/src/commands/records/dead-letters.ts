@@ -30,6 +30,8 @@ interface ShowOptions extends FilterOptions, DecodeOptions {
 interface SendOptions extends FilterOptions {
   readonly origin: string
   readonly dryRun?: boolean
+  readonly allGroups?: boolean
+  readonly overwrite?: boolean
   readonly rate?: number
 }
 
@@ -151,7 +153,7 @@ function letterText(letter: DeadLetter, decoded: Decoded): string {
 }
 
 export async function sendDeadLettersBack(topic: string, options: SendOptions): Promise<void> {
-  const { origin, dryRun, rate } = options
+  const { origin, dryRun, allGroups, overwrite, rate } = options
   const stopping = new AbortController()
   const report = progressLines()
   let sent = 0
@@ -159,7 +161,16 @@ export async function sendDeadLettersBack(topic: string, options: SendOptions): 
     sent = progress.sent
     report(progress)
   }
-  const sendOptions = { ...buildFilter(options), origin, dryRun, rate, onProgress, signal: stopping.signal }
+  const sendOptions = {
+    ...buildFilter(options),
+    origin,
+    dryRun,
+    allGroups,
+    overwrite,
+    rate,
+    onProgress,
+    signal: stopping.signal,
+  }
   // On a signal, end the open transaction. Otherwise it would block the original topic's consumers until it times out.
   onShutdownSignal(() => stopping.abort())
   const result = await withClient(options, async (client) => {
@@ -173,7 +184,7 @@ export async function sendDeadLettersBack(topic: string, options: SendOptions): 
     throw sent === 0 || dryRun === true ? error : partlyDone(`Sent at least ${pluralize(sent, 'record')} back.`, error)
   })
   if (options.json === true) printJson(result)
-  else printResult(result)
+  else printResult(result, options)
   if (result.rejected === null) return
   const { partition, offset, message, fix } = result.rejected
   const problem = `${dryRun === true ? 'Would stop' : 'Stopped'} at dead letter ${partition}:${offset}: ${displayName(message)}`
@@ -188,10 +199,12 @@ function interruptedError(): MillraceError {
   })
 }
 
-function printResult({ dryRun, sent, origin, skipped, groups, uncheckedGroups, compacted }: SendBackResult): void {
+function printResult(result: SendBackResult, { allGroups = false, overwrite = false }: SendOptions): void {
+  const { dryRun, sent, origin, skipped, groups, uncheckedGroups, compacted, needsAllGroups } = result
   print(`${dryRun ? 'Would send' : 'Sent'} ${pluralize(sent, 'record')} back to ${origin}.\n`)
   const left = formatCounts([
     [skipped.alreadySent, 'already sent back'],
+    [skipped.superseded, 'with a newer value of their key (--overwrite sends them)'],
     [skipped.otherOrigin, 'from other topics'],
     [skipped.noOrigin, 'without an origin'],
     [skipped.noPayload, 'without a payload'],
@@ -202,7 +215,9 @@ function printResult({ dryRun, sent, origin, skipped, groups, uncheckedGroups, c
   print(
     `Groups that receive the records: ${groups.map(displayName).join(', ') || 'none that you may describe'}${unchecked}.\n`,
   )
-  if (compacted === true) print(`Topic ${origin} is compacted: each record replaces any newer value of its key.\n`)
+  if (needsAllGroups && !allGroups) print('To send the records to all of these groups, add --all-groups.\n')
+  if (compacted === true && overwrite)
+    print(`Topic ${origin} is compacted: each record replaces any newer value of its key.\n`)
 }
 
 function buildFilter({ cause, origin, at, except, since, until }: FilterOptions): DeadLetterFilter {

@@ -47,6 +47,8 @@ const SEND_BACK = objectOf<{ topic: string; options: unknown }>('arguments', {
     ...COMMON,
     origin: topicName,
     dryRun: optional(flag),
+    allGroups: optional(flag),
+    overwrite: optional(flag),
     rate: optional(numberAtLeast(0.001)),
     endOffsets: optional(listOf(integerAtLeast(0), 'a list of offsets')),
   }),
@@ -87,8 +89,8 @@ export class DeadLetters {
    * be repeated after any error and with any filter.
    *
    * If the origin topic rejects a record, the call stops and resolves with `rejected`. The call rejects with
-   * `MillraceError` if the origin is internal or does not exist, if the progress in `TOPIC.sent-back` was lost, or if a
-   * concurrent `sendBack` call takes over.
+   * `MillraceError` if the origin is internal or does not exist, if several groups read it and `allGroups` is not set,
+   * if the progress in `TOPIC.sent-back` was lost, or if a concurrent `sendBack` call takes over.
    */
   async sendBack(topic: string, options: SendBackOptions): Promise<SendBackResult> {
     check('deadLetters.sendBack', SEND_BACK, { topic, options })

@@ -6,7 +6,7 @@ import { isInternal } from './origin.ts'
 import type { DeadLetter, DeadLetterFailure } from './types.ts'
 
 /** The header that counts how many times a record was sent back. */
-const SENT_BACK = 'millrace-sent-back'
+export const SENT_BACK = 'millrace-sent-back'
 
 /** The headers that describe one failure, keyed by name without the writer's prefix. */
 type Fields = ReadonlyMap<string, Uint8Array | null>

@@ -3,19 +3,24 @@
 import { gzipSync } from 'node:zlib'
 import { ErrorCode, MillraceError, progressSource } from '@millrace/base'
 import type { GroupListing } from '../admin/group-descriptions.ts'
+import type { TopicMetadata } from '../cluster/metadata-cache.ts'
 import { BatchError, KafkaError } from '../errors.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 import type { ConsumedRecord } from '../records/record.ts'
-import { rethrowNeeding } from '../security/authorization-error.ts'
+import { withRetries } from '../retry.ts'
+import { AuthorizationError, rethrowNeeding } from '../security/authorization-error.ts'
 import { type Call, fetchTopicConfig, ignoreErrors } from './topic-scan.ts'
-import type { SendBackResult } from './types.ts'
+import type { SendBackOptions, SendBackResult } from './types.ts'
 
 export interface Origin {
   readonly name: string
+  readonly metadata: TopicMetadata
   readonly partitions: number
   readonly compacted: boolean | null
   readonly maxBytes: number
 }
+
+export const OVERWRITE_HINT = '--overwrite, or the option overwrite, accepts that they are replaced'
 
 export type Payload = Pick<ConsumedRecord, 'key' | 'value' | 'headers'>
 
@@ -29,7 +34,11 @@ export function isInternal(topic: string): boolean {
 }
 
 /** Rejects if dead letters of `source` must not be sent to this topic. */
-export async function describeOrigin(call: Call, name: string, source: string): Promise<Origin> {
+export async function describeOrigin(
+  call: Call,
+  source: string,
+  { origin: name, overwrite = false }: SendBackOptions,
+): Promise<Origin> {
   const refusal = (why: string, fix: string): MillraceError =>
     new MillraceError('REQUEST_REFUSED', `Dead letters cannot be sent back to topic ${name}: ${why}.`, { fix })
   if (name === source)
@@ -42,12 +51,29 @@ export async function describeOrigin(call: Call, name: string, source: string): 
     client.admin.describeTopic(name, options),
   ).catch(rethrowNeeding('write'))
   if (topic === null) throw refusal('it does not exist', 'Check the name, or create the topic first.')
-  const config = await fetchTopicConfig(call, name, 'predict which records the origin rejects')
+  const config = await (overwrite
+    ? fetchTopicConfig(call, name, 'predict which records the origin rejects')
+    : requireConfig(call, name))
   return {
     name,
+    metadata: topic,
     partitions: topic.partitions.length,
     compacted: config?.get('cleanup.policy')?.includes('compact') ?? null,
     maxBytes: Number(config?.get('max.message.bytes') ?? Number.POSITIVE_INFINITY),
+  }
+}
+
+async function requireConfig({ client, cluster, options }: Call, name: string): Promise<Map<string, string | null>> {
+  try {
+    // Retry, because a broker may not know a new topic yet.
+    const read = () => client.admin.topicConfigs(name, options)
+    const entries = await withRetries(`settings of topic ${name}`, cluster.retryPolicy(options.signal), read)
+    return new Map(entries.map((entry) => [entry.name, entry.value]))
+  } catch (error) {
+    if (!(error instanceof AuthorizationError)) throw error
+    throw error.with({
+      what: `sending back cannot tell whether topic ${name} is compacted and has newer values (${OVERWRITE_HINT})`,
+    })
   }
 }
 

@@ -63,6 +63,7 @@ export class Selection {
    */
   async *batches(sent: SentOffsets): AsyncGenerator<readonly Selected[], void, undefined> {
     const next = new Map(this.ranges.map(({ partition, start }) => [partition, start]))
+    this.read = 0
     const matches = buildMatcher(this.filter)
     const repeats = new Duplicates()
     for await (const records of scan(this.call, this.topic, this.ranges)) {

@@ -1,13 +1,14 @@
 // Sends dead letters back exactly once. Each transaction writes the records together with their "sent" marks. All runs
 // (calls of `sendBack`) for a topic share one transactional ID, so a new run fences the others. The new run then
 // rereads the marks, so it sees everything that the others have committed.
-import { ErrorCode, MillraceError, timerMs } from '@millrace/base'
+import { ErrorCode, listText, MillraceError, pluralize, timerMs, undeliverableTopic } from '@millrace/base'
 import { closeOnAbort, CloseDeadline } from '../closing.ts'
 import { AbortError, KafkaError, TransactionTimeoutError } from '../errors.ts'
 import type { Producer } from '../producer/producer.ts'
 import { rethrowNeeding } from '../security/authorization-error.ts'
 import { sleep } from '../world.ts'
 import { headersToSend } from './headers.ts'
+import { type KeyVersion, keyVersion, NewerValues } from './newer-values.ts'
 import {
   payloadSize,
   expectedRejection,
@@ -33,6 +34,7 @@ const STOP_GRACE_MS = 5_000
 const TRANSACTIONS_PER_SECOND = 4
 /** The producer's size limit. It is high, so that only the topic's limit decides which records are too large. */
 const MAX_RECORD_BYTES = 128 << 20
+const MAX_NAMED_GROUPS = 5
 
 /** The errors that are about a single record. */
 const REJECTIONS: ReadonlySet<number> = new Set([
@@ -52,27 +54,63 @@ const AFTER_REJECTION: ReadonlySet<number> = new Set([
 ])
 
 interface Outgoing extends DeadLetterPosition, Pick<Selected, 'first'> {
+  /** Null unless newer values must be kept. */
+  readonly version: KeyVersion | null
   readonly record: Payload & { readonly topic: string; readonly partition?: number }
 }
 
 export async function sendBack(call: Call, topic: string, options: SendBackOptions): Promise<SendBackResult> {
   const source = await call.client.admin.describeTopic(topic, call.options).catch(rethrowNeeding('read'))
-  const origin = await describeOrigin(call, options.origin, topic)
+  const origin = await describeOrigin(call, topic, options)
   // Select all origins, so that the result can report how many dead letters of other origins were skipped.
   const selection = await Selection.of(call, source, { ...options, origin: undefined, last: undefined })
   const marks = new SentOffsets(call, source)
   await marks.loadVerified()
   const readers = await findConsumerGroups(call, origin.name)
-  const outcome = await new SendBackRun(call, { origin, selection, marks }, options).complete()
+  // The scheduler's dead letters were never delivered, so no group receives them twice.
+  const needsAllGroups =
+    readers.groups.length + readers.uncheckedGroups > 1 && topic !== undeliverableTopic(origin.name)
+  const refusal = needsAllGroups && options.allGroups !== true ? severalGroups(origin.name, readers) : null
+  const newer = origin.compacted === true && options.overwrite !== true ? new NewerValues(call, origin.metadata) : null
+  const outcome = await new SendBackRun(call, { origin, selection, marks, newer, refusal }, options).complete()
   const { dryRun = false } = options
   const { endOffsets } = selection
-  return { topic, origin: origin.name, dryRun, endOffsets, ...outcome, compacted: origin.compacted, ...readers }
+  return {
+    topic,
+    origin: origin.name,
+    dryRun,
+    endOffsets,
+    ...outcome,
+    compacted: origin.compacted,
+    ...readers,
+    needsAllGroups,
+  }
+}
+
+function severalGroups(
+  origin: string,
+  { groups, uncheckedGroups }: Pick<SendBackResult, 'groups' | 'uncheckedGroups'>,
+): MillraceError {
+  const named = groups.slice(0, MAX_NAMED_GROUPS)
+  if (groups.length > named.length) named.push(`${groups.length - named.length} more`)
+  if (uncheckedGroups > 0) named.push(`perhaps ${pluralize(uncheckedGroups, 'group')} that could not be checked`)
+  return new MillraceError(
+    'REQUEST_REFUSED',
+    `Nothing was sent back, because every group that reads topic ${origin} would receive the records again: ${listText(named)}.`,
+    {
+      fix: 'If they all tolerate duplicates, add --all-groups (in code, allGroups: true). Otherwise, run the handler of the failed group on the dead letter topic.',
+    },
+  )
 }
 
 interface RunDeps {
   readonly origin: Origin
   readonly selection: Selection
   readonly marks: SentOffsets
+  /** Null unless the origin is compacted and its newer values must be kept. */
+  readonly newer: NewerValues | null
+  /** The error to throw if there is a record to send. */
+  readonly refusal: MillraceError | null
 }
 
 class SendBackRun {
@@ -82,7 +120,7 @@ class SendBackRun {
   private readonly planner: TransactionPlanner
   /** Aborts the open transaction. */
   private readonly overdue = new AbortController()
-  private readonly skipped = { alreadySent: 0, noPayload: 0, noOrigin: 0, otherOrigin: 0 }
+  private readonly skipped = { alreadySent: 0, noPayload: 0, noOrigin: 0, otherOrigin: 0, superseded: 0 }
   /**
    * The records that this run has chosen to send, each identified by the position of its first dead letter. Further
    * dead letters of the same record are skipped.
@@ -108,6 +146,7 @@ class SendBackRun {
     const grace = new CloseDeadline(this.call.cluster.world, () => this.overdue.abort(signal?.reason))
     const forgetSignal = closeOnAbort(signal, () => grace.add(STOP_GRACE_MS))
     try {
+      await this.readNewerValues()
       for await (const batch of this.batches()) {
         if (this.options.dryRun === true) this.predict(batch)
         else await this.send(batch)
@@ -125,9 +164,25 @@ class SendBackRun {
     return { sent: this.sent, skipped: this.skipped, rejected: this.rejected }
   }
 
+  private async readNewerValues(): Promise<void> {
+    const { selection, marks, origin, newer } = this.deps
+    if (newer === null) return
+    for await (const letters of selection.batches(marks))
+      for (const { letter } of letters)
+        if (letter.state === 'waiting' && letter.origin === origin.name && letter.key !== null) newer.watch(letter.key)
+    await newer.catchUp(0)
+  }
+
+  /** Removes and counts the records whose keys have newer values. */
+  private withoutSuperseded(batch: readonly Outgoing[]): readonly Outgoing[] {
+    const current = batch.filter(({ version }) => version === null || this.deps.newer?.isSuperseded(version) !== true)
+    this.skipped.superseded += batch.length - current.length
+    return current
+  }
+
   /** The records to send, a transaction at a time. */
   private async *batches(): AsyncGenerator<readonly Outgoing[], void, undefined> {
-    const { selection, marks, origin } = this.deps
+    const { selection, marks } = this.deps
     const { rate = Number.POSITIVE_INFINITY } = this.options
     const maxRecords = Math.min(TRANSACTION_RECORDS, Math.ceil(rate / TRANSACTIONS_PER_SECOND))
     let batch: Outgoing[] = []
@@ -136,7 +191,7 @@ class SendBackRun {
       for (const selected of letters) {
         if (this.skip(selected)) continue
         this.taken.add(selected.first)
-        batch.push(outgoing(selected, origin))
+        batch.push(outgoing(selected, this.deps))
         bytes += payloadSize(selected.letter)
         if (batch.length < maxRecords && bytes < TRANSACTION_BYTES) continue
         yield batch
@@ -159,20 +214,27 @@ class SendBackRun {
   }
 
   private predict(batch: readonly Outgoing[]): void {
-    for (const item of batch) {
+    for (const item of this.withoutSuperseded(batch)) {
       const error = expectedRejection(this.deps.origin, item.record)
       if (error !== null) return this.reject(item, error)
       this.sent++
     }
   }
 
-  private async send(batch: readonly Outgoing[]): Promise<void> {
+  private async send(selected: readonly Outgoing[]): Promise<void> {
+    const { newer, refusal } = this.deps
+    const batch = this.withoutSuperseded(selected)
+    if (batch.length === 0) return
+    if (refusal !== null) throw refusal
     const producer = this.producer ?? (await this.takeOver())
     const unsent = batch.filter((item) => !this.deps.marks.has(item) && !this.deps.marks.has(item.first))
     this.skipped.alreadySent += batch.length - unsent.length
     if (unsent.length === 0) return
     await this.throttle(unsent.length)
-    for (const part of this.planner.split(unsent)) if (this.rejected === null) await this.commit(producer, part)
+    // Look again as late as possible, because the origin's producers keep writing.
+    await newer?.catchUp('latest')
+    for (const part of this.planner.split(this.withoutSuperseded(unsent)))
+      if (this.rejected === null) await this.commit(producer, part)
   }
 
   /**
@@ -258,13 +320,13 @@ class SendBackRun {
  * Builds the record to send. Its bytes are copied, because a view would keep the whole fetch response in memory,
  * including the records that were filtered out.
  */
-function outgoing({ letter, first }: Selected, origin: Origin): Outgoing {
+function outgoing({ letter, first }: Selected, { origin, newer }: RunDeps): Outgoing {
   const copy = (bytes: Uint8Array | null): Uint8Array | null => (bytes === null ? null : new Uint8Array(bytes))
   const { partition, offset, key, value, originPartition } = letter
   const headers = headersToSend(letter).map((header) => ({ key: header.key, value: copy(header.value) }))
   const target = originPartition !== null && originPartition < origin.partitions ? { partition: originPartition } : {}
   const record = { topic: origin.name, ...target, key: copy(key), value: copy(value), headers }
-  return { partition, offset, first, record }
+  return { partition, offset, first, version: newer && keyVersion(letter), record }
 }
 
 function explainError(error: unknown): unknown {

@@ -128,6 +128,16 @@ export interface SendBackOptions extends Omit<DeadLetterOptions, 'last'> {
   readonly origin: string
   /** Changes nothing, and returns what a real run would do. */
   readonly dryRun?: boolean | undefined
+  /**
+   * Sends the records even if several groups read the origin, which then all receive them again. Default false: such a
+   * call is refused.
+   */
+  readonly allGroups?: boolean | undefined
+  /**
+   * Sends a record to a compacted origin even if its key has a newer value, which it then replaces. Default false: such
+   * a record is skipped.
+   */
+  readonly overwrite?: boolean | undefined
   /** The maximum number of records per second. Default: no limit. */
   readonly rate?: number | undefined
   /**
@@ -146,19 +156,20 @@ export interface SendBackResult {
   readonly endOffsets: readonly number[]
   /**
    * Counts of the dead letters that match the filter but were not sent. `otherOrigin` counts those that match
-   * everything except `origin`.
+   * everything except `origin`, and `superseded` those whose key has a newer value in a compacted origin.
    */
   readonly skipped: {
     readonly alreadySent: number
     readonly noPayload: number
     readonly noOrigin: number
     readonly otherOrigin: number
+    readonly superseded: number
   }
   /** The dead letter that the origin rejected, at which the run stopped; null if the run is complete. */
   readonly rejected: (DeadLetterPosition & { readonly message: string; readonly fix: string }) | null
   /**
-   * Whether the origin is compacted, in which case a resent record overwrites any newer value of its key. Null if the
-   * caller may not describe the topic's configuration.
+   * Whether the origin is compacted. Null if the caller may not describe the topic's configuration, which only a call
+   * with `overwrite` accepts.
    */
   readonly compacted: boolean | null
   /**
@@ -171,4 +182,6 @@ export interface SendBackResult {
    * origin topic.
    */
   readonly uncheckedGroups: number
+  /** Whether a run needs the option `allGroups`, because several groups may receive the records again. */
+  readonly needsAllGroups: boolean
 }

@@ -344,11 +344,13 @@ test('the documented ACLs suffice, and nothing is sent without the permission to
   for (const operation of ['read', 'write', 'create'] as const) await allow('dead.sent-back', operation)
   await allow('dead.sent-back.', 'write', { resourceType: 'transactional-id', patternType: 'prefixed' })
   await allow('jobs', 'describe')
-  await expect(bob.deadLetters.sendBack('dead', { origin: 'jobs' })).rejects.toMatchObject({
+  await expect(bob.deadLetters.sendBack('dead', { origin: 'jobs' })).rejects.toThrow('--allow describe-configs')
+  const options = { origin: 'jobs', overwrite: true }
+  await expect(bob.deadLetters.sendBack('dead', options)).rejects.toMatchObject({
     codeName: 'TOPIC_AUTHORIZATION_FAILED',
   })
   await allow('jobs', 'write')
-  expect(await bob.deadLetters.sendBack('dead', { origin: 'jobs' })).toMatchObject({ sent: 1, compacted: null })
+  expect(await bob.deadLetters.sendBack('dead', options)).toMatchObject({ sent: 1, compacted: null })
 })
 
 test('a run that another one overtakes after its scan sends nothing twice', async () => {

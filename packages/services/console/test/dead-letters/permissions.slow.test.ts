@@ -26,6 +26,7 @@ beforeAll(async () => {
   const acl = { resourceType: 'topic', resourceName: 'orders', patternType: 'prefixed' } as const
   await cluster.client.admin.acls.create([
     { ...acl, principal: 'User:reader', operation: 'read' },
+    { ...acl, principal: 'User:reader', operation: 'describe-configs' },
     { ...acl, principal: 'User:viewer', operation: 'describe' },
     { ...acl, principal: 'User:reader', operation: 'create' },
     { ...acl, resourceType: 'transactional-id', principal: 'User:reader', operation: 'describe' },

@@ -56,7 +56,7 @@ export function choices({ name: topic, topicId }: Source, { cause, opened, isCom
 
 function dryRunForm(
   { topic, topicId }: Pick<SendBackJob, 'topic' | 'topicId'>,
-  { origin, cause, until, at, except = [] }: Selection,
+  { origin, cause, until, at, except = [], overwrite = false }: Selection,
   text: string,
 ): Markup {
   const fields = {
@@ -66,6 +66,7 @@ function dryRunForm(
     until,
     at: at && positionText(at),
     except: except.map(positionText).join(','),
+    ...(overwrite && { overwrite: 'on' }),
   }
   return html`<form method="post" action="${buildUrl(['dead-letters', topic, 'dry-run'])}" data-changes-nothing>
     ${Object.entries(fields).map(([name, value = '']) => html`<input type="hidden" name="${name}" value="${value}" />`)}
@@ -83,7 +84,7 @@ export function dryRunPart(job: SendBackJob | null, { visitor }: PageRequest): M
   const { topic, topicId, selection, result } = job
   const panel = {
     title: `Send ${selection.at === undefined ? 'this cause' : 'this record'} back to ${result.origin}`,
-    effect: describeEffect(result),
+    effect: describeEffect(result, selection),
     command: formatCommand(job),
     refusal: result.sent === 0 ? 'There is nothing to send back.' : null,
     action: {
@@ -91,18 +92,28 @@ export function dryRunPart(job: SendBackJob | null, { visitor }: PageRequest): M
       text: `Send ${pluralize(result.sent, 'record')} back`,
       fields: { id: topicId, run: job.id },
       asks: html`<p class="bar">
-        <label for="rate">Records per second</label>
-        <input id="rate" name="rate" type="number" min="1" max="999999999" placeholder="No limit" />
-      </p>`,
+          <label for="rate">Records per second</label>
+          <input id="rate" name="rate" type="number" min="1" max="999999999" placeholder="No limit" />
+        </p>
+        ${
+          result.needsAllGroups &&
+          html`<p>
+            <label><input type="checkbox" name="all-groups" required /> All groups may receive the records again</label>
+          </p>`
+        }`,
     },
     cancel: buildUrl(['dead-letters', topic], { cause: selection.cause }),
   }
-  return html`${dryRunTable(job, result)} ${rejection(job)} ${changePanel(panel, visitor)}`
+  const overwriting =
+    result.skipped.superseded > 0 &&
+    dryRunForm(job, { ...selection, overwrite: true }, 'Dry run that overwrites newer values')
+  return html`${dryRunTable(job, result)} ${overwriting} ${rejection(job)} ${changePanel(panel, visitor)}`
 }
 
 function dryRunTable({ startedMs, selection }: SendBackJob, { sent, skipped }: SendBackResult): Markup {
   const skips = [
     ['already sent back', skipped.alreadySent],
+    ['the key has a newer value', skipped.superseded],
     ['no payload', skipped.noPayload],
     ['no origin', skipped.noOrigin],
     ['other origin', skipped.otherOrigin],
@@ -125,7 +136,10 @@ function dryRunTable({ startedMs, selection }: SendBackJob, { sent, skipped }: S
   </table>`
 }
 
-function describeEffect({ origin, groups, uncheckedGroups, compacted }: SendBackResult): MarkupPart {
+function describeEffect(
+  { origin, groups, uncheckedGroups, compacted }: SendBackResult,
+  { overwrite = false }: Selection,
+): MarkupPart {
   const more = groups.length - MAX_GROUPS
   const names = [
     ...groups.slice(0, MAX_GROUPS).map((name) => beginning(name, MAX_NAME)),
@@ -134,16 +148,19 @@ function describeEffect({ origin, groups, uncheckedGroups, compacted }: SendBack
   return html`Every consumer of ${origin} receives the records
   again${names.length > 0 && `, including ${listText(names)}`}.
   ${uncheckedGroups > 0 && `${pluralize(uncheckedGroups, 'group')} could not be checked.`}
-  ${compacted === true && html`<span class="warn is">The topic is compacted: each record replaces any newer value of its key.</span>`}
+  ${overwrite && compacted === true && html`<span class="warn is">The topic is compacted: each record replaces any newer value of its key.</span>`}
   ${compacted === null && 'If the topic is compacted, each record replaces any newer value of its key.'}`
 }
 
-function formatCommand({ topic, selection: { origin, cause, until, at, except = [] } }: SendBackJob): string {
+function formatCommand({ topic, selection, result }: SendBackJob): string {
+  const { origin, cause, until, at, except = [], overwrite = false } = selection
   return [
     `millrace dead-letters send-back ${commandText(topic)} --origin ${commandText(origin)} --cause ${cause}`,
     ...(until === undefined ? [] : [`--until ${isoTime(until)}`]),
     ...(at === undefined ? [] : [`--at ${positionText(at)}`]),
     ...except.map((position) => `--except ${positionText(position)}`),
+    ...(overwrite ? ['--overwrite'] : []),
+    ...(result?.needsAllGroups === true ? ['--all-groups'] : []),
   ].join(' ')
 }
 

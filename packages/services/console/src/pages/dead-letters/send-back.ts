@@ -15,11 +15,11 @@ const MAX_RUNNING = 4
 const MAX_ENDED = 100
 
 /** The dead letters that a run sends back. */
-export interface Selection extends Pick<SendBackOptions, 'origin' | 'until' | 'at' | 'except'> {
+export interface Selection extends Pick<SendBackOptions, 'origin' | 'until' | 'at' | 'except' | 'overwrite'> {
   readonly cause: string
 }
 
-interface RunOptions extends Pick<SendBackOptions, 'dryRun' | 'rate' | 'endOffsets'> {
+interface RunOptions extends Pick<SendBackOptions, 'dryRun' | 'allGroups' | 'rate' | 'endOffsets'> {
   readonly topic: string
   readonly topicId: string
   readonly selection: Selection
@@ -111,8 +111,15 @@ const sendBack: Change = {
     if (running.some((other) => other.topicId === topicId))
       throw new PageError(409, `Records of ${topic} are already being sent back.`, 'Wait until that run completes.')
     if (running.length >= MAX_RUNNING) throw new PageError(503, 'Too many runs are in progress.', 'Try again later.')
-    const { endOffsets } = dryRun.result
-    const job = new SendBackJob(visitor, { topic, topicId, selection: dryRun.selection, rate, endOffsets })
+    const { endOffsets, needsAllGroups, origin } = dryRun.result
+    const allGroups = form['all-groups'] === 'on'
+    if (needsAllGroups && !allGroups)
+      throw new PageError(
+        409,
+        `Several groups read ${origin}.`,
+        'Nothing was sent. Confirm that all of them may receive the records again.',
+      )
+    const job = new SendBackJob(visitor, { topic, topicId, selection: dryRun.selection, allGroups, rate, endOffsets })
     runs.set(cluster, [...ended.slice(-MAX_ENDED), ...running, job])
     void job.ended.then(visitor.retain())
     await job.awaitBriefly()
@@ -138,6 +145,7 @@ function parseSelection({
   until = '',
   at = '',
   except = '',
+  overwrite = '',
 }: ChangeRequest['form']): Selection {
   if (origin === '' || !/^[\da-f]{8}$/.test(cause) || !/^\d*$/.test(until) || isoTime(Number(until)) === null)
     throw new PageError(400, 'The form does not select any dead letters.', 'Reload the page.')
@@ -147,6 +155,7 @@ function parseSelection({
     until: until === '' ? undefined : Number(until),
     at: at === '' ? undefined : parsePosition(at),
     except: except === '' ? undefined : except.split(',').map(parsePosition),
+    overwrite: overwrite === 'on',
   }
 }
 
