@@ -134,7 +134,10 @@ const LOSSY_JSON_FORMAT: PlainFormat<unknown> = {
  * throws for a value that JSON would lose, such as a `Map`, a `Set` or `NaN`. With `lossy`, the format is plain
  * `JSON.stringify` and `JSON.parse`.
  */
-export function json<T = unknown>(options?: { readonly lossy?: boolean }): PlainFormat<T> {
+export function json<T = unknown>(options?: {
+  /** Rounds large integers, and writes what JSON lacks as `JSON.stringify` does. Default false. */
+  readonly lossy?: boolean
+}): PlainFormat<T> {
   return (options?.lossy === true ? LOSSY_JSON_FORMAT : JSON_FORMAT) as PlainFormat<T>
 }
 
