@@ -78,11 +78,13 @@ export class NewerValues {
     if (key === null) return false
     const writes = this.writes.get(key) ?? []
     const range = this.ranges[originPartition ?? -1]
-    if (originOffset === null || range === undefined) return writes.some((write) => write.timestamp > timestamp)
+    // An offset beyond the end is from a topic that has been recreated since.
+    if (originOffset === null || range === undefined || originOffset >= range.end)
+      return writes.some((write) => write.timestamp > timestamp)
     const isNewer = (write: Write): boolean =>
       write.partition === originPartition ? write.offset > originOffset : write.timestamp > timestamp
     // If compaction has removed every record of the key, it was deleted, and its tombstone has expired since.
-    const isDeleted = writes.length === 0 && !isTombstone && range.start <= originOffset && originOffset < range.end
+    const isDeleted = writes.length === 0 && !isTombstone && range.start <= originOffset
     return isDeleted || writes.some(isNewer)
   }
 
