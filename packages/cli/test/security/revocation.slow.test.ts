@@ -76,7 +76,7 @@ async function reader(username: string, secret: string, mechanism: ScramMechanis
     await expect.poll(() => state.error, { timeout: 20_000 }).toContain('invalid credentials')
     expect(state.seen).not.toContain(`secret from ${username}`)
   }
-  return { receives, isCutOff }
+  return { state, receives, isCutOff }
 }
 
 /** Logs in to the console, and returns a function that reports the status of a page. */
@@ -126,6 +126,7 @@ it('a password is rotated without an outage by way of the other mechanism', asyn
   await user(['add', 'app'], 'new')
   await before.isCutOff()
   await after.receives('after the rotation')
+  expect(after.state.error).toBe('')
 })
 
 it('administrators can change and remove their own password', async () => {

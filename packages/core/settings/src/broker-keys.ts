@@ -95,16 +95,6 @@ const OWN: Readonly<Record<string, Declared>> = {
     '600000',
     'The idle timeout after which a client connection is closed. A negative value disables the timeout.',
   ],
-  'console.allow.http': [
-    boolean,
-    'false',
-    'Starts the console on a network address even if it would receive passwords without TLS, as behind a proxy that terminates HTTPS.',
-  ],
-  'console.listener': [
-    text,
-    null,
-    'The address (host:port) of the web console. Disabled by default. It uses the security protocol of http.listener: users authenticate with their credentials for that listener and are authorized by ACLs. Without authentication, the console is read-only and open to anyone who can reach it.',
-  ],
   'controlled.shutdown.timeout.ms': [
     int({ min: 0 }),
     '30000',

@@ -1,5 +1,5 @@
 import { LOG_LEVELS, parseLogLevel } from './log-levels.ts'
-import { boolean, type Declared, text, type ValueRule } from './value-rules.ts'
+import { boolean, text, type Declared, type ValueRule } from './value-rules.ts'
 
 const logLevel: ValueRule = {
   type: 'string',
@@ -18,6 +18,16 @@ export const OPERATOR_KEYS: Readonly<Record<string, Declared>> = {
     null,
     'A readable name for the cluster, which the console and the commands show. The cluster ID remains its identity.',
     'dynamic',
+  ],
+  'console.allow.http': [
+    boolean,
+    'false',
+    'Starts the console on a network address even if it would receive passwords without TLS, as behind a proxy that terminates HTTPS.',
+  ],
+  'console.listener': [
+    text,
+    null,
+    'The address (host:port) of the web console. Disabled by default. It uses the security protocol of http.listener: users authenticate with their credentials for that listener and are authorized by ACLs. Without authentication, the console is read-only and open to anyone who can reach it.',
   ],
   'log.level': [
     logLevel,

@@ -3,6 +3,7 @@ import { clearTimeout, setImmediate, setTimeout } from 'node:timers'
 import { createServer, type Server, type TLSSocket, type TlsOptions } from 'node:tls'
 import type { RateLimitedLog } from '@millrace/base'
 import { closeAfterFailure } from './handshake-failures.ts'
+import { allowPartialTrustChain } from './key-files.ts'
 import type { KeyWatch } from './key-watch.ts'
 
 /** The limits for the handshakes of one listener. */
@@ -40,14 +41,6 @@ interface HandshakeDeps {
   readonly log: RateLimitedLog
   readonly limits: HandshakeLimits
   readonly options: TlsOptions
-}
-
-type ServerWithContext = Server & { readonly _sharedCreds?: { context: { setAllowPartialTrustChain?(): void } } }
-
-/** Applies the option of this name, which Node's server does not pass on to its context. */
-export function allowPartialTrustChain(server: Server): void {
-  const { _sharedCreds: credentials } = server as ServerWithContext
-  credentials?.context.setAllowPartialTrustChain?.()
 }
 
 interface Unfinished {

@@ -1,6 +1,6 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
-import { type SecureContextOptions, getCiphers } from 'node:tls'
+import { type SecureContextOptions, type Server, getCiphers } from 'node:tls'
 import { commandText, MillraceError, type NamedValue, pemText, type TlsSettings, type TlsStore } from '@millrace/base'
 import { derCertificate, readPkcs12 } from '@millrace/certificates'
 
@@ -216,4 +216,12 @@ function openSslCipher(name: string): string | null {
     .replaceAll('_', '-')
   const cipher = name.startsWith('TLS_AES_') || name.startsWith('TLS_CHACHA20_') ? name : plain
   return getCiphers().includes(cipher.toLowerCase()) ? cipher : null
+}
+
+type ServerWithContext = Server & { readonly _sharedCreds?: { context: { setAllowPartialTrustChain?(): void } } }
+
+/** Applies the option of this name, which Node's server does not pass on to its context. */
+export function allowPartialTrustChain(server: Server): void {
+  const { _sharedCreds: credentials } = server as ServerWithContext
+  credentials?.context.setAllowPartialTrustChain?.()
 }

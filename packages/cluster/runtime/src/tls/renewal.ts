@@ -3,8 +3,7 @@ import { duplexPair } from 'node:stream'
 import { connect, createServer, type TLSSocket } from 'node:tls'
 import type { NodeCertificates } from '@millrace/base'
 import { formatSubject } from '@millrace/certificates'
-import { allowPartialTrustChain } from './handshakes.ts'
-import type { KeyMaterial } from './key-files.ts'
+import { allowPartialTrustChain, type KeyMaterial } from './key-files.ts'
 
 /**
  * Returns why peers would reject the new keys, or null if they are safe to use. A node must not replace a working

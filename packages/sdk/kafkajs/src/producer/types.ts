@@ -18,7 +18,7 @@ export type LegacyPartitioner = ICustomPartitioner
 
 /** The options of `kafka.producer`. Times are milliseconds. */
 export interface ProducerConfig {
-  /** Prevents duplicates from retries. By default, all sends with `acks: -1` are idempotent. True rejects other `acks`. */
+  /** Prevents duplicates from retries. Default: on for sends with `acks: -1`. True rejects other `acks`. */
   idempotent?: boolean
   /** Enables `transaction`. */
   transactionalId?: string

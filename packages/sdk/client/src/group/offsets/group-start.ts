@@ -33,7 +33,7 @@ export function isStartMark(metadata: string): boolean {
   return MARK.test(metadata)
 }
 
-/** Decides where a group starts in a partition without a committed offset, and records the facts for that in commits. */
+/** Decides where a group starts in a partition without a committed offset, and records its start in commits. */
 export class GroupStart {
   /** What the committed offsets say, by `topicKey`. A topic that is not in this map has no commits. */
   private readonly committed = new Map<string, Origin>()
