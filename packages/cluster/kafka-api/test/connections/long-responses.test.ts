@@ -9,7 +9,7 @@ import { type Harness, harness, type TestClient } from '../harness.ts'
 const AUTHORIZER = { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' }
 
 function cluster(properties: Record<string, string> = {}): Harness {
-  const made = harness({ properties })
+  const made = harness({ properties: { 'authorizer.class.name': '', ...properties } })
   const { image } = made.broker
   image.addBroker(2)
   image.addBroker(3, { fenced: true })
