@@ -48,7 +48,7 @@ export const RESTORE_BUGS: readonly PlantedBug[] = [
     ]),
     bug('a restore ends before the logs are loaded', [
       WORKER,
-      '(replica.copied.committedEnd ?? -1) >= log.endOffset',
+      '(replica.copied.committedEnd ?? -1) >= this.endOf(point, log, replica)',
       'true',
     ]),
   ].map((planted) => rare('restores', planted)),
