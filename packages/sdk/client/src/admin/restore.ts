@@ -5,6 +5,7 @@ import { namedArguments, limits, OPTIONS } from './arguments.ts'
 import { lowestBroker } from './backup.ts'
 import type { AdminCall, CallOptions } from './calls.ts'
 import { unwrapOne } from './outcomes.ts'
+import { awaitPromptResults } from './topic-deletion.ts'
 import { describeTopics, type TopicRef } from './topics.ts'
 import { callback } from '../options.ts'
 
@@ -342,7 +343,9 @@ export async function deleteWithoutBackup(call: AdminCall, topic: TopicRef): Pro
   const connection = await call.retry('delete a topic', async () => call.connection(await lowestBroker(call)))
   if (!connection.supports(RestoreClusterApi) || connection.version(RestoreClusterApi) < UNDELETE_SINCE) return false
   const { name, topicId } = unwrapOne(await describeTopics(call, [topic]))
-  return (await runRestore(call, 'delete', { topic: name, topicId, force: true })).problem === null
+  const { problem } = await runRestore(call, 'delete', { topic: name, topicId, force: true })
+  await awaitPromptResults(call, call.cluster.refresh([name]))
+  return problem === null
 }
 
 async function pollRestore(

@@ -139,7 +139,7 @@ async function fetchTopicIds(call: AdminCall, names: readonly string[]): Promise
 }
 
 /** Waits for the responses for at most `LATER_RESPONSES_MS`, so that a stalled broker does not block the call. */
-function awaitPromptResults({ cluster: { world } }: AdminCall, results: Promise<unknown>): Promise<void> {
+export function awaitPromptResults({ cluster: { world } }: AdminCall, results: Promise<unknown>): Promise<void> {
   return new Promise((resolve) => {
     const timer = afterPendingIo(world, LATER_RESPONSES_MS, resolve)
     const settled = (): void => {
