@@ -98,8 +98,8 @@ export function isQueueDeadLetterTopic(topic: string): boolean {
 }
 
 /**
- * Whether a topic holds scheduled, undeliverable, retried or failed records. Subscription patterns never match such topics,
- * because their records are undelivered or belong to a single group.
+ * Whether a topic holds scheduled, undeliverable, retried or failed records. Subscription patterns never match such
+ * topics, because their records are undelivered or belong to a single group.
  */
 export function isDeliveryTopic(topic: string): boolean {
   return [SCHEDULE_PREFIX, UNDELIVERABLE_PREFIX, RETRY_PREFIX, DEAD_LETTER_PREFIX].some((prefix) =>

@@ -57,7 +57,7 @@ it('a snapshot keeps what private fields showed, and the identity of unchanged o
 })
 
 it.each(['before', 'after'])('a record can be changed %s its format has loaded its schema', async (when) => {
-  const format = { ...json<Order>(), prepareEncode: () => Promise.resolve() }
+  const format = { ...json<Order>({ lossy: true }), prepareEncode: () => Promise.resolve() }
   const encoder = new RecordEncoder<Buffer, Order>({ value: format }, { hasCustomPartitioner: true })
   const [key, value] = [Buffer.from('a'), new Order()]
   const encoding = encoder.encode({ topic: 'orders', key, value, headers: { id: key } })

@@ -20,8 +20,8 @@ export function asInTasks<T>(format: Format<T>): Format<T> {
 }
 
 /**
- * A faster equivalent of `PLAIN_JSON` for small values, for which `JSON.parse` and `JSON.stringify` would take much of a
- * task's time. An instance specializes itself for the field names that it sees, so each topic and store has its own.
+ * A faster equivalent of `PLAIN_JSON` for small values, for which `JSON.parse` and `JSON.stringify` would take much of
+ * a task's time. An instance specializes itself for the field names that it sees, so each topic and store has its own.
  */
 export class SmallJson implements PlainFormat<unknown> {
   private readonly readers: Read[] = []
