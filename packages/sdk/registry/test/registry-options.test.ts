@@ -61,7 +61,7 @@ test('the registry is verified with the CA of the cluster, under its own name, u
   await using cluster = await createTestCluster({ users: {} })
   const file = { ...cluster.clientProperties, 'schema.registry.url': URL }
   const ca = expect.stringContaining('BEGIN CERTIFICATE')
-  expect(registryServers(await registryOptions(file))[0]?.tls).toEqual({ ca })
+  expect(registryServers(await registryOptions(file))[0]?.tls).toEqual({ ca, allowPartialTrustChain: true })
   const own = await registryOptions({ ...file, 'schema.registry.ssl.enabled.protocols': 'TLSv1.3' })
   expect(registryServers(own)[0]?.tls).toEqual({ minVersion: 'TLSv1.3', maxVersion: 'TLSv1.3' })
   const connection = { tls: { ca: cluster.ca ?? '', servername: 'broker' } }

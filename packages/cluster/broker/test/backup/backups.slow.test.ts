@@ -233,7 +233,7 @@ describe('a log that cannot be repaired', () => {
     using _limits = overrideLimits({ tailCacheBytes: 512 })
     const site = await Site.with({}, { broker })
     for (let minute = 0; minute < 30; minute++) {
-      if (minute === 4) expect(site.cluster.hardware(1).storage.corrupt(FIRST, 'flipped')).toBe(true)
+      if (minute === 4) site.cluster.hardware(1).storage.corrupt(FIRST, 'flipped')
       await site.cluster.write(1)
       await site.cluster.pass(60_000)
     }

@@ -75,7 +75,7 @@ export function withSavedExtents(
   )
 }
 
-/** Returns the offset ranges that the restore point needs, the uploaded extents do not cover, and the log can supply. */
+/** Returns the offset ranges that the restore point needs, the uploaded extents lack, and the log can supply. */
 export function missingRanges(chain: readonly Extent[], note: LogSummary): LogRange[] {
   const { topicId, partition } = note
   const ranges: LogRange[] = []

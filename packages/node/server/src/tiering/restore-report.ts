@@ -31,8 +31,8 @@ export function restoredOffsets({ snapshot, topics }: RestorePlan): readonly Res
 }
 
 /**
- * Moves the offsets at the end of a restored log past its gap. Some clients commit only after a record, so Kafka's tools
- * would show the gap as lag. An offset with metadata stays, because the metadata may refer to it.
+ * Moves the offsets at the end of a restored log past its gap. Some clients commit only after a record, so Kafka's
+ * tools would show the gap as lag. An offset with metadata stays, because the metadata may refer to it.
  */
 export function offsetsAfterGaps(
   { snapshot, topics, point }: RestorePlan,

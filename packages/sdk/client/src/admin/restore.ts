@@ -165,7 +165,7 @@ export interface BackupVerification {
 export interface RestoredPartition {
   readonly partition: number
   readonly startOffset: number
-  /** The restored log end. Records from here on are lost. If the restore point has the topic, new records follow a gap. */
+  /** The restored log end. Records from here on are lost. New records follow an offset gap. */
   readonly endOffset: number
   /** The number of offsets at or above `endOffset` that are known to be lost. */
   readonly missing: number
