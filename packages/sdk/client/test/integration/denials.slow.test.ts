@@ -212,6 +212,18 @@ test('a worker keeps a job whose schema is denied, warns, and handles it at its 
   await expect.poll(() => attempts, LONG_WAIT).toEqual([1])
 })
 
+test('a consumer that may not create its dead letter topic handles nothing, and names the ACL', async () => {
+  const { name, client } = await reader()
+  const deadLetter = `dead-${name}`
+  await admin.acls.create([
+    { principal: `User:${name}`, resourceType: 'topic', resourceName: deadLetter, operation: 'write' },
+  ])
+  const handled: unknown[] = []
+  const running = client.consumer({ group: name, topics: [name] }).run({ deadLetter }, (record) => handled.push(record))
+  await expect(running).rejects.toThrow(`--topic ${deadLetter} --allow create`)
+  expect(handled).toEqual([])
+})
+
 test('a worker that may not write its dead letter keeps the job, and names each missing ACL', async () => {
   const { name, client, warnings } = await reader()
   const topic = `__dead.${name}`

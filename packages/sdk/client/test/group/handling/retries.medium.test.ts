@@ -1,5 +1,5 @@
 import { ErrorCode } from '@millrace/base'
-import { MetadataApi, ProduceApi } from '@millrace/protocol'
+import { ProduceApi } from '@millrace/protocol'
 import { encodeBatch } from '@millrace/records'
 import { describe, expect, it } from 'vitest'
 import { type ConsumedRecord, json, NonRetriableError, text } from '../../../src/index.ts'
@@ -202,39 +202,6 @@ describe('a dead-letter topic', () => {
     })
     expect(handled).toBe(2)
     expect(at.cluster.values(DEAD)).toEqual(['{"id":1}', 'no JSON'])
-  })
-
-  it('is created at the start if the cluster creates topics by itself', async () => {
-    await using at = await scene()
-    fill(at.cluster, ['a1'])
-    at.cluster.script(
-      MetadataApi,
-      ({ request }) => {
-        if (request.allowAutoTopicCreation && request.topics?.[0]?.name === 'new.dead') at.cluster.topic('new.dead')
-        return 'pass'
-      },
-      Infinity,
-    )
-    const consumer = at.cluster.client().consumer(options)
-    const running = consumer.run({ deadLetter: 'new.dead' }, () => {
-      throw new Error('no such customer')
-    })
-    await expect.poll(() => at.group.committed.get(`${TOPIC}/0`)).toBe(1)
-    await consumer.close()
-    await running
-    expect(at.cluster.values('new.dead')).toEqual(['a1'])
-  })
-
-  it('must exist when the consumer starts', async () => {
-    await using at = await scene()
-    fill(at.cluster, ['a1'])
-    const handler = (): never => expect.fail('nothing is handled')
-    at.cluster.time.hurry()
-    const running = at.cluster.client().consumer(options).run({ deadLetter: 'nowhere' }, handler)
-    await expect(running).rejects.toMatchObject({
-      codeName: 'UNKNOWN_TOPIC_OR_PARTITION',
-      fix: expect.stringContaining('Create the topic first'),
-    })
   })
 
   it.each(['ends', 'outlasts the assignment'])('does not stop the consumer in an outage that %s', async (end) => {
