@@ -5,6 +5,8 @@ import type { RunReport } from '../run/report.ts'
 import { Simulation } from '../run/simulation.ts'
 import type { SimulatedCluster } from './user-workload.ts'
 
+const WORKLOAD_LIMIT_US = 600_000_000
+
 /** Options of `simulate`. */
 export interface SimulateOptions {
   /** All random choices depend on the seed: the same seed and code give exactly the same run. */
@@ -16,9 +18,9 @@ export interface SimulateOptions {
   /** Settings for every node, under their Kafka names. They override the random settings derived from the seed. */
   readonly properties?: Readonly<Record<string, string>>
   /**
-   * The workload to run in virtual time, from node startup until after the faults have ended. The workload may use
-   * promises, but any use of real clocks, timers, random numbers or sockets throws. If the returned promise rejects,
-   * the error is reported as the run's violation.
+   * The workload to run in virtual time, from node startup until at most ten minutes after the faults have ended. The
+   * workload may use promises, but any use of real clocks, timers, random numbers or sockets throws. If the returned
+   * promise rejects, the error is reported as the run's violation.
    */
   readonly workload: (cluster: SimulatedCluster) => Promise<void>
 }
@@ -34,7 +36,7 @@ export function simulate({
   properties = {},
   workload,
 }: SimulateOptions): Promise<RunReport> {
-  const plan = planFor(seed, nodes, faults)
+  const plan = { ...planFor(seed, nodes, faults), workloadLimitUs: WORKLOAD_LIMIT_US }
   return new Simulation({ ...plan, properties: { ...plan.properties, ...properties } }, workload).run(60)
 }
 

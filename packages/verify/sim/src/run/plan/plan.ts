@@ -183,6 +183,8 @@ export interface Plan {
   readonly foreign?: readonly ForeignFile[]
   /** The virtual time at which fault injection ends. */
   readonly horizonUs: number
+  /** How long the workload may still run after the faults, if not as long as the scenario allows. */
+  readonly workloadLimitUs?: number
   readonly acts: readonly Action[]
   /** Whether the cluster mirrors one of its own topics, and cuts over to the mirror. */
   readonly isMoving?: true
