@@ -150,6 +150,8 @@ export interface FetchState {
   readonly highWatermark: number
   readonly lastStableOffset: number
   readonly logStart: number
+  /** The offset at which reads with this isolation level stop. Absent if nothing may be read. */
+  readonly readableEnd?: number
   /**
    * The estimated number of readable bytes. It is 0 only if there are no records or they are still being downloaded.
    */

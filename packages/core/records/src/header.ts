@@ -21,6 +21,8 @@ const LOG_APPEND_BIT = 0x08
 const TRANSACTIONAL_BIT = 0x10
 const CONTROL_BIT = 0x20
 const DELETE_HORIZON_BIT = 0x40
+/** Millrace's own attribute. It is in the upper byte, which Kafka does not use and its clients ignore. */
+const SCHEDULED_DELIVERY_BIT = 0x4000
 const CODEC_BITS = 0x07
 const CODECS: readonly Codec[] = ['none', 'gzip', 'snappy', 'lz4', 'zstd']
 
@@ -71,6 +73,11 @@ export function isControl(bytes: Uint8Array, at: number): boolean {
 export function hasDeleteHorizon(bytes: Uint8Array, at: number): boolean {
   return ((bytes[at + 22] as number) & DELETE_HORIZON_BIT) !== 0
 }
+/** Whether the scheduler wrote the batch to its target, in a transaction. */
+export function isScheduledDelivery(bytes: Uint8Array, at: number): boolean {
+  return (attributes(bytes, at) & SCHEDULED_DELIVERY_BIT) !== 0 && isTransactional(bytes, at)
+}
+
 /** Offset of the last record (before compaction) minus the base offset. */
 export function lastOffsetDelta(bytes: Uint8Array, at: number): number {
   return readInt32(bytes, at + 23)
@@ -151,6 +158,12 @@ export function clearLogAppendTime(bytes: Uint8Array, at: number): void {
 export function clearDeleteHorizon(bytes: Uint8Array, at: number): void {
   clearBit(bytes, at, DELETE_HORIZON_BIT)
 }
+/** Inverts `isScheduledDelivery` of a transactional batch, and updates the CRC. */
+export function toggleScheduledDelivery(bytes: Uint8Array, at: number): void {
+  writeInt16(bytes, at + 21, attributes(bytes, at) ^ SCHEDULED_DELIVERY_BIT)
+  writeInt32(bytes, at + 17, computeCrc(bytes, at))
+}
+
 /** Marks the batch as uncompressed, and updates the CRC. Its records section must be empty. */
 export function clearCodec(bytes: Uint8Array, at: number): void {
   clearBit(bytes, at, CODEC_BITS)

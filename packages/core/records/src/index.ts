@@ -21,6 +21,8 @@ export {
   BATCH_HEADER_BYTES,
   batchBytes,
   clearDeleteHorizon,
+  isScheduledDelivery,
+  toggleScheduledDelivery,
   clearLogAppendTime,
   clearProducer,
   codec,

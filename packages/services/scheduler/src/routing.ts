@@ -47,7 +47,7 @@ const MAX_MESSAGE = 2_000
  * record. If a broker has already rejected the record, `rejection` is the error message.
  *
  * Checking the settings in advance avoids aborting a transaction. After an abort, the transaction's other records are
- * sent again, and `read_uncommitted` consumers see them twice.
+ * sent again, and `read_uncommitted` consumers of Apache Kafka see them twice.
  */
 export function route(waiting: BatchRecord, context: RoutingContext, rejection: string | null = null): Routed {
   const { target, limits, nowMs } = context

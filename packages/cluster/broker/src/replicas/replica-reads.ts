@@ -15,6 +15,7 @@ import type {
   TierBoundary,
 } from '../types.ts'
 import type { ReplicaState } from './replica-state.ts'
+import { ScheduledDeliveries } from './scheduled-deliveries.ts'
 
 type Found = (error: ErrorCode, hit: TimestampHit | null) => void
 
@@ -27,6 +28,7 @@ export class ReplicaReads {
   private readonly counters: BrokerCounters
   private readonly outOfRangeCheck: OutOfRangeCheck
   private readonly remote: RemoteReads | null
+  private readonly deliveries = new ScheduledDeliveries()
 
   constructor(
     { world, counters }: { world: World; counters: BrokerCounters },
@@ -48,7 +50,7 @@ export class ReplicaReads {
     const logStart = reportedStart(replica)
     const first = machine.role === 'leader' ? logStart : localStart(replica)
     const lastStableOffset = readableEnd(replica, 1)
-    const end = limits.isolation === 1 ? lastStableOffset : highWatermark
+    const end = limits.isolation === 1 ? lastStableOffset : this.deliveries.readableEnd(replica)
     const preferredReplica = preferredReadReplica(replica, offset, limits)
     const elsewhere = preferredReplica >= 0
     const { lastFetchedEpoch = -1 } = limits
@@ -70,6 +72,7 @@ export class ReplicaReads {
       highWatermark,
       lastStableOffset,
       logStart,
+      readableEnd: end,
       availableBytes:
         idle || offset >= end || limits.offsetsOnly === true ? 0 : this.availableBytes(replica, offset, end),
       diverging,
@@ -102,6 +105,10 @@ export class ReplicaReads {
   read(replica: ReadReplica, offset: number, limits: ReadLimits, done: Done<ReplicaSlice>): ReplicaSlice | null {
     if (isRemote(replica, offset)) return this.readRemote(replica, offset, limits, done)
     const { maxBytes, memory, isolation } = limits
+    const served = (slice: LogSlice): ReplicaSlice =>
+      this.countFetched(
+        isolation === 1 ? withAborted(replica, offset, slice) : this.deliveries.filter(replica, offset, slice),
+      )
     const callback: Done<LogSlice> = (error, late) => {
       // Local retention deleted this offset during the read, so retry from the remote tier. Do so even if the read
       // succeeded, because the replica can no longer tell which of these records were aborted.
@@ -109,8 +116,7 @@ export class ReplicaReads {
         replica.touch()
         return done(null, pendingSlice(offset))
       }
-      if (error === null)
-        return done(null, this.countFetched(isolation === 1 ? withAborted(replica, offset, late) : late))
+      if (error === null) return done(null, served(late))
       this.readFailed(replica, error)
       done(error, late)
     }
@@ -122,7 +128,7 @@ export class ReplicaReads {
     }
     let ended = callback
     const slice = log.read(offset, maxBytes, end, (error, late) => ended(error, late), memory)
-    if (slice !== null) return this.countFetched(isolation === 1 ? withAborted(replica, offset, slice) : slice)
+    if (slice !== null) return served(slice)
     ended = directory.failOnStall(callback)
     return null
   }
@@ -130,7 +136,7 @@ export class ReplicaReads {
   private readRemote(
     replica: ReadReplica,
     offset: number,
-    { maxBytes, memory }: ReadLimits,
+    { maxBytes, memory, isolation }: ReadLimits,
     done: Done<ReplicaSlice>,
   ): ReplicaSlice | null {
     const { remote } = this
@@ -146,10 +152,12 @@ export class ReplicaReads {
       this.world.timers.after(0, () => done(error, pendingSlice(offset)))
       return null
     }
+    const served = (slice: ReplicaSlice): ReplicaSlice =>
+      this.countFetched(isolation === 1 || slice.bytes === 0 ? slice : this.deliveries.filter(replica, offset, slice))
     const slice = remote.reader.read(remote.remoteLog(replica), { offset, maxBytes, memory }, (error, late) =>
-      done(error, this.countFetched(late)),
+      done(error, served(late)),
     )
-    return slice === null ? null : this.countFetched(slice)
+    return slice === null ? null : served(slice)
   }
 
   private countFetched(slice: ReplicaSlice): ReplicaSlice {

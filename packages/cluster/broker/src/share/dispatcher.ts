@@ -98,9 +98,7 @@ export class Dispatcher implements WriterOwner {
     this.replicaRevision = replicaRevision
     if (settings !== this.settings) this.configure(settings)
     const limits = { maxBytes: 0, currentLeaderEpoch: leaderEpoch, isolation: settings.isolation, offsetsOnly: true }
-    const { highWatermark, lastStableOffset, isClosed } = replica.fetchState(start, limits)
-    const end = settings.isolation === 1 ? lastStableOffset : highWatermark
-    this.readableEnd = isClosed === true ? 0 : end
+    this.readableEnd = replica.fetchState(start, limits).readableEnd ?? 0
     this.machine.advanceLogStart(start)
     if (this.machine.revision !== revision) this.changed()
     return ErrorCode.NONE

@@ -1,4 +1,5 @@
 import {
+  scheduleTarget,
   ErrorCode,
   errorName,
   type Uuid,
@@ -8,7 +9,7 @@ import {
   topicNameProblem,
 } from '@millrace/base'
 import type { ProduceRequest, ProduceResponse } from '@millrace/protocol'
-import { isTransactional, leaderEpoch } from '@millrace/records'
+import { isScheduledDelivery, toggleScheduledDelivery, isTransactional, leaderEpoch } from '@millrace/records'
 import type { AppendCallback, Replica } from '@millrace/broker'
 import { findEndpoints } from '../cluster/endpoints.ts'
 import type { RequestedTopic } from '../cluster/new-partitions.ts'
@@ -309,6 +310,9 @@ class PendingProduce extends Deadline {
       if (acks === 0) this.countDown()
       return
     }
+    // The scheduler's transactional ID is the name of its schedule topic.
+    const isDelivery = scheduleTarget(transactionalId) !== null && replica.topic !== transactionalId
+    if (isScheduledDelivery(batch, 0) !== isDelivery) toggleScheduledDelivery(batch, 0)
     const raisesEpoch = this.exchange.version >= BUMPS_EPOCH_SINCE
     const transaction = { transactionalId, raisesEpoch, ...(isSerial && { isSerial }) }
     // Treat acks=0 as acks=1, so that the request stays open while the batch waits for the transaction coordinator.

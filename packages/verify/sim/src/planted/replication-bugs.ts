@@ -80,7 +80,7 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
     'consumers read above the watermark',
     [
       'cluster/broker/src/replicas/replica-reads.ts',
-      'const end = limits.isolation === 1 ? lastStableOffset : highWatermark',
+      'const end = limits.isolation === 1 ? lastStableOffset : this.deliveries.readableEnd(replica)',
       'const end = log.endOffset',
     ],
     [
