@@ -22,7 +22,6 @@ import { HealthMonitor } from './health/health-monitor.ts'
 import { IgnoredSettings } from './ignored-settings.ts'
 import type { BrokerInspection } from './inspection.ts'
 import { LagService } from './lag/lag-service.ts'
-import { LogStarts } from './lag/log-starts.ts'
 import { CurrentShareOffsets } from './lag/share-offsets.ts'
 import type { GroupLags } from './lag/types.ts'
 import { Lifecycle } from './lifecycle.ts'
@@ -189,7 +188,6 @@ class BrokerNode implements Broker, BrokerInspection {
       controller: membership,
       requests,
       replicas,
-      logStarts: new LogStarts({ world, config, membership, slots }),
       producerIds,
       ledgers,
       rebalanced,

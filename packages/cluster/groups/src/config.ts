@@ -13,11 +13,6 @@ export interface GroupsConfig {
   readonly maxMetadataBytes: number
   /** `offsets.retention.minutes`, in milliseconds. */
   readonly offsetsRetentionMs: number
-  /**
-   * Returns a partition's log start offset, or a lower offset if it is unknown. If given, an offset outlasts its
-   * retention period until the log starts after it.
-   */
-  readonly logStartOf?: (topicId: Uuid, partition: number) => number
   /** `offsets.retention.check.interval.ms` */
   readonly offsetsCheckMs: number
   /** `group.consumer.*`: the settings of consumer groups (KIP-848). */

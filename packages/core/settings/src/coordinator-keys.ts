@@ -116,8 +116,8 @@ export const COORDINATOR_KEYS: Readonly<Record<string, Declared>> = {
   ],
   'offsets.retention.minutes': [
     int({ min: 1 }),
-    '10080',
-    'The retention period of committed offsets, measured from when the group stops using them. If it is not set, an offset also stays until the record that it points to is deleted.',
+    '2147483647',
+    'The retention period of committed offsets, measured from when the group stops using them. By default, they last as long as their topic.',
   ],
   'offsets.topic.num.partitions': [
     int({ min: 1 }),

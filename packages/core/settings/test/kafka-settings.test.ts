@@ -58,7 +58,8 @@ const OTHER_DEFAULTS: Readonly<Record<string, string>> = {
   'group.consumer.min.heartbeat.interval.ms': '3000',
   'consumer.heartbeat.interval.ms': '3000',
   'log.dir': '/tmp/millrace',
-  // Kafka's defaults lose records with one disk, and write dead letters that cannot be sent back.
+  // With Kafka's defaults, a lost disk loses records, a stopped group its offsets, and a dead letter its content.
+  'offsets.retention.minutes': '2147483647',
   'default.replication.factor': '3',
   'errors.deadletterqueue.copy.record.enable': 'true',
 }

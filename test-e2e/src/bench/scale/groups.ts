@@ -199,7 +199,6 @@ class Node {
       shareStates: undefined as never,
       serving: () => true,
       rebalanced: () => {},
-      logStarts: { of: () => 0, end: () => {} },
     })
     this.follow((changes) => (changes.all = true))
     this.cpuMs = this.longestCallbackMs = 0

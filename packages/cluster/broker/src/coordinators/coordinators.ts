@@ -17,7 +17,6 @@ import type { Transactions } from '../transactions/types.ts'
 import type { Replicas } from '../types.ts'
 import { GroupCoordinator } from './groups/group-coordinator.ts'
 import type { BrokerRequests } from './runtime/broker-requests.ts'
-import type { LogStarts } from '../lag/log-starts.ts'
 import type { CoordinatedReplica } from './runtime/coordinated-replica.ts'
 import type { CoordinatorBroker } from './runtime/coordinator-runtime.ts'
 import { ShareCoordinator } from './share/share-coordinator.ts'
@@ -28,7 +27,6 @@ interface CoordinatorsDeps {
   readonly controller: Membership
   readonly requests: BrokerRequests
   readonly replicas: Replicas
-  readonly logStarts: LogStarts
   readonly producerIds: ProducerIdBlocks
   readonly ledgers: StateLedgers
   readonly rebalanced: (rebalance: Rebalance) => void
@@ -47,8 +45,7 @@ export class Coordinators {
   readonly verifier: TransactionVerifier
   readonly hanging: HangingTransactions
 
-  constructor(env: BrokerEnv, deps: CoordinatorsDeps) {
-    const { controller, requests, replicas, logStarts, producerIds, ledgers, rebalanced } = deps
+  constructor(env: BrokerEnv, { controller, requests, replicas, producerIds, ledgers, rebalanced }: CoordinatorsDeps) {
     const { world, config } = env
     const { image } = controller
     const serving = (): boolean => controller.serving()
@@ -59,7 +56,7 @@ export class Coordinators {
     const deadLetters = new DeadLetterWriter({ world, config, image, controller, serving, replicas, requests })
     this.sharePartitions = new LeaderSharePartitions({ world, config, image, replicas, states, deadLetters })
 
-    this.groups = new GroupCoordinator({ ...broker, shareStates: states, logStarts, rebalanced })
+    this.groups = new GroupCoordinator({ ...broker, shareStates: states, rebalanced })
 
     const endTransactions: Transactions['writeMarkers'] = (request, respond) =>
       writeMarkers({ replicas, groups: this.groups }, request, respond)

@@ -135,16 +135,8 @@ export class OffsetExpiry {
     if (since === null) return 'kept'
     const sinceMs = since(commit)
     if (sinceMs === Infinity && commit.expireMs === -1) return 'unread'
-    if (!this.isExpired(commit, sinceMs, clocks.earliestMs) || this.isInLog(commit)) return 'kept'
+    if (!this.isExpired(commit, sinceMs, clocks.earliestMs)) return 'kept'
     return this.isExpired(commit, sinceMs, this.loadedAt.wallMs) ? 'dated' : 'removed'
-  }
-
-  /** Whether a consumer could still continue at the offset, and nobody has asked for it to expire sooner. */
-  private isInLog({ topic, partition, offset, expireMs }: Commit): boolean {
-    const { config, topics } = this.registry.context
-    const topicId = topics.byName(topic)?.id
-    if (config.logStartOf === undefined || topicId === undefined || expireMs !== -1) return false
-    return offset >= config.logStartOf(topicId, partition)
   }
 
   /**

@@ -238,20 +238,6 @@ describe('offsets expire', () => {
     expect(harness.fetch()).toEqual({ 't:0': 1 })
   })
 
-  test('without a configured retention: only after the log has passed the offset', () => {
-    let logStart = 5
-    const harness = new ShardHarness({ logStartOf: () => logStart })
-    harness.topics.set('t', 2)
-    harness.commit({ 't:0': 4, 't:1': 5 })
-    harness.advance(WEEK_MS - CHECK_MS)
-    expect(harness.fetch()).toEqual({ 't:0': 4, 't:1': 5 })
-    harness.advance(WEEK_MS)
-    expect(harness.fetch()).toEqual({ 't:1': 5 })
-    logStart = 6
-    harness.advance(CHECK_MS)
-    expect(harness.state).toBe('none')
-  })
-
   test('not during a rebalance', () => {
     const harness = new ShardHarness({ offsetsRetentionMs: 20_000, offsetsCheckMs: 1000 })
     harness.commit({ 'u:0': 1 })

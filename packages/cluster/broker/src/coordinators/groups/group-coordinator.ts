@@ -24,7 +24,6 @@ import {
 import type { PartitionImage } from '@millrace/metadata'
 import type { ProducerIdentity } from '@millrace/transactions'
 import type { MetadataDelta } from '../../controller-link/metadata-delta.ts'
-import type { LogStarts } from '../../lag/log-starts.ts'
 import type { SharePartitionKey, ShareStates } from '../../share/types.ts'
 import type { ProducedTransaction, TransactionMarker } from '../../transactions/types.ts'
 import type { GroupCall, Groups, ListedGroups } from '../../types.ts'
@@ -38,7 +37,6 @@ import { ImageTopics } from './topics.ts'
 
 export interface GroupCoordinatorHost extends CoordinatorBroker {
   readonly shareStates: ShareStates
-  readonly logStarts: Pick<LogStarts, 'of' | 'end'>
   /** Called when a group completes a rebalance. */
   rebalanced(rebalance: Rebalance): void
 }
@@ -86,7 +84,6 @@ export class GroupCoordinator implements Groups {
         isAvailable: () => host.shareStates.isAvailable(),
         change: (round) => this.changeShareStates(round),
       },
-      (topicId, partition) => host.logStarts.of(topicId, partition),
     )
     this.host = host
     this.topics = new ImageTopics(() => host.image)
@@ -248,7 +245,6 @@ export class GroupCoordinator implements Groups {
 
   end(): void {
     this.runtime.end()
-    this.host.logStarts.end()
   }
 
   private topicsChanged(shard: LoadedShard, missing: readonly MissingPartitions[]): void {

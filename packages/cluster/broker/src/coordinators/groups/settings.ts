@@ -20,11 +20,7 @@ const MIN_SEGMENT_BYTES = 1024 * 1024
  * Reads the group settings from server.properties. Consumer group timeouts can also be changed dynamically,
  * cluster-wide or per group.
  */
-export function groupsConfig(
-  source: GroupSettingsSource,
-  states: ShareStateStore,
-  logStartOf: NonNullable<GroupsConfig['logStartOf']>,
-): GroupsConfig {
+export function groupsConfig(source: GroupSettingsSource, states: ShareStateStore): GroupsConfig {
   const { file: properties } = source
   const times = new GroupTimingCache(source, effectiveGroupTimes)
   const shareTimes = new GroupTimingCache(source, effectiveShareSettings)
@@ -39,7 +35,6 @@ export function groupsConfig(
     maxSize: number('group.max.size'),
     maxMetadataBytes: number('offset.metadata.max.bytes'),
     offsetsRetentionMs: Math.min(LONG_MAX, number('offsets.retention.minutes') * MINUTE_MS),
-    ...(!properties.has('offsets.retention.minutes') && { logStartOf }),
     offsetsCheckMs: number('offsets.retention.check.interval.ms'),
     consumer: {
       ...effectiveGroupTimes(NOTHING, properties),

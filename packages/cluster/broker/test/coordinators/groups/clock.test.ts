@@ -31,7 +31,7 @@ class Coordinated {
     const { world } = this
     const { config, image, controller, shareStates } = this.broker
     this.coordinator?.end()
-    const serving = { serving: () => true, rebalanced: () => {}, logStarts: { of: () => Infinity, end: () => {} } }
+    const serving = { serving: () => true, rebalanced: () => {} }
     this.coordinator = new GroupCoordinator({ world, config, image, controller, shareStates, ...serving })
     this.coordinator.replicaChanged(this.replica)
     world.time.pass(1000)

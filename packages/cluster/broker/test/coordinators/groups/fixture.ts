@@ -203,7 +203,6 @@ export class GroupFixture implements GroupCoordinatorHost {
   readonly coordinator: GroupCoordinator
   replica: TestReplica
   isServing = true
-  readonly logStarts = { of: () => 0, end: () => {} }
   readonly rebalances: Rebalance[] = []
 
   constructor() {

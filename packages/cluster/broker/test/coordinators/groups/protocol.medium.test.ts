@@ -41,7 +41,6 @@ function setup(properties: Readonly<Record<string, string>> = {}): Setup {
     shareStates: broker.shareStates,
     serving: () => true,
     rebalanced: () => {},
-    logStarts: { of: () => 0, end: () => {} },
   })
   broker.groups = coordinator
   const replica = new TestReplica(world, broker.image.addTopic(OFFSETS_TOPIC, [{}]), 0)

@@ -6,7 +6,6 @@ it('a minimal session timeout above the maximum leaves one valid value', () => {
   const config = groupsConfig(
     { file, nodeId: 1, image: { configs: () => new Map() } },
     { isAvailable: () => false, change: () => {} },
-    () => 0,
   )
   expect(config).toMatchObject({ minSessionTimeoutMs: 1_900_000, maxSessionTimeoutMs: 1_900_000 })
 })
