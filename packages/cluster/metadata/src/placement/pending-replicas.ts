@@ -1,7 +1,7 @@
 // The default replication is three replicas, two of them in sync, but a cluster starts with one broker and may keep it.
 // A topic that gets fewer replicas than it should therefore records the replication factor that it waits for, and the
 // controller adds the replicas as brokers join. A replication factor that a user has chosen never changes.
-import { isInternalTopic, SCHEMAS_TOPIC, scheduleTarget, TRANSACTION_STATE_TOPIC } from '@millrace/base'
+import { isDeliveryTopic, isInternalTopic, ownerOf, SCHEMAS_TOPIC, TRANSACTION_STATE_TOPIC } from '@millrace/base'
 import type { MachineContext } from '../context.ts'
 import { isCordoned } from '../brokers/log-dirs.ts'
 import type { ClusterImage, TopicImage } from '../image/image.ts'
@@ -13,7 +13,7 @@ import type { NewTopic, ResponseOf } from '../requests.ts'
 import type { SplitDecision } from '../split-decision.ts'
 import { isLoading } from '../tiering/restore-state.ts'
 import { Placement } from './placement.ts'
-import { targetReplicas } from './reassignment.ts'
+import { isReassigning, targetReplicas } from './reassignment.ts'
 import { reassignmentRecord } from './safe-reassignment.ts'
 
 /** The key under which a topic's settings hold the factor that it waits for. Clients neither see nor set it. */
@@ -38,9 +38,15 @@ export function replicationOf(
     const wanted = chosen ?? FULL_FACTOR
     return { factor: possibleFactor(capacityOf(state), name, wanted), wanted }
   }
-  // These topics are created with the replication factor of another topic, and must grow with it.
-  const model = name === SCHEMAS_TOPIC ? TRANSACTION_STATE_TOPIC : scheduleTarget(name)
-  return { factor: chosen, wanted: (model === null ? null : pendingFactor(state, model)) ?? chosen }
+  // Clients create these topics with the replication factor of another topic, so they must grow as that topic does.
+  const model = name === SCHEMAS_TOPIC ? TRANSACTION_STATE_TOPIC : ownerOf(name)
+  if (model !== null) {
+    const first = state.topicByName(model)?.partitions[0]
+    const factor = first !== undefined && isReassigning(first) ? Math.max(chosen, targetReplicas(first).length) : chosen
+    return { factor, wanted: Math.max(factor, pendingFactor(state, model) ?? 0) }
+  }
+  const grows = isDeliveryTopic(name) && config.defaultReplicationFactor === null && chosen === automaticFactor(state)
+  return { factor: chosen, wanted: grows ? FULL_FACTOR : chosen }
 }
 
 /** Returns the record that leaves a topic with its current replication factor, or none if it waits for no replicas. */

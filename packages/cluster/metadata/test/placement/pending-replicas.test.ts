@@ -45,6 +45,15 @@ test('a topic gets its replicas as brokers join, and stays writable while they c
   expect(join(cluster, 4)).toEqual([])
 })
 
+test.each([1, 2])('topics that inherit a replication factor of %i grow too', (brokers) => {
+  const cluster = new Harness().start(...[1, 2].slice(0, brokers))
+  create(cluster, 'orders')
+  const names = ['__scheduled.orders', '__undeliverable.orders', 'orders.sent-back', '__retry.g', '__dead.g']
+  for (const name of names) create(cluster, name, brokers)
+  join(cluster, 1, 2, 3)
+  expect(names.flatMap((name) => factors(cluster, name))).toEqual([3, 3, 3, 3, 3])
+})
+
 test('what the user has chosen stays', () => {
   const cluster = new Harness({ 'min.insync.replicas': '1' }).start(1)
   create(cluster, 'given', 1)

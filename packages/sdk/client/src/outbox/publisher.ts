@@ -98,7 +98,13 @@ export class Publisher {
     // In a new cluster, this waits until there are enough brokers for the transaction log.
     await producer.transaction(() => undefined, options)
     for (let replicationFactor = 3; ; replicationFactor--) {
-      const topic = { name, partitions: 1, replicationFactor, configs: PROGRESS_CONFIGS }
+      // Unlike a replication factor of 1, the default gets more replicas when brokers join.
+      const topic = {
+        name,
+        partitions: 1,
+        ...(replicationFactor > 1 && { replicationFactor }),
+        configs: PROGRESS_CONFIGS,
+      }
       const created = ignoreErrors([ErrorCode.TOPIC_ALREADY_EXISTS], client.admin.createTopic(topic, options))
       const tooMany = replicationFactor > 1 ? [ErrorCode.INVALID_REPLICATION_FACTOR] : []
       if (
