@@ -1,6 +1,6 @@
 import { pluralize, isoTime, MillraceError, SCHEMAS_TOPIC, type Uuid } from '@millrace/base'
-import { createImage, isTiered, targetReplicas, type TopicImage } from '@millrace/metadata'
-import { brokerConfigValue, mergeLayers, mirrorSource, type Properties } from '@millrace/settings'
+import { automaticFactor, createImage, isTiered, targetReplicas, type TopicImage } from '@millrace/metadata'
+import { mergeLayers, mirrorSource, type Properties } from '@millrace/settings'
 import {
   adopt,
   type Adoption,
@@ -257,7 +257,7 @@ function planTopic(found: FoundTopic, planning: Planning): PlannedTopic {
   const first = known?.partitions[0]
   const factor =
     first === undefined
-      ? Number(brokerConfigValue(target.properties, 'default.replication.factor'))
+      ? Number(target.properties.get('default.replication.factor') ?? automaticFactor(snapshot.image))
       : targetReplicas(first).length
   const settings = restoredSettings(found, known, planning)
   return {
