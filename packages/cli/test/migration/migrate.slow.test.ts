@@ -124,7 +124,7 @@ it('warns of groups that would not resume where they are at the source', async (
 it('promotes only the named copy when the source is lost, however often the command is repeated', async () => {
   await source.client.admin.createTopics([{ name: 'lost-1' }, { name: 'lost-2' }])
   await migrate('start', 'lost-*')
-  for (let times = 0; times < 2; times++) await migrate('promote', '--source-is-lost', 'lost-1')
+  for (let times = 0; times < 2; times++) await migrate('promote', '--source-is-lost', '--yes', 'lost-1')
   const { stdout } = await migrate('status')
   expect(stdout).toMatch(/lost-1 .* promoted\n/)
   expect(stdout).toMatch(/lost-2 .* (copying|in step|unknown)\n/)
@@ -162,7 +162,7 @@ it('does not count the records of a transaction that the promotion aborts as pre
     await expect
       .poll(() => target.client.admin.partitionOffsets([{ topic: 'open', partition: 0 }], 'latest'))
       .toEqual([2])
-    const lost = ['promote', '--source-is-lost', 'open']
+    const lost = ['promote', '--source-is-lost', '--yes', 'open']
     expect(jsonLines(await without(...lost, '--dry-run', '--json'))).toMatchObject([{ ends: [2], stableEnds: [1] }])
     expect((await without(...lost)).stdout).toMatch(
       /offsets: 0:1\nopen: the promotion aborts open transactions.* up to 0:2,/,

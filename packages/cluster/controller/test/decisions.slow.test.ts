@@ -88,7 +88,7 @@ describe('a forwarded request', () => {
     expect(topic).toMatchObject({ name: 't', errorCode: 0, numPartitions: 2, replicationFactor: 1 })
     const setting = (name: string): unknown => topic?.configs?.find((entry) => entry.name === name)
     expect(setting('retention.ms')).toMatchObject({ value: '5', configSource: 1 })
-    expect(setting('min.insync.replicas')).toMatchObject({ value: '1', configSource: 3 })
+    expect(setting('min.insync.replicas')).toMatchObject({ value: '1', configSource: 5 })
     expect(setting('segment.bytes')).toMatchObject({ value: '2097152', configSource: 4 })
     expect(setting('cleanup.policy')).toMatchObject({ value: 'delete', configSource: 5 })
   })

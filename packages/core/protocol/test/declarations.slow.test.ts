@@ -55,6 +55,7 @@ const OWN_FIELDS = new Set([
   'ShareFetchRequest.topics.partitions.acknowledgementBatches.isUncounted',
   'ShareAcknowledgeRequest.topics.partitions.acknowledgementBatches.isUncounted',
   'DescribeLogDirsResponse.results.topics.partitions.remote',
+  'DescribeUserScramCredentialsResponse.results.credentialInfos.salt',
 ])
 
 /**

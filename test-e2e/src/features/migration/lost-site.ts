@@ -48,7 +48,7 @@ export async function loseSite(
     await Promise.all(first.nodes.map((node) => node.kill('SIGKILL')))
     await Promise.all(second.nodes.map((node) => node.kill('SIGCONT')))
   })
-  const { code, stdout } = await commands.run('migrate', 'promote', '--source-is-lost', '--json')
+  const { code, stdout } = await commands.run('migrate', 'promote', '--source-is-lost', '--yes', '--json')
   if (code !== 0) throw new Error(`the promotion exited with code ${code}`)
   await using client = createClient({ bootstrap: second.bootstrap })
   const { logs } = await readAll(client, PREFIX + TOPIC)

@@ -103,7 +103,7 @@ it('the previous value is kept if a value mutated in place cannot be stored', ()
     .flatMap((id) => [id, -id, 2 * id])
     .process('ids', {
       state: { ids },
-      onRecord: (id, { state }) => state.ids.set((state.ids.get() ?? new Map()).set(id, id < 0 ? BigInt(id) : id)),
+      onRecord: (id, { state }) => state.ids.set((state.ids.get() ?? new Map()).set(id, id < 0 ? Number.NaN : id)),
     })
   const driver = testDriver(app, { onError: () => undefined })
   driver.topic('in').send({ key: 'a', value: 1 })
@@ -236,7 +236,7 @@ it('a value that cannot be stored because it was changed after it was set is an 
     onRecord(id, { state }) {
       const map = state.ids.get() ?? new Map<number, unknown>()
       state.ids.set(map)
-      map.set(id, id < 0 ? BigInt(id) : id)
+      map.set(id, id < 0 ? Number.NaN : id)
     },
   })
   const failed: StepError[] = []
