@@ -129,7 +129,7 @@ const OWN: Readonly<Record<string, Declared>> = {
   'default.replication.factor': [
     int({ min: 1 }),
     '3',
-    'The replication factor of topics that are created without one. If it is not set and the cluster has fewer than three machines, a topic gets one replica on each, and the others as brokers join.',
+    'The replication factor of topics that are created without one. If it is not set and the cluster has fewer than three machines, a topic gets one replica on each, and the others when the third machine joins.',
   ],
   'delete.topic.enable': [boolean, 'true', 'Enables topic deletion.'],
   'fetch.max.bytes': [int({ min: 1024 }), '57671680', 'The maximum size of a fetch response, in bytes.'],

@@ -32,7 +32,7 @@ export function* alterReassignments(
   const decider = new PartitionDecider(state, config.properties)
   const response: ReassignmentResult[] = []
   const decided = new Set<string>()
-  // An operator who changes a topic's replication factor, or cancels its growth, has the last word.
+  // An operator who changes a topic's replication factor has the last word.
   const resized = new Set<string>()
   const records = yield* splitter.each(partitions, (wanted) => {
     const { topic, partition } = wanted

@@ -1,6 +1,6 @@
 // The default replication is three replicas, two of them in sync, but a cluster starts with one broker and may keep it.
 // A topic that gets fewer replicas than it should therefore records the replication factor that it waits for, and the
-// controller adds the replicas as brokers join. A replication factor that a user has chosen never changes.
+// controller adds the replicas once there are enough brokers. A replication factor that a user has chosen never changes.
 import { isDeliveryTopic, isInternalTopic, ownerOf, SCHEMAS_TOPIC, TRANSACTION_STATE_TOPIC } from '@millrace/base'
 import type { MachineContext } from '../context.ts'
 import { isCordoned } from '../brokers/log-dirs.ts'
@@ -57,8 +57,11 @@ export function endPending(image: ClusterImage, topic: string): readonly Metadat
 }
 
 /**
- * Reassigns the topics that wait for replicas, as far as the brokers allow, and returns their names. With the third
- * machine, it also sets the cluster-wide `min.insync.replicas`, unless the cluster has one.
+ * Reassigns the topics that can now get all their replicas, and returns their names. With the third machine, it also
+ * sets the cluster-wide `min.insync.replicas`, unless the cluster has one.
+ *
+ * No topic grows halfway. A second broker may only replace the first one, and two replicas would prevent its drain and
+ * make the transaction log depend on both.
  */
 export function* addPendingReplicas(context: MachineContext): SplitDecision<ResponseOf<'addPendingReplicas'>> {
   const { state, config, splitter } = context
@@ -69,8 +72,8 @@ export function* addPendingReplicas(context: MachineContext): SplitDecision<Resp
   if (capacity.brokers === 1 || !capacity.canLead) return { records, response }
   const placement = new Placement(context)
   const decider = new PartitionDecider(state, config.properties)
-  for (const { topic, wanted } of pendingTopics(state)) {
-    const factor = possibleFactor(capacity, topic.name, wanted)
+  for (const { topic, wanted: factor } of pendingTopics(state)) {
+    if (possibleFactor(capacity, topic.name, factor) < factor) continue
     const short = topic.partitions.filter((partition) => targetReplicas(partition).length < factor)
     const targets = placement.assign({ count: short.length, factor, existing: [] })
     let reassigned = 0
@@ -84,7 +87,7 @@ export function* addPendingReplicas(context: MachineContext): SplitDecision<Resp
       records,
     )
     if (reassigned > 0) response.push(topic.name)
-    if (factor === wanted && reassigned === short.length) records.push(...endPending(state, topic.name))
+    if (reassigned === short.length) records.push(...endPending(state, topic.name))
   }
   return { records, response }
 }

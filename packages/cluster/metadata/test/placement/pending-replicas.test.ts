@@ -38,7 +38,8 @@ test.each([
 test('a topic gets its replicas as brokers join, and stays writable while they catch up', () => {
   const cluster = new Harness().start(1)
   create(cluster, 'orders')
-  expect(join(cluster, 2, 3)).toEqual(['orders'])
+  expect(join(cluster, 2)).toEqual([])
+  expect(join(cluster, 3)).toEqual(['orders'])
   expect([factors(cluster, 'orders'), needed(cluster, 'orders')]).toEqual([[3], 1])
   expect(cluster.propose('orders', [1, 2, 3])).toBe(ErrorCode.NONE)
   expect(needed(cluster, 'orders')).toBe(2)
@@ -58,11 +59,11 @@ test('what the user has chosen stays', () => {
   const cluster = new Harness({ 'min.insync.replicas': '1' }).start(1)
   create(cluster, 'given', 1)
   cluster.topic('assigned', [[1]])
-  create(cluster, 'canceled')
+  create(cluster, 'resized')
   create(cluster, 'moved')
   join(cluster, 2)
-  cluster.reassign('canceled', null)
-  cluster.reassign('moved', [2, 1])
+  cluster.reassign('resized', [1, 2])
+  cluster.reassign('moved', [2])
   expect(join(cluster, 3)).toEqual(['moved'])
   expect(minInsyncReplicas(cluster.image, 'given')).toBe(1)
 
@@ -92,7 +93,7 @@ test('a client can neither set nor remove the pending replication factor', () =>
     { error: ErrorCode.INVALID_CONFIG },
   ])
   cluster.ask({ kind: 'alterConfigs', validateOnly: false, resources: [{ kind: 2, name: 'orders', configs: [] }] })
-  expect(join(cluster, 2)).toEqual(['orders'])
+  expect(join(cluster, 2, 3)).toEqual(['orders'])
 })
 
 test.each(Array.from({ length: 40 }, (_, seed) => seed))(

@@ -16,7 +16,7 @@ const MAX_WAIT_US = 10_000_000
 export interface InternalTopicSettings {
   readonly name: string
   readonly partitions: number
-  /** The replication factor. If there are too few brokers, the controller adds the missing replicas as they join. */
+  /** The replication factor. If there are too few brokers, the controller adds the missing replicas later. */
   readonly replicas: number
   readonly segmentBytes: number
   /** Defaults to the cluster's `min.insync.replicas`. */
