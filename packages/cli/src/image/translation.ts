@@ -14,7 +14,7 @@ const MOUNTED_FILES = ['/mnt/shared', '/bitnami/kafka', '/opt/bitnami/kafka'].ma
 const DATA_DIRECTORIES = ['/var/lib/kafka/data', '/bitnami/kafka/data', '/tmp/kraft-combined-logs', '/tmp/kafka-logs']
 const OWN_DIRECTORY = `${OWN_VOLUME}/data`
 /** The settings for which an empty value differs from no value. */
-const MAY_BE_EMPTY = /(identification\.algorithm|expected\.audience|\.listener)$/
+const MAY_BE_EMPTY = /(identification\.algorithm|expected\.audience|authorizer\.class\.name|\.listener)$/
 
 export type Translation = Pick<Draft, 'settings' | 'problems' | 'warnings' | 'applied' | 'inherits'>
 

@@ -41,6 +41,7 @@ function node(text: string, { mounts = [], files = {}, flags = '' }: Extras = {}
 it.each([
   ['no variables', '', { clients: '9092 localhost:9092', voters: '1@127.0.0.1:9093' }],
   ['empty variables', 'NUM_PARTITIONS= LISTENERS= BROKER_ID=-1', { clients: '9092 localhost:9092' }],
+  ['an empty authorizer', 'AUTHORIZER_CLASS_NAME=', { 'authorizer.class.name': '' }],
   ['only an advertised port', 'ADVERTISED_LISTENERS=PLAINTEXT://k:29092', { clients: '29092 k:29092' }],
   ['an advertised port for Bitnami', 'CFG_ADVERTISED_LISTENERS=PLAINTEXT://k:29092', { clients: '9092 k:29092' }],
   ['no listeners for Bitnami', `CFG_${ZOOKEEPER}`, { clients: '9092 box:9092' }],
