@@ -21,7 +21,7 @@ http{{ if include "millrace.isSecured" . }}s{{ end }}
 {{- end }}
 {{- $count = default $count (int .Values.controllers) }}
 {{- if lt $nodes $count }}
-{{- fail (printf "nodes=%d is less than the %d controllers, so the quorum would lose voters. Keep at least %d nodes, or set controllers to 1 or 3. On a running release, first run \"millrace cluster drain ID\" and \"millrace quorum remove-controller ID\" for each node that leaves." $nodes $count $count) }}
+{{- fail (printf "nodes=%d is less than the %d controllers, so the quorum would lose voters. Keep at least %d nodes, or set controllers to 1 or 3. On a running release, first run \"millrace cluster drain ID\" and \"millrace quorum remove-controller ID --yes\" for each node that leaves." $nodes $count $count) }}
 {{- end }}
 {{- $count }}
 {{- end }}

@@ -264,7 +264,7 @@ export function addUser(program: Command): void {
     .option('--user <name>', 'import only this user; may be repeated', collect)
     .action(async (file, options) => (await import('../commands/security/user-import.ts')).importUsers(file, options))
   withCluster(withConfirmation(user.command('remove <name>')))
-    .description('remove a user; open connections are closed when their session expires')
+    .description('remove a user, and close its connections')
     .addOption(mechanism())
     .action(async (name, options) => (await load()).removeUser(name, options))
 }
