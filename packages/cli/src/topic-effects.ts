@@ -2,12 +2,13 @@
 import {
   commandText,
   durationText,
+  estimateRecords,
   isDeliveryTopic,
   MillraceError,
   pluralize,
+  restoreCount,
   scheduleTarget,
   scheduleTopic,
-  sum,
   toChunks,
 } from '@millrace/base'
 import type { Admin, Client, RecordDeletion, TopicMetadata } from '@millrace/client'
@@ -93,7 +94,10 @@ async function countRecords(
     deletions.map(({ partition }) => ({ topic, partition })),
     'earliest',
   )
-  const records = sum(deletions.map(({ before }, at) => Math.max(0, before - (starts[at]?.offset ?? 0))))
+  const restores = restoreCount(await admin.describeTopic(topic))
+  const records = estimateRecords(
+    deletions.map(({ before }, at) => ({ start: starts[at]?.offset ?? 0, end: before, restores })),
+  )
   return [
     `Up to ${pluralize(records, 'record')} in ${pluralize(deletions.length, 'partition')} of ${topic} will be deleted.`,
   ]
@@ -123,6 +127,7 @@ async function describeReaders(
   deletions: readonly RecordDeletion[],
 ): Promise<readonly string[]> {
   const ends = new Map(deletions.map(({ partition, before }) => [partition, before]))
+  const restores = restoreCount(await admin.describeTopic(topic, LIMITS))
   const lines: string[] = []
   for (const [isShare, listed] of Map.groupBy(await admin.groups.list(LIMITS), ({ type }) => type === 'share'))
     for (const ids of toChunks(
@@ -136,7 +141,9 @@ async function describeReaders(
       for (const [at, { groupId, members }] of groups.entries()) {
         const own = [...(offsets[at] ?? [])].filter((offset) => offset.topic === topic)
         if (own.length === 0 && !members.some(({ subscription }) => subscription?.includes(topic))) continue
-        const unread = sum(own.map(({ partition, offset }) => Math.max(0, (ends.get(partition) ?? 0) - offset)))
+        const unread = estimateRecords(
+          own.map(({ partition, offset }) => ({ start: offset, end: ends.get(partition) ?? 0, restores })),
+        )
         const lost = unread === 0 ? '' : `, and has not read up to ${pluralize(unread, 'record')} of these`
         lines.push(`Group ${groupId} (${pluralize(members.length, 'member')}) reads the topic${lost}.`)
       }

@@ -16,14 +16,41 @@ export function withoutRestoreGaps(offsets: number, restores: number): number {
   return offsets - RESTORE_OFFSET_GAP * Math.max(0, Math.min(restores, Math.floor(offsets / RESTORE_OFFSET_GAP)))
 }
 
+/** The offsets of a partition from `start` (inclusive) to `end` (exclusive). */
+export interface OffsetSpan {
+  readonly start: number
+  readonly end: number
+  /** The topic's `restoreCount`. */
+  readonly restores: number
+}
+
+/** Counts the offsets that can hold records. Some may not, because of compaction and transaction markers. */
+export function estimateRecords(spans: readonly OffsetSpan[]): number {
+  return spans.reduce(
+    (sum, { start, end, restores }) => sum + withoutRestoreGaps(Math.max(0, end - start), restores),
+    0,
+  )
+}
+
+/**
+ * Returns the offset of a group's first unread record. The lag leaves out the transaction markers before that record,
+ * but also the gaps after it, so `end - lag` can be too high by whole gaps.
+ */
+export function firstUnread(committed: number, end: number, lag: number): number {
+  return committed + ((end - lag - committed) % RESTORE_OFFSET_GAP)
+}
+
 /**
  * Returns a counter that increases whenever the topic's cluster is restored from its bucket. The topic ID does not
  * reveal a restore: the topic keeps its ID, although it loses the records after the restore point.
  *
- * The counter is derived from the leader epoch, so it also increases after 100,000 leader elections.
+ * The counter is derived from the leader epoch, so it also increases after 100,000 leader elections. It is 0 for an
+ * unknown topic.
  */
-export function restoreCount(topic: { readonly partitions: readonly { readonly leaderEpoch: number }[] }): number {
-  return Math.floor(Math.max(0, topic.partitions[0]?.leaderEpoch ?? 0) / RESTORE_GAP)
+export function restoreCount(
+  topic: { readonly partitions: readonly { readonly leaderEpoch: number }[] } | null | undefined,
+): number {
+  return Math.floor(Math.max(0, topic?.partitions[0]?.leaderEpoch ?? 0) / RESTORE_GAP)
 }
 
 /**

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import { asBuffer, countText, sum, truncateText } from '@millrace/base'
+import { asBuffer, countText, firstUnread, sum, truncateText } from '@millrace/base'
 import type { Client, TopicPartition } from '@millrace/client'
 
 /** A partition with less lag than this is not examined. */
@@ -11,6 +11,8 @@ const MAX_KEY_CHARACTERS = 80
 export interface Backlog extends TopicPartition {
   readonly lag: number | null
   readonly logEnd: number | null
+  /** The committed offset. */
+  readonly offset?: number | null
 }
 
 /** A partition that holds most of a group's lag in its topic. */
@@ -30,9 +32,9 @@ export interface Skew extends TopicPartition {
 export async function findSkew(client: Client | null, backlogs: readonly Backlog[]): Promise<Skew | null> {
   const skewed = [...Map.groupBy(backlogs, ({ topic }) => topic).values()].flatMap((ofTopic) => {
     const topicLag = sum(ofTopic.map(({ lag }) => lag ?? 0))
-    return ofTopic.flatMap(({ topic, partition, lag, logEnd }) =>
+    return ofTopic.flatMap(({ topic, partition, lag, logEnd, offset }) =>
       ofTopic.length > 1 && lag !== null && logEnd !== null && lag >= Math.max(MIN_SKEWED_LAG, 0.75 * topicLag)
-        ? { topic, partition, lag, topicLag, offset: logEnd - lag }
+        ? { topic, partition, lag, topicLag, offset: firstUnread(offset ?? logEnd - lag, logEnd, lag) }
         : [],
     )
   })

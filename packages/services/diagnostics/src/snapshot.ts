@@ -87,6 +87,8 @@ export interface TopicState {
   readonly isInternal: boolean
   /** The partitions, indexed by partition number. */
   readonly partitions: readonly PartitionState[]
+  /** How often the topic was restored with its cluster. Each restore can leave a gap in the offsets. Default: 0. */
+  readonly restores?: number
   /** The total size of all replicas, or null if unknown. */
   readonly bytesOnDisks: number | null
   /** Records written per second; null until it is known. */

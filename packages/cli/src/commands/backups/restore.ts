@@ -1,5 +1,6 @@
 import { existsSync, mkdirSync } from 'node:fs'
 import {
+  estimateRecords,
   pluralize,
   durationText,
   IoError,
@@ -288,10 +289,12 @@ function printReport(report: RestoreReport, { json }: Options): void {
 }
 
 function topicRow(
-  { name, isInPoint, isTiered, replicationFactor, bytes, partitions }: RestoredTopic,
+  { name, isInPoint, isTiered, replicationFactor, bytes, partitions, restores = 0 }: RestoredTopic,
   pointAt: number | null,
 ): readonly (string | number)[] {
-  const restored = partitions.reduce((sum, { startOffset, endOffset }) => sum + endOffset - startOffset, 0)
+  const restored = estimateRecords(
+    partitions.map(({ startOffset: start, endOffset: end }) => ({ start, end, restores })),
+  )
   const missing = partitions.reduce((sum, partition) => sum + partition.missing, 0)
   const completeUntil = earliest(
     isInPoint

@@ -1,5 +1,13 @@
-import { commandText, isRetryTopic, MillraceError, pluralize, sum } from '@millrace/base'
-import type { Admin, GroupDescription, NewOffset, TopicPartition } from '@millrace/client'
+import {
+  commandText,
+  isRetryTopic,
+  MillraceError,
+  pluralize,
+  restoreCount,
+  sum,
+  withoutRestoreGaps,
+} from '@millrace/base'
+import type { Admin, Client, GroupDescription, NewOffset, TopicPartition } from '@millrace/client'
 import { planOffsets } from '@millrace/operations'
 import { confirm, type ConfirmOptions } from '../../confirm.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
@@ -34,7 +42,8 @@ export async function resetOffsets(groupId: string, options: ResetOptions): Prom
   const scope = parseScope(options, target)
   if (options.dryRun === true && options.execute === true)
     throw new UsageError('--dry-run and --execute cannot be combined.', 'Use one of them.')
-  await withClient(options, async ({ admin }) => {
+  await withClient(options, async (client) => {
+    const { admin } = client
     const [group] = (await admin.groups.describe([groupId])) as [GroupDescription]
     const groups = isShareGroup(group, options) ? admin.shareGroups : admin.groups
     rejectActive(group)
@@ -45,7 +54,7 @@ export async function resetOffsets(groupId: string, options: ResetOptions): Prom
     if (options.dryRun !== true && options.execute !== true)
       await confirm(options, {
         question: `Reset the offsets of group ${groupId}?`,
-        effects: () => resetEffects(committed, plan),
+        effects: () => resetEffects(client, committed, plan),
       })
     if (options.dryRun !== true) await groups.alterOffsets(groupId, plan)
     await printPlan(groupId, plan, options)
@@ -68,12 +77,13 @@ function withoutOldRetries(plan: readonly NewOffset[], committed: readonly NewOf
   return safe
 }
 
-function resetEffects(committed: readonly NewOffset[], plan: readonly NewOffset[]): readonly string[] {
+function resetEffects(client: Client, committed: readonly NewOffset[], plan: readonly NewOffset[]): readonly string[] {
   const before = new Map(committed.map((position) => [text(position), position.offset]))
   return [...Map.groupBy(plan, ({ topic }) => topic)].flatMap(([topic, positions]) => {
     const shifts = positions.map((position) => position.offset - (before.get(text(position)) ?? position.offset))
+    const restores = restoreCount(client.cachedMetadata(topic))
     return Object.entries({ skip: 1, repeat: -1 }).flatMap(([verb, sign]) => {
-      const records = sum(shifts.map((shift) => Math.max(0, sign * shift)))
+      const records = sum(shifts.map((shift) => withoutRestoreGaps(Math.max(0, sign * shift), restores)))
       return records === 0 ? [] : `The group will ${verb} up to ${pluralize(records, 'record')} of topic ${topic}.`
     })
   })

@@ -28,7 +28,7 @@ export class CurrentShareOffsets implements ShareOffsets {
           keys.map((key, at) => {
             const offset = toShareOffset(summaries[at] as Summary | ErrorCode, bounds.get(partitionIdKey(key)))
             const topic = this.deps.membership.image.topics.get(key.topicId)
-            return { ...offset, lag: withoutRestoreGaps(offset.lag, topic === undefined ? 0 : restoreCount(topic)) }
+            return { ...offset, lag: withoutRestoreGaps(offset.lag, restoreCount(topic)) }
           }),
         ),
       ),

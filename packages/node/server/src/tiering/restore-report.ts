@@ -1,4 +1,4 @@
-import { isInternalTopic, SCHEMAS_TOPIC, type Steps } from '@millrace/base'
+import { isInternalTopic, restoreCount, SCHEMAS_TOPIC, type Steps, withoutRestoreGaps } from '@millrace/base'
 import type { LoweredOffset, RestoredPartition, RestoredTopic, RestoreReport } from '@millrace/client'
 import { type ClusterImage, NO_TIER_HEAD, partitionIdKey, type TierHead } from '@millrace/metadata'
 import { parseBoolean } from '@millrace/settings'
@@ -61,6 +61,7 @@ export function* buildReport(plan: RestorePlan, { isDryRun }: { readonly isDryRu
     isInPoint: partitions.some(({ log }) => log !== undefined),
     isTiered: parseBoolean(settings.get('remote.storage.enable') ?? 'false'),
     replicationFactor,
+    restores: restoreCount(image.topics.get(topicId)),
     bytes: partitions.reduce(
       (sum, { head, log }) => sum + (log === undefined ? 0 : tailBytes(log)) + (head?.bytes ?? 0),
       0,
@@ -73,7 +74,10 @@ export function* buildReport(plan: RestorePlan, { isDryRun }: { readonly isDryRu
         partition,
         startOffset: log?.startOffset ?? head?.startOffset ?? 0,
         endOffset,
-        missing: Math.max(0, (seen?.offset ?? 0) - endOffset),
+        missing: withoutRestoreGaps(
+          Math.max(0, (seen?.offset ?? 0) - endOffset),
+          restoreCount(image.topics.get(topicId)) + plan.laterOwners - 1,
+        ),
         countedAt: log === undefined ? (seen?.readMs ?? null) : Math.max(seen?.readMs ?? 0, snapshot.takenMs),
         lastTimestamp: maxTimestamp < 0 || maxTimestamp > uploadedMs + CLOCK_SKEW_MS ? null : maxTimestamp,
         isDamaged: damaged.has(`${topic}-${partition}`),

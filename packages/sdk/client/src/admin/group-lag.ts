@@ -90,7 +90,7 @@ export async function computeLag(
   const partitions = known.map((entry) => {
     const { offset, end } = entry
     const next = nexts.get(partitionKey(entry)) ?? offset
-    const restores = restoreCount(call.cluster.cachedTopic(entry.topic) ?? { partitions: [] })
+    const restores = restoreCount(call.cluster.cachedTopic(entry.topic))
     const lag = next === null || end === null ? null : withoutRestoreGaps(Math.max(0, end - next), restores)
     const unfinished = lag === null ? null : Math.min(lag, reported.get(partitionKey(entry)) ?? lag)
     return { ...entry, lag: unfinished, member: readers.get(partitionKey(entry)) ?? null }

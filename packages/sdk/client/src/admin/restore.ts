@@ -195,6 +195,8 @@ export interface RestoredTopic {
   readonly isTiered: boolean
   readonly replicationFactor: number
   readonly bytes: number
+  /** How many earlier restores can have left gaps in the topic's offsets. Brokers of earlier releases omit it. */
+  readonly restores?: number
   readonly partitions: readonly RestoredPartition[]
 }
 

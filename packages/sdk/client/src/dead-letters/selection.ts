@@ -1,9 +1,10 @@
-import { getOrInsert, terminalText } from '@millrace/base'
+import { estimateRecords, getOrInsert, restoreCount, terminalText } from '@millrace/base'
 import { createHash } from 'node:crypto'
+import { tailStart } from '../admin/tail.ts'
 import type { TopicMetadata } from '../cluster/metadata-cache.ts'
 import { parseDeadLetter } from './headers.ts'
 import type { SentOffsets } from './sent-offsets.ts'
-import { type Call, type Range, committedRanges, scan, countOffsets } from './topic-scan.ts'
+import { type Call, type Range, committedRanges, scan } from './topic-scan.ts'
 import type { DeadLetter, DeadLetterFilter, DeadLetterOptions, DeadLetterPosition, SendBackOptions } from './types.ts'
 
 /**
@@ -39,22 +40,32 @@ export class Selection {
   private readonly filter: DeadLetterFilter
 
   static async of(call: Call, topic: TopicMetadata, options: SelectionOptions): Promise<Selection> {
-    const { endOffsets } = options
+    const { at, endOffsets, last = Number.POSITIVE_INFINITY } = options
     const all = await committedRanges(call, topic)
     const ranges = endOffsets === undefined ? all : all.map((range) => before(range, endOffsets[range.partition] ?? 0))
-    return new Selection(call, topic, { ...options, ranges })
+    const wanted = at === undefined ? ranges : ranges.flatMap((range) => upTo(range, at.partition, at.offset))
+    const tails = await Promise.all(
+      wanted.map(async (range) => {
+        const span = { ...range, topic: topic.name, restores: restoreCount(topic) }
+        return { ...range, start: await tailStart(call.client.admin, span, { ...call.options, count: last }) }
+      }),
+    )
+    return new Selection(call, topic, { ...options, ranges, wanted, tails })
   }
 
-  private constructor(call: Call, topic: TopicMetadata, options: DeadLetterOptions & { ranges: readonly Range[] }) {
-    const { at, last = Number.POSITIVE_INFINITY, ranges } = options
-    const wanted = at === undefined ? ranges : ranges.flatMap((range) => upTo(range, at.partition, at.offset))
+  private constructor(
+    call: Call,
+    topic: TopicMetadata,
+    options: DeadLetterOptions & Record<'ranges' | 'wanted' | 'tails', readonly Range[]>,
+  ) {
+    const { ranges, wanted, tails } = options
     this.call = call
     this.topic = topic
     this.filter = options
-    this.ranges = wanted.map((range) => ({ ...range, start: Math.max(range.start, range.end - last) }))
+    this.ranges = tails
     this.endOffsets = ranges.map(({ end }) => end)
-    this.total = countOffsets(this.ranges)
-    this.unread = countOffsets(wanted) - this.total
+    this.total = this.count(tails)
+    this.unread = this.count(wanted) - this.total
   }
 
   /**
@@ -68,7 +79,7 @@ export class Selection {
     const repeats = new Duplicates()
     for await (const records of scan(this.call, this.topic, this.ranges)) {
       for (const { partition, offset } of records.slice(-1)) {
-        this.read += offset + 1 - (next.get(partition) ?? 0)
+        this.read += this.count([{ partition, start: next.get(partition) ?? 0, end: offset + 1 }])
         next.set(partition, offset + 1)
       }
       yield records.map(parseDeadLetter).flatMap((letter): Selected[] => {
@@ -79,6 +90,10 @@ export class Selection {
     }
     this.read = this.total
     yield []
+  }
+
+  private count(ranges: readonly Range[]): number {
+    return estimateRecords(ranges.map((range) => ({ ...range, restores: restoreCount(this.topic) })))
   }
 }
 

@@ -55,11 +55,6 @@ export async function committedRanges(
   return ends.map((end, partition) => ({ partition, start: Math.min(end, starts[partition] ?? 0), end }))
 }
 
-/** The number of offsets in the ranges. */
-export function countOffsets(ranges: readonly Range[]): number {
-  return ranges.reduce((sum, { start, end }) => sum + end - start, 0)
-}
-
 /**
  * Reads the ranges with `read_committed`, in single-partition batches. Rejects if it cannot read them completely, or if
  * the topic ID has changed.

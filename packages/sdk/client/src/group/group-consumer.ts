@@ -459,7 +459,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   private readonly fail: Shutdown['fail'] = (error, record) => this.shutdown.fail(error, record)
   private readonly rethrow = (): Promise<void> => this.shutdown.closeAndRethrow()
   private readonly knownLag = (): readonly MemberLag[] =>
-    knownLag(this.fetchLoop.owned).map((lag) => ({ group: this.settings.group, ...lag }))
+    knownLag(this.cluster, this.fetchLoop.owned).map((lag) => ({ group: this.settings.group, ...lag }))
 
   private sample(): HealthSample {
     const { member, fetchLoop, partitions, cluster } = this

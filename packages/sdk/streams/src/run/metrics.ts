@@ -1,4 +1,4 @@
-import { Exposition, type MetricSample } from '@millrace/base'
+import { estimateRecords, Exposition, type MetricSample, restoreCount } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { finite } from '../task/event-time.ts'
 import type { Standby } from './state/standby.ts'
@@ -51,12 +51,13 @@ export async function workerMetrics(
   const endOf = new Map(partitions.map(({ topic, partition }, at) => [`${topic}/${partition}`, ends[at] ?? null]))
   return {
     application,
-    tasks: await Promise.all(runners.map((runner) => taskMetrics(runner, endOf))),
+    tasks: await Promise.all(runners.map((runner) => taskMetrics(client, runner, endOf))),
     standbys: standbys.map(({ id, recordsToRestore }) => ({ id, recordsToRestore })),
   }
 }
 
 async function taskMetrics(
+  client: Client,
   { status: { id, state: phase, recordsToRestore }, running, subTopology }: TaskRunner,
   endOf: ReadonlyMap<string, number | null>,
 ): Promise<TaskMetrics> {
@@ -72,7 +73,9 @@ async function taskMetrics(
     ...loop.counts,
     inputs: loop.positions.map(({ topic, partition, offset, eventTime }) => {
       const end = endOf.get(`${topic}/${partition}`) ?? null
-      return { topic, partition, lag: end === null ? null : Math.max(0, end - offset), eventTime: finite(eventTime) }
+      const restores = restoreCount(client.cachedMetadata(topic))
+      const lag = end === null ? null : estimateRecords([{ start: offset, end, restores }])
+      return { topic, partition, lag, eventTime: finite(eventTime) }
     }),
     dropped: Object.entries(loop.stepCounts).flatMap(([step, counts]) =>
       Object.entries(counts).map(([reason, records]) => ({ step, reason, records })),

@@ -1,3 +1,4 @@
+import { firstUnread } from '@millrace/base'
 import type { FirstRecord } from '@millrace/client'
 import type { GroupLag } from '../node-groups.ts'
 import type { GroupTracker, TrackedPosition } from './group-tracker.ts'
@@ -71,5 +72,7 @@ function findFirstUnread(reported: GroupLag['partitions'], { topic, partition, c
   const same = reported.find(
     (entry) => entry.topic === topic && entry.partition === partition && entry.offset === committed,
   )
-  return same === undefined || same.logEnd === null || same.lag === null ? committed : same.logEnd - same.lag
+  return same === undefined || same.logEnd === null || same.lag === null
+    ? committed
+    : firstUnread(committed, same.logEnd, same.lag)
 }

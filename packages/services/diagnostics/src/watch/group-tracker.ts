@@ -1,4 +1,4 @@
-import { partitionKey, sum } from '@millrace/base'
+import { estimateRecords, partitionKey, restoreCount, sum } from '@millrace/base'
 import type { CommittedOffset, FirstRecord, GroupListing, ShareOffset } from '@millrace/client'
 import type { WaitingRetries } from '@millrace/client/internal'
 import type { Finding } from '../finding.ts'
@@ -37,6 +37,8 @@ export interface TrackedPosition extends Position {
   readonly hasStayed: boolean
   /** When to check next whether there is a record at `offset`; 0 if it was never checked. */
   readonly checkAtMs: number
+  /** The topic's `restoreCount`. */
+  readonly restores: number
 }
 
 /** What the coordinator reports about a group besides its offsets. */
@@ -104,7 +106,7 @@ export class GroupTracker {
 
   /** Records the offset of the first unread record for one of the `uncertainPositions`. */
   recordFirstUnread(position: TrackedPosition, { offset, state }: FirstRecord, atMs: number): void {
-    const unread = Math.max(0, Math.min(position.unread, position.end - offset))
+    const unread = Math.min(position.unread, estimateRecords([{ ...position, start: offset }]))
     const stillSinceMs = unread === 0 ? null : position.stillSinceMs
     const checkAtMs = atMs + (position.isTiered ? TIERED_RECHECK_MS : RECHECK_MS)[state]
     this.positions?.set(partitionKey(position), { ...position, offset, unread, stillSinceMs, checkAtMs })
@@ -210,12 +212,13 @@ export class GroupTracker {
     const offset = before?.offset ?? committed.offset
     // Records below the log start offset do not count as lag. The lag is clamped at 0, because the committed offset was
     // read later than the end offset and can therefore be higher.
-    const left = Math.max(0, end - Math.max(offset, tracker.starts[partition] ?? 0))
+    const left = tracker.countRecords(Math.max(offset, tracker.starts[partition] ?? 0), end)
     // Prefer the lag that a share group reports, because it may have finished records beyond its start offset.
     const unread = 'lag' in committed ? Math.min(left, committed.lag ?? left) : left
     const stillSinceMs = unread === 0 ? null : since(before?.stillSinceMs ?? null, atMs)
     const search = { committed: committed.offset, hasStayed: before !== null, checkAtMs: before?.checkAtMs ?? 0 }
-    return { topic, topicId, isTiered: tracker.isTiered, partition, offset, end, unread, stillSinceMs, ...search }
+    const log = { topic, topicId, isTiered: tracker.isTiered, restores: restoreCount(tracker.metadata) }
+    return { ...log, partition, offset, end, unread, stillSinceMs, ...search }
   }
 
   private trend(atMs: number): void {

@@ -1,3 +1,4 @@
+import { estimateRecords, restoreCount } from '@millrace/base'
 import type { RemoteLog, TopicMetadata } from '@millrace/client'
 import type { TopicFacts } from '../judge/topics.ts'
 import type { PartitionState, TopicState } from '../snapshot.ts'
@@ -56,6 +57,11 @@ export class TopicTracker {
     return this.sizes?.remote !== undefined
   }
 
+  /** Estimates the number of records between two offsets of a partition. */
+  countRecords(start: number, end: number): number {
+    return estimateRecords([{ start, end, restores: restoreCount(this.metadata) }])
+  }
+
   offsetHistory(partition: number): OffsetHistory {
     return (this.offsetHistories[partition] ??= new OffsetHistory())
   }
@@ -67,7 +73,7 @@ export class TopicTracker {
     for (const [partition, end] of ends.entries()) {
       const before = this.ends[partition] ?? null
       if (end !== null) this.offsetHistory(partition).add({ offset: end, timeMs: atMs })
-      const added = end === null || before === null ? 0 : Math.max(0, end - before)
+      const added = end === null || before === null ? 0 : this.countRecords(before, end)
       const each = added === 0 ? 0 : this.bytesPerRecord(partition)
       records += added
       bytes = bytes === null || each === null ? null : bytes + added * each
@@ -91,7 +97,8 @@ export class TopicTracker {
     this.recordBytes = this.ends.map((end, partition) => {
       const start = this.starts[partition] ?? null
       const bytes = sizes.remote?.get(partition)?.logBytes ?? sizes.partitions.get(partition) ?? null
-      return end === null || start === null || bytes === null || end <= start ? null : bytes / (end - start)
+      const records = end === null || start === null ? 0 : this.countRecords(start, end)
+      return bytes === null || records === 0 ? null : bytes / records
     })
   }
 
@@ -137,6 +144,7 @@ export class TopicTracker {
       id: topicId,
       isInternal: internal,
       partitions: this.partitions(),
+      restores: restoreCount(this.metadata),
       bytesOnDisks: this.sizes?.total ?? null,
       recordsPerSecond: this.records?.perSecond ?? null,
       writtenPerSecond: this.writtenPerSecond,

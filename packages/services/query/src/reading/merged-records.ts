@@ -98,7 +98,7 @@ async function readWindows(
 ): Promise<void> {
   const byNumber = new Map(partitions.map((reader) => [reader.range.partition, reader]))
   const reading = new Set(partitions)
-  for (const reader of partitions) reader.beginWindow(budget)
+  await Promise.all(partitions.map((reader) => reader.beginWindow(client, budget)))
   while (reading.size > 0) {
     const windows = Array.from(reading, (reader) => reader.unread)
     let wastedBytes = 0

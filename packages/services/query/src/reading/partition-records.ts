@@ -1,4 +1,6 @@
-import type { ConsumedRecord } from '@millrace/client'
+import { estimateRecords } from '@millrace/base'
+import type { Client, ConsumedRecord } from '@millrace/client'
+import { tailStart } from '@millrace/client/internal'
 import type { OffsetRange, Side } from './ranges.ts'
 import { recordBytes } from './sizes.ts'
 
@@ -64,7 +66,7 @@ export class PartitionRecords {
     return this.cursor === (this.side === 'newest' ? this.range.start : this.range.end)
   }
 
-  beginWindow({ count, bytes }: Budget): void {
+  async beginWindow({ admin }: Client, { count, bytes }: Budget): Promise<void> {
     const { range, cursor, size, crowded } = this
     this.found = []
     this.refused = null
@@ -76,7 +78,8 @@ export class PartitionRecords {
     }
     const half = crowded < cursor ? Math.floor((crowded + cursor) / 2) : 0
     this.budget = { count: GROWTH * count + SPARE_RECORDS, bytes }
-    this.window = { ...range, start: Math.max(range.start, cursor - size, half), end: cursor }
+    const unread = { ...range, start: Math.max(range.start, half), end: cursor }
+    this.window = { ...unread, start: await tailStart(admin, unread, { count: size }) }
   }
 
   /** The unread part of the current window. */
@@ -101,7 +104,10 @@ export class PartitionRecords {
     const { found, refused, window } = this
     if (this.side === 'newest' && refused !== null) {
       this.crowded = refused
-      this.size = refused - (found[0] as SizedRecord).record.offset
+      this.size = Math.max(
+        1,
+        estimateRecords([{ ...window, start: (found[0] as SizedRecord).record.offset, end: refused }]),
+      )
       return
     }
     for (const sized of this.side === 'newest' ? found.toReversed() : found) this.records.push(sized)

@@ -1,14 +1,11 @@
-import { BUDGETS, ErrorCode, MillraceError } from '@millrace/base'
+import { BUDGETS, ErrorCode, MillraceError, type OffsetSpan, restoreCount } from '@millrace/base'
 import { type Client, type ConsumedRecord, KafkaError, type StartPosition, type TopicPartition } from '@millrace/client'
 
 /** Which end of the ranges is read. */
 export type Side = 'newest' | 'oldest'
 
 /** The offsets of a partition from `start` (inclusive) to `end` (exclusive). Some of them may have no record. */
-export interface OffsetRange extends TopicPartition {
-  readonly start: number
-  readonly end: number
-}
+export interface OffsetRange extends TopicPartition, OffsetSpan {}
 
 /** The part of a topic to read. Reading never goes past the records that were committed at the time of the call. */
 export interface TopicBounds {
@@ -30,7 +27,8 @@ export async function resolveRanges(
   topic: string,
   { from = 'earliest', to = 'latest', partitions, onlyLed = false }: TopicBounds = {},
 ): Promise<readonly OffsetRange[]> {
-  const known = (await admin.describeTopic(topic)).partitions.map(({ partition }) => partition)
+  const metadata = await admin.describeTopic(topic)
+  const known = metadata.partitions.map(({ partition }) => partition)
   const missing = partitions?.find((wanted) => !known.includes(wanted))
   if (missing !== undefined)
     throw new KafkaError(
@@ -47,7 +45,7 @@ export async function resolveRanges(
   ])
   const whole = topicPartitions.flatMap((topicPartition, at) => {
     const [start, end] = [first[at] ?? null, last[at] ?? null]
-    if (start !== null && end !== null) return { ...topicPartition, start, end }
+    if (start !== null && end !== null) return { ...topicPartition, start, end, restores: restoreCount(metadata) }
     if (onlyLed) return []
     throw withoutLeader(topicPartition)
   })
@@ -99,7 +97,7 @@ export async function checkSameTopic({ admin }: Client, topic: string, topicId: 
   })
 }
 
-/** Counts the offsets in the ranges. This is an upper bound on the number of records. */
+/** Counts the offsets in the ranges. This is an upper bound on the number of records, and includes the gaps of restores. */
 export function countOffsets(ranges: readonly OffsetRange[]): number {
   return ranges.reduce((sum, { start, end }) => sum + end - start, 0)
 }
@@ -116,7 +114,7 @@ interface ReadOptions {
  */
 export async function* readRanges(
   client: Client,
-  ranges: readonly OffsetRange[],
+  ranges: readonly Omit<OffsetRange, 'restores'>[],
   { signal, maxRecords = Number.POSITIVE_INFINITY }: ReadOptions = {},
 ): AsyncGenerator<readonly ConsumedRecord[]> {
   const assign = ranges

@@ -1,5 +1,6 @@
-import { BUDGETS, MillraceError, TimeSlicer } from '@millrace/base'
+import { BUDGETS, estimateRecords, MillraceError, TimeSlicer } from '@millrace/base'
 import type { Client, ConsumedRecord, StartPosition } from '@millrace/client'
+import { tailStart } from '@millrace/client/internal'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { RecordDecoder } from '../decoding/record-decoder.ts'
 import { type Gap, Gaps, leaderNotes, type ResultNote, transactionNotes } from '../notes.ts'
@@ -92,7 +93,7 @@ export class TopicSearch {
   get state(): SearchState {
     const { spans, total, readBytes, oldestMs, topicId, withoutLeader } = this
     const [first] = spans
-    const readRecords = total - countOffsets(spans.flatMap(({ left }) => left))
+    const readRecords = total - estimateRecords(spans.flatMap(({ left }) => left))
     const ends = spans.toReversed().flatMap(({ left }) => left.map(({ partition, end }) => [partition, end] as const))
     return {
       readBytes,
@@ -103,7 +104,7 @@ export class TopicSearch {
       found: spans.flatMap(({ found }) => found),
       foundInOrder: first?.found.length ?? 0,
       position: first === undefined ? null : { topicId, before: Object.fromEntries(ends) },
-      isDone: first !== undefined && readRecords === total,
+      isDone: first !== undefined && spans.every(({ left }) => countOffsets(left) === 0),
       withoutLeader,
       notes: [...leaderNotes(this.options.topic, withoutLeader), ...this.held, ...this.gaps.notes],
     }
@@ -152,7 +153,7 @@ export class TopicSearch {
     const isFirst = this.spans.length === 0
     if (!isFirst && countOffsets(added) === 0) return false
     for (const { partition, end } of added) this.ends.set(partition, end)
-    this.total += countOffsets(added)
+    this.total += estimateRecords(added)
     const left = added.map((range) => {
       const end = (isFirst ? position?.before[range.partition] : undefined) ?? range.end
       return { ...range, end: Math.max(range.start, Math.min(range.end, end)) }
@@ -188,7 +189,7 @@ export class TopicSearch {
     { size, budget, signal }: { readonly size: number; readonly budget: number; readonly signal: AbortSignal },
   ): Promise<boolean> {
     const { client, topic, filter, decode } = this.options
-    const slices = sliceRanges(span.left, size)
+    const slices = await sliceRanges(client, span.left, size)
     const gaps: PositionedGap[] = []
     const found = new NewestFound(
       slices.map(({ partition }) => partition),
@@ -220,14 +221,20 @@ export class TopicSearch {
       return { ...(span.left[at] as OffsetRange), end: next === undefined ? slice.start : next + 1 }
     })
     this.readBytes += read.bytes
-    this.bytesOf += countOffsets(slices)
+    this.bytesOf += estimateRecords(slices)
     if (read.oldestMs < Number.POSITIVE_INFINITY) this.oldestMs = read.oldestMs
     return leftOut.size > 0
   }
 }
 
 /** Takes the same fraction from the end of each range, about `size` offsets in total. */
-function sliceRanges(ranges: readonly OffsetRange[], size: number): readonly OffsetRange[] {
-  const share = Math.min(1, size / countOffsets(ranges))
-  return ranges.map((range) => ({ ...range, start: range.end - Math.ceil((range.end - range.start) * share) }))
+function sliceRanges({ admin }: Client, ranges: readonly OffsetRange[], size: number): Promise<readonly OffsetRange[]> {
+  const share = Math.min(1, size / estimateRecords(ranges))
+  return Promise.all(
+    ranges.map(async (range) => {
+      // Without an estimate, the range is empty or seems to be a restore's gap. Reading it settles that.
+      const count = Math.ceil(estimateRecords([range]) * share) || size
+      return { ...range, start: await tailStart(admin, range, { count }) }
+    }),
+  )
 }

@@ -1,6 +1,6 @@
+import { estimateRecords } from '@millrace/base'
 import type { Client, TopicPartition } from '@millrace/client'
 import { Engine } from '../engine/engine.ts'
-import { countOffsets } from '../reading/ranges.ts'
 import { DEFAULTS, type QueryBounds } from './bounds.ts'
 import { planQuery, type TopicPlan } from './plan.ts'
 
@@ -39,7 +39,7 @@ export async function estimateQuery(
   const { topics } = await planQuery(client, engine, sql, options)
   const bytesOf = options.bytesOf ?? (topics.length === 0 ? () => null : await storedBytes(client, topics))
   return topics.map(({ topic, ranges, maxRecords, ofRecords, ofPartitions }) => {
-    const records = Math.min(maxRecords, countOffsets(ranges))
+    const records = Math.min(maxRecords, estimateRecords(ranges))
     const stored = bytesOf(topic)
     // Scale the size down to the partitions that are read, to match `ofRecords`.
     const ofBytes = stored === null ? null : Math.round((stored * ranges.length) / ofPartitions)

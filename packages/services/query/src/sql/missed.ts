@@ -1,6 +1,7 @@
+import { estimateRecords } from '@millrace/base'
 import type { Client, ConsumedRecord } from '@millrace/client'
 import { partitionNotes, type ResultNote, transactionNotes } from '../notes.ts'
-import { checkSameTopic, type OffsetRange, countOffsets } from '../reading/ranges.ts'
+import { checkSameTopic, type OffsetRange } from '../reading/ranges.ts'
 import type { TopicPlan } from './plan.ts'
 
 const DELETED = 'records were deleted while the query ran, so some may be missing.'
@@ -26,7 +27,7 @@ export async function missedNotes(
     ({ start, end }, at) => end > start && ((firsts[at] ?? start) > start || (stables[at] ?? end) < end),
   )
   return [
-    ...partitionNotes('deleted', records < countOffsets(ranges) ? shortened : [], DELETED),
+    ...partitionNotes('deleted', records < estimateRecords(ranges) ? shortened : [], DELETED),
     // Report only the transactions that are still open. If a transaction completed during the query, its records are
     // treated as having been written after the query began.
     ...transactionNotes(ranges, written, stables),

@@ -1,8 +1,8 @@
-import { bySimilarity, MillraceError, nearestName } from '@millrace/base'
+import { bySimilarity, estimateRecords, MillraceError, nearestName } from '@millrace/base'
 import { AuthorizationError, type Client } from '@millrace/client'
 import { parseTime } from '../comparing/times.ts'
 import type { Engine } from '../engine/engine.ts'
-import { type OffsetRange, countOffsets, resolveRanges } from '../reading/ranges.ts'
+import { type OffsetRange, resolveRanges } from '../reading/ranges.ts'
 import { type QueryBounds, DEFAULTS } from './bounds.ts'
 import { latestStart, type Pushdown, planPushdown } from './pushdown.ts'
 import { type Uses, analyzeUses } from './uses.ts'
@@ -151,7 +151,7 @@ async function planTopic(client: Client, topic: string, { bounds, pushdown, from
     topicId,
     ranges,
     written: await client.admin.partitionOffsets(ranges, 'latest'),
-    ofRecords: countOffsets(all),
+    ofRecords: estimateRecords(all),
     ofPartitions: known.length,
     maxRecords: maxRecords ?? (isBounded ? Number.POSITIVE_INFINITY : DEFAULTS.maxRecords),
     isFromStart: bounds.from !== undefined,

@@ -1,3 +1,4 @@
+import { estimateRecords, restoreCount } from '@millrace/base'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { LATEST, listOffsets, type OffsetOptions } from '../../cluster/list-offsets.ts'
 import type { OwnedPartition } from '../../consumer/cursor.ts'
@@ -10,11 +11,12 @@ const MAX_AGE_MS = 5_000
 type LagOptions = OffsetOptions & { readonly maxWaitMs: number }
 
 /** Returns the lag as of the last responses. Partitions without a response yet are omitted. */
-export function knownLag(owners: readonly OwnedPartition[]): readonly ConsumerLag[] {
+export function knownLag(cluster: Cluster, owners: readonly OwnedPartition[]): readonly ConsumerLag[] {
   return owners
     .filter(({ cursor }) => cursor.logEnd >= 0)
     .map(({ topic, partition, cursor: { logEnd: end, queue } }) => {
-      return { topic, partition, handled: queue.handled, end, lag: Math.max(0, end - queue.handled) }
+      const lag = estimateRecords([{ start: queue.handled, end, restores: restoreCount(cluster.cachedTopic(topic)) }])
+      return { topic, partition, handled: queue.handled, end, lag }
     })
 }
 
@@ -61,5 +63,5 @@ export async function currentLag(
       cursor.logEndAt = cluster.world.now()
     }
   }
-  return knownLag(owners)
+  return knownLag(cluster, owners)
 }

@@ -1,4 +1,6 @@
+import { restoreCount } from '@millrace/base'
 import type { Client, ConsumedRecord, NewOffset } from '@millrace/client'
+import { tailStart } from '@millrace/client/internal'
 import type { KeyGroup } from '../../graph/placement.ts'
 import { changelogTopic } from '../../graph/topology.ts'
 import { orNothing } from '../../steps/tables.ts'
@@ -28,7 +30,8 @@ export async function sampleRecords(
   for (const { partition } of all) {
     const [start, end] = [starts[partition] ?? 0, ends[partition] ?? 0]
     const first = Math.max(start, from.find((at) => at.topic === topic && at.partition === partition)?.offset ?? 0)
-    const last = Math.max(start, end - SAMPLE_SIZE)
+    const restores = restoreCount(client.cachedMetadata(topic))
+    const last = await tailStart(client.admin, { topic, partition, start, end, restores }, { count: SAMPLE_SIZE })
     for (const offset of first < last ? [first, last] : last < end ? [last] : []) {
       let left = SAMPLE_SIZE
       for await (const record of client.consumer({ assign: [{ topic, partition, from: { offset } }], until: 'end' })) {

@@ -1,4 +1,4 @@
-import { MillraceError } from '@millrace/base'
+import { estimateRecords, MillraceError, restoreCount } from '@millrace/base'
 import {
   type CallOptions,
   type Client,
@@ -101,7 +101,7 @@ export async function restore(context: RestoreContext): Promise<void> {
   if (subTopology.stores.length === 0) return
   const startedAt = context.world.wallMs()
   const missing = await prepare(context, startedAt)
-  let left = missing.reduce((sum, { from, end }) => sum + Math.max(0, end - from), 0)
+  let left = missing.reduce((sum, changelog) => sum + countChanges(context, changelog), 0)
   progress(left)
   for (const changelog of missing) {
     const scattered = changelog.start === FROM_SOURCE_TOPIC ? context.readScattered?.(changelog.topic) : undefined
@@ -112,6 +112,13 @@ export async function restore(context: RestoreContext): Promise<void> {
     changelogs: Object.fromEntries(missing.map(({ store, end }) => [store.name, end])),
     completeAt: startedAt,
   })
+}
+
+function countChanges(
+  { client }: RestoreContext,
+  { topic, from, end }: Pick<Missing, 'topic' | 'from' | 'end'>,
+): number {
+  return estimateRecords([{ start: from, end, restores: restoreCount(client.cachedMetadata(topic)) }])
 }
 
 /** Whether the state is caught up with the changelogs. */
@@ -199,13 +206,13 @@ async function read(
     const after = Math.min(end, (records.at(-1)?.offset ?? next) + 1)
     const isAhead = changes.length > 0
     await state.write(changes, { changelogs: { [store.name]: after }, ...(isAhead ? { offsets: null } : {}) })
-    done(after - next)
+    done(countChanges(context, { topic, from: next, end: after }))
     next = after
     if (next >= end) break
   }
   signal.throwIfAborted()
   if (next < end) checkReached(consumer, topic, end)
-  done(end - next)
+  done(countChanges(context, { topic, from: next, end }))
 }
 
 /** Loads a table from several partitions. One offset cannot record the progress, so it always starts over. */

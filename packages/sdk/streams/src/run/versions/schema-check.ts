@@ -1,8 +1,9 @@
 // Checks that a version can read what other versions have stored. A refusal needs proof: a key or value in a changelog
 // or repartition topic. The topics are read only if the schemas have changed in a way that could fail.
 import { isDeepStrictEqual } from 'node:util'
-import { errorMessage } from '@millrace/base'
+import { errorMessage, restoreCount } from '@millrace/base'
 import type { Client, ConsumedRecord, Format, NewOffset, ReaderSchema } from '@millrace/client'
+import { tailStart } from '@millrace/client/internal'
 import { type Description, describe } from '../../graph/describe.ts'
 import type { StoredVersion } from '../../graph/history.ts'
 import { type Incompatibility, incompatibleError, renaming } from '../../graph/incompatibilities.ts'
@@ -244,10 +245,10 @@ class StateCheck {
     const start = (partition: number, end: number): number => {
       const own = commits.filter((commit) => commit.partition === partition)
       const { startOffsets, added = [] } = committedStartOffsets(part, own, stored.history.since)
-      return added.includes(store.name) ? end : Math.max(startOffsets?.[id] ?? 0, end - limit)
+      return added.includes(store.name) ? end : (startOffsets?.[id] ?? 0)
     }
     const found = new Map<string, string>()
-    for await (const { key, value } of this.read(topic, start)) {
+    for await (const { key, value } of this.read(topic, start, limit)) {
       if (key === null) continue
       const finding = value === null ? null : examine(key, value)
       if (finding === null) found.delete(latin1(key))
@@ -259,12 +260,14 @@ class StateCheck {
   private async *read(
     topic: string,
     start: (partition: number, end: number) => number,
+    count = Number.POSITIVE_INFINITY,
   ): AsyncGenerator<ConsumedRecord> {
     const { client } = this.deps
     const [found] = await findTopics(client, [topic])
     for (const partition of found?.partitions.keys() ?? []) {
       const { earliest, latest } = await client.admin.offsets(topic, partition)
-      const offset = Math.max(earliest, start(partition, latest))
+      const range = { topic, partition, start: Math.max(earliest, start(partition, latest)), end: latest }
+      const offset = await tailStart(client.admin, { ...range, restores: restoreCount(found) }, { count })
       if (offset < latest) yield* client.consumer({ assign: [{ topic, partition, from: { offset } }], until: 'end' })
     }
   }

@@ -1,5 +1,5 @@
 import { type Client, type Coordinator, type GroupMember, KafkaError, type PartitionLag } from '@millrace/client'
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, firstUnread } from '@millrace/base'
 import type { WaitingRetries } from '@millrace/client/internal'
 import type { GroupLag, GroupRebalances, NodeEndpoints, RebalanceCause, Skew } from '@millrace/diagnostics'
 
@@ -70,7 +70,7 @@ export function partitionLabel({ topic, partition }: { readonly topic: string; r
  * committed offset points to a transaction marker or an aborted record.
  */
 export function firstUnreadOffset({ offset, end, lag }: PartitionLag): number | null {
-  return end === null || lag === null ? offset : end - lag
+  return offset === null || end === null || lag === null ? offset : firstUnread(offset, end, lag)
 }
 
 /**

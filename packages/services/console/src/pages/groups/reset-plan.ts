@@ -1,4 +1,4 @@
-import { parseTimeInput } from '@millrace/base'
+import { estimateRecords, parseTimeInput } from '@millrace/base'
 import type { TopicPartition } from '@millrace/client'
 import type { PlannedOffset } from '@millrace/operations'
 
@@ -29,6 +29,8 @@ export interface ResetPartition extends Omit<PlannedOffset, 'wanted'> {
   readonly from: number
   /** The offset of the first record at or after `from`. Default: `from`. */
   readonly firstUnread?: number
+  /** The topic's `restoreCount`. Default: 0. */
+  readonly restores?: number
 }
 
 export interface Move extends TopicPartition {
@@ -45,14 +47,17 @@ export interface Move extends TopicPartition {
  * Plans the reset of each partition. With `keepsUnread`, a partition is not moved if that would skip unread records.
  */
 export function planReset(topicPartitions: readonly ResetPartition[], keepsUnread: boolean): readonly Move[] {
-  return topicPartitions.map(({ topic, partition, from, firstUnread = from, start, end, offset: target }) => {
-    // Do not count records below the log start offset as reread or skipped, because they have been deleted.
-    const next = Math.min(end, Math.max(start, from))
-    const skipped = Math.max(0, target - Math.max(next, firstUnread))
-    const stays = target === from || (keepsUnread && skipped > 0)
-    const to = stays ? from : target
-    return { topic, partition, from, to, again: stays ? 0 : Math.max(0, next - target), skipped, stays }
-  })
+  return topicPartitions.map(
+    ({ topic, partition, from, firstUnread = from, restores = 0, start, end, offset: target }) => {
+      // Do not count records below the log start offset as reread or skipped, because they have been deleted.
+      const next = Math.min(end, Math.max(start, from))
+      const skipped = estimateRecords([{ start: Math.max(next, firstUnread), end: target, restores }])
+      const stays = target === from || (keepsUnread && skipped > 0)
+      const to = stays ? from : target
+      const again = stays ? 0 : estimateRecords([{ start: target, end: next, restores }])
+      return { topic, partition, from, to, again, skipped, stays }
+    },
+  )
 }
 
 /**

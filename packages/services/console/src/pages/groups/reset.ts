@@ -1,4 +1,4 @@
-import { commandText, isRetryTopic } from '@millrace/base'
+import { commandText, isRetryTopic, restoreCount } from '@millrace/base'
 import type { Admin, StartPosition } from '@millrace/client'
 import { planOffsets } from '@millrace/operations'
 import type { PageRequest } from '../page.ts'
@@ -50,12 +50,16 @@ export async function readReset(
   const known = group.isShare
     ? topicPartitions.map((topicPartition) => ({ ...topicPartition, firstUnread: topicPartition.from }))
     : topicPartitions
+  const restores = new Map(topics.map((topic) => [topic.name, restoreCount(topic)]))
   return {
     given,
     target,
     of,
     keepsUnread,
-    plan: planReset(known, keepsUnread),
+    plan: planReset(
+      known.map((entry) => ({ ...entry, restores: restores.get(entry.topic) ?? 0 })),
+      keepsUnread,
+    ),
     topicIds: topics.map(({ topicId }) => topicId),
     left: chosen.length - (isPlanned ? topicPartitions : movable).length,
     isTooLarge,

@@ -1,6 +1,6 @@
 // Finds the topic changes that destroy data or reroute keys, and estimates their impact. A risk is reported even for an
 // empty topic, which may have records a moment later.
-import { durationText, pluralize, sizeText, sum } from '@millrace/base'
+import { durationText, estimateRecords, pluralize, restoreCount, sizeText } from '@millrace/base'
 import type { Admin, ConfigEntry, TopicMetadata, TopicPartition } from '@millrace/client'
 import { TOPIC_KEYS } from '@millrace/settings'
 import { describeLogDirs } from '../../cluster-view.ts'
@@ -63,7 +63,9 @@ function dataLoss({ name, partitions }: TopicMetadata, message: string, cutoff: 
         end: ends[at] ?? Number.NaN,
       }))
       const kept = await cutoff(admin, ranges)
-      const records = sum(ranges.map(({ start }, at) => Math.max(0, (kept[at] as number) - start)))
+      const records = estimateRecords(
+        ranges.map(({ start }, at) => ({ start, end: kept[at] as number, restores: restoreCount({ partitions }) })),
+      )
       return Number.isNaN(records) ? null : records
     },
   }

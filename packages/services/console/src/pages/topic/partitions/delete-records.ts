@@ -1,5 +1,6 @@
 import {
   commandText,
+  estimateRecords,
   pluralize,
   countText,
   html,
@@ -40,8 +41,9 @@ export async function recordsPanel(topic: TopicState, request: PageRequest): Pro
   const cancel = buildUrl(['topics', topic.name, 'partitions'])
   const before = timeMs === null ? 'latest' : new Date(timeMs).toISOString()
   const found = await planDeletions(visitor.client, topic.name, timeMs)
+  const { restores = 0 } = topic
   const deletions = found.filter(({ first, before: end }) => end > first)
-  const total = deletions.reduce((sum, { first, before: end }) => sum + end - first, 0)
+  const total = estimateRecords(deletions.map(({ first, before: end }) => ({ start: first, end, restores })))
   const shown = deletions.length > MAX_ROWS ? [] : deletions
   const what = timeMs === null ? 'all records' : `the records before ${formatTimeInput(timeMs)} UTC`
   return changePanel(
