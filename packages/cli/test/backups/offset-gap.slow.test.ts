@@ -37,3 +37,25 @@ it('new records do not reuse lost offsets, and neither consumers nor their lag n
   await until(() => seen.length === 2)
   expect(seen).toEqual(['b', 'c'])
 })
+
+it.each([
+  ['is excluded from backups', []],
+  ['is restored from a snapshot', ['--from-snapshot']],
+])('a topic that %s starts after a gap, and so do its groups', async (_, args) => {
+  const site = new Site()
+  const topics = { clicks: { partitions: 1, configs: { 'backup.enable': 'false' } } }
+  const lost = await site.cluster({ topics, properties: { 'backup.retention.ms': '86400000' } })
+  await lost.send('clicks', [{ value: 'a' }, { value: 'b' }])
+  await lost.client.admin.groups.alterOffsets('stats', [{ topic: 'clicks', partition: 0, offset: 1 }])
+  await lost.client.admin.backUpCluster()
+  await site.snapshot()
+  lost.kill(1)
+
+  const next = await site.cluster({ nodes: 2, properties: RARE_POINTS })
+  await site.report(next, ...args)
+  const start = RESTORE_OFFSET_GAP + 2
+  expect(await next.client.admin.offsets('clicks', 0)).toEqual({ earliest: start, latest: start })
+  expect(await next.client.admin.groups.offsets('stats')).toMatchObject([{ offset: start }])
+  await next.send('clicks', [{ value: 'c' }])
+  expect(await next.records('clicks')).toMatchObject([{ offset: start, value: 'c' }])
+})

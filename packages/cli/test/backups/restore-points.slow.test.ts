@@ -150,14 +150,14 @@ describe('millrace restore from a point', { timeout: 120_000 }, () => {
     const next = await site.cluster()
     const { admin } = next.client
     expect(await site.report(next)).toMatchObject({
-      loweredOffsets: [{ group: 'ahead', from: 2, to: 0 }],
+      loweredOffsets: [],
       notes: [expect.stringContaining('excluded')],
     })
     expect(await admin.groups.list()).toMatchObject(
       ['ahead', 'classic', 'consumer', 'jobs'].map((groupId) => ({ groupId, state: 'Empty' })),
     )
     expect(await admin.groups.offsetsOfAll(['ahead', 'classic', 'consumer'])).toMatchObject(
-      [0, RESTORE_OFFSET_GAP + 2, RESTORE_OFFSET_GAP + 2].map((offset) => [{ offset }]),
+      Array(3).fill([{ offset: RESTORE_OFFSET_GAP + 2 }]),
     )
     await send(next, 'plain', 'c')
     const queue = application(next).queue({ group: 'jobs', topics: ['plain'], value: text })

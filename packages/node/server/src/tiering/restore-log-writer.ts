@@ -18,15 +18,17 @@ const MAX_GAP_OFFSETS = 2 ** 30
 /** The retry delay while the disk is busy. The wait is usually for one log sync, which takes a few milliseconds. */
 const BUSY_DISK_MS = 2
 
-/**
- * Returns how many offsets a cluster restore skips at the end of a topic's saved logs. A mirror topic must continue at
- * the offsets of its source, and only Millrace reads the internal topics.
- */
+/** A mirror topic must continue at the offsets of its source, and only Millrace reads the internal topics. */
+export function getsGap(saved: ClusterImage, name: string): boolean {
+  return (
+    !isInternalTopic(name) && name !== SCHEMAS_TOPIC && mirrorSource(saved.configs({ kind: 'topic', name })) === null
+  )
+}
+
+/** Returns how many offsets a cluster restore skips at the end of a topic's saved logs. */
 export function offsetGap(saved: ClusterImage, restored: ClusterImage, topicId: Uuid): number {
   const [before, after] = [saved.topics.get(topicId), restored.topics.get(topicId)]
-  if (before === undefined || after === undefined || isInternalTopic(after.name) || after.name === SCHEMAS_TOPIC)
-    return 0
-  if (mirrorSource(saved.configs({ kind: 'topic', name: after.name })) !== null) return 0
+  if (before === undefined || after === undefined || !getsGap(saved, after.name)) return 0
   return (restoreCount(after) - restoreCount(before)) * RESTORE_OFFSET_GAP
 }
 

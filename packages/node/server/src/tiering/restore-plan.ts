@@ -38,6 +38,8 @@ export interface RestoreTarget {
 export interface PlannedPartition extends Adoption {
   /** The saved log, if a restore point covers the partition. */
   readonly log?: SavedLog
+  /** The offset at which the partition starts, if it comes back without records. */
+  readonly emptyAt?: number
 }
 
 export interface PlannedTopic extends TieredTopic {

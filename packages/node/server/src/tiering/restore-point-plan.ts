@@ -1,4 +1,4 @@
-import { pluralize, isoTime, type Uuid } from '@millrace/base'
+import { pluralize, isoTime, RESTORE_OFFSET_GAP, type Steps, type Uuid } from '@millrace/base'
 import {
   isTiered,
   NO_TIER_HEAD,
@@ -23,6 +23,7 @@ import {
   withoutObjects,
 } from '@millrace/tiering'
 import { type Properties } from '@millrace/settings'
+import { getsGap } from './restore-log-writer.ts'
 import {
   checkOneHistory,
   listPartitions,
@@ -56,7 +57,37 @@ export interface SourceChoice {
 export async function planRestore(bucket: Bucket, target: RestoreTarget, choice: SourceChoice): Promise<RestorePlan> {
   await checkOneHistory(bucket)
   const listed = await chooseSource(bucket, choice)
-  if (listed === null) return planFromSnapshot(bucket, target)
+  const plan = await (listed === null
+    ? planFromSnapshot(bucket, target)
+    : planFromPoint(bucket, target, { ...choice, listed }))
+  return { ...plan, topics: await bucket.runInTurns(skipLostOffsets(plan)) }
+}
+
+/**
+ * Starts each partition that comes back empty one gap above its last known offset. A tiered partition is left alone,
+ * because its log must continue where its uploaded segments end.
+ */
+function* skipLostOffsets({ snapshot, topics, laterOwners }: RestorePlan): Steps<readonly PlannedTopic[]> {
+  const { image } = snapshot
+  const ends = yield* groupInSteps(snapshot.ends, partitionIdKey)
+  return topics.map((planned) => {
+    const { topic, topicId } = planned
+    if (!getsGap(image, topic) || isTiered(image, topic)) return planned
+    const partitions = planned.partitions.map((entry, partition) => {
+      if (entry.log !== undefined || entry.head !== null) return entry
+      const [seen] = ends.get(partitionIdKey({ topicId, partition })) ?? []
+      const known = Math.max(seen?.offset ?? 0, image.deletedEnd(topicId, partition))
+      return { ...entry, emptyAt: known + laterOwners * RESTORE_OFFSET_GAP }
+    })
+    return { ...planned, partitions }
+  })
+}
+
+async function planFromPoint(
+  bucket: Bucket,
+  target: RestoreTarget,
+  { listed, ...choice }: SourceChoice & { readonly listed: ListedPoint },
+): Promise<RestorePlan> {
   const reader = { bucket, progress: target.progress }
   const point = await readPoint(reader, listed)
   const snapshots = (await bucket.snapshots()).filter(({ owner }) => owner.token !== target.token)

@@ -15,8 +15,8 @@ export interface RestoredOffset extends SavedGroupOffset {
 }
 
 /**
- * Returns the committed group offsets for partitions that no restore point covers. Each offset is capped at the end of
- * the restored log, because an offset beyond the end would make a consumer reset its position or skip new records.
+ * Returns the committed group offsets for partitions that no restore point covers. Each offset is moved into
+ * the restored log, because an offset outside it would make a consumer reset its position or skip new records.
  */
 export function restoredOffsets({ snapshot, topics }: RestorePlan): readonly RestoredOffset[] {
   const byId = new Map(topics.map((topic) => [topic.topicId, topic]))
@@ -25,7 +25,12 @@ export function restoredOffsets({ snapshot, topics }: RestorePlan): readonly Res
     const adoption = topic?.partitions[row.partition]
     if (topic === undefined || adoption === undefined || adoption.log !== undefined) return []
     return [
-      { ...row, topic: topic.topic, saved: row.offset, offset: Math.min(row.offset, headEndOffset(adoption.head)) },
+      {
+        ...row,
+        topic: topic.topic,
+        saved: row.offset,
+        offset: adoption.emptyAt ?? Math.min(row.offset, headEndOffset(adoption.head)),
+      },
     ]
   })
 }

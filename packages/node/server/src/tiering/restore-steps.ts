@@ -93,10 +93,10 @@ export function restoredTopic(
   const records: MetadataRecord[] = Array.from(settings, ([key, value]) =>
     configRecord({ kind: 'topic', name }, key, value),
   )
-  for (const [partition, { head, unlisted, log }] of partitions.entries()) {
+  for (const [partition, { head, unlisted, log, emptyAt = 0 }] of partitions.entries()) {
+    const offset = log?.startOffset ?? emptyAt
     if (head !== null) records.push({ name: 'tierHead', value: { ...head, topicId, partition } })
-    else if (log !== undefined && log.startOffset > 0)
-      records.push(logStartRecord({ topicId, partition, offset: log.startOffset }))
+    else if (offset > 0) records.push(logStartRecord({ topicId, partition, offset }))
     const holds = [...readHolds(lost, topicId, partition)]
     if (unlisted.segments > 0) holds.push({ belowEpoch: leaderEpoch, aboveVersion: unlisted.version })
     if (holds.length > 0) records.push(holdsRecord(topicId, partition, holds))
