@@ -44,7 +44,7 @@ it('counts and reads of the last records leave out the gaps of restores', async 
   const sql = 'select count(*) from orders'
   expect.soft(await estimateQuery(client, sql)).toMatchObject([{ records: 5, ofRecords: 5 }])
   expect
-    .soft((await runQuery(client, sql, { maxRecords: 4, decoder: new RecordDecoder() })).rows.flat().map(Number))
+    .soft((await runQuery(client, sql, { maxRecords: 4, decode: new RecordDecoder() })).rows.flat().map(Number))
     .toEqual([4])
   const search = new TopicSearch({
     client,
