@@ -334,7 +334,7 @@ export async function backUpAndDelete(
   if (connection.version(RestoreClusterApi) < UNDELETE_SINCE)
     return { name, pointAt: null, hasBucket: true, problem: 'the brokers run an older release' }
   const topicId = options.topicId ?? unwrapOne(await describeTopics(call, [name])).topicId
-  return runRestore(call, 'delete', { ...options, topic: name, topicId })
+  return runDeletion(call, { ...options, topic: name, topicId })
 }
 
 /**
@@ -345,9 +345,17 @@ export async function deleteWithoutBackup(call: AdminCall, topic: TopicRef): Pro
   const connection = await call.retry('delete a topic', async () => call.connection(await lowestBroker(call)))
   if (!connection.supports(RestoreClusterApi) || connection.version(RestoreClusterApi) < UNDELETE_SINCE) return false
   const { name, topicId } = unwrapOne(await describeTopics(call, [topic]))
-  const { problem } = await runRestore(call, 'delete', { topic: name, topicId, force: true })
-  await awaitPromptResults(call, call.cluster.refresh([name]))
-  return problem === null
+  return (await runDeletion(call, { topic: name, topicId, force: true })).problem === null
+}
+
+/** Deletes a topic, and drops it from the client's metadata. */
+async function runDeletion(
+  call: AdminCall,
+  options: RestoreOptions & { readonly topic: string; readonly topicId: string },
+): Promise<DeletionReport> {
+  const report = await runRestore(call, 'delete', options)
+  await awaitPromptResults(call, call.cluster.refresh([options.topic]))
+  return report
 }
 
 async function pollRestore(

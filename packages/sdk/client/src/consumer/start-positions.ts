@@ -36,6 +36,13 @@ export async function startPositions(
   assign: readonly Assignment[],
   options: StartOptions,
 ): Promise<readonly Start[]> {
+  // Requests for offsets name the topic, so they describe its current incarnation. With a cached ID from before it was
+  // recreated, the first fetch would fail. An explicit offset keeps the cached ID, because it may refer to the old topic.
+  const lookedUp = assign.filter(
+    ({ partition, from }) => partition !== undefined && !(typeof from === 'object' && 'offset' in from),
+  )
+  for (const topic of new Set(lookedUp.map((assignment) => assignment.topic)))
+    await cluster.topicWith(Number.POSITIVE_INFINITY, topic, options.signal)
   const starts: Start[] = []
   for (const assignment of assign) starts.push(...(await expandAssignment(cluster, assignment, options)))
   const beganAt = cluster.world.wallMs()

@@ -307,6 +307,19 @@ describe('a consumer after errors', () => {
     }
   })
 
+  it('that starts after its topic was recreated reads the new topic, unless it has an offset of the old one', async () => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    const client = cluster.client()
+    const readRecreated = async (from: 'earliest' | { offset: number }) => {
+      await client.admin.partitionOffsets([{ topic: TOPIC, partition: 0 }], 'latest')
+      cluster.topic(TOPIC)
+      fill(cluster, 1, 2)
+      return readAll(client.consumer({ assign: [{ topic: TOPIC, partition: 0, from }], until: 'end' }))
+    }
+    expect(await readRecreated('earliest')).toHaveLength(2)
+    await expect(readRecreated({ offset: 1 })).rejects.toThrow('recreated')
+  })
+
   it('fails when its topic was deleted', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     fill(cluster, 1, 2)
