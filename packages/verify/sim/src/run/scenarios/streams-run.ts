@@ -20,7 +20,7 @@ import { type MachineDeps, WorkerMachine } from '../../workload/streams/worker-m
 import { Writer } from '../../workload/streams/writer.ts'
 import { hostOf } from '../plan/action.ts'
 import { whyNotConverged } from '../checks/convergence.ts'
-import { asViolation, errorStack } from '../cluster/exits.ts'
+import { errorStack } from '../cluster/exits.ts'
 import { NewSite } from '../cluster/new-site.ts'
 import type { Plan } from '../plan/plan.ts'
 import type { ScenarioDeps, ScenarioRun } from './scenario-run.ts'
@@ -60,7 +60,8 @@ export class StreamsRun implements ScenarioRun, Brokers {
     const { driver, cluster } = this.deps
     await driver.waitUntil('liveness', () => whyNotConverged(cluster.nodes, []))
     const process = this.site.spawn('operator', () => 0)
-    const failed = (error: unknown): void => driver.fail(asViolation(error))
+    const failed = (error: unknown): void =>
+      driver.fail(error instanceof Violation ? error : new Violation('uncaught', errorStack(error)))
     await driver.until(
       'liveness',
       (done) => void process.run(() => this.operate(process)).then(done, failed),
