@@ -240,6 +240,12 @@ export const FAILURES: Readonly<Record<string, Failure>> = {
       'To recompute a step from earlier records': (site) => site.run(counting('again'), DROP),
     },
   },
+  'the dead letter topic is an input': {
+    cause: (site) => site.refusal(counting(), { onError: { deadLetter: 'rides' } }),
+    advice: {
+      'Set onError.deadLetter to another topic.': (site) => site.run(counting(), { onError: { deadLetter: 'copies' } }),
+    },
+  },
   'unprocessed records were deleted': {
     async cause(site) {
       await site.admin.deleteRecords('rides', 0, 4)
