@@ -86,7 +86,7 @@ export function leaderNotes(topic: string, partitions: readonly number[]): reado
 /** Returns one note that covers all of `ranges`, or no notes if there are no ranges. */
 export function partitionNotes(
   kind: ResultNote['kind'],
-  ranges: readonly OffsetRange[],
+  ranges: readonly Pick<OffsetRange, 'topic' | 'partition'>[],
   what: string,
 ): readonly ResultNote[] {
   const topic = ranges[0]?.topic

@@ -33,7 +33,7 @@ it.each(['oldest', 'newest'] as const)(
   'finds the %s records beyond a large gap without reading many others',
   async (side) => {
     const { client, read } = logsOf([Array.from({ length: 40_000 }, (_, at) => record(0, 1e6 + at, at, 1))])
-    const ranges = [{ topic: 't', partition: 0, start: 0, end: 2e6 }]
+    const ranges = [{ topic: 't', partition: 0, start: 0, end: 2e6, restores: 0 }]
     const { records } = await readMerged(client, ranges, { side, count: 50 })
     expect([records.length, records[0]?.timestamp]).toEqual([50, side === 'oldest' ? 0 : 39_950])
     expect(read.records).toBeLessThan(side === 'oldest' ? 100 : 10_000)
@@ -59,6 +59,7 @@ it('pages end at their records or bytes, and have each record once in the order 
     const left = wanted.side === 'oldest' ? all : all.toReversed()
     let ranges: readonly OffsetRange[] = ends.map((end, partition) => ({
       topic: 't',
+      restores: 0,
       partition,
       start: 0,
       end: end + random.below(99),

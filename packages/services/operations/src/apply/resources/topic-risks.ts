@@ -1,16 +1,13 @@
 // Finds the topic changes that destroy data or reroute keys, and estimates their impact. A risk is reported even for an
 // empty topic, which may have records a moment later.
-import { durationText, estimateRecords, pluralize, restoreCount, sizeText } from '@millrace/base'
+import { durationText, estimateRecords, type OffsetSpan, pluralize, restoreCount, sizeText } from '@millrace/base'
 import type { Admin, ConfigEntry, TopicMetadata, TopicPartition } from '@millrace/client'
 import { TOPIC_KEYS } from '@millrace/settings'
 import { describeLogDirs } from '../../cluster-view.ts'
 import type { StepRisk } from '../resource.ts'
 import type { FieldChange } from '../types.ts'
 
-interface OffsetRange extends TopicPartition {
-  readonly start: number
-  readonly end: number
-}
+interface OffsetRange extends TopicPartition, OffsetSpan {}
 
 /** For each partition, the first offset that a change does not affect; NaN if it is unknown. */
 type Cutoff = (admin: Admin, ranges: readonly OffsetRange[]) => Promise<readonly number[]>
@@ -35,11 +32,13 @@ function beyondSize(limit: number, { isTiered }: { readonly isTiered: boolean })
       .filter(({ topic }) => topic === ranges[0]?.topic)
     const sizes = new Map(replicas.sort((a, b) => a.bytes - b.bytes).map(({ partition, bytes }) => [partition, bytes]))
     const localStarts = isTiered ? await REMOTE_ONLY(admin, ranges) : []
-    return ranges.map(({ partition, start, end }, at) =>
-      start === end
-        ? end
-        : end - Math.floor((limit * (end - (localStarts[at] ?? start))) / (sizes.get(partition) ?? Number.NaN)),
-    )
+    return ranges.map((range, at) => {
+      if (range.start === range.end) return range.end
+      const local = estimateRecords([{ ...range, start: localStarts[at] ?? range.start }])
+      const kept = Math.floor((limit * local) / (sizes.get(range.partition) ?? Number.NaN))
+      // Only the distance from the start is used, so the gaps of restores are left out.
+      return range.start + estimateRecords([range]) - kept
+    })
   }
 }
 
@@ -61,11 +60,10 @@ function dataLoss({ name, partitions }: TopicMetadata, message: string, cutoff: 
         ...topicPartition,
         start: starts[at] ?? Number.NaN,
         end: ends[at] ?? Number.NaN,
+        restores: restoreCount({ partitions }),
       }))
       const kept = await cutoff(admin, ranges)
-      const records = estimateRecords(
-        ranges.map(({ start }, at) => ({ start, end: kept[at] as number, restores: restoreCount({ partitions }) })),
-      )
+      const records = estimateRecords(ranges.map((range, at) => ({ ...range, end: kept[at] as number })))
       return Number.isNaN(records) ? null : records
     },
   }
