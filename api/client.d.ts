@@ -1665,6 +1665,7 @@ export interface RestoredTopic {
   readonly isTiered: boolean;
   readonly replicationFactor: number;
   readonly bytes: number;
+  readonly restores?: number;
   readonly partitions: readonly RestoredPartition[];
 }
 

@@ -157,7 +157,7 @@ describe('millrace restore from a point', { timeout: 120_000 }, () => {
       ['ahead', 'classic', 'consumer', 'jobs'].map((groupId) => ({ groupId, state: 'Empty' })),
     )
     expect(await admin.groups.offsetsOfAll(['ahead', 'classic', 'consumer'])).toMatchObject(
-      Array(3).fill([{ offset: RESTORE_OFFSET_GAP + 2 }]),
+      [0, 2, 2].map((offset) => [{ offset: RESTORE_OFFSET_GAP + offset }]),
     )
     await send(next, 'plain', 'c')
     const queue = application(next).queue({ group: 'jobs', topics: ['plain'], value: text })

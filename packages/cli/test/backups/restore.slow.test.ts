@@ -366,7 +366,9 @@ describe('millrace restore from a snapshot', { timeout: 120_000 }, () => {
     const { topics } = await site.report(second, '--dry-run')
     expect((await site.restore(second)).code).toBe(1)
     second.kill(1)
-    expect((await site.report(await site.cluster(), '--dry-run')).topics).toEqual(topics)
+    expect((await site.report(await site.cluster(), '--dry-run')).topics).toEqual(
+      topics.map((topic) => ({ ...topic, restores: 1 })),
+    )
   })
 
   it('neither removes nor overlooks snapshots that were copied into a claimed prefix', async () => {

@@ -1,3 +1,4 @@
+import { estimateRecords, restoreCount } from '@millrace/base'
 import type { Client, GroupListing, MarkedOffset } from '@millrace/client'
 import { outcomes } from '../clusters.ts'
 import { GroupOrigins } from '../follow/group-origins.ts'
@@ -22,7 +23,8 @@ export async function moveProgress(source: Client | null, target: Client): Promi
   return moved.map((topic) => {
     const [ends, orphan] = [byTopic.get(topic), found?.orphans.get(topic)]
     const problems = orphan === undefined ? (ends ?? []).flatMap(lossAtSource) : [`${topic.name}: ${orphan}`]
-    return { ...topic, missing: topic.isPromoted ? 0 : countMissing(ends), problems }
+    const restores = restoreCount(source?.cachedMetadata(topic.source))
+    return { ...topic, missing: topic.isPromoted ? 0 : countMissing(ends, restores), problems }
   })
 }
 
@@ -31,12 +33,12 @@ function lossAtSource(ends: PartitionEnds): readonly string[] {
   return lost > 0 ? [`${movedPartitionName(ends)}: the source has lost ${lost} records that were copied`] : []
 }
 
-function countMissing(ends: readonly PartitionEnds[] | undefined): number | null {
+function countMissing(ends: readonly PartitionEnds[] | undefined, restores: number): number | null {
   if (ends === undefined) return null
   let missing = 0
   for (const { source, own } of ends) {
     if (source === null || own === null) return null
-    missing += Math.max(0, source - own)
+    missing += estimateRecords([{ start: own, end: source, restores }])
   }
   return missing
 }
