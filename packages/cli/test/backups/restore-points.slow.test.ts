@@ -156,8 +156,9 @@ describe('millrace restore from a point', { timeout: 120_000 }, () => {
     expect(await admin.groups.list()).toMatchObject(
       ['ahead', 'classic', 'consumer', 'jobs'].map((groupId) => ({ groupId, state: 'Empty' })),
     )
+    const { earliest } = await admin.offsets('excluded', 0)
     expect(await admin.groups.offsetsOfAll(['ahead', 'classic', 'consumer'])).toMatchObject(
-      [0, 2, 2].map((offset) => [{ offset: RESTORE_OFFSET_GAP + offset }]),
+      [earliest, RESTORE_OFFSET_GAP + 2, RESTORE_OFFSET_GAP + 2].map((offset) => [{ offset }]),
     )
     await send(next, 'plain', 'c')
     const queue = application(next).queue({ group: 'jobs', topics: ['plain'], value: text })

@@ -37,7 +37,7 @@ export async function startPositions(
   options: StartOptions,
 ): Promise<readonly Start[]> {
   // Requests for offsets name the topic, so they describe its current incarnation. With a cached ID from before it was
-  // recreated, the first fetch would fail. An explicit offset keeps the cached ID, because it may refer to the old topic.
+  // recreated, the first fetch would fail. An explicit offset keeps the cached ID, as it may refer to the old topic.
   const lookedUp = assign.filter(
     ({ partition, from }) => partition !== undefined && !(typeof from === 'object' && 'offset' in from),
   )

@@ -97,7 +97,7 @@ export async function checkSameTopic({ admin }: Client, topic: string, topicId: 
   })
 }
 
-/** Counts the offsets in the ranges. This is an upper bound on the number of records, and includes the gaps of restores. */
+/** Counts the offsets in the ranges, including the gaps of restores. This is an upper bound on the records. */
 export function countOffsets(ranges: readonly OffsetRange[]): number {
   return ranges.reduce((sum, { start, end }) => sum + end - start, 0)
 }
