@@ -18,6 +18,8 @@ const LEASE_US = 250_000
 const HANDOVER_US = 300_000
 /** How long an acknowledgement waits for an unavailable share coordinator. */
 const ACKNOWLEDGE_TIMEOUT_US = 5_000_000
+const DELETED =
+  'records were deleted before the share group had handled them, so it continues without them; if retention deleted them, raise the retention of the topic'
 const DISCARDED =
   'records have reached share.delivery.count.limit and are not delivered again: set errors.deadletterqueue.topic.name for the group to keep such records'
 
@@ -169,9 +171,11 @@ export class Dispatcher implements WriterOwner {
 
   private reportDiscarded(): void {
     const { machine, leadership } = this
-    if (machine.discarded === null) return
-    leadership.deps.log.warn('discarded', { ...logFields(leadership), ...machine.discarded }, DISCARDED)
+    const { log } = leadership.deps
+    if (machine.discarded !== null) log.warn('discarded', { ...logFields(leadership), ...machine.discarded }, DISCARDED)
+    if (machine.deleted !== null) log.warn('deleted', { ...logFields(leadership), ...machine.deleted }, DELETED)
     machine.discarded = null
+    machine.deleted = null
   }
 
   private deliveryOptions(): DeliveryOptions {

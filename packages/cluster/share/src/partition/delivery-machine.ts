@@ -70,6 +70,8 @@ export class DeliveryMachine {
    * reports the range and clears this field.
    */
   discarded: OffsetRange | null = null
+  /** Like `discarded`, for the range in which records were deleted before a member had finished them. */
+  deleted: OffsetRange | null = null
   private readonly runs: Runs
   private readonly counters: DeliveryCounters
   private options: DeliveryOptions
@@ -314,7 +316,9 @@ export class DeliveryMachine {
 
   private archiveDeleted(): void {
     this.runs.update({ firstOffset: 0, lastOffset: this.logStart - 1 }, (run) => {
-      if (run.state === 'available') this.archive(run)
+      if (run.state !== 'available') return
+      this.deleted = { firstOffset: this.deleted?.firstOffset ?? run.firstOffset, lastOffset: run.lastOffset }
+      this.archive(run)
     })
   }
 }

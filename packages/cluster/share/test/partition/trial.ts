@@ -178,7 +178,11 @@ export class Trial {
   private deleteRecords(): void {
     const { model } = this
     model.logStart = Math.min(model.records.length, Math.max(model.logStart, this.startOffset + this.random.below(6)))
+    const lost = model.inState('available').filter(({ offset }) => offset < model.logStart)
+    this.machine.deleted = null
     this.machine.advanceLogStart(model.logStart)
+    const expected = lost.length === 0 ? null : { firstOffset: lost[0]?.offset, lastOffset: lost.at(-1)?.offset }
+    assert.deepEqual(this.machine.deleted, expected)
   }
 
   private changeLeader(): void {
