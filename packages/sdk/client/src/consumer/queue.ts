@@ -42,6 +42,8 @@ export class RecordQueue {
   handled: number
   /** The offset after the last record that was dispatched; 0 if there is none. */
   begun = 0
+  /** The offsets from this one up to `handled` hold no records for the application, only markers, for example. */
+  emptyFrom: number
   /** Whether the last dispatched entry was a retry. */
   wasRetry = false
   bytes = 0
@@ -82,6 +84,7 @@ export class RecordQueue {
   constructor(start: Position, budget: MemoryBudget, epochs: LeaderEpochs) {
     this.fetched = start
     this.handled = start.offset
+    this.emptyFrom = start.offset
     this.handledEpoch = start.epoch
     this.taken = start.offset
     this.takenEpoch = start.epoch
@@ -147,6 +150,7 @@ export class RecordQueue {
     const chunk = this.chunks[0] as BatchReader
     const { restBytes, nextBytes: logBytes, next: from } = chunk
     const records = chunk.read()
+    this.emptyFrom = Math.max(this.emptyFrom, (records.at(-1)?.offset ?? -1) + 1)
     if (chunk.done) this.chunks.shift()
     if (chunk.epoch !== this.lastEpoch) this.epochStart = from
     this.lastEpoch = chunk.epoch

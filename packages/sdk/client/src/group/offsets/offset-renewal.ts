@@ -35,6 +35,9 @@ export interface OffsetRenewalDeps {
  * The offsets to renew are read from the coordinator, not taken from the member's position. The application may have
  * committed a different offset, added its own metadata, or committed in a transaction that the consumer does not see.
  * Only an offset that a late request of this member has stored is replaced by the commit that it has overwritten.
+ *
+ * If only transaction markers and aborted records follow an offset, the renewal moves it past them. Manual commits and
+ * transactions stop before those, and once retention has deleted them, they look like records that the group missed.
  */
 export class OffsetRenewal {
   private readonly deps: OffsetRenewalDeps
@@ -59,7 +62,7 @@ export class OffsetRenewal {
   /** Renews the offsets at close, because a short-lived program never reaches a periodic renewal. Never rejects. */
   async renewBeforeLeaving(signal: AbortSignal): Promise<void> {
     const { world } = this.deps.cluster
-    const renewing = this.renew(this.deps.fetchLoop.owned.filter(({ committed }) => committed >= 0))
+    const renewing = this.renew(this.deps.fetchLoop.owned.filter((owner) => owner.committed >= 0 || mayAdvance(owner)))
     const limit = { world, signal, deadline: world.now() + CLOSE_MS, problem: 'the offsets were not renewed in time' }
     await withDeadline(renewing, limit).catch(() => undefined)
   }
@@ -67,9 +70,16 @@ export class OffsetRenewal {
   private async renew(owners: readonly OwnedPartition[]): Promise<void> {
     const { cluster, group, offsets, committer, member } = this.deps
     const oldestMs = cluster.world.now() - INTERVAL_MS
+    const advancing = new Map(
+      owners.flatMap((owner) => {
+        const last = committer.lastCommit(owner)
+        return last !== null && mayAdvance(owner) ? [[owner, last] as const] : []
+      }),
+    )
     // This is checked again after the stored offsets have been fetched. If a partition was committed in the meantime,
     // its fetched offset is obsolete and must not be renewed.
-    const isDue = (owner: OwnedPartition): boolean => owner.isHeld && committer.committedAt(owner) <= oldestMs
+    const isDue = (owner: OwnedPartition): boolean =>
+      owner.isHeld && (committer.committedAt(owner) <= oldestMs || advancing.get(owner) === committer.lastCommit(owner))
     const due = owners
       .filter((owner) => isDue(owner) && owner.cursor.range.unresolvedStart !== 'committed')
       .map((owner) => ({ topic: owner.topic, partition: owner.partition, topicId: owner.cursor.topicId, owner }))
@@ -81,12 +91,10 @@ export class OffsetRenewal {
         if (found === undefined || found instanceof KafkaError || found.offset < 0) return []
         const overwritten = offsets.wasUnanswered(target, found.offset) ? committer.lastCommit(target.owner) : null
         if (overwritten !== null && overwritten.offset !== found.offset) return overwritten
-        return {
-          ...target,
-          offset: found.offset,
-          metadata: found.metadata,
-          batchEpoch: Math.max(-1, found.leaderEpoch),
-        }
+        const { offset, epoch } = isBeforeEmptyOffsets(target.owner, found.offset)
+          ? target.owner.cursor.queue.position
+          : { offset: found.offset, epoch: Math.max(-1, found.leaderEpoch) }
+        return { ...target, offset, metadata: found.metadata, batchEpoch: epoch }
       })
       if (await committer.renew(stored, (owner) => isDue(owner) && claim(owner))) return
       // The unanswered commit could still arrive at any time. Only a new member ID makes the coordinator reject it.
@@ -94,4 +102,15 @@ export class OffsetRenewal {
       await member.replaceIdentity()
     })
   }
+}
+
+/** Whether the consumer has read past this offset, and has found no record for the application from there on. */
+function isBeforeEmptyOffsets({ cursor: { range, queue } }: OwnedPartition, offset: number): boolean {
+  return range.unresolvedStart === null && queue.emptyFrom <= offset && offset < queue.handled
+}
+
+/** Whether the stored offset may be before empty offsets. Another client may have committed it for this member. */
+function mayAdvance(owner: OwnedPartition): boolean {
+  const { emptyFrom, handled } = owner.cursor.queue
+  return owner.committed !== handled && isBeforeEmptyOffsets(owner, emptyFrom)
 }
