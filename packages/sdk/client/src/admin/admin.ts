@@ -8,7 +8,13 @@ import { type Acl, AclAdmin, decodeOperations } from './acls.ts'
 import { ADMIN } from './arguments.ts'
 import { listTopics, type TopicListing } from './authorized.ts'
 import { BackupAdmin } from './backup-admin.ts'
-import { type ClusterDescription, describeCluster, type DescribeClusterOptions, unregisterBroker } from './brokers.ts'
+import {
+  type ClusterDescription,
+  clusterOperations,
+  describeCluster,
+  type DescribeClusterOptions,
+  unregisterBroker,
+} from './brokers.ts'
 import { AdminCalls, type CallOptions } from './calls.ts'
 import { alterConfigs, ConfigAdmin, type ConfigEntry, describeConfigs } from './configs.ts'
 import { FeatureAdmin } from './features.ts'
@@ -277,6 +283,12 @@ export class Admin extends BackupAdmin {
     check('admin.alterTopicConfigs', ADMIN.alterTopicConfigs, { name, changes, options })
     const resources = [{ type: 'topic', name, changes }] as const
     unwrapOne(await this.calls.run(options, (call) => alterConfigs(call, resources, options.validateOnly)))
+  }
+
+  /** @internal Whether `groups.list` is complete. Without `describe` on the cluster, brokers may hide groups. */
+  async seesAllGroups(options: CallOptions = {}): Promise<boolean> {
+    const bits = await this.calls.run(options, (call) => call.retry('cluster', () => clusterOperations(call)))
+    return decodeOperations(bits)?.includes('describe') === true
   }
 
   /** Describes the cluster and its active brokers. With `includeFenced`, fenced brokers are listed too. */

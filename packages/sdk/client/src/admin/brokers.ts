@@ -38,6 +38,14 @@ export async function describeCluster(call: AdminCall, includeFenced = false): P
   return { ...cluster, brokers: cluster.brokers.toSorted((a, b) => a.id - b.id) }
 }
 
+/** The bit field of the operations on the cluster for which the client is authorized. */
+export async function clusterOperations(call: AdminCall): Promise<number> {
+  const request = { includeClusterAuthorizedOperations: true, endpointType: 1, includeFencedBrokers: false }
+  const response = await call.sendToAny(DescribeClusterApi, request)
+  checkResponse(response, 'cluster')
+  return response.clusterAuthorizedOperations
+}
+
 /** Describes the cluster with a Metadata request, for brokers without the DescribeCluster API. */
 async function describeFromMetadata(call: AdminCall): Promise<ClusterDescription> {
   const response = await call.sendToAny(MetadataApi, metadataRequest([]))

@@ -73,16 +73,22 @@ export class NewerValues {
     }
   }
 
-  /** Offsets decide within the record's own partition, and timestamps elsewhere. */
+  /**
+   * Offsets decide within the record's own partition. A write in another partition counts as newer, unless the original
+   * record is still there and has a later timestamp.
+   */
   isSuperseded({ key, isTombstone, originPartition, originOffset, timestamp }: KeyVersion): boolean {
     if (key === null) return false
     const writes = this.writes.get(key) ?? []
     const range = this.ranges[originPartition ?? -1]
     // An offset beyond the end is from a topic that has been recreated since.
     if (originOffset === null || range === undefined || originOffset >= range.end)
-      return writes.some((write) => write.timestamp > timestamp)
+      return writes.some((write) => write.partition !== originPartition || write.timestamp > timestamp)
+    const original = writes.find((write) => write.partition === originPartition && write.offset === originOffset)
     const isNewer = (write: Write): boolean =>
-      write.partition === originPartition ? write.offset > originOffset : write.timestamp > timestamp
+      write.partition === originPartition
+        ? write.offset > originOffset
+        : original === undefined || write.timestamp >= original.timestamp
     // If compaction has removed every record of the key, it was deleted, and its tombstone has expired since.
     const isDeleted = writes.length === 0 && !isTombstone && range.start <= originOffset
     return isDeleted || writes.some(isNewer)

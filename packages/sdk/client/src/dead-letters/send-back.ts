@@ -5,7 +5,8 @@ import { ErrorCode, listText, MillraceError, pluralize, timerMs, undeliverableTo
 import { closeOnAbort, CloseDeadline } from '../closing.ts'
 import { AbortError, KafkaError, TransactionTimeoutError } from '../errors.ts'
 import type { Producer } from '../producer/producer.ts'
-import { rethrowNeeding } from '../security/authorization-error.ts'
+import { AuthorizationError, rethrowNeeding } from '../security/authorization-error.ts'
+import { principal } from '../security/principal.ts'
 import { sleep } from '../world.ts'
 import { headersToSend } from './headers.ts'
 import { type KeyVersion, keyVersion, NewerValues } from './newer-values.ts'
@@ -67,10 +68,13 @@ export async function sendBack(call: Call, topic: string, options: SendBackOptio
   const marks = new SentOffsets(call, source)
   await marks.loadVerified()
   const readers = await findConsumerGroups(call, origin.name)
+  const seesAll = await call.client.admin.seesAllGroups(call.options)
   // The scheduler's dead letters were never delivered, so no group receives them twice.
   const needsAllGroups =
-    readers.groups.length + readers.uncheckedGroups > 1 && topic !== undeliverableTopic(origin.name)
-  const refusal = needsAllGroups && options.allGroups !== true ? severalGroups(origin.name, readers) : null
+    (!seesAll || readers.groups.length + readers.uncheckedGroups > 1) && topic !== undeliverableTopic(origin.name)
+  const isHidden = !seesAll && readers.groups.length < 2
+  const reason = isHidden ? hiddenGroups(call, origin.name) : severalGroups(origin.name, readers)
+  const refusal = needsAllGroups && options.allGroups !== true ? reason : null
   const newer = origin.compacted === true && options.overwrite !== true ? new NewerValues(call, origin.metadata) : null
   const outcome = await new SendBackRun(call, { origin, selection, marks, newer, refusal }, options).complete()
   const { dryRun = false } = options
@@ -87,13 +91,26 @@ export async function sendBack(call: Call, topic: string, options: SendBackOptio
   }
 }
 
+function hiddenGroups({ cluster }: Call, origin: string): MillraceError {
+  const what = `nothing was sent back, because other groups may read topic ${origin} (--all-groups, or the option allGroups, accepts that they receive the records again)`
+  return new AuthorizationError(what, {
+    principal: principal(cluster.options),
+    resourceType: 'cluster',
+    resourceNames: ['kafka-cluster'],
+    operation: 'describe',
+  })
+}
+
 function severalGroups(
   origin: string,
   { groups, uncheckedGroups }: Pick<SendBackResult, 'groups' | 'uncheckedGroups'>,
 ): MillraceError {
   const named = groups.slice(0, MAX_NAMED_GROUPS)
   if (groups.length > named.length) named.push(`${groups.length - named.length} more`)
-  if (uncheckedGroups > 0) named.push(`perhaps ${pluralize(uncheckedGroups, 'group')} that could not be checked`)
+  if (uncheckedGroups > 0)
+    named.push(
+      `perhaps ${pluralize(uncheckedGroups, 'group')} that could not be checked (this needs describe on the groups)`,
+    )
   return new MillraceError(
     'REQUEST_REFUSED',
     `Nothing was sent back, because every group that reads topic ${origin} would receive the records again: ${listText(named)}.`,

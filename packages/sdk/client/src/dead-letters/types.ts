@@ -182,6 +182,6 @@ export interface SendBackResult {
    * origin topic.
    */
   readonly uncheckedGroups: number
-  /** Whether a run needs the option `allGroups`, because several groups may receive the records again. */
+  /** Whether a run needs the option `allGroups`, because several groups may read the origin, or some are hidden. */
   readonly needsAllGroups: boolean
 }

@@ -151,6 +151,8 @@ export const APPLICATION_ACLS: Readonly<Record<ApplicationKind, Row>> = {
       ],
       ['topic', '{topics}', ['write', 'describe-configs'], 'The records that are sent back, and their limits'],
       ['transactional-id', '{deadLetterTopic}.sent-back.*', ['write'], 'Transactions'],
+      ['cluster', CLUSTER, ['describe'], 'Listing all groups'],
+      ['group', '*', ['describe'], 'Finding the groups that would receive the records again'],
     ],
   },
   scheduler: {

@@ -195,7 +195,8 @@ describe.each(Object.entries(SCENARIOS))('%s', (_, { application, run }) => {
   const all = [
     ...row.map((acl) => ({ ...acl, when: 'from the start' })),
     ...whileRunning.map((acl) => ({ ...acl, when: 'while it runs' })),
-  ]
+    // `denials.slow.test.ts` covers the ACLs with which sending back finds the groups.
+  ].filter(({ resourceName }) => resourceName !== '*' && resourceName !== 'kafka-cluster')
 
   test.concurrent.each(all)(
     'that lacks $operation on $resourceName $when names it, and skips nothing',

@@ -51,3 +51,22 @@ test('a value that is written during a run is kept too', async () => {
   await cluster.send('stock', [{ key: first?.key === 'a' ? 'b' : 'a', value: 'new' }])
   expect(await sending).toMatchObject({ sent: 1, skipped: { superseded: 1 } })
 })
+
+test('a value in an added partition is kept, even if it is older than the dead letter', async () => {
+  await client.admin.createTopic({ name: 'rates', partitions: 2, configs: { 'cleanup.policy': 'compact' } })
+  const now = Date.now()
+  await using producer = client.producer()
+  await producer.sendAll([
+    { topic: 'rates', partition: 0, key: 'changed', value: 'fails', timestamp: now - 2_000 },
+    { topic: 'rates', partition: 1, key: 'changed', value: 'newer', timestamp: now - 1_000 },
+    { topic: 'rates', partition: 0, key: 'kept', value: 'older', timestamp: now - 2_000 },
+    { topic: 'rates', partition: 1, key: 'kept', value: 'fails', timestamp: now - 1_000 },
+  ])
+  await client
+    .consumer({ group: 'rates', topics: ['rates'], until: 'end' })
+    .run({ deadLetter: 'rates.dead' }, (record) => {
+      if (Buffer.from(record.value ?? []).toString() === 'fails') throw new Error('no such currency')
+    })
+  const result = await client.deadLetters.sendBack('rates.dead', { origin: 'rates' })
+  expect(result).toMatchObject({ sent: 1, skipped: { superseded: 1 } })
+})

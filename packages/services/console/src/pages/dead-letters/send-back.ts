@@ -116,7 +116,7 @@ const sendBack: Change = {
     if (needsAllGroups && !allGroups)
       throw new PageError(
         409,
-        `Several groups read ${origin}.`,
+        `Several groups may read ${origin}.`,
         'Nothing was sent. Confirm that all of them may receive the records again.',
       )
     const job = new SendBackJob(visitor, { topic, topicId, selection: dryRun.selection, allGroups, rate, endOffsets })
