@@ -54,7 +54,7 @@ export class Attempts<K, V> {
   constructor(deps: AttemptDeps<K, V>, options: QueueRunOptions, handler: RecordHandler<K, V>) {
     const { deadLetter, retry = {}, ...others } = options
     this.deps = deps
-    this.retries = DelayedRetries.of(deps, retry)
+    this.retries = DelayedRetries.of({ ...deps, isQueue: true }, retry)
     this.retry = withDefaults(RETRY_DEFAULTS, retry)
     this.policy = { ...failurePolicy({ ...others, retry }), exhausted: 'dead letter', denied: 'wait' }
     this.handler = observedHandler(deps, handler)
@@ -72,6 +72,11 @@ export class Attempts<K, V> {
     const { topics } = this.deps
     if (typeof this.deadLetter === 'string') await this.writer.prepare()
     return (await this.retries?.prepare(topics)) ?? topics
+  }
+
+  /** The topic to which this worker writes dead letters, or null. It is known once the group's configs are read. */
+  get deadLetterTopic(): string | null {
+    return this.deadLetters === null ? null : this.deadLetter || deadLetterTopic(this.deps.group)
   }
 
   /** Whether the record goes to `deadLetter` without a call of the handler. */

@@ -14,6 +14,7 @@ import { check, HANDLER, validOrDefaults } from '../options.ts'
 import { RecordDecoder } from '../records/decoder.ts'
 import { Attempts } from './attempts.ts'
 import { CommittedJobs } from './committed-jobs.ts'
+import { DeadLetterAccess } from './dead-letter-access.ts'
 import { EarliestStart } from './earliest-start.ts'
 import { ShareGroupConfig } from './group-config.ts'
 import type { Job } from './job.ts'
@@ -43,6 +44,7 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
   private readonly config: ShareGroupConfig
   private readonly earliest: EarliestStart | null
   private readonly committed: CommittedJobs | null
+  private readonly deadLetterAccess: DeadLetterAccess
   private readonly sessions: ShareSessions
   private readonly member: ShareMember
   private readonly monitor: HealthMonitor
@@ -71,6 +73,7 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
     this.config = new ShareGroupConfig(context)
     this.earliest = options.from === 'latest' ? null : new EarliestStart(context, this.config)
     this.committed = options.committedOnly === false ? null : new CommittedJobs(context, this.config)
+    this.deadLetterAccess = new DeadLetterAccess({ ...context, topics: options.topics })
     this.sessions = new ShareSessions({
       cluster,
       identity,
@@ -191,6 +194,7 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
     await config.start()
     if (typeof deadLetter !== 'string')
       checkNotSubscribed(this.options.group, this.options.topics, config.deadLetterTopic)
+    if (attempts.deadLetterTopic !== null) await this.deadLetterAccess.prepare(attempts.deadLetterTopic)
     // Resolve the topic patterns after reading the group's config. The config names the group's dead letter topic,
     // which the patterns must exclude.
     const topics = await subscribed.names()
@@ -264,7 +268,9 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
     if (worker === null) return { notReady: 'not started' }
     const [wait = null] = [...worker.running].flatMap((job) => job.wait?.reason ?? [])
     const outage = member.outage ?? sessions.outage
-    const notReady = member.isJoined ? null : (this.committed?.wait ?? 'joining the group')
+    const notReady = member.isJoined
+      ? null
+      : (this.committed?.wait ?? this.deadLetterAccess.wait ?? 'joining the group')
     return { notReady, outage, wait, pending: worker.pending }
   }
 

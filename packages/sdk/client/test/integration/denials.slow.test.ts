@@ -1,6 +1,7 @@
 // Tests authorization failures that `missing-acls.slow.test.ts` does not cover.
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
+  aclsFor,
   type Admin,
   type Client,
   type ConnectionOptions,
@@ -224,7 +225,7 @@ test('a consumer that may not create its dead letter topic handles nothing, and 
   expect(handled).toEqual([])
 })
 
-test('a worker that may not write its dead letter keeps the job, and names each missing ACL', async () => {
+test('a worker that may not write its dead letters takes no job, and names each missing ACL', async () => {
   const { name, client, warnings } = await reader()
   const topic = `__dead.${name}`
   const grant = (
@@ -238,11 +239,30 @@ test('a worker that may not write its dead letter keeps the job, and names each 
   void queue.run({ retry: { attempts: 1 } }, () => Promise.reject(new Error('no mail server')))
   for (const operation of ['write', 'create'] as const) {
     await expect.poll(() => warnings.join(), LONG_WAIT).toContain(`--topic ${topic} --allow ${operation}`)
-    expect(types).toEqual([])
+    expect(queue.health().ready).toBe(false)
+    expect(await admin.shareGroups.offsets(name)).toEqual([])
     await grant('topic', topic, operation)
   }
   await expect.poll(() => types, LONG_WAIT).toEqual(['accept'])
   expect(await cluster.records(topic)).toMatchObject([{ value: 'first' }])
+})
+
+test('sending back names the ACLs without which it cannot count the groups', async () => {
+  const { name, client } = await reader()
+  const dead = `${name}.dead`
+  await cluster.client
+    .consumer({ group: name, topics: [name], until: 'end' })
+    .run({ deadLetter: dead }, () => Promise.reject(new Error('no mail server')))
+  await admin.groups.alterOffsets(`${name}-audit`, [{ topic: name, partition: 0, offset: 1 }])
+  const acls = aclsFor({ user: name, kind: 'send-back', topics: [name], deadLetterTopic: dead })
+  const expectRefusal = async (granted: readonly string[], message: string): Promise<void> => {
+    await admin.acls.create(acls.filter(({ resourceType }) => granted.includes(resourceType)))
+    const sendBack = () => client.deadLetters.sendBack(dead, { origin: name }).catch((error: Error) => error.message)
+    await expect.poll(sendBack, LONG_WAIT).toContain(message)
+  }
+  await expectRefusal(['topic', 'transactional-id'], '--cluster --allow describe')
+  await expectRefusal(['cluster'], 'this needs describe on the groups')
+  await expectRefusal(['group'], `${name} and ${name}-audit`)
 })
 
 test('no worker fetches before the leader knows where its group starts', async () => {

@@ -1,7 +1,8 @@
+import { setTimeout } from 'node:timers/promises'
 import { afterAll, expect, test } from 'vitest'
 import { createTestCluster } from '../../../../node/testing/src/index.ts'
 import { QUICK_COORDINATORS } from '../../../../node/testing/test/quick-groups.ts'
-import { type GroupConsumerOptions, retryTopic } from '../../src/index.ts'
+import { deadLetterTopic, type GroupConsumerOptions, NonRetriableError, retryTopic } from '../../src/index.ts'
 
 const cluster = await createTestCluster({ properties: QUICK_COORDINATORS, timeoutMs: 60_000 })
 const { client } = cluster
@@ -88,4 +89,72 @@ test('deleting a group deletes its retries, but only if the group can be deleted
   await expect(admin.describeTopic(retryTopic('retried'))).rejects.toMatchObject({
     codeName: 'UNKNOWN_TOPIC_OR_PARTITION',
   })
+})
+
+test.each([
+  ['transactions', 4],
+  ['manual', 4],
+  ['uncommitted', 0],
+] as const)('an offset moves past markers and aborted records only after its records: %s', async (mode, expected) => {
+  const name = `trailing-${mode}`
+  await createTopic(name, 0)
+  const start = { topic: name, partition: 0, offset: 0 }
+  await admin.groups.alterOffsets(name, [start])
+  await using source = client.producer({ transactionalId: `${name}-source` })
+  await using output = client.producer({ transactionalId: name })
+  await using consumer = client.consumer({ group: name, topics: [name], commit: 'manual' })
+  const commit = () => mode === 'manual' && consumer.commit([{ ...start, offset: 1, metadata: 'own' }])
+  void (mode === 'transactions' ? consumer.runInTransactions(output, () => undefined) : consumer.run(commit))
+  const position = async () => (await consumer.lag())[0]?.handled
+  await source.transaction((tx) => tx.send({ topic: name, value: 'a' }))
+  await expect.poll(position, LONG_WAIT).toBe(2)
+  const aborted = source.transaction((tx) =>
+    tx.send({ topic: name, value: 'b' }).then(() => Promise.reject(new Error('no'))),
+  )
+  await expect(aborted).rejects.toThrow('no')
+  await expect.poll(position, LONG_WAIT).toBe(4)
+  await consumer.close()
+  expect(await admin.groups.offsets(name)).toMatchObject([
+    { offset: expected, metadata: mode === 'manual' ? 'own' : '' },
+  ])
+})
+
+test.each(['consumer', 'queue'] as const)('a %s whose group was pruned repeats no old retries', async (kind) => {
+  const name = `pruned-${kind}`
+  await createTopic(name, 1)
+  const attempts: number[] = []
+  for (const expected of [
+    [1, 2],
+    [1, 2, 1, 2],
+  ]) {
+    const options = { group: name, topics: [name] }
+    const member = kind === 'queue' ? client.queue(options) : client.consumer(options)
+    void member.run({ retry: { delays: [10] } }, (_, { attempt }) => {
+      attempts.push(attempt)
+      if (attempt === 1) throw new Error('not now')
+    })
+    await cluster.records(retryTopic(name), { count: expected.length / 2 })
+    await expect.poll(() => attempts, LONG_WAIT).toEqual(expected)
+    await setTimeout(500)
+    await member.close()
+    expect(attempts).toEqual(expected)
+    const prune = () => admin.prune('groups', { pattern: name, idleMs: 0, force: true })
+    await expect.poll(prune, LONG_WAIT).toMatchObject({ count: 1 })
+  }
+})
+
+test('a worker creates its dead letter topic for the first failed job, and again after a deletion', async () => {
+  await createTopic('failing', 0)
+  const dead = deadLetterTopic('failing')
+  await using queue = client.queue({ group: 'failing', topics: ['failing'] })
+  void queue.run(() => Promise.reject(new NonRetriableError('no')))
+  await expect.poll(() => queue.health().ready, LONG_WAIT).toBe(true)
+  const retention = async () => (await admin.topicConfigs(dead)).find(({ name }) => name === 'retention.ms')?.value
+  for (const value of ['a', 'b']) {
+    await expect(retention()).rejects.toMatchObject({ codeName: 'UNKNOWN_TOPIC_OR_PARTITION' })
+    await cluster.send('failing', [{ value }])
+    await expect.poll(retention, LONG_WAIT).toBe('-1')
+    expect(await cluster.records(dead, { count: 1 })).toMatchObject([{ value }])
+    await admin.deleteTopic(dead)
+  }
 })

@@ -2,6 +2,7 @@ import { DEAD_LETTER_CONFIGS, MillraceError } from '@millrace/base'
 import { Producer } from '../../producer/producer.ts'
 import type { ConsumedRecord, RecordHeader } from '../../records/record.ts'
 import { describeThrown } from '../../thrown.ts'
+import { isUnknownTopic } from './delayed-retries.ts'
 import { ensureFailureTopic, type FailureTopicDeps } from './failure-topics.ts'
 
 /** Kafka Connect's dead letter queue headers, which tools and scripts know; the values are strings. */
@@ -63,7 +64,16 @@ export class DeadLetterWriter {
     this.closing.signal.throwIfAborted()
     // Compress, because the record may fit into a topic only when compressed. Every client can read gzip.
     this.producer ??= new Producer(cluster, { compression: 'gzip', injectTraceContext: false })
-    await this.producer.send({ topic, key, value, headers: [...own, ...this.headers(record, why)] })
+    const letter = { topic, key, value, headers: [...own, ...this.headers(record, why)] }
+    try {
+      await this.producer.send(letter)
+    } catch (error) {
+      if (!isUnknownTopic(error)) throw error
+      // An operator has deleted the topic.
+      this.creation = null
+      await this.prepare()
+      await this.producer.send(letter)
+    }
     const { counts, log } = cluster.options.telemetry
     counts.deadLetters++
     const origin = { topic: record.topic, partition: record.partition, offset: record.offset }

@@ -29,14 +29,18 @@ const RETENTION = 'retention.ms'
 const DEFAULT_RETENTION_MS = 7 * 86_400_000
 
 /** Creates the topic unless it exists. Rejects with `KafkaError` if the cluster refuses. */
-export async function ensureFailureTopic(deps: FailureTopicDeps, topic: Specification): Promise<void> {
+export async function ensureFailureTopic(
+  deps: FailureTopicDeps,
+  topic: Specification,
+  { validateOnly = false } = {},
+): Promise<void> {
   const { cluster, signal } = deps
   const refresh = (): Promise<void> => cluster.refresh([topic.name])
   await withRetries(`topic ${topic.name}`, cluster.retryPolicy(signal), refresh).catch(rethrowNeeding('write'))
   if (cluster.cachedTopic(topic.name) !== null) return
   const admin = new Admin(cluster)
   try {
-    await admin.createTopic(await withDurability(deps, admin, topic), { signal })
+    await admin.createTopic(await withDurability(deps, admin, topic), { signal, validateOnly })
   } catch (error) {
     if (!(error instanceof KafkaError && error.code === ErrorCode.TOPIC_ALREADY_EXISTS)) throw error
   } finally {
