@@ -91,7 +91,7 @@ export async function sendBack(call: Call, topic: string, options: SendBackOptio
   }
 }
 
-function hiddenGroups({ cluster }: Call, origin: string): MillraceError {
+function hiddenGroups({ cluster }: Call, origin: string): AuthorizationError {
   const what = `nothing was sent back, because other groups may read topic ${origin} (--all-groups, or the option allGroups, accepts that they receive the records again)`
   return new AuthorizationError(what, {
     principal: principal(cluster.options),
@@ -127,7 +127,7 @@ interface RunDeps {
   /** Null unless the origin is compacted and its newer values must be kept. */
   readonly newer: NewerValues | null
   /** The error to throw if there is a record to send. */
-  readonly refusal: MillraceError | null
+  readonly refusal: Error | null
 }
 
 class SendBackRun {
