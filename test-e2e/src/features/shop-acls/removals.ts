@@ -64,9 +64,9 @@ function situationFor(user: string, { operation, resourceName }: Acl): Situation
  * form that is printed in a source checkout.
  */
 export function namesAcl(output: string, acl: Acl): boolean {
-  const commands = output.matchAll(
-    /millrace (?:-- )?acl add --user (\S+) --([a-z-]+) '?([^\s']+)'? (?:--\S+ )*?--allow ([a-z,-]+)/g,
-  )
+  const commands = output
+    .replaceAll('--cluster --allow', '--cluster kafka-cluster --allow')
+    .matchAll(/millrace (?:-- )?acl add --user (\S+) --([a-z-]+) '?([^\s']+)'? (?:--\S+ )*?--allow ([a-z,-]+)/g)
   const isCovered = (name: string): boolean =>
     acl.patternType === 'prefixed' ? name.startsWith(acl.resourceName) : name === acl.resourceName
   return (

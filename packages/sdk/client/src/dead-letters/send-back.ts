@@ -73,7 +73,7 @@ export async function sendBack(call: Call, topic: string, options: SendBackOptio
   const needsAllGroups =
     (!seesAll || readers.groups.length + readers.uncheckedGroups > 1) && topic !== undeliverableTopic(origin.name)
   const isHidden = !seesAll && readers.groups.length < 2
-  const reason = isHidden ? hiddenGroups(call, origin.name) : severalGroups(origin.name, readers)
+  const reason = isHidden ? hiddenGroups(call, origin.name) : severalGroups(call, origin.name, readers)
   const refusal = needsAllGroups && options.allGroups !== true ? reason : null
   const newer = origin.compacted === true && options.overwrite !== true ? new NewerValues(call, origin.metadata) : null
   const outcome = await new SendBackRun(call, { origin, selection, marks, newer, refusal }, options).complete()
@@ -102,18 +102,23 @@ function hiddenGroups({ cluster }: Call, origin: string): AuthorizationError {
 }
 
 function severalGroups(
+  { cluster }: Call,
   origin: string,
   { groups, uncheckedGroups }: Pick<SendBackResult, 'groups' | 'uncheckedGroups'>,
 ): MillraceError {
   const named = groups.slice(0, MAX_NAMED_GROUPS)
   if (groups.length > named.length) named.push(`${groups.length - named.length} more`)
-  if (uncheckedGroups > 0)
-    named.push(
-      `perhaps ${pluralize(uncheckedGroups, 'group')} that could not be checked (this needs describe on the groups)`,
-    )
+  if (uncheckedGroups > 0) named.push(`perhaps ${pluralize(uncheckedGroups, 'group')} that could not be checked`)
+  const denial = {
+    principal: principal(cluster.options),
+    resourceType: 'group',
+    resourceNames: ['*'],
+    operation: 'describe',
+  } as const
+  const hint = uncheckedGroups === 0 ? '' : ` ${new AuthorizationError('A possible cause', denial).message}`
   return new MillraceError(
     'REQUEST_REFUSED',
-    `Nothing was sent back, because every group that reads topic ${origin} would receive the records again: ${listText(named)}.`,
+    `Nothing was sent back, because every group that reads topic ${origin} would receive the records again: ${listText(named)}.${hint}`,
     {
       fix: 'If they all tolerate duplicates, add --all-groups (in code, allGroups: true). Otherwise, run the handler of the failed group on the dead letter topic.',
     },

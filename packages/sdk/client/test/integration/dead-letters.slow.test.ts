@@ -345,7 +345,7 @@ test('the documented ACLs suffice, and nothing is sent without the permission to
   await allow('dead.sent-back.', 'write', { resourceType: 'transactional-id', patternType: 'prefixed' })
   await allow('jobs', 'describe')
   await expect(bob.deadLetters.sendBack('dead', { origin: 'jobs' })).rejects.toThrow('--allow describe-configs')
-  const options = { origin: 'jobs', overwrite: true }
+  const options = { origin: 'jobs', overwrite: true, allGroups: true }
   await expect(bob.deadLetters.sendBack('dead', options)).rejects.toMatchObject({
     codeName: 'TOPIC_AUTHORIZATION_FAILED',
   })

@@ -261,7 +261,7 @@ test('sending back names the ACLs without which it cannot count the groups', asy
     await expect.poll(sendBack, LONG_WAIT).toContain(message)
   }
   await expectRefusal(['topic', 'transactional-id'], '--cluster --allow describe')
-  await expectRefusal(['cluster'], 'this needs describe on the groups')
+  await expectRefusal(['cluster'], "--group '*' --allow describe")
   await expectRefusal(['group'], `${name} and ${name}-audit`)
 })
 

@@ -94,7 +94,7 @@ test('the overview mentions dead letters until they are sent back', async () => 
   await expect.poll(() => read(overviewPage)).toContain('Dead letters are waiting to be sent back: 2 in dlq.uploads')
   finish.resolve()
   await queue.close()
-  await client.deadLetters.sendBack(DEAD, { origin: 'uploads' })
+  await client.deadLetters.sendBack(DEAD, { origin: 'uploads', allGroups: true })
   await expect.poll(() => show(overviewPage)).toMatchObject({ data: { deadLetters: [{ total: 2, waiting: 0 }] } })
   expect(await read(overviewPage)).not.toContain('Dead letters')
 })
