@@ -1,5 +1,6 @@
 import { setTimeout } from 'node:timers/promises'
 import { afterAll, expect, test } from 'vitest'
+import { MemoryLogger } from '../../../../cluster/runtime/src/index.ts'
 import { createTestCluster } from '../../../../node/testing/src/index.ts'
 import { QUICK_COORDINATORS } from '../../../../node/testing/test/quick-groups.ts'
 import { deadLetterTopic, type GroupConsumerOptions, NonRetriableError, retryTopic } from '../../src/index.ts'
@@ -157,4 +158,32 @@ test('a worker creates its dead letter topic for the first failed job, and again
     expect(await cluster.records(dead, { count: 1 })).toMatchObject([{ value }])
     await admin.deleteTopic(dead)
   }
+})
+
+test('a group that closes right after its last commit ends up past the marker', async () => {
+  await createTopic('hasty', 0)
+  await using producer = client.producer({ transactionalId: 'hasty' })
+  await producer.transaction((tx) => tx.send({ topic: 'hasty', value: 'a' }))
+  await cluster.records('hasty', { count: 1 })
+  const consumer = client.consumer({ group: 'hasty', topics: ['hasty'], commit: 'manual' })
+  await consumer.run(async ({ topic, partition, offset }) => {
+    await consumer.commit([{ topic, partition, offset: offset + 1 }])
+    void consumer.close()
+  })
+  expect(await admin.groups.offsets('hasty')).toMatchObject([{ offset: 2 }])
+})
+
+test('the broker logs the jobs that were deleted before a queue got them', async () => {
+  const log = new MemoryLogger()
+  await using own = await createTestCluster({ properties: QUICK_COORDINATORS, timeoutMs: 60_000, log: () => log })
+  await own.client.admin.createTopic({ name: 'jobs', partitions: 1 })
+  await own.send(
+    'jobs',
+    ['a', 'b', 'c', 'd'].map((value) => ({ value })),
+  )
+  await own.client.admin.shareGroups.alterOffsets('late', [{ topic: 'jobs', partition: 0, offset: 1 }])
+  await own.client.admin.deleteRecords('jobs', 0, 3)
+  await using queue = own.client.queue({ group: 'late', topics: ['jobs'] })
+  await new Promise((resolve) => void queue.run(resolve))
+  expect(JSON.stringify(log.lines)).toContain('"firstOffset":1,"lastOffset":2')
 })

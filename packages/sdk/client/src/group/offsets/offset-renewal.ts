@@ -62,6 +62,7 @@ export class OffsetRenewal {
   /** Renews the offsets at close, because a short-lived program never reaches a periodic renewal. Never rejects. */
   async renewBeforeLeaving(signal: AbortSignal): Promise<void> {
     const { world } = this.deps.cluster
+    for (const owner of this.deps.fetchLoop.owned) skipBufferedMarkers(owner)
     const renewing = this.renew(this.deps.fetchLoop.owned.filter((owner) => owner.committed >= 0 || mayAdvance(owner)))
     const limit = { world, signal, deadline: world.now() + CLOSE_MS, problem: 'the offsets were not renewed in time' }
     await withDeadline(renewing, limit).catch(() => undefined)
@@ -113,4 +114,14 @@ function isBeforeEmptyOffsets({ cursor: { range, queue } }: OwnedPartition, offs
 function mayAdvance(owner: OwnedPartition): boolean {
   const { emptyFrom, handled } = owner.cursor.queue
   return owner.committed !== handled && isBeforeEmptyOffsets(owner, emptyFrom)
+}
+
+/** Reads past the markers that are buffered behind the last handled record, which a closing consumer has not opened. */
+function skipBufferedMarkers({ cursor: { queue }, committed }: OwnedPartition): void {
+  if (committed < queue.emptyFrom || queue.hasOpenRecords || queue.entries.size > 0) return
+  try {
+    queue.open()
+  } catch {
+    // The next owner of the partition reports the corrupt batch.
+  }
 }
