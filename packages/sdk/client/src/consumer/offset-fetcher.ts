@@ -1,4 +1,4 @@
-import { ErrorCode, ZERO_UUID } from '@millrace/base'
+import { ErrorCode, estimateRecords, restoreCount, ZERO_UUID } from '@millrace/base'
 import type { Cluster } from '../cluster/cluster.ts'
 import { EARLIEST, LATEST, listOffsets, type OffsetOptions } from '../cluster/list-offsets.ts'
 import type { FoundOffset, ReadingRange, StartPosition } from '../cluster/list-offsets.ts'
@@ -53,7 +53,7 @@ export class OffsetFetcher {
     // If the leader has changed, try the new leader before resetting. In Apache Kafka, a deposed leader reports a valid
     // offset as out of range if only its successor has that offset.
     if (!isRecreated && truncatedTo === null && cluster.leader(topic, partition) !== lastLeader) return
-    if (options.onOutOfRange === null && !isRecreated) checkNothingMissed(cursor, byPolicy.offset)
+    if (options.onOutOfRange === null && !isRecreated) checkNothingMissed(cluster, cursor, byPolicy.offset)
     // Without a topic ID, there is no way to tell whether the topic was recreated.
     const isSameLog = !isRecreated && topicId !== ZERO_UUID && cursor.wasInLog
     // If an unclean election truncated the log, the remaining records were already read, so resume at the end.
@@ -72,10 +72,13 @@ export class OffsetFetcher {
 }
 
 /** Throws if the log now starts after the cursor's position, unless the cursor only wants the first record there is. */
-function checkNothingMissed(cursor: Cursor, logStart: number): void {
+function checkNothingMissed(cluster: Cluster, cursor: Cursor, logStart: number): void {
   const { topic, partition, range, queue } = cursor
   const { offset } = queue.fetched
-  if (offset >= logStart || (cursor.startsAtEarliest && offset === range.start.offset)) return
+  const deleted = estimateRecords([
+    { start: offset, end: logStart, restores: restoreCount(cluster.cachedTopic(topic)) },
+  ])
+  if (deleted === 0 || (cursor.startsAtEarliest && offset === range.start.offset)) return
   const problem = `offsets ${offset} to ${logStart - 1} were deleted before the group read them`
   throw Object.assign(new KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, `topic ${topic} partition ${partition}`, problem), {
     fix: `To continue without these records, set onOutOfRange: 'earliest', or move the group to offset ${logStart} with millrace group reset-offsets. If retention deleted them, raise the topic's retention.`,
