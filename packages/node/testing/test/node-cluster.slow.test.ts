@@ -65,7 +65,7 @@ test('on a cluster without authentication a node acts for anybody', async () => 
   const inside = await cluster.node(2).openCluster()
   const request = { host: '192.0.2.7', certificateSubject: undefined, headers: {} }
   const caller = await inside.httpAuthenticator.authenticate(request)
-  expect(caller).toStrictEqual({ principal: ANONYMOUS, host: '192.0.2.7' })
+  expect(caller).toStrictEqual({ principal: ANONYMOUS, host: '192.0.2.7', login: null })
   const client = inside.clientAs(caller as Caller)
   await client.admin.createTopic({ name: 'payments' })
   expect((await client.admin.listTopics()).map(({ name }) => name).toSorted()).toStrictEqual(['orders', 'payments'])
@@ -96,6 +96,6 @@ test('a node authenticates HTTP requests with the users of its Kafka listener', 
     certificateSubject: undefined,
     headers: { authorization: `Basic ${Buffer.from(login).toString('base64')}` },
   })
-  expect(await httpAuthenticator.authenticate(withLogin('alice:pass'))).toStrictEqual(ALICE)
+  expect(await httpAuthenticator.authenticate(withLogin('alice:pass'))).toMatchObject(ALICE)
   expect(await httpAuthenticator.authenticate(withLogin('alice:wrong'))).toBe('needs login')
 })

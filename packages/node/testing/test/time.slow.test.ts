@@ -60,8 +60,9 @@ it('compaction runs when its delay is over', async () => {
   await expect.poll(async () => (await cluster.records('prices')).map(({ value }) => value)).not.toContain('a')
 })
 
-it('offsets of a group without members expire', async () => {
-  await using cluster = await createTestCluster({ topics: { orders: { records: [{ value: 1 }] } } })
+it('offsets of a group without members expire after a configured retention', async () => {
+  const properties = { 'offsets.retention.minutes': '10080' }
+  await using cluster = await createTestCluster({ properties, topics: { orders: { records: [{ value: 1 }] } } })
   const { groups } = cluster.client.admin
   await groups.alterOffsets('billing', [{ topic: 'orders', partition: 0, offset: 1 }])
   await cluster.caughtUp('billing')

@@ -87,7 +87,8 @@ test('a protected topic follows a lower retention only until it is promoted', as
   await using ours = await smallCluster()
   const [source, target] = [theirs.client, ours.client]
   await startMove(source, target, { topics: [] })
-  await source.admin.alterTopicConfigs('orders', { 'retention.ms': '5000000' })
+  await source.admin.alterTopicConfigs('orders', { 'retention.ms': '5000000', 'delete.protection': 'false' })
+  await source.admin.alterTopicConfigs('orders', { 'delete.protection': 'true' })
   expect(await copySettings({ source, target, topics })).toEqual([])
   await promoteWithoutSource(target, [])
   await expect(target.admin.alterTopicConfigs('orders', { 'retention.ms': '1' })).rejects.toThrow(

@@ -14,7 +14,7 @@ const groupId = 'g'
 /** A broker that coordinates a group with the real state machine, in virtual time. */
 class Coordinated {
   readonly world = testWorld()
-  private readonly broker = new FakeBroker(this.world)
+  private readonly broker = new FakeBroker(this.world, { 'offsets.retention.minutes': '10080' })
   private readonly replica = new TestReplica(this.world, this.broker.image.addTopic(OFFSETS_TOPIC, [{}]), 0)
   private readonly topicId = this.broker.image.addTopic('t', [{}]).id
   private coordinator: GroupCoordinator | null = null

@@ -295,6 +295,8 @@ function drawProperties(draw: Draw): Readonly<Record<string, string>> {
     // Use the minimum. Nodes reserve a quarter of this amount in a file, and rewrite that file often.
     'log.dir.min.free.bytes': '1048576',
     'offsets.retention.check.interval.ms': '1000',
+    // With the default, no wrong clock could make an offset expire.
+    'offsets.retention.minutes': '10080',
     'offsets.topic.num.partitions': String(draw.between(1, 3)),
     'group.initial.rebalance.delay.ms': String(draw.pick([0, 500])),
     'group.min.session.timeout.ms': '1000',
