@@ -12,7 +12,7 @@ async function corrupt(cluster: TestCluster): Promise<void> {
   await new Promise((resolve) => file.close(resolve))
 }
 
-it('backup verify reports records that were damaged before their upload, and a restore needs --allow-missing', async () => {
+it('records that were damaged before their upload are reported, and only a cluster restore needs --allow-missing', async () => {
   using _ = overrideLimits({ tailCacheBytes: 512 })
   const site = new Site()
   const topics = { orders: { partitions: 1, configs: { 'backup.enable': 'false', 'segment.ms': '1' } } }
@@ -32,6 +32,13 @@ it('backup verify reports records that were damaged before their upload, and a r
     code: 1,
     stdout: expect.stringMatching(damage),
   })
+  const cli = (line: string) => run([...line.split(' '), ...connectTo(lost)])
+  await cli('topic delete orders --yes')
+  for (const line of ['topic undelete orders', 'restore --topic orders --as copy']) {
+    const { code, stdout, stderr } = await cli(line)
+    expect([code, stdout + stderr]).toEqual([0, expect.stringMatching(damage)])
+  }
+  for (const topic of ['orders', 'copy']) expect(await valuesOf(lost, topic)).toEqual(values.slice(1))
   lost.kill(1)
 
   const next = await site.cluster({ properties: RARE_POINTS })

@@ -34,7 +34,7 @@ import {
   type RestorePlan,
   type RestoreTarget,
 } from './restore-plan.ts'
-import { choosePoint, findDamage, readPoint, refusal, relatedPoints } from './restore-points.ts'
+import { choosePoint, describeUnsaved, findDamage, readPoint, refusal, relatedPoints } from './restore-points.ts'
 import { hasOlderBrokers, pinnedSettings } from './restore-settings.ts'
 import { groupInSteps } from './saved-state.ts'
 
@@ -116,7 +116,7 @@ async function planFromPoint(
     snapshot: { ...(newest ?? NOTHING_SAVED), image, retention, takenMs, groupsMs: takenMs, schemasMs: takenMs },
     lastSeenMs: await bucket.lastSeenMs(point.owner.token),
     topics,
-    damage: await findDamage(reader, point),
+    damage: [...(await findDamage(reader, point)), ...describeUnsaved(point)],
     notes: [...notes, ...topics.flatMap(uncoveredLosses), ...retentionNotes(point, newest)],
   }
 }

@@ -92,10 +92,11 @@ export async function findDamage({ bucket, progress }: PointReader, point: Resto
     progress(`reading manifests: ${++done} of ${pluralize(tiered.length, 'partition')}`)
     return problem === null ? [] : [`${logName(point, log)}: ${problem}`]
   })
-  return [...(await checkPoint(bucket, point)), ...describeUnsaved(point), ...problems.flat()]
+  return [...(await checkPoint(bucket, point)), ...problems.flat()]
 }
 
-function describeUnsaved(point: RestorePoint): string[] {
+/** Lists the records that the broker had already lost when it took the restore point. */
+export function describeUnsaved(point: RestorePoint): string[] {
   return point.logs.flatMap((log) =>
     unsavedRanges(log).map(
       ({ from, below }) => `${logName(point, log)}: offsets ${from} to ${below - 1} were damaged on the broker's disk`,

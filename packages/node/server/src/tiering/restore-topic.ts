@@ -24,6 +24,7 @@ import type { ListedPoint, RestorePoint, SavedLog } from '@millrace/tiering'
 import {
   choosePoint,
   damagedPoint,
+  describeUnsaved,
   findDamage,
   readPoint,
   refusal,
@@ -66,7 +67,7 @@ export async function restoreTopic(
   const { point, topic, logs } = source
   const damage = await findDamage(context, { ...point, logs })
   if (damage.length > 0) throw await damagedPoint(context, point, damage)
-  const notes: string[] = []
+  const notes = describeUnsaved({ ...point, logs })
   const created = planCopy(context, source, { request, topicId, notes })
   notes.push(replayNote(source, name), ...scheduleNotes(source, name))
   if (!isDryRun) {

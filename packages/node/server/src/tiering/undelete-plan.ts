@@ -21,7 +21,7 @@ import {
 import type { RestoreClusterRequest } from '@millrace/protocol'
 import { damageIn, openPoint, type RestorePoint } from '@millrace/tiering'
 import { planTopics } from './restore-point-plan.ts'
-import { choosePoint, findDamage, readPoint, refusal, relatedPoints } from './restore-points.ts'
+import { choosePoint, describeUnsaved, findDamage, readPoint, refusal, relatedPoints } from './restore-points.ts'
 import {
   brokerOverrides,
   changedDefaults,
@@ -52,8 +52,7 @@ export async function planUndelete(context: RestoreContext, request: RestoreClus
   const source = await findSource(context, request)
   const { point, topic } = source
   const family = [topic, ...missingCompanions(image, source)]
-  await checkIntact(context, source, family)
-  const notes: string[] = []
+  const notes = await checkIntact(context, source, family)
   // Skip the leader epochs that an earlier undelete from the same restore point has used.
   const used = family.map(({ id, partitions }) => topicIncarnation(image, id) - (partitions[0]?.leaderEpoch ?? 0))
   const gap = Math.max(0, ...used) + UNDELETE_GAP
@@ -197,11 +196,12 @@ function missingCompanions(image: ClusterImage, { point, topic }: Source): Topic
     .filter((companion) => isMissing(companion) && point.logs.some(({ topicId }) => topicId === companion.id))
 }
 
+/** Rejects if the bucket lacks something. Resolves with notes on the records that were lost before the deletion. */
 async function checkIntact(
   context: RestoreContext,
   { point, topic }: Source,
   family: readonly TopicImage[],
-): Promise<void> {
+): Promise<string[]> {
   const title = `The last restore point with ${topic.name}, that of ${isoTime(point.takenMs)},`
   const copy = `copy the records of an earlier point: millrace restore --topic ${topic.name} --at TIME`
   const logs = point.logs.filter(({ topicId }) => family.some(({ id }) => id === topicId))
@@ -213,4 +213,5 @@ async function checkIntact(
       [`${title} is damaged:`, ...damage.slice(0, 10)].join('\n  '),
       `Recover the objects from older versions, or ${copy}`,
     )
+  return describeUnsaved({ ...point, logs })
 }
