@@ -21,6 +21,8 @@ afterAll(() => cluster?.close())
 describe('millrace acl', () => {
   it.each([
     ['--topic pay-* --user eve --deny read', 'matches no topic'],
+    ['--topic pay|orders --user eve --deny read', 'matches no topic'],
+    ['--topic __scheduled.pay --user eve --deny read', 'Deny that topic instead'],
     ['--topic * --prefixed --user eve --deny read', 'matches no topic'],
     ['--topic pay --user user:eve --deny read', 'write "User:eve"'],
     ['--topic pay --user Group:eve --deny read', 'has only users'],

@@ -1,7 +1,7 @@
 // The rule by which the CLI, `apply` and the console refuse an ACL that can never match. Such an ACL is dangerous,
 // because a deny ACL with a typo denies nothing. Brokers accept it, as Kafka's do, so that ACLs can be migrated.
 import { isIP } from 'node:net'
-import { MillraceError } from '@millrace/base'
+import { authorizingTopic, MillraceError } from '@millrace/base'
 import type { Acl, Admin } from '@millrace/client'
 
 /** The operations that brokers check on a type of resource, besides `all`. */
@@ -62,13 +62,16 @@ function problemOnAnyCluster({
   if (resourceType === 'cluster' && patternType === 'prefixed') return 'An ACL for the cluster cannot be prefixed.'
   const isWildcard = resourceName === '*' && patternType === 'literal'
   // Other characters that no topic has, such as a slash, occur in the subjects of a schema registry.
-  if (resourceType === 'topic' && !isWildcard && /[\s,*?]/.test(resourceName))
+  if (resourceType === 'topic' && !isWildcard && /[\s,;|*?^'"]/.test(resourceName))
     return `The name "${resourceName}" matches no topic. Write one name, a prefix, or "*" for all.`
   return null
 }
 
 /** Other brokers can have an authorizer that knows groups of users and ranges of addresses. */
-function problemOnMillrace({ principal, host }: Acl): string | null {
+function problemOnMillrace({ principal, host, permission, resourceType, resourceName }: Acl): string | null {
+  // The same ACL with `allow` is harmless, and applications need it on Apache Kafka.
+  if (permission === 'deny' && resourceType === 'topic' && authorizingTopic(resourceName) !== resourceName)
+    return `The ACLs of topic "${authorizingTopic(resourceName)}" decide the access to "${resourceName}". Deny that topic instead.`
   if (!principal.startsWith('User:'))
     return `The principal "${principal}" matches no login, because Millrace has only users. Write "User:NAME".`
   return host.includes('/')
