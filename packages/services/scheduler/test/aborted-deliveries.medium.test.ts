@@ -36,7 +36,9 @@ test.each(['consumer', 'queue'] as const)(
       await crash()
     })
     await expect(aborted).rejects.toThrow('crash')
-    await write('__scheduled.mail', 'reminder', () => Promise.resolve())
-    await expect.poll(() => seen, { timeout: 20_000 }).toEqual(['open', 'behind', 'reminder'])
+    await write('shop', 'pending', async () => {
+      await write('__scheduled.mail', 'reminder', () => Promise.resolve())
+      await expect.poll(() => seen, { timeout: 20_000 }).toEqual(['open', 'behind', 'pending', 'reminder'])
+    })
   },
 )

@@ -191,6 +191,12 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     return highWatermark < this.loadedAt ? 0 : this.firstUnstableOffset(highWatermark)
   }
 
+  /** Whether the producer's batch at this offset belongs to a transaction that has no marker yet. */
+  isOpen(producer: number, offset: number): boolean {
+    const start = this.states.transactionStart(producer)
+    return start >= 0 && start <= offset
+  }
+
   isAborted(producer: number, offset: number): boolean {
     return this.abortedWithin(offset, offset + 1).some(({ producerId: id }) => id === producer)
   }

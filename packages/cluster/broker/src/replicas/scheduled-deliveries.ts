@@ -17,39 +17,40 @@ import type { ReplicaState } from './replica-state.ts'
 /** Hides the scheduler's undecided and aborted batches from `read_uncommitted` reads. */
 export class ScheduledDeliveries {
   /** The undecided batch at which a read of each replica has last stopped. */
-  private readonly undecided = new WeakMap<ReplicaState, number>()
+  private readonly undecided = new WeakMap<ReplicaState, { readonly producer: number; readonly offset: number }>()
 
   /** Returns the offset up to which `read_uncommitted` reads are known to be possible. */
   readableEnd(replica: ReplicaState): number {
     const { highWatermark } = replica.machine
-    const offset = this.undecided.get(replica)
-    if (offset === undefined) return highWatermark
-    if (offset >= replica.producers.firstUnstableOffset(highWatermark)) return Math.min(offset, highWatermark)
+    const batch = this.undecided.get(replica)
+    if (batch === undefined) return highWatermark
+    if (replica.producers.isOpen(batch.producer, batch.offset)) return Math.min(batch.offset, highWatermark)
     this.undecided.delete(replica)
     return highWatermark
   }
 
   /** Returns the part of a slice that may be served. A slice from the remote tier brings its aborted transactions. */
   filter(replica: ReadReplica, from: number, slice: ReplicaSlice): ReplicaSlice {
-    const { producers, machine, settings } = replica
-    const stableEnd = producers.firstUnstableOffset(machine.highWatermark)
+    const { producers, settings } = replica
     const aborted = slice.aborted ?? producers.abortedWithin(from, slice.nextOffset)
     // A mirror topic has only the batches that its source has served.
-    if ((aborted.length === 0 && slice.nextOffset <= stableEnd) || settings.mirror !== null) return slice
+    if ((aborted.length === 0 && slice.nextOffset <= producers.firstOpenOffset) || settings.mirror !== null)
+      return slice
     const abortedOf = Map.groupBy(aborted, (transaction) => transaction.producerId)
     const parts: Uint8Array[] = []
     for (const part of slice.parts) {
       let start = 0
       for (let at = 0; at < part.length; at += batchBytes(part, at)) {
         if (!isScheduledDelivery(part, at)) continue
-        const [first, last] = [baseOffset(part, at), lastOffset(part, at)]
+        const [producer, first, last] = [producerId(part, at), baseOffset(part, at), lastOffset(part, at)]
         parts.push(part.subarray(start, at))
-        if (last >= stableEnd) {
-          this.undecided.set(replica, first)
+        // A marker need not be replicated yet, because it is written only after the coordinator has stored its decision.
+        if (producers.isOpen(producer, first)) {
+          this.undecided.set(replica, { producer, offset: first })
           replica.touch()
           return joined(parts, Math.max(from, first))
         }
-        const own = abortedOf.get(producerId(part, at))
+        const own = abortedOf.get(producer)
         const isAborted = own?.some((range) => range.firstOffset <= last && first <= range.lastOffset) === true
         if (isAborted)
           parts.push(encodeGap({ baseOffset: first, lastOffset: last, leaderEpoch: leaderEpoch(part, at) }))
