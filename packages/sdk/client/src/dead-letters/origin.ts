@@ -175,7 +175,8 @@ export async function findConsumerGroups(
         )
       )
         groups.push(id)
-      else if (offsets[at] === undefined || assigned === undefined) uncheckedGroups++
+      // Brokers refuse to describe a group that reads a hidden topic, so its offsets must suffice.
+      else if (offsets[at] === undefined) uncheckedGroups++
     }
   }
   return { groups: groups.toSorted(), uncheckedGroups }

@@ -120,7 +120,7 @@ function severalGroups(
     'REQUEST_REFUSED',
     `Nothing was sent back, because every group that reads topic ${origin} would receive the records again: ${listText(named)}.${hint}`,
     {
-      fix: 'If they all tolerate duplicates, add --all-groups (in code, allGroups: true). Otherwise, run the handler of the failed group on the dead letter topic.',
+      fix: 'If they all tolerate duplicates, add --all-groups (in code, allGroups: true). Otherwise, delete the groups that are no longer used, or run the handler of the failed group on the dead letter topic.',
     },
   )
 }
