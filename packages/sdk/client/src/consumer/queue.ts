@@ -42,7 +42,7 @@ export class RecordQueue {
   handled: number
   /** The offset after the last record that was dispatched; 0 if there is none. */
   begun = 0
-  /** The offsets from this one up to `handled` hold no records for the application, only markers, for example. */
+  /** The offsets from this one up to `takenPosition` hold no records for the application, only markers, for example. */
   emptyFrom: number
   /** Whether the last dispatched entry was a retry. */
   wasRetry = false
@@ -96,6 +96,11 @@ export class RecordQueue {
 
   get position(): Position {
     return { offset: this.handled, epoch: this.handledEpoch }
+  }
+
+  /** The position after the last entry, finished or not. */
+  get takenPosition(): Position {
+    return { offset: this.taken, epoch: this.takenEpoch }
   }
 
   /** The offset after the highest record that was ever dispatched or marked as handled. */

@@ -93,7 +93,7 @@ export class OffsetRenewal {
         const overwritten = offsets.wasUnanswered(target, found.offset) ? committer.lastCommit(target.owner) : null
         if (overwritten !== null && overwritten.offset !== found.offset) return overwritten
         const { offset, epoch } = isBeforeEmptyOffsets(target.owner, found.offset)
-          ? target.owner.cursor.queue.position
+          ? target.owner.cursor.queue.takenPosition
           : { offset: found.offset, epoch: Math.max(-1, found.leaderEpoch) }
         return { ...target, offset, metadata: found.metadata, batchEpoch: epoch }
       })
@@ -107,18 +107,18 @@ export class OffsetRenewal {
 
 /** Whether the consumer has read past this offset, and has found no record for the application from there on. */
 function isBeforeEmptyOffsets({ cursor: { range, queue } }: OwnedPartition, offset: number): boolean {
-  return range.unresolvedStart === null && queue.emptyFrom <= offset && offset < queue.handled
+  return range.unresolvedStart === null && queue.emptyFrom <= offset && offset < queue.takenPosition.offset
 }
 
 /** Whether the stored offset may be before empty offsets. Another client may have committed it for this member. */
 function mayAdvance(owner: OwnedPartition): boolean {
-  const { emptyFrom, handled } = owner.cursor.queue
-  return owner.committed !== handled && isBeforeEmptyOffsets(owner, emptyFrom)
+  const { emptyFrom, takenPosition } = owner.cursor.queue
+  return owner.committed !== takenPosition.offset && isBeforeEmptyOffsets(owner, emptyFrom)
 }
 
 /** Reads past the markers that are buffered behind the last handled record, which a closing consumer has not opened. */
 function skipBufferedMarkers({ cursor: { queue }, committed }: OwnedPartition): void {
-  if (committed < queue.emptyFrom || queue.hasOpenRecords || queue.entries.size > 0) return
+  if (committed < queue.emptyFrom || queue.hasOpenRecords) return
   try {
     queue.open()
   } catch {
