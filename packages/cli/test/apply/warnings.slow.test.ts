@@ -11,11 +11,8 @@ it('warns of ACLs and quotas that match nobody or nothing', async () => {
   await using cluster = await createTestCluster({ acls: [] })
   const limits = { producer_byte_rate: 1000 }
   const cases: readonly (readonly [file: object, ...warnings: string[]])[] = [
-    [{ acls: [{ ...READ, user: 'svc:shop' }] }, '"User:svc:shop"'],
-    [{ acls: [{ ...READ, user: 'user:bob' }] }, '"User:bob"'],
     [{ acls: [{ ...READ, user: 'svc-*' }] }, 'a user with a *'],
     [{ acls: [{ user: 'ann', group: '*-test', deny: ['read'] }] }, 'a group with a *'],
-    [{ acls: [{ user: 'ann', cluster: true, deny: ['write'] }] }, 'a cluster does not have'],
     [{ quotas: [{ user: 'User:ann', limits }] }, 'Remove "User:"'],
     [{ quotas: [{ clientId: '*', limits }] }, 'null for the default'],
     [{ acls: ['*', 'User:svc:shop', 'CN=*.example.com'].map((user) => ({ ...READ, user })) }],

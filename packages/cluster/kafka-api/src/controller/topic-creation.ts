@@ -1,4 +1,4 @@
-import { automaticFactor, isRecoverable, targetReplicas } from '@millrace/metadata'
+import { automaticFactor, isRecoverable, originalReplicas } from '@millrace/metadata'
 import { autoCreatedSize, mirrorSource } from '@millrace/settings'
 import {
   companionConfigs,
@@ -157,7 +157,7 @@ export class TopicCreation {
     return {
       name,
       numPartitions: 1,
-      replicationFactor: first === undefined ? -1 : targetReplicas(first).length,
+      replicationFactor: first === undefined ? -1 : originalReplicas(first).length,
       assignments: [],
       configs: Object.entries(configs).map(([key, value]) => ({ name: key, value })),
     }

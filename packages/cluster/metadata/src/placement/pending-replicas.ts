@@ -42,8 +42,8 @@ export function replicationOf(
   const model = name === SCHEMAS_TOPIC ? TRANSACTION_STATE_TOPIC : ownerOf(name)
   if (model !== null) {
     const first = state.topicByName(model)?.partitions[0]
-    const factor = first !== undefined && isReassigning(first) ? Math.max(chosen, targetReplicas(first).length) : chosen
-    return { factor, wanted: Math.max(factor, pendingFactor(state, model) ?? 0) }
+    const growing = first !== undefined && isReassigning(first) ? targetReplicas(first).length : 0
+    return { factor: chosen, wanted: Math.max(chosen, growing, pendingFactor(state, model) ?? 0) }
   }
   const grows = isDeliveryTopic(name) && config.defaultReplicationFactor === null && chosen === automaticFactor(state)
   return { factor: chosen, wanted: grows ? FULL_FACTOR : chosen }
