@@ -81,12 +81,9 @@ describe.each(['consumer', 'queue'] as const)('retry.delays of a %s', (kind) => 
     expect(await cluster.records(topic)).toHaveLength(3)
   })
 
-  const groups = () => (kind === 'queue' ? cluster.client.admin.shareGroups : cluster.client.admin.groups)
-
   test('does not decode a retry that prepareDecode has refused', async () => {
     const [topic, group] = [`${kind}-refused`, `${kind}-refused`]
     await cluster.client.admin.createTopics([{ name: topic }, { name: retryTopic(group) }])
-    await groups().alterOffsets(group, [{ topic, partition: 0, offset: 0 }])
     const origin = Object.entries({ topic, partition: '0', offset: '7', timestamp: '1', failures: '1' })
     const headers = Object.fromEntries(origin.map(([name, value]) => [`millrace-retry-${name}`, value]))
     await cluster.client.producer().send({ topic: retryTopic(group), value: '1', headers })
@@ -103,10 +100,9 @@ describe.each(['consumer', 'queue'] as const)('retry.delays of a %s', (kind) => 
     expect(await outcome.promise).toMatchObject({ cause, record: { topic, offset: 7 } })
   })
 
-  test("reads a retry that was delivered while its group had no worker, also with from: 'latest'", async () => {
+  test("reads a retry that was delivered before the first worker, also with from: 'latest'", async () => {
     const [topic, group] = [`${kind}-late`, `${kind}-late`]
     await cluster.client.admin.createTopics([{ name: topic }, { name: retryTopic(group) }])
-    await groups().alterOffsets(group, [{ topic, partition: 0, offset: 0 }])
     await cluster.client.producer().send({ topic: retryTopic(group), value: 'waiting' })
     const options = { group, topics: [topic], from: 'latest' } as const
     await using worker = kind === 'queue' ? cluster.client.queue(options) : cluster.client.consumer(options)

@@ -2,8 +2,10 @@ import { argument, ErrorCode } from '@millrace/base'
 import { PruneStateApi, type PruneStateRequest, type PruneStateResponse } from '@millrace/protocol'
 import { checkResponse } from '../cluster/check-response.ts'
 import { KafkaError } from '../errors.ts'
+import { retryTopic } from '../records/group-topics.ts'
 import { limits, namedArguments, notIgnored, OPTIONS } from './arguments.ts'
 import type { AdminCall, CallOptions } from './calls.ts'
+import { deleteRetryTopic } from './retry-topic-deletion.ts'
 
 /** What `admin.prune` deletes. */
 export type PruneKind = 'groups' | 'transactionalIds'
@@ -59,11 +61,14 @@ export async function prune(call: AdminCall, what: PruneKind, options: PruneOpti
   const result = { count: 0, uncertain: 0 }
   const query = { kind: what, partition: -1, pattern, idleMs, dryRun, force, cursor: 0, only: null }
   const deletedGroups = new Set<string>()
+  const deletesGroups = what === 'groups' && !dryRun
+  const topics = new Set(deletesGroups ? (await call.cluster.allTopics(call.retryPolicy)).map(({ name }) => name) : [])
   for await (const [{ ids, uncertain }] of pages(call, query)) {
     result.count += ids.length
     result.uncertain += uncertain
     if (ids.length > 0) onIds?.(ids)
-    if (what === 'groups' && force && !dryRun) for (const id of ids) deletedGroups.add(id)
+    for (const id of ids) if (topics.has(retryTopic(id))) await deleteRetryTopic(call, id)
+    if (deletesGroups && force) for (const id of ids) deletedGroups.add(id)
   }
   if (deletedGroups.size === 0) return result
   // A share group cannot delete its queue state while the partition of either is too large to load.

@@ -5,7 +5,10 @@ import { AuthorizationError } from '../security/authorization-error.ts'
 import type { AdminCall } from './calls.ts'
 import { deleteTopics } from './topic-deletion.ts'
 
-/** Deletes the retry topic of a deleted group, which frees its space and cancels the waiting retries. */
+/**
+ * Deletes the retry topic of a deleted group. A new group of the same name would read it from the start, and repeat
+ * every old retry.
+ */
 export async function deleteRetryTopic(call: AdminCall, groupId: string): Promise<void> {
   const topic = retryTopic(groupId)
   // Brokers do not tell a caller without `describe` whether the topic exists. Most groups have none.
@@ -15,7 +18,7 @@ export async function deleteRetryTopic(call: AdminCall, groupId: string): Promis
   if (!(error instanceof Error)) return
   if (error instanceof KafkaError && error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return
   const what = `group ${groupId} was deleted, but its retry topic ${topic} was not`
-  const fix = `Run "millrace topic delete ${topic}", or a new group of this name receives the waiting retries.`
+  const fix = `Run "millrace topic delete ${topic}", or a new group of this name repeats the old retries.`
   if (error instanceof AuthorizationError) throw Object.assign(error.with({ what, operation: 'delete' }), { fix })
   const code = error instanceof KafkaError ? error.code : ErrorCode.UNKNOWN_SERVER_ERROR
   throw Object.assign(new KafkaError(code, what, error.message), { fix, cause: error })

@@ -66,6 +66,20 @@ test('a group continues if only handled records and transaction markers were del
   expect(await read('markers')).toEqual([2])
 })
 
+test('a loop that ends after its manual commit moves the offset past the buffered marker', async () => {
+  await createTopic('broken', 0)
+  await using producer = client.producer({ transactionalId: 'broken' })
+  await producer.transaction((tx) => tx.send({ topic: 'broken', value: 'a' }))
+  await expect.poll(() => admin.topicOffsets('broken', 'last-stable')).toEqual([2])
+  const consumer = client.consumer({ group: 'broken', topics: ['broken'], commit: 'manual' })
+  for await (const { topic, partition, offset } of consumer) {
+    await consumer.commit([{ topic, partition, offset: offset + 1 }])
+    break
+  }
+  await consumer.close()
+  expect(await admin.groups.offsets('broken')).toMatchObject([{ offset: 2 }])
+})
+
 test('a group whose offset is beyond the log starts again', async () => {
   await createTopic('beyond', 2)
   await admin.groups.alterOffsets('beyond', [{ topic: 'beyond', partition: 0, offset: 9 }])
@@ -134,7 +148,6 @@ test.each(['consumer', 'queue'] as const)('a %s whose group was pruned repeats n
       attempts.push(attempt)
       if (attempt === 1) throw new Error('not now')
     })
-    await cluster.records(retryTopic(name), { count: expected.length / 2 })
     await expect.poll(() => attempts, LONG_WAIT).toEqual(expected)
     await setTimeout(500)
     await member.close()

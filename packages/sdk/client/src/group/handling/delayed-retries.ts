@@ -1,4 +1,5 @@
 import { ErrorCode, fixedConfigs, MillraceError, scheduleTopic } from '@millrace/base'
+import type { Cluster } from '../../cluster/cluster.ts'
 import { KafkaError } from '../../errors.ts'
 import { NonRetriableError } from '../../failure-scope.ts'
 import { Producer } from '../../producer/producer.ts'
@@ -8,10 +9,13 @@ import { type Retried, retryHeaders } from '../../records/retried.ts'
 import { rethrowNeeding } from '../../security/authorization-error.ts'
 import { isSubscribed } from '../membership/subscribed-topics.ts'
 import { ensureFailureTopic } from './failure-topics.ts'
-import { type GroupDeps, skipOldRetries } from './old-retries.ts'
 import type { RetryOptions } from './options.ts'
 
-export interface RetryDeps extends GroupDeps {
+export interface RetryDeps {
+  readonly cluster: Cluster
+  readonly group: string
+  /** Aborts `prepare`. */
+  readonly signal: AbortSignal
   /** The group consumer's `commit` option. */
   readonly commit?: 'handled' | 'manual'
 }
@@ -69,7 +73,6 @@ export class DelayedRetries {
     this.subscription = [...topics, topic]
     await this.createTopic()
     await cluster.topic(scheduleTopic(topic), signal).catch(rethrowNeeding('write'))
-    await skipOldRetries(this.deps)
     return this.subscription
   }
 
