@@ -87,7 +87,7 @@ export class NewerValues {
     const original = writes.find((write) => write.partition === originPartition && write.offset === originOffset)
     const isNewer = (write: Write): boolean =>
       write.partition === originPartition
-        ? write.offset > originOffset
+        ? write.offset !== originOffset
         : original === undefined || write.timestamp >= original.timestamp
     // If compaction has removed every record of the key, it was deleted, and its tombstone has expired since.
     const isDeleted = writes.length === 0 && !isTombstone && range.start <= originOffset

@@ -2,6 +2,7 @@ import { estimateRecords, getOrInsert, restoreCount, terminalText } from '@millr
 import { createHash } from 'node:crypto'
 import { tailStart } from '../admin/tail.ts'
 import type { TopicMetadata } from '../cluster/metadata-cache.ts'
+import type { ConsumedRecord } from '../records/record.ts'
 import { parseDeadLetter } from './headers.ts'
 import type { SentOffsets } from './sent-offsets.ts'
 import { type Call, type Range, committedRanges, scan } from './topic-scan.ts'
@@ -82,8 +83,9 @@ export class Selection {
         this.read += this.count([{ partition, start: next.get(partition) ?? 0, end: offset + 1 }])
         next.set(partition, offset + 1)
       }
-      yield records.map(parseDeadLetter).flatMap((letter): Selected[] => {
-        const first = repeats.firstOccurrence(letter)
+      yield records.flatMap((record): Selected[] => {
+        const letter = parseDeadLetter(record)
+        const first = repeats.firstOccurrence(letter, record)
         if (!matches(letter)) return []
         return [{ first, letter: sent.has(first) || sent.has(letter) ? { ...letter, state: 'sent' } : letter }]
       })
@@ -138,9 +140,9 @@ function asListed(text: string): string {
 }
 
 /**
- * Detects multiple dead letters for the same record, so that the record is sent back only once. Earlier releases of the
- * streams library write one dead letter per error, so a record that fails after `flatMap` or in two branches has
- * several. All of them count as sent once the first is marked as sent.
+ * Detects multiple dead letters for the same record, so that the record is sent back only once. A group writes
+ * another one if the record is delivered again, and earlier releases of the streams library write one per error.
+ * All of them count as sent once the first is marked as sent.
  */
 class Duplicates {
   /**
@@ -152,11 +154,14 @@ class Duplicates {
    * Returns the position of the first dead letter of the same record. All duplicates get the identical position object.
    * Dead letters must be passed in offset order.
    */
-  firstOccurrence(letter: DeadLetter): DeadLetterPosition {
+  firstOccurrence(letter: DeadLetter, { headers }: ConsumedRecord): DeadLetterPosition {
     const { partition, offset, writer, originOffset } = letter
-    if (writer !== 'stream' || originOffset === null) return { partition, offset }
+    if ((writer !== 'stream' && writer !== 'consumer') || originOffset === null) return { partition, offset }
+    // A group's dead letter has the time of the failure, and the record's timestamp in a header.
+    const written = headers.find(({ key }) => key === '__connect.errors.timestamp')?.value
+    const version = writer === 'stream' ? letter.timestamp : [letter.failedIn, ...(written ?? [])]
     const window = getOrInsert(this.windows, partition, () => new Map<string, DeadLetterPosition>())
-    const identity = recordIdentity(letter)
+    const identity = recordIdentity(letter, version)
     const first = getOrInsert(window, identity, () => ({ partition, offset }))
     if (window.size > REPEAT_WINDOW) window.delete(window.keys().next().value as string)
     return first
@@ -167,9 +172,12 @@ class Duplicates {
  * Returns a hash that identifies the original record. Its offset is not enough, because the origin topic may have been
  * recreated.
  */
-function recordIdentity({ origin, originPartition, originOffset, timestamp, key, value, state }: DeadLetter): string {
+function recordIdentity(
+  { origin, originPartition, originOffset, key, value, state }: DeadLetter,
+  version: unknown,
+): string {
   return createHash('sha256')
-    .update(JSON.stringify([origin, originPartition, originOffset, timestamp, state, key?.length, value?.length]))
+    .update(JSON.stringify([origin, originPartition, originOffset, version, state, key?.length, value?.length]))
     .update(key ?? '')
     .update(value ?? '')
     .digest('base64')

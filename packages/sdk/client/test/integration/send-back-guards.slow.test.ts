@@ -30,6 +30,15 @@ test('sending back to a topic with several groups needs allGroups, unless there 
   expect(await sendBack()).toMatchObject({ sent: 0 })
 })
 
+test('a record that its group has failed twice is sent back once', async () => {
+  await failAll('twice', ['a'])
+  await client.admin.groups.alterOffsets('twice', [{ topic: 'twice', partition: 0, offset: 0 }])
+  const consumer = client.consumer({ group: 'twice', topics: ['twice'], until: 'end' })
+  await consumer.run({ deadLetter: 'twice.dead' }, () => Promise.reject(new Error('still no such customer')))
+  expect(await cluster.records('twice.dead')).toHaveLength(2)
+  expect(await client.deadLetters.sendBack('twice.dead', { origin: 'twice' })).toMatchObject({ sent: 1 })
+})
+
 test('a compacted topic keeps its newer values and deletions, unless overwrite is set', async () => {
   await failAll('prices', ['twice', 'twice', 'changed', 'deleted', 'kept'], { 'cleanup.policy': 'compact' })
   await cluster.send('prices', [
