@@ -85,8 +85,9 @@ function hasLargeNumber(value: unknown, depth: number): boolean {
 function revive(_key: string, value: unknown, context?: { readonly source?: string }): unknown {
   if (typeof value !== 'number' || Math.abs(value) <= Number.MAX_SAFE_INTEGER) return value
   const source = context?.source ?? ''
-  // A number that prints the same digits stays a number, so that a large number survives a round trip.
-  if (/^-?\d+$/.test(source)) return String(value) === source ? value : BigInt(source)
+  // An integer stays a number only if that number has the same value and prints the same digits, as 1e20 does.
+  if (/^-?\d+$/.test(source))
+    return String(value) === source && BigInt(value) === BigInt(source) ? value : BigInt(source)
   if (Number.isFinite(value)) return value
   throw new RangeError(`The number ${source.slice(0, 40)} is too large. json({ lossy: true }) reads it as ${value}.`)
 }

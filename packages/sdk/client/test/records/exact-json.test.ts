@@ -40,8 +40,9 @@ test('json() writes ordinary values as JSON.stringify does', () => {
 })
 
 test('json() keeps the digits of every integer', () => {
-  const source = '{"id":9007199254740993,"ids":[-18446744073709551615,7],"big":100000000000000000000,"far":1e+300}'
-  const value = { id: 9007199254740993n, ids: [-18446744073709551615n, 7], big: 1e20, far: 1e300 }
+  const source =
+    '{"id":9007199254740993,"ids":[-18446744073709551615,1234567890123456800,7],"big":100000000000000000000,"far":1e+300}'
+  const value = { id: 9007199254740993n, ids: [-18446744073709551615n, 1234567890123456800n, 7], big: 1e20, far: 1e300 }
   expect(decode(source)).toEqual(value)
   expect(encode(value)).toBe(source)
   expect(json({ lossy: true }).decode(text.encode('9007199254740993'))).toBe(2 ** 53)

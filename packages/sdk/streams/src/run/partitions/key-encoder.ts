@@ -56,7 +56,7 @@ export class KeyEncoder {
     if (this.encode !== null) return this.encode(key)
     const context = { topic: this.source.topic, part: 'key' } as const
     await this.source.key.prepareEncode?.(key, context)
-    return this.source.key.encode(key, context)
+    return asInTasks(this.source.key).encode(key, context)
   }
 }
 

@@ -113,7 +113,7 @@ async function* findTombstones(
         continue
       }
       await source.key.prepareEncode?.(lost, context)
-      const key = source.key.encode(lost, context)
+      const key = asInTasks(source.key).encode(lost, context)
       await source.key.prepareDecode?.(key, context)
       yield { topic, partition, offset, key, value: null, timestamp, headers: [] }
     }
