@@ -12,7 +12,11 @@ type PruneFlags = Parameters<typeof withClient>[0] &
   }
 
 const WORDING = {
-  groups: { noun: 'group', field: 'group', effect: (id: string) => `Group ${id} will be deleted with its offsets.` },
+  groups: {
+    noun: 'group',
+    field: 'group',
+    effect: (id: string) => `Group ${id} will be deleted with its offsets and any waiting retries.`,
+  },
   transactionalIds: {
     noun: 'transactional ID',
     field: 'transactionalId',

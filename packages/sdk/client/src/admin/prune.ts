@@ -61,22 +61,31 @@ export async function prune(call: AdminCall, what: PruneKind, options: PruneOpti
   const result = { count: 0, uncertain: 0 }
   const query = { kind: what, partition: -1, pattern, idleMs, dryRun, force, cursor: 0, only: null }
   const deletedGroups = new Set<string>()
+  const failures: Error[] = []
   const deletesGroups = what === 'groups' && !dryRun
   const topics = new Set(deletesGroups ? (await call.cluster.allTopics(call.retryPolicy)).map(({ name }) => name) : [])
   for await (const [{ ids, uncertain }] of pages(call, query)) {
     result.count += ids.length
     result.uncertain += uncertain
     if (ids.length > 0) onIds?.(ids)
-    for (const id of ids) if (topics.has(retryTopic(id))) await deleteRetryTopic(call, id)
+    for (const id of ids)
+      if (topics.has(retryTopic(id)))
+        await deleteRetryTopic(call, id).catch((error: Error) => void failures.push(error))
     if (deletesGroups && force) for (const id of ids) deletedGroups.add(id)
   }
-  if (deletedGroups.size === 0) return result
-  // A share group cannot delete its queue state while the partition of either is too large to load.
+  if (deletedGroups.size > 0) await pruneQueues(call, query, deletedGroups)
+  // Name every retry topic that is left, because another run would no longer find its group.
+  if (failures[0] !== undefined)
+    throw Object.assign(failures[0], { message: failures.map(({ message }) => message).join('\n') })
+  return result
+}
+
+/** A share group cannot delete its queue state while the partition of either is too large to load. */
+async function pruneQueues(call: AdminCall, query: PruneStateRequest, groups: ReadonlySet<string>): Promise<void> {
   for await (const [{ ids }, request] of pages(call, { ...query, kind: 'queues', dryRun: true })) {
-    const only = ids.filter((id) => deletedGroups.has(id))
+    const only = ids.filter((id) => groups.has(id))
     if (only.length > 0) await prunePage(call, { ...request, dryRun: false, only })
   }
-  return result
 }
 
 /** Requests each page of each partition, and yields it with its request. */
