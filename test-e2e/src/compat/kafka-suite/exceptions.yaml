@@ -11,6 +11,21 @@
 # leftOut   These methods do not run.
 
 - kind: difference
+  manual: One replica, however many brokers there are.
+  reason: The tests expect one replica, or that a single in-sync replica accepts writes and is the only eligible leader.
+  failed:
+    - AutoTopicCreationTest#testAutoCreateTopicWithDefaultConfig
+    - ConsumerIntegrationTest#testLeaderEpoch
+    - CreateTopicsRequestTest#testValidCreateTopicsRequests
+    - DescribeConsumerGroupTest#testDescribeConsumerGroupWithoutLeaders
+    - DynamicBrokerReconfigurationTest#testUncleanLeaderElectionEnable
+    - PlaintextAdminIntegrationTest#testCreateDeleteTopics
+    - PlaintextAdminIntegrationTest#testElectUncleanLeadersAndNoop
+    - PlaintextAdminIntegrationTest#testElectUncleanLeadersForAllPartitions
+    - PlaintextAdminIntegrationTest#testElectUncleanLeadersForManyPartitions
+    - PlaintextAdminIntegrationTest#testElectUncleanLeadersForOnePartition
+
+- kind: difference
   manual: Kerberos (GSSAPI), delegation tokens
   leftOut:
     - "*DelegationToken*"
