@@ -8,6 +8,7 @@ import { table } from './markdown.ts'
 interface Counts {
   readonly kafka: string
   readonly passed: number
+  readonly unexpected: number
   readonly failed: Readonly<Record<'difference' | 'internals' | 'wording', number>>
   readonly methods: Readonly<Record<'all' | 'leftOut', number>>
 }
@@ -15,10 +16,11 @@ interface Counts {
 /** Returns the published result of Apache Kafka's integration tests. */
 export function kafkaSuiteCounts(): string {
   const file = join(ROOT, 'test-e2e/src/compat/kafka-suite/counts.json')
-  const { kafka, passed, failed, methods } = JSON.parse(readFileSync(file, 'utf8')) as Counts
+  const { kafka, passed, failed, unexpected, methods } = JSON.parse(readFileSync(file, 'utf8')) as Counts
   return [
     `Of Apache Kafka ${kafka}'s own integration tests, ${passed.toLocaleString('en')} cases pass and ${sum(Object.values(failed))} fail:`,
     `${failed.difference} for a documented difference, ${failed.internals} because they need Kafka's internals, and ${failed.wording} for the wording of a message.`,
+    ...(unexpected === 0 ? [] : [`${unexpected} more fail for a reason that is not known yet.`]),
     `${methods.leftOut} of ${methods.all.toLocaleString('en')} test methods are left out.`,
   ].join(' ')
 }
