@@ -54,6 +54,7 @@ describe('a consumer that asks the leader', () => {
       highWatermark: 0,
       lastStableOffset: 0,
       logStart: 0,
+      readableEnd: 0,
       availableBytes: 0,
       diverging: null,
       preferredReplica: -1,

@@ -44,7 +44,7 @@ export class ScheduledDeliveries {
         if (!isScheduledDelivery(part, at)) continue
         const [producer, first, last] = [producerId(part, at), baseOffset(part, at), lastOffset(part, at)]
         parts.push(part.subarray(start, at))
-        // A marker need not be replicated yet, because it is written only after the coordinator has stored its decision.
+        // A marker need not be replicated yet, because the coordinator stores its decision first.
         if (producers.isOpen(producer, first)) {
           this.undecided.set(replica, { producer, offset: first })
           replica.touch()

@@ -111,8 +111,8 @@ export class FakeReplica {
     done({ error: this.offset(current, 0).error, epoch, endOffset })
   }
 
-  fetchState(): { highWatermark: number; lastStableOffset: number } {
-    return { highWatermark: this.log.endOffset, lastStableOffset: this.log.lastStableOffset }
+  fetchState(_: number, { isolation }: ReadLimits): { readableEnd: number } {
+    return { readableEnd: isolation === 1 ? this.log.lastStableOffset : this.log.endOffset }
   }
 
   read(from: number, limits: ReadLimits, done: Done<LogSlice>): LogSlice | null {

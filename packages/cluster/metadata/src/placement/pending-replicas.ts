@@ -1,6 +1,6 @@
 // The default replication is three replicas, two of them in sync, but a cluster starts with one broker and may keep it.
 // A topic that gets fewer replicas than it should therefore records the replication factor that it waits for, and the
-// controller adds the replicas once there are enough brokers. A replication factor that a user has chosen never changes.
+// controller adds the replicas once there are enough brokers. A factor that a user has chosen stays.
 import { isDeliveryTopic, isInternalTopic, ownerOf, SCHEMAS_TOPIC, TRANSACTION_STATE_TOPIC } from '@millrace/base'
 import type { MachineContext } from '../context.ts'
 import { isCordoned } from '../brokers/log-dirs.ts'

@@ -430,7 +430,7 @@ describe('the minimum of in-sync replicas', () => {
   test('is written into the metadata from server.properties when the cluster is created', () => {
     const cluster = new Harness({ 'min.insync.replicas': '2' })
     expect(cluster.image.configs({ kind: 'broker', name: '' }).get('min.insync.replicas')).toBe('2')
-    expect(new Harness().image.configs({ kind: 'broker', name: '' }).get('min.insync.replicas')).toBe('1')
+    expect(new Harness().image.configs({ kind: 'broker', name: '' }).has('min.insync.replicas')).toBe(false)
   })
 })
 

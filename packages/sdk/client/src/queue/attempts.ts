@@ -54,7 +54,7 @@ export class Attempts<K, V> {
   constructor(deps: AttemptDeps<K, V>, options: QueueRunOptions, handler: RecordHandler<K, V>) {
     const { deadLetter, retry = {}, ...others } = options
     this.deps = deps
-    this.retries = DelayedRetries.of({ ...deps, isQueue: true }, retry)
+    this.retries = DelayedRetries.of(deps, retry)
     this.retry = withDefaults(RETRY_DEFAULTS, retry)
     this.policy = { ...failurePolicy({ ...others, retry }), exhausted: 'dead letter', denied: 'wait' }
     this.handler = observedHandler(deps, handler)

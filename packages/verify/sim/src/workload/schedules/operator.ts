@@ -93,7 +93,7 @@ export class ScheduleOperator {
     })
   }
 
-  /** Reads a topic as Java does by default, which must not show aborted deliveries. Rejects if it has an open transaction. */
+  /** Reads a topic uncommitted, which must show no aborted delivery. Rejects if it has an open transaction. */
   private async read(topic: string): Promise<ConsumedRecord[]> {
     const { client } = this
     const ends = await client.admin.topicOffsets(topic, 'latest')
