@@ -28,7 +28,7 @@ function outcome(run: () => unknown): unknown {
   }
 }
 
-it('decodes as json() does, also if a character is changed', () => {
+it('decodes as plain JSON does, also if a character is changed', () => {
   const edit = fc.tuple(fc.nat(60), fc.nat(1), fc.constantFrom('', ...'0-.e" ,}\\\té'.split('')))
   fc.assert(
     fc.property(fc.oneof(scalar, flat), edit, (value, [at, removed, inserted]) => {
@@ -37,14 +37,14 @@ it('decodes as json() does, also if a character is changed', () => {
       const edited = text.slice(0, start) + inserted + text.slice(start + removed)
       const all = [text, text, edited].map((source) => Buffer.from(source))
       expect(all.map((bytes) => outcome(() => format.decode(bytes)))).toEqual(
-        all.map((bytes) => outcome(() => json().decode(bytes))),
+        all.map((bytes) => outcome(() => json({ lossy: true }).decode(bytes))),
       )
     }),
     RUNS,
   )
 })
 
-it('encodes as json() does', () => {
+it('encodes as plain JSON does', () => {
   const others = fc.anything({
     maxDepth: 2,
     withDate: true,
@@ -54,7 +54,7 @@ it('encodes as json() does', () => {
   })
   fc.assert(
     fc.property(fc.oneof(scalar, flat, fc.array(digits, { maxLength: 40, size: 'max' }), others), (value) => {
-      const [ours, theirs] = [new SmallJson(), json()].map((format) =>
+      const [ours, theirs] = [new SmallJson(), json({ lossy: true })].map((format) =>
         outcome(() => Buffer.from(format.encode(value)).toString()),
       )
       expect(ours).toBe(theirs)
