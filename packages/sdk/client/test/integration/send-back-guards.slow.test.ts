@@ -49,7 +49,7 @@ test('a compacted topic keeps its newer values and deletions, unless overwrite i
   for (const dryRun of [true, false])
     expect(await sendBack({ dryRun })).toMatchObject({ sent: 2, skipped: { superseded: 3 } })
   const values = (await cluster.records('prices', { count: 9 })).map(({ value }) => value)
-  expect(values.slice(7).toSorted()).toEqual(['kept4', 'twice1'])
+  expect(values.slice(7).map(String).toSorted()).toEqual(['kept4', 'twice1'])
   expect(await sendBack({ overwrite: true })).toMatchObject({ sent: 3, skipped: { alreadySent: 2, superseded: 0 } })
 })
 

@@ -28,7 +28,7 @@ describe.each(['kafkajs', 'facade'] as const)('%s', (library) => {
     const seen: string[] = []
     await consumer.subscribe({ topic })
     await consumer.run({ ...config, eachMessage: async ({ message }) => void seen.push(String(message.value)) })
-    const last = `last of ${await admin.partitionOffsets([{ topic, partition: 0 }], 'latest')}`
+    const last = `last of ${String(await admin.partitionOffsets([{ topic, partition: 0 }], 'latest'))}`
     await expect.poll(() => cluster.send(topic, [{ value: last }]).then(() => seen), LONG).toContain(last)
     await consumer.disconnect()
     return seen.filter((value) => !value.startsWith('last'))
