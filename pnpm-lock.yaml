@@ -779,6 +779,45 @@ importers:
         specifier: workspace:*
         version: link:../base
 
+  packages/node/restore:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
+      '@millrace/broker':
+        specifier: workspace:*
+        version: link:../../cluster/broker
+      '@millrace/client':
+        specifier: workspace:*
+        version: link:../../sdk/client
+      '@millrace/codec':
+        specifier: workspace:*
+        version: link:../../core/codec
+      '@millrace/groups':
+        specifier: workspace:*
+        version: link:../../cluster/groups
+      '@millrace/kafka-api':
+        specifier: workspace:*
+        version: link:../../cluster/kafka-api
+      '@millrace/metadata':
+        specifier: workspace:*
+        version: link:../../cluster/metadata
+      '@millrace/protocol':
+        specifier: workspace:*
+        version: link:../../core/protocol
+      '@millrace/records':
+        specifier: workspace:*
+        version: link:../../core/records
+      '@millrace/security':
+        specifier: workspace:*
+        version: link:../../core/security
+      '@millrace/settings':
+        specifier: workspace:*
+        version: link:../../core/settings
+      '@millrace/tiering':
+        specifier: workspace:*
+        version: link:../../cluster/tiering
+
   packages/node/server:
     dependencies:
       '@millrace/base':
@@ -832,6 +871,9 @@ importers:
       '@millrace/replication':
         specifier: workspace:*
         version: link:../../cluster/replication
+      '@millrace/restore':
+        specifier: workspace:*
+        version: link:../restore
       '@millrace/rpc':
         specifier: workspace:*
         version: link:../../cluster/rpc
@@ -850,9 +892,6 @@ importers:
       '@millrace/storage':
         specifier: workspace:*
         version: link:../../cluster/storage
-      '@millrace/tiering':
-        specifier: workspace:*
-        version: link:../../cluster/tiering
       jose:
         specifier: ^6.3.1
         version: 6.3.1

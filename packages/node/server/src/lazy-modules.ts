@@ -19,7 +19,7 @@ export const mirrorModule = new LazyModule(() => import('@millrace/migration'))
 export const schedulerModule = new LazyModule(() => import('@millrace/scheduler'))
 export const validationModule = new LazyModule(() => import('./validation/validation-process.ts'))
 /** Cluster snapshots and restores. */
-export const tieringModule = new LazyModule(() => import('./tiering/node-tiering.ts'))
+export const tieringModule = new LazyModule(() => import('@millrace/restore'))
 
 /** Loads the lazy modules up front, because simulated nodes cannot wait for real file I/O. */
 export async function preloadModules(): Promise<void> {

@@ -2,7 +2,7 @@ import { bug, type PlantedBug, rare } from './bug.ts'
 
 const LOCAL_CUTS = 'cluster/broker/src/backup/local-cuts.ts'
 const PROTECTION = 'cluster/broker/src/tiering/tier-protection.ts'
-const WORKER = 'node/server/src/tiering/restore-worker.ts'
+const WORKER = 'node/restore/src/restore/restore-worker.ts'
 
 /** Bugs in restore points, for the invariants of the scenario `restores`. */
 export const RESTORE_BUGS: readonly PlantedBug[] = [
@@ -37,7 +37,7 @@ export const RESTORE_BUGS: readonly PlantedBug[] = [
       'sequence < references.sequence',
     ]),
     bug('a restore leaves transactions open', [
-      'node/server/src/tiering/restore-fencing.ts',
+      'node/restore/src/restore/restore-fencing.ts',
       'producerId < firstNewId',
       'false',
     ]),

@@ -1,7 +1,7 @@
 import { bug, type PlantedBug, rare } from './bug.ts'
 
-const UNDELETE = 'node/server/src/tiering/undelete.ts'
-const POSITIONS = 'node/server/src/tiering/undelete-positions.ts'
+const UNDELETE = 'node/restore/src/undelete/undelete.ts'
+const POSITIONS = 'node/restore/src/undelete/undelete-positions.ts'
 
 /** Restricts the search to the `undeletes` plans whose description contains `text`. */
 const withAccident = (text: string, planted: PlantedBug): PlantedBug => rare(['undeletes', text], planted)
@@ -35,7 +35,7 @@ export const UNDELETE_BUGS: readonly PlantedBug[] = [
   withAccident(
     '"plain","accidents":[{"isSafe":true',
     bug('an undelete leaves the schedule out', [
-      'node/server/src/tiering/undelete-plan.ts',
+      'node/restore/src/undelete/undelete-plan.ts',
       '[topic, ...missingCompanions(image, source)]',
       '[topic]',
     ]),
@@ -43,7 +43,7 @@ export const UNDELETE_BUGS: readonly PlantedBug[] = [
   withAccident(
     '"tiered"',
     bug('an undelete leaves the remote tier out', [
-      'node/server/src/tiering/restore-point-plan.ts',
+      'node/restore/src/restore/restore-point-plan.ts',
       'Math.max(saved.startOffset, log.startOffset)',
       'Math.max(saved.endOffset, log.startOffset)',
     ]),

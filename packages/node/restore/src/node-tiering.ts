@@ -13,18 +13,17 @@ import type { RestorePoint, RestoreReport } from '@millrace/client'
 import type { DeletionOutcome, Restores } from '@millrace/kafka-api'
 import type { RestoreClusterRequest, RestoreClusterResponse } from '@millrace/protocol'
 import { Bucket, OWNERSHIP_STATES, removeHeartbeats } from '@millrace/tiering'
-import type { HealthReason } from '../http/health.ts'
-import { DeletionQueue } from './deletion-queue.ts'
-import { NodeBackups } from './node-backups.ts'
-import type { RestoreTarget } from './restore-plan.ts'
-import { planRestore, type SourceChoice } from './restore-point-plan.ts'
-import { listRestorePoints } from './restore-points.ts'
-import { buildReport } from './restore-report.ts'
-import { RestoreRun } from './restore-run.ts'
-import { RestoreWorkers } from './restore-tasks.ts'
-import { Snapshots, type TieringNode } from './snapshots.ts'
-import { serveTopicCalls } from './topic-calls.ts'
-import { ClosedTopics } from './topic-deletion.ts'
+import { DeletionQueue } from './undelete/deletion-queue.ts'
+import { NodeBackups } from './backup/node-backups.ts'
+import type { RestoreTarget } from './restore/restore-plan.ts'
+import { planRestore, type SourceChoice } from './restore/restore-point-plan.ts'
+import { listRestorePoints } from './restore/restore-points.ts'
+import { buildReport } from './restore/restore-report.ts'
+import { RestoreRun } from './restore/restore-run.ts'
+import { RestoreWorkers } from './restore/restore-tasks.ts'
+import { Snapshots, type TieringNode } from './backup/snapshots.ts'
+import { serveTopicCalls } from './undelete/topic-calls.ts'
+import { ClosedTopics } from './undelete/topic-deletion.ts'
 
 const RUNNING: RestoreClusterResponse = {
   errorCode: ErrorCode.NONE,
@@ -139,7 +138,7 @@ export class NodeTiering implements Restores {
     return followed.result ?? { ...RUNNING, progress: followed.run.progress }
   }
 
-  get problems(): readonly HealthReason[] {
+  get problems(): readonly { readonly reason: 'bucket'; readonly message: string }[] {
     const { failure } = this.snapshots
     const message =
       this.node.tiering.ownership.problem ?? (failure && `The last snapshot of the cluster failed: ${failure}`)

@@ -20,17 +20,24 @@ import {
 } from '@millrace/metadata'
 import type { RestoreClusterRequest } from '@millrace/protocol'
 import { damageIn, openPoint, type RestorePoint } from '@millrace/tiering'
-import { planTopics } from './restore-point-plan.ts'
-import { choosePoint, describeUnsaved, findDamage, readPoint, refusal, relatedPoints } from './restore-points.ts'
+import { planTopics } from '../restore/restore-point-plan.ts'
+import {
+  choosePoint,
+  describeUnsaved,
+  findDamage,
+  readPoint,
+  refusal,
+  relatedPoints,
+} from '../restore/restore-points.ts'
 import {
   brokerOverrides,
   changedDefaults,
   clusterProperties,
   tooFewBrokers,
   withoutThrottles,
-} from './restore-settings.ts'
-import { restoredTopic } from './restore-steps.ts'
-import type { RestoreContext } from './restore-tasks.ts'
+} from '../restore/restore-settings.ts'
+import { restoredTopic } from '../restore/restore-steps.ts'
+import type { RestoreContext } from '../restore/restore-tasks.ts'
 
 interface Source {
   /** The newest restore point that contains the topic. */

@@ -6,7 +6,7 @@ import type { SavedGroupOffset } from '@millrace/tiering'
 import { offsetGap } from './restore-log-writer.ts'
 import { CLOCK_SKEW_MS, type PlannedTopic, type RestorePlan } from './restore-plan.ts'
 import { tailBytes } from './restore-points.ts'
-import { groupInSteps } from './saved-state.ts'
+import { groupInSteps } from '../backup/saved-state.ts'
 
 /** A group's restored offset. `saved` is the original offset in the snapshot. */
 export interface RestoredOffset extends SavedGroupOffset {

@@ -6,7 +6,7 @@ import type { RestorePositions } from '@millrace/groups'
 import { topicIncarnation } from '@millrace/metadata'
 import { api } from '@millrace/protocol'
 import { encodeGap, encodeMarker } from '@millrace/records'
-import type { RestoreContext } from './restore-tasks.ts'
+import type { RestoreContext } from '../restore/restore-tasks.ts'
 
 const COMMON = { key: 10_021, versions: [0, 0], flexible: 0 } as const
 /** The API that carries these calls. Arguments and results are encoded as JSON. */

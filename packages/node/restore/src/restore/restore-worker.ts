@@ -19,8 +19,8 @@ import { committedOnly, findUncommitted } from './restore-committed.ts'
 import { fenceClients } from './restore-fencing.ts'
 import { LogWriter, offsetGap } from './restore-log-writer.ts'
 import { describeDamage, tieredPartition } from './restore-points.ts'
-import type { TieringNode } from './snapshots.ts'
-import { readTieredProducers } from './undelete-producers.ts'
+import type { TieringNode } from '../backup/snapshots.ts'
+import { readTieredProducers } from '../undelete/undelete-producers.ts'
 
 const LOGS_PER_TURN = 2000
 const MAX_REPORTED_DAMAGE = 1000

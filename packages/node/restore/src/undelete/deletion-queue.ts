@@ -2,8 +2,8 @@ import { ErrorCode, randomUuid, type Uuid } from '@millrace/base'
 import type { DeletionOutcome } from '@millrace/kafka-api'
 import type { TopicImage } from '@millrace/metadata'
 import { Bucket } from '@millrace/tiering'
-import { StepRefused } from './restore-steps.ts'
-import type { TieringNode } from './snapshots.ts'
+import { StepRefused } from '../restore/restore-steps.ts'
+import type { TieringNode } from '../backup/snapshots.ts'
 import { deleteAfterPoint, TopicKept } from './topic-deletion.ts'
 
 /** Deletions that run at the same time share their restore points. */

@@ -1,7 +1,7 @@
 import { ReplicaProducers } from '@millrace/broker'
 import { baseOffset, nextOffset, splitBatches } from '@millrace/records'
 import { type Bucket, firstUploadedSince, readTier, type RestorePoint, type SavedLog } from '@millrace/tiering'
-import { tieredPartition } from './restore-points.ts'
+import { tieredPartition } from '../restore/restore-points.ts'
 
 /**
  * How far back to look for batches that producers may still retry. By default, Java's producer retries for two minutes,

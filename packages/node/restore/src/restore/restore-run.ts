@@ -31,11 +31,11 @@ import { brokerOverrides, checkUpgraded, clusterProperties, tooFewBrokers } from
 import { registryStep, sendStep, topicSteps } from './restore-steps.ts'
 import { type RestoreContext, runTask } from './restore-tasks.ts'
 import { restoreTopic } from './restore-topic.ts'
-import { readState } from './saved-state.ts'
-import { type TieringNode, writeSnapshot } from './snapshots.ts'
+import { readState } from '../backup/saved-state.ts'
+import { type TieringNode, writeSnapshot } from '../backup/snapshots.ts'
 import { salvageTiers } from './restore-salvage.ts'
-import { backUpAndDelete } from './topic-deletion.ts'
-import { undeleteTopic } from './undelete.ts'
+import { backUpAndDelete } from '../undelete/topic-deletion.ts'
+import { undeleteTopic } from '../undelete/undelete.ts'
 
 const RECORDS_PER_STEP = 500
 /**

@@ -36,7 +36,7 @@ import {
 } from './restore-plan.ts'
 import { choosePoint, describeUnsaved, findDamage, readPoint, refusal, relatedPoints } from './restore-points.ts'
 import { hasOlderBrokers, pinnedSettings } from './restore-settings.ts'
-import { groupInSteps } from './saved-state.ts'
+import { groupInSteps } from '../backup/saved-state.ts'
 
 /**
  * A restore point is stale if segments were uploaded this long after it. Such uploads show that the cluster kept

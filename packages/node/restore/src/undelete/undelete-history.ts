@@ -3,7 +3,7 @@ import type { Client } from '@millrace/client'
 import { type PartitionImage, partitionIdKey } from '@millrace/metadata'
 import { isGap, nextOffset, splitBatches } from '@millrace/records'
 import { mapConcurrently, readLogs, type RestorePoint } from '@millrace/tiering'
-import type { RestoreContext } from './restore-tasks.ts'
+import type { RestoreContext } from '../restore/restore-tasks.ts'
 import { repeat } from './topic-calls.ts'
 import {
   type DeletedTopics,

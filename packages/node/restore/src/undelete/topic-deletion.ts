@@ -16,10 +16,10 @@ import {
 } from '@millrace/metadata'
 import { DeleteTopicsApi, type RestoreClusterRequest } from '@millrace/protocol'
 import { Bucket, type ListedPoint, listPoints } from '@millrace/tiering'
-import { refusal } from './restore-points.ts'
-import { sendStep, StepRefused } from './restore-steps.ts'
-import type { RestoreContext } from './restore-tasks.ts'
-import type { TieringNode } from './snapshots.ts'
+import { refusal } from '../restore/restore-points.ts'
+import { sendStep, StepRefused } from '../restore/restore-steps.ts'
+import type { RestoreContext } from '../restore/restore-tasks.ts'
+import type { TieringNode } from '../backup/snapshots.ts'
 import { callBrokers, repeat } from './topic-calls.ts'
 
 /** How long to wait for consumers to commit their offsets, which they do every five seconds by default. */

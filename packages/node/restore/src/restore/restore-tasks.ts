@@ -4,7 +4,7 @@ import { api } from '@millrace/protocol'
 import { Bucket, type RestorePoint, type SavedLog } from '@millrace/tiering'
 import { logName, tailBytes, totalBytes } from './restore-points.ts'
 import { type RestoreTask, RestoreWorker, taskLogs } from './restore-worker.ts'
-import type { TieringNode } from './snapshots.ts'
+import type { TieringNode } from '../backup/snapshots.ts'
 
 const COMMON = { key: 10_020, versions: [0, 0], flexible: 0 } as const
 const Request = message({

@@ -1,6 +1,6 @@
 import { randomUuid, SCHEMAS_TOPIC } from '@millrace/base'
 import { type Broker, type BrokerContext, type BrokerTiering, metadataMarks } from '@millrace/broker'
-import type { Client } from '@millrace/client'
+import type { Client, ClientOptions } from '@millrace/client'
 import type { FollowedImage } from '@millrace/metadata'
 import { brokerConfigValue } from '@millrace/settings'
 import {
@@ -13,7 +13,6 @@ import {
   type SavedState,
   snapshotKey,
 } from '@millrace/tiering'
-import type { NodeCluster } from '../cluster/node-cluster.ts'
 import { readState } from './saved-state.ts'
 
 const KEPT_SNAPSHOTS = 5
@@ -29,7 +28,8 @@ const CLIENT = { clientId: 'cluster-snapshots', retryTimeoutMs: 1500, requestTim
 export interface TieringNode {
   readonly broker: Broker
   readonly tiering: BrokerTiering
-  readonly openCluster: () => Promise<NodeCluster>
+  /** Gives access to clients with the privileges of a node. The caller closes each client. */
+  readonly openCluster: () => Promise<{ client(options: Partial<ClientOptions>): Client }>
 }
 
 interface Written {

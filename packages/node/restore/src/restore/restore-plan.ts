@@ -21,7 +21,7 @@ import {
   withoutObjects,
 } from '@millrace/tiering'
 import { changedDefaults, pinnedSettings, withoutMirroring } from './restore-settings.ts'
-import { topicDefault } from './saved-state.ts'
+import { topicDefault } from '../backup/saved-state.ts'
 
 /** The cluster to restore into. */
 export interface RestoreTarget {
