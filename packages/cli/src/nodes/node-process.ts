@@ -1,6 +1,7 @@
-import { exponentialBackoff, type Logger } from '@millrace/base'
+import type { World } from '@millrace/base'
 import { currentSystem } from '@millrace/runtime'
 import type { HttpResponse, HttpCaller } from '@millrace/server'
+import { Restarter } from '@millrace/server/services'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -8,10 +9,6 @@ import { fileURLToPath } from 'node:url'
 import type { MachineNode } from './machine-nodes.ts'
 
 const MAIN = fileURLToPath(new URL('../main.js', import.meta.url))
-/** The initial and maximum restart backoff. */
-const BACKOFF_MS = { first: 1_000, max: 30_000 }
-/** A process that has run for this long is considered healthy, and its restart backoff is reset. */
-const STEADY_MS = 60_000
 const REQUEST_TIMEOUT_MS = 4_000
 const STOP_WAIT_MS = 60_000
 const POLL_MS = 200
@@ -41,23 +38,21 @@ export interface NodeResponse extends HttpResponse {
   readonly body: readonly string[]
 }
 
-/**
- * The options for launching a node: the `millrace server` arguments that all nodes share, and the supervisor's logger.
- */
+/** What all nodes of a supervisor share, such as their `millrace server` arguments. */
 export interface LaunchOptions {
   /** The options for the Node.js executable. */
   readonly ofNode: readonly string[]
   readonly args: readonly string[]
-  readonly log: Logger
+  readonly world: Pick<World, 'clock' | 'timers' | 'log'>
 }
 
 /** One node in a process of its own. It is restarted whenever it exits unexpectedly. */
 export class NodeProcess {
   node: MachineNode
   private readonly launch: LaunchOptions
+  private readonly restarter: Restarter
   private child: ChildProcess | null = null
   private stopping = false
-  private failures = 0
   private hasServed = false
   private readonly waiting = new Map<number, (response: NodeResponse | null) => void>()
   private lastRequestId = 0
@@ -69,19 +64,23 @@ export class NodeProcess {
   constructor(node: MachineNode, launch: LaunchOptions, failedToStart: (code: number) => void) {
     this.node = node
     this.launch = launch
+    this.restarter = new Restarter(launch.world, () => this.spawn())
     this.failedToStart = failedToStart
   }
 
   start(): void {
-    const { id, overrides } = this.node
     this.stopping = false
+    this.restarter.start()
+  }
+
+  private spawn(): void {
+    const { id, overrides } = this.node
     const settings = overrides.flatMap((setting) => ['--override', setting])
     // Open an IPC channel, so that the node stops cleanly if this process dies.
     const child = spawn(process.execPath, [...this.launch.ofNode, MAIN, 'server', ...this.launch.args, ...settings], {
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
       ...currentSystem().background,
     })
-    const startedMs = performance.now()
     this.child = child
     child.on('message', (message) => {
       const { id: requestId, response } = message as NodeReply
@@ -90,14 +89,15 @@ export class NodeProcess {
     child.once('exit', (code, signal) => {
       this.child = null
       for (const resolve of this.waiting.values()) resolve(null)
-      if (!this.stopping) void this.scheduleRestart({ code, signal }, performance.now() - startedMs)
+      if (!this.stopping) this.restart({ code, signal })
     })
-    this.launch.log.info({ node: id, pid: child.pid }, 'node process started')
+    this.launch.world.log.info({ node: id, pid: child.pid }, 'node process started')
   }
 
   /** Stops the node cleanly. Resolves when its process has ended. */
   async stop(): Promise<void> {
     this.stopping = true
+    this.restarter.cancel()
     const { child } = this
     if (child === null) return
     const ended = once(child, 'exit')
@@ -107,6 +107,7 @@ export class NodeProcess {
 
   kill(): void {
     this.stopping = true
+    this.restarter.cancel()
     this.child?.kill('SIGKILL')
   }
 
@@ -167,13 +168,9 @@ export class NodeProcess {
     }
   }
 
-  private async scheduleRestart(end: { code: number | null; signal: string | null }, uptimeMs: number): Promise<void> {
-    const { id } = this.node
+  private restart(end: { code: number | null; signal: string | null }): void {
     if (!this.hasServed && end.code !== null) return this.failedToStart(end.code)
-    if (uptimeMs > STEADY_MS) this.failures = 0
-    const backoffMs = exponentialBackoff(BACKOFF_MS, this.failures++)
-    this.launch.log.error({ node: id, ...end, pauseMs: backoffMs }, 'a node process exited; restarting after a backoff')
-    await sleep(backoffMs)
-    if (!this.stopping && this.child === null) this.start()
+    const fields = { node: this.node.id, ...end, pauseMs: this.restarter.restart() }
+    this.launch.world.log.error(fields, 'a node process exited; restarting after a backoff')
   }
 }

@@ -60,7 +60,6 @@ class Supervisor {
   constructor(options: ServerNodesOptions, nodes: readonly MachineNode[], world: World) {
     this.options = options
     this.world = world
-    const { log } = world
     const { config, override = [], pretty } = options
     const { ofNode, ofServer } = memoryArguments(memoryPerProcess(memoryLimit(options.memory), nodes.length))
     const args = [
@@ -70,7 +69,7 @@ class Supervisor {
       ...(pretty === true ? ['--pretty'] : []),
     ]
     this.nodes = nodes.map(
-      (node) => new NodeProcess(node, { ofNode, args, log }, (code) => void this.giveUp(node.id, code)),
+      (node) => new NodeProcess(node, { ofNode, args, world }, (code) => void this.giveUp(node.id, code)),
     )
     this.health = new MachineHealth(this.nodes)
   }

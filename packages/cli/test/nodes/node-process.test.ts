@@ -1,4 +1,4 @@
-import { MemoryLogger } from '@millrace/runtime'
+import { memoryWorld } from '@millrace/runtime'
 import { expect, test } from 'vitest'
 import type { MachineNode } from '../../src/nodes/machine-nodes.ts'
 import { NodeProcess, type NodeResponse } from '../../src/nodes/node-process.ts'
@@ -6,7 +6,11 @@ import { NodeProcess, type NodeResponse } from '../../src/nodes/node-process.ts'
 const READY = { ready: true, reasons: [], warnings: [] }
 
 test('a rolling restart takes neither silence nor an unready node as permission to stop', async () => {
-  const node = new NodeProcess({ id: 1 } as MachineNode, { ofNode: [], args: [], log: new MemoryLogger() }, () => {})
+  const node = new NodeProcess(
+    { id: 1 } as MachineNode,
+    { ofNode: [], args: [], world: memoryWorld({ name: 'supervisor' }) },
+    () => {},
+  )
   const answers = [null, { ...READY, ready: false, reasons: [{ reason: 'paused', message: 'It was paused.' }] }, READY]
   node.request = async () => {
     const answer = answers.shift()

@@ -15,6 +15,7 @@ import {
 import { fromCallback } from '../from-callback.ts'
 import { Channel, type ChannelMessage, deserializeError, type Remote } from './channel.ts'
 import type { LogMethods, NodeMethods, RunnerMethods } from './protocol.ts'
+import { Restarter } from './restarter.ts'
 import { type Connect, StreamRelay } from './stream-relay.ts'
 
 const SECOND_US = 1_000_000
@@ -23,10 +24,6 @@ const SECOND_US = 1_000_000
  * the process loads its code.
  */
 const WATCHDOG_SECONDS = { running: 10, starting: 60 }
-/** The delays before consecutive restarts. The last one is repeated. */
-const BACKOFF_SECONDS = [0, 1, 2, 4, 8, 16, 30]
-/** The backoff is reset once a process has run for this long. */
-const STABLE_SECONDS = 60
 /**
  * How long to wait for the process to stop: slightly longer than the services' grace period for requests in progress.
  */
@@ -68,11 +65,7 @@ interface Incarnation {
   readonly relay: StreamRelay
   /** The number of services that are still starting. */
   starting: number
-  /**
-   * The age of the service process. It is counted in watchdog ticks, so it excludes time during which the whole machine
-   * was paused.
-   */
-  ageSeconds: number
+  /** Counted in watchdog ticks, so it excludes time during which the whole machine was paused. */
   silentSeconds: number
 }
 
@@ -86,20 +79,21 @@ export class ServiceSupervisor {
   outage: string | null = null
   private readonly world: Pick<World, 'clock' | 'timers' | 'log'>
   private readonly launch: ServiceLauncher
+  private readonly restarter: Restarter
   private readonly limitedLog: RateLimitedLog
   private readonly listeners = new Map<ServiceDefinition, Listener[]>()
   /** The services that each new process starts. */
   private readonly wanted = new Set<ServiceDefinition>()
   private bridge: NodeBridge | null = null
   private current: Incarnation | null = null
-  /** The watchdog timer while a process runs, and otherwise the restart timer. */
+  /** The watchdog's timer, or the timeout of the stop. */
   private timer: Timer | null = null
-  private failures = 0
   private stopping: Promise<void> | null = null
 
   constructor(world: Pick<World, 'clock' | 'timers' | 'log'>, launch: ServiceLauncher) {
     this.world = world
     this.launch = launch
+    this.restarter = new Restarter(world, () => this.spawn(), 1)
     this.limitedLog = new RateLimitedLog(world.log, world.clock)
   }
 
@@ -148,7 +142,7 @@ export class ServiceSupervisor {
     if (this.wanted.has(service)) return
     this.wanted.add(service)
     if (this.current !== null) void this.startIn(this.current, service)
-    else if (this.timer === null) this.spawn()
+    else if (!this.restarter.isWaiting) this.restarter.start()
   }
 
   /** Closes the listeners, lets the services finish their requests, and ends the process even if it is stuck. */
@@ -158,6 +152,7 @@ export class ServiceSupervisor {
 
   private async stopInOrder(): Promise<void> {
     this.timer?.cancel()
+    this.restarter.cancel()
     await Promise.all(Array.from(this.listeners.keys(), (service) => this.remove(service)))
     const { current } = this
     if (current === null) return
@@ -208,7 +203,7 @@ export class ServiceSupervisor {
       message: (message) => channel.receive(message),
       exited: (reason, detail) => this.restart(incarnation, reason, detail),
     })
-    const counts = { starting: 0, ageSeconds: 0, silentSeconds: 0 }
+    const counts = { starting: 0, silentSeconds: 0 }
     const incarnation: Incarnation = { process, channel, relay, runner: channel.remote(), ...counts }
     this.current = incarnation
     if (process.kill !== undefined) this.watch(incarnation)
@@ -224,7 +219,6 @@ export class ServiceSupervisor {
     const limit = incarnation.starting > 0 ? WATCHDOG_SECONDS.starting : WATCHDOG_SECONDS.running
     if (incarnation.silentSeconds++ >= limit)
       return this.restart(incarnation, 'unresponsive', `it did not respond for ${limit} s`)
-    if (incarnation.ageSeconds++ >= STABLE_SECONDS) this.failures = 0
     const responded = (): void => {
       incarnation.silentSeconds = 0
       if (this.outage !== null) this.world.log.info({}, 'the service process is running again')
@@ -238,15 +232,11 @@ export class ServiceSupervisor {
     if (this.current !== incarnation) return
     this.discard(incarnation)
     if (this.stopping !== null) return
-    const seconds = BACKOFF_SECONDS[Math.min(this.failures++, BACKOFF_SECONDS.length - 1)] as number
+    const backoffMs = this.restarter.restart()
     this.restarts[reason]++
     this.outage = detail.split('\n', 1)[0] as string
     const services = Array.from(this.wanted, ({ name }) => name)
-    this.world.log.error(
-      { services, reason, detail, backoffMs: seconds * 1000 },
-      'the service process failed and will be restarted',
-    )
-    this.timer = this.world.timers.after(seconds * SECOND_US, () => this.spawn())
+    this.world.log.error({ services, reason, detail, backoffMs }, 'the service process failed and will be restarted')
   }
 
   private discard({ process, channel, relay }: Incarnation): void {
