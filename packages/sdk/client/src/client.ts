@@ -30,7 +30,6 @@ import { tlsConnector } from './security/tls.ts'
 import { type ClientLogger, createLog, LOGGER, withLoggedWarnings } from './telemetry/logger.ts'
 import type { ClientMetrics } from './telemetry/metrics.ts'
 import { OPEN_TELEMETRY, type OpenTelemetryApi } from './telemetry/open-telemetry.ts'
-import type { RateLimitedLog } from './telemetry/rate-limited-log.ts'
 import { type RequestEvent, Telemetry } from './telemetry/telemetry.ts'
 import { TRACE_OPTIONS, type TraceOptions, Tracing } from './telemetry/tracing.ts'
 import type { ClientWorld } from './world.ts'
@@ -272,11 +271,6 @@ export class Client implements AsyncDisposable {
   /** @internal Starts monitoring a worker that is built on this client. The worker must close the monitor. */
   monitorHealth(source: HealthSource): HealthMonitor {
     return new HealthMonitor(this.cluster, source)
-  }
-
-  /** @internal */
-  get warnings(): RateLimitedLog {
-    return this.cluster.warnings
   }
 
   /** Whether the client was created with `openTelemetry`. */

@@ -1,10 +1,9 @@
-import { type Address, ErrorCode, MillraceError, scheduleTarget, ZERO_UUID } from '@millrace/base'
+import { type Address, ErrorCode, LogLimiter, MillraceError, scheduleTarget, ZERO_UUID } from '@millrace/base'
 import type { Api } from '@millrace/protocol'
 import { closingSignal } from '../closing.ts'
 import { ConnectionError, KafkaError, MissingTopicError } from '../errors.ts'
 import { Outages } from '../health/outages.ts'
 import { withRetries, type RetryPolicy } from '../retry.ts'
-import { RateLimitedLog } from '../telemetry/rate-limited-log.ts'
 import type { Tracing } from '../telemetry/tracing.ts'
 import { type ClientWorld, inTurns } from '../world.ts'
 import { Bootstrap, type BootstrapOptions } from './bootstrap.ts'
@@ -28,6 +27,7 @@ export interface ClusterOptions extends ConnectionOptions, BootstrapOptions {
 
 /** Every broker knows a new topic within this time. A topic that is unknown for longer does not exist. */
 export const UNKNOWN_TOPIC_TIMEOUT_MS = 3_000
+const WARNING_INTERVAL_US = 30_000_000
 
 /**
  * Limits a lookup's retries: either an abort signal alone, in which case the client's retry timeout applies, or an
@@ -39,7 +39,7 @@ export type LookupLimit = AbortSignal | Pick<RetryPolicy, 'signal' | 'timeoutMs'
 export class Cluster {
   readonly options: ClusterOptions
   readonly outages: Outages
-  readonly warnings: RateLimitedLog
+  private readonly warnings: LogLimiter
   private readonly pool: ConnectionPool
   /** Aborted when the client is closed. */
   readonly signal: AbortSignal
@@ -52,7 +52,7 @@ export class Cluster {
   constructor(options: ClusterOptions) {
     this.options = options
     this.outages = new Outages(options.world, options.telemetry, () => this.refreshBrokers())
-    this.warnings = new RateLimitedLog(options.world)
+    this.warnings = new LogLimiter({ monotonicUs: () => options.world.now() * 1000 }, WARNING_INTERVAL_US)
     this.pool = new ConnectionPool(options)
     this.topics = new MetadataCache(options.world)
     this.signal = closingSignal(this.closing)
@@ -71,6 +71,15 @@ export class Cluster {
 
   get brokerIds(): readonly number[] {
     return this.brokers.ids
+  }
+
+  /**
+   * Warns about a subject such as `group billing` at once, and then at most every 30 s for the same code and subject.
+   * `describe` gets the number of warnings omitted since the last.
+   */
+  warn(code: string, subject: string, describe: (omitted: number) => string): void {
+    const omitted = this.warnings.admit(`${code} ${subject}`)
+    if (omitted !== null) this.world.warn(code, `${subject}: ${describe(omitted)}`)
   }
 
   /**

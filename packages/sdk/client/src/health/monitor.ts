@@ -103,17 +103,17 @@ export class HealthMonitor {
   }
 
   private stalled(reason: string): Health {
-    if (this.isWatched) this.cluster.warnings.warn('MILLRACE_STALLED', this.source.name, () => reason)
+    if (this.isWatched) this.cluster.warn('MILLRACE_STALLED', this.source.name, () => reason)
     return { ready: false, live: false, reason }
   }
 
   private logOutage(outage: string | null, elapsedMs: number): void {
-    const { warnings, options } = this.cluster
+    const { cluster } = this
     const { name } = this.source
     const durationMs = this.outageMs === null ? 0 : Math.round(this.outageMs + elapsedMs)
     this.outageMs = outage === null ? null : durationMs
     if (durationMs < QUIET_MS) return
-    if (outage === null) options.telemetry.log?.('info', 'outage ended', { subject: name, durationMs })
-    else warnings.warn('MILLRACE_OUTAGE', name, () => `retrying for ${Math.round(durationMs / 1_000)} s: ${outage}`)
+    if (outage === null) cluster.options.telemetry.log?.('info', 'outage ended', { subject: name, durationMs })
+    else cluster.warn('MILLRACE_OUTAGE', name, () => `retrying for ${Math.round(durationMs / 1_000)} s: ${outage}`)
   }
 }

@@ -197,7 +197,7 @@ export class Outbox<K = Data, V = Data> implements AsyncDisposable {
     const { fix } = (error ?? {}) as { readonly fix?: string | null }
     const problem = `retrying: ${describeThrown(error).message}${fix ? ` (${fix})` : ''}`
     this.problem = problem
-    this.deps.cluster.warnings.warn('MILLRACE_OUTBOX_WAITS', `outbox ${this.settings.name}`, () => problem)
+    this.deps.cluster.warn('MILLRACE_OUTBOX_WAITS', `outbox ${this.settings.name}`, () => problem)
   }
 }
 

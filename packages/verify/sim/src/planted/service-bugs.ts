@@ -35,8 +35,8 @@ export const SERVICE_BUGS: readonly PlantedBug[] = [
     ['services', '"kind":"run"'],
     bug('a handler is retried without a warning', [
       `${CLIENT}/group/handling/failure-log.ts`,
-      'cluster.warnings.warn(',
-      'if (false) cluster.warnings.warn(',
+      'cluster.warn(',
+      'if (false) cluster.warn(',
     ]),
   ),
   rare(

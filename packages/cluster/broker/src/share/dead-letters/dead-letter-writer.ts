@@ -1,4 +1,4 @@
-import { ErrorCode, errorName } from '@millrace/base'
+import { ErrorCode, errorName, RateLimitedLog } from '@millrace/base'
 import type { SharePartitionKey, UndeliverableRecords } from '@millrace/share'
 import type { BrokerRequests } from '../../coordinators/runtime/broker-requests.ts'
 import type { BrokerContext, Replica } from '../../types.ts'
@@ -7,8 +7,9 @@ import { appendDeadLetters, AppendDeadLettersApi } from './append-api.ts'
 import { type Destination, Destinations, type DestinationsBroker } from './destinations.ts'
 import { DeadLetterBatch } from './dead-letter-batch.ts'
 import { readSourceRecords, type SourceRecords } from './source-records.ts'
-import { RateLimitedWarnings } from './warnings.ts'
 
+/** How often a group's warning is repeated, because failed dead letters are retried all the time. */
+const WARNING_INTERVAL_US = 60_000_000
 /** No new batch is started while this many bytes are uncommitted. */
 const MAX_BYTES_IN_FLIGHT = 32 * 1024 * 1024
 
@@ -50,7 +51,7 @@ interface Queue {
  */
 export class DeadLetterWriter implements ShareDeadLetters {
   private readonly deps: DeadLetterWriterDeps
-  private readonly warnings: RateLimitedWarnings
+  private readonly warnings: RateLimitedLog
   private readonly destinations: Destinations
   private readonly queues = new Map<string, Queue>()
   /** The queues that are waiting to fill their next batch. */
@@ -61,7 +62,7 @@ export class DeadLetterWriter implements ShareDeadLetters {
 
   constructor(deps: DeadLetterWriterDeps) {
     this.deps = deps
-    this.warnings = new RateLimitedWarnings(deps.world)
+    this.warnings = new RateLimitedLog(deps.world.log, deps.world.clock, WARNING_INTERVAL_US)
     this.destinations = new Destinations(deps, this.warnings)
     deps.requests.serve(AppendDeadLettersApi, (request, respond) => appendDeadLetters(deps.replicas, request, respond))
   }
@@ -138,7 +139,11 @@ export class DeadLetterWriter implements ShareDeadLetters {
         original === undefined
           ? 'the record was deleted or cannot be decoded'
           : 'the record is too large; raise max.message.bytes of the dead letter topic'
-      this.warnings.warn(origin, `writing a dead letter of a share group without key and value: ${reason}`)
+      this.warnings.warn(
+        `${key.groupId} ${reason}`,
+        origin,
+        `writing a dead letter of a share group without key and value: ${reason}`,
+      )
     }
     return added !== 'full'
   }
@@ -180,6 +185,7 @@ export class DeadLetterWriter implements ShareDeadLetters {
     if (error === ErrorCode.NONE) return
     const { topic, partition } = queue.destination.partition
     this.warnings.warn(
+      `${job.key.groupId} write`,
       { group: job.key.groupId, topic, partition, error: errorName(error) },
       'cannot write the dead letters of a share group; retrying',
     )

@@ -1,4 +1,4 @@
-import { ErrorCode, errorName } from '@millrace/base'
+import { ErrorCode, errorName, type RateLimitedLog } from '@millrace/base'
 import { decode, encodeToBytes } from '@millrace/codec'
 import { DEAD_LETTERS_LEVEL, deadLetterTopicProblem, type PartitionImage, shareVersion } from '@millrace/metadata'
 import { CreateTopicsApi } from '@millrace/protocol'
@@ -12,7 +12,6 @@ import {
 import type { SharePartitionKey } from '@millrace/share'
 import { brokerProperties } from '../../replicas/topic-settings.ts'
 import type { BrokerContext } from '../../types.ts'
-import type { RateLimitedWarnings } from './warnings.ts'
 
 const CREATE_VERSION = CreateTopicsApi.versions[1]
 const CREATE_TIMEOUT_MS = 10_000
@@ -31,10 +30,10 @@ export type DestinationsBroker = Pick<BrokerContext, 'config' | 'image' | 'contr
 /** Finds the dead letter topics of share groups, and creates them if the broker's settings allow it. */
 export class Destinations {
   private readonly broker: DestinationsBroker
-  private readonly warnings: RateLimitedWarnings
+  private readonly warnings: RateLimitedLog
   private readonly creating = new Set<string>()
 
-  constructor(broker: DestinationsBroker, warnings: RateLimitedWarnings) {
+  constructor(broker: DestinationsBroker, warnings: RateLimitedLog) {
     this.broker = broker
     this.warnings = warnings
   }
@@ -60,7 +59,11 @@ export class Destinations {
     const properties = this.properties()
     const problem = deadLetterTopicProblem(image, properties, topic)
     if (problem !== null) {
-      this.warnings.warn({ group, topic }, `cannot write the dead letters of a share group; retrying: ${problem}`)
+      this.warnings.warn(
+        `${group} ${problem}`,
+        { group, topic },
+        `cannot write the dead letters of a share group; retrying: ${problem}`,
+      )
       return ErrorCode.INVALID_CONFIG
     }
     const partitions = image.topicByName(topic)?.partitions
@@ -94,7 +97,7 @@ export class Destinations {
       const error = result?.errorCode ?? failure
       if (error === ErrorCode.NONE || error === ErrorCode.TOPIC_ALREADY_EXISTS) return
       const fields = { group, topic, error: errorName(error), reason: result?.errorMessage }
-      this.warnings.warn(fields, 'cannot create the dead letter topic of a share group; retrying')
+      this.warnings.warn(`${group} create`, fields, 'cannot create the dead letter topic of a share group; retrying')
     })
   }
 }

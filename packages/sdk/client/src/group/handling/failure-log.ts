@@ -21,7 +21,7 @@ export function logFailedCall(
   { cluster, group }: { readonly cluster: Cluster; readonly group: string },
   { at, attempt, error }: FailedCall,
 ): void {
-  cluster.warnings.warn('MILLRACE_HANDLER_FAILED', `group ${group}, topic ${at.topic}`, (omitted) => {
+  cluster.warn('MILLRACE_HANDLER_FAILED', `group ${group}, topic ${at.topic}`, (omitted) => {
     const { name, message } = describeThrown(error)
     const others = omitted === 0 ? '' : ` (and ${omitted} more since the last warning)`
     return `attempt ${attempt} at partition ${at.partition} offset ${at.offset} failed${others}: ${name}: ${message}`

@@ -14,6 +14,6 @@ export function retriesMembership(
   if (!(error instanceof KafkaError) || error.code !== ErrorCode.GROUP_MAX_SIZE_REACHED)
     return hasJoined ? mayContinue(error) : isRetriable(error)
   const describe = (): string => `${error.message}. This member gets no records until there is room. ${error.fix}`
-  cluster.warnings.warn('MILLRACE_GROUP_REFUSES', group, describe)
+  cluster.warn('MILLRACE_GROUP_REFUSES', group, describe)
   return true
 }
