@@ -1,4 +1,4 @@
-import { ErrorCode, getOrInsert, LIMITS, type Timer } from '@millrace/base'
+import { ErrorCode, getOrInsert, LIMITS, type Timer, TokenBucket } from '@millrace/base'
 import { balancerSettings, isLogDirCordoned } from '@millrace/metadata'
 import type { DirectoryAssignment } from '@millrace/rpc'
 import { brokerConfigValue, directoryPath, parseInteger } from '@millrace/settings'
@@ -10,7 +10,6 @@ import { assignedDirectory } from '../replicas/partition-state.ts'
 import type { ReplicaSlot, ReplicaSlots } from '../replicas/replica-slots.ts'
 import { brokerProperties } from '../replicas/topic-settings.ts'
 import type { FutureReplica, LogDirMoves, LogDirTarget } from '../types.ts'
-import { CopyThrottle } from './copy-throttle.ts'
 import { awaitsRepair, DiskBalancer } from './disk-balancer.ts'
 import { ARRIVAL_TIMEOUT_US, EarlyTargets } from './early-targets.ts'
 import type { MoveList, RequestedMove } from './move-list.ts'
@@ -50,7 +49,7 @@ export class DiskMoves implements LogDirMoves {
     const { membership, directories, replicaSet, slots } = deps
     this.env = env
     this.deps = deps
-    const throttle = new CopyThrottle(world, () => this.bytesPerSecond)
+    const throttle = { bucket: new TokenBucket(world.clock, 0), bytesPerSecond: () => this.bytesPerSecond }
     const ended = (move: ReplicaMove, outcome: MoveOutcome): void => this.ended(move, outcome)
     this.moveDeps = { world, brokerId: config.nodeId, membership, directories, throttle, replicaSet, ended }
     this.early = new EarlyTargets(world.clock)

@@ -1,4 +1,4 @@
-import { type IoError, isResourceShortage, type Timer, type World } from '@millrace/base'
+import { type IoError, isResourceShortage, type Timer, type TokenBucket, type World } from '@millrace/base'
 import type { DirectoryAssignment } from '@millrace/rpc'
 import type { LogCopy, PartitionLog } from '@millrace/storage'
 import type { Membership } from '../controller-link/membership.ts'
@@ -6,7 +6,6 @@ import type { LogDirectories } from '../directories/log-directories.ts'
 import type { FoundLog, LogDirectory } from '../directories/log-directory.ts'
 import { assignedDirectory } from '../replicas/partition-state.ts'
 import type { ReplicaSlot, SlotMove } from '../replicas/replica-slots.ts'
-import type { CopyThrottle } from './copy-throttle.ts'
 
 /**
  * A log is copied in passes until at most this many bytes remain. The final pass must be short, because it suspends the
@@ -20,6 +19,9 @@ const SHORT_PASS = { us: 500_000, missingBytes: 64 << 20 }
  */
 const LAST_PASS_TIMEOUT_US = 10_000_000
 const RETRY_US = 1_000_000
+const MAX_CHUNK_BYTES = 1 << 20
+/** Chunks are sized to take about this long at most, so that a rate change takes effect quickly. */
+const CHUNK_SECONDS = 0.1
 /**
  * A move that has copied this multiple of the log's size without catching up counts as too slow (`isOutpaced`). The log
  * keeps growing during the move. A factor of 4 is enough if the write rate is below 75% of the copy rate.
@@ -36,7 +38,8 @@ export interface ReplicaMoveDeps {
   readonly brokerId: number
   readonly membership: Membership
   readonly directories: LogDirectories
-  readonly throttle: CopyThrottle
+  /** The rate limit that all of the broker's moves share. */
+  readonly throttle: { readonly bucket: TokenBucket; bytesPerSecond(): number }
   readonly replicaSet: {
     suspend(slot: ReplicaSlot): void
     resumeWith(slot: ReplicaSlot, found: FoundLog): void
@@ -77,21 +80,12 @@ export class ReplicaMove implements SlotMove {
   private budgetBytes: number
 
   constructor(deps: ReplicaMoveDeps, slot: ReplicaSlot, target: LogDirectory) {
-    const { throttle } = deps
     this.deps = deps
     this.slot = slot
     this.source = slot.found as FoundLog
     this.target = target
     this.budgetBytes = TRANSFER_BUDGET_FACTOR * Math.max(this.source.log.sizeBytes, LAST_PASS_BYTES)
-    this.copy = target.logs.copy(this.source.log, {
-      acquire: (bytes, granted) =>
-        this.isSwitching
-          ? throttle.bypass(bytes, granted)
-          : throttle.acquire(bytes, (grantedBytes) => {
-              this.budgetBytes -= grantedBytes
-              granted(grantedBytes)
-            }),
-    })
+    this.copy = target.logs.copy(this.source.log, { acquire: (bytes, granted) => this.acquire(bytes, granted) })
     this.after(0, () => this.catchUp())
   }
 
@@ -151,6 +145,20 @@ export class ReplicaMove implements SlotMove {
         : (this.failure ?? { kind: 'interrupted', reason: 'the partition has no leader, or a disk has failed' }),
     )
     replicaSet.resumeWith(slot, kept)
+  }
+
+  /** Grants the next chunk of the copy. The final pass is not throttled, because clients wait for it. */
+  private acquire(wantedBytes: number, granted: (bytes: number) => void): void {
+    const { world, throttle } = this.deps
+    if (this.isSwitching) return void world.timers.after(0, () => granted(Math.min(wantedBytes, MAX_CHUNK_BYTES)))
+    const { bucket } = throttle
+    bucket.rate = Math.max(1, throttle.bytesPerSecond())
+    const bytes = Math.min(wantedBytes, MAX_CHUNK_BYTES, Math.ceil(bucket.rate * CHUNK_SECONDS))
+    world.timers.after(bucket.waitUs(), () => {
+      this.budgetBytes -= bytes
+      granted(bytes)
+    })
+    bucket.take(bytes)
   }
 
   private get preferred(): LogDirectory {

@@ -1,4 +1,4 @@
-import { type Clock, HEALTH, LONG_MAX } from '@millrace/base'
+import { type Clock, HEALTH, LONG_MAX, TokenBucket } from '@millrace/base'
 import { parseInteger } from '@millrace/settings'
 import {
   avoidsLeadership,
@@ -22,6 +22,8 @@ export interface ReplicationThrottleDeps {
 
 /** How often a leader recalculates its share of a follower's throttle rate. */
 const SHARE_VALID_US = 1_000_000
+/** Caps the throttle delay, so that a session still retries when the rate is near zero. */
+const MAX_WAIT_US = 1_000_000
 
 interface Share {
   readonly of: number
@@ -61,7 +63,7 @@ export class ReplicationThrottle {
     if (isAwaited(session)) return 0
     if (this.isReserve(session)) return mayYield(session) ? this.reserve.waitUs(session.brokerId) : 0
     let waitUs = 0
-    for (const bucket of this.bucketsFor(session)) waitUs = Math.max(waitUs, bucket.waitUs())
+    for (const bucket of this.bucketsFor(session)) waitUs = Math.max(waitUs, bucket.waitUs(MAX_WAIT_US))
     return waitUs
   }
 
@@ -74,8 +76,7 @@ export class ReplicationThrottle {
     }
     const buckets = this.bucketsFor(session)
     // All leaders that send to this follower share its rate, so charge the bytes multiplied by the number of those
-    // leaders. Dividing the rate would have the same effect, but would reset the token bucket whenever a move starts or
-    // ends.
+    // leaders. Dividing the rate would have the same effect, but would count the leaders before every wait, too.
     const shared = buckets.length === 0 ? undefined : this.balancerFollowers.get(session.brokerId)
     for (const bucket of buckets)
       bucket.take(bucket === shared ? bytes * this.balancerSenders(session.brokerId) : bytes)
@@ -179,47 +180,4 @@ function isAwaited({ replica: { machine }, brokerId }: SendSession): boolean {
 function mayYield({ replica: { machine }, brokerId }: SendSession): boolean {
   const isJoining = machine.followers.some((follower) => follower.brokerId === brokerId && follower.joining)
   return !isJoining && machine.followerLagUs(brokerId) < HEALTH.reserveLagMs * 1000
-}
-
-/** Caps the throttle delay, so that a session still retries when the rate is near zero. */
-const MAX_WAIT_US = 1_000_000
-
-/**
- * A token bucket that holds one second's worth of bytes. While any tokens remain, a batch of any size may be sent. This
- * can make the balance negative, and the next batch then waits until the bucket has refilled past zero.
- */
-export class TokenBucket {
-  private readonly clock: Clock
-  private bytesPerSecond = Number.POSITIVE_INFINITY
-  private bytes = 0
-  private atUs = 0
-
-  constructor(clock: Clock) {
-    this.clock = clock
-  }
-
-  set rate(bytesPerSecond: number) {
-    if (bytesPerSecond === this.bytesPerSecond) return
-    // Tokens or debt from a previous rate are discarded.
-    this.bytesPerSecond = bytesPerSecond
-    this.bytes = bytesPerSecond
-    this.atUs = this.clock.monotonicUs()
-  }
-
-  waitUs(): number {
-    if (this.bytesPerSecond === Number.POSITIVE_INFINITY) return 0
-    this.refill()
-    if (this.bytes > 0) return 0
-    return Math.min(MAX_WAIT_US, Math.ceil(((1 - this.bytes) / this.bytesPerSecond) * 1e6))
-  }
-
-  take(bytes: number): void {
-    if (this.bytesPerSecond !== Number.POSITIVE_INFINITY) this.bytes -= bytes
-  }
-
-  private refill(): void {
-    const nowUs = this.clock.monotonicUs()
-    this.bytes = Math.min(this.bytesPerSecond, this.bytes + ((nowUs - this.atUs) / 1e6) * this.bytesPerSecond)
-    this.atUs = nowUs
-  }
 }

@@ -7,6 +7,7 @@ import {
   type ObjectDone,
   type ObjectStore,
   type Timer,
+  TokenBucket,
   type World,
 } from '@millrace/base'
 import { brokerConfigValue, parseInteger } from '@millrace/settings'
@@ -14,9 +15,11 @@ import { encodeManifest, encodePage, type ManifestCache, objectKey, type TierReq
 import type { Membership } from '../controller-link/membership.ts'
 import type { BrokerReplica } from '../replicas/replica.ts'
 import { brokerProperties } from '../replicas/topic-settings.ts'
-import { TokenBucket } from '../replication/replication-throttle.ts'
 import type { BrokerConfig } from '../types.ts'
 import { SegmentUpload } from './segment-upload.ts'
+
+/** A new rate limit takes effect after this time at the latest. */
+const MAX_WAIT_US = 1_000_000
 
 export interface TierIoDeps {
   readonly world: World
@@ -104,7 +107,7 @@ export class TierIo {
       waiter.proceed()
     }
     this.isAdmitting = this.throttled.size > 0
-    if (this.isAdmitting) this.deps.world.timers.after(this.tokens.waitUs(), () => this.admit())
+    if (this.isAdmitting) this.deps.world.timers.after(this.tokens.waitUs(MAX_WAIT_US), () => this.admit())
   }
 }
 

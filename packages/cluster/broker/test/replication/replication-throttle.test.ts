@@ -95,8 +95,8 @@ describe('a throttle', () => {
     const { throttle: one, session, clock } = throttle({ '1': { [LEADER]: '1000' } })
     expect(one.waitUs(session)).toBe(0)
     expect(one.sent(session, 1500)).toBe(true)
-    expect(one.waitUs(session)).toBe(501_000)
-    clock.nowUs += 500_000
+    expect(one.waitUs(session)).toBe(500_000)
+    clock.nowUs += 499_000
     expect(one.waitUs(session)).toBe(1_000)
     clock.nowUs += 1_000
     expect(one.waitUs(session)).toBe(0)
@@ -114,12 +114,12 @@ describe('a throttle', () => {
   it('divides the rate of a follower between the leaders that send to it', () => {
     const { throttle: one, session, clock } = throttle({ '3': { [FOLLOWER]: '1000' } })
     one.waitUs(session)
-    one.sent(session, 500)
+    one.sent(session, 501)
     expect(one.waitUs(session)).toBe(2_000)
-    clock.nowUs += 1_000_000
+    clock.nowUs += 1_002_000
     one.waitUs(session)
     one.sent(session, 750)
-    expect(one.waitUs(session)).toBe(502_000)
+    expect(one.waitUs(session)).toBe(500_000)
   })
 
   it('prefers the rate of one broker to that of all, and applies a new rate at once', () => {
@@ -225,7 +225,7 @@ describe('a move of the balancer', () => {
   it('shares the rate of its target with the moves of other leaders', () => {
     const { throttle: one, session } = moving([1])
     expect(one.sent(session, 750)).toBe(true)
-    expect(one.waitUs(session)).toBe(501_000)
+    expect(one.waitUs(session)).toBe(500_000)
   })
 
   it('does not share it with a move that copies nothing', () => {

@@ -1,7 +1,7 @@
-import { type Clock, ErrorCode } from '@millrace/base'
+import { type Clock, ErrorCode, TokenBucket } from '@millrace/base'
 import { brokerConfigValue, type Properties } from '@millrace/settings'
 import type { ClusterImage, Outcome } from '@millrace/metadata'
-import { type ClientMeter, ClientMeters, type ClientQuota, TokenBucket } from '@millrace/security'
+import { ClientMeters, type ClientQuota } from '@millrace/security'
 
 export interface MutationQuotasDeps {
   readonly image: ClusterImage
@@ -38,12 +38,9 @@ export class MutationQuotas {
 
   constructor(deps: MutationQuotasDeps) {
     const number = (name: string): number => Number(brokerConfigValue(deps.properties, name))
-    const windows = {
-      count: number('controller.quota.window.num'),
-      lengthMs: number('controller.quota.window.size.seconds') * 1000,
-    }
+    const burstSeconds = number('controller.quota.window.num') * number('controller.quota.window.size.seconds')
     this.deps = deps
-    this.meters = new ClientMeters('controller_mutation_rate', () => new TokenBucket(windows))
+    this.meters = new ClientMeters('controller_mutation_rate', () => new TokenBucket(deps.clock, burstSeconds))
   }
 
   of({ principal, clientId }: Sender): MutationQuota {
@@ -53,9 +50,11 @@ export class MutationQuotas {
       this.meters.setQuotas(image.quotas.values())
     }
     const nowMs = Math.floor(clock.monotonicUs() / 1000)
-    if (!this.meters.isLimited || principal === '') return new MutationQuota(null, nowMs)
+    if (!this.meters.isLimited || principal === '') return new MutationQuota(null)
     this.meters.removeIdle(nowMs)
-    return new MutationQuota(this.meters.find(principal.replace(/^[^:]*:/, ''), clientId, nowMs), nowMs)
+    const meter = this.meters.find(principal.replace(/^[^:]*:/, ''), clientId, nowMs)
+    if (meter !== null) meter.usage.rate = meter.limit
+    return new MutationQuota(meter?.usage ?? null)
   }
 }
 
@@ -81,12 +80,10 @@ export interface Admission<Topic> {
 export class MutationQuota {
   /** The throttle time before the client's next request. */
   throttleTimeMs = 0
-  private readonly meter: ClientMeter<TokenBucket> | null
-  private readonly nowMs: number
+  private readonly bucket: TokenBucket | null
 
-  constructor(meter: ClientMeter<TokenBucket> | null, nowMs: number) {
-    this.meter = meter
-    this.nowMs = nowMs
+  constructor(bucket: TokenBucket | null) {
+    this.bucket = bucket
   }
 
   /**
@@ -94,9 +91,9 @@ export class MutationQuota {
    * could never be admitted.
    */
   admit<Topic>(topics: readonly Topic[], counting: MutationCost<Topic>): Admission<Topic> {
-    const { meter, nowMs } = this
-    if (meter === null) return { allowed: topics, refused: [], complete: () => {} }
-    const allowed = topics.filter((topic) => this.take(counting.countPartitions(topic), counting.isStrict))
+    const { bucket } = this
+    if (bucket === null) return { allowed: topics, refused: [], complete: () => {} }
+    const allowed = topics.filter((topic) => this.take(bucket, counting.countPartitions(topic), counting))
     const taken = allowed.map(counting.countPartitions)
     return {
       allowed,
@@ -104,17 +101,17 @@ export class MutationQuota {
       refused: topics.slice(allowed.length),
       complete: (outcomes) =>
         outcomes.forEach(({ error }, at) => {
-          if (error !== ErrorCode.NONE) meter.usage.take(-(taken[at] ?? 0), meter.limit, nowMs)
+          if (error !== ErrorCode.NONE) bucket.take(-(taken[at] ?? 0))
         }),
     }
   }
 
-  private take(partitions: number, isStrict: boolean): boolean {
-    const { usage, limit } = this.meter as ClientMeter<TokenBucket>
-    const owedMs = usage.waitMs(limit, this.nowMs)
+  private take(bucket: TokenBucket, partitions: number, { isStrict }: { readonly isStrict: boolean }): boolean {
+    const waitMs = (): number => Math.round(bucket.waitUs() / 1000)
+    const owedMs = waitMs()
     const isAllowed = !isStrict || owedMs === 0
-    if (isAllowed) usage.take(partitions, limit, this.nowMs)
-    this.throttleTimeMs = isStrict ? owedMs : usage.waitMs(limit, this.nowMs)
+    if (isAllowed) bucket.take(partitions)
+    this.throttleTimeMs = isStrict ? owedMs : waitMs()
     return isAllowed
   }
 }

@@ -1,5 +1,4 @@
-import type { Timer, World } from '@millrace/base'
-import { TokenBucket } from '@millrace/security'
+import { type Timer, TokenBucket, type World } from '@millrace/base'
 
 /** A failed authentication attempt. */
 export interface AuthenticationFailure {
@@ -25,7 +24,6 @@ const SHOWN_HOSTS = 5
  * because the TLS handshake of each attempt takes a millisecond on the main thread.
  */
 const MAX_PER_SECOND = 50
-const BURST = { count: 1, lengthMs: 1000 }
 const MAX_NAME = 100
 
 /** The authentication failures of an address. */
@@ -52,9 +50,10 @@ export class AuthenticationFailures {
   add({ user, ...failure }: AuthenticationFailure): void {
     this.timer ??= this.world.timers.after(INTERVAL_US, () => this.summarize())
     const host = this.hosts.has(failure.host) || this.hosts.size < MAX_HOSTS ? failure.host : 'others'
-    const refused = this.hosts.get(host) ?? { count: 0, allowance: new TokenBucket(BURST) }
+    const refused = this.hosts.get(host) ?? { count: 0, allowance: new TokenBucket(this.world.clock) }
     refused.count++
-    refused.allowance.take(1, MAX_PER_SECOND, this.nowMs)
+    refused.allowance.rate = MAX_PER_SECOND
+    refused.allowance.take(1)
     this.hosts.set(host, refused)
     if (++this.count <= DETAILED)
       this.world.log.warn({ ...failure, user: user.slice(0, MAX_NAME).toWellFormed() }, 'authentication failed')
@@ -62,7 +61,7 @@ export class AuthenticationFailures {
 
   /** Whether a new connection of this address must be closed. */
   blocks(host: string): boolean {
-    const isOverLimit = (this.hosts.get(host)?.allowance.waitMs(MAX_PER_SECOND, this.nowMs) ?? 0) > 0
+    const isOverLimit = (this.hosts.get(host)?.allowance.waitUs() ?? 0) > 0
     if (isOverLimit) this.closedConnections++
     return isOverLimit
   }
@@ -86,9 +85,5 @@ export class AuthenticationFailures {
     this.hosts.clear()
     this.count = this.closedConnections = 0
     if (count > DETAILED) this.world.log.warn(fields, `${count} authentication attempts failed in 10 seconds`)
-  }
-
-  private get nowMs(): number {
-    return this.world.clock.monotonicUs() / 1000
   }
 }

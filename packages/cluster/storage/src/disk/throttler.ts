@@ -1,20 +1,23 @@
-import type { Timer, World } from '@millrace/base'
+import { type Timer, TokenBucket, type World } from '@millrace/base'
 import type { BackgroundWork } from './background-work.ts'
 
-/** Limits the bytes per second that one background job reads and writes. */
+/** Pauses one background job between its steps, so that it keeps to its byte rate and its share of CPU time. */
 export class Throttler {
-  bytesPerSecond: number
   private readonly world: World
   private readonly background: BackgroundWork
-  /** The earliest time at which the job may continue without exceeding its rate. */
-  private freeUs = 0
+  private readonly bucket: TokenBucket
   private waiting: { readonly timer: Timer; readonly resume: () => void } | null = null
   private isEnded = false
 
   constructor(world: World, background: BackgroundWork, bytesPerSecond: number) {
     this.world = world
     this.background = background
-    this.bytesPerSecond = bytesPerSecond
+    this.bucket = new TokenBucket(world.clock, 0)
+    this.bucket.rate = bytesPerSecond
+  }
+
+  get bytesPerSecond(): number {
+    return this.bucket.rate
   }
 
   get ended(): boolean {
@@ -28,21 +31,20 @@ export class Throttler {
 
   /** Counts bytes that were read or written. */
   record(bytes: number): void {
-    this.freeUs = Math.max(this.freeUs, this.world.clock.monotonicUs()) + (bytes / this.bytesPerSecond) * 1e6
+    this.bucket.take(bytes)
   }
 
   /** Continues in a later turn, as soon as the rate and the share of CPU time allow it. */
   next(resume: () => void): void {
-    const wait = this.isEnded ? 0 : Math.max(this.freeUs - this.world.clock.monotonicUs(), this.background.pauseUs())
+    const wait = this.isEnded ? 0 : Math.max(this.bucket.waitUs(), this.background.pauseUs())
     if (wait <= 0) this.background.enqueue(resume)
     else this.waiting = { timer: this.world.timers.after(Math.ceil(wait), () => this.wake()), resume }
   }
 
-  /** Changes the rate immediately, forgetting the bytes that were counted at the old rate. */
+  /** Changes the rate immediately, and ends a pause that was computed from the old rate. */
   setRate(bytesPerSecond: number): void {
     if (bytesPerSecond === this.bytesPerSecond) return
-    this.bytesPerSecond = bytesPerSecond
-    this.freeUs = 0
+    this.bucket.rate = bytesPerSecond
     this.wake()
   }
 

@@ -1,5 +1,5 @@
+import { TokenBucket } from '@millrace/base'
 import { describe, expect, it } from 'vitest'
-import { TokenBucket } from '../../src/quotas/token-bucket.ts'
 import { UsageRate } from '../../src/quotas/usage-rate.ts'
 // The fixtures are the output of Apache Kafka 4.3.1's sensors for random usage, as [time, amount, throttle time].
 import kafka from './kafka-throttle-times.json' with { type: 'json' }
@@ -25,10 +25,13 @@ describe('the throttle times of Apache Kafka', () => {
   it.each(kafka.tokens)(
     'are reproduced for $limit mutations per second in $windows windows of $windowMs ms',
     (sensor) => {
-      const bucket = new TokenBucket({ count: sensor.windows, lengthMs: sensor.windowMs })
+      let nowUs = 0
+      const bucket = new TokenBucket({ monotonicUs: () => nowUs }, (sensor.windows * sensor.windowMs) / 1000)
+      bucket.rate = sensor.limit
       const waits = sensor.uses.map(([atMs = 0, amount = 0]) => {
-        bucket.take(amount, sensor.limit, atMs)
-        return [atMs, amount, bucket.waitMs(sensor.limit, atMs)]
+        nowUs = atMs * 1000
+        bucket.take(amount)
+        return [atMs, amount, Math.round(bucket.waitUs() / 1000)]
       })
       expect(waits).toEqual(sensor.uses)
     },

@@ -1,7 +1,8 @@
+import { TokenBucket } from '@millrace/base'
 import type { ClientWorld } from '@millrace/client/internal'
 
 /** A new limit takes effect after this time at the latest. */
-const MAX_PAUSE_MS = 500
+const MAX_PAUSE_US = 500_000
 
 /**
  * Limits the combined rate at which a node's mirror partitions read from the source. A response's size is not known in
@@ -10,23 +11,17 @@ const MAX_PAUSE_MS = 500
 export class RateLimiter {
   private readonly clock: ClientWorld
   private readonly bytesPerSecond: () => number
-  /**
-   * The number of bytes read in excess of the rate limit. A negative value is unused allowance, which is capped at one
-   * second of traffic.
-   */
-  private debtBytes = 0
-  private refilledMs: number
+  private readonly bucket: TokenBucket
   private pause: Promise<void> | null = null
 
   constructor(clock: ClientWorld, bytesPerSecond: () => number) {
     this.clock = clock
     this.bytesPerSecond = bytesPerSecond
-    this.refilledMs = clock.now()
+    this.bucket = new TokenBucket({ monotonicUs: () => clock.now() * 1000 })
   }
 
   count(bytes: number): void {
-    this.refill()
-    this.debtBytes += bytes
+    this.bucket.take(bytes)
   }
 
   /**
@@ -35,28 +30,16 @@ export class RateLimiter {
    */
   wait(): Promise<void> | null {
     if (this.pause !== null) return this.pause
-    const ms = this.refill()
-    if (ms <= 0) return null
+    this.bucket.rate = this.bytesPerSecond()
+    const waitUs = this.bucket.waitUs(MAX_PAUSE_US)
+    if (waitUs === 0) return null
     this.pause = new Promise((resolve) => {
       const over = (): void => {
         this.pause = null
         resolve()
       }
-      this.clock.after(Math.min(Math.ceil(ms), MAX_PAUSE_MS), over).unref()
+      this.clock.after(Math.ceil(waitUs / 1000), over).unref()
     })
     return this.pause
-  }
-
-  /**
-   * Reduces `debtBytes` by the bytes that the rate limit has allowed since the last call. Returns the milliseconds
-   * until the debt reaches zero.
-   */
-  private refill(): number {
-    const rate = this.bytesPerSecond()
-    const nowMs = this.clock.now()
-    const earned = (rate * (nowMs - this.refilledMs)) / 1_000
-    this.debtBytes = Number.isFinite(rate) ? Math.max(-rate, this.debtBytes - earned) : 0
-    this.refilledMs = nowMs
-    return (this.debtBytes / rate) * 1_000
   }
 }
