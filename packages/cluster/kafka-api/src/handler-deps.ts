@@ -6,8 +6,8 @@ import type {
   BackUpClusterResponse,
   DebugNodeRequest,
   DebugNodeResponse,
-  RestoreClusterRequest,
   RestoreClusterResponse,
+  RestoreOperation,
 } from '@millrace/protocol'
 import type { Authorizer } from '@millrace/security'
 import type { LoggerName, LogLevel } from '@millrace/settings'
@@ -84,11 +84,11 @@ export interface Restores {
   ): void
   knows(restoreId: string): boolean
   /**
-   * Starts the requested action unless its restore ID is already known, and returns its state. A topic restore calls
+   * Starts the operation unless its restore ID is already known, and returns its state. A topic restore calls
    * `onChanged` once it has created the topic, which is still empty then. The `delete` action calls it when the topic
    * is deleted.
    */
-  follow(request: RestoreClusterRequest, onChanged: (pointAt: number) => void): RestoreClusterResponse
+  follow(restoreId: string, operation: RestoreOperation, onChanged: (pointAt: number) => void): RestoreClusterResponse
 }
 
 /** The log levels and the debug data of the node to which this broker belongs. */

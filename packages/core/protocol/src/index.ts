@@ -193,6 +193,15 @@ export {
   RestoreMetadataRequest,
   RestoreMetadataResponse,
 } from './messages/restore.ts'
+export {
+  type ClusterRestoreRequest,
+  type DeletionRequest,
+  type RestoreOperation,
+  type TopicRestoreRequest,
+  toRestoreMessage,
+  toRestoreOperation,
+  type UndeleteRequest,
+} from './restore-operations.ts'
 export { BackUpClusterApi, BackUpClusterRequest, BackUpClusterResponse } from './messages/backup.ts'
 export { DebugNodeApi, DebugNodeRequest, DebugNodeResponse } from './messages/debug.ts'
 export { NO_LEADER, AUTHORIZED_OPERATIONS_OMITTED } from './messages/shared.ts'

@@ -11,15 +11,16 @@ import {
 import type { Backups } from '@millrace/broker'
 import type { RestorePoint, RestoreReport } from '@millrace/client'
 import type { DeletionOutcome, Restores } from '@millrace/kafka-api'
-import type { RestoreClusterRequest, RestoreClusterResponse } from '@millrace/protocol'
+import type { RestoreClusterResponse, RestoreOperation } from '@millrace/protocol'
 import { Bucket, OWNERSHIP_STATES, removeHeartbeats } from '@millrace/tiering'
+import { isDeepStrictEqual } from 'node:util'
 import { DeletionQueue } from './undelete/deletion-queue.ts'
 import { NodeBackups } from './backup/node-backups.ts'
+import { OperationRun } from './operation-run.ts'
 import type { RestoreTarget } from './restore/restore-plan.ts'
 import { planRestore, type SourceChoice } from './restore/restore-point-plan.ts'
 import { listRestorePoints } from './restore/restore-points.ts'
 import { buildReport } from './restore/restore-report.ts'
-import { RestoreRun } from './restore/restore-run.ts'
 import { RestoreWorkers } from './restore/restore-tasks.ts'
 import { Snapshots, type TieringNode } from './backup/snapshots.ts'
 import { serveTopicCalls } from './undelete/topic-calls.ts'
@@ -40,10 +41,13 @@ const KEPT_RESTORES = 8
 const MAX_RUNNING = 4
 const MAX_MESSAGE_LENGTH = 8000
 const REQUEST_TIMEOUT_US = 60_000_000
+const OPERATION_NAMES: Readonly<Record<string, string>> = { delete: 'deletion', undelete: 'undelete' }
 
 interface TrackedRestore {
-  readonly run: RestoreRun
-  readonly request: RestoreClusterRequest
+  /** The ID of the request that started the operation. Later requests with other IDs may join it. */
+  readonly restoreId: string
+  readonly run: OperationRun
+  readonly request: RestoreOperation
   result: RestoreClusterResponse | null
 }
 
@@ -113,15 +117,15 @@ export class NodeTiering implements Restores {
     return this.restores.has(restoreId)
   }
 
-  follow(request: RestoreClusterRequest, onChanged: (pointAt: number) => void): RestoreClusterResponse {
-    let followed = this.restores.get(request.restoreId)
-    if (followed !== undefined && optionsKey(followed.request) !== optionsKey(request))
+  follow(restoreId: string, request: RestoreOperation, onChanged: (pointAt: number) => void): RestoreClusterResponse {
+    let followed = this.restores.get(restoreId)
+    if (followed !== undefined && !isDeepStrictEqual(followed.request, request))
       return failed('This restore ID belongs to a request with other options.', 'Use a new ID.')
     if (followed === undefined) {
       // Look for a running restore with the same options, so that rerunning an interrupted command reattaches to it.
       const alike = [...this.restores].filter(([, one]) => one.request.action === request.action)
       const running = new Set(alike.flatMap(([, one]) => (one.result === null ? [one] : [])))
-      followed = [...running].find((restore) => optionsKey(restore.request) === optionsKey(request))
+      followed = [...running].find((restore) => isDeepStrictEqual(restore.request, request))
       // Excess deletions wait instead of failing, because a script may delete many topics at once.
       if (followed === undefined && request.action === 'delete' && running.size >= MAX_RUNNING)
         return { ...RUNNING, progress: 'waiting for other deletions' }
@@ -130,10 +134,10 @@ export class NodeTiering implements Restores {
           `A restore with other options is running: ${[...running][0]?.run.progress}.`,
           'Wait until it has ended.',
         )
-      this.restores.set(request.restoreId, (followed ??= this.begin(request, onChanged)))
+      this.restores.set(restoreId, (followed ??= this.begin(restoreId, request, onChanged)))
       // Forget old request IDs, but keep the ID that started a restore for as long as that restore runs.
       for (const [id, one] of alike.slice(0, -KEPT_RESTORES))
-        if (one.result !== null || id !== one.request.restoreId) this.restores.delete(id)
+        if (one.result !== null || id !== one.restoreId) this.restores.delete(id)
     }
     return followed.result ?? { ...RUNNING, progress: followed.run.progress }
   }
@@ -153,20 +157,21 @@ export class NodeTiering implements Restores {
     this.backups.metrics(into)
   }
 
-  private begin(request: RestoreClusterRequest, onChanged: (pointAt: number) => void): TrackedRestore {
+  private begin(restoreId: string, request: RestoreOperation, onChanged: (pointAt: number) => void): TrackedRestore {
     const { log } = this.node.broker.context.world
-    const followed: TrackedRestore = { run: new RestoreRun(this.node, request), request, result: null }
+    const followed: TrackedRestore = { restoreId, run: new OperationRun(this.node, request), request, result: null }
     followed.run.run(onChanged).then(
       (report) => {
-        const { action, dryRun, topic, newName } = request
-        if (action === 'cluster' && !dryRun) log.info({}, 'the cluster was restored')
-        if (action === 'topic' && !dryRun) log.info({ topic: newName, source: topic }, 'a topic was restored')
-        if (action === 'undelete' && !dryRun) log.info({ topic }, 'a topic was undeleted')
+        if (request.action === 'cluster' && !request.dryRun) log.info({}, 'the cluster was restored')
+        if (request.action === 'topic' && !request.dryRun)
+          log.info({ topic: request.newName, source: request.topic }, 'a topic was restored')
+        if (request.action === 'undelete' && !request.dryRun)
+          log.info({ topic: request.topic }, 'a topic was undeleted')
         followed.result = { ...RUNNING, report: Buffer.from(JSON.stringify(report)) }
       },
       (error: Error) => {
         const fix = error instanceof MillraceError && error.code === 'REQUEST_REFUSED' ? error.fix : null
-        const work = { delete: 'deletion', undelete: 'undelete' }[request.action] ?? 'restore'
+        const work = OPERATION_NAMES[request.action] ?? 'restore'
         if (fix === null) log.warn({ error }, `the ${work} failed`)
         followed.result =
           fix === null
@@ -206,10 +211,6 @@ export function prepareRehearsal(overlay: ObjectStore, timers: Timers): Promise<
 function withBucket<T>(store: ObjectStore, timers: Timers, read: (bucket: Bucket) => Promise<T>): Promise<T> {
   const bucket = new Bucket(withDeadlines(store, timers, REQUEST_TIMEOUT_US), { timers })
   return read(bucket).finally(() => bucket.close())
-}
-
-function optionsKey(request: RestoreClusterRequest): string {
-  return JSON.stringify({ ...request, restoreId: null })
 }
 
 function failed(message: string, fix: string): RestoreClusterResponse {

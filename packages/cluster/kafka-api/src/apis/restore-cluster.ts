@@ -14,8 +14,10 @@ import {
   RestoreClusterApi,
   type RestoreClusterRequest,
   type RestoreClusterResponse,
+  type RestoreOperation,
   SaslAuthenticateApi,
   SaslHandshakeApi,
+  toRestoreOperation,
   UnregisterBrokerApi,
 } from '@millrace/protocol'
 import { DecodeError } from '@millrace/codec'
@@ -47,6 +49,12 @@ const SERVED_DURING_RESTORE: ReadonlySet<number> = new Set(
 )
 
 const NO_RESULT = { fix: null, progress: '', report: new Uint8Array(0) }
+const UNKNOWN_ACTION: RestoreClusterResponse = {
+  ...NO_RESULT,
+  errorCode: ErrorCode.POLICY_VIOLATION,
+  errorMessage: 'This broker does not know that kind of restore.',
+  fix: 'Upgrade it.',
+}
 
 /**
  * Authorizes RestoreCluster. The required permissions depend on the action:
@@ -59,15 +67,15 @@ const NO_RESULT = { fix: null, progress: '', report: new Uint8Array(0) }
  * Anyone who knows a restore's random ID may poll its progress, regardless of the restored ACLs.
  */
 export const restoreClusterAccess: AccessRule<RestoreClusterRequest, RestoreClusterResponse> = (call) => {
-  const { url, topic, newName, action } = call.request
+  const operation = toRestoreOperation(call.request)
   const quoted = [
-    storageLocation(url.slice(0, 2000)),
-    ...(action === 'topic' ? [newName] : []),
-    ...(action === 'delete' ? [topic] : []),
+    storageLocation(call.request.url.slice(0, 2000)),
+    ...(operation?.action === 'topic' ? [operation.newName] : []),
+    ...(operation?.action === 'delete' ? [operation.topic] : []),
   ]
   const hidden = new HiddenTopics(call, quoted.join(' '))
   return (
-    denial(call) ?? {
+    denial(call, operation) ?? {
       complete: (response) => ({
         ...hidden.fromResponse(response),
         fix: response.fix && hidden.fromText(response.fix),
@@ -76,21 +84,20 @@ export const restoreClusterAccess: AccessRule<RestoreClusterRequest, RestoreClus
   )
 }
 
-function denial({
-  request: { restoreId, action, topic, newName },
-  permissions,
-  deps,
-}: Call<RestoreClusterRequest>): { response: RestoreClusterResponse } | null {
-  if (deps.restores()?.knows(restoreId) === true) return null
-  if (action === 'delete')
-    return permissions.canCluster(Operation.DELETE) || permissions.mayTopic(Operation.DELETE, topic)
+function denial(
+  { request, permissions, deps }: Call<RestoreClusterRequest>,
+  operation: RestoreOperation | null,
+): { response: RestoreClusterResponse } | null {
+  if (deps.restores()?.knows(request.restoreId) === true) return null
+  if (operation?.action === 'delete')
+    return permissions.canCluster(Operation.DELETE) || permissions.mayTopic(Operation.DELETE, operation.topic)
       ? null
-      : topicDenied('delete', topic)
-  if (!permissions.mayCluster(action === 'list' ? Operation.DESCRIBE : Operation.ALTER))
+      : topicDenied('delete', operation.topic)
+  if (!permissions.mayCluster(operation?.action === 'list' ? Operation.DESCRIBE : Operation.ALTER))
     return { response: { ...NO_RESULT, ...CLUSTER_DENIED } }
-  if (action !== 'topic' && action !== 'undelete') return null
-  if (!permissions.mayTopic(Operation.READ, topic)) return topicDenied('read', topic)
-  const created = action === 'topic' ? newName : topic
+  if (operation?.action !== 'topic' && operation?.action !== 'undelete') return null
+  if (!permissions.mayTopic(Operation.READ, operation.topic)) return topicDenied('read', operation.topic)
+  const created = operation.action === 'topic' ? operation.newName : operation.topic
   const mayCreate = permissions.canCluster(Operation.CREATE) || permissions.mayTopic(Operation.CREATE, created)
   return mayCreate ? null : topicDenied('create', created)
 }
@@ -105,14 +112,16 @@ function topicDenied(operation: string, topic: string): { response: RestoreClust
 export const restoreCluster: Handler<RestoreClusterRequest, RestoreClusterResponse> = (exchange, request, deps) => {
   const restores = deps.restores()
   if (restores === null) throw new DecodeError('RestoreCluster is not supported without remote.log.storage.url')
-  const { restoreId, url: _url, ...options } = request
-  if (request.action !== 'list' && !restores.knows(restoreId)) {
+  const operation = toRestoreOperation(request)
+  if (operation === null) return exchange.respond(UNKNOWN_ACTION)
+  if (operation.action !== 'list' && !restores.knows(request.restoreId)) {
+    const { url: _url, ...options } = operation
     const principal = principalText(exchange.connection.caller.principal)
     deps.broker.world.log.info({ principal, ...options }, 'a restore was requested')
   }
   const onChanged = (pointAt: number): void =>
-    deps.changes?.report(exchange, restoredTopicChanges(deps.broker, request, pointAt))
-  exchange.respond(restores.follow(request, onChanged))
+    deps.changes?.report(exchange, restoredTopicChanges(deps.broker, operation, pointAt))
+  exchange.respond(restores.follow(request.restoreId, operation, onChanged))
 }
 
 /**

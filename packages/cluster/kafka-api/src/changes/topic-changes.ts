@@ -16,7 +16,7 @@ import type {
   DeleteTopicsResponse,
   ElectLeadersRequest,
   ElectLeadersResponse,
-  RestoreClusterRequest,
+  RestoreOperation,
 } from '@millrace/protocol'
 import { type Change, type Describe, diffSettings, type PartitionChange } from './types.ts'
 
@@ -53,11 +53,12 @@ export const createTopicsChanges: Describe<Pick<CreateTopicsRequest, 'topics'>, 
  */
 export function restoredTopicChanges(
   { image }: BrokerContext,
-  request: RestoreClusterRequest,
+  request: RestoreOperation,
   pointAt: number,
 ): readonly Change[] {
   if (request.action === 'delete')
     return [{ type: 'topic', name: request.topic, id: request.topicId, action: 'delete' }]
+  if (request.action !== 'topic' && request.action !== 'undelete') return []
   const topic = image.topicByName(request.action === 'topic' ? request.newName : request.topic)
   if (topic === null) return []
   const origin = Object.entries({ 'restored.topic': request.topic, 'restored.point': new Date(pointAt).toISOString() })

@@ -16,7 +16,10 @@ import {
 import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
-/** Starts a restore on the receiving broker, or polls its progress. */
+/**
+ * Starts an operation on the receiving broker, or polls its progress. Code works with `RestoreOperation`, which gives
+ * each action its own type and explains the fields.
+ */
 export const RestoreClusterRequest = message({
   key: 29_000,
   name: 'RestoreClusterRequest',
@@ -32,24 +35,13 @@ export const RestoreClusterRequest = message({
     dryRun: bool,
     force: bool,
     allowMissing: bool,
-    /** The highest replication factor for restored topics, or -1 for no limit. */
     maxReplicationFactor: int32,
-    /**
-     * The action to run:
-     * - `cluster` and `topic` restore a cluster or a topic.
-     * - `list` returns the restore points.
-     * - `verify` reads a restore point in full.
-     * - `delete` takes a restore point and then deletes a topic (since version 2).
-     * - `undelete` brings a deleted topic back (since version 2).
-     */
+    /** The actions `delete` and `undelete` need version 2. */
     action: since(1, string, 'cluster'),
-    /** Selects the newest restore point at or before this time. -1 selects the newest of all. */
     atMs: since(1, int64, -1),
-    /** Whether to ignore the restore points, and instead restore from the newest metadata snapshot in the bucket. */
     fromSnapshot: since(1, bool, false),
     topic: since(1, string, ''),
     newName: since(1, string, ''),
-    /** The ID of the topic to delete, so that a retried request cannot delete a newer topic with the same name. */
     topicId: since(2, string, ''),
   },
 })

@@ -19,7 +19,7 @@ import {
   topicSourceRecord,
   topicClosure,
 } from '@millrace/metadata'
-import type { RestoreClusterRequest } from '@millrace/protocol'
+import type { TopicRestoreRequest } from '@millrace/protocol'
 import type { ListedPoint, RestorePoint, SavedLog } from '@millrace/tiering'
 import {
   choosePoint,
@@ -56,7 +56,7 @@ interface Source {
  */
 export async function restoreTopic(
   context: RestoreContext,
-  request: RestoreClusterRequest,
+  request: TopicRestoreRequest,
   onCreated: (pointAt: number) => void,
 ): Promise<TopicRestoreReport> {
   const { image, world, controller } = context.node.broker.context
@@ -122,7 +122,7 @@ function scheduleNotes({ point, topic }: Source, name: string): readonly string[
 /** Returns the restore points to search for the topic, newest first. */
 async function candidatePoints(
   { node, bucket }: RestoreContext,
-  { topic, newName, atMs }: RestoreClusterRequest,
+  { topic, newName, atMs }: TopicRestoreRequest,
 ): Promise<readonly ListedPoint[]> {
   const { image } = node.broker.context
   const problem = topicNameProblem(newName) ?? (isInternalTopic(newName) ? `${newName} is an internal topic` : null)
@@ -150,7 +150,7 @@ async function candidatePoints(
 
 async function findSource(
   context: RestoreContext,
-  { topic: name, atMs }: RestoreClusterRequest,
+  { topic: name, atMs }: TopicRestoreRequest,
   candidates: readonly ListedPoint[],
 ): Promise<Source> {
   for (const listed of candidates) {
@@ -186,7 +186,7 @@ function planCopy(
     request,
     topicId,
     notes,
-  }: { readonly request: RestoreClusterRequest; readonly topicId: Uuid; readonly notes: string[] },
+  }: { readonly request: TopicRestoreRequest; readonly topicId: Uuid; readonly notes: string[] },
 ): RestoredTopic {
   const { image } = broker
   const { newName: name, maxReplicationFactor: max } = request

@@ -14,7 +14,7 @@ import {
   type TopicImage,
   topicIncarnation,
 } from '@millrace/metadata'
-import { DeleteTopicsApi, type RestoreClusterRequest } from '@millrace/protocol'
+import { DeleteTopicsApi, type DeletionRequest } from '@millrace/protocol'
 import { Bucket, type ListedPoint, listPoints } from '@millrace/tiering'
 import { refusal } from '../restore/restore-points.ts'
 import { sendStep, StepRefused } from '../restore/restore-steps.ts'
@@ -50,7 +50,7 @@ export class TopicKept extends Error {}
  */
 export async function backUpAndDelete(
   context: RestoreContext,
-  { topic: name, topicId, force }: RestoreClusterRequest,
+  { topic: name, topicId, force }: DeletionRequest,
   onDeleted: (pointAt: number) => void,
 ): Promise<DeletionReport> {
   if (force) {

@@ -18,7 +18,7 @@ import {
   topicSource,
   topicSourceRecord,
 } from '@millrace/metadata'
-import type { RestoreClusterRequest } from '@millrace/protocol'
+import type { UndeleteRequest } from '@millrace/protocol'
 import { damageIn, openPoint, type RestorePoint } from '@millrace/tiering'
 import { planTopics } from '../restore/restore-point-plan.ts'
 import {
@@ -53,7 +53,7 @@ export interface UndeletePlan extends Source {
   readonly notes: readonly string[]
 }
 
-export async function planUndelete(context: RestoreContext, request: RestoreClusterRequest): Promise<UndeletePlan> {
+export async function planUndelete(context: RestoreContext, request: UndeleteRequest): Promise<UndeletePlan> {
   const broker = context.node.broker.context
   const { image } = broker
   const source = await findSource(context, request)
@@ -80,7 +80,7 @@ export async function planUndelete(context: RestoreContext, request: RestoreClus
   return { ...source, topics, notes }
 }
 
-async function findSource(context: RestoreContext, { topic: name, atMs }: RestoreClusterRequest): Promise<Source> {
+async function findSource(context: RestoreContext, { topic: name, atMs }: UndeleteRequest): Promise<Source> {
   const { bucket } = context
   const { image } = context.node.broker.context
   checkPossible(image, name)

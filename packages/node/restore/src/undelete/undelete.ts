@@ -4,7 +4,7 @@
 import { ErrorCode, isoTime, MillraceError, scheduleTarget } from '@millrace/base'
 import type { UndeleteReport } from '@millrace/client'
 import { partitionIdKey, type RestoredTopic, topicIncarnation, topicSource } from '@millrace/metadata'
-import type { RestoreClusterRequest } from '@millrace/protocol'
+import type { UndeleteRequest } from '@millrace/protocol'
 import { mirrorSource } from '@millrace/settings'
 import { mapConcurrently, type SavedLog } from '@millrace/tiering'
 import { totalBytes } from '../restore/restore-points.ts'
@@ -19,7 +19,7 @@ const MAX_MISSING = 2 ** 30
 
 export async function undeleteTopic(
   context: UndeleteContext,
-  request: RestoreClusterRequest,
+  request: UndeleteRequest,
   onCreated: (pointAt: number) => void,
 ): Promise<UndeleteReport> {
   const { image, controller } = context.node.broker.context

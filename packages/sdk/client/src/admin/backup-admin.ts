@@ -8,7 +8,7 @@ import {
   backupStatus,
 } from './backup.ts'
 import type { AdminCalls, CallOptions } from './calls.ts'
-import { backUpAndDelete, RESTORE, runRestore } from './restore.ts'
+import { backUpAndDelete, pointTime, RESTORE, restoreFields, runRestore } from './restore.ts'
 import type {
   BackupVerification,
   BucketOptions,
@@ -57,7 +57,11 @@ export class BackupAdmin {
    */
   async restoreCluster(url: string, options: RestoreOptions = {}): Promise<RestoreReport> {
     check('admin.restoreCluster', RESTORE.cluster, { url, options })
-    return this.backupCalls.run(options, (call) => runRestore(call, 'cluster', { ...options, url }))
+    const { force = false, allowMissing = false, fromSnapshot = false } = options
+    const fields = { url, ...restoreFields(options), force, allowMissing, fromSnapshot }
+    return this.backupCalls.run(options, (call) =>
+      runRestore(call, { action: 'cluster', ...fields }, options.onProgress),
+    )
   }
 
   /**
@@ -66,7 +70,8 @@ export class BackupAdmin {
    */
   async restoreTopic(topic: string, options: RestoreTopicOptions = {}): Promise<TopicRestoreReport> {
     check('admin.restoreTopic', RESTORE.topic, { topic, options })
-    return this.backupCalls.run(options, (call) => runRestore(call, 'topic', { ...options, topic }))
+    const fields = { url: options.url ?? '', ...restoreFields(options), topic, newName: options.as ?? topic }
+    return this.backupCalls.run(options, (call) => runRestore(call, { action: 'topic', ...fields }, options.onProgress))
   }
 
   /**
@@ -86,18 +91,24 @@ export class BackupAdmin {
    */
   async undeleteTopic(name: string, options: UndeleteOptions = {}): Promise<UndeleteReport> {
     check('admin.undeleteTopic', RESTORE.undelete, { name, options })
-    return this.backupCalls.run(options, (call) => runRestore(call, 'undelete', { ...options, topic: name }))
+    const fields = { url: '', ...restoreFields(options), topic: name }
+    return this.backupCalls.run(options, (call) =>
+      runRestore(call, { action: 'undelete', ...fields }, options.onProgress),
+    )
   }
 
   /** The restore points in the cluster's bucket, the oldest first. */
   async listRestorePoints(options: BucketOptions = {}): Promise<readonly RestorePoint[]> {
     check('admin.listRestorePoints', RESTORE.list, { options })
-    return this.backupCalls.run(options, (call) => runRestore(call, 'list', options))
+    return this.backupCalls.run(options, (call) => runRestore(call, { action: 'list', url: options.url ?? '' }))
   }
 
   /** Asks a broker to download all objects of a restore point and verify their checksums. */
   async verifyBackup(options: RestorePointOptions = {}): Promise<BackupVerification> {
     check('admin.verifyBackup', RESTORE.verify, { options })
-    return this.backupCalls.run(options, (call) => runRestore(call, 'verify', options))
+    const fields = { url: '', atMs: pointTime(options) }
+    return this.backupCalls.run(options, (call) =>
+      runRestore(call, { action: 'verify', ...fields }, options.onProgress),
+    )
   }
 }

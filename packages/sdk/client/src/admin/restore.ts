@@ -1,5 +1,13 @@
 import { argument, MillraceError } from '@millrace/base'
-import { RestoreClusterApi, type RestoreClusterRequest, type RestoreClusterResponse } from '@millrace/protocol'
+import {
+  type DeletionRequest,
+  RestoreClusterApi,
+  type RestoreClusterRequest,
+  type RestoreClusterResponse,
+  type RestoreOperation,
+  toRestoreMessage,
+  type UndeleteRequest,
+} from '@millrace/protocol'
 import { checkResponse } from '../cluster/check-response.ts'
 import { namedArguments, limits, OPTIONS } from './arguments.ts'
 import { lowestBroker } from './backup.ts'
@@ -282,38 +290,32 @@ interface Results {
 const POLL_MS = 100
 const UNDELETE_SINCE = 2
 
-/** Starts the action on a broker, and polls until it completes. */
-export async function runRestore<Action extends keyof Results>(
+/** Returns the time that selects a restore point, as the broker expects it. */
+export function pointTime({ at = -1 }: RestorePointOptions): number {
+  return Math.floor(Number(at))
+}
+
+/** Returns the fields that all operations which create topics have in common. */
+export function restoreFields(
+  options: RestoreOptions,
+): Pick<UndeleteRequest, 'atMs' | 'dryRun' | 'maxReplicationFactor'> {
+  const { dryRun = false, maxReplicationFactor = -1 } = options
+  return { atMs: pointTime(options), dryRun, maxReplicationFactor }
+}
+
+/** Starts the operation on a broker, and polls until it completes. */
+export async function runRestore<Operation extends RestoreOperation>(
   call: AdminCall,
-  action: Action,
-  options: RestoreOptions & RestoreTopicOptions & { readonly topic?: string; readonly topicId?: string },
-): Promise<Results[Action]> {
-  const {
-    dryRun = false,
-    force = false,
-    allowMissing = false,
-    fromSnapshot = false,
-    maxReplicationFactor = -1,
-  } = options
-  const { url = '', at = -1, topic = '', as: newName = topic, onProgress } = options
+  operation: Operation,
+  onProgress?: RestorePointOptions['onProgress'],
+): Promise<Results[Operation['action']]> {
   const { cluster } = call
-  const source = { url, atMs: Math.floor(Number(at)), fromSnapshot, topic }
-  const request = {
-    restoreId: cluster.world.uuid(),
-    action,
-    ...source,
-    newName,
-    topicId: options.topicId ?? '',
-    dryRun,
-    force,
-    allowMissing,
-    maxReplicationFactor,
-  }
+  const request = toRestoreMessage(cluster.world.uuid(), operation)
   // Keep polling the same broker, because only it knows the restore's progress.
   const broker = await call.retry('restore', () => lowestBroker(call))
   for (let shown = ''; ;) {
     const { progress, report } = await call.retry('restore', () => pollRestore(call, broker, request))
-    if (report.length > 0) return JSON.parse(new TextDecoder().decode(report)) as Results[Action]
+    if (report.length > 0) return JSON.parse(new TextDecoder().decode(report)) as Results[Operation['action']]
     if (progress !== shown) onProgress?.((shown = progress))
     await new Promise<void>((resolve) => cluster.world.after(POLL_MS, resolve))
   }
@@ -334,7 +336,7 @@ export async function backUpAndDelete(
   if (connection.version(RestoreClusterApi) < UNDELETE_SINCE)
     return { name, pointAt: null, hasBucket: true, problem: 'the brokers run an older release' }
   const topicId = options.topicId ?? unwrapOne(await describeTopics(call, [name])).topicId
-  return runDeletion(call, { ...options, topic: name, topicId })
+  return runDeletion(call, { topic: name, topicId, force: false }, options.onProgress)
 }
 
 /**
@@ -351,10 +353,11 @@ export async function deleteWithoutBackup(call: AdminCall, topic: TopicRef): Pro
 /** Deletes a topic, and drops it from the client's metadata. */
 async function runDeletion(
   call: AdminCall,
-  options: RestoreOptions & { readonly topic: string; readonly topicId: string },
+  deletion: Omit<DeletionRequest, 'action' | 'url'>,
+  onProgress?: RestorePointOptions['onProgress'],
 ): Promise<DeletionReport> {
-  const report = await runRestore(call, 'delete', options)
-  await awaitPromptResults(call, call.cluster.refresh([options.topic]))
+  const report = await runRestore(call, { action: 'delete', url: '', ...deletion }, onProgress)
+  await awaitPromptResults(call, call.cluster.refresh([deletion.topic]))
   return report
 }
 

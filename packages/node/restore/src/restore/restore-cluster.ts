@@ -3,7 +3,6 @@ import {
   ErrorCode,
   isInternalTopic,
   MillraceError,
-  randomUuid,
   SCHEMAS_TOPIC,
   toChunks,
   type Uuid,
@@ -20,22 +19,19 @@ import {
   type RestoreStep,
 } from '@millrace/metadata'
 import { lacksAuthorizer } from '@millrace/security'
-import type { RestoreClusterRequest } from '@millrace/protocol'
-import { brokerConfigValue, mirrorSource, storageLocation } from '@millrace/settings'
-import { Bucket, mapConcurrently, NOTHING_SAVED, ownerName, type RestorePoint, Takeover } from '@millrace/tiering'
+import type { ClusterRestoreRequest } from '@millrace/protocol'
+import { mirrorSource } from '@millrace/settings'
+import { type Bucket, mapConcurrently, NOTHING_SAVED, ownerName, type RestorePoint, Takeover } from '@millrace/tiering'
 import { checkOneHistory, type RestorePlan } from './restore-plan.ts'
 import { planRestore } from './restore-point-plan.ts'
-import { damagedPoint, listRestorePoints, refusal, verifyPoint } from './restore-points.ts'
+import { damagedPoint, refusal } from './restore-points.ts'
 import { buildReport, offsetsAfterGaps, type RestoredOffset, restoredOffsets } from './restore-report.ts'
 import { brokerOverrides, checkUpgraded, clusterProperties, tooFewBrokers } from './restore-settings.ts'
 import { registryStep, sendStep, topicSteps } from './restore-steps.ts'
 import { type RestoreContext, runTask } from './restore-tasks.ts'
-import { restoreTopic } from './restore-topic.ts'
 import { readState } from '../backup/saved-state.ts'
-import { type TieringNode, writeSnapshot } from '../backup/snapshots.ts'
+import { writeSnapshot } from '../backup/snapshots.ts'
 import { salvageTiers } from './restore-salvage.ts'
-import { backUpAndDelete } from '../undelete/topic-deletion.ts'
-import { undeleteTopic } from '../undelete/undelete.ts'
 
 const RECORDS_PER_STEP = 500
 /**
@@ -45,49 +41,22 @@ const RECORDS_PER_STEP = 500
 const MEMBERS_LEAVE_SECONDS = 120
 const HAS_MEMBERS: ReadonlySet<number> = new Set([ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.NON_EMPTY_GROUP])
 
-/** One attempt at a `RestoreCluster` request. It resumes the work of earlier attempts. */
-export class RestoreRun {
-  progress = 'checking the cluster'
-  readonly attempt: Uuid
-  private readonly node: TieringNode
-  private readonly broker: BrokerContext
-  private readonly request: RestoreClusterRequest
-  private readonly bucket: Bucket
+/** One attempt to restore a cluster. It resumes the work of earlier attempts. */
+export class ClusterRestore {
   private readonly context: RestoreContext
-  private client: Client | null = null
+  private readonly broker: BrokerContext
+  private readonly bucket: Bucket
+  private readonly request: ClusterRestoreRequest
 
-  constructor(node: TieringNode, request: RestoreClusterRequest) {
-    this.node = node
-    this.broker = node.broker.context
+  constructor(context: RestoreContext, request: ClusterRestoreRequest) {
+    this.context = context
+    this.broker = context.node.broker.context
+    this.bucket = context.bucket
     this.request = request
-    this.bucket = new Bucket(node.tiering.unguardedStore, this.broker.world)
-    this.attempt = randomUuid(this.broker.world.random)
-    this.context = { node, bucket: this.bucket, attempt: this.attempt, progress: (text) => (this.progress = text) }
   }
 
-  /** Resolves with the result of the action, which the client gets as JSON. */
-  async run(onChanged: (pointAt: number) => void): Promise<object> {
-    const { request, context } = this
-    try {
-      if (request.action === 'cluster' || request.url !== '') this.checkLocation()
-      if (request.action === 'list') return await listRestorePoints(this.bucket)
-      if (request.action === 'verify') return await verifyPoint(context, request.atMs)
-      if (request.action === 'topic') return await restoreTopic(context, request, onChanged)
-      if (request.action === 'delete') return await backUpAndDelete(context, request, onChanged)
-      if (request.action !== 'cluster' && request.action !== 'undelete')
-        throw refusal('This broker does not know that kind of restore.', 'Upgrade it.')
-      this.client = (await this.node.openCluster()).client({ clientId: this.attempt, retryTimeoutMs: 120_000 })
-      if (request.action === 'undelete')
-        return await undeleteTopic({ ...context, client: this.client }, request, onChanged)
-      return await (request.dryRun ? this.dryRun(this.client) : this.restore(this.client))
-    } finally {
-      await this.cancel()
-    }
-  }
-
-  async cancel(): Promise<void> {
-    this.bucket.close()
-    await this.client?.close({ timeoutMs: 0 })
+  run(client: Client): Promise<RestoreReport> {
+    return this.request.dryRun ? this.dryRun(client) : this.restore(client)
   }
 
   /**
@@ -95,7 +64,7 @@ export class RestoreRun {
    * failed now.
    */
   private async dryRun(client: Client): Promise<RestoreReport> {
-    const isOwner = this.node.tiering.ownership.state === 'owned'
+    const isOwner = this.context.node.tiering.ownership.state === 'owned'
     const plan = await this.plan(isOwner ? null : this.broker.image.tierOwner)
     const refusals = isOwner
       ? []
@@ -120,7 +89,7 @@ export class RestoreRun {
     await this.restoreGroups(client, [...offsets, ...offsetsAfterGaps(plan, broker.image)])
     // Save a snapshot with the new leader epochs and producer IDs before clients can write. Otherwise a second restore
     // from this bucket would assign the same epochs and IDs again.
-    this.progress = 'saving a snapshot of the restored cluster'
+    this.context.progress('saving a snapshot of the restored cluster')
     const owner = await takeover.confirm()
     await this.send(registryStep(broker, plan, owner.counter - 1))
     const source = { broker, bucket, client }
@@ -128,7 +97,7 @@ export class RestoreRun {
     const state = { ...(await readState(source, { ...plan.snapshot, offsets })), ends: plan.snapshot.ends }
     await writeSnapshot(source, { owner, listed: await bucket.snapshots() }, state)
     const report = await bucket.runInTurns(buildReport(plan, { isDryRun: false }))
-    await bucket.put(`restores/${ownerName(owner)}-${this.attempt}.json`, Buffer.from(JSON.stringify(report)))
+    await bucket.put(`restores/${ownerName(owner)}-${this.context.attempt}.json`, Buffer.from(JSON.stringify(report)))
     await this.send({ step: 'end' })
     return report
   }
@@ -154,7 +123,7 @@ export class RestoreRun {
       bucket: this.bucket,
       clock: world.clock,
       token,
-      progress: (text) => (this.progress = text),
+      progress: this.context.progress,
     })
     // Make sure that the old cluster is gone before checking for damage. A cluster that is still running keeps
     // replacing manifests, which can make the bucket look damaged.
@@ -164,7 +133,7 @@ export class RestoreRun {
     }
     refuse(await this.notEmpty(client))
     await this.send({ step: 'begin' })
-    await takeover.claim(this.attempt)
+    await takeover.claim(this.context.attempt)
     return takeover
   }
 
@@ -175,7 +144,7 @@ export class RestoreRun {
    */
   private async restoreMetadata(plan: RestorePlan): Promise<RestorePlan> {
     const { image, world } = this.broker
-    this.progress = 'restoring settings, users and ACLs'
+    this.context.progress('restoring settings, users and ACLs')
     if (plan.point !== null && clusterSource(image) === null)
       await this.send({ records: [clusterSourceRecord({ point: plan.point.key, isLoaded: false })] })
     for (const records of toChunks(
@@ -188,7 +157,7 @@ export class RestoreRun {
       await this.send({ records })
     let done = 0
     for (const topics of topicSteps(plan)) {
-      this.progress = `creating topics: ${done} of ${plan.topics.length}`
+      this.context.progress(`creating topics: ${done} of ${plan.topics.length}`)
       await this.send({ topics })
       done += topics.length
     }
@@ -213,7 +182,7 @@ export class RestoreRun {
     await this.send({ records: [clusterSourceRecord({ point: point.key, isLoaded: true })] })
     await runTask(context, point, { ...task, kind: 'fence' })
     if (allowMissing) await this.abortHanging(client, plan)
-    this.progress = 'reading the restored groups'
+    this.context.progress('reading the restored groups')
     const { offsets, schemas, groupsMs } = await readState({ broker, bucket, client }, NOTHING_SAVED)
     if (groupsMs === 0) throw new MillraceError('UNREACHABLE', 'Some group coordinators are not available.')
     return { ...plan, damage: [...plan.damage, ...skipped], snapshot: { ...plan.snapshot, offsets, schemas } }
@@ -224,7 +193,7 @@ export class RestoreRun {
    * forever. Mirror topics are skipped, since they get their markers from the source cluster.
    */
   private async abortHanging({ admin: { transactions } }: Client, { topics }: RestorePlan): Promise<void> {
-    this.progress = 'aborting the transactions that have lost their markers'
+    this.context.progress('aborting the transactions that have lost their markers')
     const all = topics
       .filter(({ settings }) => mirrorSource(settings) === null)
       .flatMap(({ topic, partitions }) => partitions.map((_, partition) => ({ topic, partition })))
@@ -233,7 +202,7 @@ export class RestoreRun {
 
   private async restoreSchemas(client: Client, { snapshot: { schemas, image } }: RestorePlan): Promise<void> {
     if (image.topicByName(SCHEMAS_TOPIC) === null) return
-    this.progress = `restoring ${pluralize(schemas.length, 'record')} of the schema registry`
+    this.context.progress(`restoring ${pluralize(schemas.length, 'record')} of the schema registry`)
     const bytesOf = (text: string | null): Uint8Array | null => (text === null ? null : Buffer.from(text, 'base64'))
     const { latest: written } = await client.admin.offsets(SCHEMAS_TOPIC, 0)
     const producer = client.producer()
@@ -252,7 +221,7 @@ export class RestoreRun {
       const calls = rows[0]?.isShare === true ? admin.shareGroups : admin.groups
       for (const chunk of toChunks(rows, RECORDS_PER_STEP))
         await this.onceEmpty(group, () => calls.alterOffsets(group, chunk))
-      this.progress = `restoring offsets: ${++done} of ${pluralize(groups.length, 'group')}`
+      this.context.progress(`restoring offsets: ${++done} of ${pluralize(groups.length, 'group')}`)
     })
   }
 
@@ -263,7 +232,7 @@ export class RestoreRun {
       } catch (error) {
         if (!(error instanceof KafkaError) || !HAS_MEMBERS.has(error.code) || seconds >= MEMBERS_LEAVE_SECONDS)
           throw error
-        this.progress = `waiting for the sessions of the members of group ${group.slice(0, 200)} to expire`
+        this.context.progress(`waiting for the sessions of the members of group ${group.slice(0, 200)} to expire`)
         await this.bucket.sleep(1000)
       }
   }
@@ -287,21 +256,13 @@ export class RestoreRun {
   private async send(step: Partial<RestoreStep>): Promise<void> {
     // Check for cancellation: this sleep rejects if the attempt was cancelled.
     await this.bucket.sleep(0)
-    await sendStep(this.broker.controller, { attempt: this.attempt, step: 'add', records: [], topics: [], ...step })
-  }
-
-  /**
-   * Throws unless the bucket URL in the request matches the broker's `remote.log.storage.url`. The request's URL is
-   * only compared, never opened, so a client cannot direct the broker to another location.
-   */
-  private checkLocation(): void {
-    const own = storageLocation(brokerConfigValue(this.broker.config.properties, 'remote.log.storage.url'))
-    const given = storageLocation(this.request.url.slice(0, 2000))
-    if (given !== own)
-      throw refusal(
-        `This cluster uses ${own}, not ${given}.`,
-        'Start all nodes with the remote.log.storage.url of the lost cluster.',
-      )
+    await sendStep(this.broker.controller, {
+      attempt: this.context.attempt,
+      step: 'add',
+      records: [],
+      topics: [],
+      ...step,
+    })
   }
 
   private async notEmpty({ admin }: Client): Promise<MillraceError | null> {
