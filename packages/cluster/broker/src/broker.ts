@@ -223,7 +223,6 @@ class BrokerNode implements Broker, BrokerInspection {
       responses,
       reads: new ReplicaReads(env, membership.outOfRangeCheck, remote),
       roleChanged: (replica) => {
-        streams.roleChanged(replica)
         tiering?.uploads.replicaChanged(replica)
         this.coordinators.replicaChanged(replica)
       },

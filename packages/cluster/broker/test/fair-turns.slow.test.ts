@@ -27,7 +27,8 @@ function keepSending(cluster: VirtualCluster, topic: string, partition: number):
 /** Offers one batch to a mirror on broker 1, as a migration does on each retry. */
 function offerCopy(cluster: VirtualCluster, partition: number): void {
   const replica = cluster.named(1, 'mirror', partition)
-  replica.settings = { ...replica.settings, mirror: { topic: 'mirror', topicId: replica.topicId } }
+  const settings = { ...replica.settings, mirror: { topic: 'mirror', topicId: replica.topicId } }
+  replica['metadata'] = { ...replica['metadata'], settings }
   const batch = bigBatch(10_000)
   setBaseOffset(batch, 0, replica.log.endOffset)
   replica.copied.append([batch])

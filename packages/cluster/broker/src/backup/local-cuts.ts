@@ -21,7 +21,7 @@ import {
   type LogRange,
   PackWriter,
 } from '@millrace/tiering'
-import type { BrokerReplica, CutPin } from '../replicas/replica.ts'
+import type { BrokerReplica } from '../replicas/replica.ts'
 import type { ReplicaSlot, ReplicaSlots } from '../replicas/replica-slots.ts'
 import type { BrokerTiering } from '../tiering/broker-tiering.ts'
 import { BackupError, RECORDS_GONE } from './backup-calls.ts'
@@ -115,8 +115,7 @@ export class LocalCuts {
     this.cut = null
     this.release(cut)
     cut.idleTimer?.cancel()
-    const trimmed = cut.pinned.filter(({ pin, log }) => pin !== null && log.logStart > pin.tailOffset)
-    for (const replica of cut.pinned) replica.pin = null
+    const trimmed = cut.pinned.filter((replica) => replica.unpinRecords())
     // This rejects when the broker stops, which is safe to ignore.
     this.forEachSliced(trimmed, LIMITS.replicasPerTurn, (replica) => replica.dropUnpinned()).catch(() => undefined)
   }
@@ -162,19 +161,11 @@ export class LocalCuts {
     const retainsUntilUs = this.world.clock.monotonicUs() + RETENTION_WAIT_US
     await this.forEachLeader(coverage, (replica) => {
       this.check(cut.id)
-      const { log, machine, producers } = replica
+      const { machine, producers } = replica
       const stableEnd = Math.min(machine.highWatermark, producers.firstUndecidedOffset(machine.highWatermark))
       const note = takeNote(replica)
-      replica.pin = {
-        hold: cut.hold,
-        stableEnd,
-        tailOffset: note.tailOffset,
-        endOffset: note.endOffset,
-        generation: log.generation,
-        purgedEnd: 0,
-        retainsUntilUs,
-        readOffset: Infinity,
-      }
+      const { tailOffset, endOffset } = note
+      replica.pinRecords({ hold: cut.hold, stableEnd, tailOffset, endOffset, retainsUntilUs })
       cut.pinned.push(replica)
       cut.notes.push(note)
     })
@@ -213,7 +204,7 @@ export class LocalCuts {
     const replica = this.deps.slots.local(range.topicId, range.partition)
     const unchanged = (): BrokerReplica => {
       this.check(cut.id)
-      if (replica?.outOfService === ErrorCode.NONE && isIntact(replica, replica.pin, range.from)) return replica
+      if (replica?.outOfService === ErrorCode.NONE && replica.pin?.isIntact(range.from)) return replica
       throw new BackupError(
         `records of ${this.name(range)} were deleted or moved before they were uploaded`,
         RECORDS_GONE,
@@ -226,8 +217,7 @@ export class LocalCuts {
         unchanged()
         throw new BackupError(`cannot read ${this.name(range)} at offset ${range.from}: ${error.message}`)
       })
-    const { pin } = unchanged()
-    if (pin !== null) pin.readOffset = slice.nextOffset
+    unchanged().pin?.read(slice.nextOffset)
     if (slice.bytes === 0) throw new BackupError(`${this.name(range)} has no records at offset ${range.from}`)
     return slice
   }
@@ -317,10 +307,6 @@ const NO_SLICE: LogSlice = { parts: [], bytes: 0, nextOffset: 0 }
 function reusedMemory(): ReadMemory {
   let buffer = new Uint8Array(0)
   return { take: (bytes) => (buffer.length < bytes ? (buffer = new Uint8Array(bytes)) : buffer.subarray(0, bytes)) }
-}
-
-function isIntact({ log }: BrokerReplica, pin: CutPin | null, from: number): boolean {
-  return pin?.generation === log.generation && from >= Math.max(log.retention.storedStart, pin.purgedEnd)
 }
 
 function takeNote(replica: BrokerReplica): LogSummary {

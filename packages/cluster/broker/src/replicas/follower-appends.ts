@@ -1,6 +1,5 @@
 import { ErrorCode, type World, assert } from '@millrace/base'
 import { lastOffsetDelta, leaderEpoch, nextOffset, recordCount } from '@millrace/records'
-import type { PartitionInput } from '@millrace/replication'
 import type { AppendMessage, TypeOf } from '@millrace/rpc'
 import type { BrokerCounters } from '../metrics.ts'
 import type { PartitionLogger } from '../partition-logger.ts'
@@ -9,14 +8,9 @@ import { admittedCount } from './admitted-batches.ts'
 import { checkReplicatedBatches } from './batch-check.ts'
 import type { GuardedLog } from './guarded-log.ts'
 import { logProducers } from './replica-producers.ts'
-import type { ReplicaState } from './replica-state.ts'
+import type { WritableReplica } from './replica-state.ts'
 
 type Append = TypeOf<typeof AppendMessage>
-
-export interface FollowerReplica extends Pick<ReplicaState, 'topic' | 'partition' | 'log' | 'machine' | 'settings'> {
-  readonly outOfService: ErrorCode
-  step(input: PartitionInput): void
-}
 
 export interface FollowerAppendsDeps {
   readonly world: World
@@ -54,13 +48,13 @@ interface StagedAppend {
  * the end of the event loop turn.
  */
 export class FollowerAppends {
-  private readonly replica: FollowerReplica
+  private readonly replica: WritableReplica
   private readonly deps: FollowerAppendsDeps
   private readonly log: GuardedLog
   private staged: StagedAppend | null = null
   private batchCount = 0
 
-  constructor(replica: FollowerReplica, deps: FollowerAppendsDeps, log: GuardedLog) {
+  constructor(replica: WritableReplica, deps: FollowerAppendsDeps, log: GuardedLog) {
     this.replica = replica
     this.deps = deps
     this.log = log

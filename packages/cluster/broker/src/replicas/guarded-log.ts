@@ -1,19 +1,8 @@
 import { IoError, isResourceShortage, type Timers, assert } from '@millrace/base'
 import type { LogDirectory, PartitionLog } from '@millrace/storage'
+import type { WritableReplica } from './replica-state.ts'
 
 const CHECKPOINT_RETRY_US = 1_000_000
-
-/** Reacts to failures of the log. */
-export interface GuardedLogOwner {
-  /** Called when an append wrote nothing, because the disk is full or the process lacks resources. */
-  full(error: IoError): void
-  /** Called when the disk has failed and must no longer be used. */
-  failed(error: IoError): void
-  /** Called when this log is damaged but the disk is healthy. */
-  quarantined(reason: string): void
-  /** Called when `appendsBlocked` becomes false again. */
-  released(): void
-}
 
 /**
  * Wraps a replica's log writes. It classifies failures, and ensures that checkpoints and appends reach the disk in the
@@ -23,14 +12,14 @@ export class GuardedLog {
   private readonly log: PartitionLog
   private readonly directory: LogDirectory
   private readonly timers: Timers
-  private readonly owner: GuardedLogOwner
+  private readonly owner: WritableReplica
   private checkpointed: number
   /** The number of pending checkpoint writes that the next append must wait for. */
   private holds = 0
   /** The wall time of the last attempt to append. Journal replay at startup does not count. */
   writtenMs: number
 
-  constructor(log: PartitionLog, directory: LogDirectory, timers: Timers, owner: GuardedLogOwner) {
+  constructor(log: PartitionLog, directory: LogDirectory, timers: Timers, owner: WritableReplica) {
     this.log = log
     this.directory = directory
     this.timers = timers

@@ -17,7 +17,7 @@ import {
   ProduceQueue,
   withUnknownOutcome,
 } from './produce-queue.ts'
-import type { LeaderReplica } from './replica-state.ts'
+import type { WritableReplica } from './replica-state.ts'
 
 /**
  * How long staged batches wait for a disk that makes no progress. By then their clients have timed out and may retry.
@@ -40,7 +40,7 @@ export interface LeaderAppendsDeps {
  * handover holds acks=1 writes.
  */
 export class LeaderAppends implements ProducedBatches {
-  private readonly replica: LeaderReplica
+  private readonly replica: WritableReplica
   private readonly deps: LeaderAppendsDeps
   private readonly log: GuardedLog
   private readonly queue: ProduceQueue
@@ -51,7 +51,7 @@ export class LeaderAppends implements ProducedBatches {
   /** Whether the staged batches wait for the state machine to stop holding acks=1 writes. */
   private isHeld = false
 
-  constructor(replica: LeaderReplica, deps: LeaderAppendsDeps, log: GuardedLog) {
+  constructor(replica: WritableReplica, deps: LeaderAppendsDeps, log: GuardedLog) {
     this.replica = replica
     this.deps = deps
     this.log = log

@@ -8,7 +8,7 @@ import type { PendingReplicas } from '../turn.ts'
 import type { CopiedLog, LoadedLog } from '../types.ts'
 import { checkReplicatedBatches } from './batch-check.ts'
 import type { GuardedLog } from './guarded-log.ts'
-import type { LeaderReplica } from './replica-state.ts'
+import type { WritableReplica } from './replica-state.ts'
 
 interface MirrorAppendsDeps {
   readonly world: World
@@ -24,14 +24,14 @@ interface MirrorAppendsDeps {
  * so this class waits in their queue, and saves its turn for the next retry.
  */
 export class MirrorAppends implements CopiedLog, LoadedLog {
-  private readonly replica: LeaderReplica
+  private readonly replica: WritableReplica
   private readonly deps: MirrorAppendsDeps
   private readonly log: GuardedLog
   /** The size of the refused append that waits for its turn, or 0. */
   private waitingBytes = 0
   private hasTurn = false
 
-  constructor(replica: LeaderReplica, deps: MirrorAppendsDeps, log: GuardedLog) {
+  constructor(replica: WritableReplica, deps: MirrorAppendsDeps, log: GuardedLog) {
     this.replica = replica
     this.deps = deps
     this.log = log

@@ -55,7 +55,7 @@ export class ReplicaFactory {
         flushMode: config.flushMode,
         lagTimeMaxUs: config.replicaLagTimeMaxMs * 1000,
         random: deps.world.random,
-        isHighWatermarkFrozen: (): boolean => replica.pin?.hold.isActive === true,
+        isHighWatermarkFrozen: (): boolean => replica.pin?.range.hold.isActive === true,
         isLeaving: (): boolean => deps.handovers.isLeaving || deps.fullDirectories.isHandingOver(directory),
       },
     )
@@ -66,23 +66,20 @@ export class ReplicaFactory {
   }
 
   update(replica: BrokerReplica, image: PartitionImage): void {
+    const cluster = this.deps.membership.image
     const settings = this.settingsFor(image)
-    if (settings !== replica.settings) {
-      if (settings.closure !== replica.settings.closure) replica.touch()
-      replica.settings = settings
-      replica.log.configure(settings.log)
-    }
-    const head = this.deps.membership.image.tierHead(image.topicId, image.partition)
-    if (head !== replica.tierHead) {
-      replica.tierHead = head
-      replica.touch()
-    }
-    replica.deletedEnd = this.deps.membership.image.deletedEnd(image.topicId, image.partition)
-    const minInsync = minInsyncReplicas(this.deps.membership.image, image.topic)
-    const spared = sparedReplicas(this.deps.membership.image, image)
-    const successors = dueSuccessors(this.deps.membership.image, image, spared)
-    const onFullDisks = demotedOnFullDisks(this.deps.membership.image, image)
-    replica.update(image, partitionState(image, minInsync, { head, spared, onFullDisks, successors }), this.brokers.map)
+    const head = cluster.tierHead(image.topicId, image.partition)
+    const deletedEnd = cluster.deletedEnd(image.topicId, image.partition)
+    const spared = sparedReplicas(cluster, image)
+    const successors = dueSuccessors(cluster, image, spared)
+    const onFullDisks = demotedOnFullDisks(cluster, image)
+    const state = partitionState(image, minInsyncReplicas(cluster, image.topic), {
+      head,
+      spared,
+      onFullDisks,
+      successors,
+    })
+    replica.update({ image, settings, tierHead: head, deletedEnd }, state, this.brokers.map)
   }
 
   settingsFor({ topicId, topic }: PartitionImage): TopicSettings {

@@ -1,6 +1,6 @@
-import type { ErrorCode } from '@millrace/base'
+import type { ErrorCode, IoError } from '@millrace/base'
 import type { PartitionImage, TierHead } from '@millrace/metadata'
-import type { PartitionMachine } from '@millrace/replication'
+import type { PartitionInput, PartitionMachine } from '@millrace/replication'
 import type { PartitionLog } from '@millrace/storage'
 import type { LogDirectory } from '../directories/log-directory.ts'
 import type { ReplicaProducers } from './replica-producers.ts'
@@ -40,10 +40,21 @@ export interface ReplicaState {
   leaderError(): ErrorCode
 }
 
-/** The view of a replica that the leader's append paths use. */
-export interface LeaderReplica extends ReplicaState {
-  /** Reports a write up to `endOffset` to the state machine, and schedules its replication. */
+/** The view of a replica that its write paths use. They report through it, and never change the replica's state. */
+export interface WritableReplica extends ReplicaState {
+  /** Why the replica is out of service, or NONE. */
+  readonly outOfService: ErrorCode
+  step(input: PartitionInput): void
+  /** Reports a leader's write up to `endOffset` to the state machine, and schedules its replication. */
   appended(endOffset: number): void
   /** Makes all followers begin new sessions. */
   endSessions(): void
+  /** Called when an append wrote nothing, because the disk is full or the process lacks resources. */
+  full(error: IoError): void
+  /** Called when the disk has failed and must no longer be used. */
+  failed(error: IoError): void
+  /** Called when the log is damaged but the disk is healthy. */
+  quarantined(reason: string): void
+  /** Called when `GuardedLog.appendsBlocked` becomes false again. */
+  released(): void
 }

@@ -25,15 +25,16 @@ import type {
   ReplicaSlice,
   TierBoundary,
 } from '../types.ts'
-import { FollowerAppends, type FollowerReplica, type FollowerAppendsDeps } from './follower-appends.ts'
-import { GuardedLog, type GuardedLogOwner } from './guarded-log.ts'
+import { FollowerAppends, type FollowerAppendsDeps } from './follower-appends.ts'
+import { GuardedLog } from './guarded-log.ts'
 import { LeaderAppends, type LeaderAppendsDeps } from './leader-appends.ts'
 import { LogStartCommits } from './log-start-commits.ts'
 import { LogStartWaiters, computeLowWatermark } from './log-start-waiters.ts'
 import { MirrorAppends } from './mirror-appends.ts'
+import { type PinnedRange, RecordPin } from './record-pin.ts'
 import { logProducers, type ReplicaProducers } from './replica-producers.ts'
 import type { ReplicaReads } from './replica-reads.ts'
-import type { LeaderReplica } from './replica-state.ts'
+import type { ReplicaState, WritableReplica } from './replica-state.ts'
 import type { ReplicaTicks } from './replica-ticks.ts'
 import type { TopicSettings } from './topic-settings.ts'
 import { TransactionalAppends, type TransactionalAppendsDeps } from './transactional-appends.ts'
@@ -50,7 +51,10 @@ export interface ReplicaDeps extends LeaderAppendsDeps, FollowerAppendsDeps, Tra
   readonly ticks: ReplicaTicks
   readonly membership: Membership
   readonly directories: LogDirectories
-  readonly streams: { send(replica: BrokerReplica, message: PartitionMessage): void }
+  readonly streams: {
+    send(replica: BrokerReplica, message: PartitionMessage): void
+    leaderChanged(replica: BrokerReplica, before: number): void
+  }
   readonly repairs: { request(replica: BrokerReplica): void }
   readonly handovers: { readonly isLeaving: boolean }
   readonly fullDirectories: {
@@ -80,35 +84,10 @@ export interface ReplicaOwner {
   restartLater(replica: BrokerReplica): void
 }
 
-/** Protects the records that a log had when a restore point was taken, until their upload finishes or is abandoned. */
-export interface CutPin {
-  /** Freezes the high watermark while `isActive` is true. */
-  readonly hold: { readonly isActive: boolean }
-  /**
-   * The last stable offset when the restore point was taken. During compaction, a record at or above this offset must
-   * not supersede older values of its key, because a restore may lack that record or abort its transaction.
-   */
-  readonly stableEnd: number
-  /** The start of the offset range that may need to be uploaded. */
-  readonly tailOffset: number
-  readonly endOffset: number
-  /**
-   * The latest value of `log.generation` at which the log still had all pinned records. Truncations change
-   * `log.generation`.
-   */
-  generation: number
-  /** Until this time, deleted segments that contain pinned records are kept on disk. */
-  readonly retainsUntilUs: number
-  /**
-   * The offset that the upload has reached, or Infinity before it starts. Tombstones above this offset must not be
-   * purged, or the restore point could contain a value without the tombstone that deletes it.
-   */
-  readOffset: number
-  /** The offset below which tombstones or transaction markers have been purged since the restore point was taken. */
-  purgedEnd: number
-}
+/** What one version of the metadata says about a partition. */
+export type ReplicaMetadata = Pick<ReplicaState, 'image' | 'settings' | 'tierHead' | 'deletedEnd'>
 
-export interface ReplicaInit {
+interface ReplicaInit {
   readonly deps: ReplicaDeps
   readonly owner: ReplicaOwner
   readonly image: PartitionImage
@@ -122,13 +101,12 @@ export interface ReplicaInit {
  * One replica on this broker: its log, its state machine, and the clients that wait for it. The state machine decides;
  * the replica applies its decisions in this order: truncate the log, change the ISR, send, respond.
  */
-export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, LogEvents, GuardedLogOwner {
+export class BrokerReplica implements Replica, WritableReplica, LogEvents {
   readonly topicId: Uuid
   readonly topic: string
   readonly partition: number
   readonly directory: LogDirectory
   readonly log: PartitionLog
-  readonly machine: PartitionMachine
   readonly producers: ReplicaProducers
   /** The leader's append paths, for produced batches and for batches mirrored from another cluster. */
   readonly produced: LeaderAppends
@@ -137,32 +115,24 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   readonly transactions: TransactionalAppends
   /** The follower's append path for batches from the leader. */
   readonly replicated: FollowerAppends
-  /** The followers of this leader. */
-  readonly sessions: FollowerSender[] = []
-  image: PartitionImage
-  settings: TopicSettings
-  tierHead: TierHead | null = null
-  deletedEnd = 0
-  pin: CutPin | null = null
-  /** While this is positive, the replica receives every tick. Otherwise it is idle; see `ReplicaTicks`. */
-  dueTicks = BUSY_TICKS
-  unwritable = false
-  /** The ID of the leader whose stream this replica uses, or -1. Set by `ReplicationStreams`. */
-  followedLeader = -1
-  /**
-   * A version number that changes whenever this replica's state machine processes an input. The values come from the
-   * broker-wide `replicaSteps` counter.
-   */
-  steps: number
   private readonly deps: ReplicaDeps
   private readonly owner: ReplicaOwner
+  private readonly stateMachine: PartitionMachine
   private readonly guardedLog: GuardedLog
+  private readonly senders: FollowerSender[] = []
   private readonly watchers = new Set<() => void>()
   private readonly logStartWaiters = new LogStartWaiters()
   private logStartCommits: LogStartCommits | null = null
+  private metadata: ReplicaMetadata
+  private recordPin: RecordPin | null = null
+  private busyTicks = BUSY_TICKS
+  private isUnwritable = false
+  private knownLeader = -1
+  /** The `replicaSteps` counter at the last input of the state machine. */
+  private stepped: number
   /**
-   * The `replicaSteps` counter at the last `touch`. It is separate from `steps`, because what consumers see can change
-   * without a state machine input.
+   * The `replicaSteps` counter at the last `touch`. It is separate from `stepped`, because what consumers see can
+   * change without a state machine input.
    */
   private touched = 0
   private knownWatermark: number
@@ -173,15 +143,14 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   constructor({ deps, owner, image, directory, log, machine, settings }: ReplicaInit) {
     this.deps = deps
     this.owner = owner
-    this.image = image
+    this.metadata = { image, settings, tierHead: null, deletedEnd: 0 }
     this.topicId = image.topicId
     this.topic = image.topic
     this.partition = image.partition
     this.directory = directory
     this.log = log
     this.producers = logProducers(log)
-    this.machine = machine
-    this.settings = settings
+    this.stateMachine = machine
     this.guardedLog = new GuardedLog(log, directory.logs, deps.world.timers, this)
     this.produced = new LeaderAppends(this, deps, this.guardedLog)
     this.transactions = new TransactionalAppends(this, deps, this.produced)
@@ -189,8 +158,56 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     this.replicated = new FollowerAppends(this, deps, this.guardedLog)
     this.knownWatermark = machine.highWatermark
     this.knownLogStart = machine.logStart
-    this.steps = ++deps.counters.replicaSteps
+    this.stepped = ++deps.counters.replicaSteps
     deps.ticks.add(this)
+  }
+
+  get machine(): ReplicaState['machine'] {
+    return this.stateMachine
+  }
+
+  get image(): PartitionImage {
+    return this.metadata.image
+  }
+
+  get settings(): TopicSettings {
+    return this.metadata.settings
+  }
+
+  get tierHead(): TierHead | null {
+    return this.metadata.tierHead
+  }
+
+  get deletedEnd(): number {
+    return this.metadata.deletedEnd
+  }
+
+  /** The followers of this leader. */
+  get sessions(): readonly FollowerSender[] {
+    return this.senders
+  }
+
+  /** The ID of the leader whose stream this replica uses, or -1. */
+  get followedLeader(): number {
+    return this.knownLeader
+  }
+
+  get pin(): RecordPin | null {
+    return this.recordPin
+  }
+
+  /** While this is positive, the replica receives every tick. Otherwise it is idle; see `ReplicaTicks`. */
+  get dueTicks(): number {
+    return this.busyTicks
+  }
+
+  get unwritable(): boolean {
+    return this.isUnwritable
+  }
+
+  /** A version number that changes whenever this replica's state machine processes an input. */
+  get steps(): number {
+    return this.stepped
   }
 
   get sizeBytes(): number {
@@ -206,10 +223,9 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   }
 
   get revision(): number | null {
-    return this.serviceError() === ErrorCode.NONE ? Math.max(this.steps, this.touched) : null
+    return this.serviceError() === ErrorCode.NONE ? Math.max(this.stepped, this.touched) : null
   }
 
-  /** Why the replica is out of service, or NONE. */
   get outOfService(): ErrorCode {
     return this.endError
   }
@@ -306,12 +322,12 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     if (this.endError !== ErrorCode.NONE) return
     this.markBusy()
     this.produced.observe(input)
-    this.applyOutput(this.machine.step(input))
+    this.applyOutput(this.stateMachine.step(input))
   }
 
   private markBusy(): void {
-    if (this.dueTicks === 0) this.deps.ticks.wake(this)
-    this.dueTicks = BUSY_TICKS
+    if (this.busyTicks === 0) this.deps.ticks.wake(this)
+    this.busyTicks = BUSY_TICKS
   }
 
   /**
@@ -319,19 +335,23 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
    * the replica as busy.
    */
   repeat(input: PartitionInput): void {
-    if (this.endError === ErrorCode.NONE) this.applyOutput(this.machine.step(input))
+    if (this.endError === ErrorCode.NONE) this.applyOutput(this.stateMachine.step(input))
   }
 
   tick(nowUs: number): void {
     if (this.endError !== ErrorCode.NONE) return
-    if (this.dueTicks > 0) this.dueTicks--
-    this.applyOutput(this.machine.step({ kind: 'tick', nowUs }))
+    if (this.busyTicks > 0) this.busyTicks--
+    this.applyOutput(this.stateMachine.step({ kind: 'tick', nowUs }))
   }
 
   /** Called when the committed metadata of the partition, its topic or a broker changes. */
-  update(image: PartitionImage, state: PartitionState, brokers: ReadonlyMap<number, BrokerState>): void {
+  update(metadata: ReplicaMetadata, state: PartitionState, brokers: ReadonlyMap<number, BrokerState>): void {
+    const { image, settings, tierHead } = metadata
     assert(image.topicId === this.topicId && image.partition === this.partition, 'the image is of another partition')
-    this.image = image
+    if (settings.closure !== this.settings.closure || tierHead !== this.tierHead) this.touch()
+    const isReconfigured = settings !== this.settings
+    this.metadata = metadata
+    if (isReconfigured) this.log.configure(settings.log)
     const before = this.machine.leaderEpoch
     if (state.leaderEpoch !== before && state.leader === this.deps.brokerId) this.produced.writeOrFailStaged()
     this.step({ kind: 'metadata', state, brokers })
@@ -341,12 +361,29 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     // the two have checked their logs for divergence.
     const deletedEnd = this.machine.role === 'leader' ? this.deletedEnd : 0
     if (deletedEnd > this.log.logStart && this.endError === ErrorCode.NONE) this.moveLogStart(deletedEnd)
-    this.deps.roleChanged(this)
+    this.announceRole()
     if (this.machine.role !== 'leader') this.produced.failAll(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     this.closeStaleSessions()
     const epoch = this.machine.role === 'leader' ? this.machine.leaderEpoch : -1
     if (epoch !== this.knownEpoch) this.leadershipChanged(epoch)
     else if (this.machine.leaderEpoch !== before || !this.logStartWaiters.empty) this.touch()
+  }
+
+  private announceRole(): void {
+    const before = this.knownLeader
+    this.knownLeader = this.machine.role === 'follower' && this.endError === ErrorCode.NONE ? this.image.leader : -1
+    if (this.knownLeader !== before) this.deps.streams.leaderChanged(this, before)
+    this.deps.roleChanged(this)
+  }
+
+  sessionOpened(session: FollowerSender): void {
+    assert(this.machine.role === 'leader', 'a replica that does not lead has accepted a follower')
+    this.senders.push(session)
+  }
+
+  sessionClosed(session: FollowerSender): void {
+    const at = this.senders.indexOf(session)
+    if (at >= 0) this.senders.splice(at, 1)
   }
 
   /** Closes the sessions of followers that the state machine no longer tracks. */
@@ -390,16 +427,27 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     return this.producers.lastBatchOf(producerId)
   }
 
-  readonly purgeLimit = (): number => Math.min(this.machine.purgeLimit, this.pin?.readOffset ?? Infinity)
+  readonly purgeLimit = (): number => Math.min(this.machine.purgeLimit, this.pin?.purgeLimit ?? Infinity)
   readonly damaged = (): void => this.deps.repairs.request(this)
 
   compactionLimit(): number {
-    return this.pin?.stableEnd ?? Infinity
+    return this.pin?.range.stableEnd ?? Infinity
   }
 
   pinnedStart(): number {
-    const { pin, deps } = this
-    return pin !== null && deps.world.clock.monotonicUs() < pin.retainsUntilUs ? pin.tailOffset : Infinity
+    const range = this.pin?.range
+    return range && this.deps.world.clock.monotonicUs() < range.retainsUntilUs ? range.tailOffset : Infinity
+  }
+
+  pinRecords(range: PinnedRange): void {
+    this.recordPin = new RecordPin(this.log, range)
+  }
+
+  /** Returns true if deleted segments were kept for the pin. The caller must then call `dropUnpinned`. */
+  unpinRecords(): boolean {
+    const { pin } = this
+    this.recordPin = null
+    return pin !== null && this.log.logStart > pin.range.tailOffset
   }
 
   /** Removes the deleted segments that were kept for a restore point's upload. */
@@ -408,7 +456,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   }
 
   purged(endOffset: number): void {
-    if (this.pin !== null) this.pin.purgedEnd = Math.max(this.pin.purgedEnd, endOffset)
+    this.pin?.purged(endOffset)
     this.step({ kind: 'purged', endOffset })
   }
 
@@ -453,7 +501,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
 
   setUnwritable(unwritable: boolean): void {
     if (unwritable === this.unwritable) return
-    this.unwritable = unwritable
+    this.isUnwritable = unwritable
     this.step({ kind: 'writabilityChanged', unwritable })
   }
 
@@ -468,7 +516,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     this.logStartWaiters.failAll(error)
     for (const session of this.sessions.slice()) session.close()
     this.deps.membership.alterRequests.forget(this)
-    this.deps.roleChanged(this)
+    this.announceRole()
     this.touch()
   }
 
@@ -496,10 +544,11 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     if (this.endError !== ErrorCode.NONE) return
     const { role, highWatermark } = this.machine
     assert(highWatermark === this.knownWatermark, 'the high watermark moved, and waiting clients were not notified')
+    const leader = role === 'follower' ? this.image.leader : -1
+    assert(this.followedLeader === leader, 'a replica uses the stream to a broker that it does not follow')
     if (role === 'leader') {
       assert(this.image.leader === this.deps.brokerId, 'a replica leads although the metadata names another leader')
       assert(highWatermark <= this.log.endOffset, "a leader's high watermark is above its log end")
-      assert(this.followedLeader === -1, 'a leader uses the stream to another leader')
     } else {
       assert(this.sessions.length === 0, 'a follower has sessions with other followers')
       assert(this.logStartWaiters.empty, 'a DeleteRecords request waits on a follower')
@@ -512,7 +561,7 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
   /** Carries out the state machine's decisions. `output` is valid only until the next step, which overwrites it. */
   private applyOutput(output: PartitionOutput): void {
     const { deps, machine, log, guardedLog } = this
-    this.steps = ++deps.counters.replicaSteps
+    this.stepped = ++deps.counters.replicaSteps
     const { truncateTo, restartAt, beginEpoch, send, alter, failWaitersOfEpoch, quarantine, missingAtLeader } = output
     const truncates = truncateTo !== null || restartAt !== null
     if (truncates && !this.truncate(output)) return this.owner.restartLater(this)
@@ -533,18 +582,14 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     guardedLog.checkpointWatermark(machine.durableHighWatermark)
   }
 
-  /**
-   * Truncates the log. If the truncation removes none of the records that are pinned for a restore point, the pin stays
-   * valid, so that a former leader can finish its upload.
-   */
   private truncate({ truncateTo, restartAt, losesRecords }: PartitionOutput): boolean {
-    const { pin, log, knownLogStart } = this
-    const isPinned = pin?.generation === log.generation
+    const { log, knownLogStart } = this
+    const { generation } = log
     if (!this.replicated.truncate(truncateTo, restartAt)) return false
     if (restartAt === null || losesRecords)
       this.deps.acknowledged.truncated(this, losesRecords ? knownLogStart : log.endOffset, this.knownWatermark)
-    if (restartAt !== null) this.deps.acknowledged.restarted(log)
-    if (isPinned && restartAt === null && log.endOffset >= pin.endOffset) pin.generation = log.generation
+    if (restartAt === null) this.pin?.truncated(generation)
+    else this.deps.acknowledged.restarted(log)
     return true
   }
 

@@ -130,8 +130,7 @@ export class LeaderStream implements PeerHandler, SessionStream {
 
   closeSession(session: SendSession): void {
     this.sessions.delete(session.session)
-    const at = session.replica.sessions.indexOf(session)
-    if (at >= 0) session.replica.sessions.splice(at, 1)
+    session.replica.sessionClosed(session)
     this.queue.end(session)
   }
 
@@ -233,7 +232,7 @@ export class LeaderStream implements PeerHandler, SessionStream {
     if (follower === undefined) return
     const sending = new SendSession(replica, this, brokerId, session, follower.acceptedEnd)
     this.sessions.set(session, sending)
-    replica.sessions.push(sending)
+    replica.sessionOpened(sending)
     this.deps.partitionLogger.info(
       { follower: brokerId, topic: replica.topic, partition: replica.partition, from: follower.acceptedEnd },
       'follower accepted',

@@ -106,14 +106,10 @@ export class ReplicationStreams {
     return { hello: Hello.encode(own), handler: accepted }
   }
 
-  /** Opens or closes streams to leaders after a replica changes its role or leader, or goes out of service. */
-  roleChanged(replica: BrokerReplica): void {
-    const leader = replica.machine.role === 'follower' && replica.outOfService === 0 ? replica.image.leader : -1
-    const before = replica.followedLeader
-    if (leader === before) return
-    replica.followedLeader = leader
+  /** Opens or closes streams to leaders after a replica's `followedLeader` has changed. */
+  leaderChanged(replica: BrokerReplica, before: number): void {
     if (before !== -1) this.release(replica, before)
-    if (leader !== -1) this.retain(leader)
+    if (replica.followedLeader !== -1) this.retain(replica.followedLeader)
   }
 
   /** Called when brokers register, restart, change their address or are removed. */

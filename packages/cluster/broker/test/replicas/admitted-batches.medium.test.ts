@@ -84,7 +84,8 @@ it('a mirror waits for its own slow log, and not for that of another partition',
   cluster.setPersistentFault(1, { ...SLOW_SEGMENTS, extraUs: 2_000_000 })
   const mirror = (partition: number): ErrorCode => {
     const replica = cluster.named(1, 't', partition)
-    replica.settings = { ...replica.settings, mirror: { topic: 't', topicId: replica.topicId } }
+    const settings = { ...replica.settings, mirror: { topic: 't', topicId: replica.topicId } }
+    replica['metadata'] = { ...replica['metadata'], settings }
     const batch = batchOf(['x'.repeat(8000)])
     setBaseOffset(batch, 0, replica.log.endOffset)
     return replica.copied.append([batch])

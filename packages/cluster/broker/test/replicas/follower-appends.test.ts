@@ -1,12 +1,8 @@
 import type { PartitionInput } from '@millrace/replication'
 import { setBaseOffset, setLeaderEpoch } from '@millrace/records'
 import { describe, expect, it, vi } from 'vitest'
-import {
-  FollowerAppends,
-  type FollowerReplica,
-  type FollowerAppendsDeps,
-  truncationMessage,
-} from '../../src/replicas/follower-appends.ts'
+import { FollowerAppends, type FollowerAppendsDeps, truncationMessage } from '../../src/replicas/follower-appends.ts'
+import type { WritableReplica } from '../../src/replicas/replica-state.ts'
 import type { GuardedLog } from '../../src/replicas/guarded-log.ts'
 import { batchOf } from '../cluster.ts'
 
@@ -49,7 +45,7 @@ function follower(settings = { hasFollowerFetching: false }) {
     },
   }
   const appends = new FollowerAppends(
-    replica as unknown as FollowerReplica,
+    replica as unknown as WritableReplica,
     deps as unknown as FollowerAppendsDeps,
     guardedLog as unknown as GuardedLog,
   )

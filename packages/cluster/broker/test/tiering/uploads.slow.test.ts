@@ -30,7 +30,7 @@ describe('uploads', () => {
     const follower = cluster.named(2, 't')
     await cluster.write(3)
     await cluster.reaches(() => follower.machine.logStart === 4)
-    follower.tierHead = null
+    follower['metadata'] = { ...follower['metadata'], tierHead: null }
     const limits = { maxBytes: 1, currentLeaderEpoch: -1, isolation: 0, leaderOnly: false } as const
     expect(follower.fetchState(4, limits).logStart).toBe(0)
   })
