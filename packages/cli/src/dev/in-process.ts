@@ -5,7 +5,7 @@ import type { ServiceSupervisor } from '@millrace/server/services'
 import { join, resolve } from 'node:path'
 import { type DevCluster, type DevOptions, type NodePorts, properties } from './cluster.ts'
 import { devLogger } from './logger.ts'
-import { withNeighbours } from './neighbours.ts'
+import { withNeighbors } from './neighbors.ts'
 
 /** Runs one node in this process, with its data in memory or in the directory of --data. */
 export async function startInProcess(
@@ -23,9 +23,9 @@ export async function startInProcess(
   const log = new NodeLog({ output, clock: new SystemClock(), config }, options.verbose === true ? 'info' : 'warn')
   const world = dir === null ? inMemory(log.logger('root')) : productionWorld({ log: log.logger('root') })
   const { client: port, spare } = ports
-  // If the user chose the advertised address, use it for all clients, including neighbouring containers.
+  // If the user chose the advertised address, use it for all clients, including neighboring containers.
   const isChosen = options.advertise !== undefined || options.advertiseFile !== undefined
-  const streams = spare === undefined || isChosen ? world.streams : withNeighbours(world.streams, { port, spare })
+  const streams = spare === undefined || isChosen ? world.streams : withNeighbors(world.streams, { port, spare })
   const node = await startNode({ ...world, streams }, config, {
     isNew: true,
     log,

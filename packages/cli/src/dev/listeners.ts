@@ -7,7 +7,7 @@ import { UsageError } from '../failure.ts'
 import { printError } from '../output.ts'
 import { type DevOptions, isWildcardHost, LOOPBACK, type NodePorts, ownHost } from './cluster.ts'
 import { allocatePorts } from './free-ports.ts'
-import { ownNetworks } from './neighbours.ts'
+import { ownNetworks } from './neighbors.ts'
 
 /** The nodes of a development cluster, and how clients reach them. */
 export interface DevNodes {

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest'
 import { type CommandProcess, withCommandProcess } from '../../src/command-process.ts'
 import { type DevOptions, properties } from '../../src/dev/cluster.ts'
 import { devNodes } from '../../src/dev/listeners.ts'
-import { parseGateways, ownNetworks, withNeighbours } from '../../src/dev/neighbours.ts'
+import { parseGateways, ownNetworks, withNeighbors } from '../../src/dev/neighbors.ts'
 import { freePort } from '../dev-ports.ts'
 
 /** Plans the nodes, and also returns the last node's listeners as parsed from its properties file. */
@@ -84,7 +84,7 @@ describe('a port for the host and for other containers', () => {
       { address: '172.18.0.2', prefixBits: 16 },
       { address: '10.1.0.2', prefixBits: 24 },
     ]
-    const streams = withNeighbours(sockets, { port: 1, spare: 2 }, { networks, gateways: ['172.18.0.1'] })
+    const streams = withNeighbors(sockets, { port: 1, spare: 2 }, { networks, gateways: ['172.18.0.1'] })
     for (const at of [{ host: '0.0.0.0', port: 1 }, ...networks.map(({ address }) => ({ host: address, port: 2 }))])
       streams.listen(
         at,

@@ -131,7 +131,11 @@ describe('a partition that is reassigned', () => {
     expect(replica.log.endOffset).toBe(0)
     const { leaderEpoch, partitionEpoch } = replica.image
     const image = { ...replica.image, leaderEpoch: leaderEpoch + 1, partitionEpoch: partitionEpoch + 1 }
-    replica.update(image, partitionState(image, 1), new Map([[2, { epoch: 1, eligible: true }]]))
+    replica.update(
+      { ...replica['metadata'], image },
+      partitionState(image, 1),
+      new Map([[2, { epoch: 1, eligible: true }]]),
+    )
     expect(replica.machine).toMatchObject({ role: 'leader', leaderEpoch: leaderEpoch + 1, epochStart: 1 })
     cluster.controller.force('t', { leader: 1 })
     expect((await answered).error).toBe(ErrorCode.NONE)

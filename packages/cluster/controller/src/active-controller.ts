@@ -25,7 +25,7 @@ import { LeaderBalance } from './leader-balance.ts'
 import { type Absences, type LastTerm, Liveness, type LivenessConfig } from './liveness.ts'
 import { Proposals, type Rejected } from './proposals.ts'
 import type { Quorum } from './quorum/types.ts'
-import { ReliefDeadlines } from './relief-deadlines.ts'
+import { ShutdownDeadlines } from './shutdown-deadlines.ts'
 import { StartOrder } from './start-order.ts'
 
 export interface ActiveControllerDeps {
@@ -114,7 +114,7 @@ export class ActiveController {
       brokerProgress: () => this.sessions.progress(),
     })
     this.sessions = new BrokerSessions({
-      relief: new ReliefDeadlines(world, properties),
+      shutdownDeadlines: new ShutdownDeadlines(world, properties),
       startOrder: new StartOrder(world, deps.liveness.sessionTimeoutMs),
       clocks: new ClockReadings(world.clock, deps.nodeId),
       world,

@@ -16,7 +16,7 @@ import { unreadableRefusal } from './readable-metadata.ts'
 import type { Quorum, QuorumReplica } from './quorum/types.ts'
 import { flatAddresses } from './quorum/voters-codec.ts'
 import { commitTiers, locateTier } from './tier-requests.ts'
-import type { ReliefDeadlines } from './relief-deadlines.ts'
+import type { ShutdownDeadlines } from './shutdown-deadlines.ts'
 import type { StartOrder } from './start-order.ts'
 
 type Frame<K extends BrokerFrame['kind']> = Extract<BrokerFrame, { readonly kind: K }>
@@ -29,7 +29,7 @@ export interface BrokerSessionsDeps {
   readonly admin: Admin
   readonly proposals: Proposals
   readonly liveness: Liveness
-  readonly relief: ReliefDeadlines
+  readonly shutdownDeadlines: ShutdownDeadlines
   readonly startOrder: StartOrder
   readonly health: ClusterHealth
   readonly clocks: ClockReadings
@@ -220,11 +220,12 @@ export class BrokerSessions implements SessionHandler {
   }
 
   private decideHeartbeat(session: BrokerSession, frame: Frame<'heartbeat'>): void {
-    const { relief, startOrder, machine } = this.deps
+    const { shutdownDeadlines, startOrder, machine } = this.deps
     const { brokerId } = session
     const awaitedBrokers = frame.wantFence ? [] : startOrder.awaitedBy(brokerId, machine.image, this.byBroker)
-    const mayAwaitRelief = frame.wantShutdown && relief.mayWait(machine.image.brokers.get(session.brokerId))
-    this.deps.proposals.submit({ ...frame, brokerId, mayAwaitRelief, awaitedBrokers }, (response, index) => {
+    const mayAwaitIsrReplacement =
+      frame.wantShutdown && shutdownDeadlines.mayWait(machine.image.brokers.get(session.brokerId))
+    this.deps.proposals.submit({ ...frame, brokerId, mayAwaitIsrReplacement, awaitedBrokers }, (response, index) => {
       if (response === null || !session.isOpen) return
       if (response.handedOver > 0) {
         const fields = { broker: session.brokerId, leaderships: response.handedOver }

@@ -56,7 +56,7 @@ export class FakeImage implements ClusterImage {
       fenced: false,
       shuttingDown: false,
       demotion: null,
-      awaitsRelief: false,
+      awaitsIsrReplacement: false,
       generations: [],
       outdated: [],
       fullDirectories: [],

@@ -249,7 +249,7 @@ export interface Requests {
       readonly wantFence: boolean
       readonly wantShutdown: boolean
       /** Whether the shutdown may still be postponed until demoted replicas have rejoined the ISRs that need them. */
-      readonly mayAwaitRelief?: boolean
+      readonly mayAwaitIsrReplacement?: boolean
       /** The shutdown is postponed unless this is the digest of the broker's leaderships (see `addLeadership`). */
       readonly checkedLeaderships?: number | null
       /** The brokers that may be about to start. This one stays fenced if it would replace one of them from the ELR. */

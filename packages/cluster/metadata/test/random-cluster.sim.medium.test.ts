@@ -186,7 +186,7 @@ class World {
     this.harness.heartbeat(brokerId, {
       wantFence: this.chance(0.05),
       wantShutdown: this.chance(0.05),
-      mayAwaitRelief: this.demotes && this.chance(0.8),
+      mayAwaitIsrReplacement: this.demotes && this.chance(0.8),
       offlineDirectories: offline,
       appliedIndex: this.chance(0.8) ? this.harness.index : 0,
     })

@@ -103,7 +103,7 @@ export interface ReadMemory {
    * If this method exists, a read may return tail cache memory instead of a copy. Do not modify that memory, and call
    * `release` once when done with it.
    */
-  addLoan?(release: () => void): void
+  addBorrow?(release: () => void): void
 }
 
 /**

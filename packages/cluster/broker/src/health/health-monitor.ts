@@ -39,7 +39,7 @@ export class HealthMonitor {
   private readonly peers = new Map<number, PeerHealth>()
   /** The last pinger for each address. The baseline of a link survives a restart of the peer. */
   private links = new Map<string, Pinger>()
-  private neighbours: ReadonlySet<number> = new Set()
+  private neighbors: ReadonlySet<number> = new Set()
   private readonly pinged = new Set<PeerHealth>()
   /** Whether an unreachable peer may be given up before its session ends. */
   private readonly failsFast: boolean
@@ -82,7 +82,7 @@ export class HealthMonitor {
       if (broker.id === nodeId) this.machine = machineOf(broker)
       else this.track(broker, before)
     }
-    this.neighbours = neighboursOf(nodeId, image.brokers)
+    this.neighbors = neighborsOf(nodeId, image.brokers)
   }
 
   /** Called at each of the broker's ticks, once it has finished starting. */
@@ -204,15 +204,15 @@ export class HealthMonitor {
     if (pinger !== undefined) this.links.set(formatAddress(address), pinger)
   }
 
-  /** Pings the neighbours, the active controller, and a limited number of followers whose acks are late. */
+  /** Pings the neighbors, the active controller, and a limited number of followers whose acks are late. */
   private ping(peer: PeerHealth, nowMs: number, idleMs: number): void {
-    const isNeighbour = this.neighbours.has(peer.brokerId)
+    const isNeighbor = this.neighbors.has(peer.brokerId)
     const isLate = this.pinged.has(peer)
-      ? !isNeighbour && peer.acks.stalledMs(nowMs, HEALTH.slowMs) > 0
+      ? !isNeighbor && peer.acks.stalledMs(nowMs, HEALTH.slowMs) > 0
       : this.pinged.size < HEALTH.maxPingedPeers && peer.acks.waitingMs(nowMs) >= HEALTH.slowMs
-    if (!isNeighbour && !isLate && peer.brokerId !== this.deps.membership.controllerId) return this.stopPinging(peer)
+    if (!isNeighbor && !isLate && peer.brokerId !== this.deps.membership.controllerId) return this.stopPinging(peer)
     this.pinged.add(peer)
-    peer.pinger.tick(nowMs, (isNeighbour || isLate) && this.own.isBusy ? HEALTH.busyPingMs : idleMs)
+    peer.pinger.tick(nowMs, (isNeighbor || isLate) && this.own.isBusy ? HEALTH.busyPingMs : idleMs)
   }
 
   private stopPinging(peer: PeerHealth): void {
@@ -270,20 +270,20 @@ function isNotable({ recentMs }: Delay): boolean {
  * thus has a few witnesses, whatever the size of the cluster. Fenced brokers on the way are included, because a
  * flapping broker is fenced half of the time.
  */
-export function neighboursOf(
+export function neighborsOf(
   brokerId: number,
   brokers: ReadonlyMap<number, Pick<BrokerImage, 'id' | 'rack' | 'endpoints' | 'fenced'>>,
 ): ReadonlySet<number> {
   const own = brokers.get(brokerId)
-  const neighbours = new Set<number>()
-  if (own === undefined) return neighbours
+  const neighbors = new Set<number>()
+  if (own === undefined) return neighbors
   const ring = [...brokers.values()]
     .filter((broker) => machineOf(broker) !== machineOf(own))
     .toSorted((a, b) => Number(a.id < brokerId) - Number(b.id < brokerId) || a.id - b.id)
   let unfenced = 0
   for (const [at, { id, fenced }] of ring.entries()) {
-    if (!fenced || at < HEALTH.witnesses) neighbours.add(id)
+    if (!fenced || at < HEALTH.witnesses) neighbors.add(id)
     if (!fenced && ++unfenced === HEALTH.witnesses) break
   }
-  return neighbours
+  return neighbors
 }

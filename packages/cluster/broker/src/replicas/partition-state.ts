@@ -76,7 +76,10 @@ export class BrokerStates {
       const now = broker && toBrokerState(broker)
       if (known?.epoch !== now?.epoch || known?.eligible !== now?.eligible) changed.add(id)
       const old = this.images.get(id)
-      if (old?.demotion?.stage !== broker?.demotion?.stage || old?.awaitsRelief !== broker?.awaitsRelief)
+      if (
+        old?.demotion?.stage !== broker?.demotion?.stage ||
+        old?.awaitsIsrReplacement !== broker?.awaitsIsrReplacement
+      )
         changed.add(id)
       if (isDemoted(broker) && old?.fullDirectories !== broker?.fullDirectories) changed.add(id)
     }

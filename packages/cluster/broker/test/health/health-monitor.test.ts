@@ -1,13 +1,13 @@
 import { HEALTH } from '@millrace/base'
 import { expect, it } from 'vitest'
-import { neighboursOf } from '../../src/health/health-monitor.ts'
+import { neighborsOf } from '../../src/health/health-monitor.ts'
 import { VirtualCluster } from '../virtual-cluster.ts'
 
 it('each broker of a large cluster pings a few others, and has as many witnesses even if some are fenced', () => {
   const all = Array.from({ length: 100 }, (_, id) => ({ id, rack: null, endpoints: [], fenced: id % 50 < 20 }))
   const brokers = new Map(all.map((broker) => [broker.id, broker]))
   const serving = all.filter(({ fenced }) => !fenced)
-  const pinged = serving.map(({ id }) => neighboursOf(id, brokers))
+  const pinged = serving.map(({ id }) => neighborsOf(id, brokers))
   expect(Math.max(...pinged.map(({ size }) => size))).toBeLessThanOrEqual(2 * HEALTH.witnesses)
   for (const { id } of serving) expect(pinged.filter((ids) => ids.has(id))).toHaveLength(HEALTH.witnesses)
 })

@@ -11,7 +11,7 @@ export const BUFFER_BYTES: number = bufferBytes()
  * If a borrowed buffer is not returned within this time, the pool assumes that a slow client is holding it, and
  * allocates a replacement.
  */
-const MAX_LOAN_US = 2_000_000
+const MAX_BORROW_US = 2_000_000
 /** Buffers that were not needed for this long are freed. */
 const IDLE_US = 10_000_000
 
@@ -79,7 +79,7 @@ export class BufferPool {
   trim(): void {
     const now = this.clock.monotonicUs()
     for (const [buffer, sinceUs] of this.borrowed) {
-      if (now - sinceUs < MAX_LOAN_US) break
+      if (now - sinceUs < MAX_BORROW_US) break
       this.borrowed.delete(buffer)
     }
     if (now - this.lastTrimUs < IDLE_US) return

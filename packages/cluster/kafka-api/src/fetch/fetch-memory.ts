@@ -16,7 +16,7 @@ export class FetchMemory implements ReadMemory {
   private readonly pool: BufferPool
   private buffers: Uint8Array[] = []
   /** Callbacks that release the memory borrowed from the tail cache. */
-  private loans: (() => void)[] = []
+  private borrows: (() => void)[] = []
   /** How much of the last buffer is taken. */
   private usedBytes = 0
   private activeReads = 0
@@ -47,8 +47,8 @@ export class FetchMemory implements ReadMemory {
     return this.takeFrom(buffer, bytes)
   }
 
-  addLoan(release: () => void): void {
-    this.loans.push(release)
+  addBorrow(release: () => void): void {
+    this.borrows.push(release)
   }
 
   /** Called when a log read starts to fill this memory. Call `readEnded` when it finishes. */
@@ -88,10 +88,10 @@ export class FetchMemory implements ReadMemory {
 
   private returnBuffers(): void {
     if (this.activeReads > 0) return
-    const { buffers, loans } = this
+    const { buffers, borrows } = this
     this.buffers = []
-    this.loans = []
-    for (const release of loans) release()
+    this.borrows = []
+    for (const release of borrows) release()
     if (!this.isAbandoned) for (const buffer of buffers) this.pool.release(buffer)
   }
 }

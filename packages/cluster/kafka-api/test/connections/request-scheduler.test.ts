@@ -12,7 +12,7 @@ const PER_TURN = TURN_US / 1000
 function busyNode() {
   const { world, groups, client, connect } = groupHarness()
   const flood = Array.from({ length: 50 }, connect)
-  client.clientId = 'neighbour'
+  client.clientId = 'neighbor'
   for (const connection of [client, ...flood]) connection.ask(ListGroupsApi, 5, LIST)
   let calls = 0
   const work = <Result>(result: Result): Result => {

@@ -117,7 +117,7 @@ describe('the memory of a fetch', () => {
   test('gives back what it has borrowed from the tail cache once, when it is released', () => {
     const memory = new FetchMemory(pool(4).pool)
     let givenBack = 0
-    memory.addLoan(() => givenBack++)
+    memory.addBorrow(() => givenBack++)
     expect(givenBack).toBe(0)
     memory.release()
     memory.release()

@@ -89,9 +89,9 @@ function floodedNode(properties = {}) {
 
 test('an overloaded node holds the responses of a client that creates topics in bulk, but not those of another', () => {
   const { world, connect, flood } = floodedNode()
-  const neighbour = connect()
-  requestTopics(neighbour, 'none', 0)
-  expect([flood.receive().length, neighbour.receive().length]).toEqual([0, 1])
+  const neighbor = connect()
+  requestTopics(neighbor, 'none', 0)
+  expect([flood.receive().length, neighbor.receive().length]).toEqual([0, 1])
   world.time.pass(1100)
   expect(flood.receive()).toHaveLength(1)
 })

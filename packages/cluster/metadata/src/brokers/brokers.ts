@@ -12,7 +12,7 @@ import type { RequestedChange } from '../partitions/requested-change.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import type { ResponseOf, RequestOf, Decision, Outcome, RegisterBroker } from '../requests.ts'
 import { PartitionDecider, isActive } from '../partitions/partition-decider.ts'
-import { needsRelief } from './demotions.ts'
+import { needsIsrReplacement } from './demotions.ts'
 import { awaitsLastLeader, hasUncheckedLeaderships } from './planned-stops.ts'
 
 /** The oldest inter-node protocol that this release accepts. */
@@ -167,7 +167,7 @@ function partitionChanges(
     fenced: true,
     shuttingDown: false,
     demotion: old?.demotion ?? null,
-    awaitsRelief: false,
+    awaitsIsrReplacement: false,
   }
   const damaged = new Set(request.damaged.map(partitionIdKey))
   const itself = new Set([brokerId])
@@ -206,9 +206,12 @@ export function* heartbeat(
   const error = epochError(broker, request.brokerEpoch)
   if (broker === undefined || error !== ErrorCode.NONE)
     return { records: [], response: { error, fenced: true, shuttingDown: false, handedOver: 0 } }
-  const waits = request.wantShutdown && request.mayAwaitRelief === true && (yield* needsRelief(context, broker))
+  const waits =
+    request.wantShutdown && request.mayAwaitIsrReplacement === true && (yield* needsIsrReplacement(context, broker))
   const mark: MetadataRecord[] =
-    waits && !broker.awaitsRelief ? [{ name: 'brokerAwaitsRelief', value: { brokerId: broker.id } }] : []
+    waits && !broker.awaitsIsrReplacement
+      ? [{ name: 'brokerAwaitsIsrReplacement', value: { brokerId: broker.id } }]
+      : []
   const isPostponed = waits || (isActive(broker) && (yield* hasUncheckedLeaderships(context, request)))
   const wantFence = request.wantFence || (broker.fenced && (yield* awaitsLastLeader(context, request)))
   const next = stateAfter(broker, { ...request, wantFence, wantShutdown: request.wantShutdown && !isPostponed })

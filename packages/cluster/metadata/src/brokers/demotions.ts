@@ -79,13 +79,15 @@ function checkOneMachine({ brokers }: ClusterImage, named: readonly BrokerImage[
  * Whether stopping this broker now would take an ISR below its floor, although a running demoted replica could take the
  * broker's place.
  */
-export function* needsRelief(
+export function* needsIsrReplacement(
   { state, config, splitter }: MachineContext,
   broker: BrokerImage,
 ): Generator<readonly MetadataRecord[], boolean, void> {
   const reserves = [...state.brokers.values()].filter((other) => isActive(other) && avoidsLeadership(other))
   if (reserves.length === 0 || !isActive(broker) || avoidsLeadership(broker)) return false
-  const decider = new PartitionDecider(state, config.properties, { brokers: [{ ...broker, awaitsRelief: true }] })
+  const decider = new PartitionDecider(state, config.properties, {
+    brokers: [{ ...broker, awaitsIsrReplacement: true }],
+  })
   const isMissed = (partition: PartitionImage, id: number): boolean => {
     const directory = partition.directories[partition.replicas.indexOf(id)]
     if (directory === undefined || partition.isr.includes(id) || partition.addingReplicas.includes(id)) return false

@@ -151,7 +151,7 @@ export interface BrokerImage {
    * Whether the broker has asked to shut down, and waits for demoted replicas to take its place in ISRs. It no longer
    * counts toward the ISR floor.
    */
-  readonly awaitsRelief: boolean
+  readonly awaitsIsrReplacement: boolean
 }
 
 /** The state of a broker that is or was kept out of the write path, because it is slow or an operator asked for it. */

@@ -118,12 +118,12 @@ export function configRecord(resource: ConfigResource, name: string, value: stri
 }
 
 function brokerRecords(broker: BrokerImage): MetadataRecord[] {
-  const { id: brokerId, flushMode, demotion, awaitsRelief, ...rest } = broker
+  const { id: brokerId, flushMode, demotion, awaitsIsrReplacement, ...rest } = broker
   const records: MetadataRecord[] = [
     { name: 'registerBroker', value: { ...rest, brokerId, flushMode: flushMode === 'fsync' ? 0 : 1 } },
   ]
   if (demotion !== null) records.push({ name: 'brokerDemotion', value: { brokerId, demotion } })
-  if (awaitsRelief) records.push({ name: 'brokerAwaitsRelief', value: { brokerId } })
+  if (awaitsIsrReplacement) records.push({ name: 'brokerAwaitsIsrReplacement', value: { brokerId } })
   return records
 }
 

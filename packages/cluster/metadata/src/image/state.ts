@@ -241,8 +241,8 @@ export class ImageState implements FollowedImage {
         return this.changeBroker(record.value)
       case 'brokerDemotion':
         return this.markBroker(record.value.brokerId, { demotion: record.value.demotion as Demotion | null })
-      case 'brokerAwaitsRelief':
-        return this.markBroker(record.value.brokerId, { awaitsRelief: true })
+      case 'brokerAwaitsIsrReplacement':
+        return this.markBroker(record.value.brokerId, { awaitsIsrReplacement: true })
       case 'unregisterBroker':
         return this.unregisterBroker(record.value.brokerId)
       case 'config':
@@ -306,7 +306,7 @@ export class ImageState implements FollowedImage {
       epoch: epoch === -1 ? index : epoch,
       flushMode: flushMode === 0 ? 'fsync' : 'pagecache',
       demotion: this.brokers.get(brokerId)?.demotion ?? null,
-      awaitsRelief: false,
+      awaitsIsrReplacement: false,
     })
     this.changes?.broker(brokerId)
   }
@@ -317,7 +317,7 @@ export class ImageState implements FollowedImage {
     this.changes?.broker(brokerId)
   }
 
-  private markBroker(brokerId: number, mark: Partial<Pick<BrokerImage, 'demotion' | 'awaitsRelief'>>): void {
+  private markBroker(brokerId: number, mark: Partial<Pick<BrokerImage, 'demotion' | 'awaitsIsrReplacement'>>): void {
     const old = this.brokers.get(brokerId)
     assert(old !== undefined, `broker ${brokerId} is not registered`)
     this.brokers.set(brokerId, { ...old, ...mark })

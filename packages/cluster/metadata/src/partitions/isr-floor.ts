@@ -42,7 +42,7 @@ export function canSpare(partition: PartitionImage, id: number, context: FloorCo
   const others = partition.isr
     .filter((member) => !(isLast && partition.removingReplicas.includes(member)))
     .flatMap((member) => context.broker(member) ?? [])
-    .filter((member) => !isDemoted(member) && !member.awaitsRelief)
+    .filter((member) => !isDemoted(member) && !member.awaitsIsrReplacement)
   if (new Set(others.map(machineOf)).size < Math.max(2, context.minIsr)) return false
   const racks = new Set(others.map(({ rack }) => rack))
   return racks.size > 1 || racks.has(broker.rack)

@@ -73,7 +73,7 @@ const TABLE = [
       transactionOutcomes: 'requests for transaction outcomes',
       controllerTerms: 'recorded controller terms',
     },
-    records: ['brokerDemotion', 'brokerAwaitsRelief', 'recoverableTopic', 'controllerTerm'],
+    records: ['brokerDemotion', 'brokerAwaitsIsrReplacement', 'recoverableTopic', 'controllerTerm'],
   },
   { level: 11, version: '0.4', features: { schemaValidation: 'topics with schema validation' } },
 ] as const satisfies readonly Level[]

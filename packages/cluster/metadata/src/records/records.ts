@@ -302,10 +302,10 @@ const BrokerDemotionRecord = record({
   },
 })
 
-/** Marks a broker that is about to shut down, until it registers again. See `BrokerImage.awaitsRelief`. */
-const BrokerAwaitsReliefRecord = record({
+/** Marks a broker that is about to shut down, until it registers again. See `BrokerImage.awaitsIsrReplacement`. */
+const BrokerAwaitsIsrReplacementRecord = record({
   type: 41,
-  name: 'brokerAwaitsRelief',
+  name: 'brokerAwaitsIsrReplacement',
   versions: [0, 0],
   flexible: 0,
   fields: { brokerId: int32 },
@@ -333,7 +333,7 @@ const REGISTRY = recordRegistry([
   LogStartRecord,
   ...TABLE_RECORDS,
   BrokerDemotionRecord,
-  BrokerAwaitsReliefRecord,
+  BrokerAwaitsIsrReplacementRecord,
 ])
 
 type AnySchema = (typeof REGISTRY)['schemas'][number]

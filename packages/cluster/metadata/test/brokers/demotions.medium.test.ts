@@ -143,7 +143,7 @@ describe('a demoted broker', () => {
 })
 
 describe('the shutdown of a healthy broker', () => {
-  const STOP = { wantShutdown: true, mayAwaitRelief: true }
+  const STOP = { wantShutdown: true, mayAwaitIsrReplacement: true }
 
   test('waits until the demoted replica has taken its place', () => {
     const cluster = demoted([1, 2, 3])
@@ -151,7 +151,7 @@ describe('the shutdown of a healthy broker', () => {
     cluster.propose('t', [1, 2, 3])
     expect(cluster.heartbeat(2, STOP).shuttingDown).toBe(true)
     expect(cluster.partition('t').isr).toEqual([1, 3])
-    expect(cluster.start(2).image.brokers.get(2)?.awaitsRelief).toBe(false)
+    expect(cluster.start(2).image.brokers.get(2)?.awaitsIsrReplacement).toBe(false)
   })
 
   test('does not wait after its deadline, above the floor, or for a demoted broker that is down', () => {

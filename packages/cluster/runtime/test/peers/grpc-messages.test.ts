@@ -1,6 +1,6 @@
 import { Writable } from 'node:stream'
 import { status } from '@grpc/grpc-js'
-import { allowLoans, Draw, isRecyclable } from '@millrace/base'
+import { trackBorrows, Draw, isRecyclable } from '@millrace/base'
 import { describe, expect, test } from 'vitest'
 import { MAX_FRAME_BYTES, SeededRandom } from '../../src/index.ts'
 import { FrameQueue, HIGH_WATER_BYTES } from '../../src/peers/frame-queue.ts'
@@ -149,7 +149,7 @@ describe('FrameQueue', () => {
 
   test.each(['b', 'bb', 'sb', 'bs', 'sbsobs', 'o', ''])('borrows large parts until they are written: "%s"', (kinds) => {
     const cache = Buffer.alloc(2 ** 20, 'cached bytes')
-    const loans = allowLoans(cache.buffer)
+    const borrows = trackBorrows(cache.buffer)
     // A part is big or small and cached, or has other memory.
     const parts = Array.from(kinds, (kind, at) =>
       kind === 'o' ? Buffer.alloc(70_000, at) : cache.subarray(at, kind === 'b' ? 70_000 : 60_000),
@@ -158,10 +158,10 @@ describe('FrameQueue', () => {
     queue.useStream(stream)
     queue.sendParts(parts)
     while (stream.writableLength > 0) {
-      expect(loans.count).toBe(kinds.split('b').length - 1)
+      expect(borrows.count).toBe(kinds.split('b').length - 1)
       writeOne()
     }
-    expect([loans.count, queue.queuedBytes]).toEqual([0, 0])
+    expect([borrows.count, queue.queuedBytes]).toEqual([0, 0])
     expect(sent.join('').replaceAll(/stream |drained/g, '')).toBe(Buffer.from(encodeMessage(parts)).toString('hex'))
   })
 

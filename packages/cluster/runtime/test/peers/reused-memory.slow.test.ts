@@ -4,8 +4,8 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import type { Http2Stream } from 'node:http2'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
-import { allowLoans, Draw, RateLimitedLog, recycle } from '@millrace/base'
-import type { AcceptPeer, Lane, Listener, Loans, PeerHandler, Peers, PeerStream } from '@millrace/base'
+import { trackBorrows, Draw, RateLimitedLog, recycle } from '@millrace/base'
+import type { AcceptPeer, Lane, Listener, BorrowCount, PeerHandler, Peers, PeerStream } from '@millrace/base'
 import { TestCa } from '@millrace/test-servers'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { GrpcPeers, MemoryLogger, NodeTls, SeededRandom, SystemClock } from '../../src/index.ts'
@@ -35,7 +35,7 @@ class End implements PeerHandler {
   isClosed = false
   private readonly id: number
   private readonly kept = new Map<number, Uint8Array>()
-  private readonly lent = new Map<Buffer, Loans>()
+  private readonly lent = new Map<Buffer, BorrowCount>()
   private sent = 0
 
   constructor(id: number) {
@@ -54,7 +54,7 @@ class End implements PeerHandler {
     this.overwriteReturned()
     for (let hasRoom = true; hasRoom && this.sent < FRAMES;) {
       const frame = frameOf(this.id, this.sent++)
-      this.lent.set(frame, this.sent % 2 === 0 ? allowLoans(frame.buffer) : { count: 0 })
+      this.lent.set(frame, this.sent % 2 === 0 ? trackBorrows(frame.buffer) : { count: 0 })
       hasRoom = this.stream?.sendParts([frame.subarray(0, -3), frame.subarray(-3)]) ?? false
       this.overwriteReturned()
     }

@@ -1,4 +1,4 @@
-import { allowLoans, concatInto, type Loans, trackRetained } from '@millrace/base'
+import { trackBorrows, concatInto, type BorrowCount, trackRetained } from '@millrace/base'
 import { BATCH_HEADER_BYTES, baseOffset, batchBytes, isGap, nextOffset } from '@millrace/records'
 import type { LogSlice, ReadMemory } from '../types.ts'
 
@@ -44,7 +44,7 @@ export interface Slab {
    * Counts the readers that have borrowed the slab's bytes. Borrowing, unlike pinning, does not keep the slab in the
    * cache. The counter is a separate object, so that holding it does not keep the bytes alive.
    */
-  readonly loans: Loans
+  readonly borrows: BorrowCount
 }
 
 /** The copy of one append, contiguous in a slab. */
@@ -179,7 +179,7 @@ export class TailCache {
   private allocate(bytes: number): Slab {
     this.allocated += bytes
     const memory = Buffer.allocUnsafeSlow(bytes)
-    return { bytes: memory, used: 0, refCount: 0, loans: allowLoans(memory.buffer) }
+    return { bytes: memory, used: 0, refCount: 0, borrows: trackBorrows(memory.buffer) }
   }
 
   /** Evicts the oldest append. Returns false if the cache is empty. */
@@ -205,7 +205,7 @@ export class TailCache {
 
   private onSlabEmpty(slab: Slab): void {
     if (slab !== this.current) this.recycle(slab)
-    else if (slab.loans.count === 0) slab.used = 0
+    else if (slab.borrows.count === 0) slab.used = 0
   }
 
   /**
@@ -214,7 +214,7 @@ export class TailCache {
    */
   private recycle(slab: Slab): void {
     slab.used = 0
-    const isReusable = slab.loans.count === 0 && slab.bytes.length === this.slabBytes
+    const isReusable = slab.borrows.count === 0 && slab.bytes.length === this.slabBytes
     if (isReusable && this.allocated <= this.limitBytes) this.free.push(slab)
     else this.allocated -= slab.bytes.length
   }
@@ -276,13 +276,13 @@ export class LogTail {
    * consecutive chunks. Returns false if they must be copied instead.
    */
   private lend(from: number, parts: readonly Uint8Array[], memory: ReadMemory): boolean {
-    if (memory.addLoan === undefined) return false
+    if (memory.addBorrow === undefined) return false
     if (parts.some(({ length, buffer }) => length < buffer.byteLength * LENT_SHARE)) return false
     const first = this.findChunk(from) as number
     for (const { slab } of this.chunks.slice(first, first + parts.length)) {
-      const { loans } = slab
-      loans.count++
-      memory.addLoan(() => loans.count--)
+      const { borrows } = slab
+      borrows.count++
+      memory.addBorrow(() => borrows.count--)
     }
     return true
   }

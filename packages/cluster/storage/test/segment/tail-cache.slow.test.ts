@@ -30,28 +30,28 @@ describe('a reader that borrows from the tail cache', () => {
   /** A cache with 1,000-byte slabs, and a reader that records the memory it takes. */
   function borrower() {
     const cache = new TailCache(8000)
-    const [taken, loans]: [number[], (() => void)[]] = [[], []]
+    const [taken, borrows]: [number[], (() => void)[]] = [[], []]
     const memory = {
       take: (bytes: number) => {
         taken.push(bytes)
         return new Uint8Array(bytes)
       },
-      addLoan: (release: () => void) => void loans.push(release),
+      addBorrow: (release: () => void) => void borrows.push(release),
     }
     const tail = new LogTail(cache)
     const add = (from: number, to: number, bytes: number): void => {
       for (let at = from; at < to; at++) tail.add(batches(at, 1, bytes), at, at + 1)
     }
     const read = (from: number, below: number) => tail.read(from, 1 << 20, below, memory)?.parts ?? []
-    return { cache, tail, taken, loans, add, read }
+    return { cache, tail, taken, borrows, add, read }
   }
 
   it('gets large appends without a copy, and a copy if a small one is among them', () => {
-    const { taken, loans, add, read } = borrower()
+    const { taken, borrows, add, read } = borrower()
     add(0, 3, 600)
     add(3, 4, 240)
-    expect([offsetsOf(read(1, 3)), taken, loans.length]).toEqual([[1, 2], [], 2])
-    expect([read(2, 4).map(({ length }) => length), taken, loans.length]).toEqual([[840], [840], 2])
+    expect([offsetsOf(read(1, 3)), taken, borrows.length]).toEqual([[1, 2], [], 2])
+    expect([read(2, 4).map(({ length }) => length), taken, borrows.length]).toEqual([[840], [840], 2])
   })
 
   it('keeps its bytes while the cache goes on at its usual size', () => {
@@ -75,7 +75,7 @@ describe('a reader that borrows from the tail cache', () => {
   // A fetch reads each partition's first batch, and drops it if it does not fit into the response. Such a batch must
   // not keep its slab in memory.
   it('keeps no memory for what it has read and dropped', async () => {
-    const { loans, add, read } = borrower()
+    const { borrows, add, read } = borrower()
     add(0, 2, 600)
     const kept = read(0, 1)
     const dropped = new WeakRef(read(1, 2)[0]?.buffer as ArrayBuffer)
@@ -85,14 +85,14 @@ describe('a reader that borrows from the tail cache', () => {
     setFlagsFromString('--expose-gc')
     const collect = runInNewContext('gc') as () => void
     collect()
-    expect([offsetsOf(kept), loans.length, dropped.deref()?.byteLength]).toEqual([[0], 2, undefined])
+    expect([offsetsOf(kept), borrows.length, dropped.deref()?.byteLength]).toEqual([[0], 2, undefined])
   })
 
   it('lets the cache reuse what it has given back', () => {
-    const { loans, add, read } = borrower()
+    const { borrows, add, read } = borrower()
     add(0, 1, 600)
     const [first] = read(0, 1)
-    for (const release of loans) release()
+    for (const release of borrows) release()
     add(1, 9, 600)
     expect(read(8, 9)[0]?.buffer).toBe(first?.buffer)
   })
@@ -200,7 +200,7 @@ describe('the tail cache', () => {
     const draw = new Draw(new SimWorld(seed).random)
     const cache = new TailCache(8000)
     const logs = [0, 1].map(() => ({ tail: new LogTail(cache), end: 0 }))
-    const loans = new Set<{ view: Uint8Array; copy: Buffer; release: () => void }>()
+    const borrows = new Set<{ view: Uint8Array; copy: Buffer; release: () => void }>()
     let returned = 0
     for (let step = 0; step < 1000 * DEPTH; step++) {
       const log = draw.pick(logs)
@@ -209,17 +209,17 @@ describe('the tail cache', () => {
       tail.add(batches(from, log.end - from, draw.pick([150, 230, 400, 900])), from, log.end)
       for (const view of tail.peek(from, 1 << 20, log.end)?.parts ?? []) {
         const release = draw.chance(50) ? borrow(view) : null
-        if (release !== null) loans.add({ view, copy: Buffer.from(view), release })
+        if (release !== null) borrows.add({ view, copy: Buffer.from(view), release })
       }
       if (draw.chance(20)) log.end = draw.pick([from, log.end - 1])
       tail.truncate(log.end)
       if (draw.chance(3)) tail.evictBelow(from)
       if (draw.chance(3)) tail.clear()
-      expect([...loans].filter(({ view, copy }) => !copy.equals(view)).length, `step ${step}`).toBe(0)
+      expect([...borrows].filter(({ view, copy }) => !copy.equals(view)).length, `step ${step}`).toBe(0)
       expect(cache.allocatedBytes).toBeLessThanOrEqual(8000)
-      for (const loan of [...loans].filter(() => draw.chance(5))) {
-        loan.release()
-        loans.delete(loan)
+      for (const borrowed of [...borrows].filter(() => draw.chance(5))) {
+        borrowed.release()
+        borrows.delete(borrowed)
         returned++
       }
     }

@@ -42,7 +42,7 @@ export class StateShares {
 
   /** Returns an owner's accounts. New ones are stored only by `add`, so a refusal takes no memory. */
   find(owner: StateOwner, isReserve: boolean): AccountPath {
-    // Half of each table is kept for the reserve, or earlier clients would leave a flood and its neighbours one
+    // Half of each table is kept for the reserve, or earlier clients would leave a flood and its neighbors one
     // account.
     const usable = isReserve ? 1 : 0.5
     let parent = this.root

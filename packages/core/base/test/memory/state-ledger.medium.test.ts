@@ -61,7 +61,7 @@ const hex = (random: SeededRandom): string => (2 ** 28 + random.below(2 ** 31)).
 /** Each flood, with the client ID that the report must name. The well-behaved client is `mailer` at 10.0.0.1. */
 const FLOODS: readonly (readonly [string, string, (random: SeededRandom) => StateClaim])[] = [
   ['one client ID', 'checkout', (random) => claim('checkout', `cart-${hex(random)}`)],
-  ["its neighbour's client ID", 'mailer', (random) => claim('mailer', hex(random), '10.0.0.2')],
+  ["its neighbor's client ID", 'mailer', (random) => claim('mailer', hex(random), '10.0.0.2')],
   ['generated client IDs', 'consumer-*', (random) => claim(`consumer-${hex(random)}`, hex(random))],
   ['names without a pattern', 'checkout', (random) => claim('checkout', letters(random))],
   ['client IDs without a pattern', '*', (random) => claim(letters(random), `cart-${hex(random)}`)],
@@ -243,7 +243,7 @@ test('the report has the rate of a flood and the time until the budget is full',
 test.each([
   ['cart-*', (random: SeededRandom): string => `cart-${hex(random)}`],
   ['*', letters],
-])('a flood is reported as %s after a neighbour with the same client ID has made a claim', (names, draw) => {
+])('a flood is reported as %s after a neighbor with the same client ID has made a claim', (names, draw) => {
   const broker = new Broker()
   const random = new SeededRandom('1')
   for (let at = 0; at < 100; at++) broker.create(claim('rdkafka', draw(random)))

@@ -75,7 +75,7 @@ it('a leader that hears most brokers guards acks=1 records if it loses its follo
   expect(acknowledged.length).toBeLessThanOrEqual(20)
 })
 
-it('three neighbours among nine nodes are fenced quickly if they vanish together', async () => {
+it('three neighbors among nine nodes are fenced quickly if they vanish together', async () => {
   const cluster = await loaded([], 9)
   for (const id of [7, 8, 9]) cluster.links('cut', id)
   expect(await fencedWithin(cluster, 2_500)).toEqual([7, 8, 9])

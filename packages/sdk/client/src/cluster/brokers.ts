@@ -164,7 +164,7 @@ export class Brokers {
     this.failedAt.set(formatAddress(address), this.options.world.now())
   }
 
-  /** Lets requests borrow a pool's idle connections. Returns a function that ends the loan. */
+  /** Lets requests borrow a pool's idle connections. Returns a function that stops lending them. */
   lend(pool: ConnectionPool): () => void {
     this.lenders.add(pool)
     return () => void this.lenders.delete(pool)

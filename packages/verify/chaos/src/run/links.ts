@@ -90,8 +90,8 @@ function cutPair(nodes: readonly number[], draw: Draw): readonly Link[] {
 }
 
 /**
- * Cuts links so that each node reaches only its neighbours in a ring, and so sees a different majority. In a ring of
- * three, all nodes are neighbours, so the links are made one-way instead: each node receives only from the next node.
+ * Cuts links so that each node reaches only its neighbors in a ring, and so sees a different majority. In a ring of
+ * three, all nodes are neighbors, so the links are made one-way instead: each node receives only from the next node.
  */
 function ring(nodes: readonly number[]): readonly Link[] {
   const { length } = nodes

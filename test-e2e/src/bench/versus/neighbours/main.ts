@@ -6,7 +6,7 @@ import { benchmark } from '../../../harness/report/benchmark.ts'
 import { formatNumber } from '../../../harness/report/result.ts'
 import { percentile } from '../../../harness/report/statistics.ts'
 import { kafkaProgram } from '../systems.ts'
-import { type Neighbour, NEIGHBOURS } from './neighbours.ts'
+import { type Neighbor, NEIGHBORS } from './neighbors.ts'
 import { RECORD_BYTES, type Shape, Site } from './site.ts'
 
 const USAGE = `npm run bench -- neighbours [options]
@@ -14,18 +14,18 @@ const USAGE = `npm run bench -- neighbours [options]
 Measures the p99 of a producer of 100 small records a second beside other workloads, on a model of a cloud disk.
 Needs root on Linux, kcat, gcc, pkg-config, libfuse3-dev and e2fsprogs, and for Kafka a JDK and Maven.
 
-  --neighbours a,b      of ${Object.keys(NEIGHBOURS).join(', ')}; default all
+  --neighbours a,b      of ${Object.keys(NEIGHBORS).join(', ')}; default all
   --systems a,b         of Millrace, Kafka-fsync, Kafka, before; default the first three
   --partitions 1,6,48   the first round tries each count, and the others repeat the one with the worst p99
   --rounds 3            the rounds whose median is reported
-  --megabytes 480       the size of a neighbour's topic; compaction takes half
+  --megabytes 480       the size of a neighbor's topic; compaction takes half
   --disk 3000,125,1000  the disk's IOPS, MiB/s and latency in microseconds; default those of an AWS gp3 volume
   --readahead 128       the disk's read_ahead_kb
   --before COMMIT       the version of the system "before"; default ${LAST_RELEASE}
   --kafka 4.4.0         the version of Kafka, which is downloaded once`
 
 const bench = benchmark(USAGE, {
-  neighbours: Object.keys(NEIGHBOURS).join(),
+  neighbours: Object.keys(NEIGHBORS).join(),
   systems: 'Millrace,Kafka-fsync,Kafka',
   partitions: '1,6,48',
   rounds: '3',
@@ -47,11 +47,11 @@ const SYSTEMS = {
 } as const
 
 const systems = chosen('systems', SYSTEMS)
-const neighbours: readonly Neighbour[] = chosen('neighbours', NEIGHBOURS)
+const neighbors: readonly Neighbor[] = chosen('neighbours', NEIGHBORS)
 const records = (whole('megabytes', 10) * 1e6) / RECORD_BYTES
 const shapes = values.partitions.split(',').map((count): Shape => ({ partitions: Number(count), records }))
 const others = systems.some(({ kind }) => kind === 'Kafka') ? [`Apache Kafka ${values.kafka}`] : []
-const add = bench.record('neighbours', 'Neighbour', others)
+const add = bench.record('neighbours', 'Neighbor', others)
 let running: AsyncDisposableStack | null = null
 
 interface Measurement {
@@ -64,8 +64,8 @@ function chosen<T extends object>(option: 'neighbours' | 'systems', all: T): rea
   return some(option, Object.keys(all)).map((name) => all[name as keyof T])
 }
 
-async function measureRound(site: Site, neighbour: Neighbour, shape: Shape): Promise<Measurement> {
-  const topic = `small${neighbour.nodes.length}`
+async function measureRound(site: Site, neighbor: Neighbor, shape: Shape): Promise<Measurement> {
+  const topic = `small${neighbor.nodes.length}`
   const result = { shape, p99Ms: NaN, megabytesPerSecond: 0 }
   const timed = async (count: number, work: () => Promise<unknown>): Promise<void> => {
     await site.sync()
@@ -75,21 +75,21 @@ async function measureRound(site: Site, neighbour: Neighbour, shape: Shape): Pro
     result.megabytesPerSecond = (count * RECORD_BYTES) / 1000 / (performance.now() - startMs)
     result.p99Ms = percentile(await site.commandProducer({ name: 'stop', topic }), 99)
   }
-  await neighbour.run({ site, shape, timed })
+  await neighbor.run({ site, shape, timed })
   const label = shape.records < records ? 'warm-up' : `partitions ${shape.partitions}`
-  say(`${neighbour.title}, ${label}: ${formatNumber(result.p99Ms)} ms, ${formatNumber(result.megabytesPerSecond)} MB/s`)
+  say(`${neighbor.title}, ${label}: ${formatNumber(result.p99Ms)} ms, ${formatNumber(result.megabytesPerSecond)} MB/s`)
   return result
 }
 
 /** Returns the rounds of the partition count that delays the producer most. */
-async function measureWorst(site: Site, neighbour: Neighbour): Promise<readonly Measurement[]> {
-  await measureRound(site, neighbour, { partitions: 6, records: records / 10 })
+async function measureWorst(site: Site, neighbor: Neighbor): Promise<readonly Measurement[]> {
+  await measureRound(site, neighbor, { partitions: 6, records: records / 10 })
   const tried: Measurement[] = []
-  for (const shape of neighbour === NEIGHBOURS.nothing ? shapes.slice(0, 1) : shapes)
-    tried.push(await measureRound(site, neighbour, shape))
+  for (const shape of neighbor === NEIGHBORS.nothing ? shapes.slice(0, 1) : shapes)
+    tried.push(await measureRound(site, neighbor, shape))
   const worst = tried.reduce((a, b) => (b.p99Ms > a.p99Ms ? b : a))
   const rounds = [worst]
-  while (rounds.length < whole('rounds', 1)) rounds.push(await measureRound(site, neighbour, worst.shape))
+  while (rounds.length < whole('rounds', 1)) rounds.push(await measureRound(site, neighbor, worst.shape))
   return rounds
 }
 
@@ -98,20 +98,20 @@ async function measureSystem({ title, kind, lines }: (typeof systems)[number]): 
   const version = kind === 'before' ? values.before : undefined
   const program = kind === 'Kafka' ? kafkaProgram(values.kafka) : await millraceProgram(version)
   await using cleanup = (running = new AsyncDisposableStack())
-  const replicaSets = new Map(neighbours.map(({ nodes }) => [nodes.length, nodes]))
+  const replicaSets = new Map(neighbors.map(({ nodes }) => [nodes.length, nodes]))
   const disk = [...values.disk.split(','), values.readahead]
   const nodes = Math.max(...replicaSets.keys())
   const site = await Site.start({ program, lines, disk, nodes, records, topics: shapes.length }, cleanup)
   // Fill these topics first, so that the producer's warm-up pushes their last records out of the node's own cache.
-  if (neighbours.includes(NEIGHBOURS.replay) || nodes > 1) for (const shape of shapes) await site.uncachedTopic(shape)
+  if (neighbors.includes(NEIGHBORS.replay) || nodes > 1) for (const shape of shapes) await site.uncachedTopic(shape)
   for (const [count, replicas] of replicaSets) {
     await site.client.admin.createTopic({ name: `small${count}`, assignments: [replicas] })
     await site.commandProducer({ name: 'warm-up', topic: `small${count}` })
   }
-  for (const neighbour of neighbours)
-    for (const { p99Ms, megabytesPerSecond } of await measureWorst(site, neighbour)) {
-      add(neighbour.title, title, p99Ms, 'ms')
-      if (megabytesPerSecond > 0) add(`${neighbour.title}: its rate`, title, megabytesPerSecond, 'MB/s')
+  for (const neighbor of neighbors)
+    for (const { p99Ms, megabytesPerSecond } of await measureWorst(site, neighbor)) {
+      add(neighbor.title, title, p99Ms, 'ms')
+      if (megabytesPerSecond > 0) add(`${neighbor.title}: its rate`, title, megabytesPerSecond, 'MB/s')
     }
 }
 

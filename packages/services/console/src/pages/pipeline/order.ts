@@ -2,7 +2,7 @@ import type { Layers, Point } from './layers.ts'
 
 const SWEEPS = 6
 
-/** Orders the points of each column by the barycenter of their neighbours, to reduce crossings. */
+/** Orders the points of each column by the barycenter of their neighbors, to reduce crossings. */
 export function orderedColumns({ points, links }: Layers): readonly (readonly Point[])[] {
   const count = Math.max(0, ...points.map(({ column }) => column + 1))
   const columns = Array.from({ length: count }, (): Point[] => [])

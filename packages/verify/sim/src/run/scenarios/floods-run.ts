@@ -95,7 +95,7 @@ export class FloodsRun implements ScenarioRun {
     const { driver, cluster, schedule } = this.deps
     await driver.drive(schedule.nowUs + 1)
     await driver.waitUntil('liveness', () => whyNotConverged(cluster.nodes, []))
-    await driver.until('neighbours-progress', (done) => {
+    await driver.until('neighbors-progress', (done) => {
       work().then(done, (error: unknown) => driver.fail(asViolation(error)))
     })
     for (const node of cluster.nodes)

@@ -6,7 +6,7 @@ import { brokerConfigValue, parseInteger, type Properties } from '@millrace/sett
 const SHARE_OF_TIMEOUT = 1 / 3
 
 /** Limits how long a controlled shutdown waits for demoted replicas to rejoin the ISRs that need them. */
-export class ReliefDeadlines {
+export class ShutdownDeadlines {
   private readonly world: World
   private readonly limitUs: number
   private readonly waits = new Map<number, { readonly epoch: number; readonly untilUs: number }>()
@@ -25,7 +25,7 @@ export class ReliefDeadlines {
     let wait = this.waits.get(id)
     if (wait?.epoch !== epoch) this.waits.set(id, (wait = { epoch, untilUs: nowUs + this.limitUs }))
     if (nowUs < wait.untilUs) return true
-    if (broker.awaitsRelief)
+    if (broker.awaitsIsrReplacement)
       this.world.log.warn(
         { broker: id },
         'a broker stops before a demoted broker has caught up: some partitions may reject acks=all writes until it has',

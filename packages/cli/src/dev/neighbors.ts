@@ -39,14 +39,14 @@ function ownGateways(): readonly string[] {
 }
 
 /**
- * Lets one port serve both a container's host and its neighbours (other containers on the same network), which need
+ * Lets one port serve both a container's host and its neighbors (other containers on the same network), which need
  * different advertised addresses.
  *
- * When a neighbour connects to `port`, we hand the connection to the listener that advertises our address on the shared
+ * When a neighbor connects to `port`, we hand the connection to the listener that advertises our address on the shared
  * network. Connections through a published port stay with the main listener. We recognize those by their source: the
  * gateway, our own address, or an address outside our networks.
  */
-export function withNeighbours(
+export function withNeighbors(
   streams: ByteStreams,
   { port, spare }: { readonly port: number; readonly spare: number },
   { networks, gateways } = { networks: ownNetworks(), gateways: ownGateways() },
@@ -54,7 +54,7 @@ export function withNeighbours(
   const listeners = new Map<string, Accept>()
   const listenerFor = (remote: string): Accept | undefined => {
     const from = canonicalAddress(remote.slice(0, remote.lastIndexOf(':')))
-    const network = gateways.includes(from) ? undefined : networks.find((candidate) => isNeighbour(from, candidate))
+    const network = gateways.includes(from) ? undefined : networks.find((candidate) => isNeighbor(from, candidate))
     return network && listeners.get(network.address)
   }
   return {
@@ -66,7 +66,7 @@ export function withNeighbours(
   }
 }
 
-function isNeighbour(other: string, { address, prefixBits }: Network): boolean {
+function isNeighbor(other: string, { address, prefixBits }: Network): boolean {
   const network = new BlockList()
   network.addSubnet(address, prefixBits)
   return other !== address && network.check(other)

@@ -6,7 +6,7 @@ import { type Shape, type Site, until } from './site.ts'
 /** Kafka's brokers apply a changed topic config only some time after the controller has responded. */
 const CONFIG_DELAY_MS = 500
 
-/** One run of a neighbour. */
+/** One run of a neighbor. */
 export interface Round {
   readonly site: Site
   readonly shape: Shape
@@ -14,20 +14,20 @@ export interface Round {
   readonly timed: (records: number, work: () => Promise<unknown>) => Promise<void>
 }
 
-export interface Neighbour {
+export interface Neighbor {
   readonly title: string
   /** The nodes that it loads. The small producer's topic has a replica on each. */
   readonly nodes: readonly number[]
   run(round: Round): Promise<void>
 }
 
-export const NEIGHBOURS = {
+export const NEIGHBORS = {
   nothing: { title: 'Nothing', nodes: [1], run: ({ shape, timed }) => timed(0, () => sleep(shape.records / 160)) },
   replay: { title: 'An uncached replay', nodes: [1], run: replay },
   replica: { title: 'A replica that catches up', nodes: [1, 2], run: replica },
   load: { title: 'A bulk load', nodes: [1], run: load },
   compaction: { title: 'Compaction', nodes: [1], run: compaction },
-} satisfies Record<string, Neighbour>
+} satisfies Record<string, Neighbor>
 
 async function replay({ site, shape, timed }: Round): Promise<void> {
   const topic = await site.uncachedTopic(shape)
