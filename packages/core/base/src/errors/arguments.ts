@@ -236,13 +236,3 @@ function joinPath(path: string, name: string): string {
   const last = /^[\w$]+$/.test(name) ? name : JSON.stringify(name)
   return path === '' ? last : `${path}.${last}`
 }
-
-// Keep these old names, because released builds of `@millrace/streams` and `@millrace/registry` import them from
-// whichever version of the client is installed.
-export {
-  createChecker as checker,
-  describeValue as shown,
-  integerAtLeast as wholeFrom,
-  numberAtLeast as numberFrom,
-  recordOf as valuesOf,
-}

@@ -28,6 +28,3 @@ export function formatDecimal(unscaled: bigint, scale: number, refused: (problem
   const digits = own.padStart(scale + 1, '0')
   return `${unscaled < 0n ? '-' : ''}${digits.slice(0, -scale)}.${digits.slice(-scale)}`
 }
-
-// Keep this old name, which released builds of `@millrace/registry` import from the installed client.
-export { formatDecimal as textOf }

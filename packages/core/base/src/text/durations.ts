@@ -103,6 +103,3 @@ export function parseDuration(text: string): number {
     }, 0),
   )
 }
-
-// Keep this old name, which released builds of `@millrace/streams` import from the installed client.
-export { parseDurationLiteral as durationLiteralIn }
