@@ -1,38 +1,22 @@
-/**
- * A cache of canonical addresses. ACLs and quotas compare the same addresses repeatedly, and each parse takes
- * microseconds.
- */
-const KNOWN = new Map<string, string>()
-const MAX_KNOWN = 10_000
-/** The maximum length of an address, including a zone. */
-const MAX_LENGTH = 100
+// This package is compiled without Node or DOM types, so declare the part of `URL` that it uses.
+declare const URL: { parse(url: string): { readonly hostname: string } | null }
+
+/** Matches what may be an IPv6 address, with optional brackets and zone. */
+const IPV6 = /^\[?([\da-f:.]{2,45})(?:%[^\]]*)?\]?$/i
+const MAPPED_IPV4 = /^::ffff:(\w+):(\w+)$/
 
 /**
  * Returns an IP address in the canonical form that sockets report. For example, Java's `0:0:0:0:0:0:0:1` becomes `::1`,
  * and `::ffff:10.0.0.7` becomes `10.0.0.7`. Other text is returned unchanged.
  */
 export function canonicalAddress(text: string): string {
-  if (!text.includes(':') || text.length > MAX_LENGTH) return text
-  let plain = KNOWN.get(text)
-  if (plain !== undefined) return plain
-  plain = canonicalize(text)
-  if (KNOWN.size >= MAX_KNOWN) KNOWN.clear()
-  KNOWN.set(text, plain)
-  return plain
-}
-
-function canonicalize(text: string): string {
-  const groups = parseIpv6Groups(text.trim().toLowerCase())
-  if (groups === null) return text
-  const [sixth, high = 0, low = 0] = groups.slice(5)
-  if (sixth === 0xffff && groups.slice(0, 5).every((group) => group === 0))
-    return [high >> 8, high & 255, low >> 8, low & 255].join('.')
-  const written = groups.map((group) => group.toString(16)).join(':')
-  // Replace the longest run of zeros with `::`. On a tie, the first run wins.
-  const runs = [...written.matchAll(/\b0(:0)+\b/g)].sort((a, b) => b[0].length - a[0].length)
-  const [run] = runs
-  if (run === undefined) return written
-  return `${written.slice(0, run.index).replace(/:$/, '')}::${written.slice(run.index + run[0].length).replace(/^:/, '')}`
+  const address = text.includes(':') ? IPV6.exec(text.trim())?.[1] : undefined
+  if (address === undefined) return text
+  const canonical = URL.parse(`http://[${address}]`)?.hostname.slice(1, -1) ?? text
+  const groups = MAPPED_IPV4.exec(canonical)
+    ?.slice(1)
+    .map((group) => Number.parseInt(group, 16))
+  return groups?.flatMap((group) => [group >> 8, group & 255]).join('.') ?? canonical
 }
 
 /** Extracts the peer's IP address from `address:port` or `[address]:port`. */
@@ -44,24 +28,6 @@ export function remoteAddress(remote: string): string {
 /** Whether two texts are the same IP address, in any notation. */
 export function sameAddress(a: string, b: string): boolean {
   return a === b || canonicalAddress(a) === canonicalAddress(b)
-}
-
-/** Parses an IPv6 address into its eight groups, ignoring brackets and zone. Returns null if it is invalid. */
-function parseIpv6Groups(text: string): readonly number[] | null {
-  const address = text
-    .replace(/^\[(.*)\]$/, '$1')
-    .replace(/%.*$/, '')
-    .replace(/(\d+)\.(\d+)\.(\d+)\.(\d+)$/, (_, ...parts: readonly string[]) => {
-      const [a = 0, b = 0, c = 0, d = 0] = parts.slice(0, 4).map(Number)
-      return `${(a * 256 + b).toString(16)}:${(c * 256 + d).toString(16)}`
-    })
-  const [before = [], after, ...others] = address.split('::').map((part) => (part === '' ? [] : part.split(':')))
-  const missing = 8 - before.length - (after?.length ?? 0)
-  if (others.length > 0 || (after === undefined ? missing !== 0 : missing < 1)) return null
-  const groups = [...before, ...Array<string>(missing).fill('0'), ...(after ?? [])]
-  return groups.every((group) => /^[0-9a-f]{1,4}$/.test(group))
-    ? groups.map((group) => Number.parseInt(group, 16))
-    : null
 }
 
 /** Whether the host is a loopback address. IPv6 addresses may be in brackets, as in URLs. */

@@ -17,6 +17,8 @@ it.each([
   ['1:2', '1:2'],
   ['1::2::3', '1::2::3'],
   ['*', '*'],
+  ['::1]/x[', '::1]/x['],
+  ['::ffff:1', '::ffff:1'],
 ])('the address %s is %s', (text, expected) => {
   expect(canonicalAddress(text)).toBe(expected)
   expect(sameAddress(expected, text)).toBe(true)
