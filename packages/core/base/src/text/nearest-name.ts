@@ -18,34 +18,14 @@ export function nearestName(name: string, known: Iterable<string>, maxDistance =
  * contain thousands of wrong names.
  */
 export function bySimilarity(name: string, known: Iterable<string>): readonly string[] {
-  const typed = new Set(bigrams(name.slice(0, 100)))
-  return Array.from(known, (one) => ({ one, similarity: similarity(typed, one) }))
-    .sort((a, b) => b.similarity - a.similarity || (a.one < b.one ? -1 : 1))
-    .map(({ one }) => one)
-}
-
-/** Returns the fraction of letter pairs (bigrams) that two names have in common. */
-function similarity(typed: ReadonlySet<string>, known: string): number {
-  let pairs = BIGRAM_CACHE.get(known)
-  if (pairs === undefined) {
-    if (BIGRAM_CACHE.size >= MAX_KNOWN) BIGRAM_CACHE.clear()
-    BIGRAM_CACHE.set(known, (pairs = bigrams(known)))
-  }
-  let common = 0
-  for (const pair of pairs) if (typed.has(pair)) common++
-  return common / (typed.size + pairs.length)
-}
-
-/**
- * The capacity of the bigram cache. It fits all setting names, which are compared repeatedly, but not necessarily all
- * table names of a database.
- */
-const MAX_KNOWN = 2000
-const BIGRAM_CACHE = new Map<string, readonly string[]>()
-
-function bigrams(name: string): readonly string[] {
-  const letters = normalize(name)
-  return [...new Set(Array.from({ length: Math.max(0, letters.length - 1) }, (_, at) => letters.slice(at, at + 2)))]
+  const typed = normalize(name.slice(0, 100))
+  const pairs = [...new Set(Array.from(typed.slice(1), (_, at) => typed.slice(at, at + 2)))]
+  // The similarity is the fraction of letter pairs (bigrams) that two names have in common.
+  const similarity = (letters: string): number =>
+    pairs.filter((pair) => letters.includes(pair)).length / (pairs.length + letters.length - 1)
+  return Array.from(known, (candidate) => ({ candidate, score: similarity(normalize(candidate)) }))
+    .sort((a, b) => b.score - a.score || (a.candidate < b.candidate ? -1 : 1))
+    .map(({ candidate }) => candidate)
 }
 
 function normalize(name: string): string {
