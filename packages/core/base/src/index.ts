@@ -54,7 +54,6 @@ export {
   utf16OfText,
 } from './text/encodings.ts'
 export {
-  hasJsonNumber,
   isIntegerText,
   isJsonObject,
   isRawNumber,
@@ -62,6 +61,7 @@ export {
   type NumberReader,
   parseExactJson,
   parseJsonNumbers,
+  parseLargeNumbers,
   rawNumber,
   significantDigits,
 } from './text/exact-json.ts'

@@ -6,8 +6,6 @@ export {
   /** @deprecated This is internal to Millrace, and has moved to `@millrace/registry/internal`. */
   type AvroTypes,
   /** @deprecated This is internal to Millrace, and has moved to `@millrace/registry/internal`. */
-  parseExactly,
-  /** @deprecated This is internal to Millrace, and has moved to `@millrace/registry/internal`. */
   indexesOf,
   /** @deprecated This is internal to Millrace, and has moved to `@millrace/registry/internal`. */
   messageAt,

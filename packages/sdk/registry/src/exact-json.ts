@@ -1,16 +1,7 @@
-import { argument, errorMessage, hasJsonNumber, isUnsafeInteger, parseJsonNumbers, rawNumber } from '@millrace/base'
+import { argument, errorMessage, rawNumber } from '@millrace/base'
 import { types } from 'node:util'
 import { SchemaError } from './errors.ts'
 import { hidesContent, withoutMap } from './maps.ts'
-
-/**
- * Parses JSON, and returns integers that are too large for a number as bigints. If you have already called
- * `JSON.parse(text)`, pass its result as `value` to avoid parsing twice.
- */
-export function parseExactly(text: string, value?: unknown): unknown {
-  if (value !== undefined && !hasJsonNumber(text, 'long')) return value
-  return parseJsonNumbers(text, 'long', (source, near) => (isUnsafeInteger(source, near) ? BigInt(source) : near))
-}
 
 /** Like `JSON.stringify`, but writes bigints as JSON integers. */
 export function stringifyExactly(value: unknown): string {

@@ -1,8 +1,8 @@
-import { errorMessage } from '@millrace/base'
+import { errorMessage, isIntegerText, parseLargeNumbers } from '@millrace/base'
 import type { Ajv, ValidateFunction } from 'ajv'
 import type { FormatName } from 'ajv-formats'
 import { PayloadError, SchemaError } from './errors.ts'
-import { parseExactly, stringifyWhole } from './exact-json.ts'
+import { stringifyWhole } from './exact-json.ts'
 import { JsonDoubles } from './json-doubles.ts'
 import { knownDraft } from './json-drafts.ts'
 import type { Decoder, Encoder, SchemaLanguage } from './schema-format.ts'
@@ -190,7 +190,7 @@ function decoder<T>(validate: ValidateFunction | null): Decoder<T> {
     } catch (error) {
       if (error !== PATTERN_SKIPPED) throw error
     }
-    return parseExactly(text, value) as T
+    return parseLargeNumbers(text, (source, near) => (isIntegerText(source) ? BigInt(source) : near), value) as T
   }
 }
 

@@ -1,10 +1,10 @@
 import {
-  hasJsonNumber,
   isIntegerText,
   isRawNumber,
   isUnsafeInteger,
   type NumberReader,
   parseJsonNumbers,
+  parseLargeNumbers,
   rawNumber,
   significantDigits,
 } from '@millrace/base'
@@ -13,13 +13,13 @@ import { checkLength, checkNesting, InvalidSchema } from './limits.ts'
 /** Matches a string or a bracket. An unterminated string matches too, which keeps the running time linear. */
 const TOKEN = /"[^"\\]*(?:\\[^][^"\\]*)*"?|[[\]{}]/g
 
-/** Parses JSON. The `numbers` callback receives each number's source text, so that it can preserve precision. */
+/** Parses a schema. Large integers keep their digits, unless `numbers` chooses the value of each number. */
 export function parseJson(text: string, numbers?: NumberReader): unknown {
   checkLength(text)
   try {
     const value: unknown = JSON.parse(text)
     checkNesting(nestingDepth(text))
-    return numbers === undefined ? value : parseJsonNumbers(text, 'all', numbers)
+    return numbers === undefined ? parseLargeNumbers(text, exactInteger, value) : parseJsonNumbers(text, 'all', numbers)
   } catch (error) {
     if (error instanceof InvalidSchema) throw error
     throw new InvalidSchema(`the schema is not JSON: ${(error as Error).message}`)
@@ -28,7 +28,7 @@ export function parseJson(text: string, numbers?: NumberReader): unknown {
 
 /** Parses JSON that will be serialized again, so that large integers keep their digits. No schema limits apply. */
 export function parseToWrite(text: string): unknown {
-  return parseJsonNumbers(text, 'long', exactInteger)
+  return parseLargeNumbers(text, exactInteger)
 }
 
 /** Matches a string or a comment. Unterminated ones match too, which keeps the running time linear. */
@@ -78,12 +78,6 @@ export function sortKeys(value: unknown): unknown {
   if (typeof value !== 'object' || value === null || isRawNumber(value)) return value
   const names = Object.keys(value).sort()
   return Object.fromEntries(names.map((name) => [name, sortKeys((value as Record<string, unknown>)[name])]))
-}
-
-/** Parses JSON without rounding large integers. */
-export function parseExactJson(text: string): unknown {
-  // Most schemas have no large integers, so skip the slower exact parsing for them.
-  return hasJsonNumber(text, 'long') ? parseJson(text, exactInteger) : parseJson(text)
 }
 
 /** Converts a raw JSON number to a bigint if it is an integer, or else to a number. Other values are unchanged. */

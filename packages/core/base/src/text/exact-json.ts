@@ -26,20 +26,45 @@ const NUMBERS = {
   all: /\d/,
 }
 
-/** Whether JSON may have a number of this kind. */
-export function hasJsonNumber(text: string, kind: keyof typeof NUMBERS): boolean {
-  return NUMBERS[kind].test(text)
-}
-
 /**
  * Parses JSON, and lets `read` choose the value of each number. That is several times slower than `JSON.parse`, so it
  * is skipped for a text without a number of this `kind`. Throws like `JSON.parse`.
  */
 export function parseJsonNumbers(text: string, kind: keyof typeof NUMBERS, read: NumberReader): unknown {
-  if (!hasJsonNumber(text, kind)) return JSON.parse(text)
+  return NUMBERS[kind].test(text) ? parseWith(text, read) : JSON.parse(text)
+}
+
+/**
+ * Parses JSON, and lets `read` choose the value of each number beyond the safe integers. It looks for them in the
+ * parsed value, which is faster than searching the text. Pass `parsed` if you already have `JSON.parse(text)`.
+ */
+export function parseLargeNumbers(text: string, read: NumberReader, parsed: unknown = JSON.parse(text)): unknown {
+  if (!hasLargeNumber(parsed, 0)) return parsed
+  return parseWith(text, (source, value) => (hasLargeNumber(value, 0) ? read(source, value) : value))
+}
+
+function parseWith(text: string, read: NumberReader): unknown {
   return JSON.parse(text, (_key, value: unknown, context?: { readonly source?: string }) =>
     typeof value === 'number' ? read(context?.source ?? String(value), value) : value,
   )
+}
+
+/** A value that is nested more deeply is assumed to have a large number. */
+const MAX_SCAN_DEPTH = 64
+
+function hasLargeNumber(value: unknown, depth: number): boolean {
+  if (typeof value === 'number') return Math.abs(value) > Number.MAX_SAFE_INTEGER
+  if (typeof value !== 'object' || value === null) return false
+  if (depth > MAX_SCAN_DEPTH) return true
+  if (Array.isArray(value)) {
+    for (let at = 0; at < value.length; at++) if (hasLargeNumber(value[at], depth + 1)) return true
+    return false
+  }
+  for (const name in value) {
+    const field = (value as Record<string, unknown>)[name]
+    if (typeof field !== 'string' && hasLargeNumber(field, depth + 1)) return true
+  }
+  return false
 }
 
 /** Whether a JSON number has neither a fraction nor an exponent. */

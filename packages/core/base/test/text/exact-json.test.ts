@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { isUnsafeInteger, parseExactJson, parseJsonNumbers } from '../../src/index.ts'
+import { isUnsafeInteger, parseExactJson, parseJsonNumbers, parseLargeNumbers } from '../../src/index.ts'
 
 const WHOLE = ['0', '7', '120', '999999999999999', '9007199254740991', '9007199254740993', '1'.padEnd(30, '0')]
 const FRACTIONS = ['', '.0', '.5', '.50', '.000001', '.0000001', '.00000010', '.123456789012345678']
@@ -17,8 +17,11 @@ it('writes each number as it was read, wherever it stands', () => {
 
 it('finds each integer that a double would round', () => {
   const read = (source: string, value: number) => (isUnsafeInteger(source, value) ? BigInt(source) : value)
-  for (const number of NUMBERS)
-    expect(parseJsonNumbers(`[${number}]`, 'long', read)).toEqual([read(number, Number(number))])
+  for (const number of NUMBERS) {
+    const exact = read(number, Number(number))
+    expect(parseJsonNumbers(`[${number}]`, 'long', read)).toEqual([exact])
+    expect(parseLargeNumbers(`{"a":[1.5,${number}]}`, read)).toEqual({ a: [1.5, exact] })
+  }
 })
 
 it('returns undefined for invalid JSON', () => {

@@ -1,23 +1,16 @@
 // JSON that changes no value silently. Ordinary values take the native functions. A replacer or reviver is several
 // times slower, so it runs only after a quick scan has found something unusual.
+import { isIntegerText, rawNumber } from '@millrace/base'
 
 /** Values that are nested more deeply take the slow path, which also reports cycles. */
 const MAX_SCAN_DEPTH = 64
 const LOSSY_HINT = 'Convert it first, or accept the loss with json({ lossy: true }).'
-
-const { rawJSON } = JSON as unknown as { rawJSON: (text: string) => unknown }
 
 /** Like `JSON.stringify`, but writes a bigint as an integer, and throws `TypeError` for a value that would be lost. */
 export function stringifyExactly(value: unknown): string {
   const text = isOrdinary(value, 0) ? JSON.stringify(value) : JSON.stringify(value, replace)
   if (text === undefined) throw new TypeError('JSON cannot represent undefined. Use null for a tombstone.')
   return text
-}
-
-/** Like `JSON.parse`, but returns a bigint for an integer whose digits a number would change. */
-export function parseExactly(text: string): unknown {
-  const value: unknown = JSON.parse(text)
-  return hasLargeNumber(value, 0) ? JSON.parse(text, revive) : value
 }
 
 function isOrdinary(value: unknown, depth: number): boolean {
@@ -42,7 +35,7 @@ function isOrdinary(value: unknown, depth: number): boolean {
 
 /** Receives each value after its `toJSON`, if it has one. */
 function replace(this: Readonly<Record<string, unknown>>, key: string, value: unknown): unknown {
-  if (typeof value === 'bigint') return rawJSON(String(value))
+  if (typeof value === 'bigint') return rawNumber(value)
   const lost = value === null && this[key] instanceof Date ? 'an invalid Date' : lostValue(value, Array.isArray(this))
   if (lost === null) return value
   throw new TypeError(`JSON cannot represent ${lost}${key === '' ? '' : ` in "${key}"`}. ${LOSSY_HINT}`)
@@ -67,26 +60,10 @@ function builtInType(value: object): string | null {
   return tag === '[object Object]' ? null : (OPAQUE_TYPE.exec(tag)?.[1] ?? null)
 }
 
-function hasLargeNumber(value: unknown, depth: number): boolean {
-  if (typeof value === 'number') return Math.abs(value) > Number.MAX_SAFE_INTEGER
-  if (typeof value !== 'object' || value === null) return false
-  if (depth > MAX_SCAN_DEPTH) return true
-  if (Array.isArray(value)) {
-    for (let at = 0; at < value.length; at++) if (hasLargeNumber(value[at], depth + 1)) return true
-    return false
-  }
-  for (const name in value) {
-    const field = (value as Record<string, unknown>)[name]
-    if (typeof field !== 'string' && hasLargeNumber(field, depth + 1)) return true
-  }
-  return false
-}
-
-function revive(_key: string, value: unknown, context?: { readonly source?: string }): unknown {
-  if (typeof value !== 'number' || Math.abs(value) <= Number.MAX_SAFE_INTEGER) return value
-  const source = context?.source ?? ''
+/** Reads a number beyond the safe integers. An integer whose digits a number would change becomes a bigint. */
+export function readLargeNumber(source: string, value: number): number | bigint {
   // An integer stays a number only if that number has the same value and prints the same digits, as 1e20 does.
-  if (/^-?\d+$/.test(source))
+  if (isIntegerText(source))
     return String(value) === source && BigInt(value) === BigInt(source) ? value : BigInt(source)
   if (Number.isFinite(value)) return value
   throw new RangeError(`The number ${source.slice(0, 40)} is too large. json({ lossy: true }) reads it as ${value}.`)

@@ -1,4 +1,4 @@
-import { allReferences, parseExactJson } from '@millrace/schema-model'
+import { allReferences, parseJson } from '@millrace/schema-model'
 import { InvalidSchema, type ResolvedReference } from '../parsed-schema.ts'
 
 /** The location of a subschema within a JSON Schema document. */
@@ -28,7 +28,7 @@ export class Documents {
     const main = { root: schema, uri: absolute(idOf(schema) ?? '', NOWHERE) }
     this.root = { schema, document: main, base: main.uri }
     for (const { name, schema: text } of allReferences(references)) {
-      const root = parseExactJson(text)
+      const root = parseJson(text)
       const uri = absolute(name, main.uri)
       const document = { root, uri: absolute(idOf(root) ?? '', uri) }
       for (const key of [name, absolute(name, NOWHERE), uri, document.uri])

@@ -1,4 +1,4 @@
-import { compactJson, normalizedJson, parseExactJson, sortedJson } from '@millrace/schema-model'
+import { compactJson, normalizedJson, parseJson, sortedJson } from '@millrace/schema-model'
 import type { Incompatibility, Language, ParsedSchema, ResolvedReference } from '../parsed-schema.ts'
 import { checkReferences, PartBuilder, type Interpretation } from './build.ts'
 import { jsonProblems } from './compatibility.ts'
@@ -13,7 +13,7 @@ class JsonSchema implements ParsedSchema {
   private readonly part: Part
 
   constructor(text: string, references: readonly ResolvedReference[]) {
-    const schema = parseExactJson(text)
+    const schema = parseJson(text)
     this.canonical = compactJson(text)
     const { title, properties } = (schema ?? {}) as { readonly title?: unknown; readonly properties?: unknown }
     this.name = typeof title === 'string' ? title : null
@@ -32,7 +32,7 @@ class JsonSchema implements ParsedSchema {
    * normalization.
    */
   legacyText(): string {
-    return sortedJson(parseExactJson(this.canonical))
+    return sortedJson(parseJson(this.canonical))
   }
 
   problems(writer: ParsedSchema): readonly Incompatibility[] {
