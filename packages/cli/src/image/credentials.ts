@@ -3,7 +3,7 @@ import type { Draft } from './draft.ts'
 const SECRETS = '/etc/kafka/secrets'
 const LOGIN_MODULE = 'org.apache.kafka.common.security.plain.PlainLoginModule required'
 /** Matches a quoted string, which is captured, or a comment in a JAAS file. */
-const STRING_OR_COMMENT = /("(?:\\.|[^"\\])*")|\/\/[^\n]*|\/\*[^]*?\*\//g
+const STRING_OR_COMMENT = /("(?:\\.|[^"\\])*")|\/\/[^\r\n]*|\/\*[^]*?\*\//g
 const SECTION = /([\w.-]+)\s*\{((?:"(?:\\.|[^"\\])*"|[^"}])*)\}/g
 const PLAIN_MODULE = /[\w.]*PlainLoginModule\s(?:"(?:\\.|[^"\\])*"|[^";])*;/
 

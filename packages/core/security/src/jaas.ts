@@ -7,7 +7,7 @@ export interface LoginModule {
 
 const FLAGS = new Set(['required', 'requisite', 'sufficient', 'optional'])
 /** Matches one token: a comment, a quoted string, `=`, `;` or a word. */
-const TOKEN = /\s*(?:\/\/[^\n]*\n|\/\*.*?\*\/|(["'])((?:\\.|(?!\1)[^\\])*)\1|([=;])|([^\s=;"'][^\s=;"]*))/sy
+const TOKEN = /\s*(?:\/\/[^\r\n]*[\r\n]|\/\*.*?\*\/|(["'])((?:\\.|(?!\1)[^\\])*)\1|([=;])|([^\s=;"'][^\s=;"]*))/sy
 
 type Token = { readonly text: string; readonly kind: 'word' | 'quoted' | 'sign' }
 

@@ -15,6 +15,12 @@ test('a login module is read with its options, quoted or not', () => {
   })
 })
 
+test.each(['\n', '\r\n', '\r'])('a comment ends at the line end %j', (end) =>
+  expect(parseJaas(`a.PlainLoginModule required // users${end}user_ann="1"\n;`)).toMatchObject({
+    options: new Map([['user_ann', '1']]),
+  }),
+)
+
 test('single quotation marks enclose a value like double ones', () => {
   const text = String.raw`a.PlainLoginModule required username='ann' password='say "hi"; it\'s' user_bob="'" user_eve=it's;`
   expect(parseJaas(text)).toMatchObject({

@@ -32,7 +32,7 @@ export function parseToWrite(text: string): unknown {
 }
 
 /** Matches a string or a comment. Unterminated ones match too, which keeps the running time linear. */
-const TEXT_OR_COMMENT = /"[^"\\]*(?:\\[^][^"\\]*)*"?|\/\*(?:[^]*?\*\/|[^]*)|\/\/[^\n]*/g
+const TEXT_OR_COMMENT = /"[^"\\]*(?:\\[^][^"\\]*)*"?|\/\*(?:[^]*?\*\/|[^]*)|\/\/[^\r\n]*/g
 
 /** Strips comments, which Avro for Java allows in schemas. Many files start with a licence comment. */
 export function withoutComments(text: string): string {

@@ -2,7 +2,9 @@ import { InvalidSchema } from '../limits.ts'
 import type { Option, OptionValue } from './syntax.ts'
 
 const TOKEN =
-  /(\s+|\/\/[^\n]*|\/\*[^]*?\*\/)|([A-Za-z_][\w.]*|\.[A-Za-z_][\w.]*)|((?:\d[\w.]*(?:(?<=[eE])[+-]\d+)?|\.\d[\w]*(?:(?<=[eE])[+-]\d+)?))|"([^"\\\n]*(?:\\[^][^"\\\n]*)*)"|'([^'\\\n]*(?:\\[^][^'\\\n]*)*)'|([{}[\]()<>=;,:+\-/])/y
+  /(\s+|\/\/[^\r\n]*|\/\*[^]*?\*\/)|([A-Za-z_][\w.]*|\.[A-Za-z_][\w.]*)|((?:\d[\w.]*(?:(?<=[eE])[+-]\d+)?|\.\d[\w]*(?:(?<=[eE])[+-]\d+)?))|"([^"\\\n]*(?:\\[^][^"\\\n]*)*)"|'([^'\\\n]*(?:\\[^][^'\\\n]*)*)'|([{}[\]()<>=;,:+\-/])/y
+
+const LINE_END = /\r\n?|\n/
 
 interface Token {
   readonly kind: 'word' | 'number' | 'text' | 'symbol' | 'end'
@@ -102,9 +104,8 @@ export class Tokens {
   }
 
   error(expected: string): InvalidSchema {
-    const before = this.source.slice(0, this.next.at)
-    const line = before.split('\n').length
-    const column = before.length - before.lastIndexOf('\n')
+    const lines = this.source.slice(0, this.next.at).split(LINE_END)
+    const [line, column] = [lines.length, (lines.at(-1) as string).length + 1]
     const found = this.isEnd ? 'the end' : JSON.stringify(this.next.text.slice(0, 50))
     return new InvalidSchema(`line ${line}, column ${column} of the .proto file: expected ${expected}, found ${found}`)
   }
@@ -128,7 +129,7 @@ export class Tokens {
         return { ...tokenContent(found), at, comment: comments.join('\n'), trailing: trailing.join('\n') }
       }
       if (ignored.startsWith('/')) (isSameLine ? trailing : comments).push(commentText(ignored))
-      else if (ignored.includes('\n')) isSameLine = false
+      else if (LINE_END.test(ignored)) isSameLine = false
     }
     this.lengthOfNext = 0
     return { kind: 'end', text: '', at, comment: '', trailing: trailing.join('\n') }
@@ -151,7 +152,7 @@ function tokenContent([, , word, number, double, single, symbol]: RegExpExecArra
 
 function commentText(comment: string): string {
   if (comment.startsWith('//')) return comment.slice(2).trim()
-  const lines = comment.slice(2, -2).split('\n')
+  const lines = comment.slice(2, -2).split(LINE_END)
   return lines
     .map((line) => line.replace(/^\s*\*+/, '').trim())
     .join('\n')
