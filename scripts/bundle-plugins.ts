@@ -7,7 +7,14 @@ import type { Plugin } from 'rolldown'
  * bundlers such as esbuild cannot inline. The gRPC packages are listed because they are large and needed only for
  * traffic between nodes.
  */
-const LAZY: ReadonlySet<string> = new Set(['@grpc/grpc-js', '@grpc/proto-loader', 'classic-level', 'level', 'lz4-napi'])
+const LAZY: ReadonlySet<string> = new Set([
+  '@grpc/grpc-js',
+  '@grpc/proto-loader',
+  '@node-rs/crc32',
+  'classic-level',
+  'level',
+  'lz4-napi',
+])
 const PREFIX = '\0lazy:'
 
 /**

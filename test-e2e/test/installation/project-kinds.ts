@@ -115,7 +115,10 @@ export function testProjectKinds(paths: Installed): void {
     const empty = join(dirname(directory), 'bundles')
     const options = ['--bundle', '--platform=node', `--format=${format}`, `--outfile=${join(empty, name)}`]
     expect(await run(join(paths.tools, '.bin', 'esbuild'), ['bundled.mjs', ...options, '--log-level=warning'])).toBe('')
-    expect(await run(process.execPath, [name], empty)).toBe(`${NEWEST}\n`)
+    const [result, warning, ...rest] = (await run(process.execPath, [name], empty)).trimEnd().split('\n')
+    expect(result).toBe(NEWEST)
+    expect(warning).toMatch(/Checksums take .*"npm install @node-rs\/crc32"/)
+    expect(rest).toEqual([expect.stringContaining('--trace-warnings')])
   })
 
   it('runs on Bun', async () => {

@@ -1,28 +1,16 @@
-import { readFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
+// The package is pinned to 1.10.7, because 1.10.8 is three to five times slower on x64. The pinned one needs SSE4.2.
+import { crc32c as nativeCrc32c } from '@node-rs/crc32'
 
-type Checksum = (bytes: Uint8Array, before?: number) => number
-
-/** The CRC implementation. It is chosen on first use, because a bundled program may run without the native package. */
-let checksum: Checksum = (bytes, before) => {
-  checksum = nativeCrc32c() ?? portableCrc32c
-  return checksum(bytes, before)
-}
-
-/**
- * The package is pinned to 1.10.7, because 1.10.8 is three to five times slower on x64. Loading 1.10.7 crashes the
- * process with SIGILL if the CPU lacks SSE4.2, as QEMU's default model does.
- */
-function nativeCrc32c(): Checksum | null {
+/** The first call decides, because a published package loads native code on first use, and a bundle may lack it. */
+let checksum = (bytes: Uint8Array, before?: number): number => {
   try {
-    const mayLackSse = process.platform === 'linux' && process.arch === 'x64'
-    if (mayLackSse && !readFileSync('/proc/cpuinfo', 'latin1').includes('sse4_2')) return null
-    // The packaging finds the dependency by the name of this function.
-    const lazyPackage = createRequire(import.meta.url)
-    return (lazyPackage('@node-rs/crc32') as { crc32c: Checksum }).crc32c
-  } catch {
-    return null
+    nativeCrc32c('')
+    checksum = nativeCrc32c
+  } catch (error) {
+    process.emitWarning(`Checksums take 10 to 50 times longer. ${(error as Error).message}`, 'MillraceWarning')
+    checksum = portableCrc32c
   }
+  return checksum(bytes, before)
 }
 
 const POLYNOMIAL = 0x82f63b78
@@ -31,7 +19,7 @@ const BITS = 8
 const SHORT_BYTES = 192
 let table: Uint32Array | null = null
 
-/** CRC-32C in pure JavaScript, several times slower than the native version. */
+/** CRC-32C in pure JavaScript. */
 export function portableCrc32c(bytes: Uint8Array, before = 0, from = 0, to: number = bytes.length): number {
   table ??= Uint32Array.from({ length: 2 ** BITS }, (_, byte) => {
     let rest = byte

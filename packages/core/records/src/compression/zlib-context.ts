@@ -1,8 +1,8 @@
 // Decompresses with reusable zlib contexts. Node's public functions create a stream, a native context and an output
 // buffer for each call, which costs more than decompressing a typical batch.
 //
-// This module uses a stream's undocumented handle, the only way to write into the caller's memory. If the handle is
-// missing, callers fall back to the public functions.
+// This module uses a stream's undocumented handle, the only way to write into the caller's memory. With batches of
+// 16 KiB, the public functions take four times the CPU time.
 import type { Transform } from 'node:stream'
 import { constants, createGunzip, createZstdDecompress, type Gunzip, type ZlibReset } from 'node:zlib'
 import type { Arena } from './arena.ts'
@@ -11,7 +11,7 @@ import { isOneZstdFrame, windowBytes } from './zstd-frames.ts'
 type Range = [bytes: Uint8Array, at: number, length: number]
 
 interface Handle {
-  writeSync?(...args: [flush: number, ...input: Range, ...output: Range]): void
+  writeSync(...args: [flush: number, ...input: Range, ...output: Range]): void
 }
 
 /**
@@ -31,9 +31,8 @@ class ZlibContext<Stream extends Transform> {
   inflate(bytes: Uint8Array, into: Uint8Array, limit: number): number | null {
     // Ignore the `error` event, which arrives too late. Errors are detected below through `stream.destroyed`.
     const stream = (this.stream ??= this.create().on('error', () => undefined))
-    const handle = Reflect.get(stream, '_handle') as Handle | undefined
-    const state: unknown = Reflect.get(stream, '_writeState')
-    if (handle?.writeSync === undefined || !(state instanceof Uint32Array)) return null
+    const handle = Reflect.get(stream, '_handle') as Handle
+    const state = Reflect.get(stream, '_writeState') as Uint32Array
     handle.writeSync(this.finish, bytes, 0, bytes.length, into, 0, limit)
     const outputLeft = state[0] as number
     const inputLeft = state[1] as number
