@@ -52,10 +52,10 @@ const COMMAND_LINE = 'cli'
  */
 const KAFKAJS = 'kafkajs'
 /**
- * A dependency that is available only as an ES module. The CommonJS build must bundle it, because the loaders that use
- * that build cannot `require` ES modules.
+ * The dependencies that are available only as ES modules, with their own. The CommonJS build must bundle them, because
+ * the loaders that use that build cannot `require` ES modules.
  */
-const ONLY_MODULE = 'jose'
+const ONLY_MODULES = ['jose', 'p-queue', 'p-timeout', 'eventemitter3']
 
 /**
  * The workspace packages that are imported from a dependency instead of being bundled. Maps each package's directory
@@ -253,7 +253,7 @@ export class PackageBuilder {
   private async bundle(input: Input, provided: Provided, options: OutputOptions): Promise<OutputChunk[]> {
     const isCommonJs = options.format === 'cjs'
     const resolveId = (specifier: string) =>
-      isCommonJs && specifier === ONLY_MODULE ? null : this.resolve(specifier, provided)
+      isCommonJs && ONLY_MODULES.includes(specifier) ? null : this.resolve(specifier, provided)
     const bundle = await rolldown({
       input,
       cwd: this.root,

@@ -1,4 +1,5 @@
 import { rawNumber } from '@millrace/base'
+import { stringify } from 'csv-stringify/sync'
 import type { SqlValue } from '../engine/messages.ts'
 import type { QueryRow } from './query.ts'
 
@@ -41,7 +42,11 @@ function isJson(text: string): boolean {
  */
 export function csvRows(titles: readonly string[] | null, rows: readonly QueryRow[]): string {
   const lines = [...(titles === null ? [] : [titles]), ...rows]
-  return lines.map((row) => `${row.map((value) => csvCell(value)).join()}\n`).join('')
+  // Quote semicolons and tabs too, because spreadsheets split on them in some locales.
+  return stringify(
+    lines.map((row) => row.map(csvCell)),
+    { quoted_match: /[;\t\r]/ },
+  )
 }
 
 /**
@@ -57,9 +62,7 @@ const NEGATIVE_NUMBER = /^-\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i
 
 function csvCell(value: SqlValue): string {
   const plain = sqlText(value)
-  const text = typeof value === 'string' && FORMULA.test(plain) && !NEGATIVE_NUMBER.test(plain) ? `'${plain}` : plain
-  // Quote semicolons and tabs too, because spreadsheets split on them in some locales.
-  return /[",;\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text
+  return typeof value === 'string' && FORMULA.test(plain) && !NEGATIVE_NUMBER.test(plain) ? `'${plain}` : plain
 }
 
 /** A value as plain text; null is empty. */

@@ -1,8 +1,8 @@
 import { BUDGETS, MillraceError, sizeText } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { estimateQuery, type QueryResult, type RecordDecoder, runQuery, type ScanStats } from '@millrace/query'
+import PQueue from 'p-queue'
 import { type Failure, toProblem } from '../failures.ts'
-import { Semaphore } from '../jobs/semaphore.ts'
 import type { Job } from '../jobs/visitor-jobs.ts'
 
 /** Limits the result size, because the console keeps rows in memory and nobody reads more on a page. */
@@ -10,7 +10,7 @@ const MAX_ROWS = 10_000
 const MAX_MS = 120_000
 
 /** Limits concurrent queries, because each runs in its own process with a copy of its records. */
-const semaphore = new Semaphore(() => BUDGETS.parallelQueries)
+const queue = new PQueue()
 
 interface QueryJobOptions {
   readonly client: Client
@@ -53,7 +53,8 @@ export class QueryJob implements Job {
 
   private async run(options: QueryJobOptions): Promise<void> {
     try {
-      this.result = await semaphore.run(this.stopping.signal, () => this.execute(options))
+      queue.concurrency = BUDGETS.parallelQueries
+      this.result = await queue.add(() => this.execute(options), { signal: this.stopping.signal })
     } catch (error) {
       this.problem = toProblem(error)
     }

@@ -1,8 +1,8 @@
 import { BUDGETS, pluralize, html, type Markup, momentText, sizeText } from '@millrace/base'
 import { estimateQuery, jsonValue, RecordDecoder } from '@millrace/query'
+import PQueue from 'p-queue'
 import { randomUUID } from 'node:crypto'
 import { isFailure } from '../failures.ts'
-import { Semaphore } from '../jobs/semaphore.ts'
 import { VisitorJobs } from '../jobs/visitor-jobs.ts'
 import {
   buildUrl,
@@ -42,9 +42,9 @@ const queries = new VisitorJobs<QueryJob>({
 
 /**
  * Limits how many query estimates run concurrently. An estimate's process is small and short-lived, so estimates use a
- * separate semaphore instead of waiting behind queries.
+ * separate queue instead of waiting behind queries.
  */
-const estimating = new Semaphore(() => BUDGETS.parallelQueries)
+const estimating = new PQueue()
 
 /**
  * The page for SQL queries over topics. Opening a query's URL only shows the statement and its estimated cost. The
@@ -125,12 +125,15 @@ function findTopic({ query, snapshot }: PageRequest, sql: string): string | null
 async function estimateText(request: PageRequest, sql: string): Promise<Markup> {
   try {
     const { visitor, signal } = request
-    const estimates = await estimating.run(signal, () =>
-      estimateQuery(visitor.client, sql, {
-        signal,
-        bytesOf: (topic) => bytesOf(request, topic),
-        maxMemoryBytes: BUDGETS.queryMemoryBytes,
-      }),
+    estimating.concurrency = BUDGETS.parallelQueries
+    const estimates = await estimating.add(
+      () =>
+        estimateQuery(visitor.client, sql, {
+          signal,
+          bytesOf: (topic) => bytesOf(request, topic),
+          maxMemoryBytes: BUDGETS.queryMemoryBytes,
+        }),
+      { signal },
     )
     if (estimates.length === 0) return html`<p class="soft below">Reads no topic.</p>`
     const parts = estimates.map(({ topic, records, ofRecords, bytes }) => {
