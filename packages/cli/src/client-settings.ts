@@ -1,6 +1,6 @@
-import { MillraceError, nearestName, parseProperties, variableValue } from '@millrace/base'
+import { MillraceError, nearestName, variableValue } from '@millrace/base'
 import { type ClientConfig, clientConfig } from '@millrace/client'
-import { readText } from './text-encoding.ts'
+import { readProperties } from './text-files.ts'
 
 /**
  * The command-line options for connecting to a cluster. None takes a secret, because other users of the machine can see
@@ -35,7 +35,8 @@ export async function connectionSettings({ bootstrap, commandConfig }: Connectio
 
 /** The settings in the file, overridden by the environment. */
 export function givenSettings(commandConfig: string | undefined): Readonly<Record<string, string>> {
-  return { ...fileSettings(commandConfig), ...variables(process.env) }
+  const file = commandConfig === undefined ? [] : readProperties(commandConfig, '--command-config')
+  return { ...Object.fromEntries(file.map(({ key, value }) => [key, value])), ...variables(process.env) }
 }
 
 /**
@@ -49,17 +50,6 @@ function checkOtherNames(keys: readonly string[], commandConfig = 'the environme
   throw new MillraceError('CONFIG_INVALID', `${commandConfig}: ${other} is not a setting of a properties file`, {
     fix: 'Set bootstrap.servers=host:port, or specify the brokers with --bootstrap.',
   })
-}
-
-function fileSettings(path: string | undefined): Readonly<Record<string, string>> {
-  if (path === undefined) return {}
-  try {
-    return Object.fromEntries(parseProperties(readText(path)).map(({ key, value }) => [key, value]))
-  } catch (error) {
-    throw new MillraceError('CONFIG_INVALID', `${path} cannot be read: ${(error as Error).message}`, {
-      fix: 'Specify a properties file with --command-config, such as client.properties.',
-    })
-  }
 }
 
 function variables(environment: NodeJS.ProcessEnv): Readonly<Record<string, string>> {

@@ -41,8 +41,8 @@ const TOO_LONG = new MillraceError('REQUEST_REFUSED', 'the line is longer than 1
 })
 
 export interface LineProducerOptions {
-  /** Converts a line to a record. `number` is 1-based. If it throws, only this line fails. */
-  readonly record: (line: Buffer, number: number) => ProducerRecord
+  /** Converts a line to a record, or to null if it is blank. `number` is 1-based. An error fails only this line. */
+  readonly record: (line: Buffer, number: number) => ProducerRecord | null
   /** Prints a line of JSON for each record. */
   readonly json: boolean
   /** Called when a failure has stopped the sending. */
@@ -79,9 +79,10 @@ export class LineProducer {
 
   /** Sends the lines, and resolves when ready for more. After `stop`, lines are counted but not sent. */
   async add({ first, lines }: LineChunk): Promise<void> {
-    const entries = lines.flatMap((line, at): readonly Entry[] =>
-      line?.length === 0 ? [] : [{ line: first + at, record: this.record(line, first + at) }],
-    )
+    const entries = lines.flatMap((line, at): readonly Entry[] => {
+      const record = line?.length === 0 ? null : this.record(line, first + at)
+      return record === null ? [] : [{ line: first + at, record }]
+    })
     this.linesRead = first + lines.length - 1
     if (this.stopping) return this.skip(entries)
     const bytes = entries.reduce((sum, { record }) => sum + estimateSize(record), 0)
@@ -98,7 +99,7 @@ export class LineProducer {
       await new Promise<void>((resolve) => (this.onCapacity = resolve))
   }
 
-  private record(line: Buffer | null, number: number): ProducerRecord | Error {
+  private record(line: Buffer | null, number: number): ProducerRecord | Error | null {
     if (line === null) return TOO_LONG
     try {
       return this.options.record(line, number)

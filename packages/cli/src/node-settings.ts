@@ -17,7 +17,7 @@ import { isExampleFile } from './image/example-cluster.ts'
 import { translate } from './image/translation.ts'
 import { exposedSecrets } from './secrets.ts'
 import { parseOverrides } from './setting-units.ts'
-import { encodingWarning } from './text-encoding.ts'
+import { propertiesText, unreadableProperties } from './text-files.ts'
 
 /** The command-line sources of a node's settings. Settings also come from environment variables. */
 export interface SettingsOptions {
@@ -37,7 +37,7 @@ export interface NodeSettings extends ReadConfig {
 
 /** Reads the settings of a node. Precedence: flags, then environment variables, then the file. */
 export function nodeSettings({ config, override }: SettingsOptions): NodeSettings {
-  const file = config === undefined ? { settings: [], warning: null } : inFile(config)
+  const file = config === undefined ? { settings: [], warnings: [] } : inFile(config)
   const { settings, ignored } = environmentSettings(process.env)
   const flags = parseOverrides(override)
   const image = isExampleFile(file.settings) ? translate(ownContainer(), flags) : null
@@ -53,11 +53,7 @@ export function nodeSettings({ config, override }: SettingsOptions): NodeSetting
     ...read,
     config: problems.length === 0 ? read.config : null,
     problems,
-    warnings: [
-      ...read.warnings,
-      ...(image?.warnings ?? []),
-      ...[file.warning, exposed].filter((warning) => warning !== null),
-    ],
+    warnings: [...read.warnings, ...(image?.warnings ?? []), ...file.warnings, ...(exposed === null ? [] : [exposed])],
     ignoredVariables: ignored.filter((text) => !image?.applied.has(text.replace(/:.*/s, ''))),
     replacesKafka: image !== null,
     hasKafkaDefaults: image?.inherits === false,
@@ -96,19 +92,15 @@ export function invalidSettings(
   )
 }
 
-function inFile(path: string): { readonly settings: readonly Property[]; readonly warning: string | null } {
+function inFile(path: string): { readonly settings: readonly Property[]; readonly warnings: readonly string[] } {
   try {
     const file = readFileSync(path)
-    const settings = withUsedDirectories(parseProperties(file), file)
-    return {
-      settings: settings.map((setting) => ({ ...setting, origin: `${path}:${setting.line}` })),
-      warning: encodingWarning(path, file),
-    }
+    const warnings: string[] = []
+    const text = propertiesText(path, file, (warning) => warnings.push(warning))
+    const settings = withUsedDirectories(parseProperties(text), file)
+    return { settings: settings.map((setting) => ({ ...setting, origin: `${path}:${setting.line}` })), warnings }
   } catch (error) {
-    throw new MillraceError('CONFIG_INVALID', `${path} cannot be read: ${(error as Error).message}`, {
-      cause: error,
-      fix: 'Specify a properties file with --config.',
-    })
+    throw unreadableProperties(path, '--config', error)
   }
 }
 

@@ -4,7 +4,7 @@ import { createInterface } from 'node:readline/promises'
 import { Writable } from 'node:stream'
 import { commandProcess } from './command-process.ts'
 import { UsageError } from './failure.ts'
-import { readText } from './text-encoding.ts'
+import { readText } from './text-files.ts'
 
 /**
  * Reads a new password from a file, a terminal (prompting twice) or standard input. Passwords are never taken as
@@ -22,15 +22,23 @@ export function existingPassword(user: string, file: string | undefined): Promis
 async function readPassword(file: string | undefined, prompt: () => Promise<string>): Promise<string> {
   const password =
     file !== undefined
-      ? firstLine(readText(file))
+      ? firstLine(readText(file, 'Name a file that has the password in its first line.'))
       : commandProcess().stdin.isTTY
         ? await prompt()
-        : firstLine(decodeText(await buffer(commandProcess().stdin)))
+        : firstLine(decodePassword(await buffer(commandProcess().stdin)))
   if (password !== '') return password
   throw new UsageError(
     'The password is empty.',
     'Give it at the prompt, with --password-file FILE, or on standard input.',
   )
+}
+
+function decodePassword(bytes: Uint8Array): string {
+  try {
+    return decodeText(bytes)
+  } catch (error) {
+    throw new UsageError(`The password cannot be read: ${(error as Error).message}.`, 'Give it in UTF-8.')
+  }
 }
 
 function firstLine(text: string): string {

@@ -1,11 +1,11 @@
 // Reads the input files of `millrace chaos service`.
-import { errorMessage, isJsonObject, parseExactJson } from '@millrace/base'
+import { errorMessage, isJsonObject, parseExactJson, textLines } from '@millrace/base'
 import type { TestRecord } from '@millrace/testing'
 import { expandHome } from './command-line/program.ts'
 import { UsageError } from './failure.ts'
 import { separatorBytes } from './key-separator.ts'
 import { note } from './output.ts'
-import { readText } from './text-encoding.ts'
+import { readText } from './text-files.ts'
 
 export interface InputOptions {
   readonly inputFormat?: 'values' | 'records'
@@ -82,13 +82,9 @@ function checkUniform(path: string, lines: readonly string[]): void {
 
 /** Reads one record per line, or one per element if the file is a JSON array. */
 function readLines(path: string): readonly string[] {
-  try {
-    const text = readText(path)
-    const whole = parseExactJson(text)
-    return whole === undefined ? text.split(/\r\n?|\n/) : [whole].flat().map((element) => JSON.stringify(element))
-  } catch (error) {
-    throw new UsageError(`${path} cannot be read: ${errorMessage(error)}`, 'Name a file with one record on each line.')
-  }
+  const text = readText(path, 'Name a file with one record on each line.')
+  const whole = parseExactJson(text)
+  return whole === undefined ? textLines(text) : [whole].flat().map((element) => JSON.stringify(element))
 }
 
 function looksLikeRecord(line: string): boolean {

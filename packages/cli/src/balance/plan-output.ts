@@ -1,6 +1,7 @@
 import { sizeText } from '@millrace/base'
 import type { BrokerLoad, ClusterView, Plan } from '@millrace/operations'
-import { print, printJson, printTable } from '../output.ts'
+import { print, printJson } from '../output.ts'
+import { printTable } from '../tables.ts'
 
 /** Prints each broker's load before and after the moves, and how much data will be copied. */
 export function printPlan(plan: Plan, view: ClusterView, json = false): void {

@@ -1,5 +1,6 @@
 import { formatAddress, commandText, pluralize, isLoopback } from '@millrace/base'
-import { box, print, printJson } from '../output.ts'
+import { print, printJson } from '../output.ts'
+import { box } from '../tables.ts'
 import { withProgramName } from '../program-name.ts'
 import { type DevCluster, type DevOptions, LOOPBACK, ownUrl, REGISTRY_PORT } from './cluster.ts'
 import type { DevNodes } from './listeners.ts'

@@ -125,10 +125,12 @@ function parseAdvertised(text: string, nodes: number): Advertised {
 async function waitForFile(path: string): Promise<string> {
   printError(`Waiting for the address to advertise in ${path}\n`)
   for (let left = (FILE_WAIT_MINUTES * 60_000) / POLL_INTERVAL_MS; left > 0; left--) {
-    const text = await readFile(path).then(decodeText, (error: NodeJS.ErrnoException) => {
-      if (error.code === 'ENOENT') return ''
-      throw new UsageError(`--advertise-file: ${error.message}`, 'Name a file that this user can read.')
-    })
+    const text = await readFile(path)
+      .then(decodeText)
+      .catch((error: NodeJS.ErrnoException) => {
+        if (error.code === 'ENOENT') return ''
+        throw new UsageError(`--advertise-file: ${error.message}`, 'Name a file that this user can read.')
+      })
     if (text.trim() !== '') return text.trim()
     await sleep(POLL_INTERVAL_MS)
   }

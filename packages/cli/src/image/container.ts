@@ -1,4 +1,4 @@
-import { type Logger, MillraceError } from '@millrace/base'
+import { decodeProperties, type Logger, MillraceError } from '@millrace/base'
 import { readFileSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import type { Container } from './draft.ts'
@@ -28,7 +28,7 @@ export function markKafkaDefaults(logDirs: readonly string[], log: Logger): void
 
 function read(path: string): string | null {
   try {
-    return readFileSync(path, 'utf8')
+    return decodeProperties(readFileSync(path))
   } catch (cause) {
     const { code, message } = cause as NodeJS.ErrnoException
     if (code === 'ENOENT' || code === 'ENOTDIR') return null

@@ -3,7 +3,7 @@ import type { SchemaReference, SchemaType } from '@millrace/registry'
 import { readdirSync, statSync } from 'node:fs'
 import { basename, extname, join } from 'node:path'
 import { UsageError } from '../failure.ts'
-import { readText } from '../text-encoding.ts'
+import { readText } from '../text-files.ts'
 
 /** The accepted spellings of schema types in options, including the registry's own names. */
 const TYPES: Readonly<Record<string, SchemaType>> = {
@@ -30,20 +30,9 @@ export interface SchemaFile {
 
 /** Reads a schema. Its type is inferred from the file extension, unless `type` gives it. */
 export function readSchemaFile(path: string, type?: string): SchemaFile {
-  const schema = readSchemaText(path)
+  const schema = readText(path, 'Give the path of a file with a schema.')
   const known = type === undefined ? typeByExtension(path, schema) : parseSchemaType('--type', type)
   return { path, type: known, schema, references: [] }
-}
-
-function readSchemaText(path: string): string {
-  try {
-    return readText(path)
-  } catch (error) {
-    throw new UsageError(
-      `${path} cannot be read: ${(error as Error).message}`,
-      'Give the path of a file with a schema.',
-    )
-  }
 }
 
 function typeByExtension(path: string, schema: string): SchemaType {

@@ -1,5 +1,4 @@
-import { MillraceError, parseProperties } from '@millrace/base'
-import { readText } from '../text-encoding.ts'
+import { readProperties } from '../text-files.ts'
 
 /**
  * The settings of a standalone HTTP service. They have the same names as a node's settings, and irrelevant settings are
@@ -9,12 +8,5 @@ export type ServerSettings = ReadonlyMap<string, string>
 
 /** Reads the file given with `--config`. */
 export function serverSettings(path: string | undefined): ServerSettings {
-  if (path === undefined) return new Map()
-  try {
-    return new Map(parseProperties(readText(path)).map(({ key, value }) => [key, value.trim()]))
-  } catch (error) {
-    throw new MillraceError('CONFIG_INVALID', `${path} cannot be read: ${(error as Error).message}`, {
-      fix: 'Specify a properties file with --config.',
-    })
-  }
+  return new Map(path === undefined ? [] : readProperties(path, '--config').map(({ key, value }) => [key, value]))
 }

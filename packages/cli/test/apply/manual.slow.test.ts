@@ -125,7 +125,7 @@ it('the CI job plans, applies and detects drift, and files saved on Windows give
   const expected = await type('millrace plan cluster.yaml --json')
   expect(jsonLines(expected)).toMatchObject([{ changes: [{ name: expect.stringContaining('prüfer') }] }])
   for (const [bom, encoding] of [
-    ['', 'latin1'],
+    ['', 'utf8'],
     ['\uFEFF', 'utf16le'],
     ['\uFEFF', 'utf8'],
   ] as const) {

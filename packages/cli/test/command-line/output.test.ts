@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { box, wrapText, tableLines } from '../../src/output.ts'
+import { box, wrapText, tableLines } from '../../src/tables.ts'
 
 const ROWS = [['orders', 12, 'kafka-1.example.com:9092,kafka-2.example.com:9092']]
 
@@ -10,6 +10,23 @@ it('a table wraps text that is too long for the terminal', () => {
     '              kafka-2.example.com:9092',
   ])
 })
+
+it('a table aligns and wraps wide characters by their width', () => {
+  const rows = [
+    ['注文', 1],
+    ['👩‍💻 e\u0301', 2],
+    ['注文注文注文', 3],
+  ]
+  expect(tableLines(['NAME', 'N'], rows, 11)).toEqual([
+    'NAME      N',
+    '注文      1',
+    '👩‍💻 e\u0301      2',
+    '注文注文  3',
+    '注文',
+  ])
+})
+
+it('wrapping does not split a character', () => expect(wrapText('𠮷𠮷𠮷😀', 2)).toEqual(['𠮷', '𠮷', '𠮷', '😀']))
 
 it('a piped table has one line per row', () =>
   expect(tableLines(['TOPIC', 'SIZE', 'BROKERS'], ROWS, Number.POSITIVE_INFINITY)).toHaveLength(2))

@@ -96,6 +96,10 @@ describe('a file of offsets', () => {
     '|"t"|"0"|"15"//| t | 1 | 1200',
     ' g|t|0|15/\uFEFFg |t|1|1200',
     'sep=|/Offset|Topic|Partition/15|t|0/1200|t|1',
+    't|0|15|checked/t|1|1200',
+    'g|t|0|15|by Ann/g|t|1|1200|"on 3 May, late"',
+    'Offsets of May, final||//topic|lag|partition|offset|note/t|7|0|15|ok/t|9|1|1200',
+    'Consumer group|topic|partition|new-offset/g|t|0|15/g|t|1|1200',
   ]
 
   it.each(tables)('%j is the same with every separator, line end and encoding', (table) => {
@@ -103,7 +107,9 @@ describe('a file of offsets', () => {
       for (const end of ['\n', '\r\n', '\r'])
         for (const mark of ['', '\uFEFF']) {
           const text = mark + table.replaceAll('|', separator).replaceAll('/', end)
-          for (const bytes of [text, Buffer.from(text, 'utf16le'), Buffer.from(text, 'utf16le').swap16()])
+          for (const bytes of mark === ''
+            ? [text]
+            : [text, Buffer.from(text, 'utf16le'), Buffer.from(text, 'utf16le').swap16()])
             expect(readOffsets(saved(bytes), 'g')).toEqual([
               { topic: 't', partition: 0, offset: 15 },
               { topic: 't', partition: 1, offset: 1200 },
@@ -115,12 +121,17 @@ describe('a file of offsets', () => {
     expect(() => readOffsets(saved(`g,t,0,1\n${line}`), 'g')).toThrow('line 2'),
   )
 
-  it('gets messages for Windows-1252 and for other groups', async () => {
-    const { code, stderr } = await millrace(
-      'group reset-offsets é€ --from-file',
-      saved(Buffer.from('é\x80,t,0,0\nG,t,0,0', 'latin1')),
-    )
-    expect(stderr).toMatch(/read as Windows-1252[^]*line 2, of group G/)
+  it.each([
+    ['Offsets\nt,0,1', /line 1 .* wrong format/],
+    ['topic,partition,offset\nt,0,1,200', /line 2 .* wrong format/],
+    ['topic,partition,offset,new offset\nt,0,1,2', /has both "offset" and "new offset"/],
+    ['t,0,1\nt,1,"2', /Quote Not Closed/],
+    [Buffer.from('g,t,0,0\né,t,0,0', 'latin1'), /input cannot be read: line 2 is not text in UTF-8/],
+  ])('%j is refused with its cause', (content, cause) => expect(() => readOffsets(saved(content), 'g')).toThrow(cause))
+
+  it('gets a message for other groups', async () => {
+    const { code, stderr } = await millrace('group reset-offsets é€ --from-file', saved('é€,t,0,0\nG,t,0,0'))
+    expect(stderr).toMatch(/line 2, of group G/)
     expect(code).toBe(0)
   })
 
@@ -190,6 +201,18 @@ it('topic reassign needs only the permission to alter the cluster', async () => 
     stderr: '',
   })
   expect((await command('topic reassign private --partition 9=1')).code).toBe(1)
+})
+
+it.each([
+  'produce t --value-format avro --schema',
+  'topic reassign --from-file',
+  'user add ann --password-file',
+  'user import',
+  'plan',
+])('%s refuses a file that is not in UTF-8', async (line) => {
+  const { code, stderr } = await millrace(line, saved(Buffer.from('"café"\n', 'latin1')))
+  expect(stderr).toMatch(/input cannot be \w+: .* is not text in UTF-8[^]*Save the file as UTF-8/)
+  expect(code).not.toBe(0)
 })
 
 it('a path can begin with ~', async () => {

@@ -196,6 +196,13 @@ describe('a text file', () => {
     expect(await written(text, '--encoding', 'bytes')).toMatchObject({ values: '=\uFEFFone\r\n=two\r\n' })
   })
 
+  it('may have lines of white space, which are records only where a line is nothing but a value', async () => {
+    expect((await written('a:1\n  \t\nb:2\n', '-K', ':')).values).toBe('a=1\nb=2\n')
+    const { said, values } = await written('a\n  \nb\n')
+    expect(values).toBe('=a\n=  \n=b\n')
+    expect(said).toContain('1 line (line 2) with only white space')
+  })
+
   it('may have lines without the key separator, which are counted', async () => {
     const { said, values } = await written('k1:open\npaid\n\nk3:open\nsent\n', '-K', ':')
     expect(values).toBe('k1=open\n=paid\nk3=open\n=sent\n')

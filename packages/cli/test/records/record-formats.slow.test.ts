@@ -132,6 +132,13 @@ describe('a line that does not match the schema', () => {
   })
 })
 
+it('produce skips a line of spaces between lines of JSON', async () => {
+  const topic = await newTopic()
+  const schema = ['--schema', file('name.avsc', '"string"')]
+  expect(await produce(topic, Buffer.from('"a"\n   \n"b"\n'), ...schema)).toMatchObject({ code: 0 })
+  expect(await consume(topic, '--registry', cluster.registry)).toBe('"a"\n"b"\n')
+})
+
 describe('a line in another encoding', () => {
   it('is refused, because its text would be lost, or converted', async () => {
     const topic = await newTopic()

@@ -364,7 +364,7 @@ describe('the S3 source', () => {
     ['with CR LF, then LF', 'id,name\r\n1,Pen\n2,Ink\r\n', 'a.csv'],
     ['with CR', CSV.replaceAll('\n', '\r'), 'a.csv'],
     ['in UTF-16', Buffer.from(`\uFEFF${CSV}`, 'utf16le'), 'a.csv'],
-    ['in UTF-16 without a byte order mark', Buffer.from(CSV, 'utf16le'), 'a.csv'],
+    ['in UTF-16 without a byte order mark', Buffer.from(CSV, 'utf16le'), 'a.csv', { 'file.charset': 'utf-16le' }],
     ['written with a space after each comma', 'id, name\n1, Pen\n2, "Ink"\n', 'a.csv'],
     ['written with spaces around its names', ' id ,name \n1,Pen\n2,Ink\n', 'a.csv'],
     ['written with an empty column at the end', CSV.replaceAll('\n', ',\n'), 'a.csv'],
@@ -391,6 +391,7 @@ describe('the S3 source', () => {
   it.each([
     ['Stock,,\n,,\nid,name,price\n1,Pen,2\n', /record 2 of in\/a.csv .* line 3 has values in columns without a name/],
     ['id,name\n1,Pen\n2,Ink,blue\n', /record 2 of in\/a.csv .* line 3 has 3 fields, but the header has 2/],
+    ['Stock\nid,name\n1,Pen\n', /line 2 has 2 fields, .* If the first line is a title, remove it/],
     ['sep=;\nid;name\n1\n', /record 1 of in\/a.csv .* line 3 has 1 field, /],
   ])('names the line of %j that does not fit', async (content, message) => {
     server.put('in/a.csv', content)
@@ -421,12 +422,15 @@ describe('the S3 source', () => {
     await run.stop().catch(() => undefined)
   })
 
-  it('refuses text that is not in the encoding of the settings', async () => {
-    server.put('in/a.csv', Buffer.from('id,name\n1,M\xfcller\n', 'latin1'))
-    const run = await runSource(s3Source, generic('.*', { 'file.charset': 'utf-8' }))
-    await expect(run.take(1)).rejects.toThrow('in/a.csv cannot be read: it is not text in UTF-8')
-    await run.stop().catch(() => undefined)
-  })
+  it.each([{}, { 'file.charset': 'utf-8' }])(
+    'refuses text that is not in UTF-8 with the settings %j',
+    async (settings) => {
+      server.put('in/a.csv', Buffer.from('id,name\n1,M\xfcller\n', 'latin1'))
+      const run = await runSource(s3Source, generic('.*', settings))
+      await expect(run.take(1)).rejects.toThrow('in/a.csv cannot be read: it is not text in UTF-8')
+      await run.stop().catch(() => undefined)
+    },
+  )
 
   it('gives each column a name of its own', async () => {
     server.put('in/a.csv', 'id,name,name,name_1\n1,Ann,Lee,x\n')
@@ -434,12 +438,12 @@ describe('the S3 source', () => {
     expect(values(await run.take(1))).toEqual([{ id: '1', name: 'Ann', name_2: 'Lee', name_1: 'x' }])
   })
 
-  it('reads text that is not in UTF-8 as Windows-1252, or in the encoding of the settings', async () => {
+  it('reads text in the encoding of its byte order mark, or else of the settings', async () => {
     const rows = (name: string): Buffer => Buffer.from(`id,name\r\n1,${name}\r\n`, 'latin1')
     server.put('in/a.csv', rows('M\xfcller'))
     server.put('in/b.json', Buffer.from('{"name":"M\xfcller"}\n', 'latin1'))
-    server.put('in/c.json', '{"name":"Müller"}\n')
-    await using run = await runSource(s3Source, generic('.*'))
+    server.put('in/c.json', '\uFEFF{"name":"Müller"}\n')
+    await using run = await runSource(s3Source, generic('.*', { 'file.charset': 'windows-1252' }))
     expect(values(await run.take(3))).toMatchObject([{ name: 'Müller' }, { name: 'Müller' }, { name: 'Müller' }])
     server.put('in/a.csv', rows('\xcf\xe5\xf0\xee'))
     await using other = await runSource(s3Source, generic('.*a.csv', { 'file.charset': 'windows-1251' }))

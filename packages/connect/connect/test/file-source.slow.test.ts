@@ -86,23 +86,23 @@ const ENCODINGS = {
   'UTF-16BE': (text: string) => Buffer.from(text, 'utf16le').swap16(),
 }
 
-const startAt = (position: number): Promise<SourceRun> =>
+const startAt = (position: number, settings: Readonly<Record<string, string>> = {}): Promise<SourceRun> =>
   runSource(
     fileSource,
-    { file, topic: 'lines' },
+    { file, topic: 'lines', ...settings },
     { offsets: [{ sourcePartition: { filename: file }, sourceOffset: { position } }] },
   )
 
 it.each(Object.entries(ENCODINGS))(
   'reads %s with every line end, also after a restart within CR LF',
-  async (_, encode) => {
+  async (name, encode) => {
     // In UTF-16, the characters of the last line contain the bytes for LF and CR.
     const lines = ['Anna', '', 'Zoë 😀', '上不']
     for (const mark of ['', '\uFEFF'])
       for (const end of ['\n', '\r\n', '\r']) {
         writeFileSync(file, encode(mark + lines.join(end) + end))
         for (const read of ['', `${mark}Anna${end.charAt(0)}`, `${mark}Anna${end}`]) {
-          await using run = await startAt(encode(read).length)
+          await using run = await startAt(encode(read).length, mark === '' ? { 'file.charset': name } : {})
           const rest = read === '' ? lines : lines.slice(1)
           expect(await take(run, rest.length)).toEqual(rest)
         }
@@ -118,16 +118,29 @@ it('continues from an offset in the middle of a UTF-16 line end', async () => {
 
 it('reads Windows-1252, and a CR LF that is written in two parts', async () => {
   writeFileSync(file, 'Zoë \x80\r', 'latin1')
-  await using run = await startAt(0)
+  await using run = await startAt(0, { 'file.charset': 'windows-1252' })
   expect(await take(run, 1)).toEqual(['Zoë €'])
   appendFileSync(file, '\nnext\r\n')
   expect(await take(run, 1)).toEqual(['next'])
 })
 
-it('keeps the rest of a UTF-8 line that was cut within a character', async () => {
-  writeFileSync(file, Buffer.from('注文完了').subarray(0, -1))
-  // This Windows-1252 line must not be mistaken for UTF-8, although its last two bytes form a valid UTF-8 character.
-  appendFileSync(file, '\n\x84Fuß\x93\n', 'latin1')
-  await using run = await startAt(0)
-  expect(await take(run, 2)).toEqual(['注文完\uFFFD', '„Fuß“'])
+it('delivers the lines before an invalid one, and then fails with its position', async () => {
+  writeFileSync(file, 'one\nZoë\nthree\n', 'latin1')
+  const run = await startAt(0)
+  expect(await take(run, 1)).toEqual(['one'])
+  await expect(run.take(1)).rejects.toThrow(/at byte 4 of .*lines.txt .* not text in UTF-8. Set file.charset/)
+  await run.stop().catch(() => undefined)
+})
+
+it('skips an invalid line if errors are tolerated', async () => {
+  writeFileSync(file, 'one\nZoë\n\xe6\xb3\nfour\n', 'latin1')
+  await using run = await startAt(0, { 'errors.tolerance': 'all' })
+  expect(await take(run, 2)).toEqual(['one', 'four'])
+})
+
+it('refuses UTF-16 without a byte order mark or a charset', async () => {
+  writeFileSync(file, 'one\n', 'utf16le')
+  const run = await startAt(0)
+  await expect(run.take(1)).rejects.toThrow(/no byte order mark. Set file.charset/)
+  await run.stop().catch(() => undefined)
 })

@@ -29,6 +29,7 @@ export * from './memory/borrows.ts'
 export * from './memory/message-memory.ts'
 export * from './memory/gather.ts'
 export * from './memory/limits.ts'
+export * from './memory/peek.ts'
 export * from './memory/memory-budgets.ts'
 export * from './memory/state-budgets.ts'
 export { detachedOwner, type StateCreator, type StateOwner } from './memory/state-creators.ts'
@@ -44,15 +45,7 @@ export { commandText } from './text/command-text.ts'
 export * from './text/counts.ts'
 export * as decimal from './text/decimal.ts'
 export * from './text/durations.ts'
-export {
-  truncateText,
-  decodeText,
-  detectEncoding,
-  terminalText,
-  textLines,
-  detectUtf16Bom,
-  utf16OfText,
-} from './text/encodings.ts'
+export * from './text/encodings.ts'
 export {
   isIntegerText,
   isJsonObject,
@@ -70,7 +63,7 @@ export * from './text/leave-reason.ts'
 export { html, Markup, type MarkupPart, scriptData } from './text/markup.ts'
 export { bySimilarity, nearestName } from './text/nearest-name.ts'
 export { patternCost } from './text/pattern-cost.ts'
-export { parseProperties, type Property, propertyText, variableValue } from './text/properties.ts'
+export { decodeProperties, parseProperties, type Property, propertyText, variableValue } from './text/properties.ts'
 export * from './text/setting-value.ts'
 export * from './text/sizes.ts'
 export * from './text/time-input.ts'

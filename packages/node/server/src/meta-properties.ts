@@ -43,7 +43,7 @@ export async function readMeta(disk: Disk, path: string, nodeId: number): Promis
 }
 
 function parseMeta(path: string, content: Uint8Array, nodeId: number): MetaProperties {
-  const values = new Map(parseProperties(content).map(({ key, value }) => [key, value]))
+  const values = new Map(parseProperties(Buffer.from(content).toString()).map(({ key, value }) => [key, value]))
   const directoryId = values.get('directory.id') ?? ''
   const clusterId = values.get('cluster.id') ?? null
   // A file without `version` is damaged. A file with `version` but no `format` was written by Apache Kafka.

@@ -22,7 +22,8 @@ import type { tieringModule } from '@millrace/server'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { bucketUrlFor, nodesWithData, overlayDirectory } from '../../dev/node-files.ts'
 import { UsageError } from '../../failure.ts'
-import { note, print, printJson, printTable } from '../../output.ts'
+import { note, print, printJson } from '../../output.ts'
+import { printTable } from '../../tables.ts'
 import { parseTimeArgument } from '../../times.ts'
 
 interface Options

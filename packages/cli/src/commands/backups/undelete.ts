@@ -1,7 +1,8 @@
 import { isoTime, sizeText } from '@millrace/base'
 import type { UndeleteOptions, UndeleteReport } from '@millrace/client'
 import { type ClusterOptions, withClient } from '../../connect.ts'
-import { print, printJson, printTable } from '../../output.ts'
+import { print, printJson } from '../../output.ts'
+import { printTable } from '../../tables.ts'
 import { pointTime, printList, progressLines } from './restore.ts'
 
 interface Options extends ClusterOptions, Pick<UndeleteOptions, 'dryRun' | 'maxReplicationFactor'> {

@@ -23,7 +23,8 @@ import { connectionSettings } from '../../client-settings.ts'
 import { commandProcess } from '../../command-process.ts'
 import { withClient } from '../../connect.ts'
 import { UsageError } from '../../failure.ts'
-import { print, printError, printJson, printTable, watchReader } from '../../output.ts'
+import { print, printError, printJson, watchReader } from '../../output.ts'
+import { printTable } from '../../tables.ts'
 import { onShutdownSignal } from '../../signals.ts'
 
 export interface ChaosCommandOptions {

@@ -4,7 +4,7 @@ import { commandProcess } from '../../command-process.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { UsageError } from '../../failure.ts'
 import { print, printJson } from '../../output.ts'
-import { readText } from '../../text-encoding.ts'
+import { readJson } from '../../text-files.ts'
 
 interface CheckOptions extends ClusterOptions {
   readonly dropState?: readonly string[]
@@ -30,17 +30,17 @@ export async function checkStreams(file: string, options: CheckOptions): Promise
   )
 }
 
-async function loadPrograms(file: string): Promise<Description[]> {
-  let found: unknown[]
+async function importPrograms(file: string): Promise<unknown[]> {
   try {
-    found = file.toLowerCase().endsWith('.json')
-      ? [JSON.parse(readText(file))]
-      : [...new Set(Object.values((await import(pathToFileURL(file).href)) as object))].map((exported) =>
-          isApp(exported) ? exported.describe('json') : null,
-        )
+    const exported = new Set(Object.values((await import(pathToFileURL(file).href)) as object))
+    return [...exported].filter(isApp).map((app) => app.describe('json'))
   } catch (error) {
     throw new UsageError(`${file} cannot be read: ${(error as Error).message}`, FIX)
   }
+}
+
+async function loadPrograms(file: string): Promise<Description[]> {
+  const found = file.toLowerCase().endsWith('.json') ? [readJson(file, FIX)] : await importPrograms(file)
   const programs = found.filter(isDescription)
   if (programs.length === 0) throw new UsageError(`${file} has no stream application.`, FIX)
   return programs

@@ -3,7 +3,8 @@ import { formatAddress, sizeText } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { diagnoseHealth } from '@millrace/diagnostics'
 import { type ClusterOptions, withClient } from '../../connect.ts'
-import { displayName, print, printJson, printTable } from '../../output.ts'
+import { displayName, print, printJson } from '../../output.ts'
+import { printTable } from '../../tables.ts'
 
 const HEALTH_TIMEOUT_MS = 5_000
 

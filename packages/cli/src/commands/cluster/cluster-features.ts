@@ -1,7 +1,8 @@
 import { confirm, type ConfirmOptions } from '../../confirm.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { UsageError } from '../../failure.ts'
-import { print, printJson, printTable, displayName } from '../../output.ts'
+import { print, printJson, displayName } from '../../output.ts'
+import { printTable } from '../../tables.ts'
 import { pairs } from '../../pairs.ts'
 
 interface FeaturesOptions extends ClusterOptions {

@@ -4,7 +4,8 @@ import { BrokerDisks, type DiskMoveProgress, findDisk, planDiskDrain, planDiskMo
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { UsageError } from '../../failure.ts'
 import { undrainedNodes } from '../../nodes/shared-disks.ts'
-import { note, print, printJson, printTable } from '../../output.ts'
+import { note, print, printJson } from '../../output.ts'
+import { printTable } from '../../tables.ts'
 import { previewChanges } from '../../setting-changes.ts'
 
 const PROGRESS_INTERVAL_MS = 2_000

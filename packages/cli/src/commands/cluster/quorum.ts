@@ -4,7 +4,8 @@ import type { Admin, QuorumDescription, QuorumReplica } from '@millrace/client'
 import { quorumMembers, quorumWithout, readQuorumStatus, removeVote } from '@millrace/operations'
 import { confirm, type ConfirmOptions } from '../../confirm.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
-import { print, printJson, printTable } from '../../output.ts'
+import { print, printJson } from '../../output.ts'
+import { printTable } from '../../tables.ts'
 
 /** Lists the controllers: the leader, the other voters, and the observers. */
 export async function describeQuorum(options: ClusterOptions): Promise<void> {

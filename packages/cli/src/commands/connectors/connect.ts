@@ -1,10 +1,10 @@
-import { MillraceError, parseProperties, type Property, COMMIT, VERSION } from '@millrace/base'
+import { COMMIT, VERSION } from '@millrace/base'
 import { readWorkerConfig, resolveReferences, startWorker, type Worker } from '@millrace/connect'
 import { processLogger } from '@millrace/runtime/logger'
 import { onShutdownSignal } from '../../signals.ts'
 import { exposedSecrets } from '../../secrets.ts'
 import { parseOverrides } from '../../setting-units.ts'
-import { readText } from '../../text-encoding.ts'
+import { readProperties } from '../../text-files.ts'
 
 interface ConnectOptions {
   readonly config: string
@@ -53,15 +53,4 @@ export async function connect(options: ConnectOptions): Promise<void> {
 async function end(worker: Worker): Promise<void> {
   await worker.stop()
   process.exit(0)
-}
-
-function readProperties(config: string, option: string): readonly Property[] {
-  try {
-    return parseProperties(readText(config))
-  } catch (error) {
-    throw new MillraceError('CONFIG_INVALID', `${config} cannot be read: ${(error as Error).message}`, {
-      cause: error,
-      fix: `Specify a properties file with ${option}.`,
-    })
-  }
 }

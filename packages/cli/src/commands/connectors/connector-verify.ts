@@ -4,7 +4,8 @@ import { commandText, pluralize, MillraceError } from '@millrace/base'
 import type { Differences, TableReport, VerifyLine, VerifyProgress, VerifyReport } from '@millrace/connect'
 import { commandProcess } from '../../command-process.ts'
 import { report as reportError, UsageError } from '../../failure.ts'
-import { print, printError, printJson, printTable, displayName } from '../../output.ts'
+import { print, printError, printJson, displayName } from '../../output.ts'
+import { printTable } from '../../tables.ts'
 import { request, type WorkerOptions } from './connector.ts'
 
 export interface VerifyOptions extends WorkerOptions {

@@ -1,4 +1,12 @@
-import { commandText, credentialsInUrl, MillraceError, parseProperties, pluralize } from '@millrace/base'
+import {
+  commandText,
+  credentialsInUrl,
+  decodeProperties,
+  decodeText,
+  MillraceError,
+  parseProperties,
+  pluralize,
+} from '@millrace/base'
 import { clientConfig } from '@millrace/client'
 import { passwordOrToken } from '@millrace/client/internal'
 import { isPublicSetting } from '@millrace/operations'
@@ -6,11 +14,12 @@ import { givenSettings } from '../../client-settings.ts'
 import { commandProcess } from '../../command-process.ts'
 import { confirm, type ConfirmOptions } from '../../confirm.ts'
 import { UsageError } from '../../failure.ts'
-import { note, print, printError, printJson, printTable, displayName } from '../../output.ts'
+import { note, print, printError, printJson, displayName } from '../../output.ts'
+import { printTable } from '../../tables.ts'
 import { exposedSecrets } from '../../secrets.ts'
 import { changeLine, valueText } from '../../setting-changes.ts'
 import { plainValue } from '../../setting-units.ts'
-import { readJson, readText } from '../../text-encoding.ts'
+import { propertiesText, readFile, readJson } from '../../text-files.ts'
 
 export interface WorkerOptions {
   /** The URL of the REST API of any worker. */
@@ -201,17 +210,13 @@ function firstError(status: Pick<ConnectorStatus, 'connector' | 'tasks'>): strin
 
 /** Reads a JSON or properties file. The format is detected from the content, because a pipe has no file extension. */
 function readConfigFile(path: string, fix: string): unknown {
-  try {
-    const text = readText(path)
-    if (/\.json$/i.test(path) || /^\s*[[{"/]/.test(text)) return JSON.parse(text) as unknown
-    const properties = parseProperties(text)
+  return readFile(path, fix, (bytes): unknown => {
+    if (/\.json$/i.test(path) || /^\s*[[{"/]/.test(decodeProperties(bytes))) return JSON.parse(decodeText(bytes))
+    const properties = parseProperties(propertiesText(path, bytes))
     for (const { key, line } of properties.filter(({ value }) => /^(["']).*\1$/.test(value)))
       note(`${path}:${line}: the quotation marks are part of the value of ${key}. A properties file needs none.`)
     return Object.fromEntries(properties.map(({ key, value }) => [key, value]))
-  } catch (error) {
-    const format = error instanceof SyntaxError ? ' as JSON' : ''
-    throw new UsageError(`${path} cannot be read${format}: ${(error as Error).message}`, fix)
-  }
+  })
 }
 
 /** Reads a connector's configuration from a file that holds either a bare configuration or named connectors. */

@@ -32,7 +32,8 @@ import { type ClusterOptions, withClient } from '../../connect.ts'
 import { httpAccess, httpGet } from '../../http-access.ts'
 import { httpEndpoints, type HttpEndpoint } from '../../http-endpoints.ts'
 import { checkGroups } from '../../lag-causes.ts'
-import { wrapText, print, printJson, displayName, terminalWidth } from '../../output.ts'
+import { print, printJson, displayName, terminalWidth } from '../../output.ts'
+import { wrapText } from '../../tables.ts'
 import { checkRetries, type RetryCheckOptions } from '../../waiting-retries.ts'
 
 const TIMEOUT_MS = 3_000

@@ -4,7 +4,8 @@ import { LOGGERS } from '@millrace/settings'
 import { findNodes, withOwnAdmin } from '../../cluster-nodes.ts'
 import { commandProcess } from '../../command-process.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
-import { displayName, note, printJson, printTable } from '../../output.ts'
+import { displayName, note, printJson } from '../../output.ts'
+import { printTable } from '../../tables.ts'
 
 interface NodeOptions extends ClusterOptions {
   readonly node?: readonly number[]

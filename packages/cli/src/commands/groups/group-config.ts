@@ -1,7 +1,8 @@
 import type { Admin } from '@millrace/client'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { UsageError } from '../../failure.ts'
-import { note, print, printJson, printTable, displayName } from '../../output.ts'
+import { note, print, printJson, displayName } from '../../output.ts'
+import { printTable } from '../../tables.ts'
 import { parseChanges, previewChanges, type SettingOptions } from '../../setting-changes.ts'
 
 const LOOKUP_TIMEOUT_MS = 3_000

@@ -2,7 +2,8 @@ import { formatAddress, MillraceError, RESTORE_OFFSET_GAP, restoreCount, without
 import type { Admin, Client, CommittedOffset, GroupDescription, GroupMember, TopicPartition } from '@millrace/client'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { UsageError } from '../../failure.ts'
-import { type Column, kafkaLines, print, printError, printJson, displayName } from '../../output.ts'
+import { print, printError, printJson, displayName } from '../../output.ts'
+import { type Column, kafkaLines } from '../../tables.ts'
 import { isConsumerGroup } from './group.ts'
 
 interface DescribeOptions extends ClusterOptions {

@@ -3,7 +3,8 @@ import { type Admin, type GroupListing, retryTopic } from '@millrace/client'
 import { confirm, type ConfirmOptions, orUnknown } from '../../confirm.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { UsageError } from '../../failure.ts'
-import { kafkaLines, print, printError, printJson, displayName } from '../../output.ts'
+import { print, printError, printJson, displayName } from '../../output.ts'
+import { kafkaLines } from '../../tables.ts'
 
 const STATES = ['Stable', 'Empty', 'PreparingRebalance', 'CompletingRebalance', 'Assigning', 'Reconciling', 'Dead']
 const TYPES = ['Classic', 'Consumer', 'Share', 'Streams']

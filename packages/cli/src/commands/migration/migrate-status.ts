@@ -17,7 +17,8 @@ import { commandProcess } from '../../command-process.ts'
 import { withClient } from '../../connect.ts'
 import { type MigrateOptions, openSource } from '../../migration/clusters.ts'
 import { nodeViews } from '../../migration/node-views.ts'
-import { note, print, printJson, printTable } from '../../output.ts'
+import { note, print, printJson } from '../../output.ts'
+import { printTable } from '../../tables.ts'
 import { secondsCell } from '../../times.ts'
 
 interface StatusOptions extends MigrateOptions {

@@ -4,7 +4,8 @@ import { errorMessage, MillraceError, sizeText, speedText } from '@millrace/base
 import { NodeDisk } from '@millrace/runtime'
 import { commandProcess } from '../../command-process.ts'
 import { type DiskFigures, measureDisk, WORKLOAD_BYTES, WORKLOADS } from '../../disk-workloads.ts'
-import { note, print, printJson, printTable, watchReader } from '../../output.ts'
+import { note, print, printJson, watchReader } from '../../output.ts'
+import { printTable } from '../../tables.ts'
 import { onShutdownSignal, signalExitCode } from '../../signals.ts'
 
 interface DiskTestOptions {

@@ -15,7 +15,7 @@ import { pairList } from '../../pairs.ts'
 import { timeText } from '../../record-details.ts'
 import type { Encode, EncodeOptions, RecordEncoder } from '../../schemas/record-encoder.ts'
 import { signalExitCode, onShutdownSignal } from '../../signals.ts'
-import { BYTES, decodeInput, LineNotes } from '../../text-encoding.ts'
+import { BYTES, decodeInput, LineNotes } from '../../input-encoding.ts'
 
 /** How many bytes of the first and last lines are inspected to detect a JSON document. */
 const EDGE_BYTES = 200
@@ -128,7 +128,8 @@ async function produceInput(
     record: (line, number) => {
       if (options.encoding !== BYTES && options.encoder.value === null) notes.check(number, line)
       document.add(line)
-      return { ...base, ...splitLine(line, number) }
+      const parts = splitLine(line, number)
+      return parts && { ...base, ...parts }
     },
     json: options.json === true,
     stopped: stopReading,
@@ -170,11 +171,14 @@ async function read(stdin: Readable, lines: LineProducer, encoding: string | und
   }
 }
 
-/** Returns a function that splits a line into key and value. */
+/**
+ * Returns a function that splits a line into key and value. It returns null for a line of white space where a key or
+ * JSON is expected.
+ */
 function lineSplitter(
-  { keySeparator, null: nullText, encoder }: InputOptions,
+  { keySeparator, null: nullText, encoder, encoding }: InputOptions,
   notes: LineNotes,
-): (line: Buffer, number: number) => Pick<ProducerRecord, 'key' | 'value'> {
+): (line: Buffer, number: number) => Pick<ProducerRecord, 'key' | 'value'> | null {
   const separator = keySeparator === undefined ? null : separatorBytes(keySeparator)
   const nothing = nullText === undefined ? null : Buffer.from(nullText)
   const part = (bytes: Buffer, encode: Encode | null): Uint8Array | null => {
@@ -184,16 +188,23 @@ function lineSplitter(
     throw new UsageError('the line is not in UTF-8', 'Specify its encoding: --encoding windows-1252')
   }
   return (line, number) => {
-    if (separator === null) return { key: null, value: part(line, encoder.value) }
-    const at = line.indexOf(separator)
-    if (at >= 0)
+    const at = separator === null ? -1 : line.indexOf(separator)
+    if (separator !== null && at >= 0)
       return {
         key: part(line.subarray(0, at), encoder.key),
         value: part(line.subarray(at + separator.length), encoder.value),
       }
-    notes.add(number, `without the key separator "${keySeparator}", written with a null key`)
+    if (line.every(isSpace) && nothing?.equals(line) !== true) {
+      if (separator !== null || encoder.value !== null) return null
+      if (encoding !== BYTES) notes.add(number, 'with only white space, written as they are')
+    }
+    if (separator !== null) notes.add(number, `without the key separator "${keySeparator}", written with a null key`)
     return { key: null, value: part(line, encoder.value) }
   }
+}
+
+function isSpace(byte: number): boolean {
+  return byte === 0x20 || byte === 0x09 || byte === 0x0d
 }
 
 /** Detects input that is a single JSON document, so that we can warn that `produce` splits its input by line. */

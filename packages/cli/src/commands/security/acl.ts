@@ -4,7 +4,8 @@ import { aclWarnings, checkAcls, findSharedPrefix } from '@millrace/operations'
 import { confirm, type ConfirmOptions } from '../../confirm.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { UsageError } from '../../failure.ts'
-import { note, print, printError, printJson, printTable } from '../../output.ts'
+import { note, print, printError, printJson } from '../../output.ts'
+import { printTable } from '../../tables.ts'
 
 type ResourceType = NewAcl['resourceType']
 

@@ -2,7 +2,7 @@ import { type CertificateAuthority, createCa, type KeyPair, loadCa } from '@mill
 import { commandText, MillraceError, parseProperties, pemText } from '@millrace/base'
 import { parseJaas } from '@millrace/security'
 import { randomBytes } from 'node:crypto'
-import { chmodSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync, readFileSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { UsageError } from '../../failure.ts'
@@ -29,7 +29,7 @@ import {
   withNewCertificates,
   withSettings,
 } from '../../security/properties.ts'
-import { readText } from '../../text-encoding.ts'
+import { propertiesText, readFile } from '../../text-files.ts'
 
 interface Topology {
   readonly nodes?: number
@@ -238,7 +238,7 @@ function caIn(path: string): CertificateAuthority {
   const [certificate, key] = [join(path, CA_FILE), join(path, CA_KEY_FILE)]
   if (!existsSync(certificate)) return createCa({ name: 'Millrace authority' })
   try {
-    return loadCa({ certificate: pemText(readText(certificate)), key: pemText(readText(key)) })
+    return loadCa({ certificate: pemText(readFileSync(certificate)), key: pemText(readFileSync(key)) })
   } catch (error) {
     throw new MillraceError('CONFIG_INVALID', `The CA in ${path} cannot be used: ${(error as Error).message}`, {
       fix: `Use another directory, or restore ${CA_KEY_FILE} to issue new certificates.`,
@@ -334,4 +334,8 @@ function nextSteps(
     ...(external === '' ? [] : [`From the other network, use ${dir}/${EXTERNAL_ADMIN}.`]),
     '',
   ].join('\n')
+}
+
+function readText(path: string): string {
+  return readFile(path, 'Check that this user may read it.', (bytes) => propertiesText(path, bytes))
 }

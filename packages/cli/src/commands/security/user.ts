@@ -2,7 +2,8 @@ import type { ScramMechanism } from '@millrace/client'
 import { MillraceError } from '@millrace/base'
 import { confirm, type ConfirmOptions } from '../../confirm.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
-import { printError, printJson, printTable, displayName } from '../../output.ts'
+import { printError, printJson, displayName } from '../../output.ts'
+import { printTable } from '../../tables.ts'
 import { newPassword } from '../../password.ts'
 
 interface UserOptions extends ClusterOptions {

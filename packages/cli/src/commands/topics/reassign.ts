@@ -3,8 +3,9 @@ import { pluralize, ErrorCode, MillraceError, ReplicaPlanner } from '@millrace/b
 import { type Client, KafkaError, type PartitionMove, type Reassignment } from '@millrace/client'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { partlyDone, UsageError } from '../../failure.ts'
-import { note, print, printError, printJson, printTable } from '../../output.ts'
-import { readJson } from '../../text-encoding.ts'
+import { note, print, printError, printJson } from '../../output.ts'
+import { printTable } from '../../tables.ts'
+import { readJson } from '../../text-files.ts'
 
 const FORM = 'Write { "version": 1, "partitions": [{ "topic": "orders", "partition": 0, "replicas": [1, 2] }] }.'
 

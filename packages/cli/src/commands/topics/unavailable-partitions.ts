@@ -1,6 +1,7 @@
 import type { ClusterOptions } from '../../connect.ts'
 import { withClient } from '../../connect.ts'
-import { printError, printJson, printTable } from '../../output.ts'
+import { printError, printJson } from '../../output.ts'
+import { printTable } from '../../tables.ts'
 
 /** Lists the leaderless partitions of one topic or of all topics. */
 export async function unavailablePartitions(name: string | undefined, options: ClusterOptions): Promise<void> {

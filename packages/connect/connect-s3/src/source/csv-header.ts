@@ -9,10 +9,10 @@ export interface CsvDialect {
 }
 
 const SEPARATORS = [',', ';', '\t', '|']
-const NAMED = /^\uFEFF?"?sep=(.)"?(?:\r\n?|\n)/i
+const NAMED = /^"?sep=(.)"?(?:\r\n?|\n)/i
 /** Matches a quoted field, even an unterminated one. It can contain separators and line breaks. */
 const QUOTED = /"(?:[^"]|"")*(?:"|$)/g
-const BLANK_LINES = /^\uFEFF?(?:[ ]*[\r\n])+/
+const BLANK_LINES = /^(?:[ ]*[\r\n])+/
 const MAX_PREFIX_BYTES = 1 << 20
 
 /** Whether enough bytes have been read to detect the dialect: any `sep=` line, the header and the first row. */

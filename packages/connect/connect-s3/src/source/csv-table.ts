@@ -36,7 +36,7 @@ export class CsvTable {
     if ((length > 1 || row.length > 1) && row.every(isBlank)) return null
     if (row.length < length || !row.slice(length).every(isBlank))
       throw new Error(
-        `line ${line} has ${row.length} field${row.length === 1 ? '' : 's'}, but the header has ${length}`,
+        `line ${line} has ${row.length} field${row.length === 1 ? '' : 's'}, but the header has ${length}${length === 1 ? '. If the first line is a title, remove it' : ''}`,
       )
     const unnamed = this.names.flatMap((name, at) => (name === '' && !isBlank(row[at] as string) ? at : []))
     if (unnamed.length > 1)

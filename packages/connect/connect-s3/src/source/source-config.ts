@@ -1,3 +1,4 @@
+import { encodingName } from '@millrace/base'
 import type { ConfigKeys, ConfigOf, ConfigProblem } from '@millrace/connect'
 import { CONNECTION_KEYS, connectionProblems } from '../connection.ts'
 import { readAvro } from './avro-reader.ts'
@@ -50,7 +51,7 @@ export const SOURCE_CONFIG = {
     type: 'STRING',
     default: null,
     group: 'Objects',
-    doc: 'The encoding of JSON and CSV, such as windows-1251 or shift_jis. Default: UTF-8 or UTF-16. Lines in neither are read as Windows-1252.',
+    doc: 'The encoding of JSON and CSV, such as windows-1251 or shift_jis. A byte order mark takes precedence. Default: UTF-8.',
   },
   's3.poll.interval.ms': {
     type: 'LONG',
@@ -129,14 +130,6 @@ export function parseSeparator(text: string | null): string | null {
   return /^\d+$/.test(text) ? String.fromCharCode(Number(text)) : text
 }
 
-function isEncoding(name: string): boolean {
-  try {
-    return new TextDecoder(name).encoding !== ''
-  } catch {
-    return false
-  }
-}
-
 /** Returns a function that maps an object key to its topic in GENERIC mode, or to null if no pattern matches. */
 export function topicsByKey(config: SourceConfig): (key: string) => string | null {
   const pairs = config['topic.regex.list'].map((pair) => {
@@ -157,7 +150,7 @@ export function sourceProblems(config: SourceConfig): readonly ConfigProblem[] {
   const { 'csv.separator.char': separator, 'file.charset': encoding } = config
   if ((parseSeparator(separator)?.length ?? 1) !== 1)
     problems.push({ key: 'csv.separator.char', message: 'csv.separator.char must be one character, such as ; or \\t.' })
-  if (encoding !== null && !isEncoding(encoding))
+  if (encoding !== null && encodingName(encoding) === null)
     problems.push({ key: 'file.charset', message: `There is no encoding ${encoding}. Use one such as windows-1251.` })
   const key = 'topic.regex.list'
   if (config.mode === 'GENERIC' && config[key].length === 0)

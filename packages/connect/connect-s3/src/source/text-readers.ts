@@ -1,11 +1,12 @@
 import { pipeline } from 'node:stream'
+import { peek, rejoin } from '@millrace/base'
 import { decodeValue, parseExactly, type Schema } from '@millrace/connect'
 import { parse, type Parser } from 'csv-parse'
 import { detectDialect, hasHeader } from './csv-header.ts'
 import { CsvTable } from './csv-table.ts'
 import { checkElements, checkLimit, type Limits, PartialLine } from './limits.ts'
 import { fileExtension, isNamedCompressed, type Reader } from './reader.ts'
-import { peek, readContent, rejoin, readText } from './text-content.ts'
+import { readContent, readText } from './text-content.ts'
 
 const BYTES: Schema = Object.freeze({ type: 'bytes' })
 const NEWLINE = 0x0a
@@ -15,7 +16,7 @@ const PIECE_BYTES = 64 * 1024
 /** Reads each non-empty line of JSON as a record. */
 export const readJson: Reader = async function* (file) {
   let isFirst = true
-  for await (const line of splitLines(await readText(file), file.limits)) {
+  for await (const line of splitLines(readText(file), file.limits)) {
     const text = line.toString().trim()
     if (text === '') continue
     if (isFirst && !file.isOfSink && /^\[\s*\{.*\]$/s.test(text))
@@ -39,7 +40,7 @@ export const readBytes: Reader = async function* (file) {
 
 /** Reads each CSV row as a struct of strings. The first row gives the field names. */
 export const readCsv: Reader = async function* (file) {
-  const { start, rest } = await peek(await readText(file), hasHeader)
+  const { start, rest } = await peek(readText(file), hasHeader)
   const { hasSpaces, skippedBytes, ...form } = detectDialect(
     start,
     file.settings.separator ?? (fileExtension(file.key) === 'tsv' ? '\t' : null),

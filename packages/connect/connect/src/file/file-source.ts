@@ -1,4 +1,4 @@
-import { VERSION } from '@millrace/base'
+import { encodingName, type InvalidText, textDecoder, textEncoding, VERSION } from '@millrace/base'
 import { hash } from 'node:crypto'
 import { type FileHandle, open, stat } from 'node:fs/promises'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
@@ -6,11 +6,17 @@ import type { SourceConnector, SourceContext, SourceTask } from '../connector.ts
 import { pause } from '../pause.ts'
 import type { SourcePosition, SourceRecord } from '../record.ts'
 import { STRING } from '../schema.ts'
-import { HEAD_BYTES, LineDecoder } from './line-decoder.ts'
+import { LineFinder } from './line-finder.ts'
 
 const CONFIG = {
   file: { type: 'STRING', importance: 'HIGH', doc: 'The file to read. New lines are read as they are written.' },
   topic: { type: 'STRING', importance: 'HIGH', doc: 'The topic that gets a record for each line.' },
+  'file.charset': {
+    type: 'STRING',
+    default: null,
+    importance: 'LOW',
+    doc: 'The encoding of the file, such as windows-1252. A byte order mark takes precedence. Default: UTF-8.',
+  },
   'batch.size': {
     type: 'INT',
     default: 2000,
@@ -33,7 +39,7 @@ const MAX_LINE_BYTES = 100 * 2 ** 20
 const LOOKBEHIND_BYTES = 2
 /** How many bytes at the start of a file identify it. Inode numbers do not: they are reused, and differ in a copy. */
 const FINGERPRINT_BYTES = 4096
-const NOT_UTF_8 = 'lines that are not in UTF-8 are read as Windows-1252'
+const CHARSET_FIX = 'Set file.charset to its encoding, such as windows-1252.'
 
 /**
  * Reads the lines of a text file, and keeps following it if it grows, is truncated or is replaced. Its offsets are
@@ -46,6 +52,10 @@ export const fileSource: SourceConnector<typeof CONFIG> = {
   version: VERSION,
   config: CONFIG,
   exactlyOnce: () => true,
+  validate: ({ 'file.charset': charset }) =>
+    charset === null || encodingName(charset) !== null
+      ? []
+      : [{ key: 'file.charset', message: `There is no encoding ${charset}. Use one such as windows-1252.` }],
   checkPosition({ sourcePartition: { filename }, sourceOffset: { position } }) {
     if (typeof filename !== 'string') throw new Error('Each partition needs a "filename", which is a string')
     if (typeof position !== 'number' || !Number.isSafeInteger(position) || position < 0)
@@ -69,7 +79,6 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
   private buffer = Buffer.alloc(0)
   /** Where the next line begins. */
   private position = 0
-  private hasWindows1252 = false
 
   private get bufferStart(): number {
     return Math.max(0, this.position - LOOKBEHIND_BYTES)
@@ -127,7 +136,6 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
     this.buffer = Buffer.alloc(0)
     this.head = Buffer.alloc(0)
     this.position = 0
-    this.hasWindows1252 = false
     return { sourcePartition: { filename }, sourceOffset: { position: 0 } }
   }
 
@@ -155,7 +163,7 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
     if (this.isRewritten) return false
     this.buffer = Buffer.concat([this.buffer, buffer.subarray(0, bytesRead)])
     if (bytesRead > 0) this.caughtUpMs = bytesRead < size ? performance.now() : -Infinity
-    this.context.status(`reading ${path} at byte ${this.readEnd}${this.hasWindows1252 ? `; ${NOT_UTF_8}` : ''}`)
+    this.context.status(`reading ${path} at byte ${this.readEnd}`)
     return bytesRead > 0
   }
 
@@ -167,35 +175,54 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
     // A writer without O_APPEND keeps its position after a truncation, and leaves a hole before it.
     const isHole = bytesRead === FINGERPRINT_BYTES && head.every((byte) => byte === 0)
     if (known !== null && !isHole && known !== fingerprint(head.subarray(0, Number.parseInt(known, 10)))) return false
-    if (this.head.length < HEAD_BYTES) this.head = head.subarray(0, HEAD_BYTES)
+    if (!isHole) this.head = head
     this.fingerprint = fingerprint(head)
     return true
   }
 
   /** Converts the complete lines in the buffer to records. */
-  private lines(): readonly SourceRecord[] {
+  private lines(): readonly (SourceRecord | SourcePosition)[] {
     const { topic, file: filename, 'batch.size': max } = this.context.config
     const { bufferStart } = this
-    const decoder = new LineDecoder(this.head)
-    const records: SourceRecord[] = []
+    const encoding = this.encoding()
+    const [finder, decode] = [new LineFinder(encoding), textDecoder(encoding)]
+    const records: (SourceRecord | SourcePosition)[] = []
     while (records.length < max) {
       // Align to a code unit: an offset from Kafka's connector or an earlier release can point into a UTF-16 line
       // ending.
-      const line = decoder.line(this.buffer, this.position + (this.position % decoder.unitBytes) - bufferStart)
+      const line = finder.line(this.buffer, this.position + (this.position % finder.unitBytes) - bufferStart)
       if (line === null) break
-      if (line.isWindows1252 && !this.hasWindows1252)
-        this.context.log.warn({ file: filename, position: this.position }, NOT_UTF_8)
-      this.hasWindows1252 ||= line.isWindows1252
-      this.position = bufferStart + line.next
-      records.push({
-        topic,
-        value: { schema: STRING, value: line.text },
-        sourcePartition: { filename },
-        sourceOffset: { position: this.position, fingerprint: this.fingerprint },
-      })
+      const sourceOffset = { position: bufferStart + line.next, fingerprint: this.fingerprint }
+      const reached = { sourcePartition: { filename }, sourceOffset }
+      try {
+        records.push({ ...reached, topic, value: { schema: STRING, value: decode(line.bytes) + decode() } })
+      } catch (error) {
+        // The lines before an invalid one are delivered first, because rejecting it may fail the task.
+        if (records.length === 0) records.push(this.skip(reached, error as InvalidText))
+        break
+      }
+      this.position = sourceOffset.position
     }
     this.buffer = this.buffer.subarray(this.bufferStart - bufferStart)
     return records
+  }
+
+  /** Moves past an invalid line. Throws unless the error settings allow that. */
+  private skip(reached: SourcePosition, { message }: InvalidText): SourcePosition {
+    const line = `The line at byte ${this.position} of ${this.context.config.file}`
+    const fix = `${CHARSET_FIX} To skip such lines, set errors.tolerance=all.`
+    this.context.reject(reached, new Error(`${line} cannot be read: ${message}. ${fix}`))
+    this.position = Number(reached.sourceOffset['position'])
+    return reached
+  }
+
+  private encoding(): string {
+    const { file, 'file.charset': charset } = this.context.config
+    try {
+      return textEncoding(this.head, charset === null ? null : encodingName(charset))
+    } catch (cause) {
+      throw new Error(`${file} cannot be read: ${(cause as Error).message}. ${CHARSET_FIX}`, { cause })
+    }
   }
 }
 

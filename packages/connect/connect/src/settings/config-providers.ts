@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join, normalize, resolve, sep } from 'node:path'
 import { decodeText, MillraceError, nearestName, parseProperties } from '@millrace/base'
@@ -81,10 +82,13 @@ function createProvider(name: string, settings: Properties): Provider {
   switch (className.replace(PREFIX, '')) {
     case 'FileConfigProvider':
       return async (path, key) =>
-        parseProperties(await readContent(requireAllowedPath(path, allowed))).findLast((entry) => entry.key === key)
+        (await readSecrets(requireAllowedPath(path, allowed), parseProperties)).findLast((entry) => entry.key === key)
           ?.value
     case 'DirectoryConfigProvider':
-      return (path, key) => readFile(requireAllowedPath(join(path, key), allowed)).then(decodeText, () => undefined)
+      return async (path, key) => {
+        const file = requireAllowedPath(join(path, key), allowed)
+        return existsSync(file) ? readSecrets(file, decodeText) : undefined
+      }
     case 'EnvVarConfigProvider': {
       const pattern = new RegExp(`^(?:${parameter('allowlist.pattern') ?? '.*'})$`)
       return async (_path, key) => (pattern.test(key) ? process.env[key] : undefined)
@@ -117,13 +121,13 @@ function checkParameters(name: string, settings: Properties, own: string): void 
   }
 }
 
-async function readContent(path: string): Promise<Uint8Array> {
+async function readSecrets<T>(path: string, parse: (bytes: Uint8Array) => T): Promise<T> {
   try {
-    return await readFile(path)
+    return parse(await readFile(path))
   } catch (error) {
     throw new MillraceError('CONFIG_INVALID', `The secrets in ${path} cannot be read: ${(error as Error).message}`, {
       cause: error,
-      fix: 'Each worker needs the file, and permission to read it.',
+      fix: 'Each worker needs the file in UTF-8, and permission to read it.',
     })
   }
 }

@@ -14,7 +14,8 @@ const LINE = /.{1,64}/g
  * returned unchanged.
  */
 export function pemText(source: string | Uint8Array): string {
-  const text = typeof source === 'string' ? source : decodeText(source)
+  // Blocks are ASCII. Whatever surrounds them may be any bytes, which Latin-1 accepts.
+  const text = typeof source === 'string' ? source : decodeText(source, 'latin1')
   const parts = [...text.matchAll(PART)]
   if (parts.length === 0 || parts.length < (text.match(BEGIN) ?? []).length) return text
   return parts

@@ -1,45 +1,86 @@
+// Turns the bytes of users' files into text. A byte order mark decides the encoding, then the user's choice, and
+// otherwise it is UTF-8. Invalid bytes are refused, never replaced.
 import { detachedText } from '../memory/detached.ts'
+import { peek, type Peeked, rejoin } from '../memory/peek.ts'
 
 // This package is compiled without Node or DOM types, so declare the part of `TextDecoder` that it uses.
-declare const TextDecoder: new (label: string, options?: { fatal: true }) => { decode(bytes: Uint8Array): string }
+declare const TextDecoder: new (
+  label: string,
+  options?: { fatal: true },
+) => { readonly encoding: string; decode(bytes?: Uint8Array, options?: { stream: boolean }): string }
 
-const UTF_16 = [
-  ['utf-16le', 0xff, 0xfe],
-  ['utf-16be', 0xfe, 0xff],
+const BOMS = [
+  ['utf-8', [0xef, 0xbb, 0xbf]],
+  ['utf-16le', [0xff, 0xfe]],
+  ['utf-16be', [0xfe, 0xff]],
 ] as const
 
-/** Returns the encoding indicated by a leading UTF-16 byte order mark, or null if there is none. */
-export function detectUtf16Bom(start: Uint8Array): 'utf-16le' | 'utf-16be' | null {
-  return UTF_16.find(([, first, second]) => start[0] === first && start[1] === second)?.[0] ?? null
+/** Returns the encoding that a leading byte order mark names, or null if there is none. */
+export function bomEncoding(start: Uint8Array): string | null {
+  return BOMS.find(([, bom]) => bom.every((byte, at) => start[at] === byte))?.[0] ?? null
 }
 
-/**
- * Detects UTF-16 in a file that is known to be text. Without a byte order mark, it checks the first two characters for
- * zero bytes.
- */
-export function utf16OfText(start: Uint8Array): 'utf-16le' | 'utf-16be' | null {
-  const zeros = [...start.subarray(0, 4)].map((byte) => (byte === 0 ? 0 : 1)).join('')
-  return detectUtf16Bom(start) ?? (zeros === '1010' ? 'utf-16le' : zeros === '0101' ? 'utf-16be' : null)
+/** Reads a stream's first bytes, as far as they may be a byte order mark. */
+export function peekBom(chunks: AsyncIterable<Uint8Array>): Promise<Peeked> {
+  return peek(chunks, (start) => start.length >= (start[0] === 0xef ? 3 : 2))
 }
 
-/**
- * Detects the encoding of a text file. Anything but UTF-16 or UTF-8 is taken as Windows-1252, a superset of the Latin-1
- * that Java's properties files use.
- */
-export function detectEncoding(bytes: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' | 'windows-1252' {
-  const utf16 = utf16OfText(bytes)
-  if (utf16 !== null) return utf16
+/** Returns the standard name of an encoding, such as `utf-16le` for `UTF-16`, or null if it is unknown. */
+export function encodingName(label: string): string | null {
   try {
-    new TextDecoder('utf-8', { fatal: true }).decode(bytes)
-    return 'utf-8'
+    return new TextDecoder(label).encoding
   } catch {
-    return 'windows-1252'
+    return null
   }
 }
 
-/** Decodes a text file in any common encoding, and strips its byte order mark. */
-export function decodeText(bytes: Uint8Array, encoding = detectEncoding(bytes)): string {
-  return new TextDecoder(encoding).decode(bytes)
+/** Returns the encoding of a text with these first bytes. Throws for unmarked UTF-16, which would pass as UTF-8. */
+export function textEncoding(start: Uint8Array, given: string | null = null): string {
+  const encoding = bomEncoding(start) ?? given
+  if (encoding === null && start.length > 1 && (start[0] === 0) !== (start[1] === 0))
+    throw new InvalidText('it looks like UTF-16, but has no byte order mark')
+  return encoding ?? 'utf-8'
+}
+
+/** Bytes are not text in their encoding. The message continues a sentence such as "FILE cannot be read: ". */
+export class InvalidText extends Error {}
+
+/** Decodes a text, without its byte order mark. Throws {@link InvalidText}. */
+export function decodeText(bytes: Uint8Array, given: string | null = null): string {
+  const encoding = textEncoding(bytes, given)
+  const decode = textDecoder(encoding, () => {
+    const [valid = ''] = new TextDecoder(encoding).decode(bytes).split('\uFFFD', 1)
+    return `line ${textLines(valid).length}`
+  })
+  return decode(bytes) + decode()
+}
+
+/** Like {@link decodeText}, for a stream. */
+export async function* decodeChunks(
+  chunks: AsyncIterable<Uint8Array>,
+  given: string | null = null,
+): AsyncGenerator<string> {
+  const peeked = await peekBom(chunks)
+  let decode: Decode | undefined
+  // The decoder is made inside the loop, so that the stream is closed if its encoding is refused.
+  for await (const chunk of rejoin(peeked)) yield (decode ??= textDecoder(textEncoding(peeked.start, given)))(chunk)
+  yield decode?.() ?? ''
+}
+
+/** Decodes the next bytes. A call without bytes ends the text. */
+type Decode = (bytes?: Uint8Array) => string
+
+/** Returns a decoder that throws {@link InvalidText}. `where` names the invalid part in its message. */
+export function textDecoder(encoding: string, where = (): string => 'it'): Decode {
+  const decoder = new TextDecoder(encoding, { fatal: true })
+  return (bytes) => {
+    try {
+      // Without `stream`, Node 22 decodes Windows-1252 as Latin-1, which has no euro sign.
+      return decoder.decode(bytes, { stream: bytes !== undefined })
+    } catch {
+      throw new InvalidText(`${where()} is not text in ${decoder.encoding.toUpperCase()}`)
+    }
+  }
 }
 
 /**

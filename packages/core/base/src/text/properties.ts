@@ -1,4 +1,4 @@
-import { decodeText, textLines } from './encodings.ts'
+import { bomEncoding, decodeText, textLines } from './encodings.ts'
 
 /** One setting of a properties file, with the number of the line on which it starts. */
 export interface Property {
@@ -15,14 +15,28 @@ export interface Property {
 
 /**
  * Parses Java's properties format: `key=value`, `key: value` or `key value`, comments with `#` or `!`, lines continued
- * after a trailing backslash, and the escapes `\t \n \r \f \uXXXX`. Parsing never fails, because any text is valid in
- * this format. For a file, pass the raw bytes, so that {@link decodeText} can detect the encoding.
+ * after a trailing backslash, and the escapes `\t \n \r \f \uXXXX`. Any text is valid in this format. For a
+ * file, pass the raw bytes to have them decoded by {@link decodeProperties}.
  */
 export function parseProperties(source: string | Uint8Array): readonly Property[] {
-  return logicalLines(typeof source === 'string' ? source : decodeText(source)).map(({ content, line }) => ({
+  return logicalLines(typeof source === 'string' ? source : decodeProperties(source)).map(({ content, line }) => ({
     ...splitKey(content),
     line,
   }))
+}
+
+/**
+ * Decodes a properties file. Java writes these in Latin-1, so a file that is not UTF-8 is read as its superset
+ * Windows-1252, and `onLatin1` is called.
+ */
+export function decodeProperties(bytes: Uint8Array, onLatin1?: () => void): string {
+  try {
+    return decodeText(bytes)
+  } catch (error) {
+    if (bomEncoding(bytes) !== null || bytes.includes(0)) throw error
+    onLatin1?.()
+    return decodeText(bytes, 'windows-1252')
+  }
 }
 
 /**

@@ -6,3 +6,6 @@ it('a properties file can be in Latin-1, as Java writes it, and begin with a byt
   for (const file of [Buffer.from(text, 'latin1'), Buffer.from(`\uFEFF${text}`), `\uFEFF${text}`])
     expect(parseProperties(file)).toEqual([{ key: 'log.dirs', value: '/tmp/café', line: 1 }])
 })
+
+it('a properties file in UTF-16 without a byte order mark is not taken for Latin-1', () =>
+  expect(() => parseProperties(Buffer.from('a=é', 'utf16le'))).toThrow('no byte order mark'))

@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises'
-import type { Logger } from '@millrace/base'
+import { decodeText, type Logger } from '@millrace/base'
 import { createLocalJWKSet, type JSONWebKeySet, type JWTVerifyGetKey } from 'jose'
 
 type Key = JSONWebKeySet['keys'][number]
@@ -84,7 +84,7 @@ export class IssuerKeys {
 }
 
 async function fetchJwks(url: URL): Promise<unknown> {
-  if (url.protocol === 'file:') return JSON.parse(await readFile(url, 'utf8'))
+  if (url.protocol === 'file:') return JSON.parse(decodeText(await readFile(url)))
   const headers = { accept: 'application/json, application/jwk-set+json' }
   const response = await fetch(url, { headers, redirect: 'manual', signal: AbortSignal.timeout(TIMEOUT_MS) })
   if (response.status !== 200) throw new Error(`the response has the status ${response.status}`)

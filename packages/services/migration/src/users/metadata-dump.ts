@@ -1,5 +1,7 @@
 import { createReadStream } from 'node:fs'
-import { MillraceError, textLines, utf16OfText } from '@millrace/base'
+import { createInterface } from 'node:readline'
+import { Readable } from 'node:stream'
+import { decodeChunks, InvalidText, MillraceError } from '@millrace/base'
 import type { ScramMechanism, StoredScramCredential } from '@millrace/client'
 
 /** The SCRAM users as of the end of a cluster's metadata log. */
@@ -53,7 +55,8 @@ export async function readDump(file: string): Promise<DumpedUsers> {
     const { parts, fromZooKeeper } = await readContents(file)
     return parts.length === 0 ? { credentials: fromZooKeeper, removed: [] } : collectUsers(parts)
   } catch (error) {
-    throw new MillraceError('CONFIG_INVALID', `${file} cannot be used: ${(error as Error).message}`, { fix: DUMP_FIX })
+    const fix = error instanceof InvalidText ? 'Save the file as UTF-8.' : DUMP_FIX
+    throw new MillraceError('CONFIG_INVALID', `${file} cannot be used: ${(error as Error).message}`, { fix })
   }
 }
 
@@ -61,8 +64,11 @@ async function readContents(file: string): Promise<{ parts: DumpFile[]; fromZooK
   const fromZooKeeper: StoredScramCredential[] = []
   const parts: DumpFile[] = []
   let number = 0
-  for await (const line of readLines(file)) {
+  const input = Readable.from(decodeChunks(createReadStream(file)))
+  for await (const text of createInterface({ input, crlfDelay: Infinity })) {
     number++
+    // Dumps that were joined into one file may each have a byte order mark.
+    const line = text.replace(/^\uFEFF/, '')
     fromZooKeeper.push(...zooKeeperCredentials(line))
     const [, kind, at] = /^(Log starting|Snapshot end) offset: (\d+)/.exec(line) ?? []
     if (kind !== undefined) parts.push(newDumpFile(kind === 'Snapshot end' ? 'snapshot' : 'segment', Number(at)))
@@ -90,25 +96,6 @@ function parseRecord(json: string, line: number): DumpedRecord {
   } catch {
     throw new Error(`line ${line} is truncated`)
   }
-}
-
-/**
- * Reads the lines of a file. It also handles UTF-16 with a byte order mark, which PowerShell writes, and CR LF line
- * endings.
- */
-async function* readLines(file: string): AsyncGenerator<string, void, undefined> {
-  let decoder: InstanceType<typeof TextDecoder> | null = null
-  let rest = ''
-  for await (const chunk of createReadStream(file) as AsyncIterable<Buffer>) {
-    decoder ??= new TextDecoder(utf16OfText(chunk) ?? 'utf-8')
-    const text = rest + decoder.decode(chunk, { stream: true })
-    // Hold back a trailing CR, because its LF may be in the next chunk.
-    const end = text.endsWith('\r') ? text.length - 1 : text.length
-    const lines = textLines(text.slice(0, end))
-    rest = (lines.pop() ?? '') + text.slice(end)
-    yield* lines
-  }
-  yield* textLines(rest)
 }
 
 function collectUsers(parts: readonly DumpFile[]): DumpedUsers {

@@ -89,7 +89,11 @@ function readText(file: string, { at }: Located, buffer: Buffer): string {
     if (descriptor !== undefined) closeSync(descriptor)
   }
   if (length > MAX_BYTES) throw new FileProblem(at, `${file} is larger than 4 MiB. Split it into several files.`)
-  return decodeText(buffer.subarray(0, length)).replaceAll(/\r\n?/g, '\n')
+  try {
+    return decodeText(buffer.subarray(0, length)).replaceAll(/\r\n?/g, '\n')
+  } catch (error) {
+    throw new FileProblem(at, `${file} cannot be read: ${errorMessage(error)}. Save the file as UTF-8.`)
+  }
 }
 
 function merge(documents: readonly Document[], problems: Problems): ClusterFile {
