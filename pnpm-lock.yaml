@@ -190,6 +190,9 @@ importers:
       '@millrace/http-auth':
         specifier: workspace:*
         version: link:../services/http-auth
+      '@millrace/metadata':
+        specifier: workspace:*
+        version: link:../cluster/metadata
       '@millrace/migration':
         specifier: workspace:*
         version: link:../services/migration

@@ -22,7 +22,7 @@ export interface PodState {
   readonly message: string
   /** Whether the pod uses TLS, if it responds. */
   readonly isSecured?: boolean
-  /** The pod's view of the cluster, if it is ready and runs version 0.3 or later. */
+  /** The pod's view of the cluster, if it is ready. */
   readonly needed?: NeededNodes
 }
 

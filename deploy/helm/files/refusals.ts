@@ -44,7 +44,7 @@ function replicaRefusal({ from, to, pods, hasMoreProcesses }: Change): string | 
   const values = `nodes=${to.nodes} with processes=${to.processes}`
   if (pods.every(({ needed }) => needed === undefined))
     return to.nodes < from.nodes || hasMoreProcesses
-      ? `${values} removes brokers, and no pod can tell whether they have replicas. Keep the current numbers until the pods are ready and run version 0.3 or later.`
+      ? `${values} removes brokers, and no pod can tell whether they have replicas. Keep the current numbers until the pods are ready.`
       : null
   const isRemoved = (id: number): boolean => {
     const pod = id % ID_DISTANCE

@@ -1,4 +1,4 @@
-// Upgrades the Compose clusters from released versions with `cluster restart`, while producers write to them.
+// Upgrades the Compose clusters from the last release with `cluster restart`, while producers write to them.
 import { execFile, spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -10,7 +10,7 @@ import { VERSION } from '@millrace/base'
 import { type Client, connectionOptions, createClient } from '@millrace/client'
 import { freePorts } from '@millrace/testing'
 import { pathWithMillrace } from '../../src/harness/cluster/node-program.ts'
-import { LAST_RELEASE, RELEASE_0_2, releasedMain, releases } from '../../src/harness/cluster/released-program.ts'
+import { LAST_RELEASE, releasedMain, releases } from '../../src/harness/cluster/released-program.ts'
 
 const root = join(import.meta.dirname, '../../..')
 /** The name of the Compose project and of its image, so that other tests keep their `millrace:local`. */
@@ -61,7 +61,7 @@ async function readValues(client: Client, topic: string): Promise<ReadonlySet<st
 }
 
 /** Starts a Compose cluster from the image and Compose file of a release, for the duration of the test. */
-async function startReleased(release: string, file: string, environment: Record<string, string> = {}) {
+async function startReleased(release: string, file: string) {
   const image = `millrace:${release}`
   if (!succeeds('image', 'inspect', image))
     await shell(`git archive ${release} | docker build -f deploy/Dockerfile -t ${image} -`)
@@ -85,7 +85,7 @@ async function startReleased(release: string, file: string, environment: Record<
   if (config !== undefined)
     await shell(`${process.execPath} ${await releasedMain(release)} security init "$MILLRACE_SECURE" --containers`, env)
   const overlay = join(directory, 'image.json')
-  const service = { image: PROJECT, environment }
+  const service = { image: PROJECT }
   writeFileSync(overlay, JSON.stringify({ services: { n1: service, n2: service, n3: service } }))
   const compose = `docker compose -f deploy/${file} -f ${overlay}`
   onTestFinished(async () => void (await shell(`${compose} down --volumes --timeout 0`, env)), TIMEOUT_MS)
@@ -134,31 +134,13 @@ describe.skipIf(!succeeds('info') || !releases.includes(LAST_RELEASE))('under lo
 
   afterAll(() => void succeeds('image', 'rm', '--no-prune', PROJECT))
 
-  it.for([
-    { file: 'compose.yaml', isFinalized: true },
-    { file: 'compose.secure.yaml', isFinalized: false },
-  ])('$file is upgraded, rolled back, upgraded and finalized', options, async ({ file, isFinalized }) => {
-    const environment = { KAFKA_FINALIZE_NEW_CLUSTER: String(isFinalized) }
-    const { connection, restart, rollBack } = await startReleased(LAST_RELEASE, file, environment)
+  it.for(['compose.yaml', 'compose.secure.yaml'])('%s is upgraded, rolled back and upgraded', options, async (file) => {
+    const { connection, restart, rollBack } = await startReleased(LAST_RELEASE, file)
     await using client = createClient(connection)
     const upgrade = (): Promise<string> => restart(`--to-version ${VERSION}`)
-    const finalize = async (): Promise<string> => {
-      const output = await upgrade()
-      const { previousLevel, level } = await client.admin.features.finalize()
-      expect({ level, wasFinalized: previousLevel === 11 }).toEqual({ level: 11, wasFinalized: isFinalized })
-      return output
-    }
     expect(await underLoad(client, `${file}-upgrade`, upgrade)).toEqual(NOTHING)
     expect(await underLoad(client, `${file}-rollback`, () => rollBack('0.4'))).toEqual(NOTHING)
-    expect(await underLoad(client, `${file}-finalization`, finalize)).toEqual(NOTHING)
-  })
-
-  it.for(['compose.yaml', 'compose.secure.yaml'])('%s is upgraded from 0.2 and restarted', options, async (file) => {
-    const { connection, restart } = await startReleased(RELEASE_0_2, file)
-    await using client = createClient(connection)
-    const upgrade = (): Promise<string> => restart(`--to-version ${VERSION}`)
-    expect(await underLoad(client, `${file}-upgrade`, upgrade)).toEqual(NOTHING)
+    expect(await underLoad(client, `${file}-second-upgrade`, upgrade)).toEqual(NOTHING)
     expect(await upgrade()).toContain('Restarted 0 nodes.')
-    expect(await underLoad(client, `${file}-restart`, restart)).toEqual(NOTHING)
   })
 })

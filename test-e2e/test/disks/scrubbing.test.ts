@@ -9,7 +9,7 @@ import { ClusterView, waitFor } from '../../src/harness/cluster/cluster-view.ts'
 import { flip, segmentFiles } from '../../src/harness/cluster/disk/log-files.ts'
 import { MILLRACE } from '../../src/harness/cluster/node-program.ts'
 import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
-import { RELEASE_0_3, releasedProgram, releases, upgradeNode } from '../../src/harness/cluster/released-program.ts'
+import { releasedProgram, releases, upgradeNode } from '../../src/harness/cluster/released-program.ts'
 
 const MAIN = join(import.meta.dirname, '../../../packages/cli/src/main.js')
 const VALUES = Array.from({ length: 45 }, (_, at) => `amount=${at}`.padEnd(100_000, '.'))
@@ -118,35 +118,6 @@ it('topic verify repairs, compares, and reports what it cannot repair', async ()
   expect(await readAll()).toEqual(VALUES.toSpliced(1, 1))
   expect(await verify()).toMatchObject({ code: 0 })
 })
-
-it.runIf(releases.includes(RELEASE_0_3))(
-  'among nodes of 0.3, a damaged leader hands over, and can be rolled back',
-  async () => {
-    const released = await releasedProgram(RELEASE_0_3)
-    await start(3, [], released)
-    const view = new ClusterView(cluster)
-    await upgradeNode(cluster, 1)
-    await view.inSync('ledger', 3)
-    await client.admin.electLeaders('preferred')
-    flip(segment(1, 0), 500)
-    expect(await readAll()).toEqual(VALUES)
-    expect(await client.admin.integrity.describe(1)).toMatchObject({ damagedSegments: 1 })
-    await upgradeNode(cluster, 2)
-    const replicas = [
-      { damage: [], unavailable: null },
-      { unavailable: null },
-      { unavailable: expect.stringContaining('before 0.4') },
-    ]
-    expect(await client.admin.integrity.verify('ledger')).toMatchObject([{ status: 'unverified', replicas }])
-    await cluster.node(1).kill('SIGTERM')
-    cluster.node(1).start(released)
-    await cluster.startAll()
-    await view.inSync('ledger', 3)
-    await client.admin.electLeaders('preferred')
-    expect(await readAll()).toEqual(VALUES)
-    expect(existsSync(join(cluster.node(1).data, 'stray'))).toBe(false)
-  },
-)
 
 it.each(releases)('nothing is found in the data of release %s', async (release) => {
   await start(1, ['log.cleaner.backoff.ms=100'], await releasedProgram(release))

@@ -11,7 +11,7 @@ import { freePorts } from '../../../packages/node/testing/src/ports.ts'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { freePort } from '../../../packages/cli/test/dev-ports.ts'
 import { S3Server } from '../../../packages/core/s3/test/s3-server.ts'
-import { FIRST_RELEASE, releasedFile, releases } from '../../src/harness/cluster/released-program.ts'
+import { LAST_RELEASE, releasedFile, releases } from '../../src/harness/cluster/released-program.ts'
 import { npmInstall } from '../../src/harness/npm-install.ts'
 import { testOwnConnector } from './own-connector.ts'
 import { testPackedKafkajs } from './packed-kafkajs.ts'
@@ -90,10 +90,6 @@ type Source = (path: string) => string
 const present: Source = (path) => readFileSync(join(root, path), 'utf8')
 
 const FIRST_PROGRAM = 'test-e2e/test/programs/first-program.ts'
-/** The files that had a different path in a release, by release commit. */
-const MOVED: Record<string, Record<string, string>> = {
-  bfbfe45b: { [FIRST_PROGRAM]: 'test-e2e/src/first-program.ts' },
-}
 
 /** Compiles the program of `first-program.ts`, and a file that imports every package. */
 async function compile(project: string, scope: string, source: Source): Promise<void> {
@@ -303,10 +299,10 @@ process.stdout.write(String([style.includes('@media'), script.includes('addEvent
     expect(await runExamples({ project, scope, source: present })).toEqual(EXAMPLE_LINES)
   })
 
-  it.runIf(from === 'tarballs').each(releases.filter((release) => release !== FIRST_RELEASE))(
-    'runs the programs of release %s',
-    async (release) => {
-      const source: Source = (path) => releasedFile(release, MOVED[release]?.[path] ?? path)
+  it.runIf(from === 'tarballs' && releases.includes(LAST_RELEASE))(
+    'runs the programs of the last release',
+    async () => {
+      const source: Source = (path) => releasedFile(LAST_RELEASE, path)
       await compile(project, scope, source)
       expect(await run(project, 'node', ['program.js'])).toMatch(/read 20 orders/)
       expect(await runExamples({ project, scope, source })).toEqual(EXAMPLE_LINES)

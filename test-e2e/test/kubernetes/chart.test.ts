@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, type TestContext, vi } from 'vitest'
 import { type CertificateAuthority, createCa } from '@millrace/certificates'
-import { RELEASE_0_2, releasedMain, releases } from '../../src/harness/cluster/released-program.ts'
+import { LAST_RELEASE, releasedMain, releases } from '../../src/harness/cluster/released-program.ts'
 import { execute, HAS_KUBERNETES, type Kubernetes, openKubernetes } from '../../src/harness/kubernetes/cluster.ts'
 import { HelmRelease } from '../../src/harness/kubernetes/helm-release.ts'
 
@@ -84,7 +84,7 @@ async function expectCleanUninstall(release: HelmRelease): Promise<void> {
 async function initSecurity(release: HelmRelease, nodes: number): Promise<string> {
   const cwd = join(directory, 'secure')
   // The settings must be those of the release, which rejects newer ones.
-  const main = await releasedMain(RELEASE_0_2)
+  const main = await releasedMain(LAST_RELEASE)
   await execute(process.execPath, main, 'security', 'init', cwd, '--hosts', release.hosts(nodes).join())
   const read = (name: string): string => readFileSync(join(cwd, name), 'utf8')
   const names = globSync('node-*.properties', { cwd })
@@ -140,14 +140,14 @@ async function switchToCertificates(release: HelmRelease, ca: CertificateAuthori
   await release.upgrade(values, 'rack.enabled=true,rack.label=kubernetes.io/os')
 }
 
-describe.skipIf(!HAS_KUBERNETES || !succeeds('info') || !releases.includes(RELEASE_0_2))('in Kubernetes', () => {
+describe.skipIf(!HAS_KUBERNETES || !succeeds('info') || !releases.includes(LAST_RELEASE))('in Kubernetes', () => {
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), 'millrace-kubernetes-'))
-    const released = `${REPOSITORY}:${RELEASE_0_2}`
+    const released = `${REPOSITORY}:${LAST_RELEASE}`
     if (!succeeds('image', 'inspect', released))
-      await execute('sh', '-c', `git archive ${RELEASE_0_2} | docker build -f deploy/Dockerfile -t "$0" -`, released)
+      await execute('sh', '-c', `git archive ${LAST_RELEASE} | docker build -f deploy/Dockerfile -t "$0" -`, released)
     if (TAG !== MILLRACE_KUBE_TAG) await execute('docker', 'build', '-f', 'deploy/Dockerfile', '-t', IMAGE, '.')
-    await execute('sh', '-c', `git archive ${RELEASE_0_2} deploy/helm | tar -x -C "$0"`, directory)
+    await execute('sh', '-c', `git archive ${LAST_RELEASE} deploy/helm | tar -x -C "$0"`, directory)
     cluster = await openKubernetes(directory)
     for (const image of [released, IMAGE]) await cluster.load(image)
   }, TIMEOUT_MS)
@@ -165,7 +165,7 @@ describe.skipIf(!HAS_KUBERNETES || !succeeds('info') || !releases.includes(RELEA
     await release.logIn(await initSecurity(release, 3))
     await release.install(join(directory, 'deploy/helm'), [
       ...SMALL,
-      `image.tag=${RELEASE_0_2}`,
+      `image.tag=${LAST_RELEASE}`,
       'security.secret=secure',
     ])
     await underLoad(release, async () => {

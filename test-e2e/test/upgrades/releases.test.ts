@@ -1,9 +1,7 @@
-// Tests compatibility with earlier releases: clusters of various sizes that those releases created, malformed batches
-// that they stored, and their CLIs.
-import { execFile } from 'node:child_process'
+// Tests compatibility with earlier releases: clusters of various sizes that those releases created, and malformed
+// batches that they stored.
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { promisify } from 'node:util'
 import { createClient } from '@millrace/client'
 import { recordCount, splitBatches } from '@millrace/records'
 import { CompressionTypes, Kafka, logLevel } from 'kafkajs'
@@ -14,25 +12,17 @@ import { segmentFiles } from '../../src/harness/cluster/disk/log-files.ts'
 import { MILLRACE } from '../../src/harness/cluster/node-program.ts'
 import { ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
 import { readBack } from '../../src/harness/cluster/clients/read-back.ts'
-import { releasedMain, releasedProgram, releases, upgradeNode } from '../../src/harness/cluster/released-program.ts'
+import { releasedProgram, releases, upgradeNode } from '../../src/harness/cluster/released-program.ts'
 
 const TOPIC = 'upgraded'
 
 let cluster: ProcessCluster
 let view: ClusterView
 
-/** Runs the command line of a release. Returns its output. */
-async function runReleased(release: string, ...args: readonly string[]): Promise<string> {
-  const connected = [await releasedMain(release), ...args, '--bootstrap', cluster.bootstrap.join()]
-  const running = promisify(execFile)(process.execPath, connected)
-  running.child.stdin?.end('one\ntwo\n')
-  return (await running).stdout
-}
-
 describe.each(releases)('release %s', (release) => {
   afterEach(() => cluster?.stop())
 
-  it.each([1, 5])('creates a cluster of size %i that keeps working during and after the upgrade', async (count) => {
+  it.each([1, 5])('creates a cluster of size %i that keeps working after the upgrade', async (count) => {
     cluster = await ProcessCluster.start(count, [], await releasedProgram(release))
     view = new ClusterView(cluster)
     const clusterId = async (): Promise<string> => {
@@ -52,13 +42,11 @@ describe.each(releases)('release %s', (release) => {
       written.push(value)
     }
     await write('released')
-    for (const node of cluster.nodes) {
-      await node.kill('SIGTERM')
-      node.start(MILLRACE)
-      await node.listening()
-      await view.inSync(TOPIC, count)
-      await write(`upgraded ${node.id}`)
-    }
+    await Promise.all(cluster.nodes.map((node) => node.kill('SIGTERM')))
+    for (const node of cluster.nodes) node.start(MILLRACE)
+    await cluster.startAll()
+    await view.inSync(TOPIC, count)
+    await write('upgraded')
     await producer.disconnect()
     await Promise.all(cluster.nodes.map((node) => node.kill('SIGKILL')))
     await cluster.startAll()
@@ -137,14 +125,5 @@ describe.each(releases)('release %s', (release) => {
       offsets.push(offset)
     expect(offsets).toEqual([1, 2])
     await expectIntactReplicas(client)
-  })
-
-  it('has a command line that works with the present version', async () => {
-    cluster = await ProcessCluster.start(1)
-    await runReleased(release, 'topic', 'create', 'orders', '--partitions', '1')
-    await runReleased(release, 'produce', 'orders')
-    const read = await runReleased(release, 'consume', 'orders', '--until-end')
-    expect(read.trim().split('\n')).toEqual(['one', 'two'])
-    expect(await runReleased(release, 'topic', 'list')).toContain('orders')
   })
 })

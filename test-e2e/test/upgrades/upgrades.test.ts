@@ -1,9 +1,10 @@
-// Tests upgrades from the released versions: their data remains usable, and a running cluster can be upgraded node by
-// node.
-import { readdirSync, readFileSync, rmSync } from 'node:fs'
+// Tests upgrades from the released versions: their data remains usable, the last one can be upgraded node by node, and
+// any other mix of versions is refused.
+import { appendFileSync, readdirSync, readFileSync } from 'node:fs'
 import { crc32 } from 'node:zlib'
 import { join } from 'node:path'
-import { createClient, type Finalization } from '@millrace/client'
+import { METADATA_LEVEL_FEATURE } from '@millrace/base'
+import { createClient } from '@millrace/client'
 import { TestCa } from '@millrace/test-servers'
 import kafkajs, { type Admin, Kafka, logLevel } from 'kafkajs'
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest'
@@ -12,14 +13,7 @@ import { ClusterView, waitFor } from '../../src/harness/cluster/cluster-view.ts'
 import { MILLRACE, type NodeProgram } from '../../src/harness/cluster/node-program.ts'
 import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
 import { readBack } from '../../src/harness/cluster/clients/read-back.ts'
-import {
-  FIRST_RELEASE,
-  RELEASE_0_2,
-  RELEASE_0_1,
-  releasedProgram,
-  releases,
-  upgradeNode,
-} from '../../src/harness/cluster/released-program.ts'
+import { LAST_RELEASE, releasedProgram, releases, upgradeNode } from '../../src/harness/cluster/released-program.ts'
 import { addSaslListener } from '../../src/harness/cluster/secure-listeners.ts'
 import { compare, KafkaJsWriter, progress } from '../../src/harness/cluster/clients/writers.ts'
 
@@ -60,16 +54,6 @@ async function withAdmin<T>(use: (admin: Admin) => Promise<T>): Promise<T> {
   } finally {
     await admin.disconnect()
   }
-}
-
-/** Removes a controller from the voters and adds it again. */
-async function removeAndAdd(id: number): Promise<void> {
-  await using client = createClient({ bootstrap: [cluster.bootstrap[0] as string] })
-  const { quorum } = client.admin
-  const { voters, nodes } = await quorum.describe()
-  const { directoryId = '' } = voters.find((voter) => voter.id === id) ?? {}
-  await quorum.removeVoter({ id, directoryId })
-  await quorum.addVoter({ id, directoryId, listeners: nodes.find((node) => node.id === id)?.listeners ?? [] })
 }
 
 async function expectNothingLost(): Promise<void> {
@@ -126,9 +110,9 @@ async function roll(ids: readonly number[], program: NodeProgram): Promise<void>
   }
 }
 
-async function finalize(validateOnly = false): Promise<Finalization> {
+async function metadataLevel(): Promise<number | undefined> {
   await using client = createClient({ bootstrap: cluster.bootstrap })
-  return await client.admin.features.finalize({ validateOnly })
+  return (await client.admin.features.describe()).find(({ name }) => name === METADATA_LEVEL_FEATURE)?.level
 }
 
 function checksums(directory: string): Readonly<Record<string, number>> {
@@ -152,131 +136,103 @@ afterEach(async () => {
   await cluster?.stop()
 })
 
-/** The last build of each version, with the level of its new clusters and the highest level that it supports. */
-const VERSIONS = [
-  { release: RELEASE_0_1, previousLevel: 1, supported: 8 },
-  { release: RELEASE_0_2, previousLevel: 9, supported: 9 },
-].filter(({ release }) => releases.some((commit) => commit === release))
+describe.runIf(releases.includes(LAST_RELEASE))('the last release', () => {
+  it('is upgraded, rolled back and upgraded node by node under load', { timeout: 600_000 }, async () => {
+    const released = await releasedProgram(LAST_RELEASE)
+    // Take metadata snapshots often, to test that the old and new versions can load each other's snapshots, including
+    // the balancer state and log start offsets.
+    const settings = ['metadata.log.max.record.bytes.between.snapshots=1000', 'auto.balance.enable=true']
+    await startReleased(LAST_RELEASE, settings)
+    await using client = createClient({ bootstrap: cluster.bootstrap })
+    await view.createTopic('trimmed', [[1, 2, 3]], {})
+    for (let count = 0; count < 5; count++) await writeTo(await view.inSync('trimmed', 3), 'trimmed', String(count))
+    await client.admin.deleteRecords('trimmed', 0, 1)
+    await roll([1, 2, 3], MILLRACE)
+    await client.admin.deleteRecords('trimmed', 0, 2)
+    await roll([3, 2, 1], released)
+    await client.admin.deleteRecords('trimmed', 0, 3)
+    await roll([1, 2, 3], MILLRACE)
+    await expectNothingLost()
+    expect(await client.admin.partitionOffsets([{ topic: 'trimmed', partition: 0 }], 'earliest')).toEqual([3])
+  })
 
-describe.each(VERSIONS)('a cluster of $release', ({ release, previousLevel, supported }) => {
-  it(
-    'is upgraded, rolled back, upgraded and finalized under load, and then refused',
-    { timeout: 600_000 },
-    async () => {
-      const released = await releasedProgram(release)
-      // Take metadata snapshots often, to test that the old and new versions can load each other's snapshots, including
-      // the balancer state and log start offsets.
-      await startReleased(release, ['metadata.log.max.record.bytes.between.snapshots=1000', 'auto.balance.enable=true'])
-      await using client = createClient({ bootstrap: cluster.bootstrap })
-      await view.createTopic('trimmed', [[1, 2, 3]], {})
-      for (let count = 0; count < 5; count++) await writeTo(await view.inSync('trimmed', 3), 'trimmed', String(count))
-      await client.admin.deleteRecords('trimmed', 0, 1)
-
-      await roll([1, 2], MILLRACE)
-      // The text depends on the versions of the responding broker and of the active controller.
-      await expect(finalize()).rejects.toThrow(/upgrade node 3|runs Millrace 0\.[12]/)
-      await roll([3], MILLRACE)
-      await expect.poll(() => finalize(true), { timeout: 30_000 }).toEqual({ previousLevel, level: 11 })
-      await client.admin.deleteRecords('trimmed', 0, 2)
-      await roll([3, 2, 1], released)
-      await client.admin.deleteRecords('trimmed', 0, 3)
-      await roll([1, 2, 3], MILLRACE)
-      await expect.poll(() => finalize(), { timeout: 30_000 }).toMatchObject({ level: 11 })
-      await client.admin.deleteRecords('trimmed', 0, 4)
-      await roll([1, 2], MILLRACE)
-
-      const { data } = cluster.node(3)
-      await cluster.node(3).kill('SIGTERM')
-      const files = checksums(data)
-      expect(await refusalOf(3, released)).toContain('finalized by Millrace 0.4')
-      expect(checksums(data)).toEqual(files)
-      await roll([3], MILLRACE)
-
-      await cluster.node(3).kill('SIGTERM')
-      rmSync(data, { recursive: true })
-      expect(await refusalOf(3, released)).toContain(
-        `supports only level ${supported}: upgrade it to Millrace 0.4 or later`,
-      )
-      await roll([3], MILLRACE)
-      await expectNothingLost()
-      expect(await client.admin.partitionOffsets([{ topic: 'trimmed', partition: 0 }], 'earliest')).toEqual([4])
-    },
-  )
-
-  it('can create a cluster together with the present version, which is then not finalized', async () => {
-    cluster = await ProcessCluster.prepare(3)
-    cluster.node(3).start(await releasedProgram(release))
-    await cluster.startAll()
-    await upgradeNode(cluster, 3)
-    await expect
-      .poll(() => finalize(true), { timeout: 30_000 })
-      .toMatchObject({ previousLevel: expect.toBeOneOf([1, previousLevel]), level: 11 })
+  it.each(['PLAINTEXT', 'SSL'])('replicates to and from a node of the present version over %s', async (protocol) => {
+    await startMixed(LAST_RELEASE, protocol)
+    const replicas = { 'from-present': [1, 2], 'from-released': [2, 1] } as const
+    // The values fit in one HTTP/2 frame, span several, or exceed the flow control window.
+    const values = [10, 16_300, 70_000, 900_000, 20].map((size) => `${size} `.padEnd(size, 'abcdefg'))
+    for (const [topic, ids] of Object.entries(replicas)) {
+      await view.createTopic(topic, [ids], { 'min.insync.replicas': '2' })
+      expect(await view.inSync(topic, 2)).toBe(ids[0])
+      for (const value of values) await writeTo(ids[0], topic, value)
+    }
+    await Promise.all([1, 2].map((id) => cluster.node(id).kill('SIGTERM')))
+    for (const topic of Object.keys(replicas)) {
+      const segment = join(`${topic}-0`, '00000000000000000000.log')
+      const [present, released] = [1, 2].map((id) => readFileSync(join(cluster.node(id).data, segment), 'latin1'))
+      expect(values.map((value) => present?.includes(value))).toEqual(values.map(() => true))
+      expect(present === released, `both nodes have the same segment of ${topic}`).toBe(true)
+    }
   })
 })
 
 describe.each(releases)('release %s', (release) => {
-  it('can be upgraded node by node while records are written', async () => {
-    await startReleased(release)
-    for (const id of [1, 2, 3]) {
-      const node = cluster.node(id)
-      await node.kill('SIGTERM')
-      expect(node.exitCode).toBe(0)
-      node.start(MILLRACE)
-      await node.listening()
-      await view.inSync(TOPIC, 3)
-      await progress(writer, 50)
-      if (id !== 2) continue
-      // Make sure that the active controller is an upgraded node. That controller must be able to place a topic on node
-      // 3, which still runs the old release.
-      if ((await view.controller()) === 3) {
-        await cluster.node(3).kill('SIGKILL')
-        cluster.node(3).start()
-        await cluster.node(3).listening()
-        await view.inSync(TOPIC, 3)
-      }
-      expect(await view.controller()).not.toBe(3)
-      await view.createTopic('mixed', [[3, 1, 2]], { 'min.insync.replicas': '3' })
-      expect(await view.inSync('mixed', 3)).toBe(3)
-      // `writeTo` retries, because node 3 may not know yet that it is the leader.
-      await writeTo(3, 'mixed', 'one')
-      const refusal = await removeAndAdd(3).then(() => '', String)
-      expect(refusal).toMatch(release === FIRST_RELEASE ? /upgrade 3/ : /^$/)
-    }
-    await removeAndAdd(3)
-    await expectNothingLost()
-    expect((await readBack(cluster.bootstrap, 'mixed', 0)).values).toEqual(['one'])
+  const settings = release === LAST_RELEASE ? ['finalize.new.cluster=false'] : []
+
+  it('below level 11 is not upgraded node by node, and the refused node is unchanged', async () => {
+    await startReleased(release, settings)
+    const node = cluster.node(1)
+    await node.kill('SIGTERM')
+    const files = checksums(node.data)
+    expect(await refusalOf(1, MILLRACE)).toMatch(/still runs at .*Stop all nodes, then start them with this version/s)
+    expect(checksums(node.data)).toEqual(files)
+    node.start(await releasedProgram(release))
+    await view.inSync(TOPIC, 3)
+    await progress(writer, 50)
   })
 
-  // Skip SSL for the first release, which has no TLS.
-  it.each(release === FIRST_RELEASE ? ['PLAINTEXT'] : ['PLAINTEXT', 'SSL'])(
-    'replicates to and from a node of the present version over %s',
-    async (protocol) => {
-      await startMixed(release, protocol)
-      const replicas = { 'from-present': [1, 2], 'from-released': [2, 1] } as const
-      // The values fit in one HTTP/2 frame, span several, or exceed the flow control window.
-      const values = [10, 16_300, 70_000, 900_000, 20].map((size) => `${size} `.padEnd(size, 'abcdefg'))
-      for (const [topic, ids] of Object.entries(replicas)) {
-        await view.createTopic(topic, [ids], { 'min.insync.replicas': '2' })
-        expect(await view.inSync(topic, 2)).toBe(ids[0])
-        for (const value of values) await writeTo(ids[0], topic, value)
-      }
-      await Promise.all([1, 2].map((id) => cluster.node(id).kill('SIGTERM')))
-      for (const topic of Object.keys(replicas)) {
-        const segment = join(`${topic}-0`, '00000000000000000000.log')
-        const [present, released] = [1, 2].map((id) => readFileSync(join(cluster.node(id).data, segment), 'latin1'))
-        expect(values.map((value) => present?.includes(value))).toEqual(values.map(() => true))
-        expect(present === released, `both nodes have the same segment of ${topic}`).toBe(true)
-      }
-    },
-  )
-
-  it('leaves data that the new version can use, even after all nodes were killed', async () => {
-    await startReleased(release)
-    await Promise.all(cluster.nodes.map((node) => node.kill('SIGKILL')))
+  it('is not migrated by a dedicated controller while a broker still runs it', async () => {
+    const released = await releasedProgram(release)
+    cluster = await ProcessCluster.prepare(2, settings, released)
+    const [controller, broker] = [cluster.node(1), cluster.node(2)]
+    const voters = `controller.quorum.voters=1@127.0.0.1:${controller.peerPort}`
+    const listeners = `listeners=CONTROLLER://127.0.0.1:${controller.peerPort}\nadvertised.listeners=`
+    appendFileSync(controller.configFile, `${voters}\nprocess.roles=controller\n${listeners}\n`)
+    appendFileSync(broker.configFile, `${voters}\nprocess.roles=broker\n`)
+    const serves = async (): Promise<void> => {
+      await broker.listening()
+      await using client = createClient({ bootstrap: cluster.bootstrap.slice(1) })
+      await client.admin.createTopic({ name: `at-${Date.now()}`, partitions: 1, replicationFactor: 1 })
+    }
+    for (const node of cluster.nodes) node.start()
+    await serves()
+    await controller.kill('SIGTERM')
+    expect(await refusalOf(1, MILLRACE)).toContain(`still runs at 127.0.0.1:${broker.peerPort}`)
+    controller.start(released)
+    await serves()
+    await broker.kill('SIGTERM')
+    expect(await refusalOf(2, MILLRACE)).toContain('Stop all nodes, then start them with this version')
+    await controller.kill('SIGTERM')
     for (const node of cluster.nodes) node.start(MILLRACE)
-    await Promise.all(cluster.nodes.map((node) => node.listening()))
+    await serves()
+  })
+
+  it('leaves data that the new version can use, after kills and with a node missing', async () => {
+    await startReleased(release, settings)
+    const kill = (): Promise<unknown> => Promise.all(cluster.nodes.map((node) => node.kill('SIGKILL')))
+    const present = cluster.nodes.slice(0, 2)
+    await kill()
+    for (const node of present) node.start(MILLRACE)
+    const isRaising = (): true | null =>
+      present.some((node) => node.lines().some(({ event }) => event.startsWith('raising the metadata level'))) || null
+    await waitFor('the migration', 60_000, isRaising)
+    await kill()
+    for (const node of present) node.start(MILLRACE)
+    await Promise.all(present.map((node) => node.listening()))
+    await expect.poll(metadataLevel, { timeout: 30_000 }).toBe(11)
+    cluster.node(3).start(MILLRACE)
+    await cluster.node(3).listening()
     expect(await view.inSync(TOPIC, 3)).toBeGreaterThan(0)
-    await expect.poll(() => finalize(), { timeout: 30_000 }).toMatchObject({ level: 11 })
     await expectNothingLost()
   })
 })

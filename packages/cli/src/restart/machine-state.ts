@@ -61,11 +61,6 @@ function problemOf(error: Error): string {
 }
 
 /** Whether the machine runs this version. `0.3` matches any `0.3.x`. */
-export function runsVersion({ version }: MachineState, wanted: string): boolean {
+export function runsVersion({ version }: Pick<MachineState, 'version'>, wanted: string): boolean {
   return `${version}.`.startsWith(`${wanted}.`)
-}
-
-/** Whether the machine runs a version that moves leaderships without waiting for `acks=1` records. */
-export function lacksHandover(state: MachineState): boolean {
-  return runsVersion(state, '0.1') || runsVersion(state, '0.2')
 }

@@ -1,24 +1,18 @@
 // The operator's commands that restart a machine.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { dirname, join } from 'node:path'
 import { commandText, durationText, MillraceError } from '@millrace/base'
 import { UsageError } from '../failure.ts'
 import { displayName } from '../output.ts'
 import type { Machine } from './machines.ts'
 
 const STDERR = 2
-/** The script in deploy/ that closes a node's client ports before it stops the node. */
-export const STOP_OLD_NODE = 'stop-old-node.sh'
-const COMPOSE_CLIENT_PORTS = '9092,19092'
 
 export interface RestartCommands {
   /** The command that runs once, before any node stops. */
   readonly prepare: string | null
   /** The command that restarts one machine, with `{id}` or `{host}` in it. */
   readonly template: string
-  /** The template for a machine that runs a version before 0.3. */
-  readonly oldTemplate: string
 }
 
 export interface CommandOptions {
@@ -27,7 +21,7 @@ export interface CommandOptions {
 }
 
 export function restartCommands({ command, compose }: CommandOptions): RestartCommands {
-  if (command !== undefined && compose === undefined) return { prepare: null, template: command, oldTemplate: command }
+  if (command !== undefined && compose === undefined) return { prepare: null, template: command }
   if (command !== undefined || compose === undefined)
     throw new UsageError(
       'Give either --command or --compose.',
@@ -35,9 +29,7 @@ export function restartCommands({ command, compose }: CommandOptions): RestartCo
     )
   const program = `docker compose ${compose.map((file) => `-f ${commandText(file)}`).join(' ')}`
   const template = `${program} up -d --no-deps --no-build --force-recreate n{id}`
-  const script = commandText(join(dirname(compose[0] as string), STOP_OLD_NODE))
-  const stop = `sh ${script} docker "$(${program} ps -q n{id})" ${COMPOSE_CLIENT_PORTS}`
-  return { prepare: `${program} build`, template, oldTemplate: `${stop} && ${template}` }
+  return { prepare: `${program} build`, template }
 }
 
 export function commandFor(template: string, { id, host }: Machine): string {

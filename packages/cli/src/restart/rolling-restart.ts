@@ -1,5 +1,5 @@
 // The order of a rolling restart, and the machines that it skips.
-import { lacksHandover, type MachineState, runsVersion } from './machine-state.ts'
+import { type MachineState, runsVersion } from './machine-state.ts'
 import type { Machine } from './machines.ts'
 
 export interface RestartGoal {
@@ -18,8 +18,6 @@ export interface RestartSteps {
 /**
  * Restarts the machines that have not reached the goal, and returns those that it skipped. Machines that are out of
  * service go first, since the others may have to wait for them. The active controller goes last, so that it moves once.
- * In an upgrade, a controller without handovers goes before the healthy machines instead. Its periodic preferred
- * election would lose `acks=1` records, and each new controller begins that period anew.
  */
 export async function rollingRestart(
   states: ReadonlyMap<Machine, MachineState>,
@@ -33,8 +31,8 @@ export async function rollingRestart(
     if (pending.length === 0) return [...untouched.keys()]
     const activeId = (await steps.activeController()) ?? -1
     const rank = ([{ ids }, state]: [Machine, MachineState]): number => {
-      if (ids.includes(activeId)) return goal.version !== null && lacksHandover(state) ? 1 : 3
-      return state.problem === null ? 2 : 0
+      if (ids.includes(activeId)) return 2
+      return state.problem === null ? 1 : 0
     }
     const [machine] = pending.reduce((a, b) => (rank(b) < rank(a) ? b : a))
     latest = await steps.restart(machine, pending.length)

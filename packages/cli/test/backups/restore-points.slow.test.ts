@@ -358,7 +358,7 @@ describe('millrace restore from a point', { timeout: 120_000 }, () => {
     expect(await valuesOf(next, 'excluded')).toEqual(['a', 'b', 'c'])
   })
 
-  it('refuses older brokers and too few, and accepts writes with fewer replicas', async () => {
+  it('refuses too few brokers, and accepts writes with fewer replicas', async () => {
     const site = new Site()
     const plain = { partitions: 1, configs: { 'min.insync.replicas': '2' } }
     const lost = await site.cluster({
@@ -372,12 +372,6 @@ describe('millrace restore from a point', { timeout: 120_000 }, () => {
     const next = await site.cluster()
     const fewer = ['--max-replication-factor', '1']
     expect((await site.restore(next)).stderr).toContain(fewer.join(' '))
-    const registration = broker(next).context.image.brokers.get(1) ?? { protocolVersion: 0 }
-    const { protocolVersion } = registration
-    Object.assign(registration, { protocolVersion: 1 })
-    for (const args of [fewer, ['--topic', 'plain']])
-      expect((await site.restore(next, ...args)).stderr).toContain('Upgrade all nodes first')
-    Object.assign(registration, { protocolVersion })
     await site.report(next, ...fewer)
     await send(next, 'plain', 'b')
     expect(await valuesOf(next, 'plain')).toEqual(['a', 'b'])

@@ -150,16 +150,6 @@ describe('a deletion that cannot take its restore point', () => {
     expect(await topic(cluster, 'undelete', 'orders')).toMatchObject({ code: 1, stderr })
   })
 
-  it('takes an ordinary one if the cluster is not finalized', async () => {
-    const cluster = await start({ properties: { 'finalize.new.cluster': 'false' } })
-    await send(cluster, 'a')
-    await cluster.client.admin.deleteTopic('orders')
-    const stderr = expect.stringContaining('finalized')
-    expect(await topic(cluster, 'undelete', 'orders')).toMatchObject({ code: 1, stderr })
-    await cluster.client.admin.restoreTopic('orders')
-    expect(await valuesOf(cluster, 'orders')).toEqual(['a'])
-  })
-
   it('deletes nothing in a cluster without a bucket, or one that forbids it', async () => {
     await using plain = await createTestCluster({ topics: { orders: {} } })
     for (const cluster of [plain, await start({ properties: { 'delete.topic.enable': 'false' } })]) {

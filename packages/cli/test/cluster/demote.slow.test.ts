@@ -74,14 +74,12 @@ test('a rolling restart during a demotion rejects no write, and the demoted node
   expect(await (await fetch(`${cluster.http[0]}/metrics`)).text()).not.toContain('NOT_ENOUGH_REPLICAS')
 })
 
-test('a demotion needs a registered broker, a finalized cluster and the ALTER permission', async () => {
-  const properties = { 'finalize.new.cluster': 'false' }
-  await using cluster = await createTestCluster({ nodes: 1, properties, users: { app: 'secret' }, acls: [] })
+test('a demotion needs a registered broker and the ALTER permission', async () => {
+  await using cluster = await createTestCluster({ nodes: 1, users: { app: 'secret' }, acls: [] })
   const { health } = cluster.client.admin
   await expect(health.demote([7])).rejects.toThrow('broker 7 is not registered')
-  await expect(health.demote([1])).rejects.toThrow('millrace cluster finalize')
   await health.promote([1])
-  expect(await health.describe()).toMatchObject({ supportsDemotion: false, brokers: [{ id: 1, demotion: null }] })
+  expect(await health.describe()).toMatchObject({ supportsDemotion: true, brokers: [{ id: 1, demotion: null }] })
   await using app = createClient(cluster.login('app').connection)
   await expect(app.admin.health.demote([1])).rejects.toThrow(/alter/)
   await expect(app.admin.health.describe()).rejects.toThrow(/describe/)

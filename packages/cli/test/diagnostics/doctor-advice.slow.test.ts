@@ -42,11 +42,10 @@ test('the removal of a voter that the quorum needs is refused with the advice of
   expect(stderr).toMatch(/too many do not respond: 3\.\n.*millrace quorum remove-controller 3/)
 })
 
-test('the advice works with an unfinished upgrade, a drained broker and a demoted broker', async () => {
-  await using cluster = await createTestCluster({ nodes: 3, properties: { 'finalize.new.cluster': 'false' } })
+test('the advice works with a drained broker and a demoted broker', async () => {
+  await using cluster = await createTestCluster({ nodes: 3 })
   const { admin } = cluster.client
   await admin.createTopic({ name: 't', assignments: [[1]], configs: { 'min.insync.replicas': '2' } })
-  expect(await follow(cluster, /not finalized/)).toBe('cluster finalize')
   expect((await run(['cluster', 'drain', '3', ...connectTo(cluster)])).code).toBe(0)
   await admin.health.demote([2])
   expect(await follow(cluster, /only one replica/)).toContain('--replication-factor 2')

@@ -29,6 +29,8 @@ export interface BrokerConfig {
    * `meta.properties`.
    */
   readonly clusterIdLearned: (id: Uuid) => void
+  /** Called with the cluster's metadata level whenever the broker has applied metadata. */
+  readonly finalized?: (level: number) => void
   readonly rack: string | null
   readonly incarnationId: Uuid
   /** The listeners for clients. */

@@ -71,13 +71,3 @@ it('without a controller DeleteRecords removes the records, but is not acknowled
   expect(await partition.deleteRecords(2)).toBe(ErrorCode.REQUEST_TIMED_OUT)
   for (const id of BROKERS) expect(await partition.keys(id)).toEqual(['c'])
 })
-
-it('under a controller of the previous release the in-sync replicas confirm DeleteRecords, with a warning', async () => {
-  const partition = await withKeys('abc')
-  const { controller } = partition.cluster
-  const decide = controller.decide.bind(controller)
-  controller.decide = (request) =>
-    request.kind === 'commitTiers' ? ([ErrorCode.INVALID_CONFIG] as never) : decide(request)
-  expect(await partition.deleteRecords(2)).toBe(ErrorCode.NONE)
-  expect(partition.logged('the controller is too old')).toBe(1)
-})

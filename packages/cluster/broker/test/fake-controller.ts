@@ -289,7 +289,7 @@ export class FakeController {
         retriable: false,
       })
     session.brokerEpoch = answer.brokerEpoch ?? this.index
-    this.decide({ kind: 'locateTier', brokerId: frame.brokerId, location: frame.tierLocation, outdatedNodes: [] })
+    this.decide({ kind: 'locateTier', brokerId: frame.brokerId, location: frame.tierLocation })
     session.sent = frame.appliedIndex
     this.send(session, { kind: 'registered', brokerEpoch: session.brokerEpoch, clusterId: CLUSTER, term: this.term })
     this.sessions.set(session.brokerId, session)
@@ -326,7 +326,7 @@ export class FakeController {
     const clocks = this.clocks?.report(this.image) ?? null
     this.send(session, {
       kind: 'heartbeatReply',
-      assignsDirectories: this.assignsDirectories,
+      assignsDirectories: true,
       ...reply,
       clocks,
       controllers: this.controllers,

@@ -8,8 +8,7 @@ import { contents, logOf } from './contents.ts'
 /** Starts a cluster with a tiered topic. The tests fake uploads by writing `tierHead` metadata records. */
 async function tiered(seed: string, replicas = [1, 2, 3]): Promise<Cluster> {
   const cluster = await Cluster.started(seed, replicas.length)
-  for (const brokerId of replicas)
-    cluster.controller.decide({ kind: 'locateTier', brokerId, location: 's3://bucket', outdatedNodes: [] })
+  for (const brokerId of replicas) cluster.controller.decide({ kind: 'locateTier', brokerId, location: 's3://bucket' })
   await cluster.topic('t', replicas, { 'remote.storage.enable': 'true' })
   return cluster
 }

@@ -5,15 +5,12 @@ import {
   hasSplitDecisions,
   LeaderlessReport,
   shareMemory,
-  metadataLevel,
   NEWEST_LEVEL,
   nodesBelow,
-  supports,
 } from '@millrace/metadata'
 import type { ClusterImage, ControllerMachine, ImageChanges } from '@millrace/metadata'
 import { type Hello } from '@millrace/rpc'
 import { Admin } from './admin/admin.ts'
-import { outdatedNodes } from './admin/outdated-nodes.ts'
 import { Balancing } from './balancing.ts'
 import { BrokerSessions } from './broker-sessions.ts'
 import { ClockReadings } from './clock-readings.ts'
@@ -78,12 +75,6 @@ export class ActiveController {
       index: committed.index,
       rejected: deps.rejected,
       handovers: new HandoverRequests({ world, committed, send: (id, frame) => this.sessions.send(id, frame) }),
-      // Count a disconnected controller as an older release. Older releases cannot handle a change that is split across
-      // several log entries, and enabling such splits cannot be undone.
-      hasOlderNodes: () =>
-        !supports(metadataLevel(image), 'splitDecisions') &&
-        ([...quorum.controllerLevels.values()].includes(null) ||
-          outdatedNodes({ quorum, image }, 'splitDecisions').length > 0),
     })
     this.balance = new LeaderBalance({ world, machine, proposals: this.proposals, properties })
     this.health = new ClusterHealth({

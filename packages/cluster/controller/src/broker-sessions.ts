@@ -3,7 +3,6 @@ import type { PeerStream, World } from '@millrace/base'
 import { type ControllerMachine, findPeerEndpoint, type ResponseOf } from '@millrace/metadata'
 import { type BrokerFrame, type ControllerFrame, type Hello, type Register } from '@millrace/rpc'
 import type { Admin } from './admin/admin.ts'
-import { outdatedNodes } from './admin/outdated-nodes.ts'
 import { BrokerSession, refusal } from './broker-session.ts'
 import type { SessionHandler } from './broker-session.ts'
 import type { ClockReadings } from './clock-readings.ts'
@@ -388,8 +387,6 @@ export class BrokerSessions implements SessionHandler {
     const committedIndex = this.deps.committed.index
     const controllers = flatAddresses(this.deps.quorum.controllers)
     const clocks = this.deps.clocks.reportTo(session, this.deps.machine.image)
-    const { quorum, machine } = this.deps
-    const assignsDirectories = outdatedNodes({ quorum, image: machine.image }, 'directoryMoves').length === 0
     // Send pending metadata before the reply. A broker that was paused takes the reply as proof that its epoch is still
     // valid, so it must first see any entry that ended the epoch.
     session.feed.pump()
@@ -402,7 +399,7 @@ export class BrokerSessions implements SessionHandler {
       committedIndex,
       controllers,
       clocks,
-      assignsDirectories,
+      assignsDirectories: true,
     })
   }
 

@@ -19,7 +19,7 @@ export class ClockReadings {
   private readonly clock: Clock
   private readonly nodeId: number
   private readonly sinceUs: number
-  /** The latest reading from each broker. It is null for older releases, which send none. */
+  /** The latest reading from each broker. */
   private readonly byBroker = new Map<number, { readonly reading: ClockReading | null; readonly atUs: number }>()
   private readonly reportedUs = new WeakMap<object, number>()
 

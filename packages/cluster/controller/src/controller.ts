@@ -1,4 +1,4 @@
-import { assert, ErrorCode } from '@millrace/base'
+import { assert } from '@millrace/base'
 import type { Accepted, Done, Lane, PeerHandler, PeerStream, Refusal, Steps, Uuid, World } from '@millrace/base'
 import { hasFastFencing, type Properties } from '@millrace/settings'
 import {
@@ -7,13 +7,14 @@ import {
   hasSplitDecisions,
   type ImageChanges,
   metadataLevel,
-  supports,
+  OLDEST_LEVEL,
 } from '@millrace/metadata'
 import type { RaftView } from '@millrace/raft'
-import { ControllerFrame, Hello, OLDEST_PROTOCOL_VERSION, PROTOCOL_VERSION } from '@millrace/rpc'
+import { ControllerFrame, Hello, PROTOCOL_VERSION } from '@millrace/rpc'
 import { ActiveController } from './active-controller.ts'
 import { CommittedMetadata } from './committed-metadata.ts'
 import type { LastTerm, LivenessConfig } from './liveness.ts'
+import { findOlderNodes, mixedVersionsError, registeredNodes } from './older-nodes.ts'
 import { createQuorum } from './quorum/quorum.ts'
 import type { Leadership, Quorum, QuorumConfig, QuorumListener, QuorumStatus, VoterAddress } from './quorum/types.ts'
 import { flatAddresses } from './quorum/voters-codec.ts'
@@ -36,7 +37,7 @@ export interface ControllerConfig {
    * directories.
    */
   readonly clusterFormed: (clusterId: Uuid) => void
-  /** Called when this node has applied the cluster's upgrade finalization, and again after each restart. */
+  /** Called with the cluster's metadata level whenever this node has applied metadata. */
   readonly finalized?: (level: number) => void
 }
 
@@ -70,14 +71,6 @@ export interface Controller {
  * leader.
  */
 const RETRY_US = 100_000
-/** The refusal sent to brokers that are too old to follow a dynamic change of the controllers. */
-const OUTDATED: ControllerFrame = {
-  kind: 'registrationRefused',
-  error: ErrorCode.UNSUPPORTED_VERSION,
-  message:
-    'the controllers of this cluster were changed dynamically, and this release of the broker cannot find them: upgrade it',
-  retriable: false,
-}
 
 /**
  * Creates the controller role of a node. It does nothing before `start`. If a committed entry cannot be applied, it
@@ -104,7 +97,6 @@ class ControllerNode implements Controller, QuorumListener {
    */
   private previousLeader: number | null = null
   private lastTerm: LastTerm | null = null
-  private reportedLevel: number | null = null
   private stopped = false
 
   constructor(world: World, config: ControllerConfig, makeQuorum: QuorumFactory) {
@@ -113,7 +105,8 @@ class ControllerNode implements Controller, QuorumListener {
     this.state = new CommittedMetadata(world)
     // Take the metadata level from the uncommitted image. An entry that raises the level is replicated before it is
     // committed, and must never reach a controller whose release cannot read it.
-    const oldestReader = (): number => metadataLevel(this.activeController?.image ?? this.state.image)
+    const oldestReader = (): number =>
+      Math.max(OLDEST_LEVEL, metadataLevel(this.activeController?.image ?? this.state.image))
     this.quorum = makeQuorum(world, { ...config.quorum, oldestReader }, this)
   }
 
@@ -155,23 +148,16 @@ class ControllerNode implements Controller, QuorumListener {
     if (hello.purpose === 'raft' || hello.purpose === 'snapshot') return this.quorum.accept(hello, lane, stream)
     if (hello.purpose !== 'broker')
       return { refused: `the controller does not accept connections for ${hello.purpose}` }
-    if (hello.version < OLDEST_PROTOCOL_VERSION)
-      return { refused: `inter-node protocol ${hello.version} is too old; this node uses ${PROTOCOL_VERSION}` }
     const { clusterId } = this.quorum
     if (hello.clusterId !== '' && clusterId !== null && hello.clusterId !== clusterId)
       return { refused: `this node belongs to cluster ${clusterId}, not ${hello.clusterId}` }
     if (clusterId === null) this.quorum.contactedByBroker?.(hello)
-    const problem = this.versionProblem(hello)
+    const problem = unreadableRefusal(this.state.image, hello.version)
     const handler =
       problem !== null
         ? this.respondAndClose(stream, problem)
         : (this.activeController?.accept(hello, stream) ?? this.redirect(stream))
     return { hello: this.ownHello(), handler }
-  }
-
-  private versionProblem({ version }: Hello): ControllerFrame | null {
-    if (!supports(version, 'voterChanges') && this.quorum.hasChangedVoters) return OUTDATED
-    return unreadableRefusal(this.state.image, version)
   }
 
   clusterId(id: Uuid): void {
@@ -210,10 +196,7 @@ class ControllerNode implements Controller, QuorumListener {
   }
 
   private reportFinalization(): void {
-    const { finalizedLevel } = this.state.image
-    if (finalizedLevel === this.reportedLevel) return
-    this.reportedLevel = finalizedLevel
-    if (finalizedLevel !== null) this.config.finalized?.(finalizedLevel)
+    this.config.finalized?.(metadataLevel(this.state.image))
   }
 
   takeSnapshot(): Iterable<Uint8Array> {
@@ -224,8 +207,31 @@ class ControllerNode implements Controller, QuorumListener {
     this.leadershipState = next
     if (next.kind === 'other' && next.leader !== null) this.previousLeader = next.leader
     if (this.stopped) return
-    if (next.kind === 'leader') this.becomeActive(next.term)
-    else this.resign(next.leader)
+    const { image } = this.state
+    if (next.kind !== 'leader') this.resign(next.leader)
+    else if (image.clusterId !== null && metadataLevel(image) < OLDEST_LEVEL) this.migrate(next.term)
+    else this.becomeActive(next.term)
+  }
+
+  /**
+   * Becomes active in a cluster below the oldest level, which raises the level for good. Nodes that are down cannot
+   * prevent that. But if an earlier release is still running, this node stops instead, so that it can be rolled back.
+   */
+  private migrate(term: number): void {
+    const { world, quorum, config } = this
+    const nodes = registeredNodes(this.state.image, quorum.currentControllers)
+    const own = { clusterId: quorum.clusterId ?? '', nodeId: config.quorum.nodeId, oldestVersion: PROTOCOL_VERSION }
+    findOlderNodes(world, nodes, own, (older) => {
+      if (!this.leads(term) || this.activeController !== null) return
+      if (older.length > 0) world.fatal('mixed-versions', mixedVersionsError(older))
+      const levels = { from: metadataLevel(this.state.image), to: OLDEST_LEVEL }
+      world.log.info(levels, 'raising the metadata level: earlier versions can no longer join')
+      this.becomeActive(term)
+    })
+  }
+
+  private leads(term: number): boolean {
+    return !this.stopped && this.leadershipState.kind === 'leader' && this.leadershipState.term === term
   }
 
   private becomeActive(term: number): void {
@@ -280,13 +286,7 @@ class ControllerNode implements Controller, QuorumListener {
   private rejected(term: number, proposedIndex: number): void {
     this.resign(null)
     this.world.timers.after(RETRY_US, () => {
-      if (
-        this.stopped ||
-        this.activeController !== null ||
-        this.leadershipState.kind !== 'leader' ||
-        this.leadershipState.term !== term
-      )
-        return
+      if (!this.leads(term) || this.activeController !== null) return
       if (this.state.index < proposedIndex) this.rejected(term, proposedIndex)
       else this.becomeActive(term)
     })

@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib'
 import { LIMITS, type Logger, type PeerStream } from '@millrace/base'
-import { type Register, withoutCompression } from '@millrace/rpc'
-import { isOutsideTerms, supports } from '@millrace/metadata'
+import type { Register } from '@millrace/rpc'
+import { isOutsideTerms } from '@millrace/metadata'
 import type { CommittedMetadata } from './committed-metadata.ts'
 import type { Quorum } from './quorum/types.ts'
 import type { SharedSnapshot } from './shared-snapshot.ts'
@@ -20,7 +20,6 @@ export class MetadataFeed {
   private readonly stream: PeerStream
   private readonly committed: CommittedMetadata
   private readonly broker: FedBroker
-  private readsCompressed = false
   /** The index of the last sent entry; null before the broker registered, and -1 while it needs a snapshot. */
   private sent: number | null = null
   /**
@@ -47,8 +46,7 @@ export class MetadataFeed {
   }
 
   /** Starts sending metadata after the broker's `appliedIndex`, which is negative if it has none. */
-  start({ appliedIndex, version }: Register): void {
-    this.readsCompressed = supports(version, 'compressedMetadata')
+  start({ appliedIndex }: Register): void {
     // Send a snapshot if the broker has no metadata or is ahead of our image. Our image's index stops at the last entry
     // with metadata records. The broker may have loaded another controller's snapshot that also covers later, empty
     // entries.
@@ -120,8 +118,7 @@ export class MetadataFeed {
   }
 
   /** Sends a frame. The stream must copy it, because other feeds share the same bytes. */
-  private send(shared: Uint8Array): void {
-    const frame = this.readsCompressed ? shared : withoutCompression(shared)
+  private send(frame: Uint8Array): void {
     this.stream.sendParts([frame])
     this.committed.turns.budget.spend(frame.length)
   }

@@ -48,8 +48,6 @@ export interface ProposalsDeps {
   readonly index: number
   readonly rejected: Rejected
   readonly handovers: HandoverRequests
-  /** Whether any node may run a release that does not support splitting a decision across entries. */
-  hasOlderNodes(): boolean
 }
 
 export interface TurnOptions {
@@ -101,7 +99,6 @@ export class Proposals {
   private readonly quorum: Quorum
   private readonly machine: ControllerMachine
   private readonly rejected: Rejected
-  private readonly hasOlderNodes: () => boolean
   private readonly handovers: HandoverRequests
   private readonly queue: DecisionQueue
   private replayed = 0
@@ -125,7 +122,6 @@ export class Proposals {
     this.handovers = deps.handovers
     this.lastIndex = deps.index
     this.committedIndex = deps.index
-    this.hasOlderNodes = () => deps.hasOlderNodes()
     this.queue = new DecisionQueue({
       timers: deps.world.timers,
       work: () => this.machine.visited + this.replayed,
@@ -254,7 +250,7 @@ export class Proposals {
   private decidePart<K extends RequestKind>(submitted: Submitted<K>): boolean {
     this.isDeciding = true
     try {
-      submitted.parts ??= this.machine.decide(submitted.request, { hasOlderNodes: this.hasOlderNodes() })
+      submitted.parts ??= this.machine.decide(submitted.request)
       const step = submitted.parts.next()
       if (step.done === true) this.finish(submitted, step.value)
       else this.stageEarlierPart(submitted, step.value)

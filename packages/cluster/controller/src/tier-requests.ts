@@ -1,12 +1,9 @@
 import { type ControllerMachine, brokerTierLocation } from '@millrace/metadata'
 import { type BrokerFrame } from '@millrace/rpc'
-import { outdatedNodes } from './admin/outdated-nodes.ts'
 import type { BrokerSession } from './broker-session.ts'
 import type { Proposals } from './proposals.ts'
-import type { Quorum } from './quorum/types.ts'
 
 interface TierDeps {
-  readonly quorum: Quorum
   readonly machine: ControllerMachine
   readonly proposals: Proposals
 }
@@ -14,15 +11,14 @@ interface TierDeps {
 /**
  * Records a broker's remote storage location in the metadata, which holds one location per broker and one for the
  * cluster. Does nothing if both already match. This runs on every heartbeat, because setting the cluster's location may
- * have to wait until another node is upgraded or removed.
+ * have to wait until another broker is removed.
  */
-export function locateTier({ quorum, machine: { image }, proposals }: TierDeps, session: BrokerSession): void {
+export function locateTier({ machine: { image }, proposals }: TierDeps, session: BrokerSession): void {
   const { brokerId, tierLocation: location } = session
   if (brokerTierLocation(image, brokerId) === location && (location === '' || location === image.tierLocation)) return
   proposals.enqueue(() => {
     if (image.brokers.get(brokerId)?.incarnationId !== session.incarnationId) return
-    const outdated = outdatedNodes({ quorum, image }, 'tieredStorage')
-    proposals.submit({ kind: 'locateTier', brokerId, location, outdatedNodes: outdated }, () => {})
+    proposals.submit({ kind: 'locateTier', brokerId, location }, () => {})
   })
 }
 

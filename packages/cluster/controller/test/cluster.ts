@@ -37,8 +37,7 @@ export class Cluster {
           heartbeatMs: 100,
           snapshotMaxBytes: 1,
         },
-        // Do not finalize the cluster, because the fake brokers act as the oldest release by default.
-        properties: new Map(Object.entries({ 'finalize.new.cluster': 'false', ...properties })),
+        properties: new Map(Object.entries(properties)),
         sessionTimeoutMs: 9000,
         clusterFormed: (id) => this.formed.push(id),
       },

@@ -331,7 +331,7 @@ describe('a forwarded request', () => {
     expect(other?.errorCode).toBe(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
   })
 
-  test('changes no voters for another cluster, without a directory id, or while a broker runs an older release', () => {
+  test('changes no voters for another cluster, or without a directory id', () => {
     const { brokers } = Cluster.led([1])
     const directoryId = 'AAAAAAAAAAAAAAAAAAAAAQ'
     const remove = (clusterId: string | null, voterDirectoryId: string): unknown => {
@@ -340,10 +340,6 @@ describe('a forwarded request', () => {
     }
     expect(remove('another', directoryId)).toMatchObject({ errorCode: ErrorCode.INCONSISTENT_CLUSTER_ID })
     expect(remove('the-cluster', ZERO_UUID)).toMatchObject({ errorCode: ErrorCode.INVALID_REQUEST })
-    expect(remove(null, directoryId)).toMatchObject({
-      errorCode: ErrorCode.UNSUPPORTED_VERSION,
-      errorMessage: expect.stringContaining('upgrade 1'),
-    })
   })
 })
 

@@ -268,76 +268,16 @@ describe('a broker that has caught up after a restart', () => {
   })
 })
 
-describe('nodes of an older release', () => {
-  /** Creates a large single-broker cluster in which one controller's release is unknown. */
-  function upgradedButOne(): { cluster: Cluster; broker: FakeBroker } {
-    const { cluster } = Cluster.led()
-    cluster.quorum.absentControllers = [101]
-    const broker = cluster.broker(1).join(CURRENT)
-    broker.heartbeat()
-    broker.createTopic(
-      't',
-      Array.from({ length: PARTITIONS }, () => [1]),
-    )
-    return { cluster, broker }
-  }
-
-  test('prevent split decisions until the last of them is upgraded', () => {
-    const { cluster, brokers } = Cluster.led([1])
-    const old = brokers[0] as FakeBroker
-    old.createTopic(
-      't',
-      Array.from({ length: PARTITIONS }, () => [1]),
-    )
-    const before = cluster.quorum.entries.length
-    old.heartbeat({ wantFence: true })
-    expect(cluster.quorum.entries.slice(before).map(({ payload }) => decodeBatch(payload).length)).toEqual([25])
-    old.break()
-    cluster.quorum.outdated = [101]
-    const upgraded = new FakeBroker(cluster, 1).join(CURRENT)
-    upgraded.heartbeat()
-    expect(hasSplitDecisions(cluster.controller.image)).toBe(false)
-    cluster.quorum.outdated = []
-    upgraded.heartbeat()
-    expect(hasSplitDecisions(cluster.controller.image)).toBe(true)
-    upgraded.heartbeat({ wantFence: true })
-    expect(cluster.log.lines.filter(({ event }) => event.startsWith('the metadata has switched'))).toHaveLength(1)
-  })
-
-  test('may be among the controllers that are not connected', () => {
-    const { cluster, broker } = upgradedButOne()
-    broker.heartbeat()
-    expect(hasSplitDecisions(cluster.controller.image)).toBe(false)
-    cluster.quorum.absentControllers = []
-    broker.heartbeat()
-    expect(hasSplitDecisions(cluster.controller.image)).toBe(true)
-  })
-
-  test('a broker that dies while its heartbeat raises the level is fenced', () => {
-    const { cluster, broker } = upgradedButOne()
-    broker.heartbeat({ wantFence: true })
-    cluster.quorum.absentControllers = []
-    cluster.quorum.delayMs = null
-    broker.sendHeartbeat()
-    cluster.dials.answers.set('b1:9000', 'refused')
-    broker.break()
-    cluster.time.pass(20)
-    commitParts(cluster, 20)
-    expect(hasSplitDecisions(cluster.controller.image)).toBe(true)
-    expect(cluster.controller.image.brokers.get(1)?.fenced).toBe(true)
-    expect(leaders(cluster)).toEqual(all(-1))
-  })
-
-  test.each([3, PROTOCOL_VERSION])('are refused afterwards, also if the hello (protocol %i) has passed', (version) => {
-    const { cluster } = large([1, 2, 3])
-    const old = cluster.broker(4)
-    old.open({ version })
-    old.register({ version: 3 })
-    cluster.time.pass(20)
-    expect(old.last('registrationRefused')).toMatchObject({
-      retriable: false,
-      message: expect.stringContaining('level 4, and the node supports only level 3: upgrade it'),
-    })
-    expect(cluster.controller.image.brokers.has(4)).toBe(false)
-  })
+test('decisions are split once the cluster is large, which the log says once', () => {
+  const { cluster, brokers } = Cluster.led([1])
+  const broker = brokers[0] as FakeBroker
+  expect(hasSplitDecisions(cluster.controller.image)).toBe(false)
+  broker.createTopic(
+    't',
+    Array.from({ length: PARTITIONS }, () => [1]),
+  )
+  broker.heartbeat()
+  expect(hasSplitDecisions(cluster.controller.image)).toBe(true)
+  broker.heartbeat({ wantFence: true })
+  expect(cluster.log.lines.filter(({ event }) => event.startsWith('the metadata has switched'))).toHaveLength(1)
 })

@@ -21,11 +21,8 @@ export class FakeQuorum implements Quorum {
   confirms = true
   readonly raft = null
   readonly controllers = []
-  readonly hasChangedVoters = false
-  readonly currentControllers = []
-  /** Connected controllers of an older release. */
-  outdated: readonly number[] = []
-  absentControllers: readonly number[] = []
+  currentControllers: Quorum['currentControllers'] = []
+  readonly controllerLevels = new Map<number, number | null>()
   readonly entries: Pending[] = []
   private readonly time: VirtualTime
   private readonly listener: QuorumListener
@@ -42,12 +39,6 @@ export class FakeQuorum implements Quorum {
 
   addressOf(): Address {
     return { host: 'c', port: 9 }
-  }
-
-  get controllerLevels(): ReadonlyMap<number, number | null> {
-    return new Map(
-      [...this.outdated, ...this.absentControllers].map((id) => [id, this.outdated.includes(id) ? 1 : null]),
-    )
   }
 
   changeVoters(): void {
@@ -74,6 +65,14 @@ export class FakeQuorum implements Quorum {
       this.commitIndex = entry.index
       this.time.turn(() => this.listener.committed(entry.index, entry.term, entry.payload))
     }
+  }
+
+  /** Applies an entry that an earlier leader committed. */
+  replay(entry: Pending): void {
+    this.index = entry.index
+    this.term = entry.term
+    this.pending.push(entry)
+    this.commit()
   }
 
   /** Becomes the leader. As in Raft, the new term begins with a no-op entry. */

@@ -1,7 +1,6 @@
 import { runSteps, concatBytes, overrideLimits } from '@millrace/base'
 import { IncrementalAlterConfigsApi } from '@millrace/protocol'
 import { describe, expect, test } from 'vitest'
-import { levelOfFeature } from '@millrace/metadata'
 import type { QuorumListener } from '../src/index.ts'
 import { Cluster } from './cluster.ts'
 import type { FakeBroker } from './cluster.ts'
@@ -64,18 +63,14 @@ describe('the metadata sent to a broker', () => {
     expect(late.heartbeat()?.fenced).toBe(false)
   })
 
-  test('is compressed, except for a broker of an earlier release', () => {
+  test('is compressed', () => {
     const { cluster, brokers } = Cluster.led([1])
     brokers[0]?.createTopic('in-snapshot', many(1, 500))
-    const older = cluster.broker(2).join({ version: levelOfFeature('compressedMetadata') - 1 })
-    const newer = cluster.broker(3).join({ version: levelOfFeature('compressedMetadata') })
+    const broker = cluster.broker(2).join()
     brokers[0]?.createTopic('in-entry', many(1, 500))
-    const sizes = (broker: FakeBroker): number[] =>
-      [broker.last('snapshot')?.data, broker.last('records')?.entries.at(-1)?.payload].map(
-        (bytes) => bytes?.length ?? Number.NaN,
-      )
-    expect(Math.max(...sizes(newer))).toBeLessThan(Math.min(...sizes(older)) / 5)
-    for (const { image } of [older, newer]) expect([...image.partitionsOf(1)]).toHaveLength(1000)
+    const frames = [broker.last('snapshot'), broker.last('records')?.entries.at(-1)]
+    expect(frames).toMatchObject([{ compressed: true }, { compressed: true }])
+    expect([...broker.image.partitionsOf(1)]).toHaveLength(1000)
   })
 
   test('stops while the connection is full, and continues where it stopped', () => {

@@ -1,14 +1,13 @@
 import { ErrorCode } from '@millrace/base'
 import { decode } from '@millrace/codec'
 import { AlterPartitionReassignmentsApi, ElectLeadersApi } from '@millrace/protocol'
-import { PROTOCOL_VERSION } from '@millrace/rpc'
 import { describe, expect, test } from 'vitest'
 import { Cluster, type FakeBroker } from './cluster.ts'
 
 /** Requests the election of broker 2, while broker 1 leads and does not hand over yet. */
-function electing(version = PROTOCOL_VERSION): { cluster: Cluster; leader: FakeBroker; client: FakeBroker } {
+function electing(): { cluster: Cluster; leader: FakeBroker; client: FakeBroker } {
   const { cluster } = Cluster.led()
-  const [leader, client] = [1, 2].map((id) => cluster.broker(id).join({ version })) as [FakeBroker, FakeBroker]
+  const [leader, client] = [1, 2].map((id) => cluster.broker(id).join()) as [FakeBroker, FakeBroker]
   for (const broker of [leader, client]) broker.heartbeat()
   leader.handsOver = false
   leader.createTopic('t', [[1, 2]])
@@ -39,11 +38,5 @@ describe('a preferred election', () => {
     const { cluster, client } = electing()
     cluster.time.pass(5_100)
     expect([cluster.partition('t').leader, result(client)]).toEqual([1, ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE])
-  })
-
-  test('replaces a leader of an older release directly', () => {
-    const { cluster, leader, client } = electing(9)
-    expect([cluster.partition('t').leader, result(client)]).toEqual([2, ErrorCode.NONE])
-    expect(leader.all('handOver')).toEqual([])
   })
 })

@@ -9,7 +9,7 @@ const OVER = ErrorCode.THROTTLING_QUOTA_EXCEEDED
 /** Creates a cluster whose mutation quota is one partition per second, with a burst of eleven. */
 function limited(): { readonly cluster: Cluster; readonly broker: FakeBroker } {
   const { cluster } = Cluster.led()
-  const broker = cluster.broker(1).join({ version: 3 })
+  const broker = cluster.broker(1).join()
   broker.heartbeat()
   const entity = [{ entityType: 'user', entityName: 'ANONYMOUS' }]
   const ops = [{ key: 'controller_mutation_rate', value: 1, remove: false }]

@@ -46,10 +46,9 @@ describe('a connection', () => {
     expect(cluster.broker(1).open({ clusterId: '' })).toBeNull()
   })
 
-  test('is refused for replication and for an old protocol version', () => {
+  test('is refused for replication', () => {
     const { cluster } = Cluster.led()
     expect(cluster.broker(1).open({ purpose: 'replication' })).toContain('replication')
-    expect(cluster.broker(1).open({ version: 0 })).toContain('protocol')
   })
 
   test('is closed after an invalid message and after one before the registration', () => {

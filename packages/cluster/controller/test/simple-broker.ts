@@ -1,6 +1,6 @@
 import type { Address, Uuid } from '@millrace/base'
 import type { FollowedImage } from '@millrace/metadata'
-import { type BrokerFrame, type ControllerFrame, decompressMetadata, type Hello } from '@millrace/rpc'
+import { type BrokerFrame, type ControllerFrame, decompressMetadata, type Hello, PROTOCOL_VERSION } from '@millrace/rpc'
 import { helloOf } from '../../rpc/test/hello-of.ts'
 
 export type Received<K extends ControllerFrame['kind']> = Extract<ControllerFrame, { readonly kind: K }>
@@ -41,7 +41,7 @@ export abstract class SimpleBroker {
 
   hello(more: Partial<Hello> = {}): Hello {
     const { id: nodeId, incarnationId, epoch: brokerEpoch } = this
-    return helloOf({ nodeId, incarnationId, brokerEpoch, ...more })
+    return helloOf({ nodeId, incarnationId, brokerEpoch, version: PROTOCOL_VERSION, ...more })
   }
 
   register(more: Partial<Sent<'register'>> = {}): void {
@@ -65,7 +65,7 @@ export abstract class SimpleBroker {
       appliedTermId: null,
       nextProducerId: null,
       tierLocation: '',
-      version: 1,
+      version: PROTOCOL_VERSION,
       ...more,
     })
   }

@@ -148,10 +148,7 @@ export class Node extends SimpleBroker {
           heartbeatMs: 40,
           snapshotMaxBytes,
         },
-        properties: new Map([
-          ['min.insync.replicas', '2'],
-          ['finalize.new.cluster', 'false'],
-        ]),
+        properties: new Map([['min.insync.replicas', '2']]),
         sessionTimeoutMs: 3000,
         clusterFormed: (clusterId) => (kept.clusterId = clusterId),
       },

@@ -17,8 +17,6 @@ export interface MachineConfig {
 export interface MachineContext {
   readonly state: ImageState
   readonly splitter: DecisionSplitter
-  /** Whether some node may be running a release that cannot handle a decision split across several log entries. */
-  readonly hasOlderNodes: boolean
   readonly config: Required<MachineConfig> & {
     readonly maxPartitions: number
     readonly defaultPartitions: number

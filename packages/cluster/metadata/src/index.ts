@@ -18,7 +18,7 @@ export {
 } from './records/features.ts'
 export { createControllerMachine } from './machine.ts'
 export type { ControllerMachine } from './machine.ts'
-export type { SplitDecision } from './split-decision.ts'
+export { hasSplitDecisions, type SplitDecision } from './split-decision.ts'
 export { isOffline } from './brokers/offline-directories.ts'
 export { isElectedUncleanly } from './partitions/replicas.ts'
 export { isReassigning, neededInSync, originalReplicas, targetReplicas } from './placement/reassignment.ts'
@@ -28,19 +28,8 @@ export { wasRemoved } from './security/removed-users.ts'
 export type * from './requests.ts'
 export { addLeadership } from './brokers/planned-stops.ts'
 export { dueSuccessors } from './partitions/handovers.ts'
-export {
-  brokersWithout,
-  describeLevelGap,
-  describeOutdatedNodes,
-  hasSplitDecisions,
-  type LevelFeature,
-  levelOfFeature,
-  levelOfRecord,
-  metadataLevel,
-  NEWEST_LEVEL,
-  supports,
-} from './records/levels.ts'
-export { settingForm } from './records/record-forms.ts'
+export { describeLevelGap, metadataLevel, MIGRATION_STEP, NEWEST_LEVEL, OLDEST_LEVEL } from './records/levels.ts'
+export { typedForm } from './records/pseudo-settings.ts'
 export { TABLE_NAMES, type TableName, type TableRows } from './records/table-records.ts'
 export { minInsyncReplicas } from './configs/settings.ts'
 import type { ClusterImage, FollowedImage, ImageChanges } from './image/image.ts'

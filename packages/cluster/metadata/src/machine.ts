@@ -12,13 +12,13 @@ import {
   unregisterBroker,
 } from './brokers/brokers.ts'
 import { alterReassignments, listReassignments } from './placement/alter-reassignments.ts'
-import { CREATED_WITH_BACKUPS, wasCreatedWithBackups } from './tiering/backup-default.ts'
+import { CREATED_WITH_BACKUPS } from './tiering/backup-default.ts'
 import { balanceReplicas } from './balancer/balancer.ts'
 import { alterConfigs, incrementalAlterConfigs } from './configs/configs.ts'
 import type { MachineConfig, MachineContext } from './context.ts'
 import { addPendingReplicas } from './placement/pending-replicas.ts'
 import { balanceLeaders, electLeaders, settlePartitions } from './partitions/elections.ts'
-import { FINALIZATION, updateFeatures } from './records/features.ts'
+import { updateFeatures } from './records/features.ts'
 import type { ClusterImage } from './image/image.ts'
 import { succeeded } from './outcome.ts'
 import type { MetadataRecord } from './records/records.ts'
@@ -31,13 +31,18 @@ import { createAcls, deleteAcls } from './security/acls.ts'
 import { alterQuotas } from './security/quotas.ts'
 import { restoreMetadata } from './tiering/restore.ts'
 import { alterScramCredentials } from './security/scram-credentials.ts'
-import { runAtomically, DecisionSplitter, type SplitDecision } from './split-decision.ts'
-import { FIRST_MARK, hasSplitDecisions, metadataLevel, SPLIT_DECISIONS, supports } from './records/levels.ts'
-import { recordsToWrite } from './records/record-forms.ts'
+import {
+  DecisionSplitter,
+  hasSplitDecisions,
+  runAtomically,
+  SPLIT_DECISIONS,
+  type SplitDecision,
+} from './split-decision.ts'
+import { metadataLevel, NEWEST_LEVEL, OLDEST_LEVEL } from './records/levels.ts'
 import { ImageState } from './image/state.ts'
 import { commitTiers } from './tiering/tier-commits.ts'
 import { locateTier } from './tiering/tier-location.ts'
-import { createPartitions, createTopics, deleteTopics, MAX_UNSPLIT_PARTITIONS } from './topics/topics.ts'
+import { createPartitions, createTopics, deleteTopics } from './topics/topics.ts'
 import { setDemotion } from './brokers/demotions.ts'
 
 /**
@@ -52,13 +57,8 @@ export interface ControllerMachine {
   handle<K extends RequestKind>(request: RequestOf<K>, nowMs: number): Decision<ResponseOf<K>>
   /**
    * Like `handle`, but in a large cluster the records are produced in several parts, to limit the work done at a time.
-   * Decisions are not split while any node runs an older release, because such a node could not finish an interrupted
-   * decision.
    */
-  decide<K extends RequestKind>(
-    request: RequestOf<K>,
-    cluster: { readonly hasOlderNodes: boolean },
-  ): SplitDecision<ResponseOf<K>>
+  decide<K extends RequestKind>(request: RequestOf<K>): SplitDecision<ResponseOf<K>>
   /** The number of partitions that decisions have visited, as a measure of their work. */
   readonly visited: number
   /** The number of partitions that prefer this broker as their leader but are led by another broker. */
@@ -123,7 +123,6 @@ export function createControllerMachine(config: MachineConfig, from?: ClusterIma
   const context: MachineContext = {
     state,
     splitter,
-    hasOlderNodes: false,
     config: {
       maxPartitionsPerRequest: 10_000,
       ...config,
@@ -139,12 +138,11 @@ export function createControllerMachine(config: MachineConfig, from?: ClusterIma
       splitter.begin(Infinity)
       return runAtomically(dispatch(context, request))
     },
-    *decide(request, { hasOlderNodes }) {
+    *decide(request) {
       const splits = hasSplitDecisions(state)
       splitter.begin(splits ? LIMITS.decisionPartitions : Infinity)
-      const decision = yield* dispatch({ ...context, hasOlderNodes }, request)
-      // Never enable splitting during a registration, because the registering broker may run an older release.
-      if (splits || !shouldSplit(state) || hasOlderNodes || request.kind === 'registerBroker') return decision
+      const decision = yield* dispatch(context, request)
+      if (splits || state.partitionCount <= LIMITS.undividedPartitions) return decision
       // Append the `SPLIT_DECISIONS` marker, which enables splitting for future decisions. Writing the marker first, in
       // its own log entry, would delay this decision. Whatever the caller checked before calling `decide` could change
       // meanwhile.
@@ -159,37 +157,20 @@ export function createControllerMachine(config: MachineConfig, from?: ClusterIma
   }
 }
 
-/**
- * Whether the controller should start splitting large decisions across several log entries. After that, the cluster
- * cannot be rolled back to a release without this feature. An upgraded cluster therefore waits until the upgrade is
- * finalized, or until it has more partitions than the old release supports anyway.
- */
-function shouldSplit(state: ImageState): boolean {
-  if (state.partitionCount <= LIMITS.undividedPartitions) return false
-  // Splitting does not prevent a rollback if the metadata level already requires support for it. The same holds if a
-  // release with backups (restore points) created the cluster, because all such releases support splitting.
-  const keepsRollback = supports(metadataLevel(state), 'splitDecisions') || wasCreatedWithBackups(state)
-  return keepsRollback || state.partitionCount > MAX_UNSPLIT_PARTITIONS
-}
-
 function* dispatch<K extends RequestKind>(
   context: MachineContext,
   request: RequestOf<K>,
 ): SplitDecision<ResponseOf<K>> {
   const decision = HANDLERS[request.kind](context, request)
-  const { records, ...rest } = 'records' in decision ? decision : yield* partsToWrite(context.state, decision)
-  return { records: recordsToWrite(context.state, records), ...rest }
-}
-
-function* partsToWrite<R>(image: ClusterImage, parts: SplitDecision<R>): SplitDecision<R> {
-  let step = parts.next()
-  for (; step.done !== true; step = parts.next()) yield recordsToWrite(image, step.value)
-  return step.value
+  return 'records' in decision ? decision : yield* decision
 }
 
 /**
  * Initializes a new cluster by writing its id and the state that all nodes must share from the start. For an existing
- * cluster, records the new term, and adds the SCRAM salt secret if an older release created the cluster without one.
+ * cluster, records the new term.
+ *
+ * This also migrates a cluster below `OLDEST_LEVEL`. Its old records replay into the same state as new ones, so nothing
+ * is rewritten. The migration is therefore one atomic decision, which the next controller repeats if it is lost.
  */
 function formCluster(
   { state, config }: MachineContext,
@@ -199,11 +180,9 @@ function formCluster(
     return { records: [], response: { error: ErrorCode.INCONSISTENT_CLUSTER_ID, message: null } }
   const secret = loginSecret(state) === null ? [newLoginSecret(config.random)] : []
   if (state.clusterId !== null) {
-    const recordsTerm = start !== undefined && supports(metadataLevel(state), 'controllerTerms')
-    return {
-      records: [...secret, ...(recordsTerm ? termRecords(state, start, config.random) : [])],
-      response: succeeded,
-    }
+    const migration = metadataLevel(state) < OLDEST_LEVEL ? [levelRecord(OLDEST_LEVEL)] : []
+    const term = start === undefined ? [] : termRecords(state, start, config.random)
+    return { records: [...migration, ...secret, ...term], response: succeeded }
   }
   // Without a value in the file, `addPendingReplicas` sets one when the cluster is large enough.
   const name = 'min.insync.replicas'
@@ -211,14 +190,17 @@ function formCluster(
     ? [configRecord({ kind: 'broker', name: '' }, name, brokerConfigValue(config.properties, name))]
     : []
   const records: MetadataRecord[] = [
-    ...(isFinalized ? [FINALIZATION] : []),
+    levelRecord(isFinalized ? NEWEST_LEVEL : OLDEST_LEVEL),
     { name: 'cluster', value: { clusterId } },
-    FIRST_MARK,
     ...minIsr,
     CREATED_WITH_BACKUPS,
     ...secret,
   ]
   return { records, response: succeeded }
+}
+
+function levelRecord(level: number): MetadataRecord {
+  return { name: 'finalizedLevel', value: { level } }
 }
 
 /** Gives the broker a block of producer ids that no other broker gets. */

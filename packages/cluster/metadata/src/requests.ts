@@ -197,10 +197,11 @@ export interface QuotaChange {
 
 /** Every request that the controller's state machine handles, with its response. */
 export interface Requests {
-  /** The first request in a new cluster. */
+  /** The first request of each active controller. */
   formCluster: {
     request: {
       readonly clusterId: string
+      /** Whether a new cluster starts at the newest metadata level, instead of the oldest. */
       readonly isFinalized?: boolean
       /** The Raft term that the controller begins, and the index of a committed entry in it. */
       readonly start?: { readonly term: number; readonly index: number }
@@ -386,12 +387,9 @@ export interface Requests {
     }
     response: Outcome
   }
-  /**
-   * Reports a broker's tiered storage location (bucket and prefix), or an empty string if it has none. `outdatedNodes`
-   * lists the nodes that do not support tiered storage. The cluster adopts a location only when that list is empty.
-   */
+  /** Reports a broker's tiered storage location (bucket and prefix), or an empty string if it has none. */
   locateTier: {
-    request: { readonly brokerId: number; readonly location: string; readonly outdatedNodes: readonly number[] }
+    request: { readonly brokerId: number; readonly location: string }
     response: Outcome
   }
   /**

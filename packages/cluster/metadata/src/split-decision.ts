@@ -1,3 +1,4 @@
+import type { ClusterImage } from './image/image.ts'
 import type { MetadataRecord } from './records/records.ts'
 import type { Decision } from './requests.ts'
 
@@ -14,6 +15,19 @@ import type { Decision } from './requests.ts'
  *   failure, the next controller runs the missing elections with `settlePartitions`.
  */
 export type SplitDecision<R> = Generator<readonly MetadataRecord[], Decision<R>, void>
+
+const MARKER = { name: 'metadata.version', level: 3 }
+
+/**
+ * The record after which the controller splits large decisions. Small clusters never need it. Clients do not see this
+ * feature, and its number is not a metadata level.
+ */
+export const SPLIT_DECISIONS: MetadataRecord = { name: 'featureLevel', value: MARKER }
+
+/** Whether decisions are split, so that a new controller may find an unfinished one. */
+export function hasSplitDecisions({ features }: ClusterImage): boolean {
+  return features.get(MARKER.name) === MARKER.level
+}
 
 /**
  * One stage of a split decision. The generator yields a part whenever the part reaches its size limit. It returns the

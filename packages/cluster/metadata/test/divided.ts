@@ -5,7 +5,7 @@ import { createControllerMachine, createImage, encodeBatch, minInsyncReplicas, n
 import type { ControllerMachine, FollowedImage, MetadataRecord, PartitionImage } from '../src/index.ts'
 import type { RequestKind, RequestOf } from '../src/index.ts'
 import { partitionIdKey, UNASSIGNED } from '../src/image/image.ts'
-import { SPLIT_DECISIONS } from '../src/records/levels.ts'
+import { SPLIT_DECISIONS } from '../src/split-decision.ts'
 import { allowsUncleanElection } from '../src/configs/settings.ts'
 import { SeededRandom } from '../../runtime/src/random.ts'
 
@@ -69,7 +69,7 @@ export class Fork {
   }
 
   divided(request: Request, afterPart: (records: readonly MetadataRecord[], isLast: boolean) => void): unknown {
-    const parts = this.machine.decide(request, { hasOlderNodes: false })
+    const parts = this.machine.decide(request)
     for (;;) {
       const step = parts.next()
       const records = step.done === true ? step.value.records : step.value

@@ -142,12 +142,6 @@ export class Harness {
     return this
   }
 
-  /** Raises the cluster to the newest metadata level. */
-  finalize(): this {
-    this.commit([{ name: 'finalizedLevel', value: { level: NEWEST_LEVEL } }])
-    return this
-  }
-
   /** Demotes these brokers for their disks, unless `more` says otherwise. */
   demote(brokerIds: readonly number[], more: Partial<Demotion> = {}): ResponseOf<'setDemotion'> {
     const demotion: Demotion = { stage: 'demoted', cause: 'disk', sinceMs: 1, probationMs: 2, ...more }

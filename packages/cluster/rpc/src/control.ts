@@ -88,7 +88,7 @@ export const DirectoryAssignment = proto('DirectoryAssignment', {
 })
 export type DirectoryAssignment = TypeOf<typeof DirectoryAssignment>
 
-/** A broker's log directories, and the replica moves between them. Older releases neither send nor read this. */
+/** A broker's log directories, and the replica moves between them. */
 export const BrokerDisks = proto('BrokerDisks', {
   logDirs: repeated(1, LogDirReport),
   assignments: repeated(2, DirectoryAssignment),
@@ -121,19 +121,16 @@ export const Register = proto('Register', {
    * stored, the directory was restored from an older copy.
    */
   generations: repeated(13, DirectoryGeneration),
-  /** The term of the entry at `appliedIndex`. Older releases do not send it. */
+  /** The term of the entry at `appliedIndex`. */
   appliedTerm: optional(14, sint64),
-  /**
-   * The CRC-32 of the payload of the entry at `appliedIndex`. Null if the entry came from a snapshot, or if the sender
-   * is an older release.
-   */
+  /** The CRC-32 of the payload of the entry at `appliedIndex`. Null if the entry came from a snapshot. */
   appliedChecksum: optional(15, uint32),
-  /** The first producer id that has not been allocated, as far as the broker knows. Older releases do not send it. */
+  /** The first producer id that has not been allocated, as far as the broker knows. */
   nextProducerId: optional(16, sint64),
   /** The bucket and prefix of `remote.log.storage.url`; empty without one. */
   tierLocation: field(17, string),
   disks: optional(20, BrokerDisks),
-  /** The ID of the latest controller term in the broker's metadata. Older releases do not send it. */
+  /** The ID of the latest controller term in the broker's metadata. */
   appliedTermId: optional(25, string),
 })
 export type Register = TypeOf<typeof Register>
@@ -188,15 +185,14 @@ export const Heartbeat = proto('Heartbeat', {
    * repeated until the partition has a new leader.
    */
   missingAtLeaders: repeated(6, MissingRecords),
-  /** The paths of `offlineDirectories`, in the same order. Older brokers do not send them. */
+  /** The paths of `offlineDirectories`, in the same order. */
   offlinePaths: repeated(7, string),
   generations: repeated(8, DirectoryGeneration),
   /** The log directories whose disk is full. */
   fullDirectories: repeated(9, string),
-  /** The broker's clocks. Older releases do not send them. */
+  /** The broker's clocks. */
   clock: optional(15, ClockReading),
   disks: optional(12, BrokerDisks),
-  /** Older releases neither send nor read the evidence. */
   health: optional(21, HealthEvidence),
   /** A digest of the leaderships that a stopping broker can give up without loss. Without it, any may be moved. */
   checkedLeaderships: optional(22, sint32),
@@ -213,7 +209,7 @@ export const AlterPartitionItem = proto('AlterPartitionItem', {
   isr: repeated(6, IsrMember),
   /**
    * The followers that the leader cannot reach. By setting this field, the leader offers to resign so that one of them
-   * can take over. `isr` then repeats the current ISR, so an older controller that ignores this field changes nothing.
+   * can take over. `isr` then repeats the current ISR.
    */
   resignsTo: repeated(7, sint32),
   /**
@@ -345,9 +341,9 @@ export const ControllerFrame = frame('ControllerFrame', {
       committedIndex: field(5, sint64),
       /** The current controllers. Empty if the metadata log does not list them. */
       controllers: repeated(6, ControllerAddress),
-      /** The clock readings of the cluster. Older releases do not send them. */
+      /** The clock readings of the cluster. */
       clocks: optional(15, ClusterClocks),
-      /** True if every controller that may become active supports `DirectoryAssignment`. */
+      /** Always true. A broker of Millrace 0.4 moves no replicas between its disks without it. */
       assignsDirectories: optional(12, bool),
     }),
   ],
@@ -359,8 +355,7 @@ export const ControllerFrame = frame('ControllerFrame', {
      * `index`. There is no body if `error` is not 0.
      *
      * REQUEST_TIMED_OUT means that a new controller may still execute the request. NOT_CONTROLLER means that the
-     * request was not executed and can be retried. Older releases send NOT_CONTROLLER in both cases, and can be
-     * recognized by an `index` of -1.
+     * request was not executed and can be retried. Its `index` is then 0.
      */
     proto('ForwardReply', {
       requestId: field(1, uint64),

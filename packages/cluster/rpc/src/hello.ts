@@ -15,12 +15,10 @@ import {
 } from './proto-message.ts'
 
 /**
- * The version of the inter-node protocol. A connection uses the lower of its two nodes' versions. This number is also
- * the newest metadata level that this release supports. See `levels.ts` in the metadata package for what each level
- * adds.
+ * The version of the inter-node protocol, which rises with each release. A node can read all metadata levels up to this
+ * number; see `levels.ts` in the metadata package.
  */
-export const PROTOCOL_VERSION = 11
-export const OLDEST_PROTOCOL_VERSION = 1
+export const PROTOCOL_VERSION = 12
 
 /** The purpose of a connection between nodes. */
 export const Purpose = enumeration('Purpose', [
@@ -31,10 +29,7 @@ export const Purpose = enumeration('Purpose', [
   'offsets',
   'requests',
   'kafka',
-  /**
-   * Like `kafka`, but limited to a user's permissions. An older release that cannot enforce the permissions rejects the
-   * connection.
-   */
+  /** Like `kafka`, but limited to a user's permissions. */
   'kafkaUser',
   /** An HTTP byte stream. */
   'http',
@@ -77,7 +72,7 @@ export const Hello = proto('Hello', {
   incarnationId: field(4, string),
   /** The broker epoch, or -1 if the node is not a registered broker. */
   brokerEpoch: field(5, sint64),
-  /** The sender's `PROTOCOL_VERSION`. Both sides use the lower one. */
+  /** The sender's `PROTOCOL_VERSION`. */
   version: field(6, int32),
   /** On `raft` connections: true if this node does not belong to a cluster yet. */
   blank: field(7, bool),
@@ -85,28 +80,23 @@ export const Hello = proto('Hello', {
   voters: repeated(8, HelloVoter),
   /**
    * On connections with a controller (`raft` and `broker`), `leaderId` and `term` are the Raft leader and term known to
-   * the sender. Between two brokers, `leaderId` is the controller that the sender uses, or -1. Older releases do not
-   * send it between brokers.
+   * the sender. Between two brokers, `leaderId` is the controller that the sender uses, or -1.
    */
   leaderId: optional(9, sint32),
   term: field(10, sint64),
-  /** On `raft` connections: this node's address. Releases that cannot change controllers at runtime do not send it. */
+  /** On `raft` connections: this node's address. */
   address: optional(11, ControllerAddress),
   /** On `raft` and `broker` connections: the controllers that this node knows. */
   controllers: repeated(12, ControllerAddress),
-  /** On `raft` connections: distinguishes processes with the same directory id. Older releases do not send it. */
+  /** On `raft` connections: distinguishes processes with the same directory id. */
   processId: optional(13, string),
   /** On `kafkaUser` connections: the user on whose behalf the node connects. */
   user: optional(14, HelloUser),
-  /**
-   * On `raft` connections: a log position at which `voters` are in effect. Null if `blank` is set or the sender is an
-   * older release.
-   */
+  /** On `raft` connections: a log position at which `voters` are in effect. Null if `blank` is set. */
   votersAt: optional(15, HelloPosition),
   /**
    * On `requests` connections: asks the receiver to relay the stream to this broker. The receiver confirms by echoing
-   * the field. Older releases do not echo it. The sender and the target broker then exchange Hello messages of their
-   * own as the first relayed frames.
+   * the field. The sender and the target broker then exchange Hello messages of their own as the first relayed frames.
    */
   relayTo: optional(16, sint32),
 })

@@ -2,7 +2,6 @@
 // cluster. To save bandwidth, it compresses the metadata once and sends the result to all brokers.
 import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
 import { detachedBytes, errorMessage } from '@millrace/base'
-import { ControllerFrame } from './control.ts'
 import { RpcDecodeError } from './proto-message.ts'
 
 /** The smallest size to compress. Below it, the saving does not justify decompression on every broker. */
@@ -31,18 +30,4 @@ export function decompressMetadata(bytes: Uint8Array, { compressed }: { readonly
   } catch (error) {
     throw new RpcDecodeError(`cannot decompress metadata: ${errorMessage(error)}`)
   }
-}
-
-/** Re-encodes a `ControllerFrame` for brokers that do not support compressed metadata. */
-export function withoutCompression(encoded: Uint8Array): Uint8Array {
-  const frame = ControllerFrame.decode(encoded)
-  if (frame.kind === 'snapshot' && frame.compressed)
-    return ControllerFrame.encode({ ...frame, data: decompressMetadata(frame.data, frame), compressed: false })
-  if (frame.kind !== 'records' || !frame.entries.some(({ compressed }) => compressed)) return encoded
-  const entries = frame.entries.map((entry) => ({
-    ...entry,
-    payload: decompressMetadata(entry.payload, entry),
-    compressed: false,
-  }))
-  return ControllerFrame.encode({ ...frame, entries })
 }

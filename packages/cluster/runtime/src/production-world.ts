@@ -19,12 +19,14 @@ export const FATAL_EXIT_CODES: Readonly<Record<FatalCode, number>> = {
   'broken-invariant': 70,
   'disk-failed': 74,
   'store-failed': 75,
+  'mixed-versions': 78,
 }
 
 const FATAL_REASONS: Readonly<Record<FatalCode, string>> = {
   'broken-invariant': 'internal error, please report it with its cause',
   'disk-failed': 'no log directory can be read and written; repair a disk and restart the node',
   'store-failed': 'the metadata log cannot be used; check its disk and the cause',
+  'mixed-versions': 'an earlier version is still running; stop all nodes, then start them with this version',
 }
 
 /** Options of {@link productionWorld}. */

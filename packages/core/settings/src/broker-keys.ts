@@ -225,7 +225,7 @@ const OWN: Readonly<Record<string, Declared>> = {
   'finalize.new.cluster': [
     boolean,
     'true',
-    'Whether a new cluster starts at the newest metadata level. If false, nodes of Millrace 0.1 can join it until you run "millrace cluster finalize". It has no effect on an existing cluster. Set it on all controllers, and remove it before you roll them back to 0.1.',
+    'Whether a new cluster starts at the newest metadata level. If false, it starts at the level of the previous version, whose nodes can join it until you run "millrace cluster finalize". It has no effect on an existing cluster. Set it on all controllers.',
   ],
   'max.partitions': [
     int({ min: 1 }),

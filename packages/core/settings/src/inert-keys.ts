@@ -74,13 +74,6 @@ export const INERT_BROKER_KEYS: readonly InertKey[] = [
   ['group.streams.session.timeout.ms', int({ min: 1 }), '45000'],
   ['group.streams.topology.description.plugin.class', className, null],
   ['initial.broker.registration.timeout.ms', int(), '60000'],
-  [
-    'journal.event.loop.limit.ms',
-    int({ min: 0 }),
-    '2',
-    undefined,
-    'Deprecated. Has no effect: the journal is never written on the event loop.',
-  ],
   ['kafka.metrics.polling.interval.secs', int({ min: 1 }), '10'],
   ['kafka.metrics.reporters', list, ''],
   ['log.cleaner.io.buffer.load.factor', double(), '0.9', 'dynamic'],

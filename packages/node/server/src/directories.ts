@@ -39,6 +39,8 @@ export interface FormattedDirectory {
   readonly directoryId: Uuid
   /** The cluster ID, or null until the node has joined or formed its cluster. */
   readonly clusterId: Uuid | null
+  /** The cluster's metadata level, if the directory is marked with it. */
+  readonly finalizedLevel?: number
   /** Why the directory cannot be used; null if it can. */
   readonly failure: IoError | null
 }
@@ -170,6 +172,7 @@ class DirectoryStart {
       path,
       directoryId: meta?.directoryId ?? this.knownAt(path)?.directoryId ?? ZERO_UUID,
       clusterId: meta?.clusterId ?? null,
+      ...(meta?.finalizedLevel !== undefined && { finalizedLevel: meta.finalizedLevel }),
       failure,
     }))
   }

@@ -15,6 +15,7 @@ export class DirectoryMarks {
   private directories: readonly FormattedDirectory[]
   /** Resolves when the latest write to the metadata directory's meta.properties has ended. Never rejects. */
   private metadataDirWrite: Promise<void> = Promise.resolve()
+  private level = 0
 
   constructor(deps: DirectoryMarksDeps, directories: readonly FormattedDirectory[]) {
     this.deps = deps
@@ -61,6 +62,8 @@ export class DirectoryMarks {
   learnFinalization(level: number): void {
     const { world, config, isRunning } = this.deps
     const { metadataDir: directory, nodeId } = config
+    if (level <= this.level) return
+    this.level = level
     this.metadataDirWrite = this.metadataDirWrite
       .then(() => (isRunning() ? markFinalized(world.disk, directory, { nodeId, level }) : undefined))
       .catch((error: unknown) => {

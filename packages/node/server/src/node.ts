@@ -34,6 +34,7 @@ import { clusterModule } from './lazy-modules.ts'
 import { fromCallback } from './from-callback.ts'
 import { type GatedStreams, gateStreams } from './gated-streams.ts'
 import { type ClusterEvidence, findClusterEvidence } from './metadata-log.ts'
+import { refuseMixedVersions } from './mixed-versions.ts'
 import { openNodeDirectories } from './node-directories.ts'
 import type { NodeConfig } from './node-config.ts'
 import { ServiceHost } from './service-host.ts'
@@ -93,6 +94,7 @@ export async function startNode(world: World, config: NodeConfig, options: Start
   const log = options.log ?? new NodeLog({ output: world.log, clock: world.clock, config })
   const own = await withPeerSecurity({ ...world, log: log.logger('root') }, config.security)
   const { directories, metadataDir } = await openNodeDirectories(own, config, options.lock)
+  await refuseMixedVersions(own, { ...config, metadataDir }, directories)
   const node = new RunningNode(own, { ...config, metadataDir }, { directories, log })
   await node.start(options)
   return node
@@ -342,8 +344,7 @@ class RunningNode implements Node {
       await this.bind('http.listener', http.bind, (done: Done<Address>) => endpoint.start(http.bind, done))
       this.http = endpoint
     } catch (error) {
-      // On a controller-only node, a bind failure is not fatal. Older releases ignored `http.listener` on such nodes,
-      // so an existing configuration may name a port that a broker on the same machine already uses.
+      // A controller-only node may share its file, and so this port, with a broker on the same machine.
       if (broker !== null) throw error
       world.log.error({ error }, 'this controller runs without its HTTP endpoint')
     }
@@ -409,6 +410,7 @@ class RunningNode implements Node {
       nodeId: config.nodeId,
       clusterId: this.directories.clusterId,
       clusterIdLearned: (id) => this.directories.learnClusterId(id),
+      finalized: (level) => this.directories.learnFinalization(level),
       rack: config.rack,
       incarnationId: randomUuid(this.world.random),
       listeners: config.listeners,

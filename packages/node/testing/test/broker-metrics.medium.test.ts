@@ -52,8 +52,6 @@ it('nodes export the state of their log directories and the offline partitions',
   const whole = await readMetrics()
   expect(['/data', '/more'].map((path) => whole('broker_directory_state', path))).toEqual(['online', 'online'])
   expect(whole('broker_directory_free_bytes', '/more')).toBeGreaterThan(0)
-  expect(whole('broker_journal_on_event_loop', '/more')).toBe(0)
-  expect(whole('broker_journal_blocked_seconds_total', '/more')).toBe(0)
   expect(whole('cluster_leaderless_partitions')).toBe(0)
 
   await cluster.stop(1)

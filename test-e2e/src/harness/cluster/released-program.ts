@@ -10,8 +10,6 @@ import type { ProcessCluster } from './process-cluster.ts'
 export const FIRST_RELEASE = '95b6782'
 /** The release from which the shop's cluster is upgraded. */
 export const LAST_RELEASE = '651ab63d3'
-/** The last build of version 0.3. */
-export const RELEASE_0_3 = '86cf13b44'
 /** The last build of version 0.2. */
 export const RELEASE_0_2 = '2b69e8157'
 /** The last build of version 0.1. */
@@ -24,7 +22,7 @@ const RELEASES = [
   '3bae461c',
   RELEASE_0_1,
   RELEASE_0_2,
-  RELEASE_0_3,
+  '86cf13b44',
   LAST_RELEASE,
 ] as const
 

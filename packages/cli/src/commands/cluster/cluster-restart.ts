@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { durationText, MillraceError, pluralize } from '@millrace/base'
+import { durationText, METADATA_LEVEL_FEATURE, MillraceError, pluralize, VERSION } from '@millrace/base'
 import type { Client } from '@millrace/client'
+import { MIGRATION_STEP, OLDEST_LEVEL } from '@millrace/metadata'
 import {
   judgeStop,
   nodesText,
@@ -12,7 +13,7 @@ import {
 } from '@millrace/operations'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { displayName, note, print, printJson } from '../../output.ts'
-import { lacksHandover, type MachineState, readMachine, runsVersion } from '../../restart/machine-state.ts'
+import { type MachineState, readMachine, runsVersion } from '../../restart/machine-state.ts'
 import { awaitStop, type Machine, refusalAdvice, selectMachines } from '../../restart/machines.ts'
 import {
   checkDistinct,
@@ -21,7 +22,6 @@ import {
   restartCommands,
   type RestartCommands,
   runCommand,
-  STOP_OLD_NODE,
 } from '../../restart/restart-command.ts'
 import { RestartMarker } from '../../restart/restart-marker.ts'
 import { rollingRestart } from '../../restart/rolling-restart.ts'
@@ -46,14 +46,6 @@ export async function restartCluster(ids: readonly number[], options: RestartOpt
   })
 }
 
-function warnOfOldLeaders(states: ReadonlyMap<Machine, MachineState>): void {
-  const old = [...states].filter(([, state]) => lacksHandover(state)).flatMap(([{ ids }]) => ids)
-  if (old.length > 0)
-    note(
-      `The version before 0.3, on ${nodesText(old)}, can lose the records that it acknowledges with acks=1 in the moment that its leaderships move. Records with acks=all are safe. To prevent the loss, stop these nodes with deploy/${STOP_OLD_NODE}.`,
-    )
-}
-
 class ClusterRestart {
   private readonly client: Client
   private readonly commands: RestartCommands
@@ -69,7 +61,8 @@ class ClusterRestart {
   async run(ids: readonly number[]): Promise<void> {
     const { admin } = this.client
     const { dryRun = false, resume, toVersion: version = null, timeout } = this.options
-    const { prepare, template, oldTemplate } = this.commands
+    const { prepare, template } = this.commands
+    await this.rejectMixedVersions()
     const { clusterId, nodes } = await readNodes(admin).catch((error: unknown) => {
       throw this.refusal(refusalWithoutController(error, ids))
     })
@@ -78,7 +71,6 @@ class ClusterRestart {
     await this.rejectDowntime(machines)
     const states = new Map<Machine, MachineState>()
     for (const machine of machines) states.set(machine, await readMachine(admin, machine))
-    if (!oldTemplate.includes(STOP_OLD_NODE)) warnOfOldLeaders(states)
     const marker = new RestartMarker([clusterId, template, ids])
     const sinceMs = resume ? marker.read() : null
     if (sinceMs !== null && version === null)
@@ -88,7 +80,7 @@ class ClusterRestart {
     const steps = {
       activeController: async () => (await readNodes(admin)).quorum?.activeId ?? null,
       restart: async (machine: Machine, left: number) => {
-        const command = this.commandOf(machine, states.get(machine) as MachineState)
+        const command = commandFor(template, machine)
         return dryRun ? this.plan(machine, command) : this.restart(machine, command, left)
       },
     }
@@ -114,10 +106,14 @@ class ClusterRestart {
     }
   }
 
-  private commandOf(machine: Machine, state: MachineState): string {
-    // A machine that did not respond at the start of an upgrade may be serving clients by now.
-    const mayBeOld = state.version === null ? this.options.toVersion !== undefined : lacksHandover(state)
-    return commandFor(mayBeOld ? this.commands.oldTemplate : this.commands.template, machine)
+  /** Throws before any machine has stopped if the nodes of this version would refuse to join the running cluster. */
+  private async rejectMixedVersions(): Promise<void> {
+    const { toVersion } = this.options
+    if (toVersion === undefined || !runsVersion({ version: VERSION }, toVersion)) return
+    const features = await this.client.admin.features.describe()
+    if ((features.find(({ name }) => name === METADATA_LEVEL_FEATURE)?.level ?? 0) >= OLDEST_LEVEL) return
+    const message = `The cluster is below metadata level ${OLDEST_LEVEL}, so it cannot be upgraded to ${toVersion} node by node. No node was stopped.`
+    throw new MillraceError('REQUEST_REFUSED', message, { fix: MIGRATION_STEP })
   }
 
   private plan(machine: Machine, command: string): null {

@@ -19,7 +19,7 @@ import {
   serveBackupCalls,
   type TakenPoint,
 } from './backup-calls.ts'
-import { closedTopics, countUncovered, outdatedBrokers, unfencedBrokers } from './coverage.ts'
+import { closedTopics, countUncovered, unfencedBrokers } from './coverage.ts'
 import { LocalCuts } from './local-cuts.ts'
 import { PointTaker } from './point-taker.ts'
 
@@ -167,7 +167,7 @@ export class Backups {
         return await this.follow(this.takerId, onProgress)
       } catch (error) {
         deadlineMs = Math.min(deadlineMs, this.nowMs + REQUEST_RETRY_MS)
-        if (this.nowMs >= deadlineMs || outdatedBrokers(this.deps.membership.image).length > 0) throw error
+        if (this.nowMs >= deadlineMs) throw error
         onProgress(`retrying: ${(error as Error).message}`)
       }
   }
@@ -326,9 +326,6 @@ export class Backups {
   /** The cluster-wide reason why restore points cannot be taken, or null. */
   private get unavailableReason(): string | null {
     const { ownership } = this.deps.tiering
-    const outdated = outdatedBrokers(this.deps.membership.image)
-    if (outdated.length > 0)
-      return `restore points require that all brokers run a release that supports them: upgrade broker ${outdated.join(', ')}, or unregister brokers that are gone`
     return ownership.state === 'unconfirmed' && ownership.owner !== null ? null : ownership.problem
   }
 

@@ -6,7 +6,6 @@ import {
   isCovered,
   topicClosure,
   topicSource,
-  brokersWithout,
 } from '@millrace/metadata'
 import { type Properties } from '@millrace/settings'
 import type { BackupStatus } from './backup-calls.ts'
@@ -54,14 +53,6 @@ function* leadsCovered(image: ClusterImage, brokerId: number, coverage: { covers
     yield
   }
   return false
-}
-
-/**
- * Returns the brokers whose release does not support restore points. No restore point can be taken while such a broker
- * is registered.
- */
-export function outdatedBrokers(image: ClusterImage): number[] {
-  return brokersWithout(image, 'restorePoints')
 }
 
 /**

@@ -9,7 +9,7 @@ import {
   type Timer,
   type World,
 } from '@millrace/base'
-import { BrokerFrame, ControllerFrame, Hello, PROTOCOL_VERSION, RpcDecodeError } from '@millrace/rpc'
+import { BrokerFrame, ControllerFrame, Hello, RpcDecodeError } from '@millrace/rpc'
 import { Backoff } from '../backoff.ts'
 import { ControllerSearch } from './controller-search.ts'
 import { HeartbeatConfirmations } from './heartbeat-confirmations.ts'
@@ -35,8 +35,6 @@ const AVOID_US = 2_000_000
  * The session reconnects with backoff. Requests sent on a broken stream are lost and must be resent.
  */
 export class ControllerSession {
-  /** The inter-node protocol version of the last controller that responded. */
-  controllerVersion: number = PROTOCOL_VERSION
   private readonly world: World
   private readonly config: ControllerSessionConfig
   private readonly handler: ControllerSessionHandler
@@ -229,8 +227,7 @@ export class ControllerSession {
   private opened(bytes: Uint8Array): void {
     this.waitFor(REGISTER_TIMEOUT_US)
     try {
-      const { nodeId, controllers, version } = Hello.decode(bytes)
-      this.controllerVersion = version
+      const { nodeId, controllers } = Hello.decode(bytes)
       if (this.target === -1) this.target = nodeId
       this.controllers.suggest(controllers)
     } catch (error) {
@@ -334,7 +331,7 @@ export class ControllerSession {
       this.handler.clocksReported(frame.clocks?.readings ?? [], sentUs)
     if (frame.mayShutDown) this.shutdownIndex = Math.min(this.shutdownIndex, frame.committedIndex)
     this.controllers.learn(frame.controllers)
-    this.handler.heartbeatAcknowledged(frame)
+    this.handler.heartbeatAcknowledged()
     this.followed()
   }
 

@@ -153,7 +153,7 @@ export class IsolationDetector {
       stream.close('probe completed')
     }
     const stream = peers.open(address, 'control', Hello.encode({ ...this.deps.membership.hello(), purpose }), {
-      opened: (bytes) => responded(namesController(bytes, purpose)),
+      opened: (bytes) => responded(namesController(bytes)),
       frame: () => {},
       drained: () => {},
       closed: (why) => {
@@ -178,12 +178,11 @@ function toKey({ purpose, address }: ProbeTarget): string {
   return `${purpose} ${address.host} ${address.port}`
 }
 
-/** Whether a node's hello names an active controller. Null if it does not say, as with older brokers. */
-function namesController(bytes: Uint8Array, purpose: ProbeTarget['purpose']): boolean | null {
+/** Whether a node's hello names an active controller. Null if it cannot be decoded. */
+function namesController(bytes: Uint8Array): boolean | null {
   try {
     const { leaderId } = Hello.decode(bytes)
-    if (leaderId === null) return purpose === 'broker' ? false : null
-    return leaderId >= 0
+    return (leaderId ?? -1) >= 0
   } catch (error) {
     if (!(error instanceof RpcDecodeError)) throw error
     return null

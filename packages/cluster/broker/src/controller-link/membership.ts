@@ -1,5 +1,5 @@
 import { type Address, ErrorCode, errorName, type Steps, type Uuid, type World } from '@millrace/base'
-import { createImage, type FollowedImage } from '@millrace/metadata'
+import { createImage, type FollowedImage, metadataLevel, OLDEST_LEVEL } from '@millrace/metadata'
 import {
   Hello,
   PROTOCOL_VERSION,
@@ -28,7 +28,7 @@ import { OutOfRangeCheck } from './out-of-range-check.ts'
 import { PauseDetector } from './pause-detector.ts'
 import { ProducerIdRequests } from './producer-id-requests.ts'
 import { QuarantineReports } from './quarantine-reports.ts'
-import { MetadataDivergence, refusedError, wrongClusterError } from './registration-errors.ts'
+import { MetadataDivergence, olderControllerError, refusedError, wrongClusterError } from './registration-errors.ts'
 import { RequestForwarder } from './request-forwarder.ts'
 import type { ControllerFrameOf, ControllerSessionHandler, SessionFrame } from './session-handler.ts'
 import { TierRequests } from './tier-requests.ts'
@@ -49,8 +49,6 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   readonly quarantines: QuarantineReports
   readonly tiers: TierRequests
   brokerEpoch = -1
-  /** Whether a controller is connected and all controllers support moves between log directories. */
-  assignsDirectories = false
   /** Whether this broker was cut off, and has yet to learn whether it still leads its partitions. */
   fencingRisk: FencingRisk = 'none'
   private readonly world: World
@@ -95,7 +93,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
     const { timers, clock, log } = world
     this.forwarder = new RequestForwarder({ timers, sendFrame, image, followed: loader, brokerId: config.nodeId })
     this.producerIdRequests = new ProducerIdRequests({ timers, sendFrame, brokerEpoch })
-    this.tiers = new TierRequests({ timers, session, sendFrame, brokerEpoch, followed: loader })
+    this.tiers = new TierRequests({ timers, sendFrame, brokerEpoch, followed: loader })
     this.alterRequests = new AlterPartitionRequests({ counters, sendFrame, schedule, brokerEpoch })
     const metadata = new MetadataRefresh({ controller: this, config })
     this.quarantines = new QuarantineReports({ timers, metadata, sendFrame, brokerEpoch })
@@ -319,7 +317,6 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   }
 
   lost(): void {
-    this.assignsDirectories = false
     this.failures.controllerChanged()
     this.alterRequests.sessionLost()
     this.forwarder.sessionLost()
@@ -331,8 +328,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
     this.failures.connectionLost(controllerId)
   }
 
-  heartbeatAcknowledged(reply: ControllerFrameOf<'heartbeatReply'>): void {
-    this.assignsDirectories = reply.assignsDirectories === true
+  heartbeatAcknowledged(): void {
     this.isolationDetector.recordContact()
   }
 
@@ -382,6 +378,13 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
       this.loseEpoch()
       return
     }
+    const level = metadataLevel(this.image)
+    // A controller of this release has raised the level before it registers a broker.
+    if (level < OLDEST_LEVEL) {
+      this.session.end('the controller runs an earlier version')
+      return this.events?.registrationFailed(olderControllerError())
+    }
+    this.config.finalized?.(level)
     const due = this.isApplied ? changes : this.beginEpoch()
     if (due === null) return
     for (const _ of this.events?.imageChanged(due) ?? []) {

@@ -1,10 +1,16 @@
 import { errorName, MillraceError, type Uuid, type World } from '@millrace/base'
+import { MIGRATION_STEP, OLDEST_LEVEL } from '@millrace/metadata'
 
 export function wrongClusterError(own: Uuid, other: Uuid): MillraceError {
   const fix =
     'List the controllers of its own cluster in controller.quorum.voters, or empty the directories in log.dirs.'
   const text = `This node belongs to cluster ${own}, the controllers to ${other}.`
   return new MillraceError('DIRECTORY_FOREIGN', text, { fix })
+}
+
+export function olderControllerError(): MillraceError {
+  const text = `The cluster is below metadata level ${OLDEST_LEVEL}, and its controller runs an earlier version of Millrace.`
+  return new MillraceError('REQUEST_REFUSED', text, { fix: MIGRATION_STEP })
 }
 
 export function refusedError(error: number, message: string): MillraceError {

@@ -118,9 +118,6 @@ export class RequestForwarder {
     const pending = this.pending.get(reply.requestId)
     if (pending === undefined || pending.decided !== null) return
     if (reply.error === ErrorCode.NOT_CONTROLLER) {
-      // A reply without an index comes from an older release. With those releases, the request may still take effect
-      // under the next controller. Resending could execute it twice, so report a timeout.
-      if (reply.index === -1) return this.finish(pending, ErrorCode.REQUEST_TIMED_OUT, null)
       pending.sent = false
       return
     }

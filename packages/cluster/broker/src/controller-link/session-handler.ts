@@ -33,7 +33,7 @@ export interface ControllerSessionHandler {
    * answer (see `confirmedUs`).
    */
   metadataConfirmed(): void
-  heartbeatAcknowledged(reply: ControllerFrameOf<'heartbeatReply'>): void
+  heartbeatAcknowledged(): void
   clocksReported(clocks: readonly ClockReading[], sentUs: number): void
   /** Called on a keep-alive: the controller is still active, and our registration or heartbeat is in its queue. */
   keptAlive(): void

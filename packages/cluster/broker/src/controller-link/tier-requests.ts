@@ -1,5 +1,5 @@
 import { ErrorCode, type Timer, type Timers, type Uuid } from '@millrace/base'
-import { type TierCommit, supports } from '@millrace/metadata'
+import { type TierCommit } from '@millrace/metadata'
 import { type BrokerFrame, type ControllerFrame } from '@millrace/rpc'
 
 type Reply = Extract<ControllerFrame, { kind: 'tiersReply' }>
@@ -7,7 +7,6 @@ type Done = (error: ErrorCode) => void
 
 export interface TierRequestsDeps {
   readonly timers: Timers
-  readonly session: { readonly controllerVersion: number }
   /** The index of the last metadata entry that this broker has processed. */
   readonly followed: { readonly index: number }
   brokerEpoch(): number
@@ -129,11 +128,6 @@ export class TierRequests {
 
   private flush(): void {
     if (this.batch !== null || this.pending.size === 0) return
-    if (!supports(this.deps.session.controllerVersion, 'tieredStorage')) {
-      for (const request of Array.from(this.pending)) this.finish(request, ErrorCode.UNSUPPORTED_VERSION)
-      // A callback may have added a request.
-      return this.deps.timers.endOfTurn(() => this.flush())
-    }
     const requests: Request[] = []
     for (const request of this.pending) if (requests.push(request) === BATCH_REQUESTS) break
     requests.sort((a, b) => ITEM_ORDER.indexOf(typeof a.item) - ITEM_ORDER.indexOf(typeof b.item))

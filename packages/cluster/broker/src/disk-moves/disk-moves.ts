@@ -153,9 +153,8 @@ export class DiskMoves implements LogDirMoves {
     if (created.length > 0) this.alter(created, () => {})
     for (const wanted of moveList.all()) this.advance(wanted)
     for (const slot of slots.slots()) if (this.isMisplaced(slot)) this.corrections.add(slot)
-    // Do not balance until the controllers support disk moves. A move could not complete before then, so it would take
-    // up space and pause compaction for the rest of a rolling upgrade.
-    if (!membership.assignsDirectories || this.hasActiveMoves) return this.balancer.postpone()
+    // A move cannot complete without a controller, and would take up space and pause compaction meanwhile.
+    if (!membership.connected || this.hasActiveMoves) return this.balancer.postpone()
     const planned = this.balancer.plan()
     for (const move of planned) moveList.set(move)
     if (planned.length > 0) moveList.save(() => this.tickSoon())
@@ -231,9 +230,7 @@ export class DiskMoves implements LogDirMoves {
     const move = new ReplicaMove(this.moveDeps, slot, target)
     slot.move = move
     this.running.set(slot, move)
-    const suffix = this.deps.membership.assignsDirectories
-      ? ''
-      : '; it completes when all nodes are upgraded and a controller is reachable'
+    const suffix = this.deps.membership.connected ? '' : '; it completes when a controller is reachable'
     this.env.partitionLogger.info(logFields(move), `moving replica to another log directory${suffix}`)
   }
 

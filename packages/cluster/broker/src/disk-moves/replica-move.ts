@@ -191,7 +191,7 @@ export class ReplicaMove implements SlotMove {
     // controller could no longer tell that it is stale.
     const isActive = broker !== undefined && !broker.fenced && !broker.shuttingDown && broker.outdated.length === 0
     const isServing = slot.replica?.log === source.log && slot.image.leader !== -1
-    return isActive && isServing && membership.assignsDirectories && !source.directory.stalled && !target.stalled
+    return isActive && isServing && membership.connected && !source.directory.stalled && !target.stalled
   }
 
   private finish(): void {

@@ -1,4 +1,4 @@
-// The private APIs with which replicas repair each other. A broker of an older release responds with nothing.
+// The private APIs with which replicas repair each other.
 import { bool, bytes, int32, int64, message, nullableStruct, string, uuid } from '@millrace/codec'
 import { api } from '@millrace/protocol'
 

@@ -34,7 +34,7 @@ export interface Skip {
 
 /**
  * Receives a partition's log bounds. `skips` lists offset ranges without readable records. It is absent if the bounds
- * come from a local replica or from a broker of an older release.
+ * come from a local replica.
  */
 export type BoundsFound = (id: PartitionId, bounds: LogBounds & { readonly skips?: readonly Skip[] }) => void
 

@@ -191,8 +191,5 @@ function tryDecode(frame: Uint8Array): KafkaBytes | null {
 }
 
 function describeClose(why: string, detail: string): string {
-  // Older nodes respond with this error when they do not know the connection's purpose.
-  if (why === 'refused' && detail.includes('unknown value of Purpose'))
-    return 'this node runs an older release, which does not support this kind of connection; upgrade it'
   return why === 'refused' ? `the node refused the connection: ${detail}` : detail
 }

@@ -7,7 +7,7 @@ import {
   type PeerStream,
   type Timer,
 } from '@millrace/base'
-import { Hello, RpcDecodeError } from '@millrace/rpc'
+import { Hello } from '@millrace/rpc'
 import { findPeerAddress } from '../controller-link/listener-names.ts'
 import type { RelayDeps } from './relay.ts'
 
@@ -111,10 +111,7 @@ export class RoutedStream implements PeerStream {
     const { lane, hello } = this.destination
     const request = Hello.encode({ ...hello, purpose: 'requests', user: null, relayTo: ids.broker })
     const route = peers.open(address, lane, request, {
-      opened: (peerHello) => {
-        if (isRelay(peerHello)) route.send(Hello.encode(hello))
-        else route.close('this broker does not support relaying')
-      },
+      opened: () => void route.send(Hello.encode(hello)),
       frame: (bytes) => {
         if (this.chosen === route) return this.handler.frame(bytes)
         // Warn only for the long-lived `requests` stream, which transactions use. Short-lived streams would flood the
@@ -161,18 +158,5 @@ export class RoutedStream implements PeerStream {
     this.isClosed = true
     this.unsent = []
     this.handler.closed(...(this.closeCause ?? closeCause))
-  }
-}
-
-/**
- * Whether the peer's hello confirms that it is relaying. Older releases ignore `relayTo` and handle the stream
- * themselves.
- */
-function isRelay(hello: Uint8Array): boolean {
-  try {
-    return Hello.decode(hello).relayTo !== null
-  } catch (error) {
-    if (!(error instanceof RpcDecodeError)) throw error
-    return false
   }
 }

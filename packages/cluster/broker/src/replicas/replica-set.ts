@@ -439,7 +439,7 @@ export class ReplicaSet implements ReplicaOwner {
   /**
    * Delays replacing a quarantined log until the next leader epoch. In the current epoch, the leader could still add
    * the replica to the ISR on the basis of earlier acknowledgements. We report the quarantine, which makes the
-   * controller bump the epoch. Older controllers ignore the report, and then we proceed without a new epoch.
+   * controller bump the epoch. If the report changes nothing, we proceed without a new epoch.
    */
   private awaitLeaderEpoch(slot: ReplicaSlot, quarantine: Quarantine): void {
     const { image } = slot

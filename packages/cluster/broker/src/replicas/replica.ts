@@ -533,8 +533,7 @@ export class BrokerReplica implements Replica, WritableReplica, LogEvents {
 
   notify(): void {
     if (this.machine.role === 'leader' && !this.logStartWaiters.empty) {
-      const committed = this.logStartCommits?.completedEnd ?? 0
-      this.logStartWaiters.completeUpTo(Math.min(committed, computeLowWatermark(this, this.deps.brokerId)))
+      this.logStartWaiters.completeUpTo(Math.min(this.deletedEnd, computeLowWatermark(this, this.deps.brokerId)))
     }
     // Iterate over a copy, because a watcher may remove itself or add others.
     for (const watcher of Array.from(this.watchers)) watcher()

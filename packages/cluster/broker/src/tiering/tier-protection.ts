@@ -1,7 +1,6 @@
 import type { Uuid } from '@millrace/base'
 import { type ClusterImage, NO_TIER_HEAD, type TierHead } from '@millrace/metadata'
 import type { KeptHeads } from '@millrace/tiering'
-import { outdatedBrokers } from '../backup/coverage.ts'
 
 /**
  * Tracks the tiered data that must not be deleted because restore points still need it. The broker that takes restore
@@ -34,18 +33,10 @@ export class TierProtection {
   }
 
   keptHeads(topicId: Uuid, partition: number): readonly TierHead[] {
-    return this.isActive ? (this.heads.get(topicId)?.[partition] ?? [NO_TIER_HEAD]) : []
+    return this.isEnabled ? (this.heads.get(topicId)?.[partition] ?? [NO_TIER_HEAD]) : []
   }
 
   mayPurge(topicId: Uuid): boolean {
-    return !this.isActive || this.purgeable.has(topicId)
-  }
-
-  /**
-   * Whether tiered data is being kept for restore points. It is false while any broker is too old to support them: the
-   * cluster cannot take restore points then, and the old broker would delete the data anyway.
-   */
-  private get isActive(): boolean {
-    return this.isEnabled && outdatedBrokers(this.image).length === 0
+    return !this.isEnabled || this.purgeable.has(topicId)
   }
 }

@@ -1,5 +1,5 @@
 import { ErrorCode, TRANSACTION_STATE_TOPIC, type World } from '@millrace/base'
-import { brokersWithout, type ClusterImage } from '@millrace/metadata'
+import type { ClusterImage } from '@millrace/metadata'
 import { brokerConfigValue, parseInteger, type Properties } from '@millrace/settings'
 import type { ProducerView, TransactionOutcome } from '@millrace/transactions'
 import type { BrokerRequests } from '../coordinators/runtime/broker-requests.ts'
@@ -68,12 +68,9 @@ export class HangingTransactions {
     if (suspects.length > 0) this.resolve(suspects, () => undefined)
   }
 
-  /**
-   * Whether the producer's next transaction must wait if `endPrevious` has not succeeded yet. It must not wait for a
-   * coordinator of an older release, which never reports an outcome.
-   */
+  /** Whether the producer's next transaction must wait if `endPrevious` has not succeeded yet. */
   canEnd(replica: ReplicaState): boolean {
-    return isWritable(replica) && brokersWithout(this.deps.image, 'transactionOutcomes').length === 0
+    return isWritable(replica)
   }
 
   /** Makes one attempt to end a transaction now, because its producer has begun the next one. */

@@ -430,15 +430,6 @@ describe('a forwarded request', () => {
     expect(asked).toBe(2)
   })
 
-  it('is not sent again if a controller of an older release does not say whether it was carried out', async () => {
-    const network = new DirectNetwork()
-    const controller = new FakeController({ name: 'c0', network })
-    const made = member(network, ['c0'])
-    await eventually(() => expect(made.membership.fenced).toBe(false))
-    controller.onForward = () => ({ error: ErrorCode.NOT_CONTROLLER, body: new Uint8Array(), index: -1 })
-    expect(await made.forward()).toEqual([ErrorCode.REQUEST_TIMED_OUT, null])
-  })
-
   it('gets its answer if the broker stops before the metadata arrive', async () => {
     const network = new DirectNetwork()
     const controller = new FakeController({ name: 'c0', network })

@@ -243,18 +243,6 @@ it('refuses unknown and cordoned directories, and unknown partitions', async () 
   ])
 })
 
-it('a replica keeps serving until the controllers can commit its move', async () => {
-  const { cluster, move, settled, write, futures } = await started('upgrade')
-  cluster.controller.assignsDirectories = false
-  await cluster.pass(3_000)
-  await move('/more')
-  await cluster.pass(3_000)
-  await write(1)
-  expect(futures()).toHaveLength(1)
-  cluster.controller.assignsDirectories = true
-  expect(await settled()).toEqual(['/more'])
-})
-
 it('the assignment is corrected if the log is in another directory', async () => {
   const { cluster, settled } = await started('misplaced')
   const { topicId, leaderEpoch } = cluster.controller.partition('t')
@@ -371,17 +359,5 @@ describe('the balancer', () => {
     expect(futures()).toMatchObject([{ topic: 't' }])
     cluster.controller.commit([configRecord({ kind: 'broker', name: '' }, 'auto.balance.excluded.topics', 't,u')])
     expect(await settled()).toEqual(['/data'])
-  })
-
-  it('begins no move during a rolling upgrade, where it would only stop compaction', async () => {
-    const { cluster, uncordon, futures, settled } = await uneven()
-    cluster.controller.assignsDirectories = false
-    await cluster.pass(3_000)
-    await uncordon()
-    await cluster.pass(3_000)
-    expect(futures()).toEqual([])
-    cluster.controller.assignsDirectories = true
-    await cluster.pass(3_000)
-    expect(await settled()).toEqual(['/more'])
   })
 })

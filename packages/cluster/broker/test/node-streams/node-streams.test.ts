@@ -52,7 +52,7 @@ class End implements ByteHandler {
 }
 
 /** Creates two brokers. The second one accepts connections. */
-async function pair({ hello = HELLO, accepts = true, isOld = false } = {}) {
+async function pair({ hello = HELLO, accepts = true } = {}) {
   const network = new DirectNetwork()
   const nodes = [HELLO, hello].map((own, at) => {
     const membership = { image: { brokers: new Map() }, replicationHello: () => own } as unknown as Membership
@@ -69,9 +69,7 @@ async function pair({ hello = HELLO, accepts = true, isOld = false } = {}) {
       nodes[1].listen(ADDRESS, accept, (_, bound) => resolve(void (listener = bound))),
     )
   const take = (bytes: Uint8Array, _: unknown, stream: Parameters<NodeStreams['accept']>[1]) =>
-    isOld
-      ? { refused: 'cannot decode the hello: unknown value of Purpose' }
-      : nodes[1].accept(Hello.decode(bytes), stream)
+    nodes[1].accept(Hello.decode(bytes), stream)
   await new Promise<void>((resolve) => network.peers('b2').listen(ADDRESS, take, () => resolve()))
   const opener = new End()
   opener.stream = nodes[0].connect(ADDRESS, opener)
@@ -157,7 +155,6 @@ test('the end of the listener closes its connections', async () => {
 })
 
 test.each([
-  ['of an older release', { isOld: true }, /older release/],
   ['of another cluster', { hello: { ...HELLO, clusterId: 'other' } }, /another cluster/],
   ['that takes no clients yet', { accepts: false }, /does not serve clients/],
 ])('a node %s refuses, and says why', async (_, options, reason) => {

@@ -1,6 +1,5 @@
 import { ErrorCode } from '@millrace/base'
 import { describe, expect, it, vi } from 'vitest'
-import { FINALIZATION } from '../../../metadata/src/records/features.ts'
 import { batchOf, bigBatch } from '../cluster.ts'
 import { VirtualCluster } from '../virtual-cluster.ts'
 
@@ -68,7 +67,6 @@ const CHANGES = {
   },
   reassignment: (writes: Writes) => writes.reassign([2, 3]),
   demotion: ({ cluster: { controller } }: Writes) => {
-    controller.commit([FINALIZATION])
     const demotion = { stage: 'demoted', cause: 'manual', sinceMs: 0, probationMs: 0 } as const
     controller.decide({ kind: 'setDemotion', brokerIds: [1], demotion })
   },
@@ -132,7 +130,7 @@ it.each(['disk', 'link'])('a demoted leader whose %s takes 300 ms hands over wit
   await expectNothingLost(writes)
 })
 
-it('a shutdown loses nothing if the controller ignores handovers, as an older release does', async () => {
+it('a shutdown loses nothing if the controller ignores handovers', async () => {
   const writes = await Writes.to([1, 2, 3])
   writes.cluster.controller.onAlter = ({ items }) => {
     for (const item of items) Object.assign(item, { successor: null })

@@ -1,7 +1,6 @@
 import { createControllerMachine, encodeBatch, createImage } from '@millrace/metadata'
 import { SeededRandom } from '@millrace/runtime'
 import { describe, expect, it } from 'vitest'
-import { FINALIZATION } from '../../../metadata/src/records/features.ts'
 import { ReplicationThrottle } from '../../src/replication/replication-throttle.ts'
 import type { SendSession } from '../../src/replication/send-session.ts'
 import { ThrottledReplicas } from '../../src/replicas/throttled-replicas.ts'
@@ -149,7 +148,6 @@ describe('a demoted replica', () => {
   function demoted() {
     const made = throttle({ '1': { [LEADER]: '0' } })
     const demotion = { stage: 'demoted', cause: 'network', sinceMs: 0, probationMs: 30_000 } as const
-    made.commit([FINALIZATION])
     made.decide({ kind: 'setDemotion', brokerIds: [3], demotion })
     Object.assign(made.replica, { image: { addingReplicas: [] } })
     made.replica.machine.isr.push(2)

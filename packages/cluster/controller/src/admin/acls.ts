@@ -10,14 +10,11 @@ import {
   UnknownCodeError,
 } from '@millrace/security'
 import type { AdminHandler } from './handler.ts'
-import { upgradeProblem } from './outdated-nodes.ts'
 
 type FilterResult = DeleteAclsResponse['filterResults'][number]
 
 /** Creates ACLs. Each entry succeeds or fails independently. */
 export const createAcls: AdminHandler<CreateAclsRequest, CreateAclsResponse> = (deps, { creations }, reply) => {
-  const problem = upgradeProblem(deps, 'security')
-  if (problem !== null) return reply({ throttleTimeMs: 0, results: creations.map(() => toResult(problem)) }, -1)
   const parsed = creations.map((creation) => tryParse(() => decodeAcl(creation)))
   deps.proposals.submit({ kind: 'createAcls', acls: parsed.filter(isParsed) }, (outcomes, index) => {
     if (outcomes === null) return reply(null, index)

@@ -101,8 +101,7 @@ export class Admin {
     const request = tryDecode(api, apiVersion, body)
     if (request === null) return refuse(ErrorCode.INVALID_REQUEST)
     const reply: Reply<unknown> = (response, index) => {
-      // Send index 0, which tells the broker that the request was not applied and is safe to retry. NOT_APPLIED (-1)
-      // would be ambiguous, because older controllers send -1 even if the request may still be applied.
+      // Index 0 tells the broker that the request was not applied and is safe to retry.
       if (response === null && index === NOT_APPLIED)
         return respond({ error: ErrorCode.NOT_CONTROLLER, index: 0, body: NO_BODY })
       if (response === null) return refuse(ErrorCode.REQUEST_TIMED_OUT)

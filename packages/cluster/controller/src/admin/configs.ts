@@ -6,7 +6,6 @@ import type {
   IncrementalAlterConfigsResponse,
 } from '@millrace/protocol'
 import type { AdminHandler } from './handler.ts'
-import { settingsUpgradeProblem, splitByUpgrade } from './outdated-nodes.ts'
 
 const OPERATIONS = ['set', 'delete', 'append', 'subtract'] as const
 
@@ -25,9 +24,8 @@ export const incrementalAlterConfigs: AdminHandler<IncrementalAlterConfigsReques
     }),
   }))
   const { validateOnly } = request
-  const { possible, tooEarly } = splitByUpgrade(resources, ({ operations }) => settingsUpgradeProblem(deps, operations))
-  deps.proposals.submit({ kind: 'incrementalAlterConfigs', resources: possible, validateOnly }, (results, index) => {
-    reply(results === null ? null : { throttleTimeMs: 0, responses: [...results, ...tooEarly].map(toResponse) }, index)
+  deps.proposals.submit({ kind: 'incrementalAlterConfigs', resources, validateOnly }, (results, index) => {
+    reply(results === null ? null : { throttleTimeMs: 0, responses: results.map(toResponse) }, index)
   })
 }
 
@@ -38,9 +36,8 @@ export const alterConfigs: AdminHandler<AlterConfigsRequest, AlterConfigsRespons
     configs,
   }))
   const { validateOnly } = request
-  const { possible, tooEarly } = splitByUpgrade(resources, ({ configs }) => settingsUpgradeProblem(deps, configs))
-  deps.proposals.submit({ kind: 'alterConfigs', resources: possible, validateOnly }, (results, index) => {
-    reply(results === null ? null : { throttleTimeMs: 0, responses: [...results, ...tooEarly].map(toResponse) }, index)
+  deps.proposals.submit({ kind: 'alterConfigs', resources, validateOnly }, (results, index) => {
+    reply(results === null ? null : { throttleTimeMs: 0, responses: results.map(toResponse) }, index)
   })
 }
 

@@ -1,5 +1,5 @@
 import { ErrorCode } from '@millrace/base'
-import { avoidsLeadership, type Demotion, isDemoted, metadataLevel, supports } from '@millrace/metadata'
+import { avoidsLeadership, type Demotion, isDemoted } from '@millrace/metadata'
 import type { AlterDemotionRequest, AlterDemotionResponse, DescribeBrokerHealthResponse } from '@millrace/protocol'
 import type { AdminHandler } from './handler.ts'
 
@@ -21,11 +21,10 @@ export const describeBrokerHealth: AdminHandler<{ readonly testsDisks: boolean }
       isRunning: !broker.fenced,
       demotion: avoidsLeadership(broker) ? broker.demotion : null,
     }))
-  const supportsDemotion = supports(metadataLevel(image), 'demotion')
   const response = {
     errorCode: ErrorCode.NONE,
     errorMessage: null,
-    supportsDemotion,
+    supportsDemotion: true,
     overloaded: report.overloaded,
     brokers,
   }

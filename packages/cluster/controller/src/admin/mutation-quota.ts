@@ -11,10 +11,7 @@ export interface MutationQuotasDeps {
 
 /** Who sent a forwarded request. */
 interface Sender {
-  /**
-   * The client's principal, such as `User:alice`. It is empty for the broker's own requests, which have no quota, and
-   * for requests forwarded by older releases.
-   */
+  /** The client's principal, such as `User:alice`. It is empty for the broker's own requests, which have no quota. */
   readonly principal: string
   readonly clientId: string
 }

@@ -1,4 +1,4 @@
-import { decodeBatch, type RestoreStep } from '@millrace/metadata'
+import { decodeBatch, type RestoreStep, typedForm } from '@millrace/metadata'
 import type { RestoreMetadataRequest, RestoreMetadataResponse } from '@millrace/protocol'
 import type { AdminHandler } from './handler.ts'
 
@@ -8,12 +8,13 @@ export const restoreMetadata: AdminHandler<RestoreMetadataRequest, RestoreMetada
   request,
   reply,
 ) => {
+  // A broker of Millrace 0.4 sends table rows as pseudo-settings.
   const step: RestoreStep = {
     nowMs: clock.wallMs(),
     attempt: request.attempt,
     step: request.step as RestoreStep['step'],
-    records: decodeBatch(request.records),
-    topics: request.topics.map((topic) => ({ ...topic, records: decodeBatch(topic.records) })),
+    records: decodeBatch(request.records).map(typedForm),
+    topics: request.topics.map((topic) => ({ ...topic, records: decodeBatch(topic.records).map(typedForm) })),
   }
   proposals.submit({ kind: 'restoreMetadata', ...step }, (outcome, index) =>
     reply(outcome === null ? null : { errorCode: outcome.error, errorMessage: outcome.message }, index),

@@ -3,7 +3,6 @@ import type { ScramChange } from '@millrace/metadata'
 import type { AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse } from '@millrace/protocol'
 import type { ScramCredential, ScramMechanism } from '@millrace/security'
 import type { AdminHandler } from './handler.ts'
-import { upgradeProblem } from './outdated-nodes.ts'
 
 type Upsertion = AlterUserScramCredentialsRequest['upsertions'][number]
 
@@ -21,7 +20,6 @@ export const alterUserScramCredentials: AdminHandler<
   AlterUserScramCredentialsRequest,
   AlterUserScramCredentialsResponse
 > = (deps, { deletions, upsertions }, reply) => {
-  const problem = upsertions.length > 0 ? upgradeProblem(deps, 'security') : null
   const changes: ScramChange[] = [
     ...deletions.map(({ name, mechanism }) => ({ user: name, mechanism: mechanismName(mechanism), credential: null })),
     ...upsertions.map((upsertion) => ({
@@ -30,11 +28,6 @@ export const alterUserScramCredentials: AdminHandler<
       credential: deriveCredential(upsertion),
     })),
   ]
-  if (problem !== null) {
-    const users = [...new Set(changes.map(({ user }) => user))]
-    const results = users.map((user) => ({ user, errorCode: problem.error, errorMessage: problem.message }))
-    return reply({ throttleTimeMs: 0, results }, -1)
-  }
   deps.proposals.submit({ kind: 'alterScramCredentials', changes }, (outcomes, index) => {
     if (outcomes === null) return reply(null, index)
     const results = outcomes.map(({ user, error, message }) => ({ user, errorCode: error, errorMessage: message }))

@@ -1,4 +1,4 @@
-import { ErrorCode, SHARE_STATE_TOPIC, ZERO_UUID } from '@millrace/base'
+import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import { brokerConfigValue, mergeLayers, listedTopicKeys, topicConfigValue } from '@millrace/settings'
 import type { Properties } from '@millrace/settings'
 import type { NewTopic, NewTopicResult, Outcome } from '@millrace/metadata'
@@ -12,7 +12,6 @@ import type {
 } from '@millrace/protocol'
 import type { AdminHandler, AdminDeps } from './handler.ts'
 import { OVER_QUOTA } from './mutation-quota.ts'
-import { settingsUpgradeProblem, splitByUpgrade, upgradeProblem } from './outdated-nodes.ts'
 
 /** The first versions whose clients understand THROTTLING_QUOTA_EXCEEDED (KIP-599). */
 const STRICT_QUOTA_SINCE = { createTopics: 6, deleteTopics: 5, createPartitions: 3 }
@@ -27,10 +26,7 @@ export const createTopics: AdminHandler<CreateTopicsRequest, CreateTopicsRespons
 ) => {
   const { mutationQuota } = deps
   const usual = Number(brokerConfigValue(deps.properties, 'num.partitions'))
-  const { possible, tooEarly } = splitByUpgrade(requested, ({ name, configs }) =>
-    name === SHARE_STATE_TOPIC ? upgradeProblem(deps, 'shareGroups') : settingsUpgradeProblem(deps, configs),
-  )
-  const { allowed, refused, complete } = mutationQuota.admit(possible, {
+  const { allowed, refused, complete } = mutationQuota.admit(requested, {
     countPartitions: ({ assignments, numPartitions }) =>
       assignments.length > 0 ? assignments.length : numPartitions > 0 ? numPartitions : usual,
     isStrict: version >= STRICT_QUOTA_SINCE.createTopics,
@@ -40,7 +36,6 @@ export const createTopics: AdminHandler<CreateTopicsRequest, CreateTopicsRespons
     complete(results)
     const withSettings = results.length <= MAX_WITH_SETTINGS
     const failed = refused.map(({ name }) => notCreated(name, OVER_QUOTA))
-    for (const { name, error, message } of tooEarly) failed.push(notCreated(name, { error, message }))
     const topics = [...results, ...failed].map((result) => createdResult(deps, result, withSettings))
     reply({ throttleTimeMs: mutationQuota.throttleTimeMs, topics }, index)
   })

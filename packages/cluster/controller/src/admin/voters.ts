@@ -7,7 +7,6 @@ import type {
 } from '@millrace/protocol'
 import type { ChangeOutcome } from '../quorum/types.ts'
 import type { AdminHandler, AdminDeps, Reply } from './handler.ts'
-import { upgradeProblem } from './outdated-nodes.ts'
 
 type Request = Pick<AddRaftVoterRequest, 'clusterId' | 'voterId' | 'voterDirectoryId'>
 type Response = AddRaftVoterResponse | RemoveRaftVoterResponse
@@ -69,7 +68,7 @@ function requestProblem(deps: AdminDeps, request: Request): Problem | null {
     const message = 'the request needs the id of a controller and of its metadata directory'
     return { error: ErrorCode.INVALID_REQUEST, message }
   }
-  return upgradeProblem(deps, 'voterChanges')
+  return null
 }
 
 function listenersProblem({ listeners }: AddRaftVoterRequest): Problem | null {

@@ -1,5 +1,5 @@
 import { ErrorCode, HEALTH, RateLimitedLog, type Timer, type World } from '@millrace/base'
-import { avoidsLeadership, type ClusterImage, isDemoted, machineOf, metadataLevel, supports } from '@millrace/metadata'
+import { avoidsLeadership, type ClusterImage, isDemoted, machineOf } from '@millrace/metadata'
 import type { Heartbeat, HealthEvidence } from '@millrace/rpc'
 import { brokerConfigValue, parseBoolean, parseInteger, type Properties } from '@millrace/settings'
 import type { Proposals } from '../proposals.ts'
@@ -164,15 +164,14 @@ export class ClusterHealth {
   /** A broker's dynamic setting overrides that of the cluster, which overrides the configuration files. */
   private forbidden(id: number): PolicyBroker['forbidden'] {
     const { image, properties, nodeId } = this.deps
-    const allowed = supports(metadataLevel(image), 'demotion') ? null : 'unfinalized'
     const own = image.configs({ kind: 'broker', name: String(id) }).get(SETTING)
-    if (own !== undefined) return parseBoolean(own) ? allowed : 'exempt'
+    if (own !== undefined) return parseBoolean(own) ? null : 'exempt'
     const cluster = image.configs({ kind: 'broker', name: '' }).get(SETTING)
-    if (cluster !== undefined) return parseBoolean(cluster) ? allowed : 'disabled'
+    if (cluster !== undefined) return parseBoolean(cluster) ? null : 'disabled'
     const isExempt = this.reports.get(id)?.evidence.isExemptInFile
-    if (parseBoolean(brokerConfigValue(properties, SETTING))) return isExempt === true ? 'exempt' : allowed
+    if (parseBoolean(brokerConfigValue(properties, SETTING))) return isExempt === true ? 'exempt' : null
     // If this node is also a broker, its file may be meant to exempt only that broker.
     const mayBeEnabled = isExempt === undefined ? avoidsLeadership(image.brokers.get(id)) : !isExempt
-    return image.brokers.has(nodeId) && mayBeEnabled ? allowed : 'disabled'
+    return image.brokers.has(nodeId) && mayBeEnabled ? null : 'disabled'
   }
 }

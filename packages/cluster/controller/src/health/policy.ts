@@ -9,7 +9,7 @@ export interface PolicyBroker {
   readonly machine: string
   readonly demotion: Demotion | null
   /** Why the settings or the metadata level forbid an automatic demotion, or null if they allow it. */
-  readonly forbidden: 'disabled' | 'exempt' | 'unfinalized' | null
+  readonly forbidden: 'disabled' | 'exempt' | null
 }
 
 export interface Situation extends Judgement {

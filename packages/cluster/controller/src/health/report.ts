@@ -2,7 +2,7 @@
 export type SlownessCause = 'disk' | 'pauses' | 'network' | 'unknown'
 
 /** Why a suspect is not demoted. */
-export type DemotionObstacle = 'disabled' | 'exempt' | 'unfinalized' | 'overloaded' | 'limit' | 'backoff'
+export type DemotionObstacle = 'disabled' | 'exempt' | 'overloaded' | 'limit' | 'backoff'
 
 /** The active controller's judgement of one broker. */
 export interface BrokerHealth {

@@ -1,7 +1,7 @@
 import { type Address, isUuid, type Uuid } from '@millrace/base'
 import type { VoterAddress } from '@millrace/raft'
 import { type Hello } from '@millrace/rpc'
-import { describeLevelGap, supports } from '@millrace/metadata'
+import { describeLevelGap } from '@millrace/metadata'
 import { describeConflict } from './node-ids.ts'
 
 /** The local state that decides whether another controller may connect. */
@@ -15,8 +15,6 @@ export interface Host {
   readonly clusterId: Uuid | null
   /** Whether this node has its cluster's metadata log. */
   readonly isMember: boolean
-  /** Whether an operator has changed the voters. */
-  readonly voterChanges: boolean
   /** The oldest version of the inter-node protocol that can read the metadata log. */
   readonly oldestReader: number
 }
@@ -35,8 +33,6 @@ export function rejectionReason(host: Host, hello: Hello, id: number): string | 
   // clusters.
   if (hello.blank && !host.isMember && !host.configured.some((voter) => voter.id === id))
     return `node ${id} is not in controller.quorum.voters of node ${host.nodeId}, and neither belongs to a cluster yet`
-  if (!supports(hello.version, 'voterChanges') && host.voterChanges)
-    return `node ${id} runs an older release, which does not know the current controllers: upgrade it`
   if (hello.version < host.oldestReader)
     return `node ${id} runs an older release, which cannot read the metadata log any more, because ${describeLevelGap(hello.version, host.oldestReader)}`
   return clusterMismatch(host, hello)

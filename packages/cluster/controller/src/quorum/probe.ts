@@ -28,6 +28,7 @@ export function probeNode(
   done: (responder: ProbeResult) => void,
   timeoutUs = RESPONSE_TIMEOUT_US,
 ): void {
+  const purpose = hello.purpose === 'raft' ? 'snapshot' : hello.purpose
   let responded = false
   const finish = (responder: ProbeResult): void => {
     if (responded) return
@@ -36,7 +37,7 @@ export function probeNode(
     done(responder)
   }
   const ignore = (): void => {}
-  const stream = world.peers.open(to, 'bulk', Hello.encode({ ...hello, purpose: 'snapshot' }), {
+  const stream = world.peers.open(to, 'bulk', Hello.encode({ ...hello, purpose }), {
     opened: (bytes) => {
       finish(decodeHello(bytes))
       stream.close('the probe is complete')

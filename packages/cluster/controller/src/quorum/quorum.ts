@@ -123,15 +123,6 @@ class QuorumNode implements Quorum {
     return this.#connections.controllers
   }
 
-  get hasChangedVoters(): boolean {
-    const { controllers } = this
-    const initialVoters = this.#initialVoters
-    if (this.#member?.driver.status.isStatic ?? true) return false
-    // A cleared `isStatic` flag does not prove that an operator changed the voters, because older releases drop the
-    // flag even without a change. So also compare the controllers with the initial voters.
-    return controllers.length !== initialVoters.length || controllers.some(({ id }) => !initialVoters.includes(id))
-  }
-
   addressOf(id: number): Address | null {
     return this.#connections.currentAddress(id)
   }
@@ -264,7 +255,6 @@ class QuorumNode implements Quorum {
       configured,
       clusterId: this.clusterId,
       isMember: this.#member !== null,
-      voterChanges: this.hasChangedVoters,
       oldestReader: oldestReader?.() ?? 0,
     }
   }

@@ -87,7 +87,7 @@ export class SoleVoter {
    *
    * - The peer's voter set comes later in the log than ours. We cannot have lost that set in a crash, because a sole
    *   voter persists a new set before sending it.
-   * - Our log has never had another voter. This check also works for older releases, which report no log position.
+   * - Our log has never had another voter.
    *
    * One case is excluded from the second check: a peer that is not a voter itself, and lists just this node and one
    * other voter. That voter might only be the peer under its former directory ID.

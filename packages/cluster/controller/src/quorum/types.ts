@@ -154,11 +154,6 @@ export interface Quorum {
    */
   readonly controllers: readonly VoterAddress[]
   /**
-   * Whether an operator has added or removed voters with a command. If so, controllers of the oldest release can no
-   * longer join, because they do not support such changes.
-   */
-  readonly hasChangedVoters: boolean
-  /**
    * The controllers with their latest known addresses. If the log lists none, these are the controllers that this node
    * has heard of.
    */

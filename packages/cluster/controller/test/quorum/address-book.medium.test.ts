@@ -52,14 +52,11 @@ async function remove(group: Cluster, id: number): Promise<void> {
 }
 
 describe('the addresses of the controllers', () => {
-  it('are in the log before any metadata, and do not count as a change of the voters', async () => {
+  it('are in the log before any metadata', async () => {
     const group = new Cluster({ nodes: 3 })
     group.start()
     const { quorum, config } = await group.leads()
     expect(quorum.controllers).toEqual(config.voters)
-    expect(quorum.hasChangedVoters).toBe(false)
-    await remove(group, config.nodeId === 3 ? 2 : 3)
-    expect(quorum.hasChangedVoters).toBe(true)
   })
 
   it.each(['voters', 'bootstrap.servers'])(
@@ -114,12 +111,8 @@ describe('the addresses of the controllers', () => {
         await converge(group)
       }
       expect(group.member(5).applied).toContain('before')
-      // Adding voters through the settings must not set `hasChangedVoters`. Controllers of the oldest release support
-      // such additions, and the flag would needlessly lock those controllers out during an upgrade.
-      expect(group.member(1).quorum.hasChangedVoters).toBe(false)
       await remove(group, 5)
       await converge(group)
-      expect(group.member(1).quorum.hasChangedVoters).toBe(true)
       for (const id of [...INITIAL_VOTERS, 4]) group.kill(id)
       group.start()
       await group.commit('after')

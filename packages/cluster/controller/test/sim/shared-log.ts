@@ -95,7 +95,6 @@ export class Member implements Quorum {
   readonly id: number
   readonly raft = null
   readonly controllers = []
-  readonly hasChangedVoters = false
   readonly currentControllers = []
   dead = false
   /** The term in which this member believes that it is the leader, or null. */

@@ -1,6 +1,5 @@
 // Access rules for requests that are forwarded to the controller. The broker that receives a request authorizes it
-// before forwarding it. The request is therefore checked even if the controller runs an older release that does no such
-// check.
+// before forwarding it.
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import { DEAD_LETTER_TOPIC } from '@millrace/metadata'
 import type {

@@ -102,8 +102,7 @@ function describeError(error: ErrorCode): string {
     return 'there is no active controller; retry when the controller quorum has elected one'
   if (error === ErrorCode.REQUEST_TIMED_OUT)
     return 'the controller did not respond in time; the request may still be applied'
-  if (error === ErrorCode.UNSUPPORTED_VERSION)
-    return 'the active controller runs an older release that does not support this request: upgrade it'
+  if (error === ErrorCode.UNSUPPORTED_VERSION) return 'the active controller does not support this request: upgrade it'
   if (error === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     return 'nothing was changed: while the request waited for a controller, a topic in it was deleted and created again'
   return `the controller could not be reached: ${errorName(error)}`

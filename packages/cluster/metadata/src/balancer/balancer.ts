@@ -7,14 +7,13 @@ import type { MetadataRecord } from '../records/records.ts'
 import type { Decision, RequestOf, ResponseOf } from '../requests.ts'
 import { isCordoned } from '../brokers/log-dirs.ts'
 import type { ImageState } from '../image/state.ts'
-import { brokersText, BrokerWatch } from './broker-watch.ts'
+import { BrokerWatch } from './broker-watch.ts'
 import { type Choice, Loads } from './loads.ts'
 import { Moves } from './moves.ts'
 import type { BalancerProgress, Goal, Pass } from './progress.ts'
 import { balancerSettings, type BalancerSettings, balancerState, type BalancerStatus } from './stored.ts'
 import { moveKey, auditRecords, OFF, stateRecords } from './stored.ts'
 import { ScanOrder } from './scan-order.ts'
-import { supports } from '../records/levels.ts'
 import { sparedReplicas } from '../partitions/isr-floor.ts'
 
 type Request = RequestOf<'balanceReplicas'>
@@ -70,7 +69,7 @@ class Step {
   decide(): Decision<ResponseOf<'balanceReplicas'>> {
     const { state, settings, watch, moves, progress } = this
     this.notice()
-    const stop = settings.isEnabled ? this.upgradeProblem() : 'automatic balancing is off'
+    const stop = settings.isEnabled ? null : 'automatic balancing is off'
     moves.cancel((topic) => stop ?? (settings.excludedTopics.has(topic) ? `topic ${topic} is excluded` : null))
     const hold = stop ?? watch.outage
     // If moves were just cancelled, do not search for new moves until the next step, because the broker loads do not
@@ -95,17 +94,6 @@ class Step {
     // Repeat the pass when a move completes, because the pass may have skipped the partition while it was moving.
     if (moves.hasCompleted && progress.pass !== null) progress.pass = { ...progress.pass, hasChanged: true }
     if (watch.hasChanged || moves.hasCompleted || (moves.hasOperator && wasBalanced)) progress.restsUntilMs = nowMs
-  }
-
-  /**
-   * Returns a reason to postpone balancing if a live broker runs a release without balancer support. As a partition
-   * leader, such a broker would not throttle the copying.
-   */
-  private upgradeProblem(): string | null {
-    const older = [...this.state.brokers.values()].filter(
-      (broker) => !broker.fenced && !supports(broker.protocolVersion, 'balancer'),
-    )
-    return older.length === 0 ? null : `${brokersText(older)} not upgraded yet`
   }
 
   /** Why balancing must wait; null if it may run. */
@@ -241,9 +229,7 @@ class Step {
     const { changes } = this.moves
     const { wallMs: atMs, controller } = this.request
     if (changes.length === 0) return []
-    const [writer] = [...this.state.brokers.values()]
-      .filter((broker) => isActive(broker) && supports(broker.protocolVersion, 'balancer'))
-      .toSorted((a, b) => a.id - b.id)
+    const [writer] = [...this.state.brokers.values()].filter(isActive).toSorted((a, b) => a.id - b.id)
     if (writer === undefined) return []
     return auditRecords(this.state, { atMs, controller, writer: { id: writer.id, epoch: writer.epoch }, changes })
   }

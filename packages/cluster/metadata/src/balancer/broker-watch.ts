@@ -118,7 +118,7 @@ export class BrokerWatch {
 }
 
 /** Formats the start of a message, such as `broker 1 is` or `brokers 1, 2 are`. */
-export function brokersText(brokers: readonly BrokerImage[]): string {
+function brokersText(brokers: readonly BrokerImage[]): string {
   const ids = brokers.map(({ id }) => id).toSorted((a, b) => a - b)
   if (ids.length === 1) return `broker ${ids[0]} is`
   const rest = ids.length > MAX_NAMED ? ` and ${ids.length - MAX_NAMED} more` : ''

@@ -15,8 +15,6 @@ import { PartitionDecider, isActive } from '../partitions/partition-decider.ts'
 import { needsIsrReplacement } from './demotions.ts'
 import { awaitsLastLeader, hasUncheckedLeaderships } from './planned-stops.ts'
 
-/** The oldest inter-node protocol that this release accepts. */
-export const OLDEST_PROTOCOL = 1
 /** The listener name under which a broker registers its inter-node address. */
 export const PEER_LISTENER = 'PEER'
 
@@ -112,10 +110,8 @@ function checkRegistration({ state }: MachineContext, request: RegisterBroker, o
     reject('the rack or a part of an endpoint is longer than 1000 characters')
   if (!offlineDirectories.every(isUuid) || offlinePaths.some((path) => path.length > 5000))
     reject('an offline directory has no valid id, or a path of more than 5000 characters')
-  if (request.protocolVersion < OLDEST_PROTOCOL || request.protocolVersion > 0x7fff)
-    reject(
-      `inter-node protocol ${request.protocolVersion} is not supported; the oldest supported one is ${OLDEST_PROTOCOL}`,
-    )
+  if (request.protocolVersion < 1 || request.protocolVersion > 0x7fff)
+    reject(`${request.protocolVersion} is not a version of the inter-node protocol`)
   if (old !== undefined && request.previousIsLive)
     throw new Rejected(
       ErrorCode.DUPLICATE_BROKER_REGISTRATION,

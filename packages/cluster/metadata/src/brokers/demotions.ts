@@ -4,7 +4,6 @@ import type { BrokerImage, ClusterImage, PartitionImage } from '../image/image.t
 import { Rejected, succeeded } from '../outcome.ts'
 import { avoidsLeadership, isDemoted, machineOf } from '../partitions/isr-floor.ts'
 import { isActive, PartitionDecider } from '../partitions/partition-decider.ts'
-import { metadataLevel, supports } from '../records/levels.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import type { Outcome, RequestOf } from '../requests.ts'
 import type { SplitDecision } from '../split-decision.ts'
@@ -48,11 +47,6 @@ function changedBrokers(image: ClusterImage, { brokerIds, demotion }: RequestOf<
     return broker
   })
   if (demotion === null) return named.filter((old) => old.demotion !== null).map((old) => ({ ...old, demotion }))
-  if (!supports(metadataLevel(image), 'demotion'))
-    throw new Rejected(
-      ErrorCode.INVALID_REQUEST,
-      'no broker can be demoted until the upgrade is finalized: upgrade all nodes, then run "millrace cluster finalize"',
-    )
   const manual = named.find((old) => isDemoted(old) && old.demotion?.cause === 'manual')
   if (manual !== undefined && demotion.cause !== 'manual')
     throw new Rejected(ErrorCode.POLICY_VIOLATION, `an operator demoted broker ${manual.id}, and has to promote it`)

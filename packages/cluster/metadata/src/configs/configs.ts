@@ -171,7 +171,7 @@ interface HasConfigs {
 
 /** The error messages for Kafka resource types whose settings cannot be changed here, keyed by type number. */
 const UNCHANGEABLE: ReadonlyMap<number, string> = new Map([
-  [8, 'log levels (broker-loggers) can only be changed with IncrementalAlterConfigs, on a broker newer than 0.1'],
+  [8, 'log levels (broker-loggers) can only be changed with IncrementalAlterConfigs'],
   [16, 'brokers do not collect the metrics of clients (client-metrics), so there is nothing to set'],
 ])
 

@@ -134,7 +134,7 @@ export interface BrokerImage {
    */
   readonly offlineDirectories: readonly OfflineDirectory[]
   readonly flushMode: 'fsync' | 'pagecache'
-  /** The version of the inter-node protocol, which is the newest metadata level that the broker supports. */
+  /** The version of the inter-node protocol. The broker can read all metadata levels up to this number. */
   readonly protocolVersion: number
   readonly fenced: boolean
   readonly shuttingDown: boolean

@@ -3,8 +3,6 @@ import type { LogStarts } from '../partitions/log-starts.ts'
 import { encodeRecords, joinBatch, type MetadataRecord, rowRecord } from '../records/records.ts'
 import { aclRecord, quotaRecord, scramRecord } from '../security/security-state.ts'
 import type { TierState } from '../tiering/tier-state.ts'
-import { metadataLevel } from '../records/levels.ts'
-import { recordAtLevel } from '../records/record-forms.ts'
 import { TABLE_NAMES } from '../records/table-records.ts'
 
 /** Kafka's numeric codes for the kinds of resources that have settings. */
@@ -48,14 +46,10 @@ export function snapshotParts(
     { count: image.logStarts.recordCount, records: image.logStarts.clone().records() },
     { count: image.tiers.recordCount, records: image.tiers.clone().records() },
   ]
-  return encodeSections(sections, recordsPerPart, metadataLevel(image))
+  return encodeSections(sections, recordsPerPart)
 }
 
-function* encodeSections(
-  sections: readonly Section[],
-  recordsPerPart: number,
-  level: number,
-): IterableIterator<Uint8Array> {
+function* encodeSections(sections: readonly Section[], recordsPerPart: number): IterableIterator<Uint8Array> {
   const count = sections.reduce((sum, part) => sum + part.count, 0)
   let part: MetadataRecord[] = []
   let isFirst = true
@@ -70,7 +64,7 @@ function* encodeSections(
         part = []
         isFirst = false
       }
-      part.push(recordAtLevel(record, level))
+      part.push(record)
     }
   yield encode()
 }

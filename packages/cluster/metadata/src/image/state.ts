@@ -18,7 +18,7 @@ import type {
 } from './image.ts'
 import { applyLeave } from '../partitions/leave-rule.ts'
 import { describeLevelGap, NEWEST_LEVEL } from '../records/levels.ts'
-import { typedForm } from '../records/record-forms.ts'
+import { typedForm } from '../records/pseudo-settings.ts'
 import { decodeBatch, MetadataDecodeError } from '../records/records.ts'
 import type { MetadataRecord, RecordValue } from '../records/records.ts'
 import type { ReplicaIndex } from './replica-index.ts'

@@ -1,13 +1,11 @@
 import { ErrorCode } from '@millrace/base'
 import type { PartitionImage } from '../image/image.ts'
 import type { MachineContext } from '../context.ts'
-import { hasSplitDecisions } from '../records/levels.ts'
 import { isFirstMention, succeeded } from '../outcome.ts'
-import type { SplitDecision } from '../split-decision.ts'
+import { hasSplitDecisions, type SplitDecision } from '../split-decision.ts'
 import type { MetadataRecord } from '../records/records.ts'
 import type { ResponseOf, RequestOf, ElectionResult, Outcome } from '../requests.ts'
 import { isActive, PartitionDecider } from './partition-decider.ts'
-import { handsOver } from './handovers.ts'
 import { avoidsLeadership } from './isr-floor.ts'
 
 /**
@@ -93,7 +91,6 @@ export function* balanceLeaders(
   let moved = 0
   const elect = (partition: PartitionImage): MetadataRecord | null => {
     if (!partition.isr.includes(partition.replicas[0] as number)) return null
-    if (partition.leader !== -1 && !handsOver(decider.broker(partition.leader))) return null
     const { leader, record } = decider.electPreferred(partition)
     if (leader !== partition.leader) moved++
     return record

@@ -1,14 +1,8 @@
 // The controller never replaces a running leader by plan, because only the leader knows which follower has the records
 // that were acknowledged with acks=1. The leader names its successor. See `Handover` in the replication package.
-import type { BrokerImage, ClusterImage, PartitionImage } from '../image/image.ts'
+import type { ClusterImage, PartitionImage } from '../image/image.ts'
 import { isAbandoned, targetReplicas } from '../placement/reassignment.ts'
-import { supports } from '../records/levels.ts'
 import { avoidsLeadership } from './isr-floor.ts'
-
-/** Whether this broker's leaders hand over. The controller replaces those of an older release directly. */
-export function handsOver(broker: BrokerImage | undefined): boolean {
-  return broker !== undefined && supports(broker.protocolVersion, 'handover')
-}
 
 /**
  * Returns the in-sync replicas to which the leader must hand over, the best first, or undefined if it stays. A leader

@@ -1,6 +1,5 @@
 import type { Uuid } from '@millrace/base'
 import { fastPathIsr, keepsWaiting } from './common-changes.ts'
-import { handsOver } from './handovers.ts'
 import { nextOutOfSync } from './out-of-sync.ts'
 import { type PartitionImage, UNASSIGNED } from '../image/image.ts'
 import { nextLineage, type LeaderChange } from './leader-lineage.ts'
@@ -206,7 +205,7 @@ function applyChange(
   const next = requested.assignment === undefined ? partition : withAssignment(partition, requested.assignment)
   const outcome = decide(next, requested, context)
   const target = targetReplicas(next)
-  if (next.removingReplicas.includes(outcome.leader) && handsOver(context.broker(outcome.leader)))
+  if (next.removingReplicas.includes(outcome.leader) && context.broker(outcome.leader) !== undefined)
     return { next, outcome }
   const abandoned = next.removingReplicas.find((broker) => isAbandoned(next, broker))
   const isReplaced = outcome.leader !== abandoned && next.isr.includes(outcome.leader)

@@ -2,7 +2,6 @@ import type { Uuid } from '@millrace/base'
 import type { Properties } from '@millrace/settings'
 import { DirectoryPlacement } from '../placement/directory-placement.ts'
 import type { RequestedHandover } from '../requests.ts'
-import { handsOver } from './handovers.ts'
 import { buildPartitionChange } from './partition-change.ts'
 import type { ElectionContext, RequestedChange } from './requested-change.ts'
 import { type BrokerImage, type ConfigResource, type PartitionImage } from '../image/image.ts'
@@ -63,7 +62,7 @@ export class PartitionDecider {
     const { topicId, leader, leaderEpoch } = partition
     const record = this.change(partition, { ...requested, election: 'preferred' })
     const successor = record?.name === 'partitionChange' ? record.value.leader : leader
-    if (successor === leader || !handsOver(this.broker(leader))) return { leader: successor, record }
+    if (successor === leader || this.broker(leader) === undefined) return { leader: successor, record }
     this.handovers.push({ topicId, partition: partition.partition, leader, leaderEpoch, successor })
     return { leader: successor, record: this.change(partition, requested) }
   }

@@ -1,7 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import { type PartitionImage, UNASSIGNED } from '../image/image.ts'
 import { Rejected } from '../outcome.ts'
-import { handsOver } from '../partitions/handovers.ts'
 import { mayBeBestReplica } from '../partitions/partition-change.ts'
 import type { PartitionDecider } from '../partitions/partition-decider.ts'
 import { type Assignment, withAbandoned, withAssignment, beginReassignment } from './reassignment.ts'
@@ -41,7 +40,7 @@ export function reassign(
   const change = record?.value as RecordValue<'partitionChange'> | undefined
   if (change !== undefined) checkSuccessor(partition, change.leader)
   const { leader } = partition
-  if (assignment.replicas.includes(leader) || !handsOver(decider.broker(leader))) return record
+  if (assignment.replicas.includes(leader) || decider.broker(leader) === undefined) return record
   return decider.change(partition, { assignment: withAbandoned(assignment, leader) })
 }
 

@@ -1,7 +1,7 @@
 import { ErrorCode, METADATA_LEVEL_FEATURE } from '@millrace/base'
 import type { ClusterImage } from '../image/image.ts'
 import type { MachineContext } from '../context.ts'
-import { levelOfFeature, levelOfRecord, metadataLevel, NEWEST_LEVEL, OLDEST_LEVEL } from './levels.ts'
+import { metadataLevel, NEWEST_LEVEL, OLDEST_LEVEL } from './levels.ts'
 import { duplicates, Rejected, succeeded } from '../outcome.ts'
 import type { MetadataRecord } from './records.ts'
 import type { Decision, FeatureUpdate, RequestOf, ResponseOf } from '../requests.ts'
@@ -33,9 +33,6 @@ export const FEATURES: readonly SupportedFeature[] = [
   { name: SHARE_FEATURE, min: 1, max: DEAD_LETTERS_LEVEL },
   { name: 'transaction.version', min: 2, max: 2 },
 ]
-
-/** The record that finalizes an upgrade by raising the cluster to the newest metadata level. */
-export const FINALIZATION: MetadataRecord = { name: 'finalizedLevel', value: { level: NEWEST_LEVEL } }
 
 type ControllerLevels = RequestOf<'updateFeatures'>['controllerLevels']
 
@@ -91,12 +88,7 @@ function changeProblem(image: ClusterImage, update: FeatureUpdate, controllers: 
   const current = featureLevel(image, name)
   if (level === current) return null
   if (name === METADATA_LEVEL_FEATURE) return finalizationProblem(image, level, controllers)
-  if (level > current) {
-    const outdated = nodesBelow(image, controllers, levelOfFeature('shareGroups'))
-    return outdated.length === 0
-      ? null
-      : `${name}=${level} requires that all nodes run a release that supports it: upgrade ${outdated.join(', ')}, or unregister brokers that are gone`
-  }
+  if (level > current) return null
   if (upgradeType === UpgradeType.UPGRADE)
     return `${name} is at level ${current}; request a downgrade to set it to ${level}`
   return name === SHARE_FEATURE && upgradeType === UpgradeType.SAFE_DOWNGRADE ? lostDeadLetters(image) : null
@@ -109,8 +101,6 @@ function changeProblem(image: ClusterImage, update: FeatureUpdate, controllers: 
 function finalizationProblem(image: ClusterImage, level: number, controllers: ControllerLevels): string | null {
   const current = metadataLevel(image)
   if (level < current) return `the metadata level is ${current}, and cannot be lowered`
-  const lowest = levelOfRecord('finalizedLevel')
-  if (level < lowest) return `the metadata level can only be raised to ${lowest} or higher`
   const outdated = nodesBelow(image, controllers, level)
   const down = sortedIds([
     ...[...controllers.keys()].filter((id) => controllers.get(id) === null),

@@ -4,7 +4,6 @@ import { restoreCount, type Uuid } from '@millrace/base'
 import { brokerConfigValue, mergeLayers, parseInteger, type Properties } from '@millrace/settings'
 import type { MachineContext } from '../context.ts'
 import type { ClusterImage } from '../image/image.ts'
-import { metadataLevel, supports } from '../records/levels.ts'
 import { type MetadataRecord, rowRecord } from '../records/records.ts'
 import { coversAllTopics, isCovered } from './backup-coverage.ts'
 
@@ -20,13 +19,14 @@ export function isRecoverable(image: ClusterImage, name: string, sinceMs: number
 /** Returns the record that remembers a deletion, if the cluster can undo it. */
 export function rememberDeletion(context: MachineContext, name: string, deletedMs: number): MetadataRecord[] {
   const { state } = context
-  if (!hasTable(state) || !isCovered(state, name, { coversAll: coversAllTopics(clusterProperties(context)) })) return []
+  if (state.tierOwner === null || !isCovered(state, name, { coversAll: coversAllTopics(clusterProperties(context)) }))
+    return []
   return [rowRecord('recoverableTopic', name, { deletedMs })]
 }
 
 /** Returns the record that remembers when a topic was restored, or the whole cluster if `topicId` is null. */
 export function rememberRestore(image: ClusterImage, topicId: Uuid | null, restoredMs: number): MetadataRecord[] {
-  return hasTable(image) ? [rowRecord('recoverableTopic', restoreKey(topicId), { deletedMs: restoredMs })] : []
+  return image.tierOwner !== null ? [rowRecord('recoverableTopic', restoreKey(topicId), { deletedMs: restoredMs })] : []
 }
 
 /**
@@ -73,10 +73,6 @@ function restoreKey(topicId: Uuid | null): string {
 
 function resumeKey(topicId: Uuid): string {
   return `resumed/${topicId}`
-}
-
-function hasTable(image: ClusterImage): boolean {
-  return image.tierOwner !== null && supports(metadataLevel(image), 'deletionGuards')
 }
 
 function clusterProperties({ state, config }: MachineContext): Properties {

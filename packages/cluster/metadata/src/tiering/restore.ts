@@ -45,8 +45,7 @@ export function restoreMetadata(context: MachineContext, request: RequestOf<'res
  * empty.
  */
 export function restoreBlocker(image: ClusterImage): string | null {
-  if (image.tierOwner === null)
-    return 'not all brokers have the same remote.log.storage.url, or some nodes run an older release'
+  if (image.tierOwner === null) return 'not all brokers have the same remote.log.storage.url'
   if (restoreAttempt(image) !== null) return null
   const names = Array.from(image.topics.values(), ({ name }) => name)
   const own = names.filter((name) => !isInternalTopic(name) && name !== SCHEMAS_TOPIC)

@@ -13,7 +13,7 @@ export function brokerTierLocation(image: ClusterImage, brokerId: number): strin
 /** Records a broker's bucket location. The cluster adopts a location once all brokers report it. */
 export function locateTier(
   { state, config }: MachineContext,
-  { brokerId, location, outdatedNodes }: RequestOf<'locateTier'>,
+  { brokerId, location }: RequestOf<'locateTier'>,
 ): Decision<Outcome> {
   const records: MetadataRecord[] = []
   if (brokerTierLocation(state, brokerId) !== location)
@@ -21,7 +21,7 @@ export function locateTier(
   const isAgreed = [...state.brokers.keys()].every(
     (id) => id === brokerId || brokerTierLocation(state, id) === location,
   )
-  if (isAgreed && location !== '' && location !== state.tierLocation && outdatedNodes.length === 0) {
+  if (isAgreed && location !== '' && location !== state.tierLocation) {
     // Fork the generator, so that drawing the owner token does not affect replica placement.
     const owner = state.tierOwner ?? randomUuid(config.random.fork('tier owner'))
     // Once segments have been uploaded, the cluster may move only to a copy of its bucket. Keeping the claim enforces

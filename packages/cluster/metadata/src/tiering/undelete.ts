@@ -9,7 +9,6 @@
 // - `open` opens the recreated topics together.
 import { ErrorCode, deletedWith } from '@millrace/base'
 import type { MachineContext } from '../context.ts'
-import { metadataLevel, supports } from '../records/levels.ts'
 import { Rejected } from '../outcome.ts'
 import { type MetadataRecord, rowRecord } from '../records/records.ts'
 import {
@@ -31,7 +30,6 @@ export function deletionStep(
   { step, attempt, records, nowMs = 0 }: RestoreStep,
 ): readonly MetadataRecord[] {
   const { state } = context
-  checkFinalized(context)
   const topicId = records[0]?.name === 'topicDeletion' ? records[0].value.key : ''
   const row = state.table('topicDeletion').get(topicId)
   if (row?.attempt === attempt && row.point !== null) return []
@@ -56,7 +54,6 @@ export function deletionStep(
  */
 export function incarnationRecords(context: MachineContext, topics: readonly RestoredTopic[]): MetadataRecord[] {
   const { state } = context
-  checkFinalized(context)
   return topics.flatMap(({ topicId, name, leaderEpoch: incarnation }) => {
     if (incarnation <= topicIncarnation(state, topicId)) throw refused(`${name} was deleted again`)
     // If another client deleted the topic between the `close` and `delete` steps, the `topicDeletion` row written by
@@ -78,10 +75,6 @@ export function openingRecords({ state }: MachineContext, topics: readonly Resto
     if (topicSource(state, topicId) === null) return []
     return [topicSourceRecord(topicId, null), rowRecord('topicDeletion', topicId, null)]
   })
-}
-
-function checkFinalized({ state }: MachineContext): void {
-  if (!supports(metadataLevel(state), 'undelete')) throw refused('the upgrade of the cluster is not finalized')
 }
 
 function refused(reason: string): Rejected {

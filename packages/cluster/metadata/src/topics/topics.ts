@@ -31,12 +31,6 @@ import { checkTiering, deletedTier } from '../tiering/tiered-topics.ts'
 import { fittestLeader } from '../partitions/isr-floor.ts'
 import { forgetDeletions, rememberDeletion } from '../tiering/recoverable-topics.ts'
 
-/**
- * The partition limit of a cluster whose controller cannot split a change across log entries (see `SplitDecision`). All
- * partition changes caused by a broker failure must then fit into one entry.
- */
-export const MAX_UNSPLIT_PARTITIONS = 100_000
-
 /** The name under which Kafka's tools know the metadata log. */
 export const METADATA_TOPIC = '__cluster_metadata'
 
@@ -201,7 +195,7 @@ function assignReplicas(
 }
 
 /** Checks the number of new partitions against the limits of the request and of the cluster. */
-function checkCount({ config, hasOlderNodes }: MachineContext, count: number, budget: Budget): void {
+function checkCount({ config }: MachineContext, count: number, budget: Budget): void {
   if (count < 1)
     throw new Rejected(
       ErrorCode.INVALID_PARTITIONS,
@@ -217,11 +211,6 @@ function checkCount({ config, hasOlderNodes }: MachineContext, count: number, bu
     throw new Rejected(
       ErrorCode.INVALID_PARTITIONS,
       `cannot create ${count} partitions: the cluster has ${present} and may have at most ${config.maxPartitions}; delete topics, or raise max.partitions on the controllers`,
-    )
-  if (hasOlderNodes && present + count > MAX_UNSPLIT_PARTITIONS)
-    throw new Rejected(
-      ErrorCode.INVALID_PARTITIONS,
-      `cannot create ${count} partitions: the cluster has ${present} and may have at most ${MAX_UNSPLIT_PARTITIONS} until all nodes are upgraded and all controllers are running`,
     )
 }
 

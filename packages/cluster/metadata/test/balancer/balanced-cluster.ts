@@ -1,8 +1,7 @@
-import { balancerState, levelOfFeature } from '../../src/index.ts'
+import { balancerState } from '../../src/index.ts'
 import type { BalancerChange, BalancerProgress, BalancerStatus, PartitionImage } from '../../src/index.ts'
 import { Harness } from '../harness.ts'
 
-export const PROTOCOL = levelOfFeature('balancer')
 export const DELAY_MS = 5_000
 export const REPLACE_AFTER_MS = 30_000
 
@@ -38,8 +37,8 @@ export class BalancedCluster extends Harness {
     if (outcome?.error !== 0) throw new Error(outcome?.message ?? 'not set')
   }
 
-  join(id: number, rack: string | null = null, protocolVersion = PROTOCOL): void {
-    this.register(id, { rack, protocolVersion })
+  join(id: number, rack: string | null = null): void {
+    this.register(id, { rack })
     this.heartbeat(id)
   }
 

@@ -1,7 +1,7 @@
 import { ErrorCode, overrideLimits } from '@millrace/base'
 import { expect, test } from 'vitest'
 import { balancerAuditEntries, balancerState, TABLE_NAMES } from '../../src/index.ts'
-import { BalancedCluster, PROTOCOL } from './balanced-cluster.ts'
+import { BalancedCluster } from './balanced-cluster.ts'
 import { directory } from '../harness.ts'
 
 const NO_RACKS = [null, null, null]
@@ -104,7 +104,6 @@ test.each<[string, (cluster: BalancedCluster) => unknown]>([
   ['broker 4 was unregistered', (cluster) => cluster.ask({ kind: 'unregisterBroker', brokerId: 4 })],
   ['broker 4 is cordoned', (cluster) => cluster.configure('broker', '4', { 'cordoned.log.dirs': '*' })],
   ['a disk of broker 4 is full', (cluster) => cluster.heartbeat(4, { fullDirectories: [directory(4)] })],
-  ['broker 2 is not upgraded yet', (cluster) => [cluster.fence(2), cluster.join(2, null, PROTOCOL - 1)]],
   ['topic t is excluded', (cluster) => cluster.set({ 'excluded.topics': 't' })],
   [
     'broker 4 is lost',

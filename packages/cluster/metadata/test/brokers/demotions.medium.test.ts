@@ -5,7 +5,7 @@ import { directory, Harness } from '../harness.ts'
 
 /** Brokers on one host, with these racks. */
 function withRacks(racks: Readonly<Record<number, string | null>>): Harness {
-  const cluster = new Harness().finalize()
+  const cluster = new Harness()
   const endpoints = [{ name: 'PEER', host: 'localhost', port: 9000, securityProtocol: 'PLAINTEXT' }]
   for (const [at, [id, rack]] of Object.entries(racks).entries()) {
     cluster.register(Number(id), { rack, endpoints, directories: [directory(at)] })
@@ -16,18 +16,16 @@ function withRacks(racks: Readonly<Record<number, string | null>>): Harness {
 
 /** Four brokers, of which broker 3 is demoted, and a topic `t` with these replicas. */
 function demoted(replicas: readonly number[], minIsr = 2): Harness {
-  const cluster = new Harness().finalize().start(1, 2, 3, 4)
+  const cluster = new Harness().start(1, 2, 3, 4)
   cluster.topic('t', [replicas], { 'min.insync.replicas': String(minIsr) })
   cluster.demote([3])
   return cluster
 }
 
 describe('a demotion', () => {
-  test('needs level 10, also in a cluster that was finalized at level 9', () => {
+  test('keeps the encoding of its record', () => {
     const cluster = new Harness().start(1)
-    cluster.commit([{ name: 'finalizedLevel', value: { level: 9 } }])
-    expect([cluster.demote([1]).error, cluster.records]).toEqual([ErrorCode.INVALID_REQUEST, []])
-    expect(cluster.finalize().demote([1]).error).toBe(ErrorCode.NONE)
+    expect(cluster.demote([1]).error).toBe(ErrorCode.NONE)
     expect(Buffer.from(encodeBatch(cluster.records)).toString('hex')).toBe(
       '0101280000000001010864656d6f746564056469736b3ff000000000000040000000000000000000',
     )

@@ -1,7 +1,7 @@
 import { overrideLimits, randomUuid } from '@millrace/base'
 import { expect, test } from 'vitest'
 import type { MetadataRecord, RecordValue } from '../../src/index.ts'
-import { SPLIT_DECISIONS } from '../../src/records/levels.ts'
+import { SPLIT_DECISIONS } from '../../src/split-decision.ts'
 import { configRecord } from '../../src/image/snapshot.ts'
 import { SeededRandom } from '../../../runtime/src/random.ts'
 import { Fork, partitionsOf } from '../divided.ts'

@@ -113,7 +113,7 @@ describe('a cluster', () => {
     expect(cluster.ask({ kind: 'formCluster', clusterId: 'harness' }).error).toBe(0)
     expect(cluster.records).toEqual([])
     expect(cluster.ask({ kind: 'formCluster', clusterId: 'other' }).error).toBe(ErrorCode.INCONSISTENT_CLUSTER_ID)
-    expect(cluster.image.features.get('metadata.version')).toBe(1)
+    expect(cluster.image.finalizedLevel).toBe(NEWEST_LEVEL)
   })
 
   test('has one secret for logins, which no client can read or change', () => {

@@ -681,15 +681,3 @@ describe('balancing', () => {
     expect([...cluster.image.partitionsOf(1)].every(({ leader }) => leader === 1)).toBe(true)
   })
 })
-
-test('an automatic preferred election does not replace a leader that cannot hand over', () => {
-  const cluster = new Harness().start(1)
-  cluster.register(2, { protocolVersion: 9 })
-  cluster.heartbeat(2)
-  cluster.topic('t', [[1, 2]])
-  cluster.fence(1)
-  cluster.heartbeat(1)
-  cluster.propose('t', [2, 1])
-  expect(cluster.ask({ kind: 'balanceLeaders' })).toBe(0)
-  expect(cluster.image.topicByName('t')?.partitions[0]).toMatchObject({ leader: 2, isr: expect.arrayContaining([1]) })
-})

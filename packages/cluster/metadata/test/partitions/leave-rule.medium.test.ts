@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { createControllerMachine, type PartitionImage, type RecordValue } from '../../src/index.ts'
 import { UNASSIGNED } from '../../src/image/image.ts'
 import { leaveByRule1 } from '../../src/partitions/leave-rule.ts'
-import { SPLIT_DECISIONS } from '../../src/records/levels.ts'
+import { SPLIT_DECISIONS } from '../../src/split-decision.ts'
 import { buildGeneralChange, buildPartitionChange } from '../../src/partitions/partition-change.ts'
 import type { RequestedChange, ElectionContext } from '../../src/partitions/requested-change.ts'
 import { SeededRandom } from '../../../runtime/src/random.ts'
@@ -156,7 +156,7 @@ test('when many brokers leave, a record names only those of its partitions, with
   compareDivided(cluster.committed, new Map(), request, 3)
   const machine = createControllerMachine({ random, properties: new Map() }, cluster.image)
   machine.replay(SPLIT_DECISIONS, 0)
-  expect(machine.decide(request, { hasOlderNodes: false }).next().value).toMatchObject([{ value: { brokers: [1, 4] } }])
+  expect(machine.decide(request).next().value).toMatchObject([{ value: { brokers: [1, 4] } }])
 })
 
 test.each([1, 2, 7])('a rack leaves range by range with the same result, in parts of %i partitions', (size) => {
@@ -175,5 +175,5 @@ test.each([1, 2, 7])('a rack leaves range by range with the same result, in part
   compareDivided(cluster.committed, new Map(), request, size)
   const machine = createControllerMachine({ random, properties: new Map() }, cluster.image)
   machine.replay(SPLIT_DECISIONS, 0)
-  expect(machine.decide(request, { hasOlderNodes: false }).next().done).toBe(true)
+  expect(machine.decide(request).next().done).toBe(true)
 })

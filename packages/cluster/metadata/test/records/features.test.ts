@@ -10,13 +10,13 @@ const ENABLED = { 'errors.deadletterqueue.group.enable': 'true' }
 function setLevel(
   cluster: Harness,
   level: number,
-  { upgradeType = UPGRADE, outdatedNodes = [] as number[], validateOnly = false } = {},
+  { upgradeType = UPGRADE, validateOnly = false } = {},
 ): string | null {
   const updates = [{ name: 'share.version', level, upgradeType }]
   return cluster.ask({
     kind: 'updateFeatures',
     updates,
-    controllerLevels: new Map(outdatedNodes.map((id) => [id, 3])),
+    controllerLevels: new Map(),
     validateOnly,
   }).message
 }
@@ -42,13 +42,6 @@ describe('share.version', () => {
     const loaded = createImage()
     loaded.load(1, cluster.machine.snapshot())
     expect(shareVersion(loaded)).toBe(2)
-  })
-
-  test('is not upgraded while a node runs an older release', () => {
-    const cluster = new Harness().start(1)
-    expect(setLevel(cluster, 1, { outdatedNodes: [2, 3] })).toBeNull()
-    expect(setLevel(cluster, 2, { outdatedNodes: [2, 3] })).toContain('upgrade 2, 3')
-    expect(shareVersion(cluster.image)).toBe(1)
   })
 
   test('is not upgraded by a request that also has an invalid update', () => {

@@ -1,6 +1,5 @@
-import { METADATA_LEVEL_FEATURE, overrideLimits } from '@millrace/base'
+import { METADATA_LEVEL_FEATURE } from '@millrace/base'
 import { describe, expect, test } from 'vitest'
-import { FINALIZATION } from '../../src/records/features.ts'
 import {
   configRecord,
   createControllerMachine,
@@ -8,19 +7,18 @@ import {
   decodeBatch,
   encodeBatch,
   type FollowedImage,
-  hasSplitDecisions,
-  levelOfRecord,
   metadataLevel,
   type MetadataRecord,
   NEWEST_LEVEL,
   restoredClusterRecords,
-  settingForm,
+  OLDEST_LEVEL,
+  typedForm,
 } from '../../src/index.ts'
-import { OLD_TABLES, typedForm } from '../../src/records/record-forms.ts'
 import { rowRecord } from '../../src/records/records.ts'
 import { Harness } from '../harness.ts'
 
 const ID = 'AAAAAAAAAAAAAAAAAAAAAQ'
+const FINALIZATION: MetadataRecord = { name: 'finalizedLevel', value: { level: NEWEST_LEVEL } }
 const TOPIC: MetadataRecord = { name: 'topic', value: { topicId: ID, name: 't' } }
 const MOVE = `"topicId":"${ID}","partition":0,"from":[1],"to":[2]`
 
@@ -62,19 +60,17 @@ function setLevel(cluster: Harness, level: number, upgradeType = 1): string | nu
 }
 
 describe('state that Millrace 0.1 stores as settings', () => {
-  test('keeps that form in snapshots until the finalization', () => {
+  test('is written as table rows, and loses nothing', () => {
     const image = imageOf([TOPIC, ...SETTINGS])
     expect(image.configured('broker').size).toBe(0)
-    const begunBefore = image.snapshotParts(1)
-    image.apply(2, encodeBatch([FINALIZATION]))
-    expect(decodeBatch(Buffer.concat([...begunBefore]))).toEqual([TOPIC, ...SETTINGS])
-  })
-
-  test('is converted by the one record of the finalization, and loses nothing', () => {
-    const records = decodeBatch(imageOf([TOPIC, ...SETTINGS], [FINALIZATION]).snapshot())
-    expect(records.map(({ name }) => name)).toEqual(['finalizedLevel', 'topic', ...OLD_TABLES, 'logStart'])
-    expect(records.slice(2).map(settingForm)).toEqual(SETTINGS)
-    expect(imageOf(records).deletedEnd(ID, 0)).toBe(42)
+    const records = decodeBatch(image.snapshot())
+    expect(records).toEqual([TOPIC, ...SETTINGS.map(typedForm)])
+    expect(new Set(records.map(({ name }) => name)).size).toBe(1 + SETTINGS.length)
+    const loaded = imageOf(records)
+    expect(loaded.deletedEnd(ID, 0)).toBe(42)
+    expect(loaded.table('balancerRate').get('')).toEqual({ bytesPerSecond: 1000 })
+    expect(loaded.table('logDir').get('12:C:/data')).toMatchObject({ path: 'C:/data', freeBytes: 5e21 })
+    expect(loaded.table('tierHolds').get(`${ID}/0`)).toEqual({ holds: [{ belowEpoch: 1_000_000, aboveVersion: 3 }] })
   })
 
   test('does not change under a snapshot or a controller that began before', () => {
@@ -95,35 +91,52 @@ describe('state that Millrace 0.1 stores as settings', () => {
     ]
     expect(real.map(typedForm)).toEqual(real)
   })
-
-  test('is written at the level of the cluster, in whichever form a restore brings it', () => {
-    const cluster = new Harness()
-    const restore = (records: readonly MetadataRecord[]): readonly MetadataRecord[] => {
-      cluster.ask({ kind: 'restoreMetadata', attempt: ID, step: 'topic', records, topics: [] })
-      return cluster.records
-    }
-    cluster.commit([TOPIC])
-    expect(restore(SETTINGS.map(typedForm))).toEqual(SETTINGS)
-    setLevel(cluster, NEWEST_LEVEL)
-    expect(restore(SETTINGS).map(({ name }) => levelOfRecord(name))).toEqual(SETTINGS.map(() => 9))
-  })
 })
 
 describe('the metadata level', () => {
-  test('rises once for each release, and never falls', () => {
+  test.each([null, 9, 10])('%s is raised once by the first decision, although a broker is down', (level) => {
+    const cluster = new Harness().start(1, 2)
+    cluster.fence(2)
+    const stored = decodeBatch(cluster.committed.snapshot()).filter(({ name }) => name !== 'finalizedLevel')
+    const image = imageOf(level === null ? [] : [{ name: 'finalizedLevel', value: { level } }], stored)
+    const begin = (): readonly MetadataRecord[] =>
+      createControllerMachine({ random: cluster.random, properties: new Map() }, image).handle(
+        { kind: 'formCluster', clusterId: image.clusterId as string },
+        0,
+      ).records
+    image.apply(image.index + 1, encodeBatch(begin()))
+    expect([metadataLevel(image), begin()]).toEqual([OLDEST_LEVEL, []])
+  })
+
+  test('cannot be set outside the supported levels', () => {
     const cluster = new Harness()
-    expect(setLevel(cluster, 5)).toContain('can only be raised to 9')
-    expect(setLevel(cluster, 12)).toContain('supports the levels 1 to 11')
-    expect([setLevel(cluster, 9), metadataLevel(cluster.committed)]).toEqual([null, 9])
-    expect([setLevel(cluster, 11), cluster.records]).toEqual([null, [FINALIZATION]])
-    expect([setLevel(cluster, 11), cluster.records]).toEqual([null, []])
-    for (const upgradeType of [1, 2, 3]) expect(setLevel(cluster, 1, upgradeType)).toContain('cannot be lowered')
+    for (const upgradeType of [1, 2, 3])
+      for (const level of [OLDEST_LEVEL - 1, NEWEST_LEVEL + 1])
+        expect(setLevel(cluster, level, upgradeType)).toContain('supports the levels 11 to 11')
+    expect([setLevel(cluster, NEWEST_LEVEL), cluster.records]).toEqual([null, []])
+  })
+
+  test('is finalized only when all nodes run and support it', () => {
+    const cluster = new Harness().start(1, 3)
+    cluster.register(2, { protocolVersion: NEWEST_LEVEL - 1 })
+    cluster.heartbeat(2)
+    cluster.fence(3)
+    cluster.commit([{ name: 'finalizedLevel', value: { level: NEWEST_LEVEL - 1 } }])
+    const updates = [{ name: METADATA_LEVEL_FEATURE, level: NEWEST_LEVEL, upgradeType: 1 }]
+    const controllerLevels = new Map([
+      [101, NEWEST_LEVEL - 1],
+      [102, null],
+    ])
+    const { message } = cluster.ask({ kind: 'updateFeatures', updates, controllerLevels, validateOnly: false })
+    expect(message).toContain('upgrade node 2, 101; start node 3, 102, or remove')
+    for (const id of [2, 3]) cluster.ask({ kind: 'unregisterBroker', brokerId: id })
+    expect([setLevel(cluster, NEWEST_LEVEL), cluster.records]).toEqual([null, [FINALIZATION]])
   })
 
   test('is not copied by a restore', () => {
     const lost = imageOf([FINALIZATION, TOPIC, ...SETTINGS])
     const restored = imageOf([...restoredClusterRecords(lost, createImage(), { nowMs: 0, laterOwners: 1 })])
-    expect([metadataLevel(restored), [...restored.table('removedUser').keys()]]).toEqual([1, ['team:alice']])
+    expect([metadataLevel(restored), [...restored.table('removedUser').keys()]]).toEqual([0, ['team:alice']])
   })
 
   test('of a later release stops this one with an explanation', () => {
@@ -131,28 +144,11 @@ describe('the metadata level', () => {
       'the cluster is at metadata level 12, and the node supports only level 11: upgrade it',
     )
   })
-
-  test.each<[string, readonly MetadataRecord[], boolean]>([
-    ['may come from a release without split decisions', [], false],
-    ['was created by a release with restore points', SETTINGS.slice(0, 1), true],
-    ['has a bucket', [{ name: 'tierOwner', value: { owner: ID, location: 's3://a', claim: null } }], true],
-    ['is finalized', [FINALIZATION], true],
-  ])('never rules out a rollback on its own in a large cluster that %s', (_, records, splits) => {
-    using _limits = overrideLimits({ undividedPartitions: 1 })
-    const cluster = new Harness().start(1)
-    cluster.commit([rowRecord('backupDefault', '', null), ...records])
-    const topics = [{ name: 't', partitions: 2, replicationFactor: 1, assignments: [], configs: [] }]
-    cluster.ask({ kind: 'createTopics', validateOnly: false, topics })
-    const step = cluster.machine.decide({ kind: 'balanceLeaders' }, { hasOlderNodes: false }).next()
-    cluster.commit(step.done === true ? step.value.records : step.value)
-    expect(hasSplitDecisions(cluster.committed)).toBe(splits)
-  })
 })
 
-test('the name of a cluster raises no level, and is not copied by a restore', () => {
+test('the name of a cluster is not copied by a restore', () => {
   const cluster = { kind: 'broker', name: '' } as const
   const lost = imageOf(['cluster.name', 'log.retention.ms'].map((name) => configRecord(cluster, name, '1')))
   const restored = imageOf([...restoredClusterRecords(lost, createImage(), { nowMs: 0, laterOwners: 1 })])
-  expect(metadataLevel(lost)).toBe(1)
   expect([...restored.configs(cluster).keys()].sort()).toEqual(['log.retention.ms', 'producer.id.first'])
 })

@@ -1,7 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import { type Acl, Operation, ResourceType, type ScramCredential } from '@millrace/security'
 import { describe, expect, test } from 'vitest'
-import { createImage, metadataLevel, wasRemoved } from '../../src/index.ts'
+import { createImage, wasRemoved } from '../../src/index.ts'
 import type { AclFilter } from '@millrace/security'
 import { Harness, plain } from '../harness.ts'
 
@@ -246,9 +246,8 @@ describe('client quotas', () => {
   })
 })
 
-test('a snapshot has all ACLs, credentials and quotas, and says that old releases cannot read it', () => {
+test('a snapshot has all ACLs, credentials and quotas', () => {
   const harness = new Harness()
-  expect(metadataLevel(harness.committed)).toBe(1)
   harness.ask({ kind: 'createAcls', acls: [READ_ORDERS, { ...READ_ORDERS, pattern: 'prefixed', host: '1.2.3.4' }] })
   harness.ask({
     kind: 'alterScramCredentials',
@@ -261,7 +260,4 @@ test('a snapshot has all ACLs, credentials and quotas, and says that old release
   loaded.load(harness.index, harness.committed.snapshot())
   expect(plain(loaded)).toEqual(plain(harness.committed))
   expect(loaded.acls.size + loaded.scramUsers.size + loaded.quotas.size).toBe(4)
-  expect(metadataLevel(loaded)).toBe(3)
-  harness.ask({ kind: 'deleteAcls', filters: [EVERYTHING] })
-  expect(metadataLevel(harness.committed)).toBe(3)
 })

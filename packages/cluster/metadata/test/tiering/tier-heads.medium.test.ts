@@ -12,7 +12,7 @@ const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
 const SEEDS = Array.from({ length: 5 * inject('depth') }, (_, at) => FIRST + at)
 
 function locate(cluster: Harness, brokerId: number, location: string): void {
-  cluster.ask({ kind: 'locateTier', brokerId, location, outdatedNodes: [] })
+  cluster.ask({ kind: 'locateTier', brokerId, location })
 }
 
 function tiered(): Harness {

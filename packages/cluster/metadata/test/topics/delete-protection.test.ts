@@ -7,7 +7,7 @@ const COMPACT = { 'cleanup.policy': 'compact' }
 
 function withProtected(settings: Record<string, string>): Harness {
   const cluster = new Harness().start(1)
-  cluster.ask({ kind: 'locateTier', brokerId: 1, location: 's3://a', outdatedNodes: [] })
+  cluster.ask({ kind: 'locateTier', brokerId: 1, location: 's3://a' })
   cluster.topic('ledger', [[1]], { 'delete.protection': 'true', ...settings })
   return cluster
 }

@@ -1,7 +1,7 @@
 import { ErrorCode, isUuid, OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC, ZERO_UUID } from '@millrace/base'
 import { describe, expect, test } from 'vitest'
 import { type NewTopic, type NewTopicResult, UNASSIGNED } from '../../src/index.ts'
-import { SPLIT_DECISIONS } from '../../src/records/levels.ts'
+import { SPLIT_DECISIONS } from '../../src/split-decision.ts'
 import { directory, Harness } from '../harness.ts'
 
 function create(cluster: Harness, topic: Partial<NewTopic>, validateOnly = false): NewTopicResult {
@@ -129,7 +129,7 @@ describe('creating a topic', () => {
     machine.replay(SPLIT_DECISIONS, -1)
     const wanted = { partitions: 600, replicationFactor: 1, assignments: [], configs: [] }
     const topics = ['a', 'b', 'c', 'd', 'e'].map((name) => ({ name, ...wanted }))
-    const parts = machine.decide({ kind: 'createTopics', validateOnly: false, topics }, { hasOlderNodes: false })
+    const parts = machine.decide({ kind: 'createTopics', validateOnly: false, topics })
     const sizes: number[][] = []
     let step = parts.next()
     for (; step.done !== true; step = parts.next()) {
@@ -143,17 +143,11 @@ describe('creating a topic', () => {
     expect(step.value.response.map(({ error }) => error)).toEqual([0, 0, 0, 0, ErrorCode.INVALID_PARTITIONS])
   })
 
-  test('does not exceed max.partitions, nor 100,000 while some nodes run an older release', () => {
+  test('does not exceed max.partitions', () => {
     const cluster = new Harness().start(1)
     const createMany = (from: number): readonly number[] =>
       Array.from({ length: 10 }, (_, at) => create(cluster, { name: `t${from + at}`, partitions: 10_000 }).error)
     expect(new Set(createMany(0))).toEqual(new Set([ErrorCode.NONE]))
-    const topics = [{ name: 'more', partitions: 1, replicationFactor: 1, assignments: [], configs: [] }]
-    const early = cluster.machine.decide({ kind: 'createTopics', validateOnly: false, topics }, { hasOlderNodes: true })
-    expect(early.next().value).toMatchObject({
-      records: [],
-      response: [{ message: expect.stringContaining('at most 100000 until all nodes are upgraded') }],
-    })
     expect(new Set(createMany(10))).toEqual(new Set([ErrorCode.NONE]))
     expect(create(cluster, { name: 'more', partitions: 1 })).toMatchObject({
       error: ErrorCode.INVALID_PARTITIONS,

@@ -394,7 +394,7 @@ export const LIMIT_TABLE = {
   uncommittedParts: limit(16, 1),
   /**
    * The controller splits large metadata changes into parts (see `decisionPartitions`) only if the cluster has more
-   * partitions than this. Splitting prevents a rollback to older releases, which do not support it.
+   * partitions than this.
    */
   undividedPartitions: limit(5000, 0),
   /** The total size of the client requests that may be queued in the active controller. */

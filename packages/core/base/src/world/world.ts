@@ -35,11 +35,11 @@ export interface World {
   processTimes?(): { readonly cpuMs: number; readonly busyMs: number }
   /** Called after each step of a state machine. Only the simulator implements it, to check the machine's invariants. */
   stepped?(machine: { checkInvariants?(): void }): void
-  /** Stops the node after a broken invariant or a failure of its disk. */
+  /** Stops the node after a broken invariant, a failure of its disk, or an upgrade that cannot go on. */
   fatal(code: FatalCode, cause: unknown): never
 }
 
-export type FatalCode = 'broken-invariant' | 'disk-failed' | 'store-failed'
+export type FatalCode = 'broken-invariant' | 'disk-failed' | 'store-failed' | 'mixed-versions'
 
 export interface Clock {
   /** The time on a monotonic clock, in microseconds. Values from different nodes are not comparable. */

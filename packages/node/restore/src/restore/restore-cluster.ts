@@ -26,7 +26,7 @@ import { checkOneHistory, type RestorePlan } from './restore-plan.ts'
 import { planRestore } from './restore-point-plan.ts'
 import { damagedPoint, refusal } from './restore-points.ts'
 import { buildReport, offsetsAfterGaps, type RestoredOffset, restoredOffsets } from './restore-report.ts'
-import { brokerOverrides, checkUpgraded, clusterProperties, tooFewBrokers } from './restore-settings.ts'
+import { brokerOverrides, clusterProperties, tooFewBrokers } from './restore-settings.ts'
 import { registryStep, sendStep, topicSteps } from './restore-steps.ts'
 import { type RestoreContext, runTask } from './restore-tasks.ts'
 import { readState } from '../backup/saved-state.ts'
@@ -118,7 +118,6 @@ export class ClusterRestore {
     const token = image.tierOwner as Uuid
     const plan = await this.plan(token)
     refuse(tooFewBrokers(image, plan.topics) ?? this.unenforcedAcls(plan))
-    if (plan.point !== null) checkUpgraded(image)
     const takeover = new Takeover({
       bucket: this.bucket,
       clock: world.clock,

@@ -35,7 +35,7 @@ import {
   type RestoreTarget,
 } from './restore-plan.ts'
 import { choosePoint, describeUnsaved, findDamage, readPoint, refusal, relatedPoints } from './restore-points.ts'
-import { hasOlderBrokers, pinnedSettings } from './restore-settings.ts'
+import { pinnedSettings } from './restore-settings.ts'
 import { groupInSteps } from '../backup/saved-state.ts'
 
 /**
@@ -154,6 +154,9 @@ async function chooseSource(bucket: Bucket, { atMs, fromSnapshot, begun }: Sourc
   )
 }
 
+/** The first inter-node protocol version whose brokers take restore points. */
+const RESTORE_POINTS_SINCE = 7
+
 /**
  * Throws if the restore point is stale, so that the operator can decide whether to use it. A cluster can stop taking
  * restore points (for example after a rollback) and still upload segments. Restoring the stale point would eventually
@@ -161,7 +164,9 @@ async function chooseSource(bucket: Bucket, { atMs, fromSnapshot, begun }: Sourc
  */
 function checkNotStale({ takenMs, logs, image: saved }: RestorePoint, snapshot: ClusterSnapshot): void {
   const { image } = snapshot
-  const isRolledBack = snapshot.takenMs > takenMs && hasOlderBrokers(image)
+  const isRolledBack =
+    snapshot.takenMs > takenMs &&
+    [...image.brokers.values()].some(({ protocolVersion }) => protocolVersion < RESTORE_POINTS_SINCE)
   const hasLaterUploads = ({
     topicId,
     partition,

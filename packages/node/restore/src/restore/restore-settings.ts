@@ -1,6 +1,6 @@
 import { pluralize, INTERNAL_TOPICS, isInternalTopic, type MillraceError } from '@millrace/base'
 import type { BrokerContext } from '@millrace/broker'
-import { type ClusterImage, isCordoned, brokersWithout } from '@millrace/metadata'
+import { type ClusterImage, isCordoned } from '@millrace/metadata'
 import {
   type ConfigKey,
   mergeLayers,
@@ -75,20 +75,6 @@ export function withoutMirroring(settings: Properties): Properties {
 /** Removes the replication throttles, which refer to the topic's former replicas. */
 export function withoutThrottles(settings: Properties): Properties {
   return new Map([...settings].filter(([name]) => !name.endsWith('.throttled.replicas')))
-}
-
-/** Whether some brokers run a release without restore points. */
-export function hasOlderBrokers(image: ClusterImage): boolean {
-  return brokersWithout(image, 'restorePoints').length > 0
-}
-
-/**
- * Throws if any broker runs a release that does not support restore points. Such a broker would let clients write to
- * logs that are still being restored.
- */
-export function checkUpgraded(image: ClusterImage): void {
-  if (hasOlderBrokers(image))
-    throw refusal('Some brokers run a release that cannot load restore points.', 'Upgrade all nodes first.')
 }
 
 export function tooFewBrokers(

@@ -11,7 +11,6 @@ import {
   NO_TIER_HEAD,
   type RestoredTopic,
   type RestoreStep,
-  settingForm,
   type ClusterImage,
 } from '@millrace/metadata'
 import { RestoreMetadataApi } from '@millrace/protocol'
@@ -35,11 +34,8 @@ export class StepRefused extends MillraceError {
 /** Sends a restore step to the controller. Resolves once this broker's metadata image reflects it. */
 export async function sendStep(controller: ControllerLink, step: RestoreStep): Promise<void> {
   const { key, request, response } = RestoreMetadataApi
-  // Encode the records in the format of Millrace 0.1, which the active controller may still run. If the cluster's
-  // upgrade has been finalized, the controller converts them to the new format.
-  const encode = (records: readonly MetadataRecord[]): Uint8Array => encodeBatch(records.map(settingForm))
-  const topics = step.topics.map((topic) => ({ ...topic, records: encode(topic.records) }))
-  const body = encodeToBytes(request, 0, { ...step, records: encode(step.records), topics })
+  const topics = step.topics.map((topic) => ({ ...topic, records: encodeBatch(topic.records) }))
+  const body = encodeToBytes(request, 0, { ...step, records: encodeBatch(step.records), topics })
   for (let tries = 1; ; tries++) {
     const answer = await new Promise<Uint8Array | ErrorCode>((resolve) =>
       controller.forward(

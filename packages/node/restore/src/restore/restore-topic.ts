@@ -34,7 +34,6 @@ import {
 import {
   brokerOverrides,
   changedDefaults,
-  checkUpgraded,
   clusterProperties,
   pinnedSettings,
   tooFewBrokers,
@@ -61,7 +60,6 @@ export async function restoreTopic(
 ): Promise<TopicRestoreReport> {
   const { image, world, controller } = context.node.broker.context
   const { newName: name, dryRun: isDryRun } = request
-  checkUpgraded(image)
   const topicId = image.topicByName(name)?.id ?? randomUuid(world.random)
   const source = await findSource(context, request, await candidatePoints(context, request))
   const { point, topic, logs } = source

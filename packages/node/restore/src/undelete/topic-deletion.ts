@@ -6,11 +6,9 @@ import type { DeletionReport } from '@millrace/client'
 import { decode, encodeToBytes } from '@millrace/codec'
 import {
   type ClusterImage,
-  metadataLevel,
   type MetadataRecord,
   protectionProblem,
   rowRecord,
-  supports,
   type TopicImage,
   topicIncarnation,
 } from '@millrace/metadata'
@@ -105,7 +103,6 @@ export async function deleteAfterPoint(
   const { image } = broker
   const blocker = (backups as Backups).blockerFor(name)
   if (blocker !== null) throw new TopicKept(blocker)
-  if (!supports(metadataLevel(image), 'undelete')) return deleteUnclosed(context, { id: topicId, name }, onDeleted)
   const target = { id: topicId, name, incarnation: topicIncarnation(image, topicId) }
   let pointAt: number | undefined
   try {
@@ -124,21 +121,6 @@ export async function deleteAfterPoint(
   }
   if (image.table('topicDeletion').get(topicId)?.attempt === context.attempt) onDeleted(pointAt)
   return pointAt
-}
-
-/** Deletes a topic in a cluster that is not finalized, which cannot stop the topic's writes for the restore point. */
-async function deleteUnclosed(
-  context: RestoreContext,
-  topic: Deletion['topic'],
-  onDeleted: Deletion['onDeleted'],
-): Promise<number> {
-  const { takenMs } = await takePoint(context).catch((error: Error) => {
-    throw new TopicKept(error.message, { cause: error })
-  })
-  const problem = await deleteAtOnce(context.node.broker.context, topic)
-  if (problem !== null) throw new TopicKept(problem)
-  onDeleted(takenMs)
-  return takenMs
 }
 
 /**
@@ -175,11 +157,8 @@ function deletionRow({ attempt, node }: RestoreContext, topicId: Uuid, point: st
 /** Rejects a deletion that is bound to fail, so that it cannot serve to take restore points without that permission. */
 async function checkDeletable(context: RestoreContext, target: Target): Promise<void> {
   const { image, controller } = context.node.broker.context
-  // Older controllers lack the `check` step. An empty `topic` step at least updates this broker's metadata.
-  const step = supports(metadataLevel(image), 'deletionGuards')
-    ? { step: 'check' as const, records: [deletionRow(context, target.id, null)] }
-    : { step: 'topic' as const, records: [] }
-  await sendStep(controller, { attempt: context.attempt, topics: [], ...step })
+  const records = [deletionRow(context, target.id, null)]
+  await sendStep(controller, { attempt: context.attempt, step: 'check', records, topics: [] })
   checkSameTopic(image, target)
   const problem = protectionProblem(image, target.name)
   if (problem !== null) throw new StepRefused(ErrorCode.POLICY_VIOLATION, problem)

@@ -9,9 +9,7 @@ import {
 } from '@millrace/base'
 import {
   type ClusterImage,
-  metadataLevel,
   type RestoredTopic,
-  supports,
   topicClosure,
   type TopicImage,
   topicIncarnation,
@@ -138,11 +136,6 @@ async function findSource(context: RestoreContext, { topic: name, atMs }: Undele
 function checkPossible(image: ClusterImage, name: string): void {
   if (isInternalTopic(name))
     throw refusal(`${name} is an internal topic, which cannot be undeleted.`, 'Restore the whole cluster instead.')
-  if (!supports(metadataLevel(image), 'undelete'))
-    throw refusal(
-      'Topics can be undeleted only after the upgrade of the cluster is finalized.',
-      `Run "millrace cluster finalize". Or copy the records without their groups: millrace restore --topic ${name}`,
-    )
   const target = scheduleTarget(name)
   if (target !== null && image.topicByName(target) === null)
     throw refusal(

@@ -145,22 +145,11 @@ export const METRICS = {
     DIRECTORY,
     'Duration of the synchronous writes of the journal, and of the fsyncs of large appends.',
   ),
-  journalOnLoop: gauge(
-    'millrace_broker_journal_on_event_loop',
-    DIRECTORY,
-    'Deprecated, always 0: the journal is not written on the event loop.',
-  ),
   journalWrites: {
     name: 'millrace_broker_journal_writes_total',
     type: 'counter',
     help: 'Journal writes since the broker started. The label way is always thread_pool.',
     labels: [...DIRECTORY, 'way'],
-  },
-  journalBlocked: {
-    name: 'millrace_broker_journal_blocked_seconds_total',
-    type: 'counter',
-    help: 'Deprecated, always 0: the event loop does not wait for writes of the journal.',
-    labels: DIRECTORY,
   },
   lastCompaction: gauge(
     'millrace_broker_compaction_last_pass_timestamp_seconds',
@@ -285,10 +274,7 @@ function addDirectory(into: Exposition, directory: DirectoryStatus, nowMs: numbe
   into.add(METRICS.compactionFailures, [path], done.failures)
   const { journalWrites } = directory
   if (journalWrites === null) return
-  into.add(METRICS.journalOnLoop, [path], 0)
-  into.add(METRICS.journalWrites, [path, 'event_loop'], 0)
   into.add(METRICS.journalWrites, [path, 'thread_pool'], journalWrites)
-  into.add(METRICS.journalBlocked, [path], 0)
 }
 
 function addGroup(into: Exposition, cluster: string, group: GroupLag): void {

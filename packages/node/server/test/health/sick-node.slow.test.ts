@@ -151,15 +151,15 @@ describe('no node is demoted', () => {
     expect([...cluster.everDemoted]).toEqual([])
   })
 
-  it.each([
-    ['its file exempts it', (id: number) => [`auto.demotion.enable=${id !== 2}`]],
-    ['the cluster is not finalized', () => ['finalize.new.cluster=false']],
-  ])('if %s', async (_, settings) => {
-    const cluster = await loaded({ settings })
-    await cluster.suffer(2, 'a slow disk', 10_000)
-    expect([...cluster.everDemoted]).toEqual([])
-    expect(JSON.stringify(cluster.log)).toContain('broker 2 is slow, but was not demoted')
-  })
+  it.each([['its file exempts it', (id: number) => [`auto.demotion.enable=${id !== 2}`]]])(
+    'if %s',
+    async (_, settings) => {
+      const cluster = await loaded({ settings })
+      await cluster.suffer(2, 'a slow disk', 10_000)
+      expect([...cluster.everDemoted]).toEqual([])
+      expect(JSON.stringify(cluster.log)).toContain('broker 2 is slow, but was not demoted')
+    },
+  )
 })
 
 describe.each(['a', 'b', 'c'])('with seed %s, writes resume quickly', (seed) => {

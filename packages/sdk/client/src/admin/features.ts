@@ -117,15 +117,17 @@ export class FeatureAdmin {
     check('admin.features.finalize', FEATURES.finalize, { options })
     const { validateOnly: _, ...callOptions } = options
     const feature = (await this.describe(callOptions)).find(({ name }) => name === METADATA_LEVEL_FEATURE)
-    if (!feature?.supported) throw notUpgradedError('a broker')
+    if (!feature?.supported)
+      throw new MillraceError(
+        'REQUEST_REFUSED',
+        'The cluster cannot be finalized, because it has no metadata levels.',
+        {
+          fix: 'For Apache Kafka, use kafka-features.sh.',
+        },
+      )
     // A broker that is not upgraded yet would report the cluster as finalized, so ask the others too.
     const level = Math.max(feature.supported.max, ...(await this.calls.run(callOptions, supportedLevels)))
-    await this.update({ [METADATA_LEVEL_FEATURE]: level }, options).catch((error: unknown) => {
-      const isUnknown = String(error).includes(`"${METADATA_LEVEL_FEATURE}" does not exist`)
-      if (String(error).includes('supports the levels'))
-        throw notUpgradedError('the active controller', 'Millrace 0.2 or another earlier version')
-      throw isUnknown ? notUpgradedError('the active controller') : error
-    })
+    await this.update({ [METADATA_LEVEL_FEATURE]: level }, options)
     return { previousLevel: feature.level, level }
   }
 }
@@ -140,13 +142,6 @@ async function supportedLevels(call: AdminCall): Promise<readonly number[]> {
     .flatMap((response) => response?.supportedFeatures ?? [])
     .filter(({ name }) => name === METADATA_LEVEL_FEATURE)
     .map(({ maxVersion }) => maxVersion)
-}
-
-function notUpgradedError(node: string, software = 'Millrace 0.1 or another Kafka server'): MillraceError {
-  const message = `The cluster cannot be finalized, because ${node} runs ${software}.`
-  return new MillraceError('REQUEST_REFUSED', message, {
-    fix: 'Upgrade all nodes first. For Apache Kafka, use kafka-features.sh.',
-  })
 }
 
 const FEATURES = {

@@ -93,13 +93,6 @@ it('the metrics of a node name its full log directory by the path that clients k
   await expect.poll(async () => parseFullPaths(await nodeEndpoints(cluster).get(1, '/metrics'))).toEqual(paths)
 })
 
-it('the doctor and the console show an upgrade until it is finalized', async () => {
-  await using cluster = await createTestCluster({ nodes: 1, properties: { 'finalize.new.cluster': 'false' } })
-  expect(await agreedOn(cluster, 1)).toEqual(matching(/^warning: The upgrade is not finalized.*cluster finalize$/))
-  await cluster.client.admin.features.finalize()
-  expect(await agreedOn(cluster, 0)).toEqual([])
-})
-
 it('the console shows a topic that has stored records unchecked', async () => {
   const configs = { 'confluent.value.schema.validation': 'true', 'schema.validation.mode': 'report' }
   await using cluster = await createTestCluster({ http: true, topics: { orders: { partitions: 1, configs } } })

@@ -73,8 +73,3 @@ export function otherSource(brokers: BrokerSettings, clusterId: string): string 
   }
   return null
 }
-
-/** Whether a controller has rejected a setting as unknown, which an earlier release can do during a rolling upgrade. */
-export function isUnknownSetting(error: unknown, name: string): boolean {
-  return error instanceof Error && error.message.includes(`unknown topic setting "${name}"`)
-}

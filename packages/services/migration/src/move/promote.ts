@@ -14,7 +14,6 @@ import {
   partitionsOf,
   sourcePartition,
 } from './ends.ts'
-import { isUnknownSetting } from './identity.ts'
 import { type MovedTopic, movedTopics, offsetsText, PROMOTED_OFFSETS } from './moved-topics.ts'
 import { QUIET_MS, PartitionReaders, type Sleep } from './partition-readers.ts'
 import { withRelated } from './related-topics.ts'
@@ -210,17 +209,13 @@ async function markPromoted(
   ends: readonly Pick<PartitionEnds, 'topic' | 'own'>[],
 ): Promise<void> {
   const byTopic = Map.groupBy(ends, ({ topic }) => topic.topicId)
-  const changes = { 'mirror.promoted': 'true' }
   for (let from = 0; from < topics.length; from += CHUNK_SIZE) {
     const some = topics.slice(from, from + CHUNK_SIZE)
     const withOffsets = some.map(({ name, topicId }) => {
       const offsets = offsetsText((byTopic.get(topicId) ?? []).map(({ own }) => own))
-      return { type: 'topic' as const, name, changes: { ...changes, [PROMOTED_OFFSETS]: offsets } }
+      return { type: 'topic' as const, name, changes: { 'mirror.promoted': 'true', [PROMOTED_OFFSETS]: offsets } }
     })
-    await admin.configs.alter(withOffsets).catch((error: unknown) => {
-      if (!isUnknownSetting(error, PROMOTED_OFFSETS)) throw error
-      return admin.configs.alter(some.map(({ name }) => ({ type: 'topic', name, changes })))
-    })
+    await admin.configs.alter(withOffsets)
   }
 }
 

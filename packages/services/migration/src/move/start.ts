@@ -4,7 +4,7 @@ import { firstProducerId, mirrorSourceText } from '@millrace/settings'
 import { outcomes } from '../clusters.ts'
 import { translate } from '../follow/topic-settings.ts'
 import { chooseTopics } from './choose-topics.ts'
-import { brokerSettings, readClusterId, isUnknownSetting, otherCluster, otherSource, SAME_CLUSTER } from './identity.ts'
+import { brokerSettings, readClusterId, otherCluster, otherSource, SAME_CLUSTER } from './identity.ts'
 import { type MovedTopic, movedTopics, SOURCE_CLUSTER, type TopicWithSettings, toValueMap } from './moved-topics.ts'
 import { copyName } from './related-topics.ts'
 
@@ -123,7 +123,7 @@ async function createWithParents(
 export async function createCopies(
   target: Client,
   topics: readonly NewCopy[],
-  clusterId: string | null,
+  clusterId: string,
 ): Promise<ReadonlyMap<string, Error>> {
   const { admin } = target
   // Count fenced brokers too, so that a broker that is briefly down does not lower the replication factor permanently.
@@ -132,8 +132,6 @@ export async function createCopies(
   for (let from = 0; from < topics.length; from += CHUNK_SIZE) {
     const some = topics.slice(from, from + CHUNK_SIZE).map((topic) => toMirrorTopic(topic, clusterId, brokers.length))
     const results = await outcomes(admin.createTopics(some).then(() => []))
-    if (results.some((outcome) => isUnknownSetting(outcome, SOURCE_CLUSTER)))
-      return new Map([...failures, ...(await createCopies(target, topics.slice(from), null))])
     for (const [at, { name }] of some.entries()) {
       const result = results[at]
       if (result instanceof Error) failures.set(name, result)
@@ -142,7 +140,7 @@ export async function createCopies(
   return failures
 }
 
-function toMirrorTopic({ topic, name }: NewCopy, clusterId: string | null, brokers: number): NewTopic {
+function toMirrorTopic({ topic, name }: NewCopy, clusterId: string, brokers: number): NewTopic {
   const replicas = maxReplicas([topic])
   return {
     name,
@@ -151,7 +149,7 @@ function toMirrorTopic({ topic, name }: NewCopy, clusterId: string | null, broke
     configs: {
       ...Object.fromEntries(translate(topic.settings).settings),
       'mirror.source': mirrorSourceText({ topicId: topic.topicId, topic: topic.name }),
-      ...(clusterId === null ? {} : { [SOURCE_CLUSTER]: clusterId }),
+      [SOURCE_CLUSTER]: clusterId,
     },
   }
 }

@@ -4,9 +4,9 @@ import {
   createImage,
   decodeBatch,
   type FollowedImage,
-  levelOfRecord,
   metadataLevel,
   type MetadataRecord,
+  OLDEST_LEVEL,
   TABLE_NAMES,
 } from '@millrace/metadata'
 import { assertInvariant } from './assert-invariant.ts'
@@ -19,10 +19,8 @@ const SNAPSHOT_INTERVAL = 8
  * Checks that a just-applied entry uses the formats of the current metadata level. Occasionally checks a snapshot too.
  */
 export function checkFormats(image: FollowedImage, records: readonly MetadataRecord[]): void {
-  const finalization = records.findIndex(({ name }) => name === 'finalizedLevel')
-  // If this entry finalizes an upgrade, the records before the finalization still use the old formats. Skip them.
-  checkRecords(`entry ${image.index}`, records.slice(Math.max(0, finalization)), image)
-  if (finalization === -1 && image.index % SNAPSHOT_INTERVAL !== 0) return
+  checkRecords(`entry ${image.index}`, records, image)
+  if (records.every(({ name }) => name !== 'finalizedLevel') && image.index % SNAPSHOT_INTERVAL !== 0) return
   const name = `the snapshot of entry ${image.index}`
   const snapshot = image.snapshot()
   checkRecords(name, decodeBatch(snapshot), image)
@@ -37,7 +35,7 @@ function checkRecords(source: string, records: readonly MetadataRecord[], image:
     const isStateAsSetting =
       name === 'config' && value.resourceKind === BROKER_RESOURCE && /\D/.test(value.resourceName)
     assertInvariant(
-      levelOfRecord(name) <= level && !(isStateAsSetting && image.finalizedLevel !== null),
+      level >= OLDEST_LEVEL && !isStateAsSetting,
       'FormatMatchesLevel',
       () => `${source} has the record ${name} ${JSON.stringify(value)} at metadata level ${level}`,
     )

@@ -38,20 +38,6 @@ const DIVIDED_DECISION_BUGS: readonly PlantedBug[] = [
   ]),
 ].map((planted) => rare('divided-decisions', planted))
 
-/** Bugs in the metadata formats before and after an upgrade is finalized. */
-const FINALIZATION_BUGS: readonly PlantedBug[] = [
-  bug('a snapshot has the new records before the finalization', [
-    'cluster/metadata/src/image/snapshot.ts',
-    'part.push(recordAtLevel(record, level))',
-    'part.push(recordAtLevel(record, level + 9))',
-  ]),
-  bug('a new controller forgets the finalization', [
-    'cluster/metadata/src/image/state.ts',
-    'copy.assign(this, new TopicTable(this.topicTable))',
-    'copy.assign(this, new TopicTable(this.topicTable))\n    copy.finalizedLevel = null',
-  ]),
-].map((planted) => rare('finalization', planted))
-
 /** Bugs in the decisions of the controller. */
 export const CONTROLLER_BUGS: readonly PlantedBug[] = [
   bug('any replica that is alive may lead', [
@@ -86,7 +72,6 @@ export const CONTROLLER_BUGS: readonly PlantedBug[] = [
   ]),
   ...OUTDATED_COPY_BUGS,
   ...DIVIDED_DECISION_BUGS,
-  ...FINALIZATION_BUGS,
   bug('a fenced broker is elected', [
     'cluster/metadata/src/partitions/partition-change.ts',
     'const newLeader = fittestLeader(withSpace(complete.filter(alive)), context)',

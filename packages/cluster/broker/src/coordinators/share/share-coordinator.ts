@@ -1,5 +1,5 @@
 import { ErrorCode, SHARE_STATE_TOPIC } from '@millrace/base'
-import { type PartitionImage, brokersWithout, topicIncarnation } from '@millrace/metadata'
+import { type PartitionImage, topicIncarnation } from '@millrace/metadata'
 import { brokerConfigValue, parseInteger } from '@millrace/settings'
 import { decodeSnapshotRecord, statePartition, type StateRequest, type StateResult, StateShard } from '@millrace/share'
 import type { MetadataDelta } from '../../controller-link/metadata-delta.ts'
@@ -17,7 +17,6 @@ const MIN_SEGMENT_BYTES = 1024 * 1024
  * committed.
  */
 const ANY_STATE = ''
-const WARNING_INTERVAL_US = 60_000_000
 
 /**
  * Only brokers send requests to this coordinator. The group coordinator admits the state of a share group, and deletes
@@ -39,15 +38,12 @@ const QUEUE_BUDGET: CoordinatorBudget<StateRequest, StateShard> = {
 
 /** Coordinates the share partition states stored in the `__share_group_state` partitions that this broker leads. */
 export class ShareCoordinator {
-  private readonly broker: CoordinatorBroker
   private readonly runtime: CoordinatorRuntime<StateRequest, StateShard>
-  private warnedUs = -Infinity
 
   constructor(broker: CoordinatorBroker, requests: Pick<BrokerRequests, 'serve'>) {
     const { config, world, image } = broker
     const number = (name: string): number =>
       parseInteger(brokerConfigValue(config.properties, `share.coordinator.${name}`))
-    this.broker = broker
     this.runtime = new CoordinatorRuntime(broker, {
       topic: {
         name: SHARE_STATE_TOPIC,
@@ -69,13 +65,9 @@ export class ShareCoordinator {
     requests.serve(ShareStateApi, (request, respond) => this.serve(request, respond))
   }
 
-  /**
-   * Returns the partition that stores this coordinator key. If the topic does not exist, returns null and starts
-   * creating it, provided that all brokers support share groups.
-   */
+  /** Returns the partition that stores this coordinator key. If the topic is missing, starts creating it instead. */
   coordinatorPartition(key: string): PartitionImage | null {
-    const mayExist = this.broker.image.topicByName(SHARE_STATE_TOPIC) !== null || this.isUpgraded()
-    return mayExist ? this.runtime.coordinatorPartition(key) : null
+    return this.runtime.coordinatorPartition(key)
   }
 
   /**
@@ -106,22 +98,5 @@ export class ShareCoordinator {
 
   end(): void {
     this.runtime.end()
-  }
-
-  /**
-   * Whether all brokers support share groups. We check this ourselves, because the controller may run an older release.
-   */
-  private isUpgraded(): boolean {
-    const { image, world } = this.broker
-    const outdated = brokersWithout(image, 'shareGroups')
-    if (outdated.length === 0) return true
-    const nowUs = world.clock.monotonicUs()
-    if (nowUs - this.warnedUs < WARNING_INTERVAL_US) return false
-    this.warnedUs = nowUs
-    world.log.warn(
-      { brokers: outdated },
-      'share groups are not available until all brokers run a release that supports them: upgrade these brokers, or unregister those that are gone',
-    )
-    return false
   }
 }

@@ -1,5 +1,5 @@
 import { Draw, METADATA_LEVEL_FEATURE } from '@millrace/base'
-import { type ClusterImage, NEWEST_LEVEL } from '@millrace/metadata'
+import { type ClusterImage, metadataLevel, NEWEST_LEVEL } from '@millrace/metadata'
 import { UpdateFeaturesApi } from '@millrace/protocol'
 import { SeededRandom } from '@millrace/runtime'
 import { type AdminRequest, adminRequest } from '../../workload/administrator.ts'
@@ -9,7 +9,7 @@ import { LOG_MESSAGES } from '../checks/rare-paths.ts'
 
 const KILL_PERCENT = 60
 
-/** Starts the cluster with the formats of Millrace 0.1, and has an operator finalize the upgrade during the faults. */
+/** Starts the cluster at the oldest level. If there is a newer one, an operator finalizes it during the faults. */
 export function withFinalization(plan: Plan): Plan {
   const draw = new Draw(new SeededRandom(`finalization/${plan.seed}`))
   const finalizesAtUs = Math.floor((plan.horizonUs * draw.between(10, 70)) / 100)
@@ -22,7 +22,7 @@ export function finalizeRequest(
   image: ClusterImage,
   nowUs: number,
 ): AdminRequest | null {
-  if (nowUs < finalizesAtUs || image.finalizedLevel !== null) return null
+  if (nowUs < finalizesAtUs || metadataLevel(image) === NEWEST_LEVEL) return null
   const update = {
     feature: METADATA_LEVEL_FEATURE,
     maxVersionLevel: NEWEST_LEVEL,
