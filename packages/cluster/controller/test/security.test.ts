@@ -1,6 +1,5 @@
 import { createHash, createHmac, pbkdf2Sync } from 'node:crypto'
-import { ErrorCode } from '@millrace/base'
-import { AlterClientQuotasApi, AlterUserScramCredentialsApi, CreateAclsApi, DeleteAclsApi } from '@millrace/protocol'
+import { AlterUserScramCredentialsApi, CreateAclsApi, DeleteAclsApi } from '@millrace/protocol'
 import { expect, test } from 'vitest'
 import { Cluster } from './cluster.ts'
 import type { FakeBroker } from './cluster.ts'

@@ -25,7 +25,6 @@ export const LOG_MESSAGES: Readonly<Record<string, RegExp>> = {
   'controller changed': /^this node is the active controller/,
   'broker fenced': /^a broker was fenced/,
   'decision divided': /^a long decision is written in parts/,
-  'finalization decided': /^finalizing the upgrade/,
   'unfinished decision settled': /^the unfinished decision of the previous controller was settled/,
   'read found damage': /^(catch-up read failed|log not readable)/,
   'quarantined replica started again': /^quarantined replica restarts/,

@@ -5,7 +5,6 @@ import { SeededRandom } from '@millrace/runtime'
 import { type AdminRequest, adminRequest } from '../../workload/administrator.ts'
 import type { Action } from '../plan/action.ts'
 import type { Plan } from '../plan/plan.ts'
-import { LOG_MESSAGES } from '../checks/rare-paths.ts'
 
 const KILL_PERCENT = 60
 
@@ -43,7 +42,7 @@ export class FinalizationKiller {
   /** Returns the kill that this log line triggers, with `atUs` relative to now, or null. */
   after(node: number, line: string): Action | null {
     const { draw } = this
-    if (LOG_MESSAGES['finalization decided']?.test(line) !== true || !draw.chance(KILL_PERCENT)) return null
+    if (!line.startsWith('finalizing the upgrade') || !draw.chance(KILL_PERCENT)) return null
     const atUs = draw.between(0, draw.pick([0, 3_000, 40_000]))
     return { kind: 'kill', atUs, forUs: draw.around(1_000_000), nodes: [node] }
   }
