@@ -15,6 +15,7 @@ import { LAST_RELEASE, releasedFile, releases } from '../../src/harness/cluster/
 import { npmInstall } from '../../src/harness/npm-install.ts'
 import { testOwnConnector } from './own-connector.ts'
 import { testPackedKafkajs } from './packed-kafkajs.ts'
+import { testLinkedModules } from './packed-links.ts'
 import { testOldNode } from './packed-old-node.ts'
 import { testPackedQuality } from './packed-quality.ts'
 import { testPackedReadmes } from './packed-readmes.ts'
@@ -343,6 +344,13 @@ describe.skipIf(NODE_22 === undefined)('The command on Node 20', () => {
   testOldNode(async () => {
     const [project] = await Promise.all([installation('tarballs'), installation('node20')])
     return { project, oldNode: join(node20, 'node') }
+  }, INSTALL_TIMEOUT_MS)
+})
+
+describe.skipIf(NODE_22 === undefined)('A node with linked dependencies on the oldest Node', () => {
+  testLinkedModules(async () => {
+    const [project, oldest] = await Promise.all([installation('tarballs'), installation('oldestNode')])
+    return { project, node: join(oldest, 'node_modules', String(NODE_22), 'bin', 'node') }
   }, INSTALL_TIMEOUT_MS)
 })
 
