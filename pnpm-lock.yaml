@@ -62,6 +62,9 @@ importers:
       lz4-napi:
         specifier: ^2.10.0
         version: 2.10.0
+      node-forge:
+        specifier: ^1.7.0
+        version: 1.7.0
       p-queue:
         specifier: ^9.3.5
         version: 9.3.5
@@ -80,6 +83,9 @@ importers:
       tlds:
         specifier: ^1.261.0
         version: 1.261.0
+      undici:
+        specifier: ^7.30.4
+        version: 7.30.5
       yaml:
         specifier: ^2.9.1
         version: 2.9.1
@@ -90,6 +96,9 @@ importers:
       '@types/node':
         specifier: ^24.10.0
         version: 24.19.2
+      '@types/node-forge':
+        specifier: ^1.3.14
+        version: 1.3.14
       '@vitest/coverage-v8':
         specifier: 5.1.1
         version: 5.1.1(vitest@5.1.1)
@@ -187,6 +196,9 @@ importers:
       '@millrace/diagnostics':
         specifier: workspace:*
         version: link:../services/diagnostics
+      '@millrace/http':
+        specifier: workspace:*
+        version: link:../core/http
       '@millrace/http-auth':
         specifier: workspace:*
         version: link:../services/http-auth
@@ -607,6 +619,9 @@ importers:
       '@millrace/connect':
         specifier: workspace:*
         version: link:../connect
+      '@millrace/http':
+        specifier: workspace:*
+        version: link:../../core/http
     devDependencies:
       '@millrace/client':
         specifier: workspace:*
@@ -744,13 +759,37 @@ importers:
 
   packages/core/base: {}
 
-  packages/core/certificates: {}
+  packages/core/certificates:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../base
+      node-forge:
+        specifier: ^1.7.0
+        version: 1.7.0
+    devDependencies:
+      '@types/node-forge':
+        specifier: ^1.3.14
+        version: 1.3.14
 
   packages/core/codec:
     dependencies:
       '@millrace/base':
         specifier: workspace:*
         version: link:../base
+
+  packages/core/http:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../base
+      undici:
+        specifier: ^7.30.4
+        version: 7.30.5
+    devDependencies:
+      '@millrace/certificates':
+        specifier: workspace:*
+        version: link:../certificates
 
   packages/core/protocol:
     dependencies:
@@ -1045,6 +1084,9 @@ importers:
       kafkajs:
         specifier: ^2.2.4
         version: 2.2.4
+      node-forge:
+        specifier: ^1.7.0
+        version: 1.7.0
 
   packages/sdk/demo:
     dependencies:
@@ -1086,6 +1128,9 @@ importers:
       '@millrace/client':
         specifier: workspace:*
         version: link:../client
+      '@millrace/http':
+        specifier: workspace:*
+        version: link:../../core/http
       '@millrace/schema-model':
         specifier: workspace:*
         version: link:../schema-model
@@ -1290,6 +1335,9 @@ importers:
       '@millrace/client':
         specifier: workspace:*
         version: link:../../sdk/client
+      '@millrace/http':
+        specifier: workspace:*
+        version: link:../../core/http
       '@millrace/registry':
         specifier: workspace:*
         version: link:../../sdk/registry
@@ -2978,6 +3026,9 @@ packages:
   '@types/istanbul-reports@3.0.4':
     resolution: {integrity: sha512-pk2B1NWalF9toCRu6gjBzR69syFjP4Od8WRAX+0mmf9lAjCRicLOWc+ZrxZHx/0XRjotgkF9t6iaMJ+aXcOdZQ==}
 
+  '@types/node-forge@1.3.14':
+    resolution: {integrity: sha512-mhVF2BnD4BO+jtOp7z1CdzaK4mbuK0LLQYAvdOLqHTavxFNq4zA1EmYkpnFjP8HOUzedfQkRnp0E2ulSAYSzAw==}
+
   '@types/node@18.19.130':
     resolution: {integrity: sha512-GRaXQx6jGfL8sKfaIDD6OupbIHBr9jv7Jnaml9tB7l4v068PAOXqfcujMMo5PhbIs6ggR1XODELqahT2R8v0fg==}
 
@@ -4483,6 +4534,10 @@ packages:
     resolution: {integrity: sha512-dRB78srN/l6gqWulah9SrxeYnxeddIG30+GOqK/9OlLVyLg3HPnr6SqOWTWOXKRwC2eGYCkZ59NNuSgvSrpgOA==}
     engines: {node: ^12.20.0 || ^14.13.1 || >=16.0.0}
 
+  node-forge@1.7.0:
+    resolution: {integrity: sha512-eE8X2Vwr9PRJiSjqY5fNwHJDOd5YWiCYv9x72Ur0NnK5NtqfMdgoKePqTZLgz59fOwdEzM/a/S9IK83AXN08XQ==}
+    engines: {node: '>= 6.13.0'}
+
   node-gyp-build@4.8.4:
     resolution: {integrity: sha512-LA4ZjwlnUblHVgq0oBF3Jl/6h/Nvs5fzBLwdEF4nuxnFdsfajde4WfxtJr3CaiH+F6ewcIB/q4jQ4UzPyid+CQ==}
     hasBin: true
@@ -5034,6 +5089,10 @@ packages:
 
   undici-types@7.24.6:
     resolution: {integrity: sha512-WRNW+sJgj5OBN4/0JpHFqtqzhpbnV0GuB+OozA9gCL7a993SmU+1JBZCzLNxYsbMfIeDL+lTsphD5jN5N+n0zg==}
+
+  undici@7.30.5:
+    resolution: {integrity: sha512-i3Q7zyqV+qOwVSWUtILr0mXTQt0oUevFobbyCKiQ2MZKgYufbel4+RtdTcfvFt89g0kIaLkTzuYsNZNrUNnwHA==}
+    engines: {node: '>=20.18.1'}
 
   undici@8.12.4:
     resolution: {integrity: sha512-8Mx+uNKKER2bA4AdtedkqRbwUCIJFr2nJckXRe5yrDqzePqwLP7VNcctN8/XdmDSbF7mS+jJKIszlL+vbam1VA==}
@@ -6532,6 +6591,10 @@ snapshots:
     dependencies:
       '@types/istanbul-lib-report': 3.0.3
 
+  '@types/node-forge@1.3.14':
+    dependencies:
+      '@types/node': 24.19.2
+
   '@types/node@18.19.130':
     dependencies:
       undici-types: 5.26.5
@@ -8004,6 +8067,8 @@ snapshots:
       fetch-blob: 3.2.0
       formdata-polyfill: 4.0.10
 
+  node-forge@1.7.0: {}
+
   node-gyp-build@4.8.4: {}
 
   node-int64@0.4.0: {}
@@ -8618,6 +8683,8 @@ snapshots:
   undici-types@5.26.5: {}
 
   undici-types@7.24.6: {}
+
+  undici@7.30.5: {}
 
   undici@8.12.4: {}
 

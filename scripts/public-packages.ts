@@ -137,7 +137,7 @@ export class PackageBuilder {
     this.writeDeclarations(dist, ['kafkajs/index', 'client/index'], new Map())
     writeKafkajsLayout(target, (chunks.find(({ name }) => name === 'kafkajs/index') as OutputChunk).exports)
     const packages = externalImports(chunks)
-      .filter((name) => !isBuiltin(name))
+      .filter((name) => !isBuiltin(name) && !this.isPeer(name, 'client'))
       .sort()
     const dependencies = Object.fromEntries(packages.map((name) => [name, this.version(name, KAFKAJS)]))
     this.describe(KAFKAJS, target, { ...KAFKAJS_MANIFEST, dependencies })
@@ -317,7 +317,7 @@ export class PackageBuilder {
     const internal = this.internalEntries(name, provided)
     const types = Object.fromEntries(internal.map(({ subpath, entry }) => [subpath, libraryTypes(...entry)]))
     const names = Array.from(imports, (specifier) => specifier.split('/', specifier.startsWith('@') ? 2 : 1).join('/'))
-    const packages = [...new Set(names)].filter((name) => !name.startsWith('node:')).sort()
+    const packages = [...new Set(names)].filter((used) => !used.startsWith('node:') && !this.isPeer(used, name)).sort()
     return {
       main: `./dist/${name}/index.js`,
       types: `./dist/${name}/index.d.ts`,
@@ -330,6 +330,11 @@ export class PackageBuilder {
       sideEffects: [`./dist/${BUNDLED_REQUIRE.file}`],
       dependencies: Object.fromEntries(packages.map((dependency) => [dependency, this.version(dependency, name)])),
     }
+  }
+
+  /** Whether the package `of` leaves it to its user to install `name`. */
+  private isPeer(name: string, of: string): boolean {
+    return this.packages.get(of)?.manifest.peerDependencies?.[name] !== undefined
   }
 
   /**
