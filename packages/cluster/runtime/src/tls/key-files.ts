@@ -1,8 +1,8 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
-import { type SecureContextOptions, type Server, getCiphers } from 'node:tls'
-import { commandText, MillraceError, type NamedValue, pemText, type TlsSettings, type TlsStore } from '@millrace/base'
-import { derCertificate, readPkcs12 } from '@millrace/certificates'
+import type { SecureContextOptions, Server } from 'node:tls'
+import { MillraceError, type NamedValue, pemText, type TlsSettings, type TlsStore } from '@millrace/base'
+import { derCertificate, openSslCipher, readStore, type StoreContent } from '@millrace/certificates'
 
 /** The keys and certificates of a listener. */
 export interface KeyMaterial {
@@ -12,8 +12,6 @@ export interface KeyMaterial {
   readonly chain: readonly X509Certificate[]
 }
 
-/** The first bytes of a JKS file. */
-const JKS_MAGIC = 0xfeed_feed
 const CERTIFICATE = /-----BEGIN (?:TRUSTED )?CERTIFICATE-----[^-]+-----END (?:TRUSTED )?CERTIFICATE-----/g
 const CERTIFICATE_BEGIN = /-----BEGIN (?:TRUSTED )?CERTIFICATE-----/g
 const PRIVATE_KEY = /-----BEGIN (?:[A-Z]+ )?PRIVATE KEY-----[^]+?-----END (?:[A-Z]+ )?PRIVATE KEY-----/
@@ -94,28 +92,18 @@ async function readTruststore(store: TlsStore): Promise<readonly string[]> {
   )
 }
 
-async function readBinaryStore(store: TlsStore): Promise<{ key: string | null; certificates: readonly string[] }> {
+async function readBinaryStore(store: TlsStore): Promise<StoreContent> {
   const location = contentSetting(store)
   const file = await readStoreFile(location)
-  const path = location.value
-  if (file.length > 4 && file.readUInt32BE(0) === JKS_MAGIC)
-    throw invalid(
-      location,
-      'it is a JKS file, a Java format that Millrace does not read',
-      `Convert it: keytool -importkeystore -srckeystore ${commandText(path)} -destkeystore ${commandText(`${path.replace(/\.jks$/, '')}.p12`)} -deststoretype PKCS12`,
-    )
   const typeKey = location.key.replace('.location', '.type')
   if (file.includes('-----BEGIN ')) throw invalid(location, 'it is a PEM file', `Write ${typeKey}=PEM.`)
   if (derCertificate(file) !== null) throw invalid(location, 'it is a single certificate', `Set ${typeKey}=PEM.`)
   try {
-    return readPkcs12(file, store.password?.value ?? '')
+    const prefix = location.key.replace('.location', '')
+    return readStore(file, { path: location.value, password: store.password?.value ?? '', prefix })
   } catch (error) {
-    const passwordKey = location.key.replace('.location', '.password')
-    throw invalid(
-      location,
-      `it cannot be opened as a PKCS12 file (${(error as Error).message})`,
-      `Check ${passwordKey}.`,
-    )
+    const { message, fix } = error as MillraceError
+    throw invalid(location, `it ${message}`, fix as string)
   }
 }
 
@@ -199,23 +187,6 @@ function contentSetting({ location, certificates, key }: TlsStore): NamedValue {
 function invalid({ key, value }: NamedValue, problem: string, fix: string): MillraceError {
   const what = key.endsWith('.location') ? `${key}=${value}` : key
   return new MillraceError('CONFIG_INVALID', `${what}: ${problem}.`, { fix })
-}
-
-/**
- * Translates a cipher suite's IANA name, which Kafka's settings use, to its OpenSSL name. Returns null for an
- * unsupported suite. The names of TLS 1.3 suites need no translation.
- */
-function openSslCipher(name: string): string | null {
-  const plain = name
-    .replace(/^TLS_(?=ECDHE|DHE|RSA)/, '')
-    .replace('_WITH_', '-')
-    .replace(/^RSA-/, '')
-    .replace(/AES_(128|256)_CBC/, 'AES$1')
-    .replace(/AES_(128|256)/, 'AES$1')
-    .replace(/(CHACHA20_POLY1305)_SHA256$/, '$1')
-    .replaceAll('_', '-')
-  const cipher = name.startsWith('TLS_AES_') || name.startsWith('TLS_CHACHA20_') ? name : plain
-  return getCiphers().includes(cipher.toLowerCase()) ? cipher : null
 }
 
 type ServerWithContext = Server & { readonly _sharedCreds?: { context: { setAllowPartialTrustChain?(): void } } }

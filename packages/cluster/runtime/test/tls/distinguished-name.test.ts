@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
-import { createCa, readSubjectName, formatSubject } from '@millrace/certificates'
+import { createCa, formatSubject } from '@millrace/certificates'
 import { expect, test } from 'vitest'
 
 test('the subject of a certificate is written as Java writes it', () => {
@@ -12,9 +12,9 @@ test('the subject of a certificate is written as Java writes it', () => {
 
 test('a subject in an encoding that only OpenSSL accepts is parsed, so that a client cannot crash the node with it', () => {
   const { raw } = new X509Certificate(createCa({ name: 'node-1' }).certificate)
-  const name = readSubjectName(raw)
-  const at = raw.lastIndexOf(name.raw)
-  const longLength = Buffer.of(0x30, 0x85, 0, 0, 0, 0, name.content.length)
+  // The subject is the last name. Its value follows 13 bytes of tags, lengths and the attribute's OID.
+  const at = raw.lastIndexOf('node-1') - 13
+  const longLength = Buffer.of(0x30, 0x85, 0, 0, 0, 0, raw[at + 1]!)
   const unusual = Buffer.concat([raw.subarray(0, at), longLength, raw.subarray(at + 2)])
   // Adjust the length fields of the certificate and of its signed part.
   for (const position of [2, 6]) unusual.writeUInt16BE(unusual.readUInt16BE(position) + 5, position)

@@ -1,12 +1,8 @@
 import { readFile } from 'node:fs/promises'
-import { getCiphers } from 'node:tls'
-import { commandText, pemText } from '@millrace/base'
-import { derCertificate, readPkcs12 } from '@millrace/certificates'
+import { type MillraceError, pemText } from '@millrace/base'
+import { derCertificate, openSslCipher, readStore } from '@millrace/certificates'
 import type { ClientSettings } from './options.ts'
 import { hasCertificate, NO_CERTIFICATE, type TlsOptions } from './tls.ts'
-
-/** The magic bytes of a Java keystore (JKS). */
-const JKS = Buffer.from('feedfeed', 'hex')
 
 /**
  * Reads a client's `ssl.…` settings. The format of a file is detected from its content, so `ssl.keystore.type` is not
@@ -31,7 +27,7 @@ interface Store {
 
 async function readTruststore(settings: ClientSettings): Promise<TlsOptions> {
   const inline = settings.get('ssl.truststore.certificates')
-  const ca = inline === null ? (await readStore(settings, 'truststore'))?.certificates : pemText(inline)
+  const ca = inline === null ? (await readStoreFile(settings, 'truststore'))?.certificates : pemText(inline)
   if (ca === undefined) return {}
   // Java trusts every certificate in a truststore, also an intermediate CA without its root.
   if (hasCertificate(ca)) return { ca, allowPartialTrustChain: true }
@@ -51,7 +47,7 @@ async function readKeystore(settings: ClientSettings): Promise<TlsOptions> {
       'is missing',
       'A client certificate needs both ssl.keystore.key and ssl.keystore.certificate.chain.',
     )
-  const store = await readStore(settings, 'keystore')
+  const store = await readStoreFile(settings, 'keystore')
   if (store === null) return {}
   if (store.key === null)
     throw settings.invalid('ssl.keystore.location', 'has no private key', 'Add the private key to the keystore.')
@@ -64,7 +60,7 @@ function locationKey(settings: ClientSettings, kind: 'truststore' | 'keystore'):
   return kind === 'truststore' && settings.get(key) === null ? 'ssl.ca.location' : key
 }
 
-async function readStore(settings: ClientSettings, kind: 'truststore' | 'keystore'): Promise<Store | null> {
+async function readStoreFile(settings: ClientSettings, kind: 'truststore' | 'keystore'): Promise<Store | null> {
   const name = locationKey(settings, kind)
   const path = settings.get(name)
   if (path === null) return null
@@ -74,26 +70,18 @@ async function readStore(settings: ClientSettings, kind: 'truststore' | 'keystor
   } catch (error) {
     throw settings.invalid(name, `cannot be read: ${(error as Error).message}`, 'Check the path.')
   }
-  if (file.subarray(0, 4).equals(JKS))
-    throw settings.invalid(
-      name,
-      `(${path}) is a JKS file, a format that only Java reads`,
-      `Convert it: keytool -importkeystore -srckeystore ${commandText(path)} -destkeystore ${commandText(`${path.replace(/\.jks$/, '')}.p12`)} -deststoretype PKCS12`,
-    )
   const text = pemText(file)
   if (text.includes('-----BEGIN '))
     return { key: /-----BEGIN [A-Z ]*PRIVATE KEY-----/.test(text) ? text : null, certificates: text }
   const single = derCertificate(file)
   if (single !== null) return { key: null, certificates: single }
   try {
-    const { key, certificates } = readPkcs12(file, settings.get(`ssl.${kind}.password`) ?? '')
+    const prefix = `ssl.${kind}`
+    const { key, certificates } = readStore(file, { path, password: settings.get(`${prefix}.password`) ?? '', prefix })
     return { key, certificates: certificates.join('') }
-  } catch {
-    throw settings.invalid(
-      name,
-      `(${path}) cannot be read as PEM, and not as PKCS12 with ssl.${kind}.password`,
-      'Check the password and the format of the file.',
-    )
+  } catch (error) {
+    const { message, fix } = error as MillraceError
+    throw settings.invalid(name, `(${path}) ${message}`, fix as string)
   }
 }
 
@@ -110,27 +98,12 @@ function versions(settings: ClientSettings): TlsOptions {
 
 function ciphers(settings: ClientSettings): TlsOptions {
   const names = parseList(settings.get('ssl.cipher.suites'))
-  const known = new Set(getCiphers().map((name) => name.toUpperCase()))
   const found = names.map((name) => {
-    const ours = known.has(name) ? name : openSslName(name)
-    if (known.has(ours)) return ours
+    const cipher = openSslCipher(name)
+    if (cipher !== null) return cipher
     throw settings.invalid('ssl.cipher.suites', `has ${name}, which is not supported`, 'Remove it from the list.')
   })
   return found.length === 0 ? {} : { ciphers: found.join(':') }
-}
-
-/**
- * Converts Java's IANA cipher name to OpenSSL's, e.g. TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384 to
- * ECDHE-RSA-AES256-GCM-SHA384.
- */
-function openSslName(name: string): string {
-  return name
-    .replace(/^TLS_/, '')
-    .replace(/(^|_)WITH_/, '_')
-    .replace(/^RSA_/, '')
-    .replace(/AES_(128|256)(_CBC)?/, 'AES$1')
-    .replace(/(CHACHA20_POLY1305)_SHA256/, '$1')
-    .replaceAll('_', '-')
 }
 
 /** The non-empty elements of a comma-separated setting. */

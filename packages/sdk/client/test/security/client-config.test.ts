@@ -130,9 +130,10 @@ it('a PKCS12 file is read with its password, and refused with another one', asyn
     allowPartialTrustChain: true,
     ca: new X509Certificate(readFileSync(join(stores, 'java.pem'))).toString(),
   })
-  await expect(clientConfig({ ...settings, 'ssl.truststore.password': 'wrong' })).rejects.toThrow(
-    'cannot be read as PEM, and not as PKCS12 with ssl.truststore.password',
-  )
+  await expect(clientConfig({ ...settings, 'ssl.truststore.password': 'wrong' })).rejects.toMatchObject({
+    message: expect.stringContaining('the password is wrong') as string,
+    fix: 'Check ssl.truststore.password.',
+  })
 })
 
 it('a properties file is read as editors save it', async () => {
