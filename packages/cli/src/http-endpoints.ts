@@ -109,5 +109,6 @@ async function read<T>(
 
 function describeCause(error: unknown): string {
   const { message, code } = error as NodeJS.ErrnoException
-  return code ?? message
+  // The code of a timeout is a number.
+  return typeof code === 'string' ? code : message
 }

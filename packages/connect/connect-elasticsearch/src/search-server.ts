@@ -1,16 +1,16 @@
-import {
-  type Agent,
-  type IncomingMessage,
-  type RequestOptions,
-  request as httpRequest,
-  Agent as HttpAgent,
-} from 'node:http'
-import { Agent as HttpsAgent, request as httpsRequest } from 'node:https'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
-import { parseExactJson, timerMs } from '@millrace/base'
+import { credentialsInUrl, parseExactJson } from '@millrace/base'
+import { basicAuthorization, createAgent, type HttpAgent } from '@millrace/http'
 import type { Config } from './config.ts'
 import { tlsOptions } from './tls.ts'
+
+interface SearchRequest {
+  readonly method: string
+  readonly path: string
+  readonly headers: Readonly<Record<string, string>>
+  readonly body: string | Buffer | undefined
+}
 
 export interface SearchResponse {
   readonly status: number
@@ -29,8 +29,7 @@ const BUSY = new Set([408, 429, 500, 502, 503, 504])
 /** The REST API of an Elasticsearch or OpenSearch cluster, through any of its URLs. */
 export class SearchServer {
   private readonly urls: readonly URL[]
-  private readonly agent: Agent
-  private readonly headers: Readonly<Record<string, string>>
+  private readonly agent: Promise<HttpAgent>
   private readonly config: Config
   private readonly signal: AbortSignal
   /** The index of the URL that responded most recently. */
@@ -41,10 +40,14 @@ export class SearchServer {
     this.config = config
     this.signal = signal
     this.urls = parseUrls(config)
-    this.headers = authorization(config)
-    const options = { keepAlive: true, maxSockets: config['max.in.flight.requests'] }
-    const isSecure = this.urls[0]?.protocol === 'https:'
-    this.agent = isSecure ? new HttpsAgent({ ...options, ...tlsOptions(config) }) : new HttpAgent(options)
+    this.agent = createAgent({
+      tls: this.urls[0]?.protocol === 'https:' ? tlsOptions(config) : {},
+      signal,
+      connections: config['max.in.flight.requests'],
+      connectTimeoutMs: config['connection.timeout.ms'],
+      headersTimeout: config['read.timeout.ms'],
+      bodyTimeout: config['read.timeout.ms'],
+    })
   }
 
   /** Rejects with a `ClusterBusyError` if no URL can serve this request. `body` is JSON or newline-delimited JSON. */
@@ -54,15 +57,14 @@ export class SearchServer {
     const isCompressed = body !== undefined && this.config['connection.compression']
     const sent = isCompressed ? await promisify(gzip)(body) : body
     const headers = {
-      ...this.headers,
-      ...(sent !== undefined && { ...type, 'content-length': Buffer.byteLength(sent) }),
+      ...(sent !== undefined && type),
       ...(isCompressed && { 'content-encoding': 'gzip' }),
     }
     const problems: string[] = []
     for (const _ of this.urls) {
       const url = this.urls[this.current % this.urls.length] as URL
       try {
-        return await this.send(url, { method, path, headers }, sent)
+        return await this.send(url, { method, path, headers, body: sent })
       } catch (error) {
         if (this.signal.aborted) throw error
         problems.push(`${url.host}: ${(error as Error).message}`)
@@ -73,40 +75,26 @@ export class SearchServer {
   }
 
   close(): void {
-    this.agent.destroy()
+    void this.agent.then((agent) => agent.destroy())
   }
 
-  private async send(url: URL, options: RequestOptions, body?: string | Buffer): Promise<SearchResponse> {
-    const { signal, agent } = this
-    const path = url.pathname.replace(/\/$/, '') + options.path
-    const start = url.protocol === 'https:' ? httpsRequest : httpRequest
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      const request = start(url, { ...options, path, agent, signal }, resolve).on('error', reject)
-      const limit = (ms: number, what: string): NodeJS.Timeout =>
-        setTimeout(() => request.destroy(new Error(`${what} within ${ms} ms`)), timerMs(ms))
-      request.on('socket', (socket) => {
-        if (!socket.connecting) return
-        const late = limit(this.config['connection.timeout.ms'], 'no connection')
-        socket.once('connect', () => clearTimeout(late)).once('close', () => clearTimeout(late))
-      })
-      const silentMs = this.config['read.timeout.ms']
-      request.setTimeout(timerMs(silentMs), () => request.destroy(new Error(`no response within ${silentMs} ms`)))
-      request.end(body)
+  private async send(url: URL, { method, path, headers, body }: SearchRequest): Promise<SearchResponse> {
+    const agent = await this.agent
+    const { statusCode: status, body: response } = await agent.request({
+      origin: url.origin,
+      method,
+      path: url.pathname.replace(/\/$/, '') + path,
+      headers: { ...authorization(this.config, url), ...headers },
+      body: body ?? null,
+      signal: this.signal,
     })
-    const text = await readBody(response)
-    const status = response.statusCode ?? 0
+    const text = await response.text()
     if (BUSY.has(status)) throw new Error(`status ${status}, ${text.slice(0, 300)}`)
     const result = { status, body: parseJson(text) }
     // A blocked index returns 403 like an authorization error, but the condition is transient.
     if (status === 403 && text.includes('cluster_block_exception')) throw new Error(failureReason(result))
     return result
   }
-}
-
-async function readBody(response: IncomingMessage): Promise<string> {
-  const parts: Buffer[] = []
-  for await (const part of response) parts.push(part as Buffer)
-  return Buffer.concat(parts).toString()
 }
 
 /** Parses a response body without rounding large numbers. Tolerates other text, because proxies respond with HTML. */
@@ -122,11 +110,11 @@ export function parseUrls(config: Config): readonly URL[] {
   return urls
 }
 
-function authorization(config: Config): Readonly<Record<string, string>> {
+function authorization(config: Config, url: URL): Readonly<Record<string, string>> {
   const { 'connection.username': name, 'connection.password': password, 'api.key.value': key } = config
   if (key !== null) return { authorization: `ApiKey ${key}` }
-  if (name === null || password === null) return {}
-  return { authorization: `Basic ${Buffer.from(`${name}:${password}`).toString('base64')}` }
+  const login = name === null || password === null ? credentialsInUrl(url) : `${name}:${password}`
+  return login === null ? {} : { authorization: basicAuthorization(login) }
 }
 
 /** Extracts the failure reason from an error response. */

@@ -8,13 +8,13 @@ const PREFIX = 'elastic.https.ssl.'
 const PEM = /-----BEGIN [A-Z ]+-----/
 
 /** Builds the TLS options from the `elastic.https.…` settings. Throws if a file cannot be read. */
-export function tlsOptions(config: Config): SecureContextOptions & { checkServerIdentity?: () => undefined } {
+export function tlsOptions(config: Config): SecureContextOptions & { checkName: boolean } {
   const trusted = config[`${PREFIX}truststore.certificates`] ?? readConfiguredFile(config, 'truststore.location')
   const isAnyName = config[`${PREFIX}endpoint.identification.algorithm`] === ''
   return {
     ...(trusted !== null && { ca: pemText(trusted) }),
     ...readClientKey(config),
-    ...(isAnyName && { checkServerIdentity: () => undefined }),
+    checkName: !isAnyName,
   }
 }
 

@@ -1,13 +1,18 @@
 import { errorMessage, MillraceError, timerMs, jitteredBackoff } from '@millrace/base'
-import { isAuthorizationError } from '@millrace/client'
+import { isAuthorizationError, type TlsOptions } from '@millrace/client'
+import { createAgent, tlsConnectOptions } from '@millrace/http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { authorization } from './authorization.ts'
 import { isForbidden, isTemporary, RegistryError } from './errors.ts'
-import { type HttpResponse, httpRequest } from './http-request.ts'
 import { type RegistryConnection, type RegistryServer, registryServers } from './registry-access.ts'
 
 const PAUSE_MS = { first: 100, max: Infinity, jitter: 1 }
 const MEDIA_TYPE = 'application/vnd.schemaregistry.v1+json'
+
+interface HttpResponse {
+  readonly status: number
+  readonly text: string
+}
 
 /**
  * A client for the registry's HTTP API. After a retriable failure it tries the next URL. When all URLs have failed, it
@@ -18,6 +23,8 @@ export class RegistryHttp {
   private readonly options: RegistryConnection
   /** The server that responded last. */
   private preferred = 0
+  /** The TLS options of `fetch`, which all servers share. */
+  private tls: Promise<object> | undefined
 
   constructor(options: RegistryConnection) {
     this.options = options
@@ -73,16 +80,29 @@ export class RegistryHttp {
       ...(body === undefined ? {} : { 'content-type': MEDIA_TYPE }),
       ...(await authorization(server.auth, what, timeoutMs)),
     }
+    const isSecure = server.tls !== undefined && server.base.startsWith('https:')
     const request = {
+      ...(isSecure && (await (this.tls ??= tlsInit(server.tls, timerMs(timeoutMs))))),
       method,
       headers,
       signal: AbortSignal.timeout(timerMs(timeoutMs)),
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
     }
-    return httpRequest(server.base + path, request, server.tls).catch((error: unknown) => {
+    try {
+      const response = await fetch(server.base + path, request)
+      return { status: response.status, text: await response.text() }
+    } catch (error) {
       throw unreachable(server, what, timeoutMs, error)
-    })
+    }
   }
+}
+
+/**
+ * Returns the options that make `fetch` use custom TLS settings: `dispatcher` on Node, and `tls` on Bun. A redirect
+ * could show the client certificate to another server, so none is followed.
+ */
+async function tlsInit(tls: TlsOptions, connectTimeoutMs: number): Promise<object> {
+  return { dispatcher: await createAgent({ tls, connectTimeoutMs }), tls: tlsConnectOptions(tls), redirect: 'manual' }
 }
 
 function unreachable(server: RegistryServer, what: string, timeoutMs: number, error: unknown): MillraceError {
@@ -92,7 +112,7 @@ function unreachable(server: RegistryServer, what: string, timeoutMs: number, er
       fix: 'Check the registry, or raise requestTimeoutMs.',
       cause: error,
     })
-  // `fetch` hides the reason, such as ECONNREFUSED, in the cause. `node:https` does not.
+  // `fetch` hides the reason, such as ECONNREFUSED, in the cause.
   const cause = (error as Error).cause ?? error
   const why = (cause as { code?: string }).code ?? errorMessage(cause)
   return new MillraceError('UNREACHABLE', `${what}: cannot reach the schema registry at ${server.base}: ${why}`, {

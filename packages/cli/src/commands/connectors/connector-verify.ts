@@ -1,12 +1,13 @@
 import { createInterface } from 'node:readline'
-import { Readable } from 'node:stream'
+import type { Readable } from 'node:stream'
 import { commandText, pluralize, MillraceError } from '@millrace/base'
 import type { Differences, TableReport, VerifyLine, VerifyProgress, VerifyReport } from '@millrace/connect'
+import { streamFromWorker } from '@millrace/operations'
 import { commandProcess } from '../../command-process.ts'
 import { report as reportError, UsageError } from '../../failure.ts'
 import { print, printError, printJson, displayName } from '../../output.ts'
 import { printTable } from '../../tables.ts'
-import { request, type WorkerOptions } from './connector.ts'
+import { workerAccess, type WorkerOptions } from './connector.ts'
 
 export interface VerifyOptions extends WorkerOptions {
   readonly repair?: boolean
@@ -45,7 +46,7 @@ async function runVerification(name: string, options: VerifyOptions): Promise<Ve
   const printProgress = progressPrinter()
   try {
     const path = `/connectors/${encodeURIComponent(name)}/verify?${query.toString()}`
-    const { body } = await request(options, { method: 'POST', path, signal: idleTimeout.signal })
+    const { body } = await streamFromWorker(workerAccess(options), { method: 'POST', path }, idleTimeout.signal)
     for await (const line of readLines(body)) {
       timer.refresh()
       if ('report' in line) return line.report
@@ -61,9 +62,9 @@ async function runVerification(name: string, options: VerifyOptions): Promise<Ve
 }
 
 /** Yields the lines of the response until the connection closes. */
-async function* readLines(body: Response['body']): AsyncGenerator<VerifyLine> {
+async function* readLines(body: Readable): AsyncGenerator<VerifyLine> {
   try {
-    for await (const text of createInterface({ input: Readable.from(body ?? []) })) yield JSON.parse(text) as VerifyLine
+    for await (const text of createInterface({ input: body })) yield JSON.parse(text) as VerifyLine
   } catch {
     // Ignore the error. The caller will notice that the final report is missing.
   }

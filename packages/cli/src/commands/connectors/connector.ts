@@ -1,19 +1,12 @@
-import {
-  commandText,
-  credentialsInUrl,
-  decodeProperties,
-  decodeText,
-  MillraceError,
-  parseProperties,
-  pluralize,
-} from '@millrace/base'
+import { commandText, decodeProperties, decodeText, MillraceError, parseProperties, pluralize } from '@millrace/base'
 import { clientConfig } from '@millrace/client'
 import { passwordOrToken } from '@millrace/client/internal'
-import { isPublicSetting } from '@millrace/operations'
+import { callWorker, isPublicSetting, type WorkerAccess, type WorkerRequest } from '@millrace/operations'
 import { givenSettings } from '../../client-settings.ts'
 import { commandProcess } from '../../command-process.ts'
 import { confirm, type ConfirmOptions } from '../../confirm.ts'
 import { UsageError } from '../../failure.ts'
+import { httpAccess } from '../../http-access.ts'
 import { note, print, printError, printJson, displayName } from '../../output.ts'
 import { printTable } from '../../tables.ts'
 import { exposedSecrets } from '../../secrets.ts'
@@ -42,8 +35,6 @@ interface ConnectorStatus {
   readonly connector: InstanceStatus
   readonly tasks: readonly (InstanceStatus & { readonly id: number })[]
 }
-
-const TIMEOUT_MS = 90_000
 
 /** Lists the connectors with their states, and prints the errors of failed connectors. */
 export async function listConnectors(options: WorkerOptions): Promise<void> {
@@ -267,87 +258,23 @@ function parseSettings(settings: readonly string[]): Readonly<Record<string, str
   )
 }
 
-interface RestRequest {
-  readonly method?: string
-  readonly path: string
-  readonly body?: object
-  readonly signal?: AbortSignal
-}
-
 /** Calls the REST API. Throws `MillraceError` with the worker's message. */
-export async function requestJson<T>(options: WorkerOptions, restRequest: RestRequest): Promise<T> {
-  return (await parseResponse(await request(options, restRequest))) as T
+export async function requestJson<T>(options: WorkerOptions, request: WorkerRequest): Promise<T> {
+  return (await callWorker(workerAccess(options), request)) as T
 }
 
-async function parseResponse(response: Response): Promise<unknown> {
-  const text = await response.text()
-  try {
-    return text === '' ? null : (JSON.parse(text) as unknown)
-  } catch {
-    throw notAWorker(response)
-  }
+const FIXES = {
+  unreachable: 'Start one with millrace dev --connect, or specify the URL of a worker with --url.',
+  notAWorker: "Give --url the address of a worker's REST API (port 8083 by default), not that of the console.",
+  401: 'Specify credentials with --command-config FILE, or with --url http://USER:PASSWORD@HOST:PORT.',
+  404: 'List the connectors: millrace connector list.',
 }
 
-function notAWorker({ url, status }: Response): MillraceError {
-  return new MillraceError(
-    'UNREACHABLE',
-    `No worker answers at ${new URL(url).origin}: the response, with status ${status}, is not JSON.`,
-    { fix: "Give --url the address of a worker's REST API (port 8083 by default), not that of the console." },
-  )
-}
-
-/** Resolves with a response whose body is still unread. Throws `MillraceError` with the worker's message. */
-export async function request({ url, commandConfig }: WorkerOptions, restRequest: RestRequest): Promise<Response> {
-  const { method = 'GET', path, body, signal = AbortSignal.timeout(TIMEOUT_MS) } = restRequest
-  const base = url.includes('://') ? url : `http://${url}`
-  if (!URL.canParse(base))
-    throw new UsageError(`--url: "${url}" is not a valid URL`, 'Use a worker URL, such as http://127.0.0.1:8083.')
-  const parsed = new URL(base)
-  const login = credentialsInUrl(parsed)
-  const address = login === null ? base : parsed.href.replace(/\/\/[^/@]*@/, '//')
-  const send = (authorization: string | null): Promise<Response> =>
-    fetch(address.replace(/\/+$/, '') + path, {
-      method,
-      signal,
-      headers: {
-        ...(authorization !== null && { authorization }),
-        ...(body !== undefined && { 'content-type': 'application/json' }),
-      },
-      ...(body !== undefined && { body: JSON.stringify(body) }),
-    }).catch((error: unknown) => {
-      throw unreachable(address, error)
-    })
-  let response = await send(login === null ? null : basicAuth(login))
-  // Send the cluster password only if the worker demands authentication.
-  const own = response.status === 401 && login === null ? await authorizationFrom(commandConfig, parsed) : null
-  if (own !== null) {
-    await response.body?.cancel()
-    response = await send(own)
-  }
-  if (response.headers.get('content-type')?.startsWith('text/html') === true) {
-    await response.body?.cancel()
-    throw notAWorker(response)
-  }
-  if (response.ok) return response
-  const json = (await parseResponse(response)) as { readonly message?: string } | null
-  throw new MillraceError('REQUEST_REFUSED', json?.message ?? `The worker responded with status ${response.status}.`, {
-    ...(response.status === 404 && { fix: 'List the connectors: millrace connector list.' }),
-    ...(response.status === 401 && {
-      fix: 'Specify credentials with --command-config FILE, or with --url http://USER:PASSWORD@HOST:PORT.',
-    }),
-  })
-}
-
-function unreachable(address: string, error: unknown): MillraceError {
-  const { cause, message } = error as Error & { readonly cause?: { readonly code?: string } }
-  return new MillraceError('UNREACHABLE', `Cannot reach a worker at ${address}: ${cause?.code ?? message}`, {
-    cause: error,
-    fix: 'Start one with millrace dev --connect, or specify the URL of a worker with --url.',
-  })
-}
-
-function basicAuth(login: string): string {
-  return `Basic ${Buffer.from(login).toString('base64')}`
+export function workerAccess({ url: text, commandConfig }: WorkerOptions): WorkerAccess {
+  const url = URL.parse(text.includes('://') ? text : `http://${text}`)
+  if (url === null)
+    throw new UsageError(`--url: "${text}" is not a valid URL`, 'Use a worker URL, such as http://127.0.0.1:8083.')
+  return { url, fixes: FIXES, authorize: () => authorizationFrom(commandConfig, url) }
 }
 
 const LOOPBACK = /^(localhost|127(\.\d+){3}|\[::1\])$/
@@ -362,7 +289,5 @@ async function authorizationFrom(commandConfig: string | undefined, url: URL): P
       `The worker at ${url.host} requires authentication, but the client settings allow their credentials only over TLS.`,
       'Use the https URL of a TLS proxy in front of the worker, or accept plain HTTP with --url http://USER:PASSWORD@HOST:PORT.',
     )
-  const secret = sasl.mechanism === 'OAUTHBEARER' ? sasl.token : sasl.password
-  const text = typeof secret === 'function' ? await secret() : secret
-  return sasl.mechanism === 'OAUTHBEARER' ? `Bearer ${text}` : basicAuth(`${sasl.username}:${text}`)
+  return (await httpAccess({ sasl })).authorization
 }

@@ -1,23 +1,16 @@
 import { isIP } from 'node:net'
-import { credentialsInUrl } from '@millrace/base'
 import type { Client, Coordinator, GroupMember } from '@millrace/client'
 
 export interface WorkerAddress {
-  /** The URL of the worker's REST API, without credentials. */
+  /** The URL of the worker's REST API. It may have credentials, so show only its origin. */
   readonly url: URL
   /** The host to connect to, or null to use the host in the URL. */
   readonly host: string | null
-  /** `user:password`, if the operator has given one. */
-  readonly login: string | null
 }
 
 /** Parses a URL from the console's settings, such as `http://ada:PASSWORD@connect-1:8083`. */
 export function givenAddress(text: string): WorkerAddress {
-  const url = new URL(text)
-  const login = credentialsInUrl(url)
-  url.username = ''
-  url.password = ''
-  return { url, host: null, login }
+  return { url: new URL(text), host: null }
 }
 
 /** The URLs that the workers of a group advertise. Empty during a rebalance. */
@@ -27,7 +20,8 @@ export async function discoverWorkers(client: Client, group: string): Promise<re
   if (description === undefined) return []
   return description.members.flatMap((member) => {
     const url = parseWorkerUrl(metadata.get(member.memberId) ?? new Uint8Array())
-    return url === null ? [] : [{ url, host: workerHost(member, description.coordinator), login: null }]
+    if (url === null) return []
+    return [{ url: new URL(url.origin + url.pathname), host: workerHost(member, description.coordinator) }]
   })
 }
 

@@ -43,10 +43,10 @@ test('a response is JSON or empty, and the credentials come from the URL', async
 })
 
 test.each([
-  ['/closed', /requires authentication/],
+  ['/closed', /rejected the request: no/],
   ['/refused', /rejected the request: Rebalance in progress/],
-  ['/page', /does not respond like a Kafka Connect worker/],
-  ['/elsewhere', /rejected the request: status 302/],
+  ['/page', /No worker answers at .* is not JSON/],
+  ['/elsewhere', /responded with status 302/],
   ['/silent', /does not respond within 0.05 s/],
   ['/endless', /its response is larger than 8 MB/],
 ])('the worker response at %s produces a readable error', async (path, reason) => {

@@ -102,7 +102,7 @@ test('the topology of an application lists its topics, without those that only i
 
 test('an untrusted worker address is quoted in the command to copy', () => {
   const [connector] = parseConnectors({ 'search-index': sink })
-  const address = { url: new URL('http://connect$(id):8083'), host: null, login: null }
+  const address = { url: new URL('http://connect$(id):8083'), host: null }
   const cluster = { group: 'connect', address, connectors: [] }
   const request = requestFor(snapshot(), { query: { change: 'pause' } })
   const panel = actionPanel({ cluster, connector: connector as ConnectorState, task: null }, request)

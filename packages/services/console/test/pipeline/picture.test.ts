@@ -13,7 +13,7 @@ import { allConnectors, TOPOLOGIES, withPipeline } from './shop-connectors.ts'
 const SHOP = withPipeline(shop(0))
 const cluster = {
   group: null,
-  address: { url: new URL('http://connect-1:8083'), host: null, login: null },
+  address: { url: new URL('http://connect-1:8083'), host: null },
   connectors: [],
 }
 const CONNECTORS: readonly FoundConnector[] = parseConnectors(allConnectors()).map((connector) => ({

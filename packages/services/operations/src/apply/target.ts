@@ -1,10 +1,8 @@
-import { credentialsInUrl, errorMessage, MillraceError } from '@millrace/base'
 import { type Admin, type ConnectionOptions, createClient, KafkaError } from '@millrace/client'
 import type { RegistryAdmin } from '@millrace/registry'
+import { callWorker } from '../connect-rest.ts'
 import { StreamsApplications } from '../streams-applications.ts'
 import type { ApplyOptions, ConnectRequest } from './types.ts'
-
-const CONNECT_TIMEOUT_MS = 90_000
 
 /** The cluster and its services. */
 export interface Target {
@@ -62,29 +60,8 @@ async function openRegistry({ registry, connection }: ApplyOptions): Promise<Reg
 }
 
 function connectAt(address: string | undefined): ConnectRequest {
-  return async ({ method = 'GET', path, body }) => {
+  return async (request) => {
     if (address === undefined) throw new Unavailable('no Connect worker was given (--connect)')
-    const url = new URL(address)
-    const login = credentialsInUrl(url)
-    const response = await fetch(url.origin + url.pathname.replace(/\/$/, '') + path, {
-      method,
-      signal: AbortSignal.timeout(CONNECT_TIMEOUT_MS),
-      headers: {
-        ...(login !== null && { authorization: `Basic ${Buffer.from(login).toString('base64')}` }),
-        ...(body !== undefined && { 'content-type': 'application/json' }),
-      },
-      ...(body !== undefined && { body: JSON.stringify(body) }),
-    }).catch((error: Error) => {
-      throw new MillraceError(
-        'UNREACHABLE',
-        `Cannot reach a worker at ${url.origin}: ${errorMessage(error.cause ?? error)}`,
-      )
-    })
-    const json = (await response.json().catch(() => null)) as { readonly message?: string } | null
-    if (response.ok && (json !== null || method === 'DELETE')) return json
-    throw new MillraceError(
-      'REQUEST_REFUSED',
-      json?.message ?? `The response of ${url.origin}, with status ${response.status}, is not that of a worker.`,
-    )
+    return callWorker({ url: new URL(address) }, request)
   }
 }
