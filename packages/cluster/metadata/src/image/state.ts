@@ -1,7 +1,7 @@
-import { assert } from '@millrace/base'
+import { concatBytes, assert } from '@millrace/base'
 import type { Uuid } from '@millrace/base'
 import type { Acls, ScramCredential, ScramMechanism } from '@millrace/security'
-import { BatchReader, concat } from '../records/batch-reader.ts'
+import { BatchReader } from '../records/batch-reader.ts'
 import { ChangeCollector, EVERYTHING } from './changes.ts'
 import type {
   BrokerImage,
@@ -197,7 +197,7 @@ export class ImageState implements FollowedImage {
   }
 
   snapshot(): Uint8Array {
-    return concat([...this.snapshotParts()])
+    return concatBytes([...this.snapshotParts()])
   }
 
   snapshotParts(recordsPerPart = RECORDS_PER_STEP): IterableIterator<Uint8Array> {

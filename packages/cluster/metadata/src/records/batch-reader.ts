@@ -1,3 +1,4 @@
+import { concatBytes } from '@millrace/base'
 import { DecodeError, Reader } from '@millrace/codec'
 import { type MetadataRecord, MetadataDecodeError, readBatchHeader, readRecord } from './records.ts'
 
@@ -59,21 +60,9 @@ export class BatchReader {
       this.queuedBytes -= part.length
       taken.push(part)
     }
-    const bytes = concat(taken)
+    const bytes = concatBytes(taken)
     // Each element needs at least one byte, so the number of bytes limits the number of elements.
     this.reader = new Reader(bytes, { maxElements: bytes.length })
     return canContinue
   }
-}
-
-/** Concatenates the parts. A single part is returned without copying. */
-export function concat(parts: readonly Uint8Array[]): Uint8Array {
-  if (parts.length === 1) return parts[0] as Uint8Array
-  const all = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0))
-  let at = 0
-  for (const part of parts) {
-    all.set(part, at)
-    at += part.length
-  }
-  return all
 }

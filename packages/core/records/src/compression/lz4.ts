@@ -1,4 +1,4 @@
-import { asBuffer, ErrorCode } from '@millrace/base'
+import { asBuffer, concatBytes, ErrorCode } from '@millrace/base'
 import { compressSync, decompressFrameSync } from 'lz4-napi'
 import { InvalidBatch } from '../errors.ts'
 
@@ -18,28 +18,16 @@ export const CONTENT_CHECKSUM = 0x04
 
 /** Compresses to one LZ4 frame with independent blocks and without checksums, as Kafka's own clients do. */
 export function compressLz4(bytes: Uint8Array): Uint8Array {
-  const blocks: Uint8Array[] = []
-  let size = FRAME_HEADER.length + END_MARK_BYTES
+  const parts: Uint8Array[] = [FRAME_HEADER]
   for (let at = 0; at < bytes.length; at += BLOCK_BYTES) {
     const raw = asBuffer(bytes.subarray(at, at + BLOCK_BYTES))
-    // Remove the uncompressed length, which the library writes before the block.
-    const packed = compressSync(raw).subarray(4)
-    const block = packed.length < raw.length ? packed : raw
-    blocks.push(block)
-    size += 4 + block.length
+    // The library writes the uncompressed length before the block. A frame has the block's own length there.
+    const packed = compressSync(raw)
+    const isStored = packed.length - 4 >= raw.length
+    packed.writeUInt32LE(isStored ? raw.length + UNCOMPRESSED_BIT : packed.length - 4)
+    parts.push(...(isStored ? [packed.subarray(0, 4), raw] : [packed]))
   }
-  const frame = new Uint8Array(size)
-  frame.set(FRAME_HEADER)
-  let at = FRAME_HEADER.length
-  let left = bytes.length
-  for (const block of blocks) {
-    const raw = Math.min(left, BLOCK_BYTES)
-    writeUint32Le(frame, at, block.length === raw ? block.length + UNCOMPRESSED_BIT : block.length)
-    frame.set(block, at + 4)
-    at += 4 + block.length
-    left -= raw
-  }
-  return frame
+  return concatBytes([...parts, new Uint8Array(END_MARK_BYTES)])
 }
 
 /**
@@ -102,7 +90,8 @@ export interface Block {
 
 /** Finds the blocks of the first frame. Throws {@link InvalidBatch}. */
 export function parseFrame(bytes: Uint8Array): Frame {
-  if (bytes.length < 7 || readUint32Le(bytes, 0) !== FRAME_MAGIC) throw corrupt('the data is not an LZ4 frame')
+  const data = asBuffer(bytes)
+  if (bytes.length < 7 || data.readUInt32LE(0) !== FRAME_MAGIC) throw corrupt('the data is not an LZ4 frame')
   const flags = bytes[4] as number
   if (flags >>> 6 !== 1) throw corrupt(`frame format version ${flags >>> 6} is not supported`)
   if ((flags & 1) !== 0) throw corrupt('dictionaries are not supported')
@@ -112,7 +101,7 @@ export function parseFrame(bytes: Uint8Array): Frame {
   const blocks: Block[] = []
   for (let at = (flags & CONTENT_SIZE) === 0 ? 7 : 15; ;) {
     if (at + 4 > bytes.length) throw corrupt('the frame is incomplete')
-    const word = readUint32Le(bytes, at)
+    const word = data.readUInt32LE(at)
     if (word === 0) return { flags, end: at + END_MARK_BYTES, blockBytes: 4 ** (sizeCode + 4), blocks }
     const length = word % UNCOMPRESSED_BIT
     if (length > bytes.length - at - 4) throw corrupt('a block extends past the end of the data')
@@ -142,23 +131,6 @@ function scanBlock(bytes: Uint8Array, block: Block): { size: number; matchFrom: 
     matchEnd = size
   }
   return { size, matchFrom, matchEnd }
-}
-
-function readUint32Le(bytes: Uint8Array, at: number): number {
-  return (
-    (((bytes[at + 3] as number) << 24) |
-      ((bytes[at + 2] as number) << 16) |
-      ((bytes[at + 1] as number) << 8) |
-      (bytes[at] as number)) >>>
-    0
-  )
-}
-
-function writeUint32Le(bytes: Uint8Array, at: number, value: number): void {
-  bytes[at] = value
-  bytes[at + 1] = value >>> 8
-  bytes[at + 2] = value >>> 16
-  bytes[at + 3] = value >>> 24
 }
 
 function corrupt(message: string, cause?: unknown): InvalidBatch {

@@ -1,7 +1,7 @@
 // The library ships no types. This reference loads our declarations even when another package compiles this file.
 // oxlint-disable-next-line typescript/triple-slash-reference
 /// <reference path="./snappyjs.d.ts" />
-import { ErrorCode } from '@millrace/base'
+import { concatBytes, ErrorCode } from '@millrace/base'
 import snappyjs from 'snappyjs'
 import { InvalidBatch } from '../errors.ts'
 import { readInt32, writeInt32 } from '../integers.ts'
@@ -16,24 +16,18 @@ const XERIAL_BLOCK_BYTES = 32 * 1024
 
 /** Compresses in the stream format of snappy-java, which every client reads. */
 export function compressSnappy(bytes: Uint8Array): Uint8Array {
-  const parts: Uint8Array[] = []
-  let size = XERIAL_HEADER_BYTES
+  const parts: Uint8Array[] = [XERIAL_MAGIC, int32(XERIAL_VERSION), int32(XERIAL_VERSION)]
   for (let at = 0; at < bytes.length; at += XERIAL_BLOCK_BYTES) {
     const block = snappyjs.compress(plain(bytes.subarray(at, at + XERIAL_BLOCK_BYTES)))
-    parts.push(block)
-    size += 4 + block.length
+    parts.push(int32(block.length), block)
   }
-  const out = new Uint8Array(size)
-  out.set(XERIAL_MAGIC)
-  writeInt32(out, 8, XERIAL_VERSION)
-  writeInt32(out, 12, XERIAL_VERSION)
-  let at = XERIAL_HEADER_BYTES
-  for (const part of parts) {
-    writeInt32(out, at, part.length)
-    out.set(part, at + 4)
-    at += 4 + part.length
-  }
-  return out
+  return concatBytes(parts)
+}
+
+function int32(value: number): Uint8Array {
+  const bytes = new Uint8Array(4)
+  writeInt32(bytes, 0, value)
+  return bytes
 }
 
 /**
