@@ -9,7 +9,7 @@ import {
 } from '@millrace/client'
 import type { LineChunk } from './input-lines.ts'
 import { printError, displayName, writeOut } from './output.ts'
-import { commandProcess } from './command-process.ts'
+import { StatusLine } from './status-line.ts'
 
 /** Reading pauses while this many bytes are unacknowledged. */
 const MAX_UNACKNOWLEDGED_BYTES = 8 * 1024 * 1024
@@ -59,7 +59,9 @@ interface Entry {
 export class LineProducer {
   private readonly producer: Producer
   private readonly options: LineProducerOptions
-  private readonly progress = new Progress('written')
+  private readonly status = new StatusLine()
+  private readonly startedAt = performance.now()
+  private written = 0
   private stopping = false
   private unacknowledgedBytes = 0
   private reported: Promise<void> = Promise.resolve()
@@ -120,12 +122,13 @@ export class LineProducer {
     await this.producer.flush()
     await this.reported
     clearTimeout(this.silence)
-    this.progress.end()
+    this.status.clear()
+    printError(`${this.progress()}\n`)
     const notWritten = this.failures + this.skipped.records
     const unreadFrom = readToEnd ? null : this.linesRead + 1
     if (notWritten === 0 && unreadFrom === null) return null
     const firstNotWritten = this.failedLines[0] ?? this.skipped.first ?? unreadFrom
-    if (this.options.json) await print([{ written: this.progress.records, notWritten, firstNotWritten, unreadFrom }])
+    if (this.options.json) await print([{ written: this.written, notWritten, firstNotWritten, unreadFrom }])
     return this.problem(notWritten, unreadFrom)
   }
 
@@ -173,8 +176,15 @@ export class LineProducer {
       this.failed(line, outcome, record === outcome || isRecordError(outcome))
       return { line, error: outcome.message }
     })
-    this.progress.count(outcomes.length - (this.failures - failuresBefore))
+    this.written += outcomes.length - (this.failures - failuresBefore)
+    this.status.show(() => this.progress())
     if (this.options.json) await print(lines)
+  }
+
+  private progress(): string {
+    const seconds = (performance.now() - this.startedAt) / 1_000
+    const rate = Math.round(this.written / Math.max(seconds, 0.001))
+    return `${pluralize(this.written, 'record')} written in ${seconds.toFixed(1)} s (${rate} a second)`
   }
 
   private failed(line: number, error: Error, canContinue: boolean): void {
@@ -210,41 +220,4 @@ function estimateSize(record: ProducerRecord | Error): number {
 
 function print(values: readonly unknown[]): Promise<void> {
   return writeOut(values.map((value) => `${JSON.stringify(value)}\n`).join(''))
-}
-
-/**
- * Counts records and prints the total on standard error at the end. On a terminal, it also updates the count every
- * second.
- */
-class Progress {
-  private readonly verb: string
-  private readonly startedAt = performance.now()
-  private readonly stderr = commandProcess().stderr
-  private readonly watched = this.stderr.isTTY
-  private shownAt = performance.now()
-  private total = 0
-
-  constructor(verb: string) {
-    this.verb = verb
-  }
-
-  get records(): number {
-    return this.total
-  }
-
-  count(records: number): void {
-    this.total += records
-    if (!this.watched || performance.now() - this.shownAt < 1_000) return
-    this.shownAt = performance.now()
-    this.stderr.write(`\r${this.line()}`)
-  }
-
-  end(): void {
-    this.stderr.write(`${this.watched ? '\r' : ''}${this.line()}\n`)
-  }
-
-  private line(): string {
-    const seconds = (performance.now() - this.startedAt) / 1_000
-    return `${pluralize(this.total, 'record')} ${this.verb} in ${seconds.toFixed(1)} s (${Math.round(this.total / Math.max(seconds, 0.001))} a second)`
-  }
 }

@@ -53,5 +53,5 @@ export function unreadableProperties(path: string, option: string, cause: unknow
 
 function explain(path: string, error: unknown, fix: string): [message: string, fix: string] {
   const message = `${path} cannot be read${error instanceof SyntaxError ? ' as JSON' : ''}: ${errorMessage(error)}`
-  return [message, error instanceof InvalidText ? 'Save the file as UTF-8.' : fix]
+  return error instanceof InvalidText ? [`${message}.`, 'Save the file as UTF-8.'] : [message, fix]
 }

@@ -3,11 +3,11 @@ import { existsSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
 import { lockDirectory, NodeDisk } from '@millrace/runtime'
 import { type LogRepair, repairPartitionLog } from '@millrace/server'
-import { commandProcess } from '../../command-process.ts'
 import { confirm, type ConfirmOptions } from '../../confirm.ts'
 import { UsageError } from '../../failure.ts'
 import { print, printJson, watchReader } from '../../output.ts'
 import { withProgramName } from '../../program-name.ts'
+import { StatusLine } from '../../status-line.ts'
 
 /** Repairs the corrupt log in a partition directory. */
 export async function repairLog(given: string, options: ConfirmOptions): Promise<void> {
@@ -33,15 +33,13 @@ export async function repairLog(given: string, options: ConfirmOptions): Promise
   print(withProgramName(`Start the node. If the partition has no leader then, run:\n  ${elect}\n`))
 }
 
-async function runRepair(request: { readonly dir: string; readonly dryRun: boolean }): Promise<LogRepair> {
-  const repair = await repairPartitionLog({ ...request, disk: new NodeDisk(), onProgress: showProgress }, lockDirectory)
-  if (commandProcess().stderr.isTTY) commandProcess().stderr.write('\r\u001b[K')
-  return repair
-}
-
-function showProgress(bytes: number, total: number): void {
-  if (commandProcess().stderr.isTTY)
-    commandProcess().stderr.write(`\rreading the log: ${Math.floor((100 * bytes) / Math.max(total, 1))} %`)
+function runRepair(request: { readonly dir: string; readonly dryRun: boolean }): Promise<LogRepair> {
+  const status = new StatusLine()
+  const onProgress = (bytes: number, total: number): void =>
+    status.show(() => `reading the log: ${Math.floor((100 * bytes) / Math.max(total, 1))} %`)
+  return repairPartitionLog({ ...request, disk: new NodeDisk(), onProgress }, lockDirectory).finally(() =>
+    status.clear(),
+  )
 }
 
 function toJson(repair: LogRepair): object {

@@ -23,6 +23,7 @@ import { tableLines } from '../../tables.ts'
 import { toCliError, namesRegistry, openRegistry, type RegistryOptions } from '../../schemas/registry-access.ts'
 import { signalExitCode, onShutdownSignal } from '../../signals.ts'
 import { startPosition } from '../../start-position.ts'
+import { StatusLine } from '../../status-line.ts'
 
 type RowFormat = 'table' | 'json' | 'csv'
 
@@ -76,36 +77,23 @@ export async function query(sql: string, options: QueryOptions): Promise<void> {
     })
     if (options.follow === true) return follow(client, sql, { ...bounds, decode, signal, format })
     const print = rowPrinter(format)
-    const { onProgress, clear } = progressLine()
+    const status = new StatusLine()
+    const onProgress = ({ topic, records, bytes }: ScanStats): void =>
+      status.show(() => `${displayName(topic)}: ${pluralize(records, 'record')}, ${sizeText(bytes)}`)
     await withQuery(client, sql, { ...bounds, decode, signal, onProgress }, async ({ columns, rows, seen, notes }) => {
-      clear()
+      status.clear()
       await writeOut(print(columns, []))
       for await (const some of rows) await writeOut(print(columns, some))
       for (const topic of seen) report(topic)
       for (const resultNote of await notes()) printNote(withAdvice(resultNote, bounds), format)
     }).catch((error: unknown) => {
-      clear()
+      status.clear()
       throw error
     })
   }
   await withClient(options, run).catch((error: unknown) => {
     if (!signal.aborted) throw withOptions(error)
   })
-}
-
-/** Shows the scan progress once a second if the output is a terminal. */
-function progressLine(): { readonly onProgress: (seen: ScanStats) => void; readonly clear: () => void } {
-  const { stderr } = commandProcess()
-  if (!stderr.isTTY) return { onProgress: () => {}, clear: () => {} }
-  let shownAt = performance.now()
-  return {
-    onProgress: ({ topic, records, bytes }) => {
-      if (performance.now() - shownAt < 1_000) return
-      shownAt = performance.now()
-      stderr.write(`\r${displayName(topic)}: ${pluralize(records, 'record')}, ${sizeText(bytes)}\u001b[K`)
-    },
-    clear: () => void stderr.write('\r\u001b[K'),
-  }
 }
 
 function duration(option: string, text: string): number {

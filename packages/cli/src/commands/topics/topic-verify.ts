@@ -3,15 +3,11 @@ import type { PartitionVerification, VerificationProgress } from '@millrace/clie
 import { commandProcess } from '../../command-process.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { print, printJson } from '../../output.ts'
+import { StatusLine } from '../../status-line.ts'
 
 interface VerifyOptions extends ClusterOptions {
   readonly partition?: readonly number[]
 }
-
-/** The interval between progress lines on a terminal, and in a file or pipe. */
-const SHOWN_MS = 500
-const LOGGED_MS = 10_000
-const CLEAR_LINE = '\r\u001B[K'
 
 const ADVICE: Readonly<Partial<Record<PartitionVerification['status'], string>>> = {
   damaged:
@@ -23,20 +19,15 @@ const ADVICE: Readonly<Partial<Record<PartitionVerification['status'], string>>>
 
 /** Scrubs and compares the replicas of a topic. The exit code is 1 unless all are intact in the end. */
 export async function verifyTopic(topic: string, options: VerifyOptions): Promise<void> {
-  const { stderr } = commandProcess()
-  let shownMs = performance.now()
-  const onProgress = ({ checkedBytes, totalBytes }: VerificationProgress): void => {
-    if (performance.now() - shownMs < (stderr.isTTY ? SHOWN_MS : LOGGED_MS)) return
-    shownMs = performance.now()
-    const line = `${sizeText(checkedBytes)} of ${sizeText(totalBytes)} checked`
-    stderr.write(stderr.isTTY ? CLEAR_LINE + line : `${line}\n`)
-  }
+  const line = new StatusLine({ loggedMs: 10_000 })
+  const onProgress = ({ checkedBytes, totalBytes }: VerificationProgress): void =>
+    line.show(() => `${sizeText(checkedBytes)} of ${sizeText(totalBytes)} checked`)
   await withClient(options, async ({ admin }) => {
     const results = await admin.integrity.verify(topic, {
       onProgress,
       ...(options.partition && { partitions: options.partition }),
     })
-    if (stderr.isTTY) stderr.write(CLEAR_LINE)
+    line.clear()
     const advice = new Set(results.flatMap(({ status }) => ADVICE[status] ?? []))
     if (options.json === true) for (const result of results) printJson(result)
     else print(`${[results.map(describe).join('\n'), ...advice].join('\n\n')}\n`)
