@@ -20,8 +20,6 @@ export interface ConfigKey {
   readonly oneOf?: readonly string[];
   readonly min?: number;
   readonly max?: number;
-  readonly least?: number;
-  readonly most?: number;
   readonly importance?: 'HIGH' | 'MEDIUM' | 'LOW';
   readonly group?: string;
   readonly displayName?: string;
@@ -222,7 +220,6 @@ export interface SinkRecord {
 
 export interface SinkRun extends AsyncDisposable {
   readonly reports: TaskReports;
-  readonly told: TaskReports;
   readonly rejected: readonly {
     readonly record: SinkRecord;
     readonly error: Error;
@@ -303,7 +300,6 @@ export interface SourceRow {
 
 export interface SourceRun extends AsyncDisposable {
   readonly reports: TaskReports;
-  readonly told: TaskReports;
   readonly rejected: readonly {
     readonly position: SourcePosition;
     readonly error: unknown;
@@ -367,8 +363,6 @@ export declare const TIME = "org.apache.kafka.connect.data.Time";
 export declare function timeOf(schema: Schema | null | undefined, value: unknown): number | null;
 
 export declare const TIMESTAMP = "org.apache.kafka.connect.data.Timestamp";
-
-export type Told = TaskReports;
 
 export interface TopicDescription {
   readonly id: string;

@@ -3,8 +3,8 @@ import { Acl } from './client.js';
 import { Application } from './client.js';
 import { CompatibilityLevel } from './registry.js';
 import { ConnectionOptions } from './client.js';
-import { ConnectionOptions as RegistryConnection } from './registry.js';
 import { QuotaEntity } from './client.js';
+import { RegistryConnection } from './registry.js';
 import { SchemaType } from './registry.js';
 import { ScramMechanism } from './client.js';
 

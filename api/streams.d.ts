@@ -190,8 +190,6 @@ export interface ProcessOptions<K, V, R, S, O> {
   onTimer?(name: string, context: ProcessContext<K, S, O>): Iterable<R> | void;
 }
 
-export type Refusal = Incompatibility;
-
 export interface Replaces {
   readonly replaces: readonly {
     readonly start: number;
@@ -326,7 +324,6 @@ export interface StreamRecord<K = unknown, V = unknown> {
 export declare function streams(name: string, options?: AppOptions): App;
 
 export interface StreamsConnection extends Partial<ConnectionOptions> {
-  readonly brokers?: readonly string[];
   readonly client?: Client;
 }
 

@@ -35,8 +35,6 @@ export interface DriveStep {
 
 export type Duration = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`;
 
-export type End = Endpoint;
-
 export type Endpoint = number | 'clients';
 
 export interface FailureOptions {
@@ -65,12 +63,6 @@ export interface KillableWorld {
   pause(): void;
   resume(): void;
 }
-
-/** @deprecated */
-export declare const mortalWorld: typeof killableWorld;
-
-/** @deprecated */
-export type MortalWorld = KillableWorld;
 
 export interface ReadOptions<K, V> extends WaitOptions {
   readonly count?: number;
@@ -167,7 +159,6 @@ export type TestApplication = Omit<Application, 'user'> & {
 export interface TestCluster extends AsyncDisposable {
   readonly bootstrap: string[];
   readonly ca: string | null;
-  readonly authority: string | null;
   readonly connection: TestLogin['connection'];
   readonly clientProperties: TestLogin['clientProperties'];
   readonly http: readonly string[];
@@ -200,8 +191,6 @@ export interface TestCluster extends AsyncDisposable {
   loseResponse(api: string, options?: FailureOptions): RequestHold;
   failDisk(id: number, path: string): void;
   repairDisk(id: number, path: string): void;
-  breakFolder(id: number, path: string): void;
-  mendFolder(id: number, path: string): void;
   advance(by: Duration): Promise<void>;
   now(): number;
   close(): Promise<void>;

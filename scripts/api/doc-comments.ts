@@ -29,7 +29,7 @@ const FOREIGN_TYPES = /\/open-telemetry\.ts |\/kafkajs\/\S+ (?:Broker|BrokerMeta
 export function findUndocumented(report: Report): string[] {
   return [...report.items.values()].flatMap((item) => {
     const { name, module, statements } = item.declaration
-    if (item.isDeprecated || FOREIGN_TYPES.test(`${module.path} ${name}`)) return []
+    if (FOREIGN_TYPES.test(`${module.path} ${name}`)) return []
     const values = statements.filter(declaresValue).map((node) => ({ node, path: name }))
     // Use the first overload's comment, which editors also show for overloads without a comment.
     const comments = new Map(

@@ -15,11 +15,9 @@ export interface Item {
   readonly declaration: Declaration
   readonly surface: Surface
   readonly directions: Set<Direction>
-  /** Whether the declaration is reachable only through deprecated exports. */
-  readonly isDeprecated: boolean
 }
 
-export interface ReportExport extends Omit<Export, 'resolve'> {
+export interface ReportExport extends Pick<Export, 'isTypeOnly'> {
   readonly declaration: Declaration
 }
 
@@ -64,16 +62,15 @@ export class Report {
       const declaration = resolve()
       if (declaration === undefined || !('module' in declaration))
         throw new Error(`The export ${name} cannot be reported. Export a declaration of the workspace.`)
-      this.exports.set(name, { declaration, isTypeOnly: isTypeOnly && isValue(declaration), isDeprecated })
+      this.exports.set(name, { declaration, isTypeOnly: isTypeOnly && isValue(declaration) })
     }
     // Visit values before types, so that the functions that use a type determine whether it is an input or an output.
-    const rank = ({ declaration, isDeprecated }: ReportExport) =>
-      (isDeprecated ? 2 : 0) + (isValue(declaration) ? 0 : 1)
+    const rank = ({ declaration }: ReportExport) => (isValue(declaration) ? 0 : 1)
     const ranked = [...this.exports].sort(([, a], [, b]) => rank(a) - rank(b))
     for (const [name, { declaration }] of ranked.toReversed()) this.names.set(declaration, name)
     this.exported = new Set([...reported.keys(), ...ranked.map(([, { declaration }]) => declaration)])
-    for (const [name, { declaration, isDeprecated }] of ranked)
-      if (!this.items.has(declaration)) this.add(declaration, name, { direction: 'output', isDeprecated })
+    for (const [name, { declaration }] of ranked)
+      if (!this.items.has(declaration)) this.add(declaration, name, 'output')
   }
 
   /** The name that a declaration or an import has in this report. */
@@ -95,13 +92,13 @@ export class Report {
 
   toString(): string {
     const unexported = new Set(this.items.values())
-    const exported = Array.from(this.exports, ([name, { declaration, isTypeOnly, isDeprecated }]) => {
+    const exported = Array.from(this.exports, ([name, { declaration, isTypeOnly }]) => {
       const item = this.items.get(declaration)
       const statements = item?.name === name && unexported.delete(item) ? this.statements(item) : []
       const list = `export ${isTypeOnly ? 'type ' : ''}{ ${alias(this.nameOf(declaration), name)} };`
       const lines =
         isTypeOnly || statements.length === 0 ? [...statements, list] : statements.map((text) => `export ${text}`)
-      return `${isDeprecated ? '/** @deprecated */\n' : ''}${lines.join('\n')}`
+      return lines.join('\n')
     })
     const rest = [...unexported].sort((a, b) => compare(a.name, b.name)).map((item) => this.statements(item).join('\n'))
     const blocks = [
@@ -113,11 +110,7 @@ export class Report {
     return `${blocks.join('\n\n')}\n`
   }
 
-  private add(
-    target: Declaration | Import,
-    wanted: string,
-    use: { direction: Direction; isDeprecated: boolean },
-  ): void {
+  private add(target: Declaration | Import, wanted: string, use: Direction): void {
     const name = this.names.get(keyOf(target)) ?? this.freeName('module' in target ? target.name : wanted)
     this.names.set(keyOf(target), name)
     if (!('module' in target)) return void this.imports.set(name, target)
@@ -128,15 +121,14 @@ export class Report {
       declaration: target,
       surface: surfaceOf(target, this.exported, this.isExempt) ?? OPAQUE,
       directions: new Set(),
-      isDeprecated: use.isDeprecated,
     }
     this.items.set(target, item)
     // Classes count as outputs: users may pass an instance back, but do not implement the class.
-    const direction = isValue(target) ? 'output' : use.direction
+    const direction = isValue(target) ? 'output' : use
     if (item.directions.has(direction)) return
     item.directions.add(direction)
     for (const { target, localName, isReversed } of item.surface.references)
-      this.add(target, localName, { ...use, direction: isReversed ? reverse(direction) : direction })
+      this.add(target, localName, isReversed ? reverse(direction) : direction)
   }
 
   private freeName(wanted: string): string {

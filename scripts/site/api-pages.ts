@@ -23,7 +23,7 @@ export function apiPages(reports: ReadonlyMap<string, Report>): ApiPage[] {
   return Array.from(reports, ([name, report]) => {
     const title = name === 'millrace' ? name : `@millrace/${name}`
     const path = `/api/${name}.md`
-    const items = [...report.items.values()].filter((item) => !item.isDeprecated)
+    const items = [...report.items.values()]
     items.sort((a, b) => a.name.localeCompare(b.name, 'en'))
     // Names that differ only in case, such as `streams` and `Streams`, get numbered anchors.
     for (const [anchor, namesakes] of Map.groupBy(items, (item) => anchorOf(item.name)))
@@ -43,8 +43,6 @@ export function apiPages(reports: ReadonlyMap<string, Report>): ApiPage[] {
       ),
       ...items.flatMap((item) => section(report, item, links)),
     ]
-    const deprecated = exported.filter(([, { isDeprecated }]) => isDeprecated).map(([name]) => `\`${name}\``)
-    if (deprecated.length > 0) blocks.push('## Deprecated exports', deprecated.join(', '))
     return { title, path, content: blocks.join('\n\n') }
   })
 }

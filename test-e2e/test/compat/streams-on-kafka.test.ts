@@ -35,7 +35,7 @@ describe.skipIf(!hasKafka)('on Apache Kafka', () => {
   })
 
   const start = (app: App): Promise<Worker> =>
-    app.run({ brokers: cluster.bootstrap, stateDir: mkdtempSync(join(cluster.directory, 'state-')) })
+    app.run({ bootstrap: cluster.bootstrap, stateDir: mkdtempSync(join(cluster.directory, 'state-')) })
 
   async function createTopics(partitions: number, ...names: string[]): Promise<void> {
     await client.admin.createTopics(names.map((name) => ({ name, partitions, replicationFactor: 1 })))

@@ -47,11 +47,12 @@ async function libraryIn(pathOf: (path: string) => string): Promise<Library> {
 /**
  * Starts a worker on the test's cluster, overriding any brokers in `options`. The worker is closed when the test ends.
  */
-async function start(app: streams.App, options: Omit<streams.RunOptions, 'brokers'>): Promise<streams.Worker> {
+async function start(app: streams.App, options: streams.RunOptions): Promise<streams.Worker> {
+  const isPresent = app.constructor === PRESENT.streams('any').constructor
   const worker = await app.run({
     ...options,
     // Early releases call this option `brokers`.
-    ...('bootstrap' in options ? { bootstrap: cluster.bootstrap } : { brokers: cluster.bootstrap }),
+    ...(isPresent ? { bootstrap: cluster.bootstrap, brokers: undefined } : { brokers: cluster.bootstrap }),
     sessionTimeout: '60s',
     commitInterval: '20ms',
   })

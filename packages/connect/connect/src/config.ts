@@ -13,10 +13,6 @@ export interface ConfigKey {
   readonly min?: number
   /** The highest number that passes validation. Default: no limit. */
   readonly max?: number
-  /** @deprecated Use `min`. */
-  readonly least?: number
-  /** @deprecated Use `max`. */
-  readonly most?: number
   /** How prominently consoles show the key. It has no effect on the connector. */
   readonly importance?: 'HIGH' | 'MEDIUM' | 'LOW'
   /** The heading under which consoles show the key. */

@@ -9,19 +9,15 @@ it('publishes the values that the README lists, which the workspace has under th
   expect({ ...internal }).toMatchObject({ ...published })
 })
 
-it.each([
-  { min: 1, max: 3 },
-  { least: 1, most: 3 },
-])('validates the range %o, also under its deprecated names', async (range) => {
+it('validates the range of a setting', async () => {
   const connector = {
     kind: 'sink',
     name: 'RangeSink',
     version: '1',
-    config: { size: { type: 'INT', doc: 'A size.', ...range } },
+    config: { size: { type: 'INT', doc: 'A size.', min: 1, max: 3 } },
     createTask: () => ({ put: async () => undefined }),
   } as const
   await expect(published.runSink(connector, { size: '0' })).rejects.toThrow('at least 1')
   await expect(published.runSink(connector, { size: '4' })).rejects.toThrow('no more than 3')
-  await using run = await published.runSink(connector, { size: '2' })
-  expect(run.told).toBe(run.reports)
+  await using _ = await published.runSink(connector, { size: '2' })
 })

@@ -112,7 +112,6 @@ class InProcessCluster implements TestCluster {
   readonly bootstrap: string[]
   readonly http: readonly string[]
   readonly ca: string | null
-  readonly authority: string | null
   readonly connection: TestLogin['connection']
   readonly clientProperties: TestLogin['clientProperties']
   readonly client: Client
@@ -135,7 +134,6 @@ class InProcessCluster implements TestCluster {
     const { connection, clientProperties } = security.defaultLogin
     this.security = security
     this.ca = security.isSecured ? caCertificate() : null
-    this.authority = this.ca
     this.connection = connection
     this.clientProperties = clientProperties
     this.bootstrap = connection.bootstrap
@@ -322,14 +320,6 @@ class InProcessCluster implements TestCluster {
 
   repairDisk(id: number, path: string): void {
     this.member(id).disk.repair(path)
-  }
-
-  breakFolder(id: number, path: string): void {
-    this.failDisk(id, path)
-  }
-
-  mendFolder(id: number, path: string): void {
-    this.repairDisk(id, path)
   }
 
   async advance(by: Duration): Promise<void> {

@@ -20,7 +20,6 @@ export {
 export type { Duration } from './test-clock.ts'
 export type {
   Delays,
-  End,
   Endpoint,
   FailureOptions,
   HoldOptions,
@@ -30,8 +29,3 @@ export type {
 } from './test-cluster.ts'
 export { createTestCluster } from './in-process-cluster.ts'
 export type { TestRecord, TestTopic } from './test-topics.ts'
-
-/** @deprecated Use `KillableWorld`. */
-export type MortalWorld = KillableWorld
-/** @deprecated Use `killableWorld`. */
-export const mortalWorld: typeof killableWorld = killableWorld

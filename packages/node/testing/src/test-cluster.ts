@@ -56,9 +56,6 @@ export interface TestClusterOptions extends SecurityOptions {
 /** One endpoint of a connection: a node, or all clients. */
 export type Endpoint = number | 'clients'
 
-/** @deprecated Use `Endpoint`. */
-export type End = Endpoint
-
 /** The latency injected into a node. */
 export interface Delays {
   /** The milliseconds by which messages from clients and other nodes are delayed. Default 0. */
@@ -95,8 +92,6 @@ export interface TestCluster extends AsyncDisposable {
   readonly bootstrap: string[]
   /** The CA certificate of the nodes, in PEM format, for the option `tls.ca`; null on a cluster without TLS. */
   readonly ca: string | null
-  /** @deprecated Use `ca`. */
-  readonly authority: string | null
   /**
    * The connection options for the code under test: the addresses and, on a secured cluster, the CA and the
    * credentials. `client` uses the same options.
@@ -212,10 +207,6 @@ export interface TestCluster extends AsyncDisposable {
    * restart.
    */
   repairDisk(id: number, path: string): void
-  /** @deprecated Use `failDisk`. */
-  breakFolder(id: number, path: string): void
-  /** @deprecated Use `repairDisk`. */
-  mendFolder(id: number, path: string): void
 
   /**
    * Advances the clocks and timers of all nodes, for example by `7d`. Resolves when the work that became due, such as

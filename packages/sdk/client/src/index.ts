@@ -50,7 +50,7 @@ export { QuorumAdmin } from './admin/quorum.ts'
 export type { QuorumDescription, QuorumListener, QuorumReplica, Voter } from './admin/quorum.ts'
 export { QuotaAdmin } from './admin/quotas.ts'
 export type { ClientQuotas, QuotaChange, QuotaEntity, QuotaFilter } from './admin/quotas.ts'
-export type { OffsetPlace, OffsetSpec, OpenTransaction, PartitionProducer, RecordDeletion } from './admin/records.ts'
+export type { OffsetSpec, OpenTransaction, PartitionProducer, RecordDeletion } from './admin/records.ts'
 export type {
   BackupVerification,
   BucketOptions,
@@ -87,7 +87,7 @@ export type {
   TransactionListOptions,
 } from './admin/transactions.ts'
 export { BatchReader } from './batches/batch-reader.ts'
-export type { BatchPlace, BatchPosition, StoredBatches } from './batches/batch-reader.ts'
+export type { BatchPosition, StoredBatches } from './batches/batch-reader.ts'
 export { Client, createClient } from './client.ts'
 export type { ClientOptions, MetadataOptions } from './client.ts'
 export type { DiscoverBrokers } from './cluster/bootstrap.ts'
@@ -223,4 +223,3 @@ export type {
   RecordHeader,
   SentRecord,
 } from './records/record.ts'
-export * from './deprecated.ts'

@@ -45,7 +45,7 @@ it.each([
 })
 
 it('warns about unknown worker options, and suggests what to use instead', async () => {
-  const options = { brokers: ['127.0.0.1:1'], stateDir: '', signal: AbortSignal.abort() }
+  const options = { bootstrap: ['127.0.0.1:1'], stateDir: '', signal: AbortSignal.abort() }
   await expect(app.run(options)).rejects.toThrow('stateDir must be')
   expect(warnings).toEqual(['app.run: signal has no effect: call close() of the worker.'])
   await expect(app.run(loose(undefined))).rejects.toThrow('app.run needs an object with options, not undefined')
@@ -57,15 +57,14 @@ const client = createClient({ bootstrap })
 
 it.each([
   [{}, 'bootstrap must be a list of addresses'],
-  [{ brokers: 'broker.invalid:9092' }, 'brokers must be a list of addresses'],
-  [{ bootstrap, brokers: ['other.invalid:9092'] }, 'bootstrap and brokers have different addresses'],
+  [{ brokers: bootstrap }, 'bootstrap must be a list of addresses'],
   [{ bootstrap, ssl: true }, 'ssl is not supported'],
-  [{ brokers: bootstrap, 'security.protocol': 'SASL_SSL' }, '"security.protocol" is not supported'],
+  [{ bootstrap, 'security.protocol': 'SASL_SSL' }, '"security.protocol" is not supported'],
   [{ bootstrap, tsl: true }, 'tsl is not supported'],
   [{ bootstrap, sals: sasl }, 'sals is not supported'],
   [{ bootstrap, tls: 'yes' }, 'tls must be true, or an object'],
   [{ client, tls: true, sasl }, 'tls, sasl cannot be combined with client'],
-  [{ client, brokers: bootstrap }, 'brokers cannot be combined with client'],
+  [{ client, bootstrap }, 'bootstrap cannot be combined with client'],
   [{ client: { bootstrap, sasl } }, 'client must be the result of createClient'],
 ])('refuses connection options that it cannot honour: %#', async (options, problem) => {
   // `stateDir` is omitted, so that `run` cannot connect even if it accepts these options.

@@ -47,8 +47,6 @@ const { values } = parseArgs({
     cores: { type: 'boolean', default: false },
     write: { type: 'boolean', default: false },
     repeat: { type: 'string' },
-    /** A legacy option that runs every seed twice. */
-    'check-determinism': { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
   },
 })
@@ -80,11 +78,7 @@ async function main(): Promise<boolean> {
     return runCores({ first, count, seconds: seconds ?? (count === Infinity ? 20 : null), json: values.json })
   }
   const count = values.seeds === undefined ? (seconds === null ? 100 : Infinity) : number('seeds', values.seeds)
-  const repeat = values['check-determinism']
-    ? count
-    : values.repeat === undefined
-      ? null
-      : number('repeat', values.repeat)
+  const repeat = values.repeat === undefined ? null : number('repeat', values.repeat)
   const { json, probes } = values
   const options = { first, count, seconds, scenario, json, probes, with: values.with }
   using pool = new WorkerPool(jobs)

@@ -14,6 +14,6 @@ for await (const line of createInterface(process.stdin))
     const [name = '', query = ''] = line.split(' ')
     const app = streams(name)
     QUERIES[query]?.(app)
-    worker = await app.run({ brokers: [bootstrap], stateDir })
+    worker = await app.run({ bootstrap: [bootstrap], stateDir })
     process.stdout.write('running\n')
   }

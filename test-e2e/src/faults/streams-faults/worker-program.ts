@@ -23,5 +23,5 @@ orders
   )
   .to(`${name}-pairs`)
 
-const worker = await app.run({ brokers: brokers.split(','), stateDir, sessionTimeout: '6s' })
+const worker = await app.run({ bootstrap: brokers.split(','), stateDir, sessionTimeout: '6s' })
 process.once('SIGTERM', () => void worker.close())

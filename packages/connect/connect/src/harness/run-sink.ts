@@ -38,8 +38,6 @@ export interface RecordToPut extends Pick<SinkRecord, 'leaderEpoch' | 'reusesOff
 /** A sink connector's first task, running without a cluster. */
 export interface SinkRun extends AsyncDisposable {
   readonly reports: TaskReports
-  /** @deprecated Use `reports`. */
-  readonly told: TaskReports
   /** The records that the task could not store. */
   readonly rejected: readonly { readonly record: SinkRecord; readonly error: Error }[]
   /** The partitions that the task has paused. */
@@ -107,7 +105,6 @@ interface SinkDeps extends Pick<SinkRun, 'reports' | 'rejected' | 'sought'> {
 
 class HarnessedSink implements SinkRun {
   readonly reports: TaskReports
-  readonly told: TaskReports
   readonly rejected: SinkRun['rejected']
   readonly sought: readonly SinkOffset[]
   private readonly deps: SinkDeps
@@ -117,7 +114,7 @@ class HarnessedSink implements SinkRun {
 
   constructor(deps: SinkDeps) {
     this.deps = deps
-    this.reports = this.told = deps.reports
+    this.reports = deps.reports
     this.rejected = deps.rejected
     this.sought = deps.sought
   }

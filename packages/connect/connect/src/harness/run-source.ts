@@ -15,8 +15,6 @@ export interface SourceRunOptions extends HarnessOptions {
 /** A source connector that runs without a cluster. */
 export interface SourceRun extends AsyncDisposable {
   readonly reports: TaskReports
-  /** @deprecated Use `reports`. */
-  readonly told: TaskReports
   /** The input that was skipped after a task passed it to `context.reject`. */
   readonly rejected: readonly { readonly position: SourcePosition; readonly error: unknown }[]
   /**
@@ -70,7 +68,6 @@ interface TaskOfRun {
 
 class HarnessedSource implements SourceRun {
   readonly reports: TaskReports
-  readonly told: TaskReports
   readonly rejected: SourceRun['rejected'][number][] = []
   private readonly stopController: AbortController
   private readonly committedOffsets = new Map<string, SourcePosition>()
@@ -82,7 +79,7 @@ class HarnessedSource implements SourceRun {
 
   constructor(stopController: AbortController, reports: TaskReports, offsets: readonly SourcePosition[]) {
     this.stopController = stopController
-    this.reports = this.told = reports
+    this.reports = reports
     for (const position of offsets) this.committedOffsets.set(mapKey(position.sourcePartition), position)
   }
 

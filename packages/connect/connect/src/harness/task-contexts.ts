@@ -26,9 +26,6 @@ export interface TaskReports {
   readonly taskConfigRequests: number
 }
 
-/** @deprecated Use {@link TaskReports}. */
-export type Told = TaskReports
-
 /**
  * Validates a configuration as a worker does, and creates a context for each task. An invalid configuration causes an
  * error that lists the problems.

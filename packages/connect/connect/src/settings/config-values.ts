@@ -73,7 +73,7 @@ function parseTyped(name: string, { type }: ConfigKey, text: string): unknown {
 }
 
 function validateValue(key: ConfigKey, value: unknown): string | null {
-  const { oneOf, min = key.least, max = key.most } = key
+  const { oneOf, min, max } = key
   if (typeof value === 'number' && min !== undefined && value < min) return `Value must be at least ${min}`
   if (typeof value === 'number' && max !== undefined && value > max) return `Value must be no more than ${max}`
   if (oneOf === undefined) return null

@@ -68,8 +68,8 @@ export class HealthAdmin {
   }
 
   /**
-   * Describes which brokers are slow or demoted. Returns null on Apache Kafka and on Millrace before 0.3. The call
-   * needs the DESCRIBE permission on the cluster.
+   * Describes which brokers are slow or demoted. Returns null if the cluster lacks this API, as Apache Kafka does.
+   * The call needs the DESCRIBE permission on the cluster.
    */
   async describe(options: CallOptions = {}): Promise<ClusterHealth | null> {
     check('admin.health.describe', DESCRIBE, { options })
@@ -78,7 +78,7 @@ export class HealthAdmin {
 
   /**
    * Has the controllers write a test entry, and returns the IDs of the voters that sync it within a second. Returns
-   * null on Apache Kafka and on Millrace before 0.3. The call needs the DESCRIBE permission on the cluster.
+   * null if the cluster lacks this API. The call needs the DESCRIBE permission on the cluster.
    */
   async testVoters(options: CallOptions = {}): Promise<readonly number[] | null> {
     check('admin.health.testVoters', DESCRIBE, { options })
@@ -94,7 +94,7 @@ export class HealthAdmin {
 
   /**
    * Lists the demoted replicas that can take over from a broker that stops, according to these leaders. A leader that
-   * does not respond, or runs Apache Kafka or Millrace before 0.4, reports none. The call needs the DESCRIBE permission
+   * does not respond, or lacks this API as Apache Kafka does, reports none. The call needs the DESCRIBE permission
    * on the cluster.
    */
   async standbys(brokers: readonly number[], options: CallOptions = {}): Promise<readonly Standby[]> {
@@ -146,8 +146,8 @@ export class HealthAdmin {
       )
     } catch (error) {
       if (!isUnsupported(error)) throw error
-      throw new MillraceError('REQUEST_REFUSED', `Cannot ${what}: a node runs Apache Kafka, or Millrace before 0.3.`, {
-        fix: 'Upgrade all nodes and run "millrace cluster finalize". On Apache Kafka, stop the broker or reassign its partitions.',
+      throw new MillraceError('REQUEST_REFUSED', `Cannot ${what}: a node does not support demotions.`, {
+        fix: 'On Apache Kafka, stop the broker or reassign its partitions. On Millrace, upgrade all nodes.',
       })
     }
   }

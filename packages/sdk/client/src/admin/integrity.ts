@@ -70,8 +70,8 @@ export class IntegrityAdmin {
   }
 
   /**
-   * Describes what a broker has scrubbed and repaired. Returns null on Apache Kafka and on Millrace before 0.4. The
-   * call needs the DESCRIBE permission on the cluster.
+   * Describes what a broker has scrubbed and repaired. Returns null if it lacks this API, as Apache Kafka does.
+   * The call needs the DESCRIBE permission on the cluster.
    */
   async describe(broker: number, options: CallOptions = {}): Promise<BrokerIntegrity | null> {
     check('admin.integrity.describe', DESCRIBE, { broker, options })

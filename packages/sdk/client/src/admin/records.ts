@@ -36,9 +36,6 @@ const OFFSET_SPECS = {
  */
 export type OffsetSpec = keyof typeof OFFSET_SPECS | { readonly timestamp: number }
 
-/** @deprecated Use `OffsetSpec`. */
-export type OffsetPlace = OffsetSpec
-
 /**
  * The records to delete from a partition. `before` is the first offset to keep, or -1 to delete all committed records.
  */

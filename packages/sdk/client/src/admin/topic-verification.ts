@@ -129,7 +129,7 @@ export class TopicVerification {
   }
 }
 
-const UNSUPPORTED = 'the broker runs Apache Kafka, or Millrace before 0.4'
+const UNSUPPORTED = 'the broker does not support verification'
 
 function progressOf(replicas: readonly Replica[]): VerificationProgress {
   const reports = replicas.flatMap(({ report }) => report ?? [])

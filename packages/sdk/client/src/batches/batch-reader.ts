@@ -16,9 +16,6 @@ export interface BatchPosition extends TopicPartition {
   readonly offset: number
 }
 
-/** @deprecated Use `BatchPosition`. */
-export type BatchPlace = BatchPosition
-
 /** Batches as the broker stores them, with the partition's state. */
 export interface StoredBatches {
   /**

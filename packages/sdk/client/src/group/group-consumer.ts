@@ -213,11 +213,6 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     return this.member.awaitConfirmation(this.cluster.world.wallMs())
   }
 
-  /** @deprecated Use `membershipConfirmed()`. */
-  get doubt(): Promise<void> | null {
-    return this.membershipConfirmed()
-  }
-
   [Symbol.asyncIterator](): AsyncIterator<ConsumedRecord<K, V>, undefined> {
     this.begin('loop')
     return this.loop.records()

@@ -12,9 +12,6 @@ export interface Incompatibility {
   readonly fix: string
 }
 
-/** @deprecated Use `Incompatibility`. */
-export type Refusal = Incompatibility
-
 /** What a cluster knows about the versions that have run. */
 export interface Past {
   /**

@@ -1,12 +1,9 @@
 import { argument, MillraceError } from '@millrace/base'
 import { type Client, type ConnectionOptions, createClient } from '@millrace/client'
 import { CONNECTION_FIELDS, pickConnection } from '@millrace/client/internal'
-import { any } from '../arguments.ts'
 
 /** How a worker reaches its cluster: with the options of `createClient`, or with a ready `client`. */
 export interface StreamsConnection extends Partial<ConnectionOptions> {
-  /** The earlier name of `bootstrap`. */
-  readonly brokers?: readonly string[]
   /** A client to use instead of the connection options. It stays open when the worker closes. */
   readonly client?: Client
 }
@@ -29,34 +26,27 @@ function isClient(value: unknown): boolean {
 export const STREAMS_CONNECTION_FIELDS = {
   ...CONNECTION_FIELDS,
   bootstrap: argument.optional(CONNECTION_FIELDS.bootstrap),
-  brokers: any,
   // The value is kept out of error messages, because a caller may mistakenly pass options that contain a password.
   client: { expected: 'the result of createClient', fits: isClient, optional: true, secret: true },
 }
 
 /** Validates the connection options. Throws `MillraceError` CONFIG_INVALID if they name no cluster, or conflict. */
 export function resolveConnection(options: StreamsConnection, call: string): Connection {
-  const { client, brokers, bootstrap = brokers } = options
+  const { client, bootstrap } = options
   const given = pickConnection(options)
   if (client !== undefined) {
-    const others = [...Object.keys(given), ...(brokers === undefined ? [] : ['brokers'])].join(', ')
+    const others = Object.keys(given).join(', ')
     if (others === '') return { client }
     throw new MillraceError('CONFIG_INVALID', `${call}: ${others} cannot be combined with client`, {
       fix: 'Pass the connection options to createClient, or leave out client.',
     })
   }
-  if (!Array.isArray(bootstrap) || bootstrap.length === 0) {
-    const name = options.bootstrap === undefined && brokers !== undefined ? 'brokers' : 'bootstrap'
+  if (!Array.isArray(bootstrap) || bootstrap.length === 0)
     throw new MillraceError(
       'CONFIG_INVALID',
-      `${call}: ${name} must be a list of addresses, such as ['localhost:9092'], not ${JSON.stringify(bootstrap)}`,
+      `${call}: bootstrap must be a list of addresses, such as ['localhost:9092'], not ${JSON.stringify(bootstrap)}`,
       { fix: 'Set bootstrap, or pass a client.' },
     )
-  }
-  if (brokers !== undefined && JSON.stringify(brokers) !== JSON.stringify(bootstrap))
-    throw new MillraceError('CONFIG_INVALID', `${call}: bootstrap and brokers have different addresses`, {
-      fix: 'Remove brokers, which is the earlier name of bootstrap.',
-    })
   return { ...given, bootstrap }
 }
 

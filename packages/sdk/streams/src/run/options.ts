@@ -133,7 +133,7 @@ const RUN = optionNames<RunOptions>(
   },
   {
     refusal: refusedSecurity,
-    instead: { signal: 'call close() of the worker', stallTimeoutMs: 'use stallTimeout' },
+    instead: { brokers: 'use bootstrap', signal: 'call close() of the worker', stallTimeoutMs: 'use stallTimeout' },
   },
 )
 

@@ -122,7 +122,6 @@ export class Worker implements AsyncDisposable {
       version,
       rollout: () => this.rollout.data(),
       unplaced: () => placements.unplaced,
-      hasScattered: () => placements.hasScattered,
       directory: resolveStateDir(settings, topology.name),
       standbys,
       strictGuards: settings.strictGuards,

@@ -16,10 +16,10 @@ function visits(onVisit: () => unknown = () => undefined): App {
 /** How many producers, consumers and groups of the client are open. */
 const openCount = (client: Client): number => client['producers'].size + client['consumers'].size
 
-it('connects with TLS and SASL, also with the option `brokers`', async () => {
+it('connects with TLS and SASL', async () => {
   await using cluster = await startCluster({ topics: TOPICS, acls: [] })
-  const { bootstrap: brokers, ...security } = await connectionFor(cluster, visits())
-  await using _ = await visits().run({ brokers, ...security, stateDir: await stateFolder() })
+  const connection = await connectionFor(cluster, visits())
+  await using _ = await visits().run({ ...connection, stateDir: await stateFolder() })
   expect(await cluster.records('counts', { count: 1 })).toMatchObject([{ key: 'ada', value: '{"n":1}' }])
 })
 

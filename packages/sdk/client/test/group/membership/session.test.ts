@@ -125,7 +125,6 @@ describe('a member', () => {
       await expect.poll(() => cluster.count(FetchApi)).toBeGreaterThan(fetches + 2)
       expect(seen).toEqual(['before'])
       expect(consumer.membershipConfirmed()).not.toBeNull()
-      expect(consumer.doubt, 'the deprecated alias').toBe(consumer.membershipConfirmed())
       isCut = false
       await expect.poll(() => seen).toEqual(['before', 'after'])
       await consumer.close()

@@ -9,7 +9,6 @@ export interface MembersOptions {
   readonly version: number
   readonly rollout: () => RolloutData
   readonly unplaced: () => readonly string[]
-  readonly hasScattered: () => boolean
   readonly directory: string
   readonly standbys: number
   readonly strictGuards?: boolean
@@ -18,13 +17,10 @@ export interface MembersOptions {
   readonly copies: () => Readonly<Record<string, number>>
 }
 
-/**
- * The wire format of `MemberData`, in which `directory` is called `folder`. Releases before 0.4 cannot share a
- * scattered topic. They yield their tasks to a worker whose `sharesTasksFrom` is above their version, so a worker with
- * such a topic sends the highest number there, and the true one in `sharesKeysFrom`.
- */
+/** The wire format of `MemberData`, in which `directory` is called `folder`. */
 type SentData = Omit<MemberData, 'directory'> & {
   readonly folder: string
+  /** A worker of 0.4 with a scattered input sends its `sharesTasksFrom` here, and a placeholder in that field. */
   readonly sharesKeysFrom?: number
   /** Whether the worker has strict guards, for `millrace doctor`. */
   readonly strict: boolean
@@ -58,7 +54,7 @@ export class Members {
 
   /** Returns the member data that this worker sends to the other workers. */
   data(): string {
-    const { address, version, copies, rollout, unplaced, hasScattered } = this.options
+    const { address, version, copies, rollout, unplaced } = this.options
     const data: SentData = {
       address,
       version,
@@ -69,8 +65,7 @@ export class Members {
       unplaced: unplaced(),
       ...rollout(),
     }
-    if (!hasScattered()) return JSON.stringify(data)
-    return JSON.stringify({ ...data, sharesTasksFrom: Number.MAX_SAFE_INTEGER, sharesKeysFrom: data.sharesTasksFrom })
+    return JSON.stringify(data)
   }
 
   /** Returns the cost of assigning a task to a member. Only the group leader calls this. */

@@ -186,11 +186,6 @@ export class Placements {
     return this.inputs.filter((topic) => !this.watches(topic))
   }
 
-  /** Whether any input is read by all tasks. */
-  get hasScattered(): boolean {
-    return this.inputs.some((topic) => this.of(topic)?.isScattered === true)
-  }
-
   /** Whether the records of a topic must pass `select`. */
   decidesOn(topic: string): boolean {
     if (this.routes.has(topic))

@@ -240,7 +240,7 @@ export class TaskRunner {
         throw new MillraceError(
           'REQUEST_REFUSED',
           `The task reads its keys from all partitions of ${topic}, and waits until all workers of the group do so.`,
-          { retriable: true, fix: 'Stop the workers that run an earlier release of the library.' },
+          { retriable: true, fix: 'Stop the workers that run an earlier version of the application.' },
         )
   }
 

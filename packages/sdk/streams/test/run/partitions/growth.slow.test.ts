@@ -250,34 +250,20 @@ it('needs no equal partition counts for topics that look up a global table', asy
   expect(worker.tasks).toHaveLength(2)
 })
 
-it('waits for the workers of an earlier release to stop', async () => {
+it('waits for the workers of a version that reads the input without looking at its keys', async () => {
   await using cluster = await startCluster({ topics })
-  await cluster.send('events', placed('a', 3))
-  await using earlier = await start(cluster, collecting())
-  // An earlier release does not tell the group which inputs it reads without looking at their keys.
-  Object.assign(earlier['members']['options'], { unplaced: () => undefined })
+  const stateless = streams('app')
+  stateless
+    .stream('events')
+    .filter(() => false)
+    .to('out')
+  await using earlier = await start(cluster, stateless)
   await using worker = await start(cluster, collecting())
-  await expect.poll(() => results(cluster)).toEqual(each('a'))
+  await expect.poll(() => worker.tasks[0]?.state).toBe('running')
   await cluster.client.admin.createPartitions('events', 8)
   await cluster.send('events', placed('b', 8))
   await expect.poll(() => worker.tasks[0]?.error?.message).toContain('waits until all workers')
   await earlier.close()
-  await expect.poll(() => results(cluster)).toEqual(each('ab'))
-})
-
-it('takes over the tasks of a worker of the last release when a stray record arrives', async () => {
-  await using cluster = await startCluster({ topics })
-  await cluster.send('events', placed('a', 3))
-  await using earlier = await start(cluster, collecting())
-  // The last release neither sends nor reads the fields that concern placements.
-  const members = earlier['members']
-  const decode = members['decode'].bind(members)
-  Object.assign(members['options'], { unplaced: () => undefined, hasScattered: () => false })
-  members['decode'] = (data) => decode(data.replace('sharesKeysFrom', 'unknown'))
-  await using worker = await start(cluster, collecting())
-  await expect.poll(() => results(cluster)).toEqual(each('a'))
-  await cluster.send('events', placed('b', 3, { partitioner: 'crc32' }))
-  await expect.poll(() => results(cluster)).toEqual(each('ab'))
   await expect.poll(() => worker.tasks.map(({ state }) => state)).toEqual(['running', 'running', 'running'])
 })
 

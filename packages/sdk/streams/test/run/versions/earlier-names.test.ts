@@ -1,7 +1,6 @@
 import { tmpdir } from 'node:os'
 import { inflateRawSync } from 'node:zlib'
-import type { Incompatibility, Refusal } from '@millrace/streams'
-import { expect, expectTypeOf, it } from 'vitest'
+import { expect, it } from 'vitest'
 import { PROCESS } from '../../../src/run/process-world.ts'
 import { Members } from '../../../src/run/assignment/members.ts'
 import { encodeMetadata, readCommitMetadata } from '../../../src/run/resume/offset-metadata.ts'
@@ -24,15 +23,10 @@ it('workers exchange their state directory under the name that all releases read
     standbys: 0,
     rollout,
     unplaced: () => [],
-    hasScattered: () => false,
     stateful: () => [],
     copies: () => ({}),
   })
   expect(JSON.parse(members.data())).toHaveProperty('folder')
   const other = { memberId: 'other', isLeader: true, data: '{"folder":"host:/state"}', parts: [] }
   expect(members.assigned([other], 'own')).toMatchObject([{ directory: 'host:/state' }])
-})
-
-it('the deprecated type Refusal is an alias', () => {
-  expectTypeOf<Refusal>().toEqualTypeOf<Incompatibility>()
 })
