@@ -12,7 +12,7 @@ it('commits the offsets of a topic that was created again during a commit', asyn
   let laterFlushes = 0
   const consumer = ({ onRecreated }: Required<GroupConsumerOptions>) => ({
     membershipConfirmed: () => null,
-    leaderEpochs: () => undefined,
+    internals: { leaderEpochs: () => undefined },
     async *batches() {
       yield batch(99)
       await recreated.promise

@@ -11,7 +11,7 @@ function startLoop(records: readonly object[], put: (records: readonly SinkOffse
   const nothing = (): void => undefined
   const consumer = () => ({
     membershipConfirmed: () => null,
-    leaderEpochs: nothing,
+    internals: { leaderEpochs: nothing },
     async *batches() {
       yield records.map((record) => ({ topic: 'orders', partition: 0, headers: [], ...record }))
     },

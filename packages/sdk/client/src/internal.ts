@@ -16,6 +16,7 @@ export { inheritedReplicationFactor, withOriginalReplicas } from './admin/origin
 export { readRetried, readRetryCause, type WaitingRetries, withoutErrorMessage } from './records/retried.ts'
 export type { HealthMonitor, HealthSample, HealthSource } from './health/monitor.ts'
 export { STALL_TIMEOUT_MS } from './health/monitor.ts'
+export { internalsOf } from './group/group-consumer.ts'
 export { isStartMark } from './group/offsets/group-start.ts'
 export { PROCESS } from './process-world.ts'
 export { sleep } from './world.ts'

@@ -1,5 +1,6 @@
 import { getOrInsert } from '@millrace/base'
 import type { GroupConsumer, NewOffset, TopicPartition } from '@millrace/client'
+import { internalsOf } from '@millrace/client/internal'
 
 /** The offsets that a `Kafka` instance's transactions have committed, so that `uncommittedOffsets()` can omit them. */
 export class TransactionOffsets {
@@ -14,7 +15,9 @@ export class TransactionOffsets {
 
   /** Returns the metadata with which the partition's owner would commit. Later members find added partitions by it. */
   startMark(group: string, partition: TopicPartition): string | undefined {
-    return [...this.members].flatMap(([member, own]) => (own === group && member.startMark(partition)) || [])[0]
+    return [...this.members].flatMap(
+      ([member, own]) => (own === group && internalsOf(member).startMark(partition)) || [],
+    )[0]
   }
 
   has(group: string, { topic, partition, offset }: NewOffset): boolean {

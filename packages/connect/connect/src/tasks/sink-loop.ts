@@ -8,6 +8,7 @@ import {
   KafkaError,
   type RebalanceEvent,
 } from '@millrace/client'
+import { internalsOf } from '@millrace/client/internal'
 import type { FailureMode, SinkContext, SinkTask, TaskContext } from '../connector.ts'
 import { pause } from '../pause.ts'
 import type { SinkOffset, SinkRecord, TopicPartition } from '../record.ts'
@@ -106,7 +107,7 @@ export class SinkLoop<Config> {
   }
 
   private async accept(records: readonly ConsumedRecord[], source: TopicPartition): Promise<void> {
-    const from = { source, epochs: this.consumer.leaderEpochs(source) }
+    const from = { source, epochs: internalsOf(this.consumer).leaderEpochs(source) }
     for (const record of records) {
       const item = { record: null as SinkRecord | null, source, next: record.offset + 1 }
       this.truncations.read(item)

@@ -1,8 +1,6 @@
 import type { FetchEvent } from '../consumer/fetch-requests.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
-import type { Telemetry } from '../telemetry/telemetry.ts'
-import type { PartitionsChange } from './membership/assignment-reconciler.ts'
-import type { Member } from './membership/member.ts'
+import type { RebalanceEvent, Telemetry } from '../telemetry/telemetry.ts'
 import type { MembershipEvent } from './membership/membership.ts'
 import type { GroupConsumerOptions } from './options.ts'
 
@@ -14,7 +12,6 @@ type CallbackOptions = Pick<
 export interface CallbacksDeps {
   readonly telemetry: Telemetry
   readonly group: string
-  readonly member: () => Pick<Member, 'groupMetadata'>
   readonly fail: (error: unknown) => void
 }
 
@@ -42,10 +39,8 @@ export class Callbacks {
   readonly onRevoke = (revoked: readonly TopicPartition[]): Promise<void> =>
     this.run(() => this.options.onRevoke?.(revoked))
 
-  readonly onRebalance = (change: PartitionsChange): void => {
-    const { telemetry, group, member } = this.deps
-    const { memberId, epoch: generation } = member().groupMetadata
-    const event = { ...change, memberId, generation }
+  readonly onRebalance = (event: RebalanceEvent): void => {
+    const { telemetry, group } = this.deps
     telemetry.rebalanced({ group, ...event })
     void this.run(() => this.options.onRebalance?.(event))
   }

@@ -7,7 +7,6 @@ import { Coordinators } from '../cluster/coordinators.ts'
 import { START_POSITION, type StartPosition } from '../cluster/list-offsets.ts'
 import type { OwnedPartition } from '../consumer/cursor.ts'
 import { FetchLoop } from '../consumer/fetch-loop.ts'
-import type { LeaderEpochs } from '../consumer/leader-epochs.ts'
 import { samplePartitions } from '../consumer/partition-health.ts'
 import { RecordLoop } from '../consumer/record-loop.ts'
 import { misuseError } from '../failure-scope.ts'
@@ -20,7 +19,8 @@ import type { ConsumedRecord } from '../records/record.ts'
 import { PARTITION, type TopicPartition } from '../records/topic-partition.ts'
 import type { ConsumerLag, MemberLag } from '../telemetry/metrics.ts'
 import { Callbacks } from './callbacks.ts'
-import { Shutdown } from './shutdown.ts'
+import { ConsumerInternals } from './consumer-internals.ts'
+import { Shutdown, type ShutdownSteps } from './shutdown.ts'
 import { GroupPartitions } from './group-partitions.ts'
 import {
   type RecordHandler,
@@ -49,6 +49,13 @@ import { type GroupConsumerOptions, type GroupSettings, groupSettings } from './
 
 /** How the application consumes records. `loop` includes `batches()`, and `run` includes `runBatches`. */
 type Mode = 'loop' | 'run' | 'transactions'
+
+interface FetchLoopParts<K, V> {
+  readonly member: Member
+  readonly groupStart: GroupStart
+  readonly callbacks: Callbacks
+  readonly decoder: RecordDecoder<K, V>
+}
 
 /**
  * Reads topics as a member of a group, which shares the partitions among its members. Either iterate the consumer
@@ -83,6 +90,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   private readonly partitions: GroupPartitions
   private readonly transactionProgress: TransactionProgress
   private readonly callbacks: Callbacks
+  private readonly internals: ConsumerInternals
   private readonly whenClosed: () => void
   private readonly monitor: HealthMonitor
   /** Whether the first assignment has its positions. Later rebalances do not affect readiness. */
@@ -91,67 +99,49 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
 
   constructor(cluster: Cluster, options: GroupConsumerOptions<K, V>, whenClosed: () => void = () => undefined) {
     requireCluster(cluster, 'client.consumer({ group, topics })')
-    const settings = groupSettings(options)
+    const settings = (this.settings = groupSettings(options))
+    const { group, stallTimeoutMs } = options
+    const { world, telemetry } = cluster.options
+    const { fail, rethrow: close, markCurrentHandled } = this
     this.cluster = cluster
-    this.settings = settings
     this.whenClosed = whenClosed
     this.fetchPool = new ConnectionPool(cluster.options)
     this.coordinatorPool = new ConnectionPool(cluster.options)
     this.joinPool = new ConnectionPool(cluster.options)
-    this.shutdown = new Shutdown(cluster, {
-      finish: (timedOut) => this.finishAndLeave(timedOut),
-      stopDispatching: () => this.partitions.stopDispatching(this.fetchLoop.owned),
-      abandon: () => this.partitions.onPartitionsLost(this.fetchLoop.owned),
-      closed: () => this.closed(),
-    })
-    const { fail, joinPool } = this
-    const { group, stallTimeoutMs } = options
-    const { world, telemetry } = cluster.options
-    this.callbacks = new Callbacks({ telemetry, group, member: () => this.member, fail }, options)
+    const shutdown = (this.shutdown = new Shutdown(cluster, this.shutdownSteps()))
     // Fetching ends when the close begins. Heartbeats and commits continue until the member has left.
-    const { stopped } = this.shutdown
+    const stopped = (this.stopped = shutdown.stopped)
     const left = closingSignal(this.leaving, cluster.signal)
+
+    // Each part depends only on the parts above it.
+    const callbacks = (this.callbacks = new Callbacks({ telemetry, group, fail }, options))
+    const { onRevoke, onRebalance, onMembership } = callbacks
     const coordinators = new Coordinators(cluster, this.coordinatorPool)
+    const member = (this.member = new Member(
+      { cluster, coordinators, joinPool: this.joinPool, signal: left, onRebalance, onMembership, fail },
+      settings,
+    ))
     const offsets = new GroupOffsets(cluster, group, coordinators)
-    const groupStart = new GroupStart(cluster, offsets, settings)
-    const decoder = new RecordDecoder(options, cluster.retryPolicy(stopped))
-    const fetchLoop = this.createFetchLoop(decoder)
+    const groupStart = (this.groupStart = new GroupStart(cluster, offsets, settings))
+    const decoder = (this.decoder = new RecordDecoder(options, cluster.retryPolicy(stopped)))
+    const fetchLoop = (this.fetchLoop = this.createFetchLoop({ member, groupStart, callbacks, decoder }))
     const endDeps = { cluster, pool: this.fetchPool, fetchLoop, offsets, signal: stopped }
-    const groupEnd = options.until === 'end' ? new GroupEnd(endDeps, settings) : null
-    const committer = new Committer({ world, offsets, groupStart, member: () => this.member, signal: left })
-    const { onRevoke, onRebalance, onMembership } = this.callbacks
-    const partitions = new GroupPartitions(
+    const groupEnd = (this.groupEnd = options.until === 'end' ? new GroupEnd(endDeps, settings) : null)
+    const committer = (this.committer = new Committer({ world, offsets, groupStart, member, signal: left }))
+    const partitions = (this.partitions = new GroupPartitions(
       { cluster, fetchLoop, offsets, groupStart, groupEnd, committer, signal: stopped, onRevoke, fail },
       settings,
-    )
-    const member = new Member(
-      { cluster, coordinators, joinPool, listener: partitions, signal: left, onRebalance, onMembership, fail },
-      settings,
-    )
-    const { markCurrentHandled, rethrow: close } = this
+    ))
     const isAtEnd = (): boolean => groupEnd?.isReached === true
     this.loop = new RecordLoop({ fetchLoop, decoder, counts: telemetry.counts, isAtEnd, close })
-    this.transactionProgress = new TransactionProgress({
-      cluster,
-      group,
-      fetchLoop,
-      partitions,
-      committer,
-      member,
-      markCurrentHandled,
-    })
-    this.stopped = stopped
-    this.decoder = decoder
-    this.fetchLoop = fetchLoop
-    this.member = member
-    this.groupStart = groupStart
-    this.groupEnd = groupEnd
-    this.committer = committer
+    const progressDeps = { cluster, group, fetchLoop, partitions, committer, member, markCurrentHandled }
+    this.transactionProgress = new TransactionProgress(progressDeps)
     this.commits = new ConsumerCommits({ world, fetchLoop, committer, stopped, left, fail })
     this.renewal = new OffsetRenewal({ cluster, group, fetchLoop, offsets, committer, member })
-    this.partitions = partitions
+    this.internals = new ConsumerInternals({ shutdown, fetchLoop, groupStart })
     this.monitor = new HealthMonitor(cluster, { name: `group ${group}`, stallTimeoutMs, sample: () => this.sample() })
-    this.shutdown.follow(options.signal)
+
+    shutdown.follow(options.signal)
     telemetry.lags.add(this.knownLag)
   }
 
@@ -176,27 +166,6 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   positionsKnown(): Promise<void> {
     const { fetchLoop } = this
     return fetchLoop.until(() => fetchLoop.owned.every(hasPosition))
-  }
-
-  /** @internal Records an error as the reason for leaving the group. Call it before `close`. */
-  reportFailure(error: unknown): void {
-    this.shutdown.reportFailure(error)
-  }
-
-  /** @internal The error that has stopped the consumer, which may still be waiting for its other handlers. */
-  get failure(): { readonly error: unknown } | null {
-    return this.shutdown.failure
-  }
-
-  /** @internal Returns the leader epochs of the records that were read from a partition of this member. */
-  leaderEpochs(topicPartition: TopicPartition): LeaderEpochs | undefined {
-    return this.fetchLoop.find(topicPartition)?.epochs
-  }
-
-  /** @internal Returns the metadata for an offset that another client commits in place of this member. */
-  startMark(topicPartition: TopicPartition): string | undefined {
-    const owner = this.fetchLoop.find(topicPartition)
-    return owner && this.groupStart.mark(owner.cursor).metadata
   }
 
   /**
@@ -390,23 +359,32 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     await this.close()
   }
 
-  private createFetchLoop(decoder: RecordDecoder<K, V>): FetchLoop {
-    const { cluster, fetchPool: pool, shutdown, fail, settings } = this
+  private shutdownSteps(): ShutdownSteps {
+    return {
+      finish: (timedOut) => this.finishAndLeave(timedOut),
+      stopDispatching: () => this.partitions.stopDispatching(this.fetchLoop.owned),
+      abandon: () => this.partitions.onPartitionsLost(this.fetchLoop.owned),
+      closed: () => this.closed(),
+    }
+  }
+
+  private createFetchLoop({ member, groupStart, callbacks, decoder }: FetchLoopParts<K, V>): FetchLoop {
+    const { cluster, fetchPool: pool, stopped: signal, fail, settings } = this
     const group = {
-      awaitConfirmation: (wallMs: number) => this.member.awaitConfirmation(wallMs),
+      awaitConfirmation: (wallMs: number) => member.awaitConfirmation(wallMs),
       recreated: (owner: OwnedPartition) => {
-        this.groupStart.restart(owner)
-        this.callbacks.onRecreated({ topic: owner.topic, partition: owner.partition })
+        groupStart.restart(owner)
+        callbacks.onRecreated({ topic: owner.topic, partition: owner.partition })
       },
     }
     // A group member never gives up on a partition, and leaves the discovery of new partitions to the group.
     const fetchSettings = {
       ...settings,
-      onFetch: this.callbacks.onFetch,
+      onFetch: callbacks.onFetch,
       giveUpAfterMs: Number.POSITIVE_INFINITY,
       wholeTopics: new Set<string>(),
     }
-    return new FetchLoop({ cluster, pool, decoder, signal: shutdown.stopped, fail, group }, fetchSettings)
+    return new FetchLoop({ cluster, pool, decoder, signal, fail, group }, fetchSettings)
   }
 
   private begin(mode: Mode, deadLetter?: string, retries: DelayedRetries | null = null): void {
@@ -435,7 +413,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     const topics = await subscribed.names()
     await this.groupStart.recordPartitions(topics, this.stopped)
     await this.groupEnd?.lookUp(topics)
-    await this.member.join(topics)
+    await this.member.join(topics, this.partitions)
     // A loop ends by itself, because its last transaction may still be aborted.
     void this.groupEnd?.watch(this.member, () => (this.mode === 'run' ? void this.close() : this.fetchLoop.responded()))
     await subscribed.follow(topics, this.stopped, (names) => this.member.subscribe(names))
@@ -485,9 +463,14 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     this.leaving.abort()
     // Abort any JoinGroup request that is waiting for the other members.
     this.joinPool.close()
-    const isFinished = this.groupEnd?.isReached === true && this.failure === null
+    const isFinished = this.groupEnd?.isReached === true && this.shutdown.failure === null
     await this.member.leave(this.shutdown.leaveReason ?? (isFinished ? FINISHED_REASON : null))
   }
+}
+
+/** Gives Millrace's other packages what they need from a consumer, without making it part of the public class. */
+export function internalsOf<K, V>(consumer: GroupConsumer<K, V>): ConsumerInternals {
+  return consumer['internals']
 }
 
 function hasPosition({ cursor, mustCommitStart }: OwnedPartition): boolean {

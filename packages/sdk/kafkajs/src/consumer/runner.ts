@@ -9,7 +9,7 @@ import type {
   SkippedOffsets,
   TopicPartition,
 } from '@millrace/client'
-import { STALL_TIMEOUT_MS } from '@millrace/client/internal'
+import { internalsOf, STALL_TIMEOUT_MS } from '@millrace/client/internal'
 import { protocolError } from '../error-mapping.ts'
 import { numberOption, retryTime } from '../retry.ts'
 import type { Session } from '../session.ts'
@@ -115,7 +115,7 @@ export class Runner {
   /** After an error, the consumer is live if it will restart, unless its other handlers never end. */
   health(): Health {
     const { session, config } = this.deps
-    const stopped = this.consumer.failure
+    const stopped = internalsOf(this.consumer).failure
     const failure = this.failure ?? (stopped && session.failure(stopped.error))
     if (failure === null) return this.consumer.health()
     this.failedMs ??= session.world.now()
@@ -216,7 +216,7 @@ export class Runner {
    */
   private readonly fail = (error: unknown): void => {
     if (!this.isStopping) this.failure = this.deps.session.failure(error ?? new Error(String(error)))
-    if (this.failure !== null) this.consumer.reportFailure(this.failure)
+    if (this.failure !== null) internalsOf(this.consumer).reportFailure(this.failure)
     this.failedMs ??= this.deps.session.world.now()
     void this.close()
   }

@@ -3,7 +3,7 @@ import type { TopicPartition } from '../../records/topic-partition.ts'
 import type { RebalanceEvent } from '../../telemetry/telemetry.ts'
 
 /** An assignment change, without the member's identity. */
-export type PartitionsChange = Omit<RebalanceEvent, 'memberId' | 'generation'>
+type PartitionsChange = Omit<RebalanceEvent, 'memberId' | 'generation'>
 
 /** `revoked`: some partitions were revoked. `reconciled`: the owned partitions match the target. */
 export type ReconcileStep = 'revoked' | 'reconciled'

@@ -7,8 +7,9 @@ import { Coordinators } from '../../cluster/coordinators.ts'
 import { KafkaError } from '../../errors.ts'
 import type { TopicPartition } from '../../records/topic-partition.ts'
 import { orAborted } from '../../retry.ts'
+import type { RebalanceEvent } from '../../telemetry/telemetry.ts'
 import type { GroupSettings } from '../options.ts'
-import { AssignmentReconciler, type RebalanceListener, type PartitionsChange } from './assignment-reconciler.ts'
+import { AssignmentReconciler, type RebalanceListener } from './assignment-reconciler.ts'
 import { ClassicProtocolMember } from './classic-protocol.ts'
 import { ConsumerProtocolMember } from './consumer-protocol.ts'
 import type { Membership, MembershipEvent } from './membership.ts'
@@ -20,13 +21,14 @@ export interface MemberDeps {
   readonly coordinators: Coordinators
   /** The connections for requests that wait for other members. */
   readonly joinPool: ConnectionPool
-  readonly listener: RebalanceListener & { readonly hasLostBatches: boolean }
   readonly signal: AbortSignal
   /** Reports an assignment change. It must not throw. */
-  readonly onRebalance: (change: PartitionsChange) => void
+  readonly onRebalance: (event: RebalanceEvent) => void
   readonly onMembership: ((event: MembershipEvent) => void) | undefined
   readonly fail: (error: Error) => void
 }
+
+type Listener = RebalanceListener & { readonly hasLostBatches: boolean }
 
 /**
  * This consumer as a member of its group. A rebalance involves three objects. The `Membership` speaks the group
@@ -36,7 +38,8 @@ export interface MemberDeps {
 export class Member {
   private readonly deps: MemberDeps
   private readonly settings: GroupSettings
-  private readonly reconciler: AssignmentReconciler
+  /** Null until the member joins. */
+  private reconciler: AssignmentReconciler | null = null
   private membership: Membership | null = null
   private session: Session | null = null
   private topics: readonly string[] = []
@@ -47,16 +50,6 @@ export class Member {
   constructor(deps: MemberDeps, settings: GroupSettings) {
     this.deps = deps
     this.settings = settings
-    this.reconciler = new AssignmentReconciler({
-      listener: deps.listener,
-      signal: deps.signal,
-      onRebalance: deps.onRebalance,
-      onStep: (step) => {
-        this.hasReconciled = true
-        this.membership?.onReconcileStep(step)
-      },
-      fail: (error) => this.failed(error),
-    })
   }
 
   /** The member's current identity for commits. */
@@ -78,7 +71,7 @@ export class Member {
   }
 
   get owned(): readonly TopicPartition[] {
-    return this.reconciler.owned
+    return this.reconciler?.owned ?? []
   }
 
   /**
@@ -89,7 +82,8 @@ export class Member {
     return this.session === null ? null : this.session.awaitConfirmation(wallMs)
   }
 
-  async join(topics: readonly string[]): Promise<void> {
+  /** Joins the group. From then on, `listener` starts and stops the partitions that the group assigns. */
+  async join(topics: readonly string[], listener: Listener): Promise<void> {
     this.topics = topics
     const { protocol, group } = this.settings
     // Query the coordinator even if `protocol` is set explicitly, so that an unreachable coordinator makes startup
@@ -98,7 +92,7 @@ export class Member {
       connection.supports(ConsumerGroupHeartbeatApi),
     )
     const isClassic = protocol === 'classic' || (protocol === 'auto' && !isServed)
-    if (!this.deps.signal.aborted) this.start(isClassic ? 'classic' : 'consumer')
+    if (!this.deps.signal.aborted) this.start(isClassic ? 'classic' : 'consumer', listener)
   }
 
   subscribe(topics: readonly string[]): void {
@@ -135,16 +129,17 @@ export class Member {
     await this.membership?.leave(reason)
   }
 
-  private start(protocol: 'classic' | 'consumer'): void {
+  private start(protocol: 'classic' | 'consumer', listener: Listener): void {
     const { cluster, coordinators, joinPool, signal, onMembership } = this.deps
     this.session ??= new Session(signal, cluster.world, () => this.loseAll())
+    this.reconciler ??= this.createReconciler(listener)
     const { reconciler, session, settings, topics } = this
     if (protocol === 'classic') {
       const joinCoordinators = new Coordinators(cluster, joinPool)
       // Do not rejoin while a handler is still running for a lost partition. That handler would block the newly
       // assigned partitions. Also, if it committed with `force`, the commit would carry the new generation and be
       // accepted.
-      const mayJoin = (): boolean => !this.deps.listener.hasLostBatches
+      const mayJoin = (): boolean => !listener.hasLostBatches
       const deps = { cluster, coordinators, joinCoordinators, signal, reconciler, session, onMembership, mayJoin }
       this.membership = new ClassicProtocolMember(deps, settings, topics)
     } else {
@@ -154,16 +149,32 @@ export class Member {
     this.membership.start()
   }
 
-  private loseAll(): void {
-    if (!this.hasRevokedAll) this.reconciler.loseAll()
+  private createReconciler(listener: Listener): AssignmentReconciler {
+    return new AssignmentReconciler({
+      listener,
+      signal: this.deps.signal,
+      onRebalance: (change) => {
+        const { memberId, epoch: generation } = this.groupMetadata
+        this.deps.onRebalance({ ...change, memberId, generation })
+      },
+      onStep: (step) => {
+        this.hasReconciled = true
+        this.membership?.onReconcileStep(step)
+      },
+      fail: (error) => this.failed(error, listener),
+    })
   }
 
-  private failed(error: Error): void {
+  private loseAll(): void {
+    if (!this.hasRevokedAll) this.reconciler?.loseAll()
+  }
+
+  private failed(error: Error, listener: Listener): void {
     // Fall back to the classic protocol if KIP-848 turns out to be unsupported. Older brokers advertise the API even if
     // the operator has not enabled it.
     const isUnsupported = error instanceof KafkaError && error.code === ErrorCode.UNSUPPORTED_VERSION
     if (isUnsupported && this.settings.protocol === 'auto' && this.membership instanceof ConsumerProtocolMember)
-      return this.start('classic')
+      return this.start('classic', listener)
     this.deps.fail(error)
   }
 }

@@ -16,7 +16,7 @@ export interface CommitterDeps {
   readonly world: ClientWorld
   readonly offsets: GroupOffsets
   readonly groupStart: Pick<GroupStart, 'mark' | 'mayCommit'>
-  readonly member: () => Pick<Member, 'groupMetadata' | 'fenced' | 'replaceIdentity'>
+  readonly member: Pick<Member, 'groupMetadata' | 'fenced' | 'replaceIdentity'>
   /** Aborted when the member leaves its group. */
   readonly signal: AbortSignal
 }
@@ -153,7 +153,7 @@ export class Committer {
       stored.filter((offset) => isOfPresentTopic(offset) && isCurrent(offset.owner)).map(withoutOwner)
     return this.queue.alone(
       stored,
-      async () => derive().length === 0 || offsets.commitOnce(derive, () => member().groupMetadata),
+      async () => derive().length === 0 || offsets.commitOnce(derive, () => member.groupMetadata),
     )
   }
 
@@ -191,7 +191,7 @@ export class Committer {
     this.unansweredAtStart.delete(owner)
     if (before === undefined || before === offsets.unansweredCommits || !owner.isHeld) return
     owner.state = 'stopped'
-    void member().replaceIdentity()
+    void member.replaceIdentity()
   }
 
   private commitTarget(owner: OwnedPartition): Omit<UncommittedOffset, 'offset'> {
@@ -213,7 +213,7 @@ export class Committer {
 
   private request(derive: () => readonly OffsetInTopic[]): Promise<ReadonlyMap<string, ErrorFields>> {
     const { offsets, member } = this.deps
-    return offsets.commit(derive, () => member().groupMetadata)
+    return offsets.commit(derive, () => member.groupMetadata)
   }
 
   /** Settles each of the commits. Never rejects. */
@@ -250,7 +250,7 @@ export class Committer {
       // Retry ILLEGAL_GENERATION, because this member may be about to learn of a new generation. If the member was
       // removed, the next heartbeat reports that.
       const reaction = code === ErrorCode.ILLEGAL_GENERATION ? 'rebalance' : reactionTo(code)
-      if (reaction === 'join' && pending.owner.isHeld) member().fenced()
+      if (reaction === 'join' && pending.owner.isHeld) member.fenced()
       const isOfLaterCall =
         code === ErrorCode.OFFSET_METADATA_TOO_LARGE && sent.get(name)?.metadata !== pending.metadata
       if (isOfLaterCall || (reaction === 'rebalance' && !signal.aborted)) mustRetry = true
