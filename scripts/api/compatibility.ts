@@ -79,7 +79,8 @@ function lostMembers(old: Report, now: Report): string[] {
 }
 
 function isExempt(old: Report, item: Item): boolean {
-  return old.isExempt(item.name, item)
+  // The report of a release leaves out its deprecated exports.
+  return old.isExempt(item.name, { isDeprecated: false })
 }
 
 function counterpart(now: Report, { name }: Item): Item | undefined {

@@ -2,8 +2,8 @@ import { OffsetCommitApi } from '@millrace/protocol'
 import { createTestCluster } from '@millrace/testing'
 import { afterAll, expect, it, onTestFinished, vi } from 'vitest'
 import { Connection } from '../../../packages/sdk/client/src/cluster/connection.ts'
-import { type ClientWorld, ConnectionError, createClientIn } from '../../../packages/sdk/client/src/index.ts'
-import { PROCESS } from '../../../packages/sdk/client/src/process-world.ts'
+import { ConnectionError } from '../../../packages/sdk/client/src/index.ts'
+import { type ClientWorld, createClientIn, PROCESS } from '../../../packages/sdk/client/src/internal.ts'
 
 const RENEWAL_MS = 20_000
 const POLL = { timeout: 30_000 }

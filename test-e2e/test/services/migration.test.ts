@@ -142,11 +142,11 @@ describe.skipIf(!hasKafka)('from Apache Kafka', () => {
     const script = `cd ${kafka.node(1).data}/${commands.trim()} --command-config ${to}`
     const env = { ...process.env, PATH: pathWithMillrace(kafka.directory) }
     expect((await run('bash', ['-ec', script], { env })).stdout).toBe('Took over 1 user: alice\n')
-    const { bootstrap, authority } = target
+    const { bootstrap, ca } = target
     const login = (password: string): Client =>
       createClient({
         bootstrap,
-        tls: { ca: authority ?? '' },
+        tls: { ca: ca ?? '' },
         sasl: { mechanism: 'SCRAM-SHA-256', username: 'alice', password },
       })
     await using alice = login('alice-secret')

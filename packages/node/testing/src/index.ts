@@ -1,5 +1,3 @@
-import { type KillableWorld, killableWorld } from '@millrace/runtime'
-
 export { aclsFor, json, text } from '@millrace/client'
 export type { Cut } from '@millrace/runtime'
 export type { SecurityOptions, TestApplication, TestLogin } from './cluster-security.ts'

@@ -1,4 +1,4 @@
-import { type Address, MAX_TIMER_MS, timerMs } from '@millrace/base'
+import { type Address, timerMs } from '@millrace/base'
 import { compressAsync } from '@millrace/records'
 import { randomUUID } from 'node:crypto'
 import { connect, type Socket, type TcpNetConnectOpts } from 'node:net'
@@ -9,24 +9,29 @@ import { setImmediate, setInterval, setTimeout } from 'node:timers'
 import { connect as connectTls } from 'node:tls'
 import type { TlsConnector } from './security/tls.ts'
 import { describeThrown } from './thrown.ts'
-import type { ClientSocket, ClientTimer, ClientWorld, SocketHandler } from './world.ts'
+import type { ClientClock, ClientSocket, ClientTimer, ClientWorld, SocketHandler } from './world.ts'
 
 /** The TCP keep-alive delay, which detects a dead broker even if no request is in flight. */
 const KEEP_ALIVE_MS = 30_000
+
+/** The production `ClientClock`. */
+export const PROCESS_CLOCK: ClientClock = {
+  now: () => performance.now(),
+  wallMs: () => Date.now(),
+  random: () => Math.random(),
+  after: (ms, run) => new ProcessTimer(setTimeout(run, timerMs(ms))),
+  every: (ms, run) => new ProcessTimer(setInterval(run, timerMs(ms))),
+  afterReading: (run) => new ProcessTimer(setImmediate(run)),
+}
 
 /**
  * The production `ClientWorld`: the process that the client runs in. No other file of the client may use clocks, timers
  * or sockets.
  */
 export const PROCESS: ClientWorld = {
+  ...PROCESS_CLOCK,
   process: {},
-  now: () => performance.now(),
-  wallMs: () => Date.now(),
-  random: () => Math.random(),
   uuid: () => randomUUID(),
-  after: (ms, run) => new ProcessTimer(setTimeout(run, timerMs(ms))),
-  every: (ms, run) => new ProcessTimer(setInterval(run, Math.min(ms, MAX_TIMER_MS))),
-  afterReading: (run) => new ProcessTimer(setImmediate(run)),
   compress: (codec, bytes, level) =>
     new Promise((resolve, reject) =>
       compressAsync(codec, bytes, level, (error, packed) =>

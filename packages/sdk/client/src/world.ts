@@ -2,10 +2,32 @@ import { type Address, type Codec, runStepsAsync } from '@millrace/base'
 import type { TlsConnector } from './security/tls.ts'
 
 /**
+ * The time and the timers of a client, and of everything that is built on one: streams, the scheduler, the schema
+ * registry and the console's watch. A simulator replaces it to run them in virtual time.
+ */
+export interface ClientClock {
+  /** The current time on a monotonic clock, in milliseconds. */
+  now(): number
+  /** Milliseconds since the Unix epoch. */
+  wallMs(): number
+  /** Returns a random number in [0, 1), such as for the jitter of a timer. */
+  random(): number
+  /**
+   * Calls `run` once after `ms`. `Infinity` means the longest possible delay. The timer keeps the process alive unless
+   * `unref` is called.
+   */
+  after(ms: number, run: () => void): ClientTimer
+  /** Calls `run` every `ms` milliseconds. */
+  every(ms: number, run: () => void): ClientTimer
+  /** Runs after pending I/O has been processed. */
+  afterReading(run: () => void): ClientTimer
+}
+
+/**
  * A client's environment: clocks, timers, random numbers and sockets. The client accesses the outside world only
  * through this interface, so a simulator can run it in virtual time.
  */
-export interface ClientWorld {
+export interface ClientWorld extends ClientClock {
   /**
    * The principal to show in error messages. Set it if the principal cannot be derived from credentials, as for a
    * client that runs inside a node.
@@ -16,22 +38,7 @@ export interface ClientWorld {
    * default, each instance counts as a separate process.
    */
   readonly process?: object
-  /** The current time on a monotonic clock, in milliseconds. */
-  now(): number
-  /** Milliseconds since the Unix epoch. */
-  wallMs(): number
-  /** Returns a random number in [0, 1). */
-  random(): number
   uuid(): string
-  /**
-   * Calls `run` once after `ms`. `Infinity` means the longest possible delay. The timer keeps the process alive unless
-   * `unref` is called.
-   */
-  after(ms: number, run: () => void): ClientTimer
-  /** Calls `run` every `ms` milliseconds. */
-  every(ms: number, run: () => void): ClientTimer
-  /** Runs after pending I/O has been processed. */
-  afterReading(run: () => void): ClientTimer
   /** Compresses without blocking the event loop. An undefined `level` means the codec's default. */
   compress(codec: Codec, bytes: Uint8Array, level: number | undefined): Promise<Uint8Array>
   /** Warns the operator about something that the client cannot fix. */
@@ -65,7 +72,7 @@ export interface SocketHandler {
 }
 
 /** Resolves after this time, or when the signal is aborted. Never rejects. */
-export function sleep(world: ClientWorld, ms: number, signal?: AbortSignal): Promise<void> {
+export function sleep(clock: ClientClock, ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal?.aborted === true) return resolve()
     const end = (): void => {
@@ -73,7 +80,7 @@ export function sleep(world: ClientWorld, ms: number, signal?: AbortSignal): Pro
       signal?.removeEventListener('abort', end)
       resolve()
     }
-    const timer = world.after(ms, end)
+    const timer = clock.after(ms, end)
     signal?.addEventListener('abort', end, { once: true })
   })
 }
@@ -83,7 +90,7 @@ export function sleep(world: ClientWorld, ms: number, signal?: AbortSignal): Pro
  * fire before the responses that arrived during the pause are processed.
  */
 export function afterPendingIo(
-  world: Pick<ClientWorld, 'after' | 'afterReading'>,
+  world: Pick<ClientClock, 'after' | 'afterReading'>,
   ms: number,
   callback: () => void,
 ): ClientTimer {
@@ -91,6 +98,6 @@ export function afterPendingIo(
 }
 
 /** Runs the first step immediately, and each further step in a separate event loop turn. */
-export function inTurns<T>(world: Pick<ClientWorld, 'afterReading'>, steps: Iterator<void, T>): Promise<T> {
+export function inTurns<T>(world: Pick<ClientClock, 'afterReading'>, steps: Iterator<void, T>): Promise<T> {
   return runStepsAsync(steps, () => new Promise((resolve) => void world.afterReading(resolve)))
 }

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { Decimal, Instant, parseValue, valueText } from '../src/index.ts'
+import { Decimal, Instant } from '../src/index.ts'
+import { parseValue, valueText } from '../src/internal.ts'
 
 const NUMBERS = ['0', '1', '10', '123456789012345', '9007199254740993'].flatMap((whole) =>
   ['', '.0', '.5', '.50', '.000001', '.0000001', '.1234567890123456789'].flatMap((fraction) =>

@@ -10,8 +10,8 @@ let console: Console
 const cookies = new Map<string, string>()
 
 function clientOf(username: string, password: string): Client {
-  const { bootstrap, authority } = cluster
-  return createClient({ bootstrap, tls: { ca: authority ?? '' }, sasl: { mechanism: 'PLAIN', username, password } })
+  const { bootstrap, ca } = cluster
+  return createClient({ bootstrap, tls: { ca: ca ?? '' }, sasl: { mechanism: 'PLAIN', username, password } })
 }
 
 /** `ada` may do everything, `bob` may only read a topic, and `eve` only describe the cluster. */

@@ -8,12 +8,12 @@ import type { NodeEndpoints } from '../src/index.ts'
 /**
  * Returns a client for a test cluster's HTTP endpoints. Over HTTPS, it uses the credentials in `cluster.connection`.
  */
-export function nodeEndpoints({ http, authority, connection: { sasl } }: TestCluster): NodeEndpoints {
+export function nodeEndpoints({ http, ca, connection: { sasl } }: TestCluster): NodeEndpoints {
   const auth = sasl && 'username' in sasl ? `${sasl.username}:${String(sasl.password)}` : null
   return {
     get: async (node, path) => {
       const url = `${http[node - 1]}${path}`
-      const request = authority === null ? getHttp(url) : getHttps(url, { ca: authority, auth })
+      const request = ca === null ? getHttp(url) : getHttps(url, { ca, auth })
       const [response] = (await once(request, 'response')) as [IncomingMessage]
       const body = await text(response)
       if (response.statusCode !== 200) throw new Error(`${url} answered ${response.statusCode}`)

@@ -11,10 +11,10 @@ const basic = (login: string): string => `Basic ${Buffer.from(login).toString('b
 
 it('names the user of a cluster whose password is right', async () => {
   await using cluster = await createTestCluster({ nodes: 1, users: { server: 'its-own', ada: 'pass:word' } })
-  const { bootstrap, authority } = cluster
+  const { bootstrap, ca } = cluster
   const sasl = { mechanism: 'PLAIN', username: 'server', password: 'its-own' } as const
   const logins = new ClusterAuthenticator({
-    connection: { bootstrap, tls: { ca: authority ?? '' }, sasl },
+    connection: { bootstrap, tls: { ca: ca ?? '' }, sasl },
   })
   expect(await logins.check(basic('ada:pass:word'))).toEqual({ user: 'ada' })
   for (const wrong of [undefined, basic('ada:wrong'), basic('eve:pass:word'), basic('ada:'), 'Bearer a.b.c'])
@@ -35,10 +35,10 @@ it.each(['PLAIN,SCRAM-SHA-256,SCRAM-SHA-512', 'PLAIN'])(
 
 it('a login is checked again after a minute, also when the time was set back', async () => {
   const cluster = await createTestCluster({ nodes: 1, users: { server: 'its-own', ada: 'secret' } })
-  const { bootstrap, authority } = cluster
+  const { bootstrap, ca } = cluster
   const sasl = { mechanism: 'PLAIN', username: 'server', password: 'its-own' } as const
   const logins = new ClusterAuthenticator({
-    connection: { bootstrap, tls: { ca: authority ?? '' }, sasl },
+    connection: { bootstrap, tls: { ca: ca ?? '' }, sasl },
   })
   expect(await logins.check(basic('ada:secret'))).toEqual({ user: 'ada' })
   await cluster.close()

@@ -1,13 +1,13 @@
 import type { Client } from '@millrace/client'
+import type { ClientClock } from '@millrace/client/internal'
 import { isTransactional, nextOffset, producerId } from '@millrace/records'
-import type { SchedulerClock } from './clock.ts'
 import { completeBatches, decodeBatch } from './payloads.ts'
 import { ScheduleIndex } from './schedule-index.ts'
 import { dueTime, type ScheduleLog } from './schedule-log.ts'
 
 interface BlockedDeps {
   readonly client: Client
-  readonly clock: SchedulerClock
+  readonly clock: ClientClock
 }
 
 /** A part of a schedule topic that `ScheduleLog` has not read yet. `start` is that log's position. */

@@ -1,7 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import { type Client, KafkaError, SendAllError, type Transaction } from '@millrace/client'
+import type { ClientClock } from '@millrace/client/internal'
 import { CATCH_UP_MS, claim, ClaimProducer, ConflictError } from './claim.ts'
-import type { SchedulerClock } from './clock.ts'
 import { Payloads, type WaitingRecord } from './payloads.ts'
 import { route, type Routed } from './routing.ts'
 import type { ScheduleLog } from './schedule-log.ts'
@@ -9,7 +9,7 @@ import { describeTarget, ensureDeadLetterTopic, type Target } from './topics.ts'
 
 export interface DispatcherDeps {
   readonly client: Client
-  readonly clock: SchedulerClock
+  readonly clock: ClientClock
   /** Returns a number that increases with each call. */
   readonly nextTurn: () => number
   /** Called after each commit. */

@@ -1,4 +1,3 @@
-export { PROCESS_CLOCK, type SchedulerClock } from './clock.ts'
 export { addSchedulerMetrics } from './metrics.ts'
 export { release, releaseAll, type ReleaseOutcome } from './release.ts'
 export {

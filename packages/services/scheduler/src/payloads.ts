@@ -1,5 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import { type BatchReader, type Client, KafkaError } from '@millrace/client'
+import type { ClientClock } from '@millrace/client/internal'
 import {
   type BatchRecord,
   codec,
@@ -11,7 +12,6 @@ import {
   recordsSection,
   wholeBatchBytes,
 } from '@millrace/records'
-import type { SchedulerClock } from './clock.ts'
 import type { IndexEntry } from './schedule-index.ts'
 import type { ScheduleLog } from './schedule-log.ts'
 
@@ -37,14 +37,14 @@ const MAX_INFLATED_BYTES = 256 << 20
  */
 export class Payloads {
   private readonly log: ScheduleLog
-  private readonly clock: SchedulerClock
+  private readonly clock: ClientClock
   private readonly reader: BatchReader
   private readonly cached = new Map<number, BatchRecord>()
   /** The cached fetches, oldest first. */
   private readonly fetches: { readonly records: readonly BatchRecord[]; readonly bytes: number }[] = []
   private cachedBytes = 0
 
-  constructor({ client, clock }: { readonly client: Client; readonly clock: SchedulerClock }, log: ScheduleLog) {
+  constructor({ client, clock }: { readonly client: Client; readonly clock: ClientClock }, log: ScheduleLog) {
     this.log = log
     this.clock = clock
     this.reader = client.batchReader(FETCH_BYTES)

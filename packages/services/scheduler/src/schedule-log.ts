@@ -1,8 +1,8 @@
 import { ErrorCode, isRetryTopic, MillraceError, scheduleTopic } from '@millrace/base'
 import { type Client, type ConsumedRecord, KafkaError, type TopicMetadata } from '@millrace/client'
-import type { WaitingRetries } from '@millrace/client/internal'
+import type { ClientClock, WaitingRetries } from '@millrace/client/internal'
 import { type BatchRecord, readScheduled } from '@millrace/records'
-import { Condition, type SchedulerClock } from './clock.ts'
+import { Condition } from './condition.ts'
 import { RecentFailures } from './recent-failures.ts'
 import { ScheduleIndex } from './schedule-index.ts'
 
@@ -21,14 +21,14 @@ export class ScheduleLog {
   /** Notified when the index or the position changes, and when reading ends. */
   readonly changes: Condition
   private readonly client: Client
-  private readonly clock: SchedulerClock
+  private readonly clock: ClientClock
   private readonly failures: RecentFailures | null
   private readonly ending = new AbortController()
   /** The topic's metadata and last stable offset at the time it was opened. */
   private opened: { readonly metadata: TopicMetadata; readonly endOffset: number } | null = null
   private applied = -1
 
-  constructor({ client, clock }: { readonly client: Client; readonly clock: SchedulerClock }, target: string) {
+  constructor({ client, clock }: { readonly client: Client; readonly clock: ClientClock }, target: string) {
     this.client = client
     this.clock = clock
     this.target = target
@@ -63,7 +63,7 @@ export class ScheduleLog {
 
   /** Summarizes the waiting retries. Returns null if the target is not a retry topic, or its schedule is not loaded. */
   retries(): WaitingRetries | null {
-    return this.isLoaded ? (this.failures?.summary(this.index, this.clock.reachedMs()) ?? null) : null
+    return this.isLoaded ? (this.failures?.summary(this.index, this.clock.wallMs()) ?? null) : null
   }
 
   /**

@@ -1,8 +1,8 @@
 // Reads a schedule for tools: the command line and the console.
 import { scheduleTarget } from '@millrace/base'
 import type { Client, RecordHeader, TopicMetadata } from '@millrace/client'
+import { PROCESS_CLOCK } from '@millrace/client/internal'
 import { readScheduled } from '@millrace/records'
-import { PROCESS_CLOCK } from './clock.ts'
 import { Payloads, StaleIndexError, type WaitingRecord } from './payloads.ts'
 import type { IndexEntry } from './schedule-index.ts'
 import { ScheduleLog } from './schedule-log.ts'

@@ -8,7 +8,7 @@ import {
   scheduleTopic,
 } from '@millrace/base'
 import type { Acl, Client, TopicMetadata, WorkGroup, WorkPart } from '@millrace/client'
-import { Condition } from './clock.ts'
+import { Condition } from './condition.ts'
 import { addSchedulerMetrics } from './metrics.ts'
 import { scheduleAclProblem } from './schedule-acls.ts'
 import { type SchedulerDeps, TopicScheduler } from './topic-scheduler.ts'

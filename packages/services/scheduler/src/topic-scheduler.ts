@@ -1,15 +1,16 @@
 import { errorMessage, exponentialBackoff, type Logger } from '@millrace/base'
 import type { Client } from '@millrace/client'
-import { type WaitingRetries, withoutErrorMessage } from '@millrace/client/internal'
+import { type ClientClock, type WaitingRetries, withoutErrorMessage } from '@millrace/client/internal'
 import { BlockedRecords } from './blocked-records.ts'
-import { Condition, type SchedulerClock } from './clock.ts'
+import { Condition } from './condition.ts'
 import { Dispatcher } from './dispatcher.ts'
 import { StaleIndexError } from './payloads.ts'
 import { ScheduleLog } from './schedule-log.ts'
 
 export interface SchedulerDeps {
   readonly client: Client
-  readonly clock: SchedulerClock
+  /** Its wall clock decides which records are due, and so must never be ahead of the true time. */
+  readonly clock: ClientClock
   readonly log: Pick<Logger, 'info' | 'warn'>
   /** Called with the number of records that were just applied to the index. */
   readonly indexed?: (records: number) => void
@@ -95,7 +96,7 @@ export class TopicScheduler {
 
   status(): ScheduleStatus {
     const { index, isLoaded, position } = this.log
-    const nowMs = this.deps.clock.reachedMs()
+    const nowMs = this.deps.clock.wallMs()
     const retries = this.log.retries()
     const blockedDueMs = this.blocked?.nextDueMs ?? Infinity
     const overdueMs = nowMs - Math.min(index.nextDueMs, blockedDueMs)
@@ -210,7 +211,7 @@ export class TopicScheduler {
       return this.idle(log, isInterrupted, (activeFrom ?? Infinity) - clock.now())
     }
     const { nextDueMs } = log.index
-    const nowMs = Math.floor(clock.reachedMs())
+    const nowMs = Math.floor(clock.wallMs())
     if (nextDueMs <= nowMs) {
       this.dispatchedMs = clock.now()
       this.dispatcher ??= new Dispatcher(

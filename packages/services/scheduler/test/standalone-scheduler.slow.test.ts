@@ -1,10 +1,11 @@
 // These tests imitate Apache Kafka: the nodes deliver nothing, and the scheduler's client lists no topic as internal.
 import { Exposition } from '@millrace/base'
 import { type Acl, createClient, type TopicMetadata } from '@millrace/client'
+import { PROCESS_CLOCK } from '@millrace/client/internal'
 import { createTestCluster } from '@millrace/testing'
 import { afterAll, expect, test, vi } from 'vitest'
 import { QUICK_COORDINATORS } from '../../../node/testing/test/quick-groups.ts'
-import { PROCESS_CLOCK, type StandaloneDeps, StandaloneScheduler } from '../src/index.ts'
+import { type StandaloneDeps, StandaloneScheduler } from '../src/index.ts'
 import { ensureCompanion } from '../src/topics.ts'
 
 const cluster = await createTestCluster({ properties: QUICK_COORDINATORS, timeoutMs: 120_000 })

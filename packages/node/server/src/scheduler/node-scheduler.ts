@@ -191,7 +191,7 @@ export class NodeScheduler {
         openCluster(),
       ])
       const client = cluster.client({ clientId: 'scheduler', requestTimeoutMs: 10_000 })
-      const clock = Object.assign(cluster.clock, { reachedMs: () => broker.reachedMs() })
+      const clock = Object.assign(cluster.clock, { wallMs: () => broker.reachedMs() })
       const indexed = (records: number): void => this.memory.enforceCeiling(records)
       this.runtime = {
         client,

@@ -7,9 +7,9 @@ import {
   BatchError,
   createClient,
   findAuthorizationError,
-  grantCommand,
   isAuthorizationError,
 } from '../../src/index.ts'
+import { grantCommand } from '../../src/internal.ts'
 import { clientConfig } from '../../src/security/client-config.ts'
 import { principal } from '../../src/security/principal.ts'
 import { createAuthenticator } from '../../src/security/sasl.ts'

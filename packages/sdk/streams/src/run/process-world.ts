@@ -3,21 +3,14 @@ import { constants, existsSync, realpathSync } from 'node:fs'
 import { copyFile, link, mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
-// Import the timer functions instead of using the globals, so that a test's fake timers do not stall the worker.
-import { setImmediate, setInterval, setTimeout } from 'node:timers'
-import { timerMs } from '@millrace/base'
-import type { ClientTimer } from '@millrace/client/internal'
+import { PROCESS_CLOCK } from '@millrace/client/internal'
 import { ClassicLevel } from 'classic-level'
 import type { Database, World } from './world.ts'
 
 /** The production `World`: the process that the worker runs in, with its state in LevelDB. */
 export const PROCESS: World = {
-  now: () => performance.now(),
-  wallMs: () => Date.now(),
+  ...PROCESS_CLOCK,
   uuid: () => randomUUID(),
-  after: (ms, run) => wrapTimer(setTimeout(run, timerMs(ms))),
-  every: (ms, run) => wrapTimer(setInterval(run, timerMs(ms))),
-  afterReading: (run) => wrapTimer(setImmediate(run)),
   disk: {
     identify: (directory) => `${hostname()}:${realpathSync(directory)}`,
     mkdir: async (directory) => void (await mkdir(directory, { recursive: true })),
@@ -31,16 +24,6 @@ export const PROCESS: World = {
     openDatabase,
     copyDatabase,
   },
-}
-
-function wrapTimer(timer: NodeJS.Timeout | NodeJS.Immediate): ClientTimer {
-  return {
-    cancel: () => timer[Symbol.dispose](),
-    unref() {
-      timer.unref()
-      return this
-    },
-  }
 }
 
 async function openDatabase(directory: string): Promise<Database> {

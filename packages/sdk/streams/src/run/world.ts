@@ -1,10 +1,11 @@
-import type { ClientWorld } from '@millrace/client/internal'
+import type { ClientClock } from '@millrace/client/internal'
 
 /**
  * The environment of a worker: clocks, timers, random IDs and the local disk. Apart from its client and its snapshot
  * storage, a worker touches nothing else, so that a simulator can run it in virtual time.
  */
-export interface World extends Pick<ClientWorld, 'now' | 'wallMs' | 'uuid' | 'after' | 'every' | 'afterReading'> {
+export interface World extends ClientClock {
+  uuid(): string
   readonly disk: Disk
 }
 
@@ -61,20 +62,6 @@ export interface Database {
   /** Resolves with the approximate number of bytes on disk between two keys. */
   size(gte: Buffer, lt: Buffer): Promise<number>
   close(): Promise<void>
-}
-
-/** Resolves after this time, or when the signal is aborted. It never rejects. */
-export function sleep(world: World, ms: number, signal?: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal?.aborted === true) return resolve()
-    const end = (): void => {
-      timer.cancel()
-      signal?.removeEventListener('abort', end)
-      resolve()
-    }
-    const timer = world.after(ms, end)
-    signal?.addEventListener('abort', end)
-  })
 }
 
 /** Resolves in the next turn of the event loop, after pending I/O. */

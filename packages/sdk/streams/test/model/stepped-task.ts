@@ -190,6 +190,10 @@ class SteppedWorld implements World {
     return this.ms
   }
 
+  random(): number {
+    return 0
+  }
+
   uuid(): string {
     return `${this.ms}`
   }

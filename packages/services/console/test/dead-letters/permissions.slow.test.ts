@@ -31,12 +31,12 @@ beforeAll(async () => {
     { ...acl, principal: 'User:reader', operation: 'create' },
     { ...acl, resourceType: 'transactional-id', principal: 'User:reader', operation: 'describe' },
   ])
-  const { bootstrap, authority } = cluster
+  const { bootstrap, ca } = cluster
   site = await consoleOf(cluster, {
     kind: 'login',
     logIn: async ({ user, password }) => {
       const sasl = { mechanism: 'PLAIN', username: user, password } as const
-      return { user, client: createClient({ bootstrap, tls: { ca: authority ?? '' }, sasl }) }
+      return { user, client: createClient({ bootstrap, tls: { ca: ca ?? '' }, sasl }) }
     },
   })
 })

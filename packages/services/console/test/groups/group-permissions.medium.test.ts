@@ -10,8 +10,8 @@ let console: Console
 let cookie = ''
 
 function clientOf(username: string, password: string): Client {
-  const { bootstrap, authority } = cluster
-  return createClient({ bootstrap, tls: { ca: authority ?? '' }, sasl: { mechanism: 'PLAIN', username, password } })
+  const { bootstrap, ca } = cluster
+  return createClient({ bootstrap, tls: { ca: ca ?? '' }, sasl: { mechanism: 'PLAIN', username, password } })
 }
 
 /** The user `search` may read the groups whose names start with `search`. */

@@ -1,17 +1,17 @@
 import type { Address } from '@millrace/base'
 import type { Client } from '@millrace/client'
+import { type ClientClock, PROCESS_CLOCK } from '@millrace/client/internal'
 import type { Finding } from '../finding.ts'
 import type { ClusterSnapshot } from '../snapshot.ts'
 import type { ClusterView, History } from '../view.ts'
 import { BrokersReader } from './brokers-reader.ts'
 import { FindingTracker } from './finding-tracker.ts'
 import { GroupsReader } from './groups-reader.ts'
-import { Gaps, type RefreshContext, sentence } from './refresh-context.ts'
+import { Gaps, type RefreshContext, sentence, timeSlicer } from './refresh-context.ts'
 import { emptySeries, Samples } from './samples.ts'
 import { takeSnapshot } from './take-snapshot.ts'
 import { TopicsReader } from './topics-reader.ts'
 import { type NodeEndpoints, TrafficReader } from './traffic-reader.ts'
-import { PROCESS, timeSlicer, type WatchWorld } from './watch-world.ts'
 
 const MINUTE_MS = 60_000
 /** After this long without a page view, the watch slows down. */
@@ -33,7 +33,7 @@ export interface ClusterWatchOptions {
   /** Returns a broker's address for applications, if `client` uses a listener that they cannot use. */
   readonly clientAddress?: (broker: number) => Promise<Address | null>
   /** The clocks and timers. Default: the real ones. */
-  readonly world?: WatchWorld
+  readonly world?: ClientClock
   /** The refresh interval while pages are being viewed. A large cluster is read less often. Default 10 s. */
   readonly everyMs?: number
 }
@@ -48,7 +48,7 @@ export class ClusterWatch implements ClusterView {
   readonly history: History
   private readonly client: Client
   private readonly clientAddress: ClusterWatchOptions['clientAddress']
-  private readonly world: WatchWorld
+  private readonly world: ClientClock
   private readonly everyMs: number
   private readonly cluster = new BrokersReader()
   private readonly topics = new TopicsReader()
@@ -63,7 +63,7 @@ export class ClusterWatch implements ClusterView {
   private wake: () => void = () => undefined
   private viewedMs: number
 
-  constructor({ client, nodes, clientAddress, world = PROCESS, everyMs = 10_000 }: ClusterWatchOptions) {
+  constructor({ client, nodes, clientAddress, world = PROCESS_CLOCK, everyMs = 10_000 }: ClusterWatchOptions) {
     this.client = client
     this.clientAddress = clientAddress
     this.world = world
@@ -186,9 +186,9 @@ export class ClusterWatch implements ClusterView {
 
   private sleep(ms: number): Promise<void> {
     return new Promise((resolve) => {
-      const cancel = this.world.after(ms, () => this.wake())
+      const timer = this.world.after(ms, () => this.wake()).unref()
       this.wake = () => {
-        cancel()
+        timer.cancel()
         this.wake = () => undefined
         resolve()
       }

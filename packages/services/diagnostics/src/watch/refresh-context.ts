@@ -1,13 +1,13 @@
-import type { TimeSlicer } from '@millrace/base'
+import { TimeSlicer } from '@millrace/base'
 import { type Admin, BatchError, type CallOptions, type Client, ConnectionError, TimeoutError } from '@millrace/client'
+import type { ClientClock } from '@millrace/client/internal'
 import type { Gap } from '../snapshot.ts'
-import type { WatchWorld } from './watch-world.ts'
 
 /** The context shared by all parts of a refresh. */
 export interface RefreshContext {
   readonly client: Client
   readonly admin: Admin
-  readonly world: WatchWorld
+  readonly world: ClientClock
   readonly slices: TimeSlicer
   readonly gaps: Gaps
   /** The timeout and abort signal for each call to the cluster. */
@@ -113,7 +113,7 @@ export class PeriodicTask {
     this.everyMs = everyMs
   }
 
-  async runIfDue(world: WatchWorld, run: () => Promise<void>): Promise<void> {
+  async runIfDue(world: ClientClock, run: () => Promise<void>): Promise<void> {
     const begunMs = world.now()
     if (begunMs < this.dueMs) return
     await run()
@@ -125,4 +125,12 @@ export class PeriodicTask {
   markDue(): void {
     this.dueMs = Number.NEGATIVE_INFINITY
   }
+}
+
+/** How long one part of a refresh may block the event loop. */
+const SLICE_MS = 8
+
+/** Divides long work, so that the event loop can do other things in between. */
+export function timeSlicer(world: ClientClock): TimeSlicer {
+  return new TimeSlicer(world, SLICE_MS, () => new Promise((resolve) => void world.after(0, resolve).unref()))
 }

@@ -1,13 +1,10 @@
-import type { WatchWorld } from '../../src/index.ts'
+import { type ClientClock, PROCESS_CLOCK } from '@millrace/client/internal'
 
 const TIMES = 600
 
 /** A world in which a minute passes in 100 ms, so that a watch's infrequent tasks run quickly. */
-export const FAST: WatchWorld = {
+export const FAST: ClientClock = {
+  ...PROCESS_CLOCK,
   now: () => performance.now() * TIMES,
-  wallMs: () => Date.now(),
-  after: (ms, run) => {
-    const timer = setTimeout(run, ms / TIMES)
-    return () => clearTimeout(timer)
-  },
+  after: (ms, run) => PROCESS_CLOCK.after(ms / TIMES, run),
 }

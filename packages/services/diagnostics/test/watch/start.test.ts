@@ -1,20 +1,22 @@
+import { type ClientClock, PROCESS_CLOCK } from '@millrace/client/internal'
 import { createTestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
-import { ClusterWatch, type WatchWorld } from '../../src/index.ts'
+import { ClusterWatch } from '../../src/index.ts'
 
 it('a watch knows the rates of brokers within ten seconds, also if its first reading is slow and the second fails', async () => {
   await using cluster = await createTestCluster({ nodes: 1 })
   let nowMs = 0
   const ready = Promise.withResolvers<number>()
   // A virtual clock that advances only during pauses and readings.
-  const world: WatchWorld = {
+  const world: ClientClock = {
+    ...PROCESS_CLOCK,
     now: () => nowMs,
     wallMs: () => nowMs,
     after: (ms, run) => {
-      if (typeof watch.snapshot?.brokers[0]?.writtenPerSecond === 'number') ready.resolve(nowMs)
-      else setImmediate(run)
+      const hasRates = typeof watch.snapshot?.brokers[0]?.writtenPerSecond === 'number'
+      if (hasRates) ready.resolve(nowMs)
       nowMs += ms
-      return () => undefined
+      return PROCESS_CLOCK.after(0, hasRates ? () => undefined : run)
     },
   }
   let readings = 0

@@ -1,11 +1,11 @@
+import { PROCESS_CLOCK } from '@millrace/client/internal'
 import type { GroupListing, TopicMetadata } from '@millrace/client'
 import { expect, it } from 'vitest'
 import { BrokerTracker } from '../../src/watch/broker-tracker.ts'
 import { GroupTracker } from '../../src/watch/group-tracker.ts'
-import { Gaps, type RefreshContext } from '../../src/watch/refresh-context.ts'
+import { Gaps, type RefreshContext, timeSlicer } from '../../src/watch/refresh-context.ts'
 import { TopicTracker } from '../../src/watch/topic-tracker.ts'
 import { TrafficReader } from '../../src/watch/traffic-reader.ts'
-import { timeSlicer } from '../../src/watch/watch-world.ts'
 
 /** Each fake node's counters since it started. */
 const counted = new Map([
@@ -31,9 +31,10 @@ function metricsOf(node: number): string {
 it("does not mistake a returning node's earlier counts for a burst", async () => {
   let nowMs = 0
   const world = {
+    ...PROCESS_CLOCK,
     now: () => nowMs,
     wallMs: () => nowMs,
-    after: (_: number, run: () => void) => (setImmediate(run), () => {}),
+    after: (_: number, run: () => void) => PROCESS_CLOCK.afterReading(run),
   }
   const context = { world, slices: timeSlicer(world), gaps: new Gaps() } as unknown as RefreshContext
   const topic = new TopicTracker({

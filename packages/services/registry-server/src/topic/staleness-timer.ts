@@ -1,5 +1,5 @@
 import { MAX_TIMER_MS } from '@millrace/base'
-import type { Clock } from './clock.ts'
+import type { ClientClock, ClientTimer } from '@millrace/client/internal'
 
 const SHORTEST_MS = 1_000
 
@@ -10,15 +10,15 @@ export class StalenessTimer {
   isStale = false
   /** `delete.retention.ms` of the topic. */
   retentionMs = Infinity
-  private readonly clock: Clock
-  private timer: ReturnType<Clock['after']> | null = null
+  private readonly clock: ClientClock
+  private timer: ClientTimer | null = null
   /**
    * The minimum time before the reader counts as stale and may have to replay the topic. The time doubles with each
    * replay, so that a replay can eventually finish even if tombstone retention is very short.
    */
   private shortestMs = SHORTEST_MS
 
-  constructor(clock: Clock) {
+  constructor(clock: ClientClock) {
     this.clock = clock
   }
 

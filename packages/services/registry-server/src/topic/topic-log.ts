@@ -1,6 +1,6 @@
 import { isRetriable, type Logger, MillraceError } from '@millrace/base'
 import { AbortError, type Client } from '@millrace/client'
-import { type Clock, PROCESS_CLOCK } from './clock.ts'
+import { type ClientClock, type ClientTimer, PROCESS_CLOCK } from '@millrace/client/internal'
 import type { Decision, OpenRegistryLog, Preview, RegistryLog } from './registry-log.ts'
 import { SchemasTopic } from './schemas-topic.ts'
 import { type ReaderListener, TopicReader } from './topic-reader.ts'
@@ -19,7 +19,7 @@ export interface TopicLogOptions {
   readonly openTimeoutMs?: number
   readonly log?: Logger
   /** The source of timers. Default: the process clock. */
-  readonly clock?: Clock
+  readonly clock?: ClientClock
 }
 
 const DEFAULT_TOPIC = '_schemas'
@@ -49,7 +49,7 @@ class TopicLog implements RegistryLog {
   private readonly topic: string
   private readonly timeoutMs: number
   private readonly openTimeoutMs: number
-  private readonly clock: Clock
+  private readonly clock: ClientClock
   private readonly schemasTopic: SchemasTopic
   private readonly reader: TopicReader
   private readonly writer: TopicWriter
@@ -140,7 +140,7 @@ class TopicLog implements RegistryLog {
 
   private async withTimeout<T>(work: (signal: AbortSignal) => Promise<T>, timeoutMs = this.timeoutMs): Promise<T> {
     const late = new AbortController()
-    const wait = (waits: number): ReturnType<Clock['after']> => {
+    const wait = (waits: number): ClientTimer => {
       const { position } = this.reader
       return this.clock.after(timeoutMs, () => {
         if (waits < MAX_WAITS && this.reader.position !== position) timer = wait(waits + 1)

@@ -8,8 +8,9 @@ import {
   detachedBytes,
 } from '@millrace/base'
 import { type Client, type ConsumedRecord, type Consumer, KafkaError } from '@millrace/client'
+import { type ClientClock, sleep } from '@millrace/client/internal'
 import { StalenessTimer } from './staleness-timer.ts'
-import { type Clock, pause, backOff, unlessAborted } from './clock.ts'
+import { backOff, unlessAborted } from './waits.ts'
 import type { BrokenListener, LoggedRecord } from './registry-log.ts'
 import { decodeKey, tryDecodeKey } from './schema-key.ts'
 import type { LogEnd, SchemasTopic } from './schemas-topic.ts'
@@ -32,7 +33,7 @@ export type RestartCause = 'replaced' | 'compacted'
 export interface ReaderDeps {
   readonly client: Client
   readonly topic: SchemasTopic
-  readonly clock: Clock
+  readonly clock: ClientClock
   readonly log: Logger | null
   readonly listener: ReaderListener
 }
@@ -253,7 +254,7 @@ export class TopicReader {
       if (!isChecked && (await topic.id({ signal: this.closing.signal })) !== this.topicId) return
       isChecked = true
       for (const [at, record] of records.entries()) {
-        if (at > 0 && at % MAX_POLL_RECORDS === 0) await pause(clock, 0, this.closing.signal)
+        if (at > 0 && at % MAX_POLL_RECORDS === 0) await sleep(clock, 0, this.closing.signal)
         if (this.closing.signal.aborted || !this.mayPassTo(record.offset)) return
         this.apply(record)
       }

@@ -1,13 +1,14 @@
 import { ErrorCode, jitteredBackoff, isRetriable, MillraceError } from '@millrace/base'
 import { type Client, KafkaError, type Producer, type Transaction } from '@millrace/client'
-import { type Clock, unlessAborted } from './clock.ts'
+import type { ClientClock } from '@millrace/client/internal'
+import { unlessAborted } from './waits.ts'
 import { type Decide, runDecision, runDecisions, type Outcome } from './decisions.ts'
 import { type Decision, encodeRecord, type NewRecord, type Preview } from './registry-log.ts'
 import type { TopicReader } from './topic-reader.ts'
 
 export interface WriterDeps {
   readonly client: Client
-  readonly clock: Clock
+  readonly clock: ClientClock
   readonly reader: TopicReader
   readonly preview: Preview
   readonly topic: string

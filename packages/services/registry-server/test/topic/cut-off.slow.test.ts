@@ -1,8 +1,8 @@
 import { MillraceError } from '@millrace/base'
 import type { Client, Consumer, ConsumerOptions } from '@millrace/client'
+import { type ClientClock, PROCESS_CLOCK } from '@millrace/client/internal'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { type Clock, PROCESS_CLOCK } from '../../src/topic/clock.ts'
 import { MemoryTopic } from '../../src/topic/memory-log.ts'
 import { topicLog } from '../../src/topic/topic-log.ts'
 import { TestRegistry } from '../rest/registry.ts'
@@ -33,12 +33,13 @@ class Link {
   private reading: Pick<Consumer, 'close'> | null = null
   private readonly timers = new Set<() => void>()
 
-  readonly clock: Clock = {
+  readonly clock: ClientClock = {
     ...PROCESS_CLOCK,
     after: (ms, run) => {
       if (ms !== RETENTION_MS / 2) return PROCESS_CLOCK.after(ms, run)
       this.timers.add(run)
-      return { cancel: () => this.timers.delete(run) }
+      const timer = { cancel: () => this.timers.delete(run), unref: () => timer }
+      return timer
     },
   }
 
@@ -72,7 +73,7 @@ class Link {
   }
 }
 
-function registryOn(topic: string, { client, clock }: { client: Client; clock?: Clock }): Promise<TestRegistry> {
+function registryOn(topic: string, { client, clock }: { client: Client; clock?: ClientClock }): Promise<TestRegistry> {
   const open = topicLog({ client, clock: clock ?? PROCESS_CLOCK, topic, group: topic, timeoutMs: 60_000 })
   return TestRegistry.start(Object.assign(new MemoryTopic(), { open }))
 }

@@ -1,8 +1,8 @@
 import { type MillraceError } from '@millrace/base'
 import { type Client, createClient } from '@millrace/client'
+import { type ClientClock, PROCESS_CLOCK } from '@millrace/client/internal'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { type Clock, PROCESS_CLOCK } from '../../src/topic/clock.ts'
 import { topicLog } from '../../src/topic/topic-log.ts'
 import { startRegistry } from '../../src/index.ts'
 import { noted } from '../rest/registry.ts'
@@ -297,12 +297,13 @@ test('brokers that are away at the start or later are waited for, and calls say 
 test('a write waits for longer while others write, and fails when nobody does', async () => {
   const timeoutMs = 12_345
   const waits = new Set<() => void>()
-  const clock: Clock = {
+  const clock: ClientClock = {
     ...PROCESS_CLOCK,
     after: (ms, run) => {
       if (ms !== timeoutMs) return PROCESS_CLOCK.after(ms, run)
       waits.add(run)
-      return { cancel: () => waits.delete(run) }
+      const timer = { cancel: () => waits.delete(run), unref: () => timer }
+      return timer
     },
   }
   const expire = (): void => {

@@ -1,3 +1,4 @@
+import type { ClientClock } from '@millrace/client/internal'
 import { Draw } from '@millrace/base'
 import type { Operation } from '@millrace/history-checker'
 import { SimClock } from '@millrace/sim-world'
@@ -14,7 +15,7 @@ import { type TopicOptions, UserClient } from './user-client.ts'
  */
 export type SimulatedProcess = Pick<
   ClientProcess,
-  'name' | 'client' | 'run' | 'sleep' | 'kill' | 'disconnect' | 'after' | 'random' | 'left'
+  'name' | 'client' | 'run' | 'sleep' | 'kill' | 'disconnect' | 'left' | keyof ClientClock
 >
 
 /** The simulated cluster for a user's workload. All times are virtual. Every call is retried until it succeeds. */

@@ -1,8 +1,9 @@
 import { ErrorCode } from '@millrace/base'
 import type { Client, NewOffset, Producer, ProducerRecord, SentRecord, WorkGroup } from '@millrace/client'
 import { KafkaError, SendAllError, type SendError } from '@millrace/client'
+import { sleep } from '@millrace/client/internal'
 import type { RecordContent } from '../../task/topic-limits.ts'
-import { sleep, type World } from '../world.ts'
+import type { World } from '../world.ts'
 
 export type CommitRecord = Omit<RecordContent, 'headers'> &
   Partial<RecordContent> &

@@ -3,12 +3,12 @@
 // so that tools see the lag and can reset it.
 import { MillraceError } from '@millrace/base'
 import type { Client, NewOffset } from '@millrace/client'
+import { sleep } from '@millrace/client/internal'
 import type { InputPosition } from '../input/input.ts'
 import { leaderless } from '../input/logs.ts'
 import { type Fork, isAbridged, readCommitMetadata, wasSetManually } from '../resume/offset-metadata.ts'
 import { processedTopic, readBackups } from '../resume/processed-offsets.ts'
 import { countingSteps, isOfDeletedTopic, type ResumeFacts, type Resumption, withinLog } from '../resume/resume.ts'
-import { sleep } from '../world.ts'
 import { isCandidate } from './choose-placement.ts'
 import { OutdatedTask, type Placements, type PlacementsDeps } from './placements.ts'
 

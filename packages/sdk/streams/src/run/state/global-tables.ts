@@ -2,6 +2,7 @@ import { EventEmitter, once } from 'node:events'
 import { join } from 'node:path'
 import { ErrorCode, isRetriable, partitionKey, undeleteCount } from '@millrace/base'
 import { type ConsumedRecord, KafkaError } from '@millrace/client'
+import { sleep } from '@millrace/client/internal'
 import { DELETE_RETENTION_MS } from '../../graph/describe.ts'
 import { preparation } from '../../task/source.ts'
 import type { Store } from '../../task/store.ts'
@@ -14,7 +15,6 @@ import { tableSchemas } from '../versions/table-schemas.ts'
 import { CACHE_BYTES, type TaskDeps } from '../tasks/task-loop.ts'
 import { backoffMs } from '../tasks/task-runner.ts'
 import { resolveStateDir } from './task-state.ts'
-import { sleep } from '../world.ts'
 
 /**
  * How often the worker compares its position in the global tables' topics with their end offsets. Only this comparison

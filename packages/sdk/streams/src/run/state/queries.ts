@@ -1,5 +1,6 @@
 import { partitionOfKey } from '@millrace/client'
 import { durationLiteral, MillraceError } from '@millrace/base'
+import { sleep } from '@millrace/client/internal'
 import type { SourceNode } from '../../graph/node.ts'
 import {
   changelogTopic,
@@ -17,7 +18,7 @@ import type { State, StateEntry } from './state.ts'
 import type { TaskRunner } from '../tasks/task-runner.ts'
 import { type PartitionCounts, taskIds } from '../topics.ts'
 import { type ReadPage, WorkerStore } from './worker-store.ts'
-import { type KeyRange, sleep, type World } from '../world.ts'
+import type { KeyRange, World } from '../world.ts'
 
 export interface QueriesDeps {
   readonly world: World

@@ -1,3 +1,4 @@
+import { sleep } from '@millrace/client/internal'
 import { resolveStartOffsets } from '../resume/changelog-start-offsets.ts'
 import { readLogs } from '../input/logs.ts'
 import { committedState } from '../resume/progress.ts'
@@ -5,7 +6,6 @@ import { restore } from './restore.ts'
 import type { StateCleaner } from './state-cleaner.ts'
 import type { State } from './state.ts'
 import { openTaskState, type TaskStateDeps } from './task-state.ts'
-import { sleep } from '../world.ts'
 
 export interface StandbyDeps extends Omit<TaskStateDeps, 'signal'> {
   /** Called once the standby has caught up with the changelogs. */

@@ -1,8 +1,9 @@
 import { basename } from 'node:path'
 import { errorMessage, type Logger, MillraceError } from '@millrace/base'
+import { sleep } from '@millrace/client/internal'
 import type { StoreChange, StoredValue } from '../../task/store.ts'
 import type { RestoreCounts } from '../resume/restore-counts.ts'
-import { type Database, type DatabaseChange, type KeyRange, sleep, type World } from '../world.ts'
+import type { Database, DatabaseChange, KeyRange, World } from '../world.ts'
 import { countWrites, linkWrite } from './write-chain.ts'
 
 /** Records which input and changelog offsets a task's local state reflects. It is written atomically with the data. */

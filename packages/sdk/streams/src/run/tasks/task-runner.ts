@@ -1,5 +1,6 @@
 import { ErrorCode, exponentialBackoff, isRetriable, MillraceError } from '@millrace/base'
 import { BatchError, findAuthorizationError, KafkaError, SendAllError, type WorkGroup } from '@millrace/client'
+import { sleep } from '@millrace/client/internal'
 import type { SourceNode } from '../../graph/node.ts'
 import { type SubTopology, taskId } from '../../graph/topology.ts'
 import type { Members } from '../assignment/members.ts'
@@ -26,7 +27,6 @@ import { openTaskState, type TaskState } from '../state/task-state.ts'
 import { checkTask } from '../versions/task-version.ts'
 import { restoreLogger } from '../worker-log.ts'
 import { writtenBy, WrittenTopics } from '../commit/written-topics.ts'
-import { sleep } from '../world.ts'
 
 /** A task of this worker. */
 export interface TaskStatus {

@@ -155,6 +155,7 @@ export function createWorld(site: Site, process: ClientProcess, disk: World['dis
   return {
     now: () => process.now(),
     wallMs: () => process.wallMs() + site.skippedMs,
+    random: () => process.random(),
     uuid: () => process.uuid(),
     after: (ms, run) => process.after(ms, run),
     every: (ms, run) => process.every(ms, run),
