@@ -34,7 +34,7 @@ it("does not mistake a returning node's earlier counts for a burst", async () =>
     ...PROCESS_CLOCK,
     now: () => nowMs,
     wallMs: () => nowMs,
-    after: (_: number, run: () => void) => PROCESS_CLOCK.afterReading(run),
+    after: (_: number, run: () => void) => PROCESS_CLOCK.after(0, run),
   }
   const context = { world, slices: timeSlicer(world), gaps: new Gaps() } as unknown as RefreshContext
   const topic = new TopicTracker({
