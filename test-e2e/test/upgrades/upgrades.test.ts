@@ -116,7 +116,9 @@ async function metadataLevel(): Promise<number | undefined> {
 }
 
 function checksums(directory: string): Readonly<Record<string, number>> {
-  const files = readdirSync(directory, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile())
+  const files = readdirSync(directory, { recursive: true, withFileTypes: true }).filter(
+    (entry) => entry.isFile() && !entry.parentPath.endsWith('.millrace-lock'),
+  )
   return Object.fromEntries(
     files.map(({ parentPath, name }) => join(parentPath, name)).map((path) => [path, crc32(readFileSync(path))]),
   )

@@ -226,3 +226,4 @@ export {
   VerifyReplicasResponse,
 } from './messages/integrity.ts'
 export { PruneStateApi, PruneStateRequest, PruneStateResponse } from './messages/prune-state.ts'
+export { deadLetterTopic, retryTopic } from './group-topics.ts'

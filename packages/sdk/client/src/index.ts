@@ -212,7 +212,7 @@ export type { TransactionOptions } from './producer/transactions/transactions.ts
 export type { TransactionOffsets } from './producer/transactions/transactional-id.ts'
 export { EncodingError } from './records/encoder.ts'
 export type { DeliveryReport } from './producer/outcomes.ts'
-export { deadLetterTopic, retryTopic } from './records/group-topics.ts'
+export { deadLetterTopic, retryTopic } from '@millrace/protocol'
 export type {
   Cancellation,
   ConsumedRecord,

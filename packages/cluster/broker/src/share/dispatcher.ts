@@ -144,7 +144,7 @@ export class Dispatcher implements WriterOwner {
   changed(): void {
     if (this.isEnded) return
     this.leadership.deps.world.stepped?.(this.machine)
-    this.reportDiscarded()
+    this.reportLostRecords()
     this.archiver.update()
     this.writer.update()
     this.locks.update()
@@ -169,7 +169,7 @@ export class Dispatcher implements WriterOwner {
     for (const { done } of this.fetches.splice(0)) done(NOTHING)
   }
 
-  private reportDiscarded(): void {
+  private reportLostRecords(): void {
     const { machine, leadership } = this
     const { log } = leadership.deps
     if (machine.discarded !== null) log.warn('discarded', { ...logFields(leadership), ...machine.discarded }, DISCARDED)

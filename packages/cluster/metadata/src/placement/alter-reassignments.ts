@@ -32,7 +32,7 @@ export function* alterReassignments(
   const decider = new PartitionDecider(state, config.properties)
   const response: ReassignmentResult[] = []
   const decided = new Set<string>()
-  // An operator who changes a topic's replication factor has the last word.
+  // A topic whose replication factor an operator changes no longer grows to the default.
   const resized = new Set<string>()
   const records = yield* splitter.each(partitions, (wanted) => {
     const { topic, partition } = wanted

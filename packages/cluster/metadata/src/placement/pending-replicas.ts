@@ -39,11 +39,11 @@ export function replicationOf(
     return { factor: possibleFactor(capacityOf(state), name, wanted), wanted }
   }
   // Clients create these topics with the replication factor of another topic, so they must grow as that topic does.
-  const model = name === SCHEMAS_TOPIC ? TRANSACTION_STATE_TOPIC : ownerOf(name)
-  if (model !== null) {
-    const first = state.topicByName(model)?.partitions[0]
+  const related = name === SCHEMAS_TOPIC ? TRANSACTION_STATE_TOPIC : ownerOf(name)
+  if (related !== null) {
+    const first = state.topicByName(related)?.partitions[0]
     const growing = first !== undefined && isReassigning(first) ? targetReplicas(first).length : 0
-    return { factor: chosen, wanted: Math.max(chosen, growing, pendingFactor(state, model) ?? 0) }
+    return { factor: chosen, wanted: Math.max(chosen, growing, pendingFactor(state, related) ?? 0) }
   }
   const grows = isDeliveryTopic(name) && config.defaultReplicationFactor === null && chosen === automaticFactor(state)
   return { factor: chosen, wanted: grows ? FULL_FACTOR : chosen }
@@ -60,8 +60,8 @@ export function endPending(image: ClusterImage, topic: string): readonly Metadat
  * Reassigns the topics that can now get all their replicas, and returns their names. With the third machine, it also
  * sets the cluster-wide `min.insync.replicas`, unless the cluster has one.
  *
- * No topic grows halfway. A second broker may only replace the first one, and two replicas would prevent its drain and
- * make the transaction log depend on both.
+ * A topic grows only to its full replication factor. A second broker may be meant to replace the first one, and two
+ * replicas would prevent its drain and make the transaction log depend on both.
  */
 export function* addPendingReplicas(context: MachineContext): SplitDecision<ResponseOf<'addPendingReplicas'>> {
   const { state, config, splitter } = context

@@ -35,7 +35,7 @@ test.each([
   expect([factors(cluster, 'orders'), needed(cluster, 'orders')]).toEqual([[replicas], inSync])
 })
 
-test('a topic gets its replicas as brokers join, and stays writable while they catch up', () => {
+test('a topic gets its replicas when the third machine joins, and stays writable while they catch up', () => {
   const cluster = new Harness().start(1)
   create(cluster, 'orders')
   expect(join(cluster, 2)).toEqual([])

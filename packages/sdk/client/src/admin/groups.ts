@@ -25,9 +25,9 @@ import { Coordinators, type Query } from '../cluster/coordinators.ts'
 import { ConnectionError, KafkaError, TimeoutError } from '../errors.ts'
 import { check } from '../options.ts'
 import { byTopic, sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
-import { rethrowNeeding } from '../security/authorization-error.ts'
+import { needing, rethrowNeeding } from '../security/authorization-error.ts'
 import { GROUPS } from './arguments.ts'
-import { deleteRetryTopic } from './retry-topic-deletion.ts'
+import { deleteRetryTopic, withRetryTopic } from './retry-topic-deletion.ts'
 import { describableGroups } from './authorized.ts'
 import type { AdminCall, AdminCalls, CallOptions } from './calls.ts'
 import { queryCoordinators, describeGroups, describeShareGroups, missingStates } from './describe-groups.ts'
@@ -272,7 +272,9 @@ export class GroupAdmin {
       const { results } = await connection.send(DeleteGroupsApi, { groupsNames: [groupId] })
       const result = results.find((entry) => entry.groupId === groupId)
       if (!(uncertain && result?.errorCode === ErrorCode.GROUP_ID_NOT_FOUND)) checkResponse(result, `group ${groupId}`)
-    }).catch(rethrowNeeding('delete'))
+    }).catch((error: unknown) => {
+      throw needing('delete', withRetryTopic(error, groupId))
+    })
     await deleteRetryTopic(call, groupId)
   }
 

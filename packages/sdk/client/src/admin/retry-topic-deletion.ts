@@ -1,13 +1,13 @@
 import { ErrorCode } from '@millrace/base'
+import { retryTopic } from '@millrace/protocol'
 import { KafkaError } from '../errors.ts'
-import { retryTopic } from '../records/group-topics.ts'
 import { AuthorizationError } from '../security/authorization-error.ts'
 import type { AdminCall } from './calls.ts'
 import { deleteTopics } from './topic-deletion.ts'
 
 /**
- * Deletes the retry topic of a deleted group. A new group of the same name would read it from the start, and repeat
- * every old retry.
+ * Deletes the retry topic of a deleted group, unless the broker has done so. A new group of the same name would read it
+ * from the start, and repeat every old retry.
  */
 export async function deleteRetryTopic(call: AdminCall, groupId: string): Promise<void> {
   const topic = retryTopic(groupId)
@@ -22,4 +22,11 @@ export async function deleteRetryTopic(call: AdminCall, groupId: string): Promis
   if (error instanceof AuthorizationError) throw Object.assign(error.with({ what, operation: 'delete' }), { fix })
   const code = error instanceof KafkaError ? error.code : ErrorCode.UNKNOWN_SERVER_ERROR
   throw Object.assign(new KafkaError(code, what, error.message), { fix, cause: error })
+}
+
+/** Names the retry topic in the error with which Millrace keeps a group whose retry topic the caller may not delete. */
+export function withRetryTopic(error: unknown, groupId: string): unknown {
+  if (!(error instanceof AuthorizationError) || error.code !== ErrorCode.TOPIC_AUTHORIZATION_FAILED) return error
+  const what = `group ${groupId} was not deleted, because it has a retry topic`
+  return error.with({ what, resourceNames: [retryTopic(groupId)], operation: 'delete' })
 }

@@ -1,3 +1,4 @@
+import { deadLetterTopic } from '@millrace/protocol'
 import { decide, type FailurePolicy } from '../failure-scope.ts'
 import { checkNotSubscribed, DeadLetterWriter, type HandlerFailure } from '../group/handling/dead-letters.ts'
 import { DelayedRetries } from '../group/handling/delayed-retries.ts'
@@ -6,7 +7,6 @@ import { failurePolicy, type RecordHandler, RETRY_DEFAULTS } from '../group/hand
 import { RecordBackups } from '../group/handling/record-backups.ts'
 import { observedHandler, type RawHandler, type RunDeps } from '../group/handling/run-handler.ts'
 import { withDefaults } from '../options.ts'
-import { deadLetterTopic } from '../records/group-topics.ts'
 import { readRetried, type Retried } from '../records/retried.ts'
 import { backoff } from '../retry.ts'
 import { isAccessError } from '../security/authorization-error.ts'

@@ -1,9 +1,9 @@
 // The ACLs of each kind of application. `aclsFor`, `millrace acl add --for` and docs/reference/acls.md all come from
 // this table.
 import { argument, DEAD_LETTER_PREFIX, MillraceError } from '@millrace/base'
+import { deadLetterTopic } from '@millrace/protocol'
 import type { NewAcl } from '../admin/acls.ts'
 import { check, nonEmpty } from '../options.ts'
-import { deadLetterTopic } from '../records/group-topics.ts'
 
 const { listOf, objectOf, oneOf, optional } = argument
 

@@ -8,12 +8,12 @@
 //   group that released it five times.
 //
 // Each character is a byte (Latin-1). Stack traces are cut after two lines.
+import { retryTopic } from '@millrace/protocol'
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { Causes } from '../../src/dead-letters/causes.ts'
 import { parseDeadLetter, headersToSend } from '../../src/dead-letters/headers.ts'
 import type { DeadLetter } from '../../src/dead-letters/types.ts'
-import { retryTopic } from '../../src/records/group-topics.ts'
 
 type Pairs = readonly (readonly [string, string | null])[]
 type Stored = { readonly key: string | null; readonly value: string | null; readonly headers: Pairs }
