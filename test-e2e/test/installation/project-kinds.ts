@@ -115,10 +115,11 @@ export function testProjectKinds(paths: Installed): void {
     const empty = join(dirname(directory), 'bundles')
     const options = ['--bundle', '--platform=node', `--format=${format}`, `--outfile=${join(empty, name)}`]
     expect(await run(join(paths.tools, '.bin', 'esbuild'), ['bundled.mjs', ...options, '--log-level=warning'])).toBe('')
-    const [result, warning, ...rest] = (await run(process.execPath, [name], empty)).trimEnd().split('\n')
-    expect(result).toBe(NEWEST)
-    expect(warning).toMatch(/Checksums take .*"npm install @node-rs\/crc32"/)
-    expect(rest).toEqual([expect.stringContaining('--trace-warnings')])
+    const output = await run(process.execPath, [name], empty)
+    // Each bundled package that computes checksums warns once.
+    const warnings = /^.*(?:Checksums take .*"npm install @node-rs\/crc32"|--trace-warnings).*\n/gm
+    expect(output).toMatch(warnings)
+    expect(output.replaceAll(warnings, '')).toBe(`${NEWEST}\n`)
   })
 
   it('runs on Bun', async () => {

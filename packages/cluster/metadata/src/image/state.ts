@@ -1,4 +1,4 @@
-import { concatBytes, assert } from '@millrace/base'
+import { assert, concatBytes } from '@millrace/base'
 import type { Uuid } from '@millrace/base'
 import type { Acls, ScramCredential, ScramMechanism } from '@millrace/security'
 import { BatchReader } from '../records/batch-reader.ts'
