@@ -79,7 +79,7 @@ export interface RegisterBroker {
    * restored from a backup. A directory without a counter is not checked.
    */
   readonly generations: readonly DirectoryGeneration[]
-  /** The state of the broker's log directories. Older brokers do not send it. */
+  /** The state of the broker's log directories. */
   readonly disks?: { readonly logDirs: readonly LogDirReport[] } | null
   /** The first producer id that has not been allocated, as far as the broker knows. */
   readonly nextProducerId?: number | null
@@ -113,7 +113,7 @@ export interface MissingRecords extends ReplicaName {
   readonly to: number
   /** The leader epoch of the last missing record. */
   readonly writtenEpoch: number
-  /** The first epoch after `writtenEpoch` in the leader's log. Earlier releases do not send it. */
+  /** The first epoch after `writtenEpoch` in the leader's log. */
   readonly nextEpoch?: number | null
 }
 
@@ -256,7 +256,7 @@ export interface Requests {
       /** The brokers that may be about to start. This one stays fenced if it would replace one of them from the ELR. */
       readonly awaitedBrokers?: readonly number[]
       readonly offlineDirectories: readonly Uuid[]
-      /** The paths of the offline directories, in the same order. Older brokers do not send them. */
+      /** The paths of the offline directories, in the same order. */
       readonly offlinePaths?: readonly string[]
       /** The log directories whose disk is full. */
       readonly fullDirectories?: readonly Uuid[]

@@ -222,20 +222,14 @@ export type FromLeader =
       readonly session: number
       readonly epoch: number
       readonly endOffset: number
-      /**
-       * The first epoch in the leader's log that is higher than the follower's last epoch. Earlier releases do not send
-       * this field.
-       */
+      /** The first epoch in the leader's log that is higher than the follower's last epoch. */
       readonly nextEpoch?: number | null
     }
   | {
       readonly kind: 'refused'
       readonly session: number
       readonly code: RefusalCode
-      /**
-       * The offset from which the follower must copy the log again, because it has missed purged tombstones. A follower
-       * of an earlier release ignores this field, and quarantines its log instead.
-       */
+      /** The offset from which the follower must copy the log again, because it has missed purged tombstones. */
       readonly restartAt?: number | null
     }
   | { readonly kind: 'progress'; readonly session: number; readonly highWatermark: number; readonly logStart: number }

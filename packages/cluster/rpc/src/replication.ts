@@ -38,10 +38,7 @@ export const Follow = proto('Follow', {
   /** The leader epoch of the last batch; -1 for an empty log. */
   lastEpoch: field(6, sint32),
   logStart: field(7, uint64),
-  /**
-   * True if the follower wants only to compare logs, and not to receive records. Leaders of earlier releases ignore
-   * this flag, and send records until an Unfollow arrives.
-   */
+  /** True if the follower wants only to compare logs, and not to receive records. */
   isProbe: field(8, bool),
 })
 export const Unfollow = proto('Unfollow', { session: field(1, uint64) })

@@ -12,7 +12,7 @@ export type InertKey = readonly [
 
 /**
  * Broker settings that have no effect in Millrace, because their feature is absent or not yet supported. They are
- * accepted in server.properties and shown by tools. All but one legacy setting also exist in Kafka 4.4.
+ * accepted in server.properties and shown by tools. All of them also exist in Kafka 4.4.
  */
 export const INERT_BROKER_KEYS: readonly InertKey[] = [
   ['add.partitions.to.txn.retry.backoff.max.ms', int({ min: 0 }), '100'],

@@ -8,7 +8,6 @@ import {
   type StopVerdict,
 } from '@millrace/base'
 import { findAuthorizationError, type TopicPartition } from '@millrace/client'
-import { awaitBacklogs } from './backlog.ts'
 import { type AdminClient, pause } from './cluster-view.ts'
 import { NoControllerError, type ReadEvidence, readStopEvidence } from './stop-evidence.ts'
 
@@ -42,25 +41,10 @@ export async function checkStop(
 ): Promise<StopCheck> {
   const deadlineMs = performance.now() + (options.waitMs ?? 0)
   for (;;) {
-    const check = judgeStop(await settledEvidence(client, nodes, options).catch(noEvidence), nodes, options)
+    const check = judgeStop(await readStopEvidence(client.admin, nodes).catch(noEvidence), nodes, options)
     if (check.canStop || check.isPermanent || performance.now() >= deadlineMs) return check
     options.waiting?.(check)
     await pause(client, POLL_MS)
-  }
-}
-
-/** Reads the evidence. If it allows the stop, also checks that the leaders' records reach their followers. */
-async function settledEvidence(
-  client: AdminClient,
-  nodes: readonly number[],
-  options: StopOptions,
-): Promise<ReadEvidence> {
-  const evidence = await readStopEvidence(client.admin, nodes)
-  const open = judgeStop(evidence, nodes, options).canStop ? await awaitBacklogs(client, evidence.backlogs) : []
-  if (open.length === 0) return evidence
-  return {
-    ...evidence,
-    unknown: [`The followers of ${namesText(open)} have not confirmed all of their leader's records.`],
   }
 }
 
@@ -76,7 +60,7 @@ function noEvidence(error: Error): ReadEvidence {
   const unknown = [
     error instanceof NoControllerError ? error.message : `The state of the cluster cannot be read: ${error.message}`,
   ]
-  return { runningBrokers: new Set(), voters: [], partitions: [], unknown, backlogs: [] }
+  return { runningBrokers: new Set(), voters: [], partitions: [], unknown }
 }
 
 /** Applies `canStop` to evidence that may be incomplete. */

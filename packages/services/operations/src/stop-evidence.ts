@@ -1,4 +1,4 @@
-// Reads the evidence for `canStop` from a cluster. It uses Kafka's requests, so it also works with older nodes.
+// Reads the evidence for `canStop` from a cluster.
 import {
   machineKey,
   partitionName,
@@ -16,7 +16,6 @@ import {
   TimeoutError,
   type TopicMetadata,
 } from '@millrace/client'
-import type { Backlog } from './backlog.ts'
 import { succeededItems } from './cluster-view.ts'
 import { describeQuorum, type QuorumStatus, toQuorumStatus, voterHealth } from './quorum.ts'
 
@@ -44,8 +43,6 @@ export interface ClusterNodes {
 export interface ReadEvidence extends StopEvidence {
   /** A sentence for each fact that could not be established. */
   readonly unknown: readonly string[]
-  /** The uncommitted records of the partitions that the stopping nodes lead. */
-  readonly backlogs: readonly Backlog[]
 }
 
 /** The error of a request that needs the active controller, and got no response from one. */
@@ -106,19 +103,8 @@ export async function readStopEvidence(admin: Admin, stopping: readonly number[]
   const affected = topics.filter(({ partitions }) =>
     partitions.some(({ replicas }) => replicas.some((id) => stopping.includes(id))),
   )
-  const backlogs = leaderBacklogs(affected, logDirs).filter(({ broker }) => stopping.includes(broker))
   const partitions = await readPartitions(admin, affected)
-  return { runningBrokers, voters, partitions, unknown, backlogs }
-}
-
-function leaderBacklogs(topics: readonly TopicMetadata[], logDirs: readonly LogDir[]): readonly Backlog[] {
-  const partitionsOf = new Map(topics.map(({ name, partitions }) => [name, partitions]))
-  return logDirs.flatMap(({ broker, replicas }) =>
-    replicas
-      .filter(({ lag, moving }) => lag > 0 && !moving)
-      .filter(({ topic, partition }) => partitionsOf.get(topic)?.[partition]?.leader === broker)
-      .map(({ topic, partition, lag }) => ({ topic, partition, broker, lag })),
-  )
+  return { runningBrokers, voters, partitions, unknown }
 }
 
 /** Says why the topic listing may lack replicas of a broker. Log directories list their replicas regardless of ACLs. */

@@ -26,12 +26,8 @@ export async function readClusterName(admin: Admin, source?: ConfigEntry['source
   const entry = settings?.find(({ name }) => name === SETTING)
   // A broker that does not support this setting either omits it or reports it as sensitive.
   if (entry === undefined || entry.sensitive)
-    throw new MillraceError(
-      'REQUEST_REFUSED',
-      'This cluster cannot have a name: it runs Apache Kafka or Millrace 0.1.',
-      {
-        fix: 'Upgrade all nodes of Millrace, or identify the cluster by the ID that millrace health prints.',
-      },
-    )
+    throw new MillraceError('REQUEST_REFUSED', 'This cluster cannot have a name: it runs Apache Kafka.', {
+      fix: 'Upgrade all nodes of Millrace, or identify the cluster by the ID that millrace health prints.',
+    })
   return entry.synonyms?.find((synonym) => source === undefined || synonym.source === source)?.value || null
 }

@@ -31,7 +31,7 @@ const IDLE_TIMEOUT_MS = 10_000
 const NOT_A_NODE =
   'closed a connection that does not come from a node: this port is only for nodes; clients and tools must connect to a Kafka listener (--bootstrap-server, not --bootstrap-controller)'
 const CROWDED =
-  'the port between nodes is nearly full, so schedulers, registries and consoles cannot open more connections: check what connects to it, and upgrade older nodes'
+  'the port between nodes is nearly full, so schedulers, registries and consoles cannot open more connections: check what connects to it'
 
 type FrameCall = ServerDuplexStream<Uint8Array, Uint8Array>
 

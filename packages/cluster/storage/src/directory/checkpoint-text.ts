@@ -56,10 +56,7 @@ export function parseEpochs(bytes: Uint8Array): EpochStart[] | null {
   return epochs
 }
 
-/**
- * Encodes the two marks that record what compaction has removed (see `CompactionMarks`). They share one line. `purge`
- * comes first, because older releases read only that mark.
- */
+/** Encodes the two marks that record what compaction has removed (see `CompactionMarks`). They share one line. */
 export function encodeMarks(purge: Mark, compaction: Mark): Uint8Array {
   return encodeLines([`${purge.epoch} ${purge.endOffset} ${compaction.epoch} ${compaction.endOffset}`])
 }

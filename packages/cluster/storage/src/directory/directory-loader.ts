@@ -383,8 +383,7 @@ export class DirectoryLoader {
       (ended) =>
         // Ignore a missing file, because an earlier attempt may have removed it.
         disk.remove(`${this.options.path}/${name}`, (error) => ended(error?.code === 'ENOENT' ? null : error))
-    // Also remove the file of log sizes, which older releases do not maintain. If an older release ran in between, a
-    // later startup would mistake the stale sizes for those of the last shutdown.
+    // The log sizes describe only the shutdown that wrote them.
     inOrder([remove(CLEAN_SHUTDOWN), remove(LOG_SIZES), (ended) => disk.syncDir(this.options.path, ended)], done)
   }
 }

@@ -1,5 +1,5 @@
 import { assert, type Done, IoError, LIMITS, type Steps } from '@millrace/base'
-import { baseOffset, leaderEpoch, maxTimestamp, nextOffset, repairCompacted } from '@millrace/records'
+import { baseOffset, leaderEpoch, maxTimestamp, nextOffset } from '@millrace/records'
 import type {
   BatchObserver,
   EpochEnd,
@@ -108,9 +108,6 @@ export class SegmentedLog extends LogState implements PartitionLog {
     this.checkWritable()
     if (this.deps.space.full)
       throw new IoError('ENOSPC', this.dir, 'the disk has less free space than log.dir.min.free.bytes')
-    // Compaction in older releases left some batches unreadable, and a leader that runs such a release may send them to
-    // this follower.
-    for (const batch of batches) repairCompacted(batch, 0)
     this.write(batches, nowMs, writeThrough)
   }
 

@@ -1,10 +1,7 @@
 import { type Done, isResourceShortage, replaceSmallFile, type World } from '@millrace/base'
 import { QUARANTINED } from '../disk/file-names.ts'
 
-/**
- * The content of the quarantine file after a repair. Older releases do not recognize this text, so they keep the log
- * quarantined.
- */
+/** The content of the quarantine file after a repair. */
 export const REPAIRED = 'the log was repaired, and lacks what could not be read'
 
 /** The content of the quarantine file while a repair runs, followed by the repair's notes. */

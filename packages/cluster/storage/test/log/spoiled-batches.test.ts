@@ -49,21 +49,6 @@ describe('malformed batches from an older release', () => {
     expect(codec(late.parts[0]!, 0)).toBe('none')
   })
 
-  it('can be read on followers that get them from a leader of that release', () => {
-    const of = openDirectory(new SimWorld(1), { tailCacheBytes: 1 << 20 })
-    const { log } = createLog(of, COMPACTED)
-    log.append(
-      SPOILED.map((batch) => Uint8Array.from(batch)),
-      0,
-    )
-    expectReadable(readAll(of.world, log))
-    expect(codec(log.peek(0, 1, 1)!.parts[0]!, 0)).toBe('none')
-    of.world.run(100_000)
-    of.world.kill()
-    const again = reopen(of, 2)
-    expectReadable(readAll(again.world, again.log))
-  })
-
   it('are replaced by the next compaction', () => {
     const of = old()
     for (let i = 0; i < 60; i++)

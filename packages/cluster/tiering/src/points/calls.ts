@@ -15,7 +15,7 @@ export interface LogSummary extends LogBounds {
   readonly purgedEnd: number
   readonly localBytes: number
   readonly isCompacted: boolean
-  /** Whether the partition is tiered. Millrace 0.1 brokers omit this field. */
+  /** Whether the partition is tiered. */
   readonly isTiered?: boolean
   /**
    * Present if the log is damaged or suspect, so that the bucket may have records that it cannot read. Lists the ranges

@@ -43,7 +43,7 @@ export class NodeCluster {
 
   /**
    * Returns a client that acts with a user's permissions and quotas. The audit log attributes the client's changes to
-   * that user. Nodes that run an older release reject connections from such a client.
+   * that user.
    */
   clientAs({ principal, host }: Caller, options: Partial<ClientOptions> = {}): Client {
     const name = principal === ANONYMOUS ? null : principal.name
