@@ -25,6 +25,7 @@ export class ClusterBusyError extends Error {
 
 /** HTTP statuses that indicate a busy or unavailable server, rather than a bad request. */
 const BUSY = new Set([408, 429, 500, 502, 503, 504])
+const SILENT = new Set(['UND_ERR_HEADERS_TIMEOUT', 'UND_ERR_BODY_TIMEOUT'])
 
 /** The REST API of an Elasticsearch or OpenSearch cluster, through any of its URLs. */
 export class SearchServer {
@@ -67,7 +68,9 @@ export class SearchServer {
         return await this.send(url, { method, path, headers, body: sent })
       } catch (error) {
         if (this.signal.aborted) throw error
-        problems.push(`${url.host}: ${(error as Error).message}`)
+        const { code = '', message } = error as NodeJS.ErrnoException
+        const reason = SILENT.has(code) ? `no response within ${this.config['read.timeout.ms']} ms` : message || code
+        problems.push(`${url.host}: ${reason}`)
         this.current++
       }
     }

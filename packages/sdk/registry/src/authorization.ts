@@ -1,6 +1,7 @@
 // Every error in this file is retriable. Applications skip a record after a non-retriable error, but a missing secret
 // is not the record's fault.
 import { errorMessage, MillraceError, timerMs } from '@millrace/base'
+import { basicAuthorization } from '@millrace/http'
 import type { RegistryAuth } from './registry-access.ts'
 
 /** The characters allowed in a header. For anything else, `fetch` would throw an error that quotes the secret. */
@@ -18,8 +19,7 @@ export async function authorization(
   const [name, given] = 'username' in auth ? ['password', auth.password] : ['token', auth.token]
   const secret =
     typeof given === 'function' ? await fetchSecret(given, `${what}: the function auth.${name}`, timeoutMs) : given
-  if ('username' in auth)
-    return { authorization: `Basic ${Buffer.from(`${auth.username}:${secret}`).toString('base64')}` }
+  if ('username' in auth) return { authorization: basicAuthorization(`${auth.username}:${secret}`) }
   const token = secret.trim()
   if (!HEADER_TEXT.test(token)) throw credentialsError(`${what}: auth.token has characters that a header cannot hold`)
   return { authorization: `Bearer ${token}` }

@@ -1,4 +1,4 @@
-import { credentialsInUrl, MillraceError } from '@millrace/base'
+import { credentialsInUrl, isUnencryptedUrl, MillraceError } from '@millrace/base'
 import type { ConnectionOptions, SaslOptions, TlsOptions } from '@millrace/client'
 import { passwordOrToken } from '@millrace/client/internal'
 
@@ -45,8 +45,6 @@ export interface RegistryServer {
   readonly tls: TlsOptions | undefined
 }
 
-const LOOPBACK = /^(localhost|127(\.\d+){3}|\[::1\])$/
-
 /**
  * Determines the credentials and TLS options for each registry URL. Throws `MillraceError` CONFIG_INVALID if an option
  * would have no effect, or if the Kafka credentials in `connection` would be sent unencrypted to another host.
@@ -85,7 +83,7 @@ function credentials(url: URL, { auth, headers = {}, connection }: RegistryConne
   if (given.length === 1) return auth ?? (inUrl === null ? null : userInfo(inUrl))
   const sasl = passwordOrToken(connection?.sasl)
   if (sasl === null) return null
-  if (url.protocol === 'https:' || LOOPBACK.test(url.hostname)) return saslCredentials(sasl)
+  if (!isUnencryptedUrl(url)) return saslCredentials(sasl)
   throw invalid(
     `the cluster's credentials would be sent to http://${url.host} without encryption`,
     'Use an https:// URL. On a trusted network, set auth, or basic.auth.credentials.source in a properties file: SASL_INHERIT sends these credentials, and URL sends only those in the URL.',

@@ -1,4 +1,12 @@
-import { commandText, decodeProperties, decodeText, MillraceError, parseProperties, pluralize } from '@millrace/base'
+import {
+  commandText,
+  decodeProperties,
+  decodeText,
+  isUnencryptedUrl,
+  MillraceError,
+  parseProperties,
+  pluralize,
+} from '@millrace/base'
 import { clientConfig } from '@millrace/client'
 import { passwordOrToken } from '@millrace/client/internal'
 import { callWorker, isPublicSetting, type WorkerAccess, type WorkerRequest } from '@millrace/operations'
@@ -277,14 +285,12 @@ export function workerAccess({ url: text, commandConfig }: WorkerOptions): Worke
   return { url, fixes: FIXES, authorize: () => authorizationFrom(commandConfig, url) }
 }
 
-const LOOPBACK = /^(localhost|127(\.\d+){3}|\[::1\])$/
-
 /** Builds HTTP credentials from the SASL user in the client settings. Returns null if there is no such user. */
 async function authorizationFrom(commandConfig: string | undefined, url: URL): Promise<string | null> {
   const { tls, sasl: given } = await clientConfig(givenSettings(commandConfig))
   const sasl = passwordOrToken(given)
   if (!sasl) return null
-  if (tls && url.protocol !== 'https:' && !LOOPBACK.test(url.hostname))
+  if (tls && isUnencryptedUrl(url))
     throw new UsageError(
       `The worker at ${url.host} requires authentication, but the client settings allow their credentials only over TLS.`,
       'Use the https URL of a TLS proxy in front of the worker, or accept plain HTTP with --url http://USER:PASSWORD@HOST:PORT.',
