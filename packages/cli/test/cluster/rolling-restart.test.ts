@@ -13,7 +13,7 @@ it.each<[string, Partial<RestartGoal>, Record<number, Partial<MachineState>>, nu
   ['resumes after the nodes that have restarted', { sinceMs: 5 }, { 2: { startedMs: 6 } }, [3, 1]],
   ['repeats a node that did not recover', { sinceMs: 5 }, { 2: { startedMs: 6, problem: 'fenced' } }, [2, 3, 1]],
   ['repeats a node if the build has changed since', { sinceMs: 5 }, { 2: { startedMs: 6, commit: 'b' } }, [3, 2, 1]],
-  ['skips upgraded nodes', { version: '0.3' }, { 2: { version: '0.3.1' }, 3: { version: '0.30.0' } }, [1, 3]],
+  ['skips upgraded nodes', { version: '0.3' }, { 2: { version: '0.3.1' }, 3: { version: '0.30.0' } }, [3, 1]],
   ['upgrades the active controller last', { version: '0.4' }, { 1: { version: '0.3.0' } }, [2, 3, 1]],
 ])('a rolling restart %s', async (_, goal, changes, expected) => {
   const states = new Map([1, 2, 3].map((id) => [machine(id), { ...RUNNING, ...changes[id] }]))

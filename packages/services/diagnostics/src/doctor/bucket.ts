@@ -1,6 +1,7 @@
 import { listText } from '@millrace/base'
 import type { Admin } from '@millrace/client'
 import { parseBackupStatus, backupText, diagnoseBackups } from '../judge/backups.ts'
+import { parseSamples } from '../watch/metrics-text.ts'
 import { type CheckResult, orOk } from './check-result.ts'
 import type { BrokerReports } from './cluster.ts'
 
@@ -45,8 +46,12 @@ const ADVICE: Readonly<Record<string, Advice>> = {
  * Reports brokers that upload nothing because they have not confirmed that the cluster owns the tiered storage bucket.
  * Returns nothing if the cluster has no bucket.
  */
-export function checkBucket({ settings }: BrokerReports): readonly CheckResult[] {
+export function checkBucket({ settings, metrics }: BrokerReports): readonly CheckResult[] {
   const states = new Map<number, string>()
+  // A user who may not describe the settings may still be able to read the metrics.
+  for (const [id, text] of metrics ?? [])
+    for (const { labels, value } of parseSamples(text, 'millrace_tiered_ownership'))
+      if (value === 1 && labels.length === 1) states.set(id, labels[0] as string)
   for (const [id, entries] of settings ?? [])
     for (const { name, value } of entries)
       if (name === 'remote.log.owner.status' && value !== null) states.set(id, value)

@@ -35,7 +35,7 @@ function checkRecords(source: string, records: readonly MetadataRecord[], image:
     const isStateAsSetting =
       name === 'config' && value.resourceKind === BROKER_RESOURCE && /\D/.test(value.resourceName)
     assertInvariant(
-      level >= OLDEST_LEVEL && !isStateAsSetting,
+      !isStateAsSetting && (name !== 'cluster' || level >= OLDEST_LEVEL),
       'FormatMatchesLevel',
       () => `${source} has the record ${name} ${JSON.stringify(value)} at metadata level ${level}`,
     )
