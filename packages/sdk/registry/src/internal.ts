@@ -1,7 +1,6 @@
 // `@millrace/registry/internal` exports what Millrace's other packages need. It may change in any version.
 export { nestingDepth } from '@millrace/schema-model'
 export { avroTypes } from './avro-types.ts'
-export type { AvroTypes } from './avro-types.ts'
 export { PayloadError } from './errors.ts'
 export { indexesOf, messageAt, messageFinder, parseFile as parseProtobuf } from './protobuf-files.ts'
 export type { MessageFinder, ProtobufFile } from './protobuf-files.ts'
@@ -9,7 +8,6 @@ export { JSON_MESSAGES as protobufJson } from './protobuf-well-known.ts'
 export {
   framed,
   readMessageIndexes,
-  schemaIdOf,
   schemaKeyOf,
   writeMessageIndexes,
   writePrefix,
@@ -21,6 +19,5 @@ export { loadInspector } from './schema-inspector.ts'
 export type { SchemaInspector } from './schema-inspector.ts'
 export type { Schema } from './schemas.ts'
 export { hasFields, parseValue, valueText } from './values/record-value.ts'
-export type { ValueTextOptions } from './values/record-value.ts'
 export { shownNamesOf } from './values/shown-names.ts'
 export { expectedSubject, noSchemaReason, type SubjectRule, unregisteredReason } from './subject-rules.ts'

@@ -30,7 +30,7 @@ export function writePrefix(bytes: Buffer, id: number): void {
 }
 
 /** Reads the schema ID from the prefix. Throws if the bytes are not in Confluent's wire format. */
-export function schemaIdOf(bytes: Buffer): number {
+function schemaIdOf(bytes: Buffer): number {
   if (bytes.length >= PREFIX_BYTES && bytes[0] === MAGIC) return bytes.readUInt32BE(1)
   throw withoutId(bytes)
 }

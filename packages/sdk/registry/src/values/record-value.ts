@@ -42,7 +42,7 @@ function exactNumber(source: string, value: number): RecordValue {
   return String(value) === source ? value : new Decimal(source)
 }
 
-export interface ValueTextOptions {
+interface ValueTextOptions {
   /**
    * How decimals are written. `shown`, the default, quotes a decimal if its `isQuoted` is set. `number` never quotes
    * decimals, so that they can be compared as numbers.
