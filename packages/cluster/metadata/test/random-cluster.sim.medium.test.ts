@@ -75,7 +75,6 @@ class World {
       'default.replication.factor': '3',
     })
     this.harness.leadersHandOver = false
-    if (demotes) this.harness
     for (let id = 1; id <= 5; id++) {
       this.directories.set(id, this.chance(0.6) ? [directory(id), directory(id, 1)] : [directory(id)])
       this.modes.set(id, pagecache || this.chance(0.1) ? 'pagecache' : 'fsync')
