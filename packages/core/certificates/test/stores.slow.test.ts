@@ -97,7 +97,7 @@ it.runIf(hasOpenSsl3 && hasKeytool).each([
   ['its own CA', null],
   ['an EC CA', '-newkey ec -pkeyopt ec_paramgen_curve:P-256'],
   ['a CA with an unusual key identifier', '-newkey rsa:2048 -addext subjectKeyIdentifier=0102030405'],
-])('OpenSSL and Java accept a certificate that Millrace issues under %s', (name, options) => {
+])('OpenSSL and Java accept a certificate that Millrace issues under %s', (_, options) => {
   if (options !== null)
     sh(
       `openssl req -x509 -nodes -subj /C=DE/O=Büro/CN=CA -utf8 -keyout ca.key -out ca.pem ${options} -addext keyUsage=critical,keyCertSign -addext authorityKeyIdentifier=none`,
@@ -115,7 +115,7 @@ it.runIf(hasOpenSsl3 && hasKeytool).each([
   writeFileSync(at('chain.pem'), certificate + ca.certificate)
   const store = `-alias node -keystore node.p12 -storepass ${PASSWORD}`
   sh(`keytool -importcert -noprompt -file chain.pem ${store}`)
-  expect(read(at('node.p12'), PASSWORD), name).toEqual({ key, certificates: [certificate, ca.certificate] })
+  expect(read(at('node.p12'), PASSWORD)).toEqual({ key, certificates: [certificate, ca.certificate] })
 })
 
 it('node-forge is loaded only for a PKCS12 file', () => {
