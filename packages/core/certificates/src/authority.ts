@@ -74,7 +74,9 @@ function issueKeyPair(subject: Subject, issuer: KeyPair | null): KeyPair {
   draft.serialNumber = `4${randomBytes(16).toString('hex').slice(1)}`
   draft.validity.notBefore = new Date(from.getTime() - BACKDATE_MS)
   draft.validity.notAfter = new Date(from.getTime() + days * DAY_MS)
-  draft.setSubject([{ name: 'commonName', value: name, valueTagClass: asn1.Type.UTF8 as number }])
+  // Despite its name and its declared type, this field holds the type of the string.
+  const valueTagClass = asn1.Type.UTF8 as unknown as asn1.Class
+  draft.setSubject([{ name: 'commonName', value: name, valueTagClass }])
   draft.setExtensions(issuer === null ? CA_EXTENSIONS : leafExtensions(hosts, issuer))
   return { certificate: signCertificate(draft, issuer ?? { key, certificate: null }), key }
 }
