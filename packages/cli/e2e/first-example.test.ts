@@ -6,13 +6,13 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { HAS_SERVERS, startServer, type TestServer } from '@millrace/test-servers'
 import { freePorts } from '@millrace/testing'
 import { Client } from 'pg'
 import { expect, it } from 'vitest'
 import { freePort } from '../test/dev-ports.ts'
+import { until } from '../../node/testing/test/eventually.ts'
 
 const root = fileURLToPath(new URL('../../../', import.meta.url))
 const ROWS = 10
@@ -58,10 +58,6 @@ function connectorsFor({ settings }: TestServer, endpoint: string): readonly obj
     readonly config: object
   }[]
   return connectors.map(({ name, config }) => ({ name, config: { ...config, ...servers[name] } }))
-}
-
-async function until(isTrue: () => Promise<boolean>): Promise<void> {
-  while (!(await isTrue())) await sleep(50)
 }
 
 it.skipIf(!HAS_SERVERS)('copies each row into another database and into an index', async () => {

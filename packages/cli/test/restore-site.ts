@@ -8,6 +8,7 @@ import { createTestCluster, type TestCluster, type TestClusterOptions } from '@m
 import { expect, onTestFinished, vi } from 'vitest'
 import { ended, startProcess, watchOutput } from './cli-process.ts'
 import { connectTo, type Ended, run } from './command.ts'
+import { until } from '../../node/testing/test/eventually.ts'
 
 export const TIERED = { 'remote.storage.enable': 'true' }
 export const QUICK = {
@@ -25,8 +26,6 @@ export const RARE_POINTS = {
   'backup.retention.ms': '86400000',
 }
 export const AUTHORIZER = { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' }
-export const until = (isTrue: () => unknown): Promise<unknown> =>
-  vi.waitUntil(isTrue, { timeout: 40_000, interval: 20 })
 export const tieringOf = (cluster: TestCluster, id = 1) => cluster.node(id).broker?.tiering ?? expect.unreachable()
 export const valuesOf = async (cluster: TestCluster, topic: string) =>
   (await cluster.records(topic)).map(({ value }) => value)

@@ -3,7 +3,7 @@ import { createClient } from '@millrace/client'
 import type { TestCluster } from '@millrace/testing'
 import { expect, it, onTestFinished } from 'vitest'
 import { connectTo, run } from '../../../packages/cli/test/command.ts'
-import { RARE_POINTS, Site, TIERED, until } from '../../../packages/cli/test/restore-site.ts'
+import { RARE_POINTS, Site, TIERED } from '../../../packages/cli/test/restore-site.ts'
 import { FRAMED_VALUE, framedBatch, FRAMINGS } from '../../../packages/core/records/test/framings.ts'
 import { startMove } from '../../../packages/services/migration/src/index.ts'
 import { besides } from '../../../packages/services/migration/test/sites.ts'
@@ -15,6 +15,7 @@ import type { ReadyClient } from '../../conformance/core/client.ts'
 import { hasKafka } from '../../src/harness/cluster/clients/kafka-tools.ts'
 import { apacheKafka } from '../../src/harness/cluster/node-program.ts'
 import { ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { until } from '../../../packages/node/testing/test/eventually.ts'
 
 const COMPACTED = {
   'cleanup.policy': 'compact',

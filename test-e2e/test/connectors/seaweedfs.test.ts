@@ -13,8 +13,7 @@ import { Bucket } from '@millrace/tiering'
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest'
 import { CAN_INSTALL } from '../../src/harness/every-column/installed-server.ts'
 import { type SeaweedFs, SEAWEEDFS_KEYS, startSeaweedFs } from '../../src/harness/seaweedfs.ts'
-
-const until = (isTrue: () => unknown): Promise<unknown> => vi.waitUntil(isTrue, { timeout: 60_000, interval: 100 })
+import { until } from '../../../packages/node/testing/test/eventually.ts'
 
 describe.skipIf(!CAN_INSTALL)('SeaweedFS', () => {
   let server: SeaweedFs

@@ -2,7 +2,8 @@ import { RESTORE_OFFSET_GAP } from '@millrace/base'
 import { Kafka, logLevel } from 'kafkajs'
 import { expect, it, onTestFinished } from 'vitest'
 import { connectTo, run } from '../command.ts'
-import { RARE_POINTS, Site, until, valuesOf } from '../restore-site.ts'
+import { RARE_POINTS, Site, valuesOf } from '../restore-site.ts'
+import { until } from '../../../node/testing/test/eventually.ts'
 
 it('new records do not reuse lost offsets, and neither consumers nor their lag notice the gap', async () => {
   const site = new Site()

@@ -2,9 +2,9 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import type * as Testing from '@millrace/testing'
+import { until } from '../../../node/testing/test/eventually.ts'
 
 const [checkout = '', release = ''] = process.argv.slice(2)
 const entry = pathToFileURL(resolve(checkout, 'packages/node/testing/src/index.ts')).href
@@ -27,11 +27,6 @@ const send = (topic: string, ...values: string[]): Promise<unknown> =>
     topic,
     values.map((value) => ({ value })),
   )
-
-async function until(isTrue: () => boolean): Promise<void> {
-  const signal = AbortSignal.timeout(60_000)
-  while (!isTrue()) await sleep(20, null, { signal })
-}
 
 await until(() => cluster.node(1).broker?.tiering?.ownership.state !== 'unconfirmed')
 await admin.createTopic({ name: 'orders', partitions: 1, configs: { ...forever, 'remote.storage.enable': 'true' } })

@@ -1,7 +1,8 @@
 import { RESTORE_OFFSET_GAP } from '@millrace/base'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { run } from '../command.ts'
-import { RARE_POINTS, Site, startLocal, tieringOf, until, upload } from '../restore-site.ts'
+import { RARE_POINTS, Site, startLocal, tieringOf, upload } from '../restore-site.ts'
+import { until } from '../../../node/testing/test/eventually.ts'
 
 it('a rehearsal leaves the bucket to its running owner, also with --force and after a restart', async () => {
   const [site, { directory }] = [new Site(), new Site()]

@@ -1,6 +1,7 @@
 import type { TestCluster } from '@millrace/testing'
 import { describe, expect, it } from 'vitest'
-import { Site, tieringOf, until, upload, valuesOf } from '../restore-site.ts'
+import { Site, tieringOf, upload, valuesOf } from '../restore-site.ts'
+import { until } from '../../../node/testing/test/eventually.ts'
 
 const properties = {
   'remote.log.snapshot.interval.ms': '3600000',

@@ -4,7 +4,8 @@ import { createClientIn } from '@millrace/client/internal'
 import type { TestCluster } from '@millrace/testing'
 import { expect, it, onTestFinished } from 'vitest'
 import { PROCESS } from '../../../sdk/client/src/process-world.ts'
-import { Site, until, valuesOf } from '../restore-site.ts'
+import { Site, valuesOf } from '../restore-site.ts'
+import { until } from '../../../node/testing/test/eventually.ts'
 
 const PROTOCOLS = ['classic', 'consumer'] as const
 const properties = { 'backup.interval.ms': '3600000', 'remote.log.snapshot.interval.ms': '3600000' }

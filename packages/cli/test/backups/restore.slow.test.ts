@@ -13,10 +13,10 @@ import {
   startLocal,
   TIERED,
   tieringOf,
-  until,
   upload,
   valuesOf,
 } from '../restore-site.ts'
+import { until } from '../../../node/testing/test/eventually.ts'
 
 class Site extends PointSite {
   override restore(cluster: TestCluster, ...args: string[]): Promise<Ended> {

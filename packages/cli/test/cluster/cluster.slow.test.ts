@@ -3,14 +3,11 @@ import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import { connectTo, type Ended, jsonLines, run, start } from '../command.ts'
+import { until } from '../../../node/testing/test/eventually.ts'
 
 const PROPERTIES = { 'offsets.topic.num.partitions': '4', 'offsets.topic.replication.factor': '2' }
 const LEADER_RATE = 'leader.replication.throttled.rate'
 const THROTTLED = 'leader.replication.throttled.replicas'
-
-async function until(look: () => Promise<boolean> | boolean): Promise<void> {
-  while (!(await look())) await sleep(20)
-}
 
 function commandsFor(cluster: TestCluster): (...args: string[]) => Promise<Ended> {
   return (...args) => run(['cluster', ...args, ...connectTo(cluster)])

@@ -3,7 +3,6 @@
 // run concurrently.
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { ZERO_UUID } from '@millrace/base'
 import {
   type Api,
@@ -30,6 +29,7 @@ import {
   TRANSACTIONAL_ID,
 } from './requests.ts'
 import { EVERYTHING, RULE_SETS, type RuleSet } from './rules.ts'
+import { eventually } from '../eventually.ts'
 
 /**
  * The node's settings for this test. A resource that has no ACLs is open to everyone, so that the `Operator` client can
@@ -119,7 +119,7 @@ class Operator {
     // The first request for a coordinator creates its topic.
     await this.peer.ask(FindCoordinatorApi, 4, { key: '', keyType: 0, coordinatorKeys: [GROUP] })
     await this.peer.ask(FindCoordinatorApi, 4, { key: '', keyType: 1, coordinatorKeys: [TRANSACTIONAL_ID] })
-    await until('there is a transactional id', async () => {
+    await eventually('there is a transactional id', async () => {
       return (await this.peer.ask(InitProducerIdApi, 4, { ...producer, producerEpoch: -1 })).errorCode === 0
     })
   }
@@ -135,7 +135,7 @@ class Operator {
       configs: [],
     }))
     await this.peer.ask(CreateTopicsApi, 7, { topics, timeoutMs: 10_000, validateOnly: false })
-    await until('the topics have leaders', async () => {
+    await eventually('the topics have leaders', async () => {
       const requested = names.map((name) => ({ name, topicId: ZERO_UUID }))
       const answer = await this.peer.ask(MetadataApi, 9, { ...METADATA, topics: requested })
       return answer.topics.every((topic) => topic.errorCode === 0 && topic.partitions[0]?.errorCode === 0)
@@ -149,7 +149,7 @@ class Operator {
       retentionTimeMs: -1,
       topics: [TOPIC, OTHER_TOPIC].map((name) => ({ name, topicId: ZERO_UUID, partitions: [partition] })),
     }
-    await until('the offsets are committed', async () => {
+    await eventually('the offsets are committed', async () => {
       const answer = await this.peer.ask(OffsetCommitApi, 8, commit)
       return answer.topics.every(({ partitions }) => partitions.every(({ errorCode }) => errorCode === 0))
     })
@@ -168,7 +168,7 @@ class Operator {
     const { results } = await this.peer.ask(CreateAclsApi, 3, { creations })
     const failed = results.find(({ errorCode }) => errorCode !== 0)
     if (failed !== undefined) throw new Error(`a rule was not created: ${failed.errorMessage}`)
-    await until('the rules are known', async () => {
+    await eventually('the rules are known', async () => {
       const { resources } = await this.peer.ask(DescribeAclsApi, 3, ALL_RULES)
       return resources.reduce((sum, resource) => sum + resource.acls.length, 0) === creations.length
     })
@@ -183,13 +183,6 @@ const ALL_RULES = {
   hostFilter: null,
   operation: 1,
   permissionType: 1,
-}
-
-async function until(what: string, isDone: () => Promise<boolean>): Promise<void> {
-  for (let left = 600; !(await isDone()); left--) {
-    if (left === 0) throw new Error(`${what}: not within a minute`)
-    await sleep(left > 590 ? 5 : 100)
-  }
 }
 
 /** The authorization outcome of each request, by ACL set and request. */

@@ -2,13 +2,13 @@ import { type ChildProcess, execFile, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { appendFileSync, cpSync, existsSync, globSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { type Client, createClient } from '@millrace/client'
 import type { NodeProgram } from '../../../harness/cluster/node-program.ts'
 import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../../harness/cluster/process-cluster.ts'
 import { mountModelDisk } from './model-disk.ts'
 import type { ProducerCommand } from './small-producer.ts'
+import { eventually } from '../../../../../packages/node/testing/test/eventually.ts'
 
 export const RECORD_BYTES = 1000
 /** The time limit for each step of a competing workload. */
@@ -141,8 +141,7 @@ export class Site {
 }
 
 export async function until(what: string, isDone: () => boolean | Promise<boolean>): Promise<void> {
-  for (const endMs = performance.now() + TIMEOUT_MS; !(await isDone()); await sleep(100))
-    if (performance.now() > endMs) throw new Error(`${what} did not finish within ${TIMEOUT_MS / 1000} s`)
+  await eventually(what, isDone, TIMEOUT_MS)
 }
 
 /** Writes kcat input lines with a key and a JSON value. Every tenth record repeats the previous key. */

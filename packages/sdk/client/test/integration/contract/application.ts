@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import {
   type Client,
   type CloseOptions,
@@ -8,6 +7,7 @@ import {
   json,
   type RunOptions,
 } from '@millrace/client'
+import { eventually } from '../../../../../node/testing/test/eventually.ts'
 
 /** The ways to consume records, one per column of the table in docs/reference/consumer-contract.md. */
 export const MODES = [
@@ -173,9 +173,5 @@ export function outcome(running: Promise<unknown>): Promise<Error | null> {
 }
 
 export async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-  const deadline = performance.now() + TIMEOUT_MS
-  while (!(await holds())) {
-    if (performance.now() > deadline) throw new Error(`timed out waiting until ${what}`)
-    await sleep(20)
-  }
+  await eventually(what, holds, TIMEOUT_MS)
 }
