@@ -1,5 +1,6 @@
 import { html, type Markup, type MarkupPart } from '@millrace/base'
 import type { Visitor } from '../visitors/visitor.ts'
+import { column, dataTable, rowHeader } from './tables.ts'
 
 /** The preview of a change. */
 export interface ChangePanel {
@@ -52,25 +53,11 @@ export function changePanel(panel: ChangePanel, { mayChange }: Pick<Visitor, 'ma
 }
 
 function comparison(rows: NonNullable<ChangePanel['rows']>): Markup {
-  return html`<table>
-    <thead>
-      <tr>
-        <td></td>
-        <th>Current</th>
-        <th>New</th>
-      </tr>
-    </thead>
-    <tbody>
-      ${rows.map(
-        ({ name, from, to }) =>
-          html`<tr>
-            <th scope="row">${name}</th>
-            <td>${from}</td>
-            <td><b>${to}</b></td>
-          </tr>`,
-      )}
-    </tbody>
-  </table>`
+  return dataTable({}, rows, [
+    rowHeader(null, ({ name }) => name),
+    column('Current', ({ from }) => from),
+    column('New', ({ to }) => html`<b>${to}</b>`),
+  ])
 }
 
 function renderForm({ action: { address, text, fields, asks = null }, cancel }: ChangePanel): Markup {

@@ -51,3 +51,14 @@ function matchesGlob(name: string, first: string, parts: readonly string[]): boo
 export function parseChoice<T extends object>(choices: T, given: string | undefined): keyof T {
   return (given !== undefined && Object.hasOwn(choices, given) ? given : '') as keyof T
 }
+
+export function byName(a: { readonly name: string }, b: { readonly name: string }): number {
+  return a.name < b.name ? -1 : 1
+}
+
+/** Returns a comparator that puts the highest number first, and breaks ties by name. */
+export function byNumber<T extends { readonly name: string }>(
+  number: (item: T) => number | null,
+): (a: T, b: T) => number {
+  return (a, b) => (number(b) ?? 0) - (number(a) ?? 0) || byName(a, b)
+}

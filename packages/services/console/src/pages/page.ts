@@ -1,4 +1,4 @@
-import type { Logger, Markup } from '@millrace/base'
+import { html, type Logger, type Markup } from '@millrace/base'
 import type { ClusterSnapshot, History } from '@millrace/diagnostics'
 import type { ConsoleCluster } from '../cluster.ts'
 import type { ProgramWatches } from '../connect/connect-watch.ts'
@@ -105,4 +105,9 @@ export function buildUrl(
   for (const [name, value] of Object.entries(query))
     if (value !== null && value !== undefined && value !== '') search.set(name, String(value))
   return `/${path.map(encodeURIComponent).join('/')}${search.size === 0 ? '' : `?${search.toString()}`}`
+}
+
+/** Links a name to its page in a section such as `topics`. */
+export function nameLink(section: string, name: string): Markup {
+  return html`<a href="${buildUrl([section, name])}">${name}</a>`
 }

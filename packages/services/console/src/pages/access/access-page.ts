@@ -5,6 +5,7 @@ import { isKnown } from '../read-result.ts'
 import { renderFooter, parseRowLimit } from '../lists.ts'
 import { linkSubject } from '../overview/finding-line.ts'
 import { buildUrl, type Page, type PageRequest, type PageView } from '../page.ts'
+import { column, type Column, dataTable, emptySection, rowHeader } from '../tables.ts'
 import { type AccessState, readAccess } from './access-reading.ts'
 import { addPanel, removePanel } from './acl-panels.ts'
 import { matchesResource, groupAcls, appliesTo, operationsText, resourceText, type AclGroup, userText } from './acls.ts'
@@ -81,69 +82,57 @@ function filterForm({ user = '', on = '' }: PageRequest['query']): Markup {
 function aclsTable(groups: readonly AclGroup[], { query, visitor }: PageRequest): Markup {
   if (groups.length === 0) return html`<p class="none">No ACL matches. ${DEFAULT_DENY}</p>`
   const shown = groups.slice(0, parseRowLimit(query))
-  return html`<table class="list gap">
-      <thead>
-        <tr>
-          <th>Principal</th>
-          <th>Operations</th>
-          <th>Resource</th>
-          <th class="wide">Host</th>
-          <td></td>
-        </tr>
-      </thead>
-      <tbody>
-        ${shown.map((acl) => renderRow(acl, query['user'], visitor.mayChange))}
-      </tbody>
-    </table>
-    ${renderFooter('access', query, { found: groups.length, shown: shown.length })}
+  const table = dataTable({ style: 'list gap' }, shown, [
+    ...ACL_COLUMNS,
+    column('Resource', resourceText),
+    column('Host', hostText, 'wide'),
+    column(null, (acl) => visitor.mayChange && removeLink(acl, query['user']), 'r'),
+  ])
+  return html`${table} ${renderFooter('access', query, { found: groups.length, shown: shown.length })}
     <p class="foot">${DEFAULT_DENY}</p>`
 }
 
-function renderRow(acl: AclGroup, user: string | undefined, mayChange: boolean): Markup {
-  const { principal, permission, operations, host } = acl
-  const isUnknown = (value: string): boolean => value === 'unknown'
-  const isRemovable = mayChange && ![acl.resourceType, acl.patternType, permission, ...operations].some(isUnknown)
-  const remove = buildUrl(['access'], { user, change: 'remove', rule: JSON.stringify(acl) })
-  const may = formatOperations(operations)
-  return html`<tr>
-    <th scope="row"><a href="${buildUrl(['access'], { user: userText(principal) })}">${userText(principal)}</a></th>
-    <td>${permission === 'deny' ? html`<span class="err is">deny</span> ${may}` : may}</td>
-    <td>${resourceText(acl)}</td>
-    <td class="wide">${host === '*' ? 'any' : host}</td>
-    <td class="r">${isRemovable && html`<a class="do" href="${remove}">Remove…</a>`}</td>
-  </tr>`
+function removeLink(acl: AclGroup, user: string | undefined): Markup | null {
+  if ([acl.resourceType, acl.patternType, acl.permission, ...acl.operations].includes('unknown')) return null
+  const address = buildUrl(['access'], { user, change: 'remove', rule: JSON.stringify(acl) })
+  return html`<a class="do" href="${address}">Remove…</a>`
+}
+
+/** The columns with which every table of ACLs begins. */
+export const ACL_COLUMNS: readonly Column<AclGroup>[] = [
+  rowHeader('Principal', ({ principal }) => {
+    const user = userText(principal)
+    return html`<a href="${buildUrl(['access'], { user })}">${user}</a>`
+  }),
+  column('Operations', ({ permission, operations }) => [
+    permission === 'deny' && html`<span class="err is">deny</span> `,
+    formatOperations(operations),
+  ]),
+]
+
+export function hostText({ host }: AclGroup): string {
+  return host === '*' ? 'any' : host
 }
 
 /** Formats operations for a list, dropping the preposition from phrases such as `describe configs of`. */
-export function formatOperations(operations: readonly Acl['operation'][]): string {
+function formatOperations(operations: readonly Acl['operation'][]): string {
   return operationsText(operations).replaceAll(/ (?:of|with|for|on)(?=,| and |$)/g, '')
 }
 
 /** Renders upcoming expirations, such as those of certificates. */
 export function expiriesPart(findings: readonly Finding[], nowMs: number): Markup {
   if (findings.length === 0)
-    return html`<h2>Expiring certificates</h2>
-      <p class="foot">No known certificate expires within 30 days.</p>`
-  return html`<table>
-    <caption>
-      Expiring certificates
-    </caption>
-    <thead>
-      <tr>
-        <th>Expires</th>
-        <th>Certificate</th>
-      </tr>
-    </thead>
-    <tbody>
-      ${findings.map((finding) => {
-        const { dueMs, sinceMs, severity, message, fix, subject } = finding
-        return html`<tr>
-          <td class="nb ${severity === 'problem' ? 'err' : 'warn'}">${momentText(dueMs ?? sinceMs ?? nowMs, nowMs)}</td>
-          <th scope="row">
-            ${linkSubject(message, subject)} ${fix !== null && html`<span class="soft">${fix}</span>`}
-          </th>
-        </tr>`
-      })}
-    </tbody>
-  </table>`
+    return emptySection('Expiring certificates', 'No known certificate expires within 30 days.')
+  return dataTable({ caption: 'Expiring certificates' }, findings, [
+    column(
+      'Expires',
+      ({ dueMs, sinceMs }) => momentText(dueMs ?? sinceMs ?? nowMs, nowMs),
+      'nb',
+      ({ severity }) => (severity === 'problem' ? 'err' : 'warn'),
+    ),
+    rowHeader('Certificate', ({ message, subject, fix }) => [
+      linkSubject(message, subject),
+      fix !== null && html` <span class="soft">${fix}</span>`,
+    ]),
+  ])
 }

@@ -1,6 +1,7 @@
 import { html, type Markup } from '@millrace/base'
 import type { Acl } from '@millrace/client'
 import { changePanel } from '../change-panel.ts'
+import { selectOptions } from '../forms.ts'
 import { buildUrl, type PageRequest } from '../page.ts'
 import {
   expandAcls,
@@ -82,8 +83,7 @@ function describeEffect(acl: AclGroup, acls: readonly Acl[]): string {
 function renderForm(query: Query): Markup {
   const type = parseType(query)
   const { user = '', name = '', host = '' } = query
-  const option = (value: string, text: string, isChosen: boolean): Markup =>
-    html`<option value="${value}" ${isChosen && html`selected`}>${text}</option>`
+
   return html`<form class="ask here" action="/access" data-live-form aria-labelledby="add-title">
     <h2 id="add-title">Create ACL</h2>
     <input type="hidden" name="change" value="add" />
@@ -92,7 +92,7 @@ function renderForm(query: Query): Markup {
       <input id="rule-user" name="user" value="${user}" placeholder="User; * for all" autocomplete="off" />
       <label class="sr" for="rule-may">Permission</label>
       <select id="rule-may" name="may">
-        ${option('', 'Allow', query['may'] !== 'deny')} ${option('deny', 'Deny', query['may'] === 'deny')}
+        ${selectOptions(Object.entries({ '': 'Allow', deny: 'Deny' }), query['may'] === 'deny' ? 'deny' : '')}
       </select>
     </p>
     <fieldset class="bar">
@@ -112,7 +112,7 @@ function renderForm(query: Query): Markup {
     <p class="bar">
       <label class="sr" for="rule-type">Resource</label>
       <select id="rule-type" name="type">
-        ${Object.entries(TYPES).map(([value, text]) => option(value, text, value === type))}
+        ${selectOptions(Object.entries(TYPES), type)}
       </select>
       ${
         type !== 'cluster' &&

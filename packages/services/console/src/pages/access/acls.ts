@@ -1,4 +1,4 @@
-import { commandText } from '@millrace/base'
+import { commandText, listText } from '@millrace/base'
 import type { Acl } from '@millrace/client'
 
 /** The resource pattern of an ACL. */
@@ -56,8 +56,7 @@ export const OPERATIONS_OF = {
 
 /** Lists operations in words, such as `read and write`. */
 export function operationsText(operations: readonly Acl['operation'][]): string {
-  const words = operations.map((operation) => OPERATIONS[operation])
-  return words.length < 2 ? words.join('') : `${words.slice(0, -1).join(', ')} and ${words.at(-1)}`
+  return listText(operations.map((operation) => OPERATIONS[operation]))
 }
 
 /** Describes a resource pattern, such as `topic orders`, `all topics` or `topics with prefix seller.`. */

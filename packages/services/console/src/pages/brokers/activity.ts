@@ -1,9 +1,9 @@
 import {
   type BrokerActivity,
-  type ClientTopicActivity,
   durationText,
   html,
   type Markup,
+  type MarkupPart,
   PRODUCE_PHASES,
   speedText,
 } from '@millrace/base'
@@ -11,7 +11,8 @@ import { type ChartLine, lineChart } from '../../charts/line-chart.ts'
 import { numberScale } from '../../charts/scales.ts'
 import { historyWindow } from '../../charts/time-ticks.ts'
 import { joined, lastPoint, maxValue } from '../overview/charts.ts'
-import { buildUrl, type PageRequest } from '../page.ts'
+import { nameLink, type PageRequest } from '../page.ts'
+import { column, dataTable, emptySection, rowHeader } from '../tables.ts'
 
 const MAX_ROWS = 20
 
@@ -63,34 +64,17 @@ export function phaseChart(broker: number, { history, snapshot }: PageRequest): 
 
 export function trafficTable(activity: ShownActivity | null): Markup {
   if (activity === null || activity.traffic.length === 0)
-    return html`<h2>Traffic by client and topic</h2>
-      <p class="foot">${activity === null ? 'The broker does not report it.' : 'There is none at the moment.'}</p>`
+    return emptySection(
+      'Traffic by client and topic',
+      activity === null ? 'The broker does not report it.' : 'There is none at the moment.',
+    )
   const { spanMs, traffic } = activity
-  return html`<table>
-    <caption>
-      Traffic by client and topic
-      <small>last ${durationText(spanMs)}</small>
-    </caption>
-    <thead>
-      <tr>
-        <th>Client</th>
-        <th>User</th>
-        <th>Topic</th>
-        <th class="r">In</th>
-        <th class="r">Out</th>
-      </tr>
-    </thead>
-    <tbody>
-      ${traffic.map((row) => trafficRow(row, spanMs))}
-    </tbody>
-  </table>`
-}
-
-function trafficRow({ clientId, user, topic, bytesIn, bytesOut }: ClientTopicActivity, spanMs: number): Markup {
-  return html`<tr>
-    <th scope="row">${clientId || '(no id)'}</th>
-    <td>${user}</td>
-    <td><a href="${buildUrl(['topics', topic])}">${topic}</a></td>
-    ${[bytesIn, bytesOut].map((bytes) => html`<td class="r">${bytes > 0 && speedText((1000 * bytes) / spanMs)}</td>`)}
-  </tr>`
+  const rate = (bytes: number): MarkupPart => bytes > 0 && speedText((1000 * bytes) / spanMs)
+  return dataTable({ caption: 'Traffic by client and topic', note: `last ${durationText(spanMs)}` }, traffic, [
+    rowHeader('Client', ({ clientId }) => clientId || '(no id)'),
+    column('User', ({ user }) => user),
+    column('Topic', ({ topic }) => nameLink('topics', topic)),
+    column('In', ({ bytesIn }) => rate(bytesIn), 'r'),
+    column('Out', ({ bytesOut }) => rate(bytesOut), 'r'),
+  ])
 }

@@ -5,7 +5,8 @@ import { parseList } from '@millrace/settings'
 import { shareBar } from '../../charts/share-bar.ts'
 import { fixText } from '../overview/finding-line.ts'
 import { diskChart } from '../overview/charts.ts'
-import { buildUrl, type Page, type PageRequest, type PageView, PageError } from '../page.ts'
+import { buildUrl, nameLink, type Page, PageError, type PageRequest, type PageView } from '../page.ts'
+import { column, dataTable, emptySection, factList, rowHeader } from '../tables.ts'
 import { phaseChart, trafficTable, visibleActivity } from './activity.ts'
 import { budgetsTable } from './budgets.ts'
 import { fullText, growthText } from './broker-table.ts'
@@ -136,43 +137,20 @@ function renderFacts(broker: BrokerState, { version }: BrokerSettings, { snapsho
   ]
   const known = facts.filter(([, value]) => value !== null && value !== '')
   return html`<h2>Details</h2>
-    <dl class="facts">
-      ${known.map(
-        ([name, value]) =>
-          html`<dt>${name}</dt>
-            <dd>${value}</dd>`,
-      )}
-    </dl>`
+    ${factList(known)}`
 }
 
 function directoriesTable(directories: readonly DirectoryState[]): Markup {
-  if (directories.length === 0)
-    return html`<h2>Log directories</h2>
-      <p class="foot">The broker does not report them.</p>`
-  return html`<table>
-    <caption>
-      Log directories
-    </caption>
-    <thead>
-      <tr>
-        <th>Path</th>
-        <th>Used</th>
-        <th class="r">Free</th>
-      </tr>
-    </thead>
-    <tbody>
-      ${directories.map(({ path, usedBytes, totalBytes, freeBytes, error }) => {
-        const isKnown = usedBytes !== null && totalBytes !== null
-        return html`<tr>
-          <th scope="row"><code>${path}</code></th>
-          <td>
-            ${error !== null ? html`<span class="err is">${error}</span>` : isKnown && html`${shareBar(usedBytes / totalBytes)}${sizeText(usedBytes)} of ${sizeText(totalBytes)}`}
-          </td>
-          <td class="r">${freeBytes !== null && sizeText(freeBytes)}</td>
-        </tr>`
-      })}
-    </tbody>
-  </table>`
+  if (directories.length === 0) return emptySection('Log directories', 'The broker does not report them.')
+  return dataTable({ caption: 'Log directories' }, directories, [
+    rowHeader('Path', ({ path }) => html`<code>${path}</code>`),
+    column('Used', ({ usedBytes, totalBytes, error }) => {
+      if (error !== null) return html`<span class="err is">${error}</span>`
+      if (usedBytes === null || totalBytes === null) return null
+      return html`${shareBar(usedBytes / totalBytes)}${sizeText(usedBytes)} of ${sizeText(totalBytes)}`
+    }),
+    column('Free', ({ freeBytes }) => freeBytes !== null && sizeText(freeBytes), 'r'),
+  ])
 }
 
 interface Stored {
@@ -195,29 +173,10 @@ function largestOn({ topics }: ClusterSnapshot, broker: number): readonly Stored
 }
 
 function partitionsTable(partitions: readonly Stored[], broker: number): Markup {
-  if (partitions.length === 0)
-    return html`<h2>Partitions</h2>
-      <p class="foot">Broker ${broker} stores none.</p>`
-  return html`<table>
-    <caption>
-      Largest partitions
-    </caption>
-    <thead>
-      <tr>
-        <th>Partition</th>
-        <th>Role</th>
-        <th class="r">Size</th>
-      </tr>
-    </thead>
-    <tbody>
-      ${partitions.map(
-        ({ topic, partition, bytes, isLed }) =>
-          html`<tr>
-            <th scope="row"><a href="${buildUrl(['topics', topic])}">${topic}</a> ${partition}</th>
-            <td>${isLed ? 'leader' : 'follower'}</td>
-            <td class="r">${bytes === null ? 'unknown' : sizeText(bytes)}</td>
-          </tr>`,
-      )}
-    </tbody>
-  </table>`
+  if (partitions.length === 0) return emptySection('Partitions', `Broker ${broker} stores none.`)
+  return dataTable({ caption: 'Largest partitions' }, partitions, [
+    rowHeader('Partition', ({ topic, partition }) => html`${nameLink('topics', topic)} ${partition}`),
+    column('Role', ({ isLed }) => (isLed ? 'leader' : 'follower')),
+    column('Size', ({ bytes }) => (bytes === null ? 'unknown' : sizeText(bytes)), 'r'),
+  ])
 }

@@ -1,7 +1,8 @@
-import { countText, html, type Markup, momentText, sizeText, speedText } from '@millrace/base'
+import { countText, html, type Markup, type MarkupPart, momentText, sizeText, speedText } from '@millrace/base'
 import type { BrokerState, ClusterSnapshot } from '@millrace/diagnostics'
 import { shareBar } from '../../charts/share-bar.ts'
-import { buildUrl } from '../page.ts'
+import { nameLink } from '../page.ts'
+import { column, dataTable, rowHeader } from '../tables.ts'
 
 const DAY_MS = 86_400_000
 
@@ -9,49 +10,30 @@ const DAY_MS = 86_400_000
 export function brokerTable(
   brokers: readonly BrokerState[],
   { controller, takenMs }: ClusterSnapshot,
-  caption: Markup | null = null,
+  heading: { readonly caption?: string; readonly note?: string } = {},
 ): Markup {
-  return html`<table class="list">
-    ${caption}
-    <thead>
-      <tr>
-        <th>Broker</th>
-        <th class="wide">Rack</th>
-        <th class="r wide">Leaders</th>
-        <th class="r wide">Replicas</th>
-        <th class="r">Out-of-sync replicas</th>
-        <th class="r wide">Bytes in</th>
-        <th class="r wide">Bytes out</th>
-        <th>Disk usage</th>
-        <th class="r wide">Growth</th>
-        <th class="r">Full</th>
-      </tr>
-    </thead>
-    <tbody>
-      ${brokers.map((broker) => row(broker, broker.id === controller, takenMs))}
-    </tbody>
-  </table>`
+  return dataTable({ style: 'list', ...heading }, brokers, [
+    rowHeader('Broker', (broker) => renderName(broker, controller)),
+    column('Rack', ({ rack }) => rack, 'wide'),
+    column('Leaders', ({ leaders }) => countText(leaders), 'r wide'),
+    column('Replicas', ({ replicas }) => countText(replicas), 'r wide'),
+    column('Out-of-sync replicas', renderBehind, 'r'),
+    column('Bytes in', ({ writtenPerSecond }) => writtenPerSecond !== null && speedText(writtenPerSecond), 'r wide'),
+    column('Bytes out', ({ readPerSecond }) => readPerSecond !== null && speedText(readPerSecond), 'r wide'),
+    column('Disk usage', (broker) => renderDisk(broker, takenMs), 'nb'),
+    column('Growth', growthText, 'r wide'),
+    column('Full', (broker) => fullText(broker, takenMs), 'r'),
+  ])
 }
 
-function row(broker: BrokerState, isController: boolean, nowMs: number): Markup {
-  const { id, rack, isRunning, leaders, replicas, replicasBehind, writtenPerSecond, readPerSecond } = broker
-  return html`<tr>
-    <th scope="row">
-      <a href="${buildUrl(['brokers', String(id)])}">${id}</a>
-      ${!isRunning && html`<span class="err is">stopped</span>`}
-      ${broker.demotion !== undefined && html`<span class="warn is">${broker.demotion.stage}</span>`}
-      ${isController && html`<small class="wide">controller</small>`}
-    </th>
-    <td class="wide">${rack}</td>
-    <td class="r wide">${countText(leaders)}</td>
-    <td class="r wide">${countText(replicas)}</td>
-    <td class="r">${replicasBehind === 0 ? '0' : html`<span class="warn">${countText(replicasBehind)}</span>`}</td>
-    <td class="r wide">${writtenPerSecond === null ? '' : speedText(writtenPerSecond)}</td>
-    <td class="r wide">${readPerSecond === null ? '' : speedText(readPerSecond)}</td>
-    <td class="nb">${renderDisk(broker, nowMs)}</td>
-    <td class="r wide">${growthText(broker)}</td>
-    <td class="r">${fullText(broker, nowMs)}</td>
-  </tr>`
+function renderName({ id, isRunning, demotion }: BrokerState, controller: ClusterSnapshot['controller']): Markup {
+  return html`${nameLink('brokers', String(id))} ${!isRunning && html`<span class="err is">stopped</span>`}
+  ${demotion !== undefined && html`<span class="warn is">${demotion.stage}</span>`}
+  ${id === controller && html`<small class="wide">controller</small>`}`
+}
+
+function renderBehind({ replicasBehind }: BrokerState): MarkupPart {
+  return replicasBehind === 0 ? '0' : html`<span class="warn">${countText(replicasBehind)}</span>`
 }
 
 function renderDisk({ usedBytes, totalBytes, fullAtMs }: BrokerState, nowMs: number): Markup {

@@ -1,4 +1,4 @@
-import { countText, durationText, html, type Markup } from '@millrace/base'
+import { countText, durationText, html, type Markup, type MarkupPart } from '@millrace/base'
 import type { Client, QuorumDescription } from '@millrace/client'
 import {
   isUnresponsive,
@@ -8,9 +8,9 @@ import {
   type QuorumStatus,
   toQuorumStatus,
 } from '@millrace/operations'
+import { column, dataTable, emptySection, rowHeader } from '../tables.ts'
 
 const ANSWER_MS = 3_000
-const ROLES = { leader: 'leader', voter: 'voter', observer: 'observer' } as const
 
 /** The controllers, or why they are not known. */
 export type Controllers = QuorumDescription | { readonly problem: string }
@@ -23,42 +23,22 @@ export async function readControllers({ admin }: Client): Promise<Controllers> {
 
 /** The controller quorum, with each node's lag behind the leader. */
 export function controllersTable(controllers: Controllers): Markup {
-  if ('problem' in controllers)
-    return html`<h2>Controllers</h2>
-      <p class="foot">${controllers.problem}</p>`
+  if ('problem' in controllers) return emptySection('Controllers', controllers.problem)
   const members = quorumMembers(controllers).filter(({ role, address }) => role !== 'observer' || address !== null)
-  return html`<table>
-    <caption>
-      Controllers
-      <small>${sparesText(toQuorumStatus(controllers))}</small>
-    </caption>
-    <thead>
-      <tr>
-        <th>Node</th>
-        <th>Role</th>
-        <th class="wide">Address</th>
-        <th class="r">Lag</th>
-        <th class="r">Last seen</th>
-      </tr>
-    </thead>
-    <tbody>
-      ${members.map(renderRow)}
-    </tbody>
-  </table>`
+  return dataTable({ caption: 'Controllers', note: sparesText(toQuorumStatus(controllers)) }, members, [
+    rowHeader('Node', ({ id }) => id),
+    column('Role', ({ role }) => role),
+    column('Address', ({ address }) => address, 'wide'),
+    column('Lag', ({ role, lag }) => role !== 'leader' && lag !== null && countText(lag), 'r'),
+    column('Last seen', lastSeen, 'r'),
+  ])
 }
 
-function renderRow(member: QuorumMember): Markup {
-  const { id, role, address, lag, idleMs } = member
-  const lastSeen = isUnresponsive(member)
+function lastSeen(member: QuorumMember): MarkupPart {
+  const { role, idleMs } = member
+  return isUnresponsive(member)
     ? html`<span class="err is">${idleMs === Infinity ? 'not yet' : `${durationText(idleMs ?? 0)} ago`}</span>`
     : role !== 'leader' && idleMs !== null && 'now'
-  return html`<tr>
-    <th scope="row">${id}</th>
-    <td>${ROLES[role]}</td>
-    <td class="wide">${address}</td>
-    <td class="r">${role !== 'leader' && lag !== null && countText(lag)}</td>
-    <td class="r">${lastSeen}</td>
-  </tr>`
 }
 
 function sparesText(votes: QuorumStatus): string {

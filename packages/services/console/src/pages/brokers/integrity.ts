@@ -1,5 +1,6 @@
 import { countText, durationText, html, type Markup } from '@millrace/base'
 import type { BrokerIntegrity, DamagedSegment } from '@millrace/client'
+import { factList } from '../tables.ts'
 
 /** Shows how long a broker's replicas have waited for a check, and which segments are damaged or were repaired. */
 export function integrityFacts({
@@ -17,13 +18,7 @@ export function integrityFacts({
     ...repaired.toReversed().map((segment) => [`Repaired ${durationText(segment.ageMs)} ago`, segmentText(segment)]),
   ]
   return html`<h2>Scrubbing</h2>
-    <dl class="facts">
-      ${facts.map(
-        ([name = '', value = '']) =>
-          html`<dt>${name}</dt>
-            <dd>${value}</dd>`,
-      )}
-    </dl>`
+    ${factList(facts)}`
 }
 
 function segmentText({ topic, partition, offset }: DamagedSegment): string {

@@ -1,7 +1,9 @@
 import { pluralize, countText, html, type Markup, momentText, parseDateTime } from '@millrace/base'
+import { searchField, selectOptions } from '../forms.ts'
 import { parseChoice, renderFooter, nameFilter, parseRowLimit } from '../lists.ts'
 import { linkSubject } from '../overview/finding-line.ts'
 import { buildUrl, type Page, type PageRequest, type PageView } from '../page.ts'
+import { column, dataTable } from '../tables.ts'
 import { type ChangeRow, readChanges, type ReadChanges } from './change-reading.ts'
 import { changeText, subjectOf, whoText } from './change-text.ts'
 
@@ -79,15 +81,12 @@ function filterForm(query: PageRequest['query']): Markup {
   const { q = '', user = '', before = '' } = query
   const kind = parseChoice(KINDS, query['kind'])
   return html`<form class="bar gap" action="/changes" data-live-form>
-    <label class="sr" for="q">Filter by name</label>
-    <input class="grow" id="q" name="q" type="search" value="${q}" placeholder="Name of a topic, group, …" />
+    ${searchField('Filter by name', 'Name of a topic, group, …', q)}
     <label for="user">by</label>
     <input id="user" name="user" type="search" value="${user}" placeholder="Any user" />
     <label for="kind">of</label>
     <select id="kind" name="kind">
-      ${Object.entries(KINDS).map(
-        ([value, text]) => html`<option value="${value}" ${value === kind && html`selected`}>${text}</option>`,
-      )}
+      ${selectOptions(Object.entries(KINDS), kind)}
     </select>
     <label for="before">before</label>
     <input id="before" name="before" size="16" value="${before}" placeholder="now" />
@@ -99,28 +98,13 @@ function filterForm(query: PageRequest['query']): Markup {
 export function changesTable(
   changes: readonly ChangeRow[],
   { nowMs }: Pick<PageRequest, 'nowMs'>,
-  caption: Markup | null = null,
+  caption: string | null = null,
 ): Markup {
-  return html`<table class="${caption === null && 'gap'}">
-    ${caption}
-    <thead>
-      <tr>
-        <th>Time</th>
-        <th>User</th>
-        <th>Change</th>
-      </tr>
-    </thead>
-    <tbody>
-      ${changes.map(
-        (record) =>
-          html`<tr>
-            <td class="nb">${momentText(record.atMs, nowMs)}</td>
-            <td>${whoText(record)}</td>
-            <td class="words">${linkSubject(changeText(record.change), subjectOf(record.change))}</td>
-          </tr>`,
-      )}
-    </tbody>
-  </table>`
+  return dataTable(caption === null ? { style: 'gap' } : { caption }, changes, [
+    column('Time', ({ atMs }) => momentText(atMs, nowMs), 'nb'),
+    column('User', whoText),
+    column('Change', ({ change }) => linkSubject(changeText(change), subjectOf(change)), 'words'),
+  ])
 }
 
 function earlierPart(

@@ -1,9 +1,11 @@
-import { countText, durationText, html, type Markup, NODE_USER, speedText } from '@millrace/base'
+import { countText, durationText, html, type Markup, type MarkupPart, NODE_USER, speedText } from '@millrace/base'
 import type { ClientQuotas } from '@millrace/client'
 import { needsCluster } from '../brokers/brokers-page.ts'
+import { searchField, sortOptions } from '../forms.ts'
 import { isKnown, type ReadResult, tryRead } from '../read-result.ts'
 import { parseChoice, renderFooter, nameFilter, parseRowLimit } from '../lists.ts'
 import { buildUrl, type Page, type PageRequest, type PageView } from '../page.ts'
+import { column, type Column, dataTable, emptySection, rowHeader } from '../tables.ts'
 import { quotaPanel, typedEntity } from './quota-panel.ts'
 import { entityText, quotaText } from './quotas.ts'
 import { type ClientTraffic, type Traffic, readTraffic } from './traffic.ts'
@@ -81,13 +83,10 @@ export function clientName({ clientId, user }: ClientTraffic): string {
 
 function filterForm(q: string, sort: keyof typeof SORTED): Markup {
   return html`<form class="bar gap" action="/clients" data-live-form>
-    <label class="sr" for="q">Filter by client or user</label>
-    <input class="grow" id="q" name="q" type="search" value="${q}" placeholder="Client or user" />
+    ${searchField('Filter by client or user', 'Client or user', q)}
     <label for="sort">Sort by</label>
     <select id="sort" name="sort">
-      ${Object.entries(SORTED).map(
-        ([value, { name }]) => html`<option value="${value}" ${value === sort && html`selected`}>${name}</option>`,
-      )}
+      ${sortOptions(SORTED, sort)}
     </select>
   </form>`
 }
@@ -95,49 +94,40 @@ function filterForm(q: string, sort: keyof typeof SORTED): Markup {
 function clientsTable({ spanMs, silent }: Traffic, found: readonly ClientTraffic[], { query }: PageRequest): Markup {
   const shown = found.slice(0, parseRowLimit(query))
   const span = spanMs === 0 ? 'since the nodes started; rates follow in a few seconds' : `last ${durationText(spanMs)}`
-  return html`<table class="list gap">
-      <caption>
-        Clients
-        <small>${span}</small>
-      </caption>
-      <thead>
-        <tr>
-          <th>Client</th>
-          <th class="wide">User</th>
-          <th class="r">Produced</th>
-          <th class="r">Consumed</th>
-          <th class="r wide">Requests</th>
-          <th class="r wide">Latency</th>
-          <th class="r">Throttled</th>
-        </tr>
-      </thead>
-      <tbody>
-        ${shown.map((client) => clientRow(client, spanMs))}
-      </tbody>
-    </table>
-    ${renderFooter('clients', query, { found: found.length, shown: shown.length })}
-    ${silent.map(({ node, why }) => html`<p class="foot warn">Node ${node} is missing: ${why}</p>`)}`
+  const table = dataTable({ style: 'list gap', caption: 'Clients', note: span }, shown, [
+    rowHeader('Client', quotaLink),
+    ...trafficColumns(spanMs),
+    column('Requests', ({ requests }) => spanMs > 0 && requestRate((1_000 * requests) / spanMs), 'r wide'),
+    column('Latency', (client) => client.timed > 0 && `${latencyMs(client).toPrecision(2)} ms`, 'r wide'),
+    column('Throttled', renderThrottled, 'r'),
+  ])
+  return html`${table} ${renderFooter('clients', query, { found: found.length, shown: shown.length })}
+  ${silent.map(({ node, why }) => html`<p class="foot warn">Node ${node} is missing: ${why}</p>`)}`
 }
 
-function clientRow(client: ClientTraffic, spanMs: number): Markup {
-  const { user, clientId, written, read, requests, throttledSeconds, timed } = client
-  const rate = (count: number, text: (value: number) => string): string =>
-    spanMs === 0 ? '' : text((1_000 * count) / spanMs)
+/** Returns the columns with a client's user and throughput. */
+export function trafficColumns(spanMs: number): readonly Column<ClientTraffic>[] {
+  const rate = (bytes: number): MarkupPart => spanMs > 0 && speedText((1_000 * bytes) / spanMs)
+  return [
+    column('User', ({ user }) => user, 'wide'),
+    column('Produced', ({ written }) => rate(written), 'r'),
+    column('Consumed', ({ read }) => rate(read), 'r'),
+  ]
+}
+
+export function renderThrottled({ throttledSeconds }: ClientTraffic): MarkupPart {
+  return throttledSeconds >= 1 ? html`<span class="warn is">${durationText(1_000 * throttledSeconds)}</span>` : '0 s'
+}
+
+function requestRate(perSecond: number): string {
+  return `${perSecond < 10 ? perSecond.toFixed(1) : countText(Math.round(perSecond))}/s`
+}
+
+function quotaLink(client: ClientTraffic): MarkupPart {
+  const { user, clientId } = client
   const quota = buildUrl(['clients'], { change: 'quota', ...typedEntity({ user, clientId }) })
   const canHaveQuota = user !== NODE_USER && (user !== '' || clientId !== '')
-  return html`<tr>
-    <th scope="row">${canHaveQuota ? html`<a href="${quota}">${clientName(client)}</a>` : clientName(client)}</th>
-    <td class="wide">${user}</td>
-    <td class="r">${rate(written, speedText)}</td>
-    <td class="r">${rate(read, speedText)}</td>
-    <td class="r wide">
-      ${rate(requests, (value) => `${value < 10 ? value.toFixed(1) : countText(Math.round(value))}/s`)}
-    </td>
-    <td class="r wide">${timed > 0 && `${latencyMs(client).toPrecision(2)} ms`}</td>
-    <td class="r">
-      ${throttledSeconds >= 1 ? html`<span class="warn is">${durationText(1_000 * throttledSeconds)}</span>` : '0 s'}
-    </td>
-  </tr>`
+  return canHaveQuota ? html`<a href="${quota}">${clientName(client)}</a>` : clientName(client)
 }
 
 function latencyMs({ busySeconds, timed }: ClientTraffic): number {
@@ -145,19 +135,11 @@ function latencyMs({ busySeconds, timed }: ClientTraffic): number {
 }
 
 function quotasTable(quotas: ReadResult<ClientQuotas>, { query }: PageRequest): Markup {
-  if (!isKnown(quotas))
-    return html`<section class="gap">
-      <h2>Quotas</h2>
-      <p class="foot">${quotas.why}</p>
-    </section>`
+  if (!isKnown(quotas)) return html`<section class="gap">${emptySection('Quotas', quotas.why)}</section>`
   const add = html`<p class="bar foot"><a class="b" href="/clients?change=quota">Set a quota…</a></p>`
   const shown = quotas.slice(0, parseRowLimit(query))
   if (shown.length === 0)
-    return html`<section class="gap">
-      <h2>Quotas</h2>
-      <p class="foot">No quotas are set.</p>
-      ${add}
-    </section>`
+    return html`<section class="gap">${emptySection('Quotas', 'No quotas are set.')} ${add}</section>`
   return html`<section class="gap">
     <table>
       <caption>

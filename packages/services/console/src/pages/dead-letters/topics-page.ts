@@ -1,7 +1,8 @@
 import { countText, html, type Markup, pluralize, progressSource } from '@millrace/base'
 import { renderFooter, parseRowLimit } from '../lists.ts'
-import { buildUrl, type Page, type PageRequest, type PageView } from '../page.ts'
+import { buildUrl, nameLink, type Page, type PageRequest, type PageView } from '../page.ts'
 import { connectorsFor } from '../pipeline/connectors.ts'
+import { column, dataTable, rowHeader } from '../tables.ts'
 import { countRecords } from '../topic/record-count.ts'
 
 /**
@@ -62,23 +63,10 @@ export async function findTopics(request: PageRequest): Promise<readonly Row[]> 
 }
 
 function table(rows: readonly Row[]): Markup {
-  return html`<table class="list gap">
-    <thead>
-      <tr>
-        <th>Topic</th>
-        <th class="wide">Connectors</th>
-        <th class="r"><abbr title="Includes records that were sent back, and transaction markers">Records</abbr></th>
-      </tr>
-    </thead>
-    <tbody>
-      ${rows.map(
-        ({ name, connectors, records }) =>
-          html`<tr>
-            <th scope="row"><a href="${buildUrl(['dead-letters', name])}">${name}</a></th>
-            <td class="wide">${connectors.join(', ')}</td>
-            <td class="r">${records === null ? 'unknown' : countText(records)}</td>
-          </tr>`,
-      )}
-    </tbody>
-  </table>`
+  const title = html`<abbr title="Includes records that were sent back, and transaction markers">Records</abbr>`
+  return dataTable({ style: 'list gap' }, rows, [
+    rowHeader('Topic', ({ name }) => nameLink('dead-letters', name)),
+    column('Connectors', ({ connectors }) => connectors.join(', '), 'wide'),
+    column(title, ({ records }) => (records === null ? 'unknown' : countText(records)), 'r'),
+  ])
 }

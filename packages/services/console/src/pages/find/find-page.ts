@@ -1,5 +1,6 @@
 import { countText, html, type Markup } from '@millrace/base'
 import { buildUrl, type Page, type PageRequest, type PageView } from '../page.ts'
+import { column, dataTable, rowHeader } from '../tables.ts'
 import { settingText } from '../topic/settings/setting-text.ts'
 import { exactMatch, type Found, findMatches } from './matches.ts'
 import { type FoundSetting, settingsWith } from './settings.ts'
@@ -55,35 +56,15 @@ function matchTable({ matches, isSimilar }: Found): Markup | null {
 }
 
 function settingTable(settings: readonly FoundSetting[]): Markup {
-  return html`<table class="gap">
-    <caption>
-      Settings
-    </caption>
-    <thead>
-      <tr>
-        <th>Setting</th>
-        <th>Broker value</th>
-        <th class="wide">Description</th>
-        <th>Topic overrides</th>
-      </tr>
-    </thead>
-    <tbody>
-      ${settings.map(
-        ({ name, value, documentation, topics, topicCount }) =>
-          html`<tr>
-            <th scope="row"><code>${name}</code></th>
-            <td>${value !== null && settingText(name, value)}</td>
-            <td class="wide soft">${documentation}</td>
-            <td>
-              ${topics.map(
-                (topic) =>
-                  html`<a href="${buildUrl(['topics', topic.name, 'settings'])}">${topic.name}</a>
-                    ${topic.value}<br />`,
-              )}
-              ${topicCount > topics.length && `and ${countText(topicCount - topics.length)} others`}
-            </td>
-          </tr>`,
-      )}
-    </tbody>
-  </table>`
+  return dataTable({ style: 'gap', caption: 'Settings' }, settings, [
+    rowHeader('Setting', ({ name }) => html`<code>${name}</code>`),
+    column('Broker value', ({ name, value }) => value !== null && settingText(name, value)),
+    column('Description', ({ documentation }) => documentation, 'wide soft'),
+    column('Topic overrides', ({ topics, topicCount }) => [
+      topics.map(
+        ({ name, value }) => html`<a href="${buildUrl(['topics', name, 'settings'])}">${name}</a> ${value}<br />`,
+      ),
+      topicCount > topics.length && ` and ${countText(topicCount - topics.length)} others`,
+    ]),
+  ])
 }

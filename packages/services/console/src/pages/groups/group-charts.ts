@@ -2,7 +2,9 @@ import { pluralize, countText, durationText, html, type Markup } from '@millrace
 import type { Series } from '@millrace/diagnostics'
 import { lineChart, type Mark, type Scale } from '../../charts/line-chart.ts'
 import { historyWindow } from '../../charts/time-ticks.ts'
+import { maxValue } from '../overview/charts.ts'
 import type { PageRequest } from '../page.ts'
+import { emptySection } from '../tables.ts'
 import type { GroupDetails } from './group-reading.ts'
 import { isTimeout } from './rebalances.ts'
 
@@ -24,15 +26,14 @@ export function groupCharts(
   { history, snapshot }: Pick<PageRequest, 'history' | 'snapshot'>,
 ): Markup {
   if (snapshot.groups.get(name)?.hasHiddenTopics === true)
-    return html`<h2>Consumer lag</h2>
-      <p class="foot">
-        This page omits the topics of the group that you may not describe, and the history, which includes them.
-      </p>`
+    return emptySection(
+      'Consumer lag',
+      'This page omits the topics of the group that you may not describe, and the history, which includes them.',
+    )
   const [behind, unread] = [history.timeLag(name), history.offsetLag(name)]
   const [behindMs, count] = [lastValue(behind), lastValue(unread)]
   if (behindMs === null && count === null)
-    return html`<h2>Consumer lag</h2>
-      <p class="foot">No history yet: the console has only just started to monitor this group.</p>`
+    return emptySection('Consumer lag', 'No history yet: the console has only just started to monitor this group.')
   const { takenMs: toMs } = snapshot
   const { fromMs, text: past } = historyWindow([behind, unread], toMs)
   const marks: readonly Mark[] = (rebalances ?? [])
@@ -69,10 +70,6 @@ export function groupCharts(
 function lastValue({ values }: Series): number | null {
   const known = Array.from(values).filter((value) => !Number.isNaN(value))
   return known.length < 2 ? null : (known.at(-1) ?? null)
-}
-
-function maxValue({ values }: Series): number {
-  return Math.max(0, ...Array.from(values).filter((value) => !Number.isNaN(value)))
 }
 
 /** Returns a scale with two grid lines at round durations, such as 20 and 40 minutes. */

@@ -1,9 +1,11 @@
 import { pluralize, countText, durationText, html, type Markup } from '@millrace/base'
 import type { GroupState } from '@millrace/diagnostics'
 import { spark } from '../../charts/spark.ts'
+import { searchField, selectOptions, showChoices, sortOptions } from '../forms.ts'
 import { noneText } from '../grants.ts'
-import { parseChoice, renderFooter, nameFilter, parseRowLimit } from '../lists.ts'
-import { buildUrl, type Page, type PageRequest, type PageView } from '../page.ts'
+import { byName, byNumber, nameFilter, parseChoice, parseRowLimit, renderFooter } from '../lists.ts'
+import { nameLink, type Page, type PageRequest, type PageView } from '../page.ts'
+import { column, dataTable, rowHeader } from '../tables.ts'
 import { knowsAllGroups, UNKNOWN_GROUPS } from './unknown-groups.ts'
 
 /**
@@ -27,15 +29,10 @@ const KINDS = {
   work: 'other protocols',
 } as const
 
-const byNumber =
-  (number: (group: GroupState) => number | null) =>
-  (a: GroupState, b: GroupState): number =>
-    (number(b) ?? 0) - (number(a) ?? 0) || (a.name < b.name ? -1 : 1)
-
 const SORTED = {
-  '': { name: 'time lag', compare: byNumber(({ behindMs }) => behindMs) },
-  unread: { name: 'offset lag', compare: byNumber(({ unread }) => unread) },
-  name: { name: 'name', compare: (a: GroupState, b: GroupState) => (a.name < b.name ? -1 : 1) },
+  '': { name: 'time lag', compare: byNumber<GroupState>(({ behindMs }) => behindMs) },
+  unread: { name: 'offset lag', compare: byNumber<GroupState>(({ unread }) => unread) },
+  name: { name: 'name', compare: byName },
 } as const
 
 /** Lists the groups of all types, highest lag first. */
@@ -92,40 +89,20 @@ interface Given {
 }
 
 function filterForm(all: readonly GroupState[], { q, show, kind, sort }: Given): Markup {
-  const choices = Object.entries(SHOWN).map(([value, { name, has }]) => {
-    const count = value === '' ? '' : `, ${countText(all.filter(has).length)}`
-    return html`<label
-      ><input type="radio" name="show" value="${value}" ${value === show && html`checked`} />${name}${count}</label
-    >`
-  })
   const present = new Set<string>(all.map(kindOf))
   const kinds = Object.entries(KINDS).filter(([value]) => value === '' || value === kind || present.has(value))
-  const orders = Object.entries(SORTED).map(([value, { name }]) => [value, name] as const)
+
   return html`<form class="bar gap" action="/groups" data-live-form>
-    <label class="sr" for="q">Filter groups by name</label>
-    <input class="grow" id="q" name="q" value="${q}" type="search" placeholder="Name, such as billing or shop-*" />
-    <fieldset class="seg">
-      <legend class="sr">Show</legend>
-      ${choices}
-    </fieldset>
+    ${searchField('Filter groups by name', 'Name, such as billing or shop-*', q)} ${showChoices(SHOWN, all, show)}
     <label for="type" class="sr">Type</label
     ><select id="type" name="type" class="wide">
-      ${renderOptions(kinds, kind)}
+      ${selectOptions(kinds, kind)}
     </select>
     <label for="sort" class="wide">Sort by</label
     ><select id="sort" name="sort" class="wide">
-      ${renderOptions(orders, sort)}
+      ${sortOptions(SORTED, sort)}
     </select>
   </form>`
-}
-
-function renderOptions(
-  choices: readonly (readonly [value: string, name: string])[],
-  chosen: string,
-): readonly Markup[] {
-  return choices.map(
-    ([value, name]) => html`<option value="${value}" ${value === chosen && html`selected`}>${name}</option>`,
-  )
 }
 
 function renderTable(groups: readonly GroupState[], { history, snapshot }: PageRequest): Markup {
@@ -137,38 +114,29 @@ function renderTable(groups: readonly GroupState[], { history, snapshot }: PageR
   if (groups.length === 0)
     return html`<p class="none">No group matches. The filter matches any part of the name; * is a wildcard.</p>`
   const hasRetries = groups.some(({ retries }) => retries !== undefined)
-  return html`<table class="list long gap">
-    <thead>
-      <tr>
-        <th>Group</th>
-        <th class="r">Time lag</th>
-        <th class="r wide">Offset lag</th>
-        ${hasRetries && html`<th class="r">Waiting retries</th>`}
-        <th class="wide">1 hour</th>
-        <th>Cause</th>
-        <th>State</th>
-        <th class="r wide">Members</th>
-        <th class="wide">Type</th>
-      </tr>
-    </thead>
-    <tbody>
-      ${groups.map((group) => {
-        const { name, behindMs, unread, because, state, members, retries, risk } = group
-        const isBad = risk?.severity === 'problem'
-        return html`<tr>
-          <th scope="row"><a href="${buildUrl(['groups', name])}">${name}</a></th>
-          <td class="r ${isBad ? 'err' : ''}">${behindMs !== null && durationText(behindMs)}</td>
-          <td class="r wide">${unread !== null && countText(unread)}</td>
-          ${hasRetries && html`<td class="r ${retries?.isOutage === true && 'warn'}">${retries !== undefined && countText(retries.waiting)}</td>`}
-          <td class="wide">${spark(history.timeLag(name), isBad ? 'e' : '')}</td>
-          <td>${because}</td>
-          <td>${stateText(state)}</td>
-          <td class="r wide">${members}</td>
-          <td class="wide soft">${KINDS[kindOf(group)]}</td>
-        </tr>`
-      })}
-    </tbody>
-  </table>`
+  const isBad = ({ risk }: GroupState): boolean => risk?.severity === 'problem'
+  return dataTable({ style: 'list long gap' }, groups, [
+    rowHeader('Group', ({ name }) => nameLink('groups', name)),
+    column(
+      'Time lag',
+      ({ behindMs }) => behindMs !== null && durationText(behindMs),
+      'r',
+      (group) => isBad(group) && 'err',
+    ),
+    column('Offset lag', ({ unread }) => unread !== null && countText(unread), 'r wide'),
+    hasRetries &&
+      column(
+        'Waiting retries',
+        ({ retries }) => retries !== undefined && countText(retries.waiting),
+        'r',
+        ({ retries }) => retries?.isOutage === true && 'warn',
+      ),
+    column('1 hour', (group) => spark(history.timeLag(group.name), isBad(group) ? 'e' : ''), 'wide'),
+    column('Cause', ({ because }) => because),
+    column('State', ({ state }) => stateText(state)),
+    column('Members', ({ members }) => members, 'r wide'),
+    column('Type', (group) => KINDS[kindOf(group)], 'wide soft'),
+  ])
 }
 
 /** Kafka's name of a state as words: `PreparingRebalance` becomes `preparing rebalance`. */

@@ -1,5 +1,6 @@
 import { pluralize, countText, html, type Markup } from '@millrace/base'
 import type { GroupMember } from '@millrace/client'
+import { column, dataTable, emptySection, rowHeader } from '../tables.ts'
 import type { GroupDetails } from './group-reading.ts'
 
 const MAX_ROWS = 100
@@ -38,34 +39,15 @@ function renderNames(members: readonly GroupMember[]): Markup {
 
 /** The members with their hosts and partitions. */
 export function membersTable({ members, partitions }: GroupDetails): Markup {
-  if (members.length === 0)
-    return html`<h2>Members</h2>
-      <p class="foot">The group has no active members.</p>`
+  if (members.length === 0) return emptySection('Members', 'The group has no active members.')
   const hasSeveralTopics = new Set(partitions.map(({ topic }) => topic)).size > 1
-  return html`<table>
-      <caption>
-        Members
-        <small>${countText(members.length)}</small>
-      </caption>
-      <thead>
-        <tr>
-          <th>Member</th>
-          <th>Host</th>
-          <th>Partitions</th>
-        </tr>
-      </thead>
-      <tbody>
-        ${members.slice(0, MAX_ROWS).map(
-          (member) =>
-            html`<tr>
-              <th scope="row">${memberName(member, members)}</th>
-              <td>${memberHost(member)}</td>
-              <td>${assignmentText(member, hasSeveralTopics)}</td>
-            </tr>`,
-        )}
-      </tbody>
-    </table>
-    ${members.length > MAX_ROWS && html`<p class="foot">The first ${MAX_ROWS} of ${countText(members.length)}.</p>`}`
+  const table = dataTable({ caption: 'Members', note: countText(members.length) }, members.slice(0, MAX_ROWS), [
+    rowHeader('Member', (member) => memberName(member, members)),
+    column('Host', memberHost),
+    column('Partitions', (member) => assignmentText(member, hasSeveralTopics)),
+  ])
+  return html`${table}
+  ${members.length > MAX_ROWS && html`<p class="foot">The first ${MAX_ROWS} of ${countText(members.length)}.</p>`}`
 }
 
 /** Formats a member's partitions as `1, 3, 5`, or as `orders 1, 3 and payments 0` if there are several topics. */

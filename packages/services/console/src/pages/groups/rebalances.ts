@@ -1,6 +1,7 @@
 import { countText, durationText, html, type Markup, momentText, timeText } from '@millrace/base'
 import { buildUrl, type PageRequest } from '../page.ts'
 import type { RebalanceCause } from '@millrace/diagnostics'
+import { column, dataTable, emptySection } from '../tables.ts'
 import type { GroupDetails } from './group-reading.ts'
 import { memberHost, memberName } from './members.ts'
 
@@ -28,47 +29,29 @@ export function isTimeout({ reason }: RebalanceCause): boolean {
 export function rebalancesTable(group: GroupDetails, { query, nowMs }: Pick<PageRequest, 'query' | 'nowMs'>): Markup {
   const { rebalances } = group
   if (rebalances === null)
-    return html`<h2>Rebalances</h2>
-      <p class="foot">Unknown: only Millrace nodes report them, at their HTTP endpoint.</p>`
+    return emptySection('Rebalances', 'Unknown: only Millrace nodes report them, at their HTTP endpoint.')
   const [newest] = rebalances
   const oldest = rebalances.at(-1)
   if (newest === undefined || oldest === undefined)
-    return html`<h2>Rebalances</h2>
-      <p class="foot">None since broker ${group.coordinator?.id ?? ''} became the coordinator.</p>`
+    return emptySection('Rebalances', `None since broker ${group.coordinator?.id ?? ''} became the coordinator.`)
   const shown = query['rebalances'] === 'all' ? rebalances : rebalances.slice(0, FEW)
   const rest = rebalances.length - shown.length
   const pausedMs = rebalances.reduce((sum, { durationMs }) => sum + durationMs, 0)
-  return html`<table>
-      <caption>
-        Rebalances
-        <small
-          >${countText(rebalances.length)} since ${momentText(oldest.startedMs, nowMs)}, ${durationText(pausedMs)} in
-          total</small
-        >
-      </caption>
-      <thead>
-        <tr>
-          <th>Started</th>
-          <th>Cause</th>
-          <th>Member</th>
-          <th class="wide">Host</th>
-          <th class="r">Duration</th>
-        </tr>
-      </thead>
-      <tbody>
-        ${shown.map(({ startedMs, durationMs, causes }) => {
-          const [first] = causes
-          return html`<tr>
-            <td>${nowMs - startedMs < DAY_MS ? timeText(startedMs) : momentText(startedMs, nowMs)}</td>
-            <td>${first !== undefined && causeText(first)}${causes.length > 1 && ` and ${causes.length - 1} more`}</td>
-            <td>${first !== undefined && identifyMember(first, group).name}</td>
-            <td class="wide">${first !== undefined && identifyMember(first, group).host}</td>
-            <td class="r">${durationText(durationMs)}</td>
-          </tr>`
-        })}
-      </tbody>
-    </table>
-    ${rest > 0 && html`<p class="foot"><a href="${buildUrl(['groups', group.name], { ...query, rebalances: 'all' })}">${countText(rest)} more</a></p>`}`
+  const note = `${countText(rebalances.length)} since ${momentText(oldest.startedMs, nowMs)}, ${durationText(pausedMs)} in total`
+  const table = dataTable({ caption: 'Rebalances', note }, shown, [
+    column('Started', ({ startedMs }) =>
+      nowMs - startedMs < DAY_MS ? timeText(startedMs) : momentText(startedMs, nowMs),
+    ),
+    column('Cause', ({ causes: [first, ...others] }) => [
+      first !== undefined && causeText(first),
+      others.length > 0 && ` and ${others.length} more`,
+    ]),
+    column('Member', ({ causes: [first] }) => first !== undefined && identifyMember(first, group).name),
+    column('Host', ({ causes: [first] }) => first !== undefined && identifyMember(first, group).host, 'wide'),
+    column('Duration', ({ durationMs }) => durationText(durationMs), 'r'),
+  ])
+  return html`${table}
+  ${rest > 0 && html`<p class="foot"><a href="${buildUrl(['groups', group.name], { ...query, rebalances: 'all' })}">${countText(rest)} more</a></p>`}`
 }
 
 function causeText(cause: RebalanceCause): Markup {

@@ -1,5 +1,7 @@
 import { commandText, pluralize, countText, html, type Markup, type MarkupPart, formatTimeInput } from '@millrace/base'
+import { selectOptions } from '../forms.ts'
 import { buildUrl, type PageRequest } from '../page.ts'
+import { column, dataTable, rowHeader } from '../tables.ts'
 import { type GroupDetails, partitionLabel } from './group-reading.ts'
 import { blockingMembers } from './members.ts'
 import { formatCommand, MAX_PARTITIONS, type OffsetReset } from './reset.ts'
@@ -80,45 +82,32 @@ function renderChoices({ partitions }: GroupDetails, of: string): readonly Marku
   const topics = [...new Set(partitions.map(({ topic }) => topic))]
   const topicPartitions = partitions.length > MAX_CHOICES ? [] : partitions
   const isOne = topics.length === 1
-  const choices = [
+  const choices: [string, string][] = [
     ['', 'all partitions'],
-    ...(isOne ? [] : topics.slice(0, MAX_CHOICES).map((topic) => [topic, topic])),
-    ...topicPartitions.map((topicPartition) => [
+    ...(isOne ? [] : topics.slice(0, MAX_CHOICES).map((topic): [string, string] => [topic, topic])),
+    ...topicPartitions.map((topicPartition): [string, string] => [
       partitionLabel(topicPartition),
       `${isOne ? '' : `${topicPartition.topic}, `}partition ${topicPartition.partition}`,
     ]),
   ]
   if (!choices.some(([value]) => value === of)) choices.push([of, of])
-  return choices.map(
-    ([value = '', name = '']) => html`<option value="${value}" ${value === of && html`selected`}>${name}</option>`,
-  )
+  return selectOptions(choices, of)
 }
 
 function planTable(plan: readonly Move[], { partitions }: GroupDetails): Markup {
   const hasSeveralTopics = new Set(partitions.map(({ topic }) => topic)).size > 1
-  return html`<table>
-    <thead>
-      <tr>
-        <th>${hasSeveralTopics ? 'Partition' : html`<abbr title="Partition">P</abbr>`}</th>
-        <th class="r">From</th>
-        <th class="r">To</th>
-        <th class="r">Records</th>
-      </tr>
-    </thead>
-    <tbody>
-      ${plan.map(
-        ({ topic, partition, from, to, again, skipped, stays }) =>
-          html`<tr class="${stays && skipped > 0 ? 'on' : ''}">
-            <th scope="row">${hasSeveralTopics && `${topic} `}${partition}</th>
-            <td class="r">${countText(from)}</td>
-            <td class="r">${countText(to)}</td>
-            <td class="r">
-              ${stays ? html`<span class="${skipped > 0 ? 'warn' : 'soft'}">unchanged</span>` : skipped > 0 ? html`<span class="warn">${countText(skipped)} skipped</span>` : `${countText(again)} replayed`}
-            </td>
-          </tr>`,
-      )}
-    </tbody>
-  </table>`
+  const title = hasSeveralTopics ? 'Partition' : html`<abbr title="Partition">P</abbr>`
+  return dataTable({ rowStyle: ({ stays, skipped }) => stays && skipped > 0 && 'on' }, plan, [
+    rowHeader(title, ({ topic, partition }) => (hasSeveralTopics ? `${topic} ${partition}` : partition)),
+    column('From', ({ from }) => countText(from), 'r'),
+    column('To', ({ to }) => countText(to), 'r'),
+    column('Records', renderRecords, 'r'),
+  ])
+}
+
+function renderRecords({ again, skipped, stays }: Move): MarkupPart {
+  if (stays) return html`<span class="${skipped > 0 ? 'warn' : 'soft'}">unchanged</span>`
+  return skipped > 0 ? html`<span class="warn">${countText(skipped)} skipped</span>` : `${countText(again)} replayed`
 }
 
 /** Summarizes the effect of a reset in words. */

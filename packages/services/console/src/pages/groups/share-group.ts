@@ -6,6 +6,7 @@ import type { GroupDeliveries } from '@millrace/diagnostics'
 import { deadLettersLink, type DeadLetterSummary, summarize, uncountedText } from '../dead-letters/summaries.ts'
 import { isFailure } from '../failures.ts'
 import type { PageRequest } from '../page.ts'
+import { column, dataTable, rowHeader } from '../tables.ts'
 import { type GroupDetails, partitionLabel, requestNode } from './group-reading.ts'
 import { recordUrl } from './partitions.ts'
 
@@ -93,33 +94,14 @@ function attemptsTable(deliveries: readonly Delivery[]): Markup {
   const count = (some: readonly Delivery[], state: Delivery['state']): string =>
     countText(some.reduce((sum, delivery) => sum + (delivery.state === state ? delivery.records : 0), 0))
   const attempts = [...Map.groupBy(deliveries, ({ deliveryCount }) => deliveryCount)].toSorted(([a], [b]) => a - b)
-  return html`<table>
-    <caption>
-      Jobs
-      <small>${count(deliveries, 'acquired')} in flight</small>
-    </caption>
-    <thead>
-      <tr>
-        <th>Attempt</th>
-        <th class="r">In flight</th>
-        <th class="r">Awaiting retry</th>
-        <th class="r">Becoming dead letters</th>
-        <th class="r wide">Example</th>
-      </tr>
-    </thead>
-    <tbody>
-      ${attempts.map(([attempt, some]) => {
-        const example = some[0] as Delivery
-        return html`<tr>
-          <th scope="row">${attempt}</th>
-          <td class="r">${count(some, 'acquired')}</td>
-          <td class="r">${count(some, 'available')}</td>
-          <td class="r">${count(some, 'archiving')}</td>
-          <td class="r wide"><a href="${recordUrl(example, example.firstOffset)}">View record</a></td>
-        </tr>`
-      })}
-    </tbody>
-  </table>`
+  const link = (example: Delivery): Markup => html`<a href="${recordUrl(example, example.firstOffset)}">View record</a>`
+  return dataTable({ caption: 'Jobs', note: `${count(deliveries, 'acquired')} in flight` }, attempts, [
+    rowHeader('Attempt', ([attempt]) => attempt),
+    column('In flight', ([, some]) => count(some, 'acquired'), 'r'),
+    column('Awaiting retry', ([, some]) => count(some, 'available'), 'r'),
+    column('Becoming dead letters', ([, some]) => count(some, 'archiving'), 'r'),
+    column('Example', ([, some]) => link(some[0] as Delivery), 'r wide'),
+  ])
 }
 
 function limitsNote({ maxAttempts, lockMs }: ShareConfig): Markup {

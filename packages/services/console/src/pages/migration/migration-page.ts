@@ -2,9 +2,11 @@ import { pluralize, countText, durationText, html, type Markup } from '@millrace
 import type { TopicState } from '@millrace/diagnostics'
 import { type CopyState, migrationState, nextStep, type NodeCopies } from '@millrace/migration'
 import { mirrorOrigin, mirrorSource } from '@millrace/settings'
+import { searchField } from '../forms.ts'
 import { renderFooter, nameFilter, parseRowLimit } from '../lists.ts'
 import { fixText } from '../overview/finding-line.ts'
-import { buildUrl, type Page, type PageRequest } from '../page.ts'
+import { nameLink, type Page, type PageRequest } from '../page.ts'
+import { column, dataTable, rowHeader } from '../tables.ts'
 
 /** The sort order of mirror states, worst first. */
 const ORDER: readonly CopyState['state'][] = ['stopped', 'unknown', 'copying', 'in step', 'promoted']
@@ -77,45 +79,21 @@ function renderHeading(copies: readonly CopyState[]): string {
 
 function filterForm({ q = '' }: PageRequest['query']): Markup {
   return html`<form class="bar gap" action="/migration" data-live-form>
-    <label class="sr" for="q">Filter by name</label>
-    <input
-      class="grow"
-      id="q"
-      name="q"
-      type="search"
-      value="${q}"
-      placeholder="Name, such as orders or seller.*.stock"
-    />
+    ${searchField('Filter by name', 'Name, such as orders or seller.*.stock', q)}
     <noscript><button>Show</button></noscript>
   </form>`
 }
 
 function table(copies: readonly CopyState[]): Markup {
-  return html`<table class="list gap">
-    <thead>
-      <tr>
-        <th>Topic</th>
-        <th class="wide">Copy of</th>
-        <th>State</th>
-        <th class="r">Offset lag</th>
-        <th class="r wide">Time lag</th>
-      </tr>
-    </thead>
-    <tbody>
-      ${copies.map(
-        ({ name, source, state, missing, behindMs, problems: [problem], warnings: [warning] }) =>
-          html`<tr>
-            <th scope="row"><a href="${buildUrl(['topics', name])}">${name}</a></th>
-            <td class="wide">${source}</td>
-            <td>
-              ${state === 'stopped' ? html`<span class="err is">stopped</span>` : state}
-              ${problem !== undefined && html`<br /><small>${problem}</small>`}
-              ${warning !== undefined && html`<br /><small class="warn is">${warning}</small>`}
-            </td>
-            <td class="r">${missing === null ? '' : countText(missing)}</td>
-            <td class="r wide">${behindMs === null || behindMs < 1_000 ? '' : durationText(behindMs)}</td>
-          </tr>`,
-      )}
-    </tbody>
-  </table>`
+  return dataTable({ style: 'list gap' }, copies, [
+    rowHeader('Topic', ({ name }) => nameLink('topics', name)),
+    column('Copy of', ({ source }) => source, 'wide'),
+    column('State', ({ state, problems: [problem], warnings: [warning] }) => [
+      state === 'stopped' ? html`<span class="err is">stopped</span>` : state,
+      problem !== undefined && html` <br /><small>${problem}</small>`,
+      warning !== undefined && html` <br /><small class="warn is">${warning}</small>`,
+    ]),
+    column('Offset lag', ({ missing }) => missing !== null && countText(missing), 'r'),
+    column('Time lag', ({ behindMs }) => behindMs !== null && behindMs >= 1_000 && durationText(behindMs), 'r wide'),
+  ])
 }

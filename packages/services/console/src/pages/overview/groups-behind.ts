@@ -3,7 +3,8 @@ import type { GroupState } from '@millrace/diagnostics'
 import { spark } from '../../charts/spark.ts'
 import { noneText } from '../grants.ts'
 import { groupsGap } from '../groups/unknown-groups.ts'
-import { buildUrl, type PageRequest } from '../page.ts'
+import { nameLink, type PageRequest } from '../page.ts'
+import { column, dataTable, emptySection, rowHeader } from '../tables.ts'
 
 const ROWS = 5
 const BEHIND_MS = 10_000
@@ -26,37 +27,25 @@ export function groupsPart(request: PageRequest): Markup {
   const total = snapshot.groups.size
   const unknown = [...snapshot.groups.values()].filter(({ behindMs }) => behindMs === null).length
   if (behind.length === 0)
-    return html`<h2>Consumer lag</h2>
-      <p class="foot">
-        ${total === 0 ? noneText(request, 'consumer groups') : restText(total, unknown, 'All groups')}
-      </p>`
-  return html`<table>
-      <caption>
-        Consumer lag
-        <small>${countText(behind.length)} of ${countText(total)}</small>
-      </caption>
-      <thead>
-        <tr>
-          <th>Group</th>
-          <th class="r">Time lag</th>
-          <th class="r wide">Offset lag</th>
-          <th>1 hour</th>
-          <th>Cause</th>
-        </tr>
-      </thead>
-      <tbody>
-        ${behind.slice(0, ROWS).map(({ name, behindMs, unread, because }) => {
-          const isLate = (behindMs ?? 0) >= LATE_MS
-          return html`<tr>
-            <th scope="row"><a href="${buildUrl(['groups', name])}">${name}</a></th>
-            <td class="r ${isLate && 'err'}">${durationText(behindMs ?? 0)}</td>
-            <td class="r wide">${unread === null ? '' : countText(unread)}</td>
-            <td>${spark(history.timeLag(name), isLate ? 'e' : '')}</td>
-            <td>${because}</td>
-          </tr>`
-        })}
-      </tbody>
-    </table>
+    return emptySection(
+      'Consumer lag',
+      total === 0 ? noneText(request, 'consumer groups') : restText(total, unknown, 'All groups'),
+    )
+  const isLate = ({ behindMs }: GroupState): boolean => (behindMs ?? 0) >= LATE_MS
+  const note = `${countText(behind.length)} of ${countText(total)}`
+  const table = dataTable({ caption: 'Consumer lag', note }, behind.slice(0, ROWS), [
+    rowHeader('Group', ({ name }) => nameLink('groups', name)),
+    column(
+      'Time lag',
+      ({ behindMs }) => durationText(behindMs ?? 0),
+      'r',
+      (group) => isLate(group) && 'err',
+    ),
+    column('Offset lag', ({ unread }) => unread !== null && countText(unread), 'r wide'),
+    column('1 hour', (group) => spark(history.timeLag(group.name), isLate(group) ? 'e' : '')),
+    column('Cause', ({ because }) => because),
+  ])
+  return html`${table}
     <p class="foot">
       ${behind.length > ROWS ? html`<a href="/groups">All groups</a>` : restText(total - behind.length, unknown)}
     </p>`

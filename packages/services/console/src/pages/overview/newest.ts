@@ -1,13 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { durationText, html, type Markup, speedText } from '@millrace/base'
+import { durationText, html, type Markup } from '@millrace/base'
 import type { BrokerState, ClusterSnapshot } from '@millrace/diagnostics'
 import type { Mark } from '../../charts/line-chart.ts'
 import { readChanges, type ReadChanges } from '../changes/change-reading.ts'
 import { changesTable } from '../changes/changes-page.ts'
-import { clientName } from '../clients/clients-page.ts'
+import { clientName, renderThrottled, trafficColumns } from '../clients/clients-page.ts'
 import { type ClientTraffic, cachedTraffic, type Traffic, readTraffic } from '../clients/traffic.ts'
 import { type DeadLetterSummary, summarize } from '../dead-letters/summaries.ts'
 import type { PageRequest } from '../page.ts'
+import { column, dataTable, emptySection, rowHeader } from '../tables.ts'
 
 const ROWS = 5
 const MAX_CHANGES = 50
@@ -53,34 +54,19 @@ function withDeadline<T>(reading: Promise<T>): Promise<T | null> {
 }
 
 export function changesPart({ changes }: Newest, request: PageRequest): Markup {
-  const heading = html`<h2>Recent changes</h2>`
-  if (changes === null)
-    return html`${heading}
-      <p class="foot">Loading the audit log.</p>`
-  if ('why' in changes)
-    return html`${heading}
-      <p class="foot">${changes.why}</p>`
-  if (changes.changes.length === 0)
-    return html`${heading}
-      <p class="foot">Nothing yet.</p>`
-  return html`${changesTable(
-      changes.changes.slice(0, ROWS),
-      request,
-      html`<caption>
-        Recent changes
-      </caption>`,
-    )}
+  const title = 'Recent changes'
+  if (changes === null) return emptySection(title, 'Loading the audit log.')
+  if ('why' in changes) return emptySection(title, changes.why)
+  if (changes.changes.length === 0) return emptySection(title, 'Nothing yet.')
+  return html`${changesTable(changes.changes.slice(0, ROWS), request, title)}
     <p class="foot"><a href="/changes">All changes</a></p>`
 }
 
 export function clientsPart({ traffic }: Newest): Markup {
-  const heading = html`<h2>Busiest clients</h2>`
+  const title = 'Busiest clients'
   if (traffic === 'unknown')
-    return html`${heading}
-      <p class="foot">This cluster does not report client metrics. <a href="/clients">Why?</a></p>`
-  if (traffic === null || traffic.spanMs === 0)
-    return html`${heading}
-      <p class="foot">Collecting client metrics.</p>`
+    return emptySection(title, html`This cluster does not report client metrics. <a href="/clients">Why?</a>`)
+  if (traffic === null || traffic.spanMs === 0) return emptySection(title, 'Collecting client metrics.')
   const { spanMs, clients } = traffic
   const bytesOf = ({ written, read }: ClientTraffic): number => written + read
   const busiest = clients
@@ -88,40 +74,16 @@ export function clientsPart({ traffic }: Newest): Markup {
     .toSorted((a, b) => bytesOf(b) - bytesOf(a))
     .slice(0, ROWS)
   if (busiest.length === 0 && traffic.silent.length > 0)
-    return html`${heading}
-      <p class="foot">Some nodes do not report client metrics. <a href="/clients">Why?</a></p>`
+    return emptySection(title, html`Some nodes do not report client metrics. <a href="/clients">Why?</a>`)
   if (busiest.length === 0)
-    return html`${heading}
-      <p class="foot">No client has produced or consumed for ${durationText(spanMs)}.</p>`
-  const rate = (bytes: number): string => speedText((1_000 * bytes) / spanMs)
-  return html`<table>
-      <caption>
-        Busiest clients
-        <small>last ${durationText(spanMs)}</small>
-      </caption>
-      <thead>
-        <tr>
-          <th>Client</th>
-          <th class="wide">User</th>
-          <th class="r">Produced</th>
-          <th class="r">Consumed</th>
-          <th class="r">Throttled</th>
-        </tr>
-      </thead>
-      <tbody>
-        ${busiest.map((client) => {
-          const { user, written, read, throttledSeconds } = client
-          const slowed = durationText(1_000 * throttledSeconds)
-          return html`<tr>
-            <th scope="row">${clientName(client)}</th>
-            <td class="wide">${user}</td>
-            <td class="r">${rate(written)}</td>
-            <td class="r">${rate(read)}</td>
-            <td class="r">${throttledSeconds >= 1 ? html`<span class="warn is">${slowed}</span>` : '0 s'}</td>
-          </tr>`
-        })}
-      </tbody>
-    </table>
+    return emptySection(title, `No client has produced or consumed for ${durationText(spanMs)}.`)
+
+  const table = dataTable({ caption: title, note: `last ${durationText(spanMs)}` }, busiest, [
+    rowHeader('Client', clientName),
+    ...trafficColumns(spanMs),
+    column('Throttled', renderThrottled, 'r'),
+  ])
+  return html`${table}
     <p class="foot"><a href="/clients">All clients</a></p>`
 }
 

@@ -113,16 +113,13 @@ function clusterPart(newest: Newest, request: PageRequest): Markup {
   const { snapshot } = request
   const { brokers } = snapshot
   const shown = brokers.length <= MAX_BROKERS ? brokers : brokers.toSorted(byNeed).slice(0, MAX_BROKERS)
-  const caption = html`<caption>
-    Brokers
-    <small>${partitionsText(snapshot)}</small>
-  </caption>`
+
   return html`<div class="cols">
       <section>${throughput(request, changeMarks(newest))}</section>
       <section>${diskChart(snapshot.brokers, request)}</section>
     </div>
     <section class="gap">
-      ${brokerTable(shown, snapshot, caption)}
+      ${brokerTable(shown, snapshot, { caption: 'Brokers', note: partitionsText(snapshot) })}
       ${shown.length < brokers.length && html`<p class="foot"><a href="/brokers">All ${countText(brokers.length)} brokers</a></p>`}
       ${snapshot.backup !== undefined && html`<p class="foot">${backupText(snapshot.backup)}</p>`}
     </section>`

@@ -1,6 +1,7 @@
 import { pluralize, html, type Markup, momentText, timeText } from '@millrace/base'
 import { rootCause, type ConnectorState, failedTasks, type TaskState } from '../../connect/connector-state.ts'
 import { buildUrl, type PageRequest } from '../page.ts'
+import { column, dataTable, rowHeader } from '../tables.ts'
 import { countRecords } from '../topic/record-count.ts'
 import { actionButtons, restartForm } from './connector-actions.ts'
 import { type Chosen, connectorUrl } from './connectors.ts'
@@ -119,32 +120,15 @@ function tasksTable(chosen: Chosen, { query }: PageRequest): Markup {
     tasks.length > MAX_TASKS
       ? [...failedTasks(connector), ...tasks.filter(({ state }) => state !== 'FAILED')].slice(0, MAX_TASKS)
       : tasks
-  return html`<table class="foot">
-      <thead>
-        <tr>
-          <th>Task</th>
-          <th>State</th>
-          <th>Worker</th>
-        </tr>
-      </thead>
-      <tbody>
-        ${shown.map(
-          ({ id, state, worker }) =>
-            html`<tr class="${id === open?.id ? 'on' : ''}">
-              <th scope="row">
-                <a href="${connectorUrl(chosen, { task: id, workers: query['workers'] !== undefined })}">${id}</a>
-              </th>
-              <td>
-                <span class="${state === 'FAILED' ? 'err' : state === 'RUNNING' ? '' : 'warn'}"
-                  >${state.toLowerCase()}</span
-                >
-              </td>
-              <td>${worker}</td>
-            </tr>`,
-        )}
-      </tbody>
-    </table>
-    ${shown.length < tasks.length && html`<p class="foot">${MAX_TASKS} of ${pluralize(tasks.length, 'task')}.</p>`}`
+  const workers = query['workers'] !== undefined
+  const tone = (state: string): string => (state === 'FAILED' ? 'err' : state === 'RUNNING' ? '' : 'warn')
+  const table = dataTable({ style: 'foot', rowStyle: ({ id }) => id === open?.id && 'on' }, shown, [
+    rowHeader('Task', ({ id }) => html`<a href="${connectorUrl(chosen, { task: id, workers })}">${id}</a>`),
+    column('State', ({ state }) => html`<span class="${tone(state)}">${state.toLowerCase()}</span>`),
+    column('Worker', ({ worker }) => worker),
+  ])
+  return html`${table}
+  ${shown.length < tasks.length && html`<p class="foot">${MAX_TASKS} of ${pluralize(tasks.length, 'task')}.</p>`}`
 }
 
 /** The dead letter queue of a sink. */

@@ -1,8 +1,9 @@
-import { pluralize, countText, durationText, html, type Markup } from '@millrace/base'
+import { countText, durationText, html, listText, type Markup, type MarkupPart, pluralize } from '@millrace/base'
 import type { ClusterSnapshot, Gap } from '@millrace/diagnostics'
 import { groupGrantText, noneText } from '../grants.ts'
 import { renderFooter, parseRowLimit } from '../lists.ts'
 import type { Page, PageRequest, PageView } from '../page.ts'
+import { column, dataTable, rowHeader } from '../tables.ts'
 import { actionPanel } from './connector-actions.ts'
 import { connectorPane } from './connector-pane.ts'
 import { type Chosen, findChosen, connectorsFor, knowsAllConnectors, UNKNOWN_CONNECTORS } from './connectors.ts'
@@ -109,9 +110,7 @@ function formatTotals(programs: readonly Program[]): string {
 function formatList(programs: readonly Program[]): string {
   const names = programs.slice(0, 3).map(({ name }) => name)
   const rest = programs.length - names.length
-  return rest > 0
-    ? `${names.join(', ')} and ${countText(rest)} more`
-    : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`
+  return listText(rest > 0 ? [...names, `${countText(rest)} more`] : names)
 }
 
 const LEFT = {
@@ -138,38 +137,25 @@ function renderTable(
       <code>@millrace/streams</code> runs applications. Kafka Connect workers are also discovered if the console can
       reach them.
     </p>`
-  return html`<table class="list gap">
-    <caption>
-      Connectors and streams applications
-      <small>worst first</small>
-    </caption>
-    <thead>
-      <tr>
-        <th>Name</th>
-        <th class="wide">From</th>
-        <th class="wide">To</th>
-        <th>Tasks</th>
-        <th class="r">Records</th>
-        <th class="r">Time lag</th>
-      </tr>
-    </thead>
-    <tbody>
-      ${programs.map((program) => {
-        const { name, kind, tone, tasks, about, address, reads, writes, behindMs } = program
-        const speed = formatRate(kind === 'source' ? writes : reads, snapshot)
-        return html`<tr class="${name === chosen?.connector.name && kind !== 'application' ? 'on' : ''}">
-          <th scope="row"><a href="${address}">${name}</a></th>
-          <td class="wide">${kind === 'source' ? about : topicsText(reads)}</td>
-          <td class="wide">${kind === 'sink' ? about : topicsText(writes)}</td>
-          <td class="nb">
-            <span class="${tone !== '' && `${tone} is`}">${tone === '' ? tasks : tasks.replace(/ tasks? /, ' ')}</span>
-          </td>
-          <td class="r">${speed}</td>
-          <td class="r ${tone === 'err' ? 'err' : ''}">${behindMs !== null && durationText(behindMs)}</td>
-        </tr>`
-      })}
-    </tbody>
-  </table>`
+  const caption = 'Connectors and streams applications'
+  const rowStyle = ({ name, kind }: Program) => name === chosen?.connector.name && kind !== 'application' && 'on'
+  return dataTable({ style: 'list gap', caption, note: 'worst first', rowStyle }, programs, [
+    rowHeader('Name', ({ name, address }) => html`<a href="${address}">${name}</a>`),
+    column('From', ({ kind, about, reads }) => (kind === 'source' ? about : topicsText(reads)), 'wide'),
+    column('To', ({ kind, about, writes }) => (kind === 'sink' ? about : topicsText(writes)), 'wide'),
+    column('Tasks', renderTasks, 'nb'),
+    column('Records', ({ kind, reads, writes }) => formatRate(kind === 'source' ? writes : reads, snapshot), 'r'),
+    column(
+      'Time lag',
+      ({ behindMs }) => behindMs !== null && durationText(behindMs),
+      'r',
+      ({ tone }) => tone === 'err' && 'err',
+    ),
+  ])
+}
+
+function renderTasks({ tone, tasks }: Program): MarkupPart {
+  return tone === '' ? tasks : html`<span class="${tone} is">${tasks.replace(/ tasks? /, ' ')}</span>`
 }
 
 /** Abbreviates a list of topics, such as `orders and 2 more`. */

@@ -5,6 +5,7 @@ import { hasFields } from '@millrace/registry/internal'
 import { buildUrl, type PageRequest } from '../page.ts'
 import { isFailure } from '../failures.ts'
 import { userRegistry } from '../schemas/user-schemas.ts'
+import { column, dataTable, rowHeader } from '../tables.ts'
 
 const COLUMNS = [
   ['time', 'time, UTC'],
@@ -27,6 +28,10 @@ export async function fieldsPane(request: PageRequest, topic: string | null): Pr
   const names = [...snapshot.topics.values()].filter(({ isInternal }) => !isInternal).slice(0, MAX_NAMES)
   const fields = topic === null ? [] : await inferFields(request, topic)
   const rows = [...COLUMNS, ...(typeof fields === 'string' ? [] : fields)]
+  const table = dataTable({ style: 'gap-small' }, rows, [
+    rowHeader('Field', ([name]) => html`<code>${name}</code>`),
+    column('Type', ([, type]) => type),
+  ])
   return html`<aside class="pane" aria-label="Fields">
     <form class="bar" action="${buildUrl(['query'])}">
       ${['sql', 'max', 'run'].map((name) => {
@@ -45,23 +50,7 @@ export async function fieldsPane(request: PageRequest, topic: string | null): Pr
       />
       <datalist id="topics">${names.map(({ name }) => html`<option value="${name}"></option>`)}</datalist>
     </form>
-    <table class="gap-small">
-      <thead>
-        <tr>
-          <th>Field</th>
-          <th>Type</th>
-        </tr>
-      </thead>
-      <tbody>
-        ${rows.map(
-          ([name, type]) =>
-            html`<tr>
-              <th scope="row"><code>${name}</code></th>
-              <td>${type}</td>
-            </tr>`,
-        )}
-      </tbody>
-    </table>
+    ${table}
     <p class="foot">
       ${
         typeof fields === 'string'

@@ -14,6 +14,7 @@ import {
   type PageView,
   PageError,
 } from '../page.ts'
+import { column, dataTable } from '../tables.ts'
 import { fieldsPane } from './fields-pane.ts'
 import { QueryJob } from './query-job.ts'
 import { fileOf, renderResult } from './query-result.ts'
@@ -160,31 +161,14 @@ const MAX_EARLIER = 10
 function earlierQueries({ visitor, nowMs }: PageRequest, shown: QueryJob | null): Markup | null {
   const earlier = queries.allOf(visitor).filter(([, job]) => job !== shown)
   if (earlier.length === 0) return null
-  return html`<table class="gap">
-    <caption>
-      Query history
-    </caption>
-    <thead>
-      <tr>
-        <th>Time</th>
-        <th>Query</th>
-        <th class="r">Read</th>
-      </tr>
-    </thead>
-    <tbody>
-      ${earlier.slice(0, MAX_EARLIER).map(
-        ([run, { sql, startedMs, problem, readBytes }]) =>
-          html`<tr>
-            <td class="when">${momentText(startedMs, nowMs)}</td>
-            <td>
-              <a href="${buildUrl(['query'], { sql, run })}"><code>${sql}</code></a>
-              ${problem !== null && html`<br /><span class="err is">${problem.message}</span>`}
-            </td>
-            <td class="r">${sizeText(readBytes)}</td>
-          </tr>`,
-      )}
-    </tbody>
-  </table>`
+  return dataTable({ style: 'gap', caption: 'Query history' }, earlier.slice(0, MAX_EARLIER), [
+    column('Time', ([, { startedMs }]) => momentText(startedMs, nowMs), 'when'),
+    column('Query', ([run, { sql, problem }]) => [
+      html`<a href="${buildUrl(['query'], { sql, run })}"><code>${sql}</code></a>`,
+      problem !== null && html` <br /><span class="err is">${problem.message}</span>`,
+    ]),
+    column('Read', ([, { readBytes }]) => sizeText(readBytes), 'r'),
+  ])
 }
 
 /** Starts a query. Only the user who started it can see the result. */

@@ -11,6 +11,7 @@ import {
 import { renderFooter, parseRowLimit } from '../lists.ts'
 import { buildUrl, type PageRequest, type PageView } from '../page.ts'
 import { renderNotes } from '../result-notes.ts'
+import { dataTable } from '../tables.ts'
 import type { QueryJob } from './query-job.ts'
 
 /** Renders a query's rows and scan statistics, or its progress while it runs. */
@@ -40,25 +41,15 @@ function progressText({ isWaiting, startedMs, readBytes }: QueryJob): string {
 function renderTable({ columns, rows, isCut, seen }: QueryResult, shown: readonly QueryRow[], job: QueryJob): Markup {
   const isNumeric = columns.map((_, at) => rows.every((row) => row[at] === null || isNumber(row[at] ?? null)))
   const count = isCut ? `The first ${pluralize(rows.length, 'row')}` : pluralize(rows.length, 'row')
-  return html`<table>
-    <caption>
-      ${count}
-      <small>${seenText(seen)}, in ${durationText(job.tookMs ?? 0)}</small>
-    </caption>
-    <thead>
-      <tr>
-        ${columns.map((name, at) => html`<th class="${isNumeric[at] === true ? 'r' : ''}">${name}</th>`)}
-      </tr>
-    </thead>
-    <tbody>
-      ${shown.map(
-        (row) =>
-          html`<tr>
-            ${row.map((value, at) => renderCell(value, isNumeric[at] === true))}
-          </tr>`,
-      )}
-    </tbody>
-  </table>`
+  const note = `${seenText(seen)}, in ${durationText(job.tookMs ?? 0)}`
+  return dataTable(
+    { caption: count, note },
+    shown,
+    columns.map((name, at) => ({
+      header: html`<th class="${isNumeric[at] === true ? 'r' : ''}">${name}</th>`,
+      cell: (row) => renderCell(row[at] ?? null, isNumeric[at] === true),
+    })),
+  )
 }
 
 function isNumber(value: SqlValue): boolean {

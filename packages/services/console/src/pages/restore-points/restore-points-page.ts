@@ -7,6 +7,7 @@ import { isFailure } from '../failures.ts'
 import { parseRowLimit, renderFooter } from '../lists.ts'
 import type { Page, PageRequest, PageView } from '../page.ts'
 import { isKnown, type ReadResult, tryRead } from '../read-result.ts'
+import { column, dataTable, rowHeader } from '../tables.ts'
 import { jobsOf } from './topic-job.ts'
 import { undeletePanel, undeleteUrl } from './undelete.ts'
 
@@ -90,63 +91,23 @@ async function readDeleted({ visitor, signal }: PageRequest): Promise<readonly C
 }
 
 function deletedTable(deleted: readonly ChangeRow[], { nowMs }: PageRequest): Markup {
-  return html`<table class="gap">
-    <caption>
-      Recently deleted topics
-    </caption>
-    <thead>
-      <tr>
-        <th>Topic</th>
-        <th>Deleted</th>
-        <th>By</th>
-        <td></td>
-      </tr>
-    </thead>
-    <tbody>
-      ${deleted.map(
-        (row) =>
-          html`<tr>
-            <th scope="row">${row.change.name}</th>
-            <td class="nb">${momentText(row.atMs, nowMs)}</td>
-            <td>${whoText(row)}</td>
-            <td><a href="${undeleteUrl(row.change.name)}">Undelete…</a></td>
-          </tr>`,
-      )}
-    </tbody>
-  </table>`
+  return dataTable({ style: 'gap', caption: 'Recently deleted topics' }, deleted, [
+    rowHeader('Topic', ({ change }) => change.name),
+    column('Deleted', ({ atMs }) => momentText(atMs, nowMs), 'nb'),
+    column('By', whoText),
+    column(null, ({ change }) => html`<a href="${undeleteUrl(change.name)}">Undelete…</a>`),
+  ])
 }
 
 function pointsTable(points: readonly RestorePoint[], { query, nowMs }: PageRequest): Markup {
   const shown = points.slice(0, parseRowLimit(query))
-  return html`<table class="gap">
-      <caption>
-        Restore points
-      </caption>
-      <thead>
-        <tr>
-          <th>Taken</th>
-          <th>Age</th>
-          <td></td>
-        </tr>
-      </thead>
-      <tbody>
-        ${shown.map(
-          ({ takenAt }) =>
-            html`<tr>
-              <th scope="row">${isoTime(takenAt)}</th>
-              <td>${durationText(Math.max(0, nowMs - takenAt))}</td>
-              <td>
-                <button
-                  type="button"
-                  class="link"
-                  data-copy="millrace restore --topic NAME --as COPY --at ${new Date(takenAt).toISOString()}"
-                >
-                  Copy restore command
-                </button>
-              </td>
-            </tr>`,
-        )}
-      </tbody>
-    </table>
-    ${renderFooter('restore-points', query, { found: points.length, shown: shown.length })}`
+  const table = dataTable({ style: 'gap', caption: 'Restore points' }, shown, [
+    rowHeader('Taken', ({ takenAt }) => isoTime(takenAt)),
+    column('Age', ({ takenAt }) => durationText(Math.max(0, nowMs - takenAt))),
+    column(null, ({ takenAt }) => {
+      const command = `millrace restore --topic NAME --as COPY --at ${new Date(takenAt).toISOString()}`
+      return html`<button type="button" class="link" data-copy="${command}">Copy restore command</button>`
+    }),
+  ])
+  return html`${table} ${renderFooter('restore-points', query, { found: points.length, shown: shown.length })}`
 }

@@ -1,8 +1,10 @@
 import { pluralize, html, type Markup } from '@millrace/base'
+import { searchField } from '../forms.ts'
 import { grantText } from '../grants.ts'
 import { renderFooter, nameFilter, parseRowLimit } from '../lists.ts'
 import { fixText } from '../overview/finding-line.ts'
-import { buildUrl, type Page, type PageRequest, type PageView } from '../page.ts'
+import { nameLink, type Page, type PageRequest, type PageView } from '../page.ts'
+import { column, dataTable, rowHeader } from '../tables.ts'
 import { type SubjectState, listSubjects } from './subjects.ts'
 
 export const TYPE_NAMES = { AVRO: 'Avro', PROTOBUF: 'Protobuf', JSON: 'JSON Schema' } as const
@@ -48,34 +50,17 @@ async function view(request: PageRequest): Promise<PageView> {
 
 function filterForm(q: string): Markup {
   return html`<form class="bar gap" action="/schemas" data-live-form>
-    <label class="sr" for="q">Filter subjects by name</label>
-    <input class="grow" id="q" name="q" value="${q}" type="search" placeholder="Name, such as orders" />
+    ${searchField('Filter subjects by name', 'Name, such as orders', q)}
   </form>`
 }
 
 function renderTable(subjects: readonly SubjectState[]): Markup {
   if (subjects.length === 0) return html`<p class="none">No subject has this text in its name.</p>`
-  return html`<table class="list long gap">
-    <thead>
-      <tr>
-        <th>Subject</th>
-        <th>Type</th>
-        <th class="r">Latest version</th>
-        <th class="r wide">ID</th>
-        <th>Topic</th>
-      </tr>
-    </thead>
-    <tbody>
-      ${subjects.map(
-        ({ name, type, version, id, topic }) =>
-          html`<tr>
-            <th scope="row"><a href="${buildUrl(['schemas', name])}">${name}</a></th>
-            <td>${TYPE_NAMES[type]}</td>
-            <td class="r">${version}</td>
-            <td class="r wide">${id}</td>
-            <td>${topic !== null && html`<a href="${buildUrl(['topics', topic])}">${topic}</a>`}</td>
-          </tr>`,
-      )}
-    </tbody>
-  </table>`
+  return dataTable({ style: 'list long gap' }, subjects, [
+    rowHeader('Subject', ({ name }) => nameLink('schemas', name)),
+    column('Type', ({ type }) => TYPE_NAMES[type]),
+    column('Latest version', ({ version }) => version, 'r'),
+    column('ID', ({ id }) => id, 'r wide'),
+    column('Topic', ({ topic }) => topic !== null && nameLink('topics', topic)),
+  ])
 }

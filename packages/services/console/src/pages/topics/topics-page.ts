@@ -1,9 +1,20 @@
-import { pluralize, countText, durationText, html, type Markup, sizeText, speedText } from '@millrace/base'
+import {
+  countText,
+  durationText,
+  html,
+  type Markup,
+  type MarkupPart,
+  pluralize,
+  sizeText,
+  speedText,
+} from '@millrace/base'
 import type { TopicState } from '@millrace/diagnostics'
 import { spark } from '../../charts/spark.ts'
+import { searchField, showChoices, sortOptions } from '../forms.ts'
 import { noneText } from '../grants.ts'
-import { parseChoice, renderFooter, nameFilter, parseRowLimit } from '../lists.ts'
-import { buildUrl, type Page, type PageRequest, type PageView } from '../page.ts'
+import { byName, byNumber, nameFilter, parseChoice, parseRowLimit, renderFooter } from '../lists.ts'
+import { nameLink, type Page, type PageRequest, type PageView } from '../page.ts'
+import { column, dataTable, rowHeader } from '../tables.ts'
 import { sumRemoteBytes } from '../topic/remote-size.ts'
 
 const HIDDEN = html`<abbr class="soft" title="This requires describe-configs on the topic">hidden</abbr>`
@@ -11,20 +22,19 @@ const HIDDEN = html`<abbr class="soft" title="This requires describe-configs on 
 const SHOWN = {
   '': { name: 'All', has: () => true },
   risk: { name: 'At risk', has: ({ risk }: TopicState) => risk !== null },
-  unread: { name: 'No consumers', has: ({ groups, isInternal }: TopicState) => groups.length === 0 && !isInternal },
-  internal: { name: 'Internal', has: ({ isInternal }: TopicState) => isInternal },
+  unread: {
+    name: 'No consumers',
+    style: 'wide',
+    has: ({ groups, isInternal }: TopicState) => groups.length === 0 && !isInternal,
+  },
+  internal: { name: 'Internal', style: 'wide', has: ({ isInternal }: TopicState) => isInternal },
 } as const
-
-const byNumber =
-  (number: (topic: TopicState) => number | null) =>
-  (a: TopicState, b: TopicState): number =>
-    (number(b) ?? 0) - (number(a) ?? 0) || (a.name < b.name ? -1 : 1)
 
 const SORTED = {
   '': { name: 'risk, then size', compare: byRisk },
-  name: { name: 'name', compare: (a: TopicState, b: TopicState) => (a.name < b.name ? -1 : 1) },
-  size: { name: 'size', compare: byNumber(({ bytesOnDisks }) => bytesOnDisks) },
-  written: { name: 'throughput', compare: byNumber(({ writtenPerSecond }) => writtenPerSecond) },
+  name: { name: 'name', compare: byName },
+  size: { name: 'size', compare: byNumber<TopicState>(({ bytesOnDisks }) => bytesOnDisks) },
+  written: { name: 'throughput', compare: byNumber<TopicState>(({ writtenPerSecond }) => writtenPerSecond) },
 } as const
 
 /** Lists all topics, starting with those that need attention. */
@@ -63,32 +73,12 @@ interface Given {
 }
 
 function filterForm(all: readonly TopicState[], { q, show, sort }: Given): Markup {
-  const choices = Object.entries(SHOWN).map(([value, { name, has }]) => {
-    const count = value === '' ? '' : `, ${countText(all.filter(has).length)}`
-    return html`<label class="${value === '' || value === 'risk' ? '' : 'wide'}"
-      ><input type="radio" name="show" value="${value}" ${value === show && html`checked`} />${name}${count}</label
-    >`
-  })
-  const orders = Object.entries(SORTED).map(
-    ([value, { name }]) => html`<option value="${value}" ${value === sort && html`selected`}>${name}</option>`,
-  )
   return html`<form class="bar gap" action="/topics" data-live-form>
-    <label class="sr" for="q">Filter topics by name</label>
-    <input
-      class="grow"
-      id="q"
-      name="q"
-      value="${q}"
-      type="search"
-      placeholder="Name, such as orders or seller.*.stock"
-    />
-    <fieldset class="seg">
-      <legend class="sr">Show</legend>
-      ${choices}
-    </fieldset>
+    ${searchField('Filter topics by name', 'Name, such as orders or seller.*.stock', q)}
+    ${showChoices(SHOWN, all, show)}
     <label for="sort" class="wide">Sort by</label
     ><select id="sort" name="sort" class="wide">
-      ${orders}
+      ${sortOptions(SORTED, sort)}
     </select>
     <a class="b" href="/topics/new">Create topic…</a>
   </form>`
@@ -98,44 +88,25 @@ function renderTable(topics: readonly TopicState[], { history }: PageRequest): M
   if (topics.length === 0)
     return html`<p class="none">No topic matches. The filter matches any part of the name; * is a wildcard.</p>`
   const hasRemote = topics.some((topic) => sumRemoteBytes(topic) !== null)
-  return html`<table class="list long gap">
-    <thead>
-      <tr>
-        <th>Topic</th>
-        <th class="wide">Risk</th>
-        <th class="r wide">Partitions</th>
-        <th class="r">${hasRemote ? 'Local' : 'Size'}</th>
-        ${hasRemote && html`<th class="r wide">Remote</th>`}
-        <th class="r">Throughput</th>
-        <th class="wide">1 hour</th>
-        <th class="wide">Retention</th>
-        <th class="r wide">Groups</th>
-      </tr>
-    </thead>
-    <tbody>
-      ${topics.map(
-        (topic) =>
-          html`<tr>
-            <th scope="row">
-              <a href="${buildUrl(['topics', topic.name])}">${topic.name}</a
-              >${topic.risk !== null && html`<span class="phone">${renderRisk(topic)}</span>`}
-            </th>
-            <td class="wide">${renderRisk(topic)}</td>
-            <td class="r wide">${countText(topic.partitions.length)}</td>
-            <td class="r">${formatSize(topic.bytesOnDisks)}</td>
-            ${hasRemote && html`<td class="r wide">${formatSize(sumRemoteBytes(topic))}</td>`}
-            <td class="r">${formatWritten(topic)}</td>
-            <td class="wide">${spark(history.writtenTo(topic.name), topic.risk?.severity === 'problem' ? 'e' : '')}</td>
-            <td class="wide">${topic.hasHiddenSettings === true ? HIDDEN : keptText(topic.settings)}</td>
-            <td class="r wide">${countText(topic.groups.length)}</td>
-          </tr>`,
-      )}
-    </tbody>
-  </table>`
-}
-
-function formatSize(bytes: number | null): string {
-  return bytes === null ? '' : sizeText(bytes)
+  const size = (bytes: number | null): MarkupPart => bytes !== null && sizeText(bytes)
+  return dataTable({ style: 'list long gap' }, topics, [
+    rowHeader('Topic', (topic) => [
+      nameLink('topics', topic.name),
+      topic.risk !== null && html`<span class="phone">${renderRisk(topic)}</span>`,
+    ]),
+    column('Risk', renderRisk, 'wide'),
+    column('Partitions', ({ partitions }) => countText(partitions.length), 'r wide'),
+    column(hasRemote ? 'Local' : 'Size', ({ bytesOnDisks }) => size(bytesOnDisks), 'r'),
+    hasRemote && column('Remote', (topic) => size(sumRemoteBytes(topic)), 'r wide'),
+    column('Throughput', formatWritten, 'r'),
+    column(
+      '1 hour',
+      ({ name, risk }) => spark(history.writtenTo(name), risk?.severity === 'problem' ? 'e' : ''),
+      'wide',
+    ),
+    column('Retention', (topic) => (topic.hasHiddenSettings === true ? HIDDEN : keptText(topic.settings)), 'wide'),
+    column('Groups', ({ groups }) => countText(groups.length), 'r wide'),
+  ])
 }
 
 function renderRisk({ risk }: TopicState): Markup | null {

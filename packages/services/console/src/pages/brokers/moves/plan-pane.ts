@@ -1,6 +1,7 @@
 import { pluralize, countText, durationText, html, type Markup, sizeText, timeText } from '@millrace/base'
 import { type BrokerLoad, drainWarnings, type PlannedMove } from '@millrace/operations'
-import { buildUrl, type PageRequest } from '../../page.ts'
+import { buildUrl, nameLink, type PageRequest } from '../../page.ts'
+import { column, dataTable, rowHeader } from '../../tables.ts'
 import type { ProposedPlan, Planning, Purpose } from './plans.ts'
 
 const MB = 1e6
@@ -77,59 +78,27 @@ function busiestBytes(moves: readonly PlannedMove[]): number {
 }
 
 function loadTable({ plan: { before, after } }: ProposedPlan): Markup {
+  const rows = after.slice(0, 100).map((next, at) => ({ now: before[at] as BrokerLoad, next }))
   const change = (now: number, then: number, text: (value: number) => string): Markup | string =>
     text(now) === text(then) ? text(now) : html`${text(now)} → <b>${text(then)}</b>`
-  return html`<table class="gap">
-    <thead>
-      <tr>
-        <th>Broker</th>
-        <th class="r">Replicas</th>
-        <th class="r">Preferred leaders</th>
-        <th class="r">Data</th>
-      </tr>
-    </thead>
-    <tbody>
-      ${after.slice(0, 100).map((then, at) => {
-        const now = before[at] as BrokerLoad
-        return html`<tr>
-          <th scope="row">${then.id}</th>
-          <td class="r">${change(now.replicas, then.replicas, countText)}</td>
-          <td class="r">${change(now.leaders, then.leaders, countText)}</td>
-          <td class="r">${change(now.bytes, then.bytes, sizeText)}</td>
-        </tr>`
-      })}
-    </tbody>
-  </table>`
+  return dataTable({ style: 'gap' }, rows, [
+    rowHeader('Broker', ({ next }) => next.id),
+    column('Replicas', ({ now, next }) => change(now.replicas, next.replicas, countText), 'r'),
+    column('Preferred leaders', ({ now, next }) => change(now.leaders, next.leaders, countText), 'r'),
+    column('Data', ({ now, next }) => change(now.bytes, next.bytes, sizeText), 'r'),
+  ])
 }
 
 function movesTable(moves: readonly PlannedMove[]): Markup {
   const copied = moves.filter(isCopied).toSorted((a, b) => b.copiedBytes - a.copiedBytes)
   if (copied.length === 0) return html``
-  return html`<table class="gap">
-    <caption>
-      Partitions to copy
-      ${copied.length > MAX_ROWS && html`<small>the largest ${MAX_ROWS} of ${countText(copied.length)}</small>`}
-    </caption>
-    <thead>
-      <tr>
-        <th>Partition</th>
-        <th>From broker</th>
-        <th>To broker</th>
-        <th class="r">To copy</th>
-      </tr>
-    </thead>
-    <tbody>
-      ${copied.slice(0, MAX_ROWS).map(
-        ({ topic, partition, replicas, to, bytes, copiedBytes }) =>
-          html`<tr>
-            <th scope="row"><a href="${buildUrl(['topics', topic])}">${topic}</a> ${partition}</th>
-            <td>${replicas.filter((id) => !to.includes(id)).join(', ')}</td>
-            <td>${to.filter((id) => !replicas.includes(id)).join(', ')}</td>
-            <td class="r">${bytes === null ? 'unknown' : sizeText(copiedBytes)}</td>
-          </tr>`,
-      )}
-    </tbody>
-  </table>`
+  const note = copied.length > MAX_ROWS && `the largest ${MAX_ROWS} of ${countText(copied.length)}`
+  return dataTable({ style: 'gap', caption: 'Partitions to copy', note }, copied.slice(0, MAX_ROWS), [
+    rowHeader('Partition', ({ topic, partition }) => html`${nameLink('topics', topic)} ${partition}`),
+    column('From broker', ({ replicas, to }) => replicas.filter((id) => !to.includes(id)).join(', ')),
+    column('To broker', ({ replicas, to }) => to.filter((id) => !replicas.includes(id)).join(', ')),
+    column('To copy', ({ bytes, copiedBytes }) => (bytes === null ? 'unknown' : sizeText(copiedBytes)), 'r'),
+  ])
 }
 
 function renderForm(made: ProposedPlan, { query, visitor }: PageRequest): Markup {

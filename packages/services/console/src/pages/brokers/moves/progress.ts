@@ -1,6 +1,7 @@
 import { pluralize, countText, durationText, html, type Markup, momentText, sizeText } from '@millrace/base'
 import type { Reassignment } from '@millrace/client'
 import type { PageRequest } from '../../page.ts'
+import { column, dataTable, rowHeader } from '../../tables.ts'
 import type { MoveJob } from './move-job.ts'
 
 const MAX_ROWS = 10
@@ -61,44 +62,26 @@ function othersPart(
   { query, visitor }: Pick<PageRequest, 'query' | 'visitor'>,
 ): Markup {
   const isAsked = query['change'] === 'cancel'
-  return html`<table>
-      <caption>
-        Reassignments in progress
-        <small
-          >${moving.length > MAX_ROWS ? `${MAX_ROWS} of ${countText(moving.length)}` : countText(moving.length)}</small
-        >
-      </caption>
-      <thead>
-        <tr>
-          <th>Partition</th>
-          <th>Adding replicas</th>
-          <th>Removing replicas</th>
-        </tr>
-      </thead>
-      <tbody>
-        ${moving.slice(0, MAX_ROWS).map(
-          ({ topic, partition, adding, removing }) =>
-            html`<tr>
-              <th scope="row">${topic} ${partition}</th>
-              <td>${adding.join(', ')}</td>
-              <td>${removing.join(', ')}</td>
-            </tr>`,
-        )}
-      </tbody>
-    </table>
-    ${
-      !isAsked
-        ? html`<p class="bar foot"><a class="b" href="/brokers?change=cancel">Cancel…</a></p>`
-        : html`<p class="foot">
-              ${pluralize(moving.length, 'partition')} ${moving.length === 1 ? 'stays' : 'stay'} on the brokers where
-              ${moving.length === 1 ? 'it was' : 'they were'} before, and a throttle that Millrace has set for them is
-              removed.
-            </p>
-            <pre class="box gap">millrace cluster balance --cancel</pre>
-            <form method="post" action="/brokers/moves/cancel" class="bar foot">
-              <input type="hidden" name="moves" value="${moving.length}" />
-              <button class="go" ${!visitor.mayChange && html`disabled`}>Cancel reassignments</button>
-              <a class="b" href="/brokers" data-close>Keep running</a>
-            </form>`
-    }`
+  const note = moving.length > MAX_ROWS ? `${MAX_ROWS} of ${countText(moving.length)}` : countText(moving.length)
+  const table = dataTable({ caption: 'Reassignments in progress', note }, moving.slice(0, MAX_ROWS), [
+    rowHeader('Partition', ({ topic, partition }) => `${topic} ${partition}`),
+    column('Adding replicas', ({ adding }) => adding.join(', ')),
+    column('Removing replicas', ({ removing }) => removing.join(', ')),
+  ])
+  return html`${table}
+  ${
+    !isAsked
+      ? html`<p class="bar foot"><a class="b" href="/brokers?change=cancel">Cancel…</a></p>`
+      : html`<p class="foot">
+            ${pluralize(moving.length, 'partition')} ${moving.length === 1 ? 'stays' : 'stay'} on the brokers where
+            ${moving.length === 1 ? 'it was' : 'they were'} before, and a throttle that Millrace has set for them is
+            removed.
+          </p>
+          <pre class="box gap">millrace cluster balance --cancel</pre>
+          <form method="post" action="/brokers/moves/cancel" class="bar foot">
+            <input type="hidden" name="moves" value="${moving.length}" />
+            <button class="go" ${!visitor.mayChange && html`disabled`}>Cancel reassignments</button>
+            <a class="b" href="/brokers" data-close>Keep running</a>
+          </form>`
+  }`
 }

@@ -2,10 +2,11 @@ import { countText, html, type Markup } from '@millrace/base'
 import type { Acl } from '@millrace/client'
 import type { TopicState } from '@millrace/diagnostics'
 import { listAcls } from '@millrace/http-auth'
-import { formatOperations } from '../../access/access-page.ts'
-import { groupAcls, resourceText, type AclGroup, userText } from '../../access/acls.ts'
+import { ACL_COLUMNS, hostText } from '../../access/access-page.ts'
+import { groupAcls, resourceText } from '../../access/acls.ts'
 import { isKnown, tryRead } from '../../read-result.ts'
 import { buildUrl, type Page, type PageRequest, type PageView } from '../../page.ts'
+import { column, dataTable } from '../../tables.ts'
 import { resolveTopic, topicView } from '../topic-frame.ts'
 
 const MAX_ROWS = 200
@@ -39,34 +40,12 @@ function renderTable({ name }: TopicState, acls: readonly Acl[]): Markup {
       </p>
       <p class="foot">${link}</p>`
   const groups = groupAcls(acls)
-  return html`<table>
-      <caption>
-        ACLs of ${name}
-      </caption>
-      <thead>
-        <tr>
-          <th>Principal</th>
-          <th>Operations</th>
-          <th class="wide">Host</th>
-          <th class="wide">Resource</th>
-        </tr>
-      </thead>
-      <tbody>
-        ${groups.slice(0, MAX_ROWS).map(renderRow)}
-      </tbody>
-    </table>
+  const table = dataTable({ caption: `ACLs of ${name}` }, groups.slice(0, MAX_ROWS), [
+    ...ACL_COLUMNS,
+    column('Host', hostText, 'wide'),
+    column('Resource', resourceText, 'wide'),
+  ])
+  return html`${table}
     ${groups.length > MAX_ROWS && html`<p class="foot">These are ${countText(MAX_ROWS)} of ${countText(groups.length)}.</p>`}
     <p class="foot">All other users are denied, except super users. ${link}</p>`
-}
-
-function renderRow(acl: AclGroup): Markup {
-  const { principal, permission, operations, host } = acl
-  const user = userText(principal)
-  const may = formatOperations(operations)
-  return html`<tr>
-    <th scope="row"><a href="${buildUrl(['access'], { user })}">${user}</a></th>
-    <td>${permission === 'deny' ? html`<span class="err is">deny</span> ${may}` : may}</td>
-    <td class="wide">${host === '*' ? 'any' : host}</td>
-    <td class="wide">${resourceText(acl)}</td>
-  </tr>`
 }

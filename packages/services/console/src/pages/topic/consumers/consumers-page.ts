@@ -2,7 +2,8 @@ import { countText, durationText, html, type Markup } from '@millrace/base'
 import type { GroupState, TopicState } from '@millrace/diagnostics'
 import { knowsAllGroups, UNKNOWN_GROUPS } from '../../groups/unknown-groups.ts'
 import { renderFooter, parseRowLimit } from '../../lists.ts'
-import { buildUrl, type Page, type PageRequest, type PageView } from '../../page.ts'
+import { nameLink, type Page, type PageRequest, type PageView } from '../../page.ts'
+import { column, dataTable, rowHeader } from '../../tables.ts'
 import { resolveTopic, topicView } from '../topic-frame.ts'
 
 /** Lists the groups that read a topic, lagging groups first. */
@@ -32,34 +33,20 @@ function noneText({ name }: TopicState, isKnown: boolean): Markup {
 }
 
 function renderTable(topic: TopicState, groups: readonly GroupState[]): Markup {
-  const readOthers = groups.some(({ topics }) => topics.length > 1)
-  return html`<table class="list">
-    <caption>
-      Groups that read ${topic.name} ${readOthers && html`<small>lag includes their other topics</small>`}
-    </caption>
-    <thead>
-      <tr>
-        <th>Group</th>
-        <th>State</th>
-        <th class="r wide">Members</th>
-        <th class="r">Time lag</th>
-        <th class="r wide">Offset lag</th>
-      </tr>
-    </thead>
-    <tbody>
-      ${groups.map((group) => {
-        const { name, members, behindMs, unread, risk } = group
-        const isTroubled = risk?.severity === 'problem'
-        return html`<tr>
-          <th scope="row"><a href="${buildUrl(['groups', name])}">${name}</a></th>
-          <td>${stateText(group, isTroubled)}</td>
-          <td class="r wide">${members === null ? 'unknown' : countText(members)}</td>
-          <td class="r ${isTroubled ? 'err' : ''}">${behindMs === null ? 'unknown' : durationText(behindMs)}</td>
-          <td class="r wide">${unread === null ? 'unknown' : countText(unread)}</td>
-        </tr>`
-      })}
-    </tbody>
-  </table>`
+  const isTroubled = ({ risk }: GroupState): boolean => risk?.severity === 'problem'
+  const note = groups.some(({ topics }) => topics.length > 1) && 'lag includes their other topics'
+  return dataTable({ style: 'list', caption: `Groups that read ${topic.name}`, note }, groups, [
+    rowHeader('Group', ({ name }) => nameLink('groups', name)),
+    column('State', (group) => stateText(group, isTroubled(group))),
+    column('Members', ({ members }) => (members === null ? 'unknown' : countText(members)), 'r wide'),
+    column(
+      'Time lag',
+      ({ behindMs }) => (behindMs === null ? 'unknown' : durationText(behindMs)),
+      'r',
+      (group) => isTroubled(group) && 'err',
+    ),
+    column('Offset lag', ({ unread }) => (unread === null ? 'unknown' : countText(unread)), 'r wide'),
+  ])
 }
 
 function stateText({ state, members, because }: GroupState, isTroubled: boolean): Markup | string {

@@ -2,6 +2,7 @@ import { commandText, pluralize, countText, html, type Markup, settingValue } fr
 import type { NewTopic } from '@millrace/client'
 import { changePanel } from '../../change-panel.ts'
 import { rejectionReason } from '../../failures.ts'
+import { selectOptions } from '../../forms.ts'
 import {
   buildUrl,
   type Change,
@@ -86,9 +87,6 @@ function parseInteger(field: string, text: string, max: number): number {
 }
 
 function renderForm({ name, partitions, replicas, kept, policy }: TopicForm): Markup {
-  const choices = Object.entries(POLICIES).map(
-    ([value, text]) => html`<option value="${value}" ${value === policy && html`selected`}>${text}</option>`,
-  )
   return html`<form class="fields" action="/topics/new">
     <label for="name">Name</label>
     <input id="name" name="name" value="${name}" required autofocus autocomplete="off" placeholder="orders" />
@@ -98,7 +96,7 @@ function renderForm({ name, partitions, replicas, kept, policy }: TopicForm): Ma
     <input id="replicas" name="replicas" value="${replicas}" inputmode="numeric" placeholder="broker default" />
     <label for="policy">Cleanup policy</label>
     <select id="policy" name="policy">
-      ${choices}
+      ${selectOptions(Object.entries(POLICIES), policy)}
     </select>
     <label for="kept">Retention</label>
     <input id="kept" name="kept" value="${kept}" placeholder="broker default; 7 days" />

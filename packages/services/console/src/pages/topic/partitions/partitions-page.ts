@@ -1,7 +1,8 @@
-import { pluralize, countText, durationText, html, type Markup, sizeText } from '@millrace/base'
+import { countText, durationText, html, type Markup, type MarkupPart, pluralize, sizeText } from '@millrace/base'
 import type { ClusterSnapshot, PartitionState, TopicState } from '@millrace/diagnostics'
 import { renderFooter, parseRowLimit } from '../../lists.ts'
 import { buildUrl, type Page, type PageRequest, type PageView } from '../../page.ts'
+import { column, type Column, dataTable, rowHeader } from '../../tables.ts'
 import { sumRemoteBytes } from '../remote-size.ts'
 import { resolveTopic, topicView } from '../topic-frame.ts'
 import { deletionPanel } from './delete-topic.ts'
@@ -63,46 +64,22 @@ function renderTable(topic: TopicState, rows: readonly PartitionState[], { broke
   )
   const isTiered = sumRemoteBytes(topic) !== null
   const hasColumns = ids.length <= MAX_COLUMNS
-  const columns = hasColumns
-    ? ids.map((id) => html`<th>Broker ${id}</th>`)
-    : html`<th>Leader</th>
-        <th>In sync</th>
-        <th>Out of sync</th>`
-  return html`<table class="${hasColumns ? 'map' : ''}">
-    <caption>
-      Replica assignment
-      <small>${stateOf(topic.partitions)}</small>
-    </caption>
-    <thead>
-      <tr>
-        <th>Partition</th>
-        ${columns}
-        <th class="r wide">Start offset</th>
-        <th class="r wide">End offset</th>
-        <th class="r">${isTiered ? 'Local' : 'Size'}</th>
-        ${
-          isTiered &&
-          html`<th class="r">Remote</th>
-            <th class="r wide">To upload</th>`
-        }
-      </tr>
-    </thead>
-    <tbody>
-      ${rows.map(
-        (row) =>
-          html`<tr>
-            <th scope="row">
-              <a href="${buildUrl(['topics', topic.name], { partition: row.partition })}">${row.partition}</a>
-            </th>
-            ${hasColumns ? ids.map((id) => replicaCell(row, id)) : brokerCells(row)}
-            <td class="r wide">${offsetText(row.startOffset)}</td>
-            <td class="r wide">${offsetText(row.endOffset)}</td>
-            <td class="r">${row.bytes === null ? '' : sizeText(row.bytes)}</td>
-            ${isTiered && remoteCells(row)}
-          </tr>`,
-      )}
-    </tbody>
-  </table>`
+  const replicaColumn = (id: number): Column<PartitionState> => ({
+    header: html`<th>Broker ${id}</th>`,
+    cell: (row) => replicaCell(row, id),
+  })
+  const link = (partition: number): Markup =>
+    html`<a href="${buildUrl(['topics', topic.name], { partition })}">${partition}</a>`
+  const note = stateOf(topic.partitions)
+  return dataTable({ style: hasColumns ? 'map' : '', caption: 'Replica assignment', note }, rows, [
+    rowHeader('Partition', ({ partition }) => link(partition)),
+    ...(hasColumns ? ids.map(replicaColumn) : BROKER_COLUMNS),
+    column('Start offset', ({ startOffset }) => startOffset !== null && countText(startOffset), 'r wide'),
+    column('End offset', ({ endOffset }) => endOffset !== null && countText(endOffset), 'r wide'),
+    column(isTiered ? 'Local' : 'Size', ({ bytes }) => bytes !== null && sizeText(bytes), 'r'),
+    isTiered && column('Remote', ({ remote }) => remote !== undefined && sizeText(remote.bytes), 'r'),
+    isTiered && column('To upload', pendingText, 'r wide'),
+  ])
 }
 
 function stateOf(partitions: readonly PartitionState[]): string {
@@ -123,19 +100,18 @@ function replicaCell({ leader, replicas, isr }: PartitionState, broker: number):
   return html`<td class="late"><span class="warn">out of sync</span></td>`
 }
 
-function brokerCells({ leader, replicas, isr }: PartitionState): Markup {
-  const behind = replicas.filter((broker) => !isr.includes(broker))
-  return html`<td>${leader === null ? html`<span class="err is">none</span>` : leader}</td>
-    <td>${isr.join(', ')}</td>
-    <td class="warn">${behind.join(', ')}</td>`
-}
+const BROKER_COLUMNS: readonly Column<PartitionState>[] = [
+  column('Leader', ({ leader }) => leader ?? html`<span class="err is">none</span>`),
+  column('In sync', ({ isr }) => isr.join(', ')),
+  column(
+    'Out of sync',
+    ({ replicas, isr }) => replicas.filter((id) => !isr.includes(id)).join(', '),
+    '',
+    () => 'warn',
+  ),
+]
 
-function remoteCells({ remote }: PartitionState): Markup {
+function pendingText({ remote }: PartitionState): MarkupPart {
   const { pendingBytes = 0, pendingMs = 0 } = remote ?? {}
-  return html`<td class="r">${remote !== undefined && sizeText(remote.bytes)}</td>
-    <td class="r wide">${pendingBytes > 0 && `${sizeText(pendingBytes)} for ${durationText(pendingMs)}`}</td>`
-}
-
-function offsetText(offset: number | null): string {
-  return offset === null ? '' : countText(offset)
+  return pendingBytes > 0 && `${sizeText(pendingBytes)} for ${durationText(pendingMs)}`
 }

@@ -12,6 +12,7 @@ import {
   type PageView,
   PageError,
 } from '../../page.ts'
+import { column, dataTable, rowHeader } from '../../tables.ts'
 import { problemNote } from '../problem-note.ts'
 import { sameTopic } from '../same-topic.ts'
 import { resolveTopic, topicView } from '../topic-frame.ts'
@@ -81,36 +82,18 @@ function renderTable(topic: TopicState, settings: readonly ConfigEntry[], { isAl
   if (settings.length === 0)
     return html`<p class="none">This topic has no overrides: all settings are broker defaults.</p>
       ${foot}`
-  const rows = settings.map((setting) => {
-    const { name, value, source } = setting
-    const change = address({ show: isAll ? 'all' : null, change: name })
-    return html`<tr class="${source === 'topic' ? '' : 'soft'}">
-      <th scope="row"><code>${name}</code></th>
-      <td>${settingText(name, value)}</td>
-      <td class="soft">${inheritedText(setting)}</td>
-      ${isAll && html`<td class="wide soft">${setting.documentation}</td>`}
-      <td class="r"><a href="${change}" aria-label="Change ${name}">Change</a></td>
-    </tr>`
-  })
-  return html`<table class="list">
-      <caption>
-        ${isAll ? 'All settings' : 'Overrides'}
-        <small>${isAll ? `${countText(own)} are set on this topic` : `${countText(own)} of ${countText(total)}`}</small>
-      </caption>
-      <thead>
-        <tr>
-          <th>Setting</th>
-          <th>Value</th>
-          <th>Default</th>
-          ${isAll && html`<th class="wide">Description</th>`}
-          <td></td>
-        </tr>
-      </thead>
-      <tbody>
-        ${rows}
-      </tbody>
-    </table>
-    ${foot}`
+  const caption = isAll ? 'All settings' : 'Overrides'
+  const note = isAll ? `${countText(own)} are set on this topic` : `${countText(own)} of ${countText(total)}`
+  const rowStyle = ({ source }: ConfigEntry) => source !== 'topic' && 'soft'
+  const changeUrl = (name: string): string => address({ show: isAll ? 'all' : null, change: name })
+  const table = dataTable({ style: 'list', caption, note, rowStyle }, settings, [
+    rowHeader('Setting', ({ name }) => html`<code>${name}</code>`),
+    column('Value', ({ name, value }) => settingText(name, value)),
+    column('Default', inheritedText, 'soft'),
+    isAll && column('Description', ({ documentation }) => documentation, 'wide soft'),
+    column(null, ({ name }) => html`<a href="${changeUrl(name)}" aria-label="Change ${name}">Change</a>`, 'r'),
+  ])
+  return html`${table} ${foot}`
 }
 
 function inheritedText(setting: ConfigEntry): string {
