@@ -1,16 +1,16 @@
 import { BUDGETS, MillraceError, sizeText } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { estimateQuery, type QueryResult, type RecordDecoder, runQuery, type ScanStats } from '@millrace/query'
-import PQueue from 'p-queue'
 import { type Failure, toProblem } from '../failures.ts'
 import type { Job } from '../jobs/visitor-jobs.ts'
+import { QuerySlots } from './query-slots.ts'
 
 /** Limits the result size, because the console keeps rows in memory and nobody reads more on a page. */
 const MAX_ROWS = 10_000
 const MAX_MS = 120_000
 
 /** Limits concurrent queries, because each runs in its own process with a copy of its records. */
-const queue = new PQueue()
+const slots = new QuerySlots()
 
 interface QueryJobOptions {
   readonly client: Client
@@ -53,8 +53,7 @@ export class QueryJob implements Job {
 
   private async run(options: QueryJobOptions): Promise<void> {
     try {
-      queue.concurrency = BUDGETS.parallelQueries
-      this.result = await queue.add(() => this.execute(options), { signal: this.stopping.signal })
+      this.result = await slots.run(this.stopping.signal, () => this.execute(options))
     } catch (error) {
       this.problem = toProblem(error)
     }

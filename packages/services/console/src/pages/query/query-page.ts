@@ -1,6 +1,5 @@
 import { BUDGETS, pluralize, html, type Markup, momentText, sizeText } from '@millrace/base'
 import { estimateQuery, jsonValue, RecordDecoder } from '@millrace/query'
-import PQueue from 'p-queue'
 import { randomUUID } from 'node:crypto'
 import { isFailure } from '../failures.ts'
 import { VisitorJobs } from '../jobs/visitor-jobs.ts'
@@ -18,6 +17,7 @@ import { column, dataTable } from '../tables.ts'
 import { fieldsPane } from './fields-pane.ts'
 import { QueryJob } from './query-job.ts'
 import { fileOf, renderResult } from './query-result.ts'
+import { QuerySlots } from './query-slots.ts'
 import { markingOptions } from '../schemas/user-schemas.ts'
 
 const GB = 1_000_000_000
@@ -45,7 +45,7 @@ const queries = new VisitorJobs<QueryJob>({
  * Limits how many query estimates run concurrently. An estimate's process is small and short-lived, so estimates use a
  * separate queue instead of waiting behind queries.
  */
-const estimating = new PQueue()
+const estimating = new QuerySlots()
 
 /**
  * The page for SQL queries over topics. Opening a query's URL only shows the statement and its estimated cost. The
@@ -126,15 +126,12 @@ function findTopic({ query, snapshot }: PageRequest, sql: string): string | null
 async function estimateText(request: PageRequest, sql: string): Promise<Markup> {
   try {
     const { visitor, signal } = request
-    estimating.concurrency = BUDGETS.parallelQueries
-    const estimates = await estimating.add(
-      () =>
-        estimateQuery(visitor.client, sql, {
-          signal,
-          bytesOf: (topic) => bytesOf(request, topic),
-          maxMemoryBytes: BUDGETS.queryMemoryBytes,
-        }),
-      { signal },
+    const estimates = await estimating.run(signal, () =>
+      estimateQuery(visitor.client, sql, {
+        signal,
+        bytesOf: (topic) => bytesOf(request, topic),
+        maxMemoryBytes: BUDGETS.queryMemoryBytes,
+      }),
     )
     if (estimates.length === 0) return html`<p class="soft below">Reads no topic.</p>`
     const parts = estimates.map(({ topic, records, ofRecords, bytes }) => {
