@@ -1,4 +1,4 @@
-import { formatAddress } from '@millrace/base'
+import { dateText, formatAddress } from '@millrace/base'
 import type { BrokerDescription, TlsOptions } from '@millrace/client'
 import { isIP } from 'node:net'
 import { connect, type PeerCertificate, type TLSSocket } from 'node:tls'
@@ -72,10 +72,10 @@ export function diagnoseCertificate(
   const problem = (message: string, fix: string): readonly CheckResult[] => [
     { check: 'certificates', severity: 'problem', message: `The certificate of ${address} ${message}.`, fix },
   ]
-  if (validTo < now) return problem(`expired on ${formatDay(validTo)}`, NEW_CERTIFICATE)
+  if (validTo < now) return problem(`expired on ${dateText(validTo.getTime())}`, NEW_CERTIFICATE)
   if (validFrom > now)
     return problem(
-      `is not valid before ${formatDay(validFrom)}`,
+      `is not valid before ${dateText(validFrom.getTime())}`,
       'Check the clocks of this machine and of the one that issued it.',
     )
   if (refusal === 'ERR_TLS_CERT_ALTNAME_INVALID')
@@ -90,14 +90,10 @@ export function diagnoseCertificate(
     )
   const days = Math.floor((validTo.getTime() - now.getTime()) / DAY_MS)
   if (days >= SOON_DAYS) return []
-  const message = `The certificate of ${address} expires in ${days} days, on ${formatDay(validTo)}.`
+  const message = `The certificate of ${address} expires in ${days} days, on ${dateText(validTo.getTime())}.`
   return [
     { check: 'certificates', severity: 'warning', message, fix: 'Renew it: clients reject an expired certificate.' },
   ]
-}
-
-function formatDay(time: Date): string {
-  return time.toISOString().slice(0, 10)
 }
 
 /** Fetches a server's certificate, or returns null if the address does not respond with TLS. */

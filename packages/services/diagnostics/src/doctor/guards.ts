@@ -5,7 +5,7 @@ import { type CheckResult, orOk } from './check-result.ts'
 
 const SETTING = 'strict.guards.enable'
 
-/** What a streams or Connect worker tells its group about its guards. Releases before 0.4 tell nothing. */
+/** What a streams or Connect worker tells its group about its guards.  */
 interface WorkerGuards {
   readonly strict?: boolean
   /** The connectors without strict guards. */

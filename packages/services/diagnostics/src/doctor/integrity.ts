@@ -33,14 +33,13 @@ export async function checkIntegrity(
   if (found.some(({ severity }) => severity === 'problem')) return found
   const age = durationText(Math.max(...known.map(({ oldestCheckAgeMs }) => oldestCheckAgeMs)))
   const off = known.some(({ intervalMs }) => intervalMs === 0) ? ' Background scrubbing is off.' : ''
-  const older = brokers.map(({ id }) => id).filter((id) => !known.some(({ broker }) => broker === id))
-  const skipped = older.length === 0 ? '' : ` Brokers older than 0.4 do not scrub: ${older.join(', ')}.`
+
   return [
     ...found,
     {
       check,
       severity: 'ok',
-      message: `No damage awaits a repair, and no replica has waited for a check for more than ${age}.${off}${skipped}`,
+      message: `No damage awaits a repair, and no replica has waited for a check for more than ${age}.${off}`,
       fix: null,
     },
   ]

@@ -75,7 +75,6 @@ export class TrafficReader {
     const timeouts = new Map<string, { session: number; rebalance: number }>()
     const ending: Finding[] = []
     const waiting = new WaitingClients()
-    let reportsTopics = true
     let isComplete = true
     for (const [id, broker] of trackers.brokers) {
       if (!trackers.running.includes(id)) {
@@ -90,27 +89,24 @@ export class TrafficReader {
         continue
       }
       broker.recordTraffic(brokerTraffic(text), world.wallMs())
-      // An older node does not have these endpoints.
+      // The other figures stay valid if one of these requests fails.
       broker.recordActivity(await nodes.get(id, '/activity').then(parseActivity, () => null), world.wallMs())
       broker.invalidRecords = await nodes.get(id, '/invalid-records').then(parseInvalidRecords, () => null)
       broker.fullPaths = parseFullPaths(text)
       const ends = Array.from(parseSamples(text, 'millrace_certificate_end_timestamp_seconds'), ({ value }) => value)
       if (ends.length > 0) ending.push(...checkExpiry(id, 1_000 * Math.min(...ends), world.wallMs()))
-      reportsTopics &&= addTopics(topics, text)
+      addTopics(topics, text)
       addTimeouts(timeouts, text)
       waiting.add(text)
       await slices.yieldNow()
     }
     this.ending = ending
     this.waiting = waiting
-    const why = 'The nodes run a version that reports traffic only per broker.'
-    gaps.set('Bytes written to and read from each topic', reportsTopics ? null : why)
     // Skip this reading if any node is missing from it. The missing counters would look like a drop in traffic,
     // followed by a burst when the node returns.
     if (!isComplete) return
     this.resetIfNodesChanged(trackers)
-    if (reportsTopics)
-      for (const [name, tracker] of trackers.topics) tracker.recordTraffic(topics.get(name) ?? NOTHING, world.wallMs())
+    for (const [name, tracker] of trackers.topics) tracker.recordTraffic(topics.get(name) ?? NOTHING, world.wallMs())
     this.recordTimeouts(timeouts, trackers.groups, world.wallMs())
   }
 
@@ -152,11 +148,8 @@ function brokerTraffic(text: string): Traffic {
   return { written: written?.value ?? 0, read: read?.value ?? 0 }
 }
 
-/**
- * Adds a node's per-topic traffic to `topics`, and returns whether the node reports per-topic metrics. The result is
- * false both for an older node without these metrics and for an idle node. The two cases need not be distinguished.
- */
-function addTopics(topics: Map<string, { written: number; read: number }>, text: string): boolean {
+/** Adds a node's per-topic traffic to `topics`. */
+function addTopics(topics: Map<string, { written: number; read: number }>, text: string): void {
   const add = (way: 'written' | 'read', name: string): void => {
     for (const { labels, value } of parseSamples(text, name)) {
       const counts = topics.get(labels[0] ?? '') ?? { written: 0, read: 0 }
@@ -166,7 +159,6 @@ function addTopics(topics: Map<string, { written: number; read: number }>, text:
   }
   add('written', 'millrace_traffic_topic_bytes_in_total')
   add('read', 'millrace_traffic_topic_bytes_out_total')
-  return text.includes('\n# TYPE millrace_traffic_') || brokerTraffic(text).written === 0
 }
 
 function addTimeouts(timeouts: Map<string, { session: number; rebalance: number }>, text: string): void {

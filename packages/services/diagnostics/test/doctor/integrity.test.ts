@@ -12,7 +12,7 @@ const UPGRADED: BrokerIntegrity = {
   damaged: [],
 }
 
-/** Returns the messages for a cluster in which only broker 1 has been upgraded. */
+/** Returns the messages for a cluster in which only broker 1 scrubs. */
 async function messages(...ids: number[]): Promise<string[]> {
   const integrity = { describe: async (id: number) => (id === 1 ? UPGRADED : null) }
   const brokers = ids.map((id) => ({ id }))
@@ -23,6 +23,6 @@ it('does not claim that the logs of a freshly upgraded broker have been checked'
   expect(await messages(1)).toEqual([expect.stringMatching(/no replica has waited for a check for more than 5 s\.$/)])
 })
 
-it('names the brokers that are too old to scrub', async () => {
-  expect(await messages(1, 2, 3)).toEqual([expect.stringContaining('Brokers older than 0.4 do not scrub: 2, 3.')])
+it('reports nothing if no broker scrubs, as in Apache Kafka', async () => {
+  expect(await messages(2, 3)).toEqual([])
 })
