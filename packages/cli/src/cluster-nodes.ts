@@ -30,10 +30,6 @@ async function configuredVoters(admin: Admin, brokers: readonly number[]): Promi
 
 /** Runs `use` with a separate admin client, so that a request to a hung node does not delay requests to other nodes. */
 export async function withOwnAdmin<T>(connection: ConnectionSettings, use: (admin: Admin) => Promise<T>): Promise<T> {
-  const client = createClient({ clientId: 'millrace-cli', ...NODE_LIMITS, ...connection })
-  try {
-    return await use(client.admin)
-  } finally {
-    await client.close()
-  }
+  await using client = createClient({ clientId: 'millrace-cli', ...NODE_LIMITS, ...connection })
+  return await use(client.admin)
 }

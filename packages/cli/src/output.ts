@@ -73,3 +73,9 @@ export async function writeOut(bytes: string | Uint8Array): Promise<void> {
   if (stdout.errored !== null || stdout.write(bytes)) return
   await once(stdout, 'drain').catch(() => undefined)
 }
+
+/** Prints the outcome of a command: the value with `--json`, and otherwise the sentence. */
+export function printResult({ json }: { readonly json?: boolean | undefined }, value: object, sentence: string): void {
+  if (json === true) printJson(value)
+  else print(`${sentence}\n`)
+}

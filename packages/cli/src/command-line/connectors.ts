@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander'
-import { collect, withConfirmation } from './options.ts'
+import { collect, commandConfigOption, withConfirmation } from './options.ts'
 
 export function addConnect(program: Command): void {
   program
@@ -23,10 +23,7 @@ function withWorker(command: Command): Command {
         .default('http://127.0.0.1:8083'),
     )
     .addOption(
-      new Option(
-        '--command-config <file>',
-        'Kafka client properties file, whose SASL user logs in if the worker has rest.users',
-      ).env('MILLRACE_COMMAND_CONFIG'),
+      commandConfigOption('Kafka client properties file, whose SASL user logs in if the worker has rest.users'),
     )
     .option('--json', 'print JSON, one value per line')
 }

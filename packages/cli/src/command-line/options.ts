@@ -82,10 +82,9 @@ export function withCluster(command: Command): Command {
       ).env('MILLRACE_BOOTSTRAP'),
     )
     .addOption(
-      new Option(
-        '--command-config <file>',
+      commandConfigOption(
         'Kafka client properties file with TLS and SASL settings: security.protocol, sasl.jaas.config, …',
-      ).env('MILLRACE_COMMAND_CONFIG'),
+      ),
     )
     .option('--json', 'print JSON, one value per line')
 }
@@ -115,4 +114,8 @@ export function asksToDecode(command: Command): boolean {
 /** The options of a destructive command. `dryRun` is the help text of `--dry-run`. */
 export function withConfirmation(command: Command, dryRun = 'show the effects, without changing anything'): Command {
   return command.option('-y, --yes', 'do not ask; required without a terminal').option('--dry-run', dryRun)
+}
+
+export function commandConfigOption(description: string): Option {
+  return new Option('--command-config <file>', description).env('MILLRACE_COMMAND_CONFIG')
 }

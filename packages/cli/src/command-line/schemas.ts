@@ -1,16 +1,11 @@
-import { type Command, Option } from 'commander'
-import { collect, registryOption, unsigned, withConfirmation } from './options.ts'
+import type { Command } from 'commander'
+import { collect, commandConfigOption, registryOption, unsigned, withConfirmation } from './options.ts'
 
 /** Options of the commands that call a schema registry. */
 function withRegistry(command: Command): Command {
   return command
     .addOption(registryOption())
-    .addOption(
-      new Option(
-        '--command-config <file>',
-        'properties file with schema.registry.url, basic.auth.user.info=USER:PASSWORD, …',
-      ).env('MILLRACE_COMMAND_CONFIG'),
-    )
+    .addOption(commandConfigOption('properties file with schema.registry.url, basic.auth.user.info=USER:PASSWORD, …'))
     .option('--json', 'print JSON, one value per line')
 }
 

@@ -46,6 +46,8 @@ export type {
   RiskType,
   TargetOptions,
 } from './apply/types.ts'
+export { toPrincipal, toUser } from './apply/file/names.ts'
+export { schemaText } from './schema-text.ts'
 export { inferSchemaType } from './schema-type.ts'
 export { checkAcls } from './unmatchable-acls.ts'
 export { aclWarnings } from './apply/resources/unmatched.ts'

@@ -3,7 +3,7 @@ import { type App, checkVersion, type Description, type VersionCheck } from '@mi
 import { commandProcess } from '../../command-process.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { UsageError } from '../../failure.ts'
-import { print, printJson } from '../../output.ts'
+import { printResult } from '../../output.ts'
 import { readJson } from '../../text-files.ts'
 
 interface CheckOptions extends ClusterOptions {
@@ -22,8 +22,7 @@ export async function checkStreams(file: string, options: CheckOptions): Promise
       for (const program of programs) {
         const check = await checkVersion(client, program, { dropState: options.dropState ?? [] })
         if (check.outcome === 'refuse') commandProcess().exitCode = 1
-        if (options.json === true) printJson(check)
-        else print(`${[...formatLines(check), ...formatWarnings(check)].join('\n')}\n`)
+        printResult(options, check, `${[...formatLines(check), ...formatWarnings(check)].join('\n')}`)
       }
     },
     { outlivesReader: true },

@@ -31,7 +31,7 @@ import {
 } from '../../balance/run-moves.ts'
 import { withClient } from '../../connect.ts'
 import { UsageError } from '../../failure.ts'
-import { note, print, printJson } from '../../output.ts'
+import { note, print, printJson, printResult } from '../../output.ts'
 import { WaitingLine } from '../../waiting-line.ts'
 
 interface DrainOptions extends MoveOptions {
@@ -138,8 +138,7 @@ async function remove({ admin }: Client, { stop, id, options }: Drain & { readon
   if (stop.aborted) return note(`Broker ${id} is still registered.`)
   await checkEmpty({ admin }, id)
   await admin.unregisterBroker(id, LONG_TIMEOUT)
-  if (options.json === true) printJson({ event: 'removed', broker: id })
-  else print(`Removed broker ${id} from the cluster.\n`)
+  printResult(options, { event: 'removed', broker: id }, `Removed broker ${id} from the cluster.`)
 }
 
 async function cancel(client: Client, id: number, options: DrainOptions): Promise<void> {
@@ -148,8 +147,7 @@ async function cancel(client: Client, id: number, options: DrainOptions): Promis
   await cancelRunning(client, options, ({ replicas, to }) => replicas.includes(id) && !to.includes(id))
   if (!isOpen) return note(`Broker ${id} could not be uncordoned. Run this again when it is running.`)
   await checkUncordoned(client, id)
-  if (options.json === true) printJson({ event: 'open', broker: id })
-  else print(`Broker ${id} accepts new partitions again.\n`)
+  printResult(options, { event: 'open', broker: id }, `Broker ${id} accepts new partitions again.`)
   note('To move existing partitions to it: millrace cluster balance')
   if (await isObserver(client, id))
     note(`Node ${id} is a controller but not a voter. To add it: millrace quorum add-controller ${id}`)

@@ -5,7 +5,7 @@ import { BROKER_KEYS, type ConfigKey, TOPIC_KEYS } from '@millrace/settings'
 import { type ConfigProblem, directoryNameError, type Property } from '@millrace/server'
 import { UsageError } from '../../failure.ts'
 import { invalidSettings, nodeSettings, type SettingsOptions } from '../../node-settings.ts'
-import { note, print, printError, printJson, watchReader } from '../../output.ts'
+import { note, printError, printResult, watchReader } from '../../output.ts'
 
 interface ExplainOptions extends SettingsOptions {
   readonly all?: boolean
@@ -35,8 +35,7 @@ export function explainConfig(key: string | undefined, options: ExplainOptions):
     key !== undefined || options.all === true || setting.value !== setting.default
   const shown = explained.filter(isShown).sort((a, b) => (a.key < b.key ? -1 : 1))
   for (const setting of shown) {
-    if (options.json === true) printJson(setting)
-    else print(`${formatSetting(setting)}\n`)
+    printResult(options, setting, `${formatSetting(setting)}`)
   }
   if (shown.length === 0) printError('All settings have their defaults.\n')
   warnings.forEach(note)

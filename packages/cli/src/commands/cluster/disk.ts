@@ -4,7 +4,7 @@ import { BrokerDisks, type DiskMoveProgress, findDisk, planDiskDrain, planDiskMo
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { UsageError } from '../../failure.ts'
 import { undrainedNodes } from '../../nodes/shared-disks.ts'
-import { note, print, printJson } from '../../output.ts'
+import { note, print, printJson, printResult } from '../../output.ts'
 import { printTable } from '../../tables.ts'
 import { previewChanges } from '../../setting-changes.ts'
 
@@ -176,11 +176,6 @@ function withBroker<T>(
       throw new UsageError(`Broker ${broker} is not running.`, `The running brokers are ${ids.join(', ')}.`)
     return work(new BrokerDisks(client, broker), client)
   })
-}
-
-function printResult({ json }: ClusterOptions, value: object, sentence: string): void {
-  if (json === true) printJson(value)
-  else print(`${sentence}\n`)
 }
 
 function progressPrinter({ json }: ClusterOptions): (progress: DiskMoveProgress) => void {

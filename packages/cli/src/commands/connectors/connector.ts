@@ -15,7 +15,7 @@ import { commandProcess } from '../../command-process.ts'
 import { confirm, type ConfirmOptions } from '../../confirm.ts'
 import { UsageError } from '../../failure.ts'
 import { httpAccess } from '../../http-access.ts'
-import { note, print, printError, printJson, displayName } from '../../output.ts'
+import { displayName, note, print, printError, printJson, printResult } from '../../output.ts'
 import { printTable } from '../../tables.ts'
 import { exposedSecrets } from '../../secrets.ts'
 import { changeLine, valueText } from '../../setting-changes.ts'
@@ -151,7 +151,7 @@ export async function restartConnector(
 ): Promise<void> {
   const query = `includeTasks=true&onlyFailed=${options.onlyFailed === true}`
   await requestJson(options, { method: 'POST', path: `/connectors/${encodeURIComponent(name)}/restart?${query}` })
-  printDone(options, name, 'restarted')
+  printResult(options, { connector: name, restarted: true }, `Connector ${displayName(name)} is restarted.`)
 }
 
 export type Action = 'pause' | 'resume' | 'stop' | 'delete'
@@ -170,7 +170,7 @@ export async function changeConnector(name: string, action: Action, options: Wor
     options,
     action === 'delete' ? { method: 'DELETE', path } : { method: 'PUT', path: `${path}/${action}` },
   )
-  printDone(options, name, DONE[action])
+  printResult(options, { connector: name, [DONE[action]]: true }, `Connector ${displayName(name)} is ${DONE[action]}.`)
 }
 
 /** Deletes a connector after a confirmation. */
@@ -185,11 +185,6 @@ export async function deleteConnector(name: string, options: WorkerOptions & Con
   }
   if (await confirm(options, { question: `Delete connector ${name}?`, effects }))
     await changeConnector(name, 'delete', options)
-}
-
-function printDone({ json }: WorkerOptions, connector: string, what: string): void {
-  if (json === true) printJson({ connector, [what]: true })
-  else print(`Connector ${displayName(connector)} is ${what}.\n`)
 }
 
 function collectTraces({

@@ -1,4 +1,11 @@
-import { formatAddress, MillraceError, RESTORE_OFFSET_GAP, restoreCount, withoutRestoreGaps } from '@millrace/base'
+import {
+  formatAddress,
+  MillraceError,
+  partitionKey,
+  RESTORE_OFFSET_GAP,
+  restoreCount,
+  withoutRestoreGaps,
+} from '@millrace/base'
 import type { Admin, Client, CommittedOffset, GroupDescription, GroupMember, TopicPartition } from '@millrace/client'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { UsageError } from '../../failure.ts'
@@ -44,9 +51,7 @@ async function show(client: Client, group: GroupDescription, options: DescribeOp
   if (options.members === true) return printGroup(group, memberLines(group, verbose))
   if (options.state === true) return printGroup(group, stateLines(group, verbose))
   const rows = await offsetRows(client, group)
-  const lines =
-    group.type === 'share' ? shareOffsetLines(group, rows, verbose) : offsetLines(group.groupId, rows, verbose)
-  printGroup(group, rows.length === 0 ? [] : lines)
+  printGroup(group, rows.length === 0 ? [] : offsetLines(group, rows, verbose))
 }
 
 const REBALANCING = new Set(['PreparingRebalance', 'CompletingRebalance', 'Assigning', 'Reconciling'])
@@ -72,20 +77,20 @@ interface OffsetRow extends TopicPartition {
  */
 async function offsetRows({ admin }: Client, group: GroupDescription): Promise<readonly OffsetRow[]> {
   if (group.type === 'share') return shareOffsetRows(admin, group.groupId)
-  const committed = new Map((await admin.groups.offsets(group.groupId)).map((offset) => [key(offset), offset]))
+  const committed = new Map((await admin.groups.offsets(group.groupId)).map((offset) => [partitionKey(offset), offset]))
   const held = group.members
     .toSorted((a, b) => b.assignment.length - a.assignment.length)
     .flatMap((member) => member.assignment.map((topicPartition) => ({ ...topicPartition, member })))
-  const taken = new Set(held.map(key))
+  const taken = new Set(held.map(partitionKey))
   const free = [...committed.values()]
-    .filter((offset) => !taken.has(key(offset)))
+    .filter((offset) => !taken.has(partitionKey(offset)))
     .map(({ topic, partition }) => ({ topic, partition, member: null }))
   const topicPartitions = [...held, ...free]
   // Read the end offsets after the committed offsets, so that a concurrent commit cannot make the lag negative.
   const ends = await admin.partitionOffsets(topicPartitions, 'latest')
   const rows = topicPartitions.map((topicPartition, at) => ({
     ...topicPartition,
-    committed: committed.get(key(topicPartition)) ?? null,
+    committed: committed.get(partitionKey(topicPartition)) ?? null,
     logEnd: ends[at] ?? null,
   }))
   const behind = rows.flatMap(({ committed: own, logEnd }) => (own !== null && own.offset < (logEnd ?? 0) ? [own] : []))
@@ -108,64 +113,48 @@ async function offsetRows({ admin }: Client, group: GroupDescription): Promise<r
 }
 
 async function shareOffsetRows(admin: Admin, groupId: string): Promise<readonly OffsetRow[]> {
-  const epochs = new Map((await admin.shareGroups.offsets(groupId)).map((entry) => [key(entry), entry.leaderEpoch]))
+  const epochs = new Map(
+    (await admin.shareGroups.offsets(groupId)).map((entry) => [partitionKey(entry), entry.leaderEpoch]),
+  )
   return (await admin.groups.lag(groupId)).partitions.map(({ offset, end, lag, member, ...topicPartition }) => ({
     ...topicPartition,
     committed:
-      offset === null ? null : { ...topicPartition, offset, leaderEpoch: epochs.get(key(topicPartition)) ?? -1 },
+      offset === null
+        ? null
+        : { ...topicPartition, offset, leaderEpoch: epochs.get(partitionKey(topicPartition)) ?? -1 },
     logEnd: end,
     lag,
     member,
   }))
 }
 
-const key = ({ topic, partition }: TopicPartition): string => `${topic}/${partition}`
+const MEMBER_COLUMNS: readonly Column[] = [
+  { title: 'CONSUMER-ID', width: 15, grows: true },
+  { title: 'HOST', width: 15, grows: true },
+  { title: 'CLIENT-ID' },
+]
 
-function shareOffsetLines(
-  { groupId, members }: GroupDescription,
+function offsetLines(
+  { groupId, type, members }: GroupDescription,
   rows: readonly OffsetRow[],
   verbose: boolean,
 ): readonly string[] {
+  const isShare = type === 'share'
   const columns: readonly Column[] = [
     { title: 'GROUP', width: 15, grows: true },
     { title: 'TOPIC', width: 15, grows: true },
     { title: 'PARTITION', width: 10 },
     ...(verbose ? [{ title: 'LEADER-EPOCH', width: 15 }] : []),
-    { title: 'START-OFFSET', width: 15 },
+    { title: isShare ? 'START-OFFSET' : 'CURRENT-OFFSET', width: 15 },
     { title: 'LOG-END-OFFSET', width: 15 },
     { title: 'LAG', width: 15 },
-    { title: '#MEMBERS' },
+    ...(isShare ? [{ title: '#MEMBERS' }] : MEMBER_COLUMNS),
   ]
+  // A partition of a share group has no single owner, so its members are counted.
   const assigned = Map.groupBy(
     members.flatMap(({ assignment }) => assignment),
-    key,
+    partitionKey,
   )
-  const cells = rows.map((row) => [
-    groupId,
-    row.topic,
-    row.partition,
-    ...(verbose ? [epochOrNull(row.committed?.leaderEpoch)] : []),
-    row.committed?.offset ?? null,
-    row.logEnd,
-    row.lag,
-    assigned.get(key(row))?.length ?? 0,
-  ])
-  return kafkaLines(columns, cells)
-}
-
-function offsetLines(groupId: string, rows: readonly OffsetRow[], verbose: boolean): readonly string[] {
-  const columns: readonly Column[] = [
-    { title: 'GROUP', width: 15, grows: true },
-    { title: 'TOPIC', width: 15, grows: true },
-    { title: 'PARTITION', width: 10 },
-    ...(verbose ? [{ title: 'LEADER-EPOCH', width: 15 }] : []),
-    { title: 'CURRENT-OFFSET', width: 15 },
-    { title: 'LOG-END-OFFSET', width: 15 },
-    { title: 'LAG', width: 15 },
-    { title: 'CONSUMER-ID', width: 15, grows: true },
-    { title: 'HOST', width: 15, grows: true },
-    { title: 'CLIENT-ID' },
-  ]
   const cells = rows.map(({ topic, partition, committed, logEnd, lag, member }) => [
     groupId,
     topic,
@@ -174,9 +163,9 @@ function offsetLines(groupId: string, rows: readonly OffsetRow[], verbose: boole
     committed?.offset ?? null,
     logEnd,
     lag,
-    member?.memberId ?? null,
-    member?.host ?? null,
-    member?.clientId ?? null,
+    ...(isShare
+      ? [assigned.get(partitionKey({ topic, partition }))?.length ?? 0]
+      : [member?.memberId ?? null, member?.host ?? null, member?.clientId ?? null]),
   ])
   return kafkaLines(columns, cells)
 }

@@ -22,7 +22,7 @@ import {
 import { confirm, type ConfirmOptions } from '../../confirm.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { UsageError } from '../../failure.ts'
-import { displayName, note, print, printJson, writeOut } from '../../output.ts'
+import { displayName, note, print, printJson, printResult, writeOut } from '../../output.ts'
 import { printTable } from '../../tables.ts'
 import { contentRows, type Decoded, detailLines, openDecoder, partText, timeText } from '../../record-details.ts'
 import { jsonLine } from '../../record-text.ts'
@@ -127,8 +127,7 @@ export async function cancelScheduled(
       const dueMs = reader?.dueMs(scheduleId) ?? null
       const outcome = dueMs === null ? 'unchecked' : dueMs > Date.now() ? 'cancelled' : 'already-due'
       const remark = outcome === 'already-due' ? ' It was already due, and may have been delivered.' : ''
-      if (options.json === true) printJson({ topic, scheduleId, outcome })
-      else print(`Cancelled ${displayName(scheduleId)}.${remark}\n`)
+      printResult(options, { topic, scheduleId, outcome }, `Cancelled ${displayName(scheduleId)}.${remark}`)
     }
   })
 }
@@ -171,8 +170,7 @@ async function releaseSchedule(client: Client, topic: string, options: ReleaseOp
     shownAt = performance.now()
     note(`Released ${countText(released)} of ${pluralize(waiting, 'record')}.`)
   }
-  if (options.json === true) printJson({ topic, released })
-  else print(`Released ${pluralize(released, 'record')}.\n`)
+  printResult(options, { topic, released }, `Released ${pluralize(released, 'record')}.`)
 }
 
 function confirmRelease(topic: string, count: number, options: ConfirmOptions): Promise<boolean> {

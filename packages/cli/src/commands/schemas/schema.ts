@@ -1,4 +1,5 @@
 import { commandText, isRetriable, type MillraceError } from '@millrace/base'
+import { schemaText } from '@millrace/operations'
 import { type RegisteredSchema, RegistryError, SchemaError, type SchemaRegistry } from '@millrace/registry'
 import { commandProcess } from '../../command-process.ts'
 import { confirm, type ConfirmOptions } from '../../confirm.ts'
@@ -56,27 +57,8 @@ async function showWithId(admin: SchemaRegistry['admin'], { id = 0, json }: Show
   printSchema({ type, schema: text })
 }
 
-function printSchema({ type, schema }: Pick<RegisteredSchema, 'type' | 'schema'>): void {
-  commandProcess().stdout.write(exactText(`${type === 'PROTOBUF' ? schema.trimEnd() : indentJson(schema)}\n`, '\n\t'))
-}
-
-/** Pretty-prints JSON without parsing its values, so that large numbers are not rounded. */
-function indentJson(json: string): string {
-  const parts = json.match(/"(?:[^"\\]|\\.)*"|[{}[\],:]|[^\s{}[\],:"]+/g) ?? []
-  let depth = 0
-  let text = ''
-  for (const [at, part] of parts.entries()) {
-    const line = (): string => `\n${'  '.repeat(depth)}`
-    const isEmpty = /^[[{]$/.test(parts[at - 1] ?? '') && /^[\]}]$/.test(part)
-    if (/^[\]}]$/.test(part)) {
-      depth--
-      text += isEmpty ? part : line() + part
-    } else if (/^[[{]$/.test(part)) {
-      depth++
-      text += part + (/^[\]}]$/.test(parts[at + 1] ?? '') ? '' : line())
-    } else text += part === ',' ? part + line() : part === ':' ? ': ' : part
-  }
-  return text
+function printSchema(schema: Pick<RegisteredSchema, 'type' | 'schema'>): void {
+  commandProcess().stdout.write(exactText(`${schemaText(schema)}\n`, '\n\t'))
 }
 
 /**

@@ -1,6 +1,6 @@
 import { MillraceError } from '@millrace/base'
 import { type Acl, type AclFilter, aclsFor, type Admin, type ApplicationKind, type NewAcl } from '@millrace/client'
-import { aclWarnings, checkAcls, findSharedPrefix } from '@millrace/operations'
+import { aclWarnings, checkAcls, findSharedPrefix, toPrincipal } from '@millrace/operations'
 import { confirm, type ConfirmOptions } from '../../confirm.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { UsageError } from '../../failure.ts'
@@ -179,11 +179,6 @@ function applicationAcls(kind: ApplicationKind, user: string, options: AclOption
       text.replaceAll(/\w+(?=[,.])/g, (word) => APPLICATION_FLAGS[word] ?? word)
     throw new UsageError(withFlags(message), withFlags(fix ?? ''))
   }
-}
-
-/** Prefixes a name with `User:`, unless it already has a principal type such as `Group:x`. */
-function toPrincipal(user: string): string {
-  return /^[A-Za-z]+:./.test(user) ? user : `User:${user}`
 }
 
 function topicNames(list: string | undefined): readonly string[] {

@@ -39,7 +39,7 @@ export async function registry(options: RegistryOptions): Promise<void> {
   let running: Registry | null = null
   onShutdownSignal((signal) => {
     log.info({ signal }, 'schema registry stopping')
-    end(running)
+    Promise.resolve(running?.close()).then(() => process.exit(0), failWith)
   })
   const run = async (client: Client, connection: ConnectionOptions): Promise<void> => {
     log.info({ bootstrap: String(connection.bootstrap), version: VERSION, commit: COMMIT }, 'schema registry starting')
@@ -47,13 +47,6 @@ export async function registry(options: RegistryOptions): Promise<void> {
     await new Promise(() => undefined)
   }
   await withClient(options, run, { outlivesReader: true })
-}
-
-function end(running: Registry | null): void {
-  Promise.resolve(running?.close()).then(
-    () => process.exit(0),
-    (error: unknown) => failWith(error),
-  )
 }
 
 interface RegistryDeps extends RegistryOptions, Address {

@@ -2,7 +2,7 @@ import { MillraceError } from '@millrace/base'
 import type { Admin, TopicMetadata } from '@millrace/client'
 import { confirm, type ConfirmOptions, showsEffects } from '../../confirm.ts'
 import { type ClusterOptions, withClient } from '../../connect.ts'
-import { note, print, printJson } from '../../output.ts'
+import { note, printResult } from '../../output.ts'
 import { rejectProtected, requireSameTopic, topicDeletionEffects } from '../../topic-effects.ts'
 import { progressLines } from '../backups/restore.ts'
 
@@ -28,8 +28,7 @@ export async function deleteTopic(name: string, options: Options): Promise<void>
       if (!(await confirm(options, { question: `Delete topic ${name}?`, effects }))) return
     }
     await (options.skipBackup === true ? deleteWithoutPoint : deleteWithPoint)(admin, name, shown)
-    if (options.json === true) printJson({ topic: name, deleted: true })
-    else print(`Deleted topic ${name}.\n`)
+    printResult(options, { topic: name, deleted: true }, `Deleted topic ${name}.`)
   })
 }
 

@@ -1,28 +1,7 @@
 import { expect, test } from 'vitest'
 import { lineDifferences } from '../../src/pages/schemas/line-differences.ts'
-import { indentedJson } from '../../src/pages/schemas/schema-text.ts'
 import { topicOfSubject } from '../../src/pages/schemas/subjects.ts'
 import { snapshot, topic } from '../snapshot.ts'
-
-test('the text of a schema keeps its numbers and texts as they are written', () => {
-  const text = '{"a":[1,{"b":"x, {y}: \\"z\\""}],"c":{},"default":9007199254740993,"d":[]}'
-  expect(indentedJson(text)).toBe(`{
-  "a": [
-    1,
-    {
-      "b": "x, {y}: \\"z\\""
-    }
-  ],
-  "c": {},
-  "default": 9007199254740993,
-  "d": []
-}`)
-})
-
-test('a schema that would get too long with line breaks stays as it is', () => {
-  const deep = `{"default":${'['.repeat(100_000)}${']'.repeat(100_000)}}`
-  expect(indentedJson(deep)).toBe(deep)
-})
 
 test('two versions are compared line by line', () => {
   const lines = lineDifferences('a\nb\nc\nd', 'a\nc\nx\nd') ?? []

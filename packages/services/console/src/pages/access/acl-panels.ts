@@ -1,5 +1,6 @@
 import { html, type Markup } from '@millrace/base'
 import type { Acl } from '@millrace/client'
+import { toPrincipal } from '@millrace/operations'
 import { changePanel } from '../change-panel.ts'
 import { selectOptions } from '../forms.ts'
 import { buildUrl, type PageRequest } from '../page.ts'
@@ -7,7 +8,6 @@ import {
   expandAcls,
   matchesResource,
   OPERATIONS_OF,
-  toPrincipal,
   resourceText,
   type AclGroup,
   aclCommand,

@@ -1,5 +1,6 @@
 import { commandText, listText } from '@millrace/base'
 import type { Acl } from '@millrace/client'
+import { toPrincipal, toUser } from '@millrace/operations'
 
 /** The resource pattern of an ACL. */
 export type Resource = Pick<Acl, 'resourceType' | 'resourceName' | 'patternType'>
@@ -67,16 +68,7 @@ export function resourceText({ resourceType, resourceName, patternType }: Resour
 }
 
 export function userText(principal: string): string {
-  return principal === 'User:*' ? 'everybody' : typedUser(principal)
-}
-
-/**
- * Formats a principal for forms and commands. `User:` is dropped only if `toPrincipal` would restore it, so
- * `User:spiffe://shop/web` keeps its prefix.
- */
-export function typedUser(principal: string): string {
-  const name = principal.replace(/^User:/, '')
-  return toPrincipal(name) === principal ? name : principal
+  return principal === 'User:*' ? 'everybody' : toUser(principal)
 }
 
 /** Describes an ACL in a full sentence. */
@@ -110,7 +102,7 @@ export function aclCommand(verb: 'add' | 'remove', acl: AclGroup): string | null
     `millrace acl ${verb} --${resourceType}`,
     ...(resourceType === 'cluster' ? [] : [commandText(resourceName)]),
     ...(patternType === 'prefixed' ? ['--prefixed'] : []),
-    `--user ${commandText(typedUser(principal))}`,
+    `--user ${commandText(toUser(principal))}`,
     ...(host === '*' ? [] : [`--host ${commandText(host)}`]),
     `--${permission === 'deny' ? 'deny' : 'allow'} ${operations.join(',')}`,
   ].join(' ')
@@ -130,9 +122,4 @@ export function matchesResource({ resourceName, patternType }: Resource, name: s
 /** Whether an ACL applies to this user, by name or by wildcard. */
 export function appliesTo({ principal }: Pick<Acl, 'principal'>, user: string): boolean {
   return principal === 'User:*' || principal === toPrincipal(user)
-}
-
-/** Adds the prefix `User:`, unless the name already has a type, as in `Group:x`. */
-export function toPrincipal(user: string): string {
-  return /^[A-Za-z]+:./.test(user) ? user : `User:${user}`
 }

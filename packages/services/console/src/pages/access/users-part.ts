@@ -1,11 +1,11 @@
 import { countText, html, type Markup } from '@millrace/base'
 import type { ClientQuotas } from '@millrace/client'
+import { toUser } from '@millrace/operations'
 import { quotaText } from '../clients/quotas.ts'
 import { isKnown } from '../read-result.ts'
 import { buildUrl, type PageRequest } from '../page.ts'
 import { column, dataTable, emptySection, rowHeader } from '../tables.ts'
 import type { AccessState } from './access-reading.ts'
-import { typedUser } from './acls.ts'
 
 const MAX_ROWS = 50
 
@@ -20,7 +20,7 @@ export function usersPart({ users, quotas }: AccessState, { query: { user = '', 
       <p class="foot">${users.length === 0 ? 'The cluster has no SCRAM users.' : 'No SCRAM user matches this name.'}</p>
       ${add}`
   const note = found.length > MAX_ROWS ? `${MAX_ROWS} of ${countText(found.length)}` : countText(found.length)
-  const userUrl = (name: string): string => buildUrl(['access'], { user: typedUser(`User:${name}`) })
+  const userUrl = (name: string): string => buildUrl(['access'], { user: toUser(`User:${name}`) })
   const table = dataTable({ caption: 'SCRAM users', note }, found.slice(0, MAX_ROWS), [
     rowHeader('User', ({ user: name }) => html`<a href="${userUrl(name)}">${name}</a>`),
     column('Mechanisms', ({ credentials }) => credentials.map(({ mechanism }) => mechanism).join(', '), 'wide'),

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import { html, type Markup } from '@millrace/base'
 import type { ClientQuotas, QuotaEntity } from '@millrace/client'
 import { changePanel } from '../change-panel.ts'
@@ -135,7 +136,7 @@ export const setQuota: Change = {
     const { entity, seen, difference } = formValues(form)
     const { quotas } = visitor.client.admin
     const [present] = (await quotas.list({ ...entity, strict: true })).filter((quota) => isSame(quota.entity, entity))
-    if (!isEqual(present?.quotas ?? {}, seen))
+    if (!isDeepStrictEqual({ ...present?.quotas }, seen))
       throw new PageError(
         409,
         `This quota was changed concurrently: ${entityText(entity)} ${quotaText(present?.quotas ?? {})}.`,
@@ -167,9 +168,4 @@ function formValues(form: PageRequest['query']): QuotaForm {
     // Fall through to the error below.
   }
   throw new PageError(400, 'The form has no quota.', 'Reload the Clients page.')
-}
-
-function isEqual(one: Quotas, other: Quotas): boolean {
-  const names = new Set([...Object.keys(one), ...Object.keys(other)])
-  return [...names].every((name) => one[name] === other[name])
 }

@@ -1,6 +1,7 @@
 import { pluralize, countText, html, isoTime, type Markup, type MarkupPart } from '@millrace/base'
 import type { DeadLetter, DeadLetterPosition } from '@millrace/client'
 import { buildUrl, type PageRequest } from '../page.ts'
+import { factList } from '../tables.ts'
 import { beginning } from '../topic/messages/json-text.ts'
 import { headersPart } from '../topic/messages/record-pane.ts'
 import { messagesPath } from '../topic/topic-frame.ts'
@@ -25,20 +26,17 @@ export async function readLetter(
 export function letterPart(letter: DeadLetter | null, request: PageRequest): Markup {
   if (letter === null) return html`<p>There is no dead letter at this offset. It may have been deleted.</p>`
   const { topic, timestamp, attempts, state, timesSentBack, stack } = letter
-  return html`<dl class="facts">
-      <dt>Origin</dt>
-      <dd>${renderOrigin(letter, request)}</dd>
-      <dt>Failed in</dt>
-      <dd>${writerText(letter)}${attempts !== null && `, after ${pluralize(attempts, 'attempt')}`}</dd>
-      <dt>Timestamp</dt>
-      <dd>${isoTime(timestamp) ?? 'unknown'}</dd>
-      <dt>State</dt>
-      <dd>
-        ${STATES[state]}${timesSentBack > 0 && `; failed again after being sent back ${pluralize(timesSentBack, 'time')}`}
-      </dd>
-      <dt>Error</dt>
-      <dd>${errorText(letter, MAX_ERROR)}</dd>
-    </dl>
+  const facts = factList([
+    ['Origin', renderOrigin(letter, request)],
+    ['Failed in', [writerText(letter), attempts !== null && `, after ${pluralize(attempts, 'attempt')}`]],
+    ['Timestamp', isoTime(timestamp) ?? 'unknown'],
+    [
+      'State',
+      [STATES[state], timesSentBack > 0 && `; failed again after being sent back ${pluralize(timesSentBack, 'time')}`],
+    ],
+    ['Error', errorText(letter, MAX_ERROR)],
+  ])
+  return html`${facts}
     ${stack !== null && html`<pre class="box below" tabindex="0" role="region" aria-label="Stack trace">${beginning(stack, MAX_STACK)}</pre>`}
     ${headersPart(letter)}
     <p class="below">

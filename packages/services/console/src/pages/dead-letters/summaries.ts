@@ -4,7 +4,7 @@ import type { DeadLetterList } from '@millrace/client'
 import type { TopicState } from '@millrace/diagnostics'
 import { toProblem } from '../failures.ts'
 import { VisitorJobs } from '../jobs/visitor-jobs.ts'
-import { buildUrl, type PageRequest } from '../page.ts'
+import { nameLink, type PageRequest } from '../page.ts'
 import type { Call } from './job.ts'
 import { getOrStart, type Scan, SCAN_LIMITS } from './scans.ts'
 import { findRun } from './send-back.ts'
@@ -87,10 +87,6 @@ function toSummary(list: DeadLetterList, group: string | null): DeadLetterSummar
   }
 }
 
-export function deadLettersLink(topic: string): Markup {
-  return html`<a href="${buildUrl(['dead-letters', topic])}">${topic}</a>`
-}
-
 /** Renders the overview's note about waiting dead letters, or nothing if there are none. */
 export function waitingNote(summaries: readonly DeadLetterSummary[]): Markup {
   const unknown = uncountedText(summaries)
@@ -98,7 +94,7 @@ export function waitingNote(summaries: readonly DeadLetterSummary[]): Markup {
     .filter(({ waiting, problem }) => waiting > 0 && problem === null)
     .map(
       ({ topic, waiting, isPartial }, at) =>
-        html`${at > 0 && ', '}${isPartial && 'at least '}${countText(waiting)} in ${deadLettersLink(topic)}`,
+        html`${at > 0 && ', '}${isPartial && 'at least '}${countText(waiting)} in ${nameLink('dead-letters', topic)}`,
     )
   if (counts.length === 0 && unknown === null) return html``
   return html`<p class="note gap">

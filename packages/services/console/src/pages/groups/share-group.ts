@@ -3,9 +3,9 @@
 import { countText, durationText, html, type Markup, pluralize } from '@millrace/base'
 import { BatchError } from '@millrace/client'
 import type { GroupDeliveries } from '@millrace/diagnostics'
-import { deadLettersLink, type DeadLetterSummary, summarize, uncountedText } from '../dead-letters/summaries.ts'
+import { type DeadLetterSummary, summarize, uncountedText } from '../dead-letters/summaries.ts'
 import { isFailure } from '../failures.ts'
-import type { PageRequest } from '../page.ts'
+import { nameLink, type PageRequest } from '../page.ts'
 import { column, dataTable, rowHeader } from '../tables.ts'
 import { type GroupDetails, partitionLabel, requestNode } from './group-reading.ts'
 import { recordUrl } from './partitions.ts'
@@ -117,8 +117,8 @@ function deadLetterCounts(summaries: readonly DeadLetterSummary[]): Markup {
   return html`${found.map(
     ({ topic, total, waiting, isPartial }) =>
       html`<p>
-        ${deadLettersLink(topic)} has ${isPartial && 'at least '}${pluralize(total, 'dead letter')} of this group.
-        ${waiting === 0 ? 'None' : countText(waiting)} can be sent back.
+        ${nameLink('dead-letters', topic)} has ${isPartial && 'at least '}${pluralize(total, 'dead letter')} of this
+        group. ${waiting === 0 ? 'None' : countText(waiting)} can be sent back.
       </p>`,
   )}`
 }
@@ -127,7 +127,7 @@ function destinationText(config: ShareDetails['config']): Markup {
   if ('why' in config) return html`The group’s settings cannot be read: ${config.why}`
   if (config.deadLetterTopic !== null)
     return html`The brokers write jobs that are rejected or run out of attempts to
-    ${deadLettersLink(config.deadLetterTopic)}.`
+    ${nameLink('dead-letters', config.deadLetterTopic)}.`
   return html`The brokers drop failed jobs for which no worker writes a dead letter. To keep them, set
     <code>errors.deadletterqueue.topic.name</code> for this group.`
 }

@@ -32,10 +32,12 @@ export function aclName({
   return `${permission} ${quote(principal)} to ${operation} ${resourceType}${pattern} ${quote(resourceName)}${host === '*' ? '' : ` from ${quote(host)}`}`
 }
 
+/** Prefixes a name with `User:`, unless it already has a principal type such as `Group:x`. */
 export function toPrincipal(user: string): string {
   return /^[A-Za-z]+:./.test(user) ? user : `User:${user}`
 }
 
+/** Returns the short form of a principal. `User:` is dropped only if `toPrincipal` would restore it. */
 export function toUser(principal: string): string {
   const user = principal.replace(/^User:/, '')
   return toPrincipal(user) === principal ? user : principal

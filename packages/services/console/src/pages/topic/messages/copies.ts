@@ -1,4 +1,4 @@
-import { commandText, isoTime } from '@millrace/base'
+import { commandText, formatAddress, isoTime } from '@millrace/base'
 import type { ClusterSnapshot } from '@millrace/diagnostics'
 import { type DecodedPart, type DecodedRecord, textOrBytes } from '@millrace/query'
 import { compactJson, shownValue } from './json-text.ts'
@@ -46,5 +46,5 @@ function copied(part: DecodedPart | null, bytes: Uint8Array | null): unknown {
 export function bootstrapServers({ brokers }: ClusterSnapshot): string {
   const broker = brokers.find(({ isRunning }) => isRunning)
   if (broker === undefined) return 'HOST:9092'
-  return `${broker.host.includes(':') ? `[${broker.host}]` : broker.host}:${broker.port}`
+  return formatAddress(broker)
 }

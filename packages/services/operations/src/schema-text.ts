@@ -12,7 +12,7 @@ const TOKENS = /"(?:[^"\\]|\\.)*"|[[\]{},:]|[^\s[\]{},:"]+/g
 const MAX_CHARACTERS = 4_000_000
 
 /** Indents JSON, or returns it unchanged if the result would be too long. */
-export function indentedJson(text: string): string {
+function indentedJson(text: string): string {
   const tokens = text.match(TOKENS) ?? []
   let indent = ''
   let written = ''
