@@ -101,13 +101,11 @@ export class AclAdmin {
   /** The ACLs that match a filter, or all ACLs. */
   async list(filter: AclFilter = {}, options: CallOptions = {}): Promise<readonly Acl[]> {
     check('admin.acls.list', ACLS.list, { filter, options })
-    return this.calls.run(options, (call) =>
-      call.retry('list of ACLs', async () => {
-        const response = await call.sendToAny(DescribeAclsApi, encodeFilter(filter))
-        checkResponse(response, 'list of ACLs')
-        return response.resources.flatMap(({ acls, ...resource }) => acls.map((acl) => toAcl({ ...resource, ...acl })))
-      }),
-    )
+    return this.calls.retry(options, 'list of ACLs', async (call) => {
+      const response = await call.sendToAny(DescribeAclsApi, encodeFilter(filter))
+      checkResponse(response, 'list of ACLs')
+      return response.resources.flatMap(({ acls, ...resource }) => acls.map((acl) => toAcl({ ...resource, ...acl })))
+    })
   }
 
   /** Creates ACLs; an existing one is not an error. Rejects with `BatchError` if any ACL fails. */

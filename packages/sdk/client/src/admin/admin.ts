@@ -287,33 +287,31 @@ export class Admin extends BackupAdmin {
 
   /** @internal Whether `groups.list` is complete. Without `describe` on the cluster, brokers may hide groups. */
   async seesAllGroups(options: CallOptions = {}): Promise<boolean> {
-    const bits = await this.calls.run(options, (call) => call.retry('cluster', () => clusterOperations(call)))
+    const bits = await this.calls.retry(options, 'cluster', clusterOperations)
     return decodeOperations(bits)?.includes('describe') === true
   }
 
   /** Describes the cluster and its active brokers. With `includeFenced`, fenced brokers are listed too. */
   async describeCluster(options: DescribeClusterOptions = {}): Promise<ClusterDescription> {
     check('admin.describeCluster', ADMIN.describeCluster, { options })
-    return this.calls.run(options, (call) =>
-      call.retry('description of the cluster', () => describeCluster(call, options.includeFenced)),
+    return this.calls.retry(options, 'description of the cluster', (call) =>
+      describeCluster(call, options.includeFenced),
     )
   }
 
   /** Unregisters a broker that was shut down permanently. Reassign its partitions first. */
   async unregisterBroker(id: number, options: CallOptions = {}): Promise<void> {
     check('admin.unregisterBroker', ADMIN.unregisterBroker, { id, options })
-    unwrapOne(await this.calls.run(options, (call) => unregisterBroker(call, id)))
+    await this.calls.run(options, (call) => unregisterBroker(call, id))
   }
 
   /** Resolves when at least `count` brokers are running. Rejects with `TimeoutError` after the retry timeout. */
   async waitForBrokers(count = 1, options: CallOptions = {}): Promise<void> {
     check('admin.waitForBrokers', ADMIN.waitForBrokers, { count, options })
-    await this.calls.run(options, (call) =>
-      call.retry(`${count} brokers`, async () => {
-        const { brokers } = await describeCluster(call)
-        if (brokers.length < count) throw new ConnectionError(`${brokers.length} of ${count} brokers are running`)
-      }),
-    )
+    await this.calls.retry(options, `${count} brokers`, async (call) => {
+      const { brokers } = await describeCluster(call)
+      if (brokers.length < count) throw new ConnectionError(`${brokers.length} of ${count} brokers are running`)
+    })
   }
 
   /** The log start offset and the offset after the last committed record. */

@@ -5,10 +5,10 @@ import { callback } from '../options.ts'
 import { namedArguments, limits, OPTIONS } from './arguments.ts'
 import { describeCluster } from './brokers.ts'
 import type { AdminCall, CallOptions } from './calls.ts'
+import { settingsRequest } from './configs.ts'
 
 const { objectOf, optional } = argument
 const POLL_MS = 100
-const BROKER_RESOURCE = 4
 
 /** Options of `admin.backUpCluster`. */
 export interface BackupOptions extends CallOptions {
@@ -68,15 +68,8 @@ export async function backUpCluster(call: AdminCall, { onProgress }: BackupOptio
 export function backupStatus(call: AdminCall): Promise<BackupStatus | null> {
   return call.retry('describe the backups', async () => {
     const broker = await lowestBroker(call)
-    const { results } = await (
-      await call.connection(broker)
-    ).send(DescribeConfigsApi, {
-      resources: [
-        { resourceType: BROKER_RESOURCE, resourceName: String(broker), configurationKeys: ['backup.status'] },
-      ],
-      includeSynonyms: false,
-      includeDocumentation: false,
-    })
+    const request = settingsRequest({ type: 'broker', name: String(broker) }, ['backup.status'])
+    const { results } = await (await call.connection(broker)).send(DescribeConfigsApi, request)
     for (const result of results) checkResponse(result, 'describe the backups')
     return JSON.parse(results[0]?.configs[0]?.value ?? 'null') as BackupStatus | null
   })

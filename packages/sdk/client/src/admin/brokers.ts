@@ -3,7 +3,6 @@ import { DescribeClusterApi, MetadataApi, UnregisterBrokerApi } from '@millrace/
 import { checkResponse } from '../cluster/check-response.ts'
 import { isUnsupported } from '../errors.ts'
 import type { AdminCall, CallOptions } from './calls.ts'
-import { toChangeOutcome, type Outcome } from './outcomes.ts'
 import { metadataRequest } from './topics.ts'
 
 /** A broker with its advertised address. */
@@ -78,9 +77,6 @@ async function requestDescription(call: AdminCall, { includeFenced = false }): P
   return { clusterId, controllerId, brokers }
 }
 
-export function unregisterBroker(call: AdminCall, id: number): Promise<readonly Outcome<void>[]> {
-  const attempt = async (): Promise<readonly Outcome<void>[]> => [
-    toChangeOutcome(await call.sendToController(UnregisterBrokerApi, { brokerId: id }), `broker ${id}`),
-  ]
-  return call.runMutations(`broker ${id}`, [id], attempt, ErrorCode.BROKER_ID_NOT_REGISTERED)
+export function unregisterBroker(call: AdminCall, id: number): Promise<void> {
+  return call.mutate(`broker ${id}`, UnregisterBrokerApi, { brokerId: id }, ErrorCode.BROKER_ID_NOT_REGISTERED)
 }

@@ -1,13 +1,14 @@
 import { ErrorCode, isRetriable } from '@millrace/base'
 import type { Api } from '@millrace/protocol'
 import { closingSignal } from '../closing.ts'
+import type { ErrorFields } from '../cluster/check-response.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { ConnectionPool } from '../cluster/connection-pool.ts'
 import type { Connection, Versioned } from '../cluster/connection.ts'
 import type { OffsetOptions } from '../cluster/list-offsets.ts'
 import { AbortError, ClosedError, ConnectionError, KafkaError, TimeoutError } from '../errors.ts'
 import { withRetries, type RetryPolicy } from '../retry.ts'
-import type { Outcome } from './outcomes.ts'
+import { type Outcome, toChangeOutcome, unwrapOne } from './outcomes.ts'
 
 /** Per-call options, which every admin method takes as its last argument. */
 export interface CallOptions {
@@ -56,6 +57,11 @@ export class AdminCalls {
       timer?.cancel()
       signal?.removeEventListener('abort', abort)
     }
+  }
+
+  /** Runs an admin call that repeats `attempt` until it succeeds. */
+  retry<T>(options: CallOptions, what: string, attempt: (call: AdminCall) => Promise<T>): Promise<T> {
+    return this.run(options, (call) => call.retry(what, () => attempt(call)))
   }
 }
 
@@ -148,6 +154,12 @@ export class AdminCall {
         }),
       )
     })
+  }
+
+  /** Like `runMutations`, for a single request to the controller. Rejects with its error. */
+  async mutate<Q, R extends ErrorFields>(what: string, api: Api<Q, R>, request: Q, isDone: ErrorCode): Promise<void> {
+    const attempt = async () => [toChangeOutcome(await this.sendToController(api, request), what)]
+    unwrapOne(await this.runMutations(what, [request], attempt, isDone))
   }
 
   /**

@@ -20,7 +20,7 @@ import {
   options as limits,
 } from './arguments.ts'
 import type { AdminCall, AdminCalls, CallOptions } from './calls.ts'
-import { unwrapAll, toChangeOutcome, type Outcome, captureOutcome } from './outcomes.ts'
+import { captureOutcome, type Outcome, perBroker, toChangeOutcome, unwrapAll } from './outcomes.ts'
 import type { ChangeOptions } from './topics.ts'
 import { convertUnits } from './units.ts'
 
@@ -153,25 +153,23 @@ export class ConfigAdmin {
     options: CallOptions = {},
   ): Promise<readonly Required<ConfigResource>[]> {
     check('admin.configs.resources', CONFIGS.resources, { types, options })
-    return this.calls.run(options, (call) =>
-      call.retry('resources with settings', async () => {
-        const request = (version: number) => {
-          if (version === 0 && types.some((type) => type !== 'client-metrics'))
-            throw new KafkaError(
-              ErrorCode.UNSUPPORTED_VERSION,
-              'resources with settings',
-              'this broker lists only client-metrics',
-            )
-          return { resourceTypes: version === 0 ? [] : types.map((type) => TYPES[type]) }
-        }
-        const response = await call.sendToAny(ListConfigResourcesApi, request)
-        checkResponse(response, 'resources with settings')
-        return response.configResources.flatMap(({ resourceName, resourceType }) => {
-          const type = TYPE_NAMES.get(resourceType)
-          return type === undefined ? [] : [{ type, name: resourceName }]
-        })
-      }),
-    )
+    return this.calls.retry(options, 'resources with settings', async (call) => {
+      const request = (version: number) => {
+        if (version === 0 && types.some((type) => type !== 'client-metrics'))
+          throw new KafkaError(
+            ErrorCode.UNSUPPORTED_VERSION,
+            'resources with settings',
+            'this broker lists only client-metrics',
+          )
+        return { resourceTypes: version === 0 ? [] : types.map((type) => TYPES[type]) }
+      }
+      const response = await call.sendToAny(ListConfigResourcesApi, request)
+      checkResponse(response, 'resources with settings')
+      return response.configResources.flatMap(({ resourceName, resourceType }) => {
+        const type = TYPE_NAMES.get(resourceType)
+        return type === undefined ? [] : [{ type, name: resourceName }]
+      })
+    })
   }
 }
 
@@ -192,7 +190,7 @@ export function describeConfigs(
   { documentation: isDocumented = true, synonyms: hasSynonyms = false }: DescribeConfigsOptions = {},
 ): Promise<readonly Outcome<readonly ConfigEntry[]>[]> {
   return call.runBatch('settings', resources, (open) =>
-    byBroker(open, async (broker, requested) => {
+    perBroker(open, ownerOf, async (broker, requested) => {
       const request = (version: number): DescribeConfigsRequest => ({
         resources: requested.map((resource) => ({ ...toWireResource(resource), configurationKeys: null })),
         includeSynonyms: hasSynonyms,
@@ -221,6 +219,12 @@ export function describeConfigs(
       })
     }),
   )
+}
+
+/** Builds a request for the values of some settings of one resource. */
+export function settingsRequest(resource: ConfigResource, configurationKeys: string[]): DescribeConfigsRequest {
+  const resources = [{ ...toWireResource(resource), configurationKeys }]
+  return { resources, includeSynonyms: false, includeDocumentation: false }
 }
 
 function toConfigSource(code: number): ConfigSource {
@@ -279,7 +283,7 @@ function sendChanges<I extends ConfigResource, Q>(
   toRequest: (requested: readonly I[]) => NoInfer<Q>,
 ): Promise<readonly Outcome<void>[]> {
   return call.runBatch('settings', resources, (open) =>
-    byBroker(open, async (broker, requested) => {
+    perBroker(open, ownerOf, async (broker, requested) => {
       const request = toRequest(requested)
       const isDown = broker !== null && !(await isRunning(call, broker))
       const { responses } = await (broker === null || isDown
@@ -309,24 +313,9 @@ function toAlterOp(change: ConfigChange): { readonly configOperation: number; re
     : { configOperation: SUBTRACT, value: change.subtract }
 }
 
-/**
- * Sends one request to each broker that `resources` names, and one more request for all other resources. Returns the
- * outcomes in the order of `resources`.
- */
-async function byBroker<I extends ConfigResource, R>(
-  resources: readonly I[],
-  send: (broker: number | null, requested: readonly I[]) => Promise<readonly Outcome<R>[]>,
-): Promise<readonly Outcome<R>[]> {
-  const found = new Map<I, Outcome<R>>()
-  const ofBroker = ({ type, name = '' }: I): number | null =>
-    (type === 'broker' || type === 'broker-logger') && name !== '' ? Number(name) : null
-  await Promise.all(
-    [...Map.groupBy(resources, ofBroker)].map(async ([broker, requested]) => {
-      const outcomes = await send(broker, requested).catch((error: Error) => requested.map(() => error))
-      for (const [at, one] of requested.entries()) found.set(one, outcomes[at] as Outcome<R>)
-    }),
-  )
-  return resources.map((resource) => found.get(resource) as Outcome<R>)
+/** Returns the broker that must get the request for a resource, or null if the resource belongs to no broker. */
+function ownerOf({ type, name = '' }: ConfigResource): number | null {
+  return (type === 'broker' || type === 'broker-logger') && name !== '' ? Number(name) : null
 }
 
 function toWireResource({ type, name = '' }: ConfigResource): {

@@ -49,21 +49,19 @@ export class FeatureAdmin {
   /** All features, sorted by name. */
   async describe(options: CallOptions = {}): Promise<readonly Feature[]> {
     check('admin.features.describe', FEATURES.describe, { options })
-    return this.calls.run(options, (call) =>
-      call.retry('features', async () => {
-        const response = await call.sendToAny(ApiVersionsApi, SOFTWARE)
-        checkResponse(response, 'features')
-        const levels = new Map(response.finalizedFeatures.map(({ name, maxVersionLevel }) => [name, maxVersionLevel]))
-        const ranges = new Map(
-          response.supportedFeatures.map(({ name, minVersion, maxVersion }) => [
-            name,
-            { min: minVersion, max: maxVersion },
-          ]),
-        )
-        const names = [...new Set([...levels.keys(), ...ranges.keys()])].toSorted()
-        return names.map((name) => ({ name, level: levels.get(name) ?? 0, supported: ranges.get(name) ?? null }))
-      }),
-    )
+    return this.calls.retry(options, 'features', async (call) => {
+      const response = await call.sendToAny(ApiVersionsApi, SOFTWARE)
+      checkResponse(response, 'features')
+      const levels = new Map(response.finalizedFeatures.map(({ name, maxVersionLevel }) => [name, maxVersionLevel]))
+      const ranges = new Map(
+        response.supportedFeatures.map(({ name, minVersion, maxVersion }) => [
+          name,
+          { min: minVersion, max: maxVersion },
+        ]),
+      )
+      const names = [...new Set([...levels.keys(), ...ranges.keys()])].toSorted()
+      return names.map((name) => ({ name, level: levels.get(name) ?? 0, supported: ranges.get(name) ?? null }))
+    })
   }
 
   /** The Kafka APIs that a broker supports, each with its API key and its range of versions. */
@@ -72,8 +70,8 @@ export class FeatureAdmin {
     options: CallOptions = {},
   ): Promise<readonly Readonly<Record<'key' | 'min' | 'max', number>>[]> {
     check('admin.features.apiVersions', FEATURES.apiVersions, { broker, options })
-    const response = await this.calls.run(options, (call) =>
-      call.retry('API versions', () => call.sendToBroker(broker, ApiVersionsApi, SOFTWARE)),
+    const response = await this.calls.retry(options, 'API versions', (call) =>
+      call.sendToBroker(broker, ApiVersionsApi, SOFTWARE),
     )
     checkResponse(response, 'API versions')
     return response.apiKeys.map(({ apiKey, minVersion, maxVersion }) => ({
@@ -87,22 +85,20 @@ export class FeatureAdmin {
   async update(levels: Readonly<Record<string, number>>, options: FeatureOptions = {}): Promise<void> {
     check('admin.features.update', FEATURES.update, { levels, options })
     const { downgrade, validateOnly = false } = options
-    await this.calls.run(options, (call) =>
-      call.retry('features', async () => {
-        const response = await call.sendToController(UpdateFeaturesApi, (version) => ({
-          timeoutMs: call.requestTimeoutMs,
-          featureUpdates: Object.entries(levels).map(([feature, maxVersionLevel]) => ({
-            feature,
-            maxVersionLevel,
-            allowDowngrade: version === 0 && downgrade !== undefined,
-            upgradeType: version === 0 || downgrade === undefined ? UPGRADE : DOWNGRADES[downgrade],
-          })),
-          validateOnly,
-        }))
-        checkResponse(response, 'features')
-        for (const result of response.results) checkResponse(result, `feature ${result.feature}`)
-      }),
-    )
+    await this.calls.retry(options, 'features', async (call) => {
+      const response = await call.sendToController(UpdateFeaturesApi, (version) => ({
+        timeoutMs: call.requestTimeoutMs,
+        featureUpdates: Object.entries(levels).map(([feature, maxVersionLevel]) => ({
+          feature,
+          maxVersionLevel,
+          allowDowngrade: version === 0 && downgrade !== undefined,
+          upgradeType: version === 0 || downgrade === undefined ? UPGRADE : DOWNGRADES[downgrade],
+        })),
+        validateOnly,
+      }))
+      checkResponse(response, 'features')
+      for (const result of response.results) checkResponse(result, `feature ${result.feature}`)
+    })
   }
 
   /**

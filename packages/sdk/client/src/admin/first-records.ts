@@ -4,7 +4,7 @@ import { EARLIEST, listAvailableOffsets } from '../cluster/list-offsets.ts'
 import { fetchRecords } from '../consumer/fetch-requests.ts'
 import { ProtocolError } from '../errors.ts'
 import { BatchReader, measureBatches } from '../records/batch-reader.ts'
-import type { TopicPartition } from '../records/topic-partition.ts'
+import { indexResults, type TopicPartition } from '../records/topic-partition.ts'
 import { sleep } from '../world.ts'
 import { type AdminCall, offsetOptions } from './calls.ts'
 
@@ -109,11 +109,7 @@ async function searchAt(call: AdminCall, leader: number, searches: readonly Sear
     }).catch((error: Error) => call.toItemError(error))
     // On an error, stop and keep the results so far.
     if (response instanceof Error) return
-    const responses = new Map(
-      response.responses.flatMap(({ topic, partitions }) =>
-        partitions.map((data) => [partitionKey({ topic, partition: data.partitionIndex }), data] as const),
-      ),
-    )
+    const responses = indexResults(response.responses)
     const waiting = open.filter((search) => !advance(search, responses.get(partitionKey(search))))
     for (const search of waiting) search.emptyResponses++
     if (waiting.length < open.length) round++

@@ -6,7 +6,7 @@ import type {
 import { array, DecodeError, decodeFrom, int32, message, Reader, string, struct } from '@millrace/codec'
 import type { Coordinator } from '../cluster/coordinators.ts'
 import { CONSUMER_PROTOCOL, decodeSubscription } from '../group/membership/subscription-messages.ts'
-import { sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
+import { flattenPartitions, sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
 import type { CallOptions } from './calls.ts'
 
 /** A group in the list of all groups. */
@@ -121,15 +121,17 @@ export interface GroupDescription {
   readonly members: readonly GroupMember[]
 }
 
-type ConsumerGroup = ConsumerGroupDescribeResponse['groups'][number]
+type ConsumerMember = ConsumerGroupDescribeResponse['groups'][number]['members'][number]
 type ShareGroup = ShareGroupDescribeResponse['groups'][number]
 type ClassicGroup = DescribeGroupsResponse['groups'][number]
+type Member = ShareGroup['members'][number] &
+  Pick<ConsumerMember, 'instanceId' | 'memberType'> & { readonly targetAssignment: ConsumerMember['assignment'] | null }
 
 const NEWER_MEMBER = 1
 
 /** Converts the broker's description of a KIP-848 consumer group. */
 export function fromConsumerGroup(
-  group: ConsumerGroup,
+  group: Omit<ShareGroup, 'members'> & { readonly members: readonly Member[] },
   coordinator: Coordinator,
   { subscriptions }: DescribeGroupsOptions = {},
 ): GroupDescription {
@@ -149,7 +151,7 @@ export function fromConsumerGroup(
       host: member.clientHost,
       rack: member.rackId,
       assignment: toTopicPartitions(member.assignment),
-      target: toTopicPartitions(member.targetAssignment),
+      target: member.targetAssignment && toTopicPartitions(member.targetAssignment),
       epoch: member.memberEpoch,
       newer: member.memberType < 0 ? null : member.memberType === NEWER_MEMBER,
       ...(subscriptions && { subscription: member.subscribedTopicNames }),
@@ -160,30 +162,16 @@ export function fromConsumerGroup(
 export function fromShareGroup(
   group: ShareGroup,
   coordinator: Coordinator,
-  { subscriptions }: DescribeGroupsOptions = {},
+  options?: DescribeGroupsOptions,
 ): GroupDescription {
-  return {
-    groupId: group.groupId,
-    type: 'share',
-    protocolType: 'share',
-    state: group.groupState,
-    assignor: group.assignorName,
-    epoch: group.groupEpoch,
-    assignmentEpoch: group.assignmentEpoch,
-    coordinator,
-    members: group.members.map((member) => ({
-      memberId: member.memberId,
-      instanceId: null,
-      clientId: member.clientId,
-      host: member.clientHost,
-      rack: member.rackId,
-      assignment: toTopicPartitions(member.assignment),
-      target: null,
-      epoch: member.memberEpoch,
-      newer: null,
-      ...(subscriptions && { subscription: member.subscribedTopicNames }),
-    })),
-  }
+  // A share group is described like a consumer group, except that its members lack these fields.
+  const members = group.members.map((member) => ({
+    ...member,
+    instanceId: null,
+    targetAssignment: null,
+    memberType: -1,
+  }))
+  return { ...fromConsumerGroup({ ...group, members }, coordinator, options), type: 'share', protocolType: 'share' }
 }
 
 /** Converts the broker's description of a classic group. A group that does not exist has the state `Dead`. */
@@ -245,20 +233,14 @@ function decodeAssignment(bytes: Uint8Array): readonly TopicPartition[] {
   try {
     const reader = new Reader(bytes)
     if (reader.int16() < 0) return []
-    return sortPartitions(
-      decodeFrom(Assignment, 0, reader).topics.flatMap(({ topic, partitions }) =>
-        partitions.map((partition) => ({ topic, partition })),
-      ),
-    )
+    return sortPartitions(flattenPartitions(decodeFrom(Assignment, 0, reader).topics))
   } catch (error) {
     if (error instanceof DecodeError) return []
     throw error
   }
 }
 
-function toTopicPartitions({
-  topicPartitions,
-}: ConsumerGroup['members'][number]['assignment']): readonly TopicPartition[] {
+function toTopicPartitions({ topicPartitions }: ConsumerMember['assignment']): readonly TopicPartition[] {
   return sortPartitions(
     topicPartitions.flatMap(({ topicName, partitions }) =>
       partitions.map((partition) => ({ topic: topicName, partition })),

@@ -74,14 +74,12 @@ export async function computeLag(
     timestamp: LATEST,
   }))
   const ends = await listAvailableOffsets(call.cluster, queries, offsetOptions(call))
-  const known = queries.map(({ topic, partition }, at) => {
-    return {
-      topic,
-      partition,
-      offset: offsets.get(partitionKey({ topic, partition })) ?? null,
-      end: ends[at]?.offset ?? null,
-    }
-  })
+  const known = queries.map(({ topic, partition }, at) => ({
+    topic,
+    partition,
+    offset: offsets.get(partitionKey({ topic, partition })) ?? null,
+    end: ends[at]?.offset ?? null,
+  }))
   const behind = known.flatMap(({ offset, end, ...topicPartition }) =>
     offset !== null && offset < (end ?? 0) ? [{ ...topicPartition, offset }] : [],
   )

@@ -24,9 +24,10 @@ import type { Connection } from '../cluster/connection.ts'
 import { Coordinators, type Query } from '../cluster/coordinators.ts'
 import { ConnectionError, KafkaError, TimeoutError } from '../errors.ts'
 import { check } from '../options.ts'
-import { byTopic, sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
+import { byTopic, indexResults, sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
 import { needing, rethrowNeeding } from '../security/authorization-error.ts'
 import { GROUPS } from './arguments.ts'
+import { formatPartition } from './partitions.ts'
 import { deleteRetryTopic, withRetryTopic } from './retry-topic-deletion.ts'
 import { describableGroups } from './authorized.ts'
 import type { AdminCall, AdminCalls, CallOptions } from './calls.ts'
@@ -180,8 +181,9 @@ export class GroupAdmin {
    */
   async copyOffsets(groupId: string, offsets: readonly OffsetCopy[], options: CallOptions = {}): Promise<void> {
     check('admin.groups.copyOffsets', GROUPS.copyOffsets, { groupId, offsets, options })
-    const epochs = new Map(offsets.map((one) => [partitionKey(one), epochOfCopy(one)]))
-    await this.calls.run(options, (call) => this.commit(call, groupId, offsets, epochs)).catch(rethrowNeeding('read'))
+    await this.calls
+      .run(options, (call) => this.commit(call, groupId, offsets, epochOfCopy))
+      .catch(rethrowNeeding('read'))
   }
 
   /**
@@ -315,18 +317,10 @@ export class GroupAdmin {
     { retryPolicy }: AdminCall,
     groupId: string,
     offsets: readonly NewOffset[],
-    leaderEpochs: ReadonlyMap<string, number> = new Map(),
+    epochOf: (offset: NewOffset) => number = () => -1,
   ): Promise<void> {
-    const usual = commitRequest(groupId, { memberId: '', epoch: -1, instanceId: null }, offsets)
-    const topics = usual.topics.map((topic) => ({
-      ...topic,
-      partitions: topic.partitions.map((one) => ({
-        ...one,
-        committedLeaderEpoch:
-          leaderEpochs.get(partitionKey({ topic: topic.name, partition: one.partitionIndex })) ?? -1,
-      })),
-    }))
-    const request = { ...usual, topics }
+    const withEpochs = offsets.map((offset) => ({ ...offset, batchEpoch: epochOf(offset) }))
+    const request = commitRequest(groupId, { memberId: '', epoch: -1, instanceId: null }, withEpochs)
     const ask = async (connection: Connection): Promise<void> => {
       const response = await connection.send(OffsetCommitByNameApi, request)
       checkEach(response.topics, offsets, `offset of group ${groupId}`)
@@ -408,14 +402,7 @@ interface TopicResult {
 
 /** Throws the error of the first partition that failed or is missing from the response. */
 function checkEach(topics: readonly TopicResult[], requested: readonly TopicPartition[], what: string): void {
-  const responses = new Map(
-    topics.flatMap(({ name, partitions }) =>
-      partitions.map((one) => [partitionKey({ topic: name, partition: one.partitionIndex }), one] as const),
-    ),
-  )
+  const responses = indexResults(topics)
   for (const one of requested)
-    checkPartitionResponse(
-      responses.get(partitionKey(one)),
-      `${what} for topic ${one.topic} partition ${one.partition}`,
-    )
+    checkPartitionResponse(responses.get(partitionKey(one)), `${what} for ${formatPartition(one)}`)
 }

@@ -1,8 +1,8 @@
-import { argument, ErrorCode, MillraceError, type Standby, sum } from '@millrace/base'
+import { argument, MillraceError, type Standby, sum } from '@millrace/base'
 import { AlterDemotionApi, DescribeBrokerHealthApi, DescribeDemotedLagApi, standbysIn } from '@millrace/protocol'
 import type { DescribeDemotedLagResponse } from '@millrace/protocol'
 import { checkResponse } from '../cluster/check-response.ts'
-import { KafkaError } from '../errors.ts'
+import { isUnsupported } from '../errors.ts'
 import { check } from '../options.ts'
 import { namedArguments, options as limits } from './arguments.ts'
 import type { AdminCall, AdminCalls, CallOptions } from './calls.ts'
@@ -109,7 +109,7 @@ export class HealthAdmin {
 
   private async read<T>(options: CallOptions, attempt: (call: AdminCall) => Promise<T>): Promise<T | null> {
     try {
-      return await this.calls.run(options, (call) => call.retry('broker health', () => attempt(call)))
+      return await this.calls.retry(options, 'broker health', attempt)
     } catch (error) {
       if (isUnsupported(error)) return null
       throw error
@@ -141,8 +141,8 @@ export class HealthAdmin {
     const what = `${verb} broker ${brokerIds.join(', ')}`
     const request = { brokerIds, demoted: verb === 'demote' }
     try {
-      await this.calls.run(options, (call) =>
-        call.retry(what, async () => checkResponse(await call.sendToAny(AlterDemotionApi, request), what)),
+      await this.calls.retry(options, what, async (call) =>
+        checkResponse(await call.sendToAny(AlterDemotionApi, request), what),
       )
     } catch (error) {
       if (!isUnsupported(error)) throw error
@@ -180,10 +180,6 @@ async function readLags(call: AdminCall, leaders: readonly number[]): Promise<De
 
 function requestLags(call: AdminCall, leader: number): Promise<DescribeDemotedLagResponse> {
   return call.sendToBroker(leader, DescribeDemotedLagApi, {}, LAG_TIMEOUT_MS)
-}
-
-function isUnsupported(error: unknown): boolean {
-  return error instanceof KafkaError && error.code === ErrorCode.UNSUPPORTED_VERSION
 }
 
 const DESCRIBE = namedArguments({ options: limits })

@@ -1,7 +1,7 @@
 import { argument, ErrorCode } from '@millrace/base'
 import { DescribeIntegrityApi } from '@millrace/protocol'
 import { checkResponse } from '../cluster/check-response.ts'
-import { KafkaError } from '../errors.ts'
+import { isUnsupported, KafkaError } from '../errors.ts'
 import { callback, check } from '../options.ts'
 import { limits, namedArguments, OPTIONS, options as callOptions } from './arguments.ts'
 import type { AdminCalls, CallOptions } from './calls.ts'
@@ -84,7 +84,7 @@ export class IntegrityAdmin {
       const { errorCode: _code, errorMessage: _message, ...status } = response
       return { broker, ...status }
     } catch (error) {
-      if (error instanceof KafkaError && error.code === ErrorCode.UNSUPPORTED_VERSION) return null
+      if (isUnsupported(error)) return null
       throw error
     }
   }

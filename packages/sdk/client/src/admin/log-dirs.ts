@@ -3,10 +3,17 @@ import { AlterReplicaLogDirsApi, DescribeLogDirsApi, type DescribeLogDirsRespons
 import { checkResponse, responseError } from '../cluster/check-response.ts'
 import { KafkaError } from '../errors.ts'
 import { check } from '../options.ts'
-import { byTopic, sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
+import {
+  byTopic,
+  groupPartitions,
+  indexResults,
+  sortPartitions,
+  type TopicPartition,
+} from '../records/topic-partition.ts'
 import { namedArguments, limits as limitFields, OPTIONS, options as limits, partitions } from './arguments.ts'
 import type { AdminCall, AdminCalls, CallOptions } from './calls.ts'
-import { unwrapAll, toChangeOutcome, type Outcome } from './outcomes.ts'
+import { type Outcome, perBroker, toChangeOutcome, unwrapAll } from './outcomes.ts'
+import { formatPartition } from './partitions.ts'
 
 const { listOf, objectOf, optional, text, whole } = argument
 
@@ -96,16 +103,13 @@ export class LogDirAdmin {
   async move(moves: readonly LogDirMove[], options: CallOptions = {}): Promise<void> {
     check('admin.logDirs.move', LOG_DIRS.move, { moves, options })
     const outcomes = await this.calls.run(options, (call) =>
-      call.runBatch('moves', moves, async (open) => {
-        const found = new Map<LogDirMove, Outcome<void>>()
-        await Promise.all(
-          [...Map.groupBy(open, ({ broker }) => broker)].map(async ([broker, requested]) => {
-            for (const [at, outcome] of (await moveAt(call, broker, requested)).entries())
-              found.set(requested[at] as LogDirMove, outcome)
-          }),
-        )
-        return open.map((move) => found.get(move))
-      }),
+      call.runBatch('moves', moves, (open) =>
+        perBroker(
+          open,
+          ({ broker }) => broker,
+          (broker, requested) => moveAt(call, broker, requested),
+        ),
+      ),
     )
     unwrapAll('moves', outcomes)
   }
@@ -116,10 +120,9 @@ async function describeLogDirs(
   broker: number,
   wanted?: readonly TopicPartition[],
 ): Promise<Outcome<readonly LogDir[]>> {
-  const named = wanted === undefined ? null : byTopic(wanted)
-  const topics = named?.map(([topic, ofTopic]) => ({ topic, partitions: ofTopic.map(({ partition }) => partition) }))
+  const topics = wanted === undefined ? null : groupPartitions(wanted)
   try {
-    const response = await call.sendToBroker(broker, DescribeLogDirsApi, { topics: topics ?? null })
+    const response = await call.sendToBroker(broker, DescribeLogDirsApi, { topics })
     checkResponse(response, `log directories of broker ${broker}`)
     return response.results.map((result) => toLogDir(broker, result))
   } catch (error) {
@@ -159,22 +162,11 @@ async function moveAt(
     path,
     topics: byTopic(inDir).map(([name, ofTopic]) => ({ name, partitions: ofTopic.map(({ partition }) => partition) })),
   }))
-  try {
-    const { results } = await call.sendToBroker(broker, AlterReplicaLogDirsApi, { dirs })
-    const responses = new Map(
-      results.flatMap(({ topicName, partitions }) =>
-        partitions.map((one) => [partitionKey({ topic: topicName, partition: one.partitionIndex }), one] as const),
-      ),
-    )
-    return moves.map((move) =>
-      toChangeOutcome(
-        responses.get(partitionKey(move)),
-        `topic ${move.topic} partition ${move.partition} at broker ${broker}`,
-      ),
-    )
-  } catch (error) {
-    return moves.map(() => error as Error)
-  }
+  const { results } = await call.sendToBroker(broker, AlterReplicaLogDirsApi, { dirs })
+  const responses = indexResults(results)
+  return moves.map((move) =>
+    toChangeOutcome(responses.get(partitionKey(move)), `${formatPartition(move)} at broker ${broker}`),
+  )
 }
 
 const move = { topic: text, partition: whole, broker: whole, path: text }

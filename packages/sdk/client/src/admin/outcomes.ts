@@ -29,3 +29,22 @@ export function unwrapAll<R>(what: string, outcomes: readonly Outcome<R>[]): rea
   if (outcomes.some((outcome) => outcome instanceof Error)) throw new BatchError(what, outcomes)
   return outcomes as readonly R[]
 }
+
+/**
+ * Sends one request per broker, all at once, and returns the outcomes in the order of `items`. If a request fails, its
+ * error is the outcome of all its items.
+ */
+export async function perBroker<I, B, R>(
+  items: readonly I[],
+  brokerOf: (item: I) => B,
+  send: (broker: B, requested: readonly I[]) => Promise<readonly Outcome<R>[]>,
+): Promise<readonly Outcome<R>[]> {
+  const found = new Map<I, Outcome<R>>()
+  await Promise.all(
+    Array.from(Map.groupBy(items, brokerOf), async ([broker, requested]) => {
+      const outcomes = await send(broker, requested).catch((error: Error) => requested.map(() => error))
+      for (const [at, one] of requested.entries()) found.set(one, outcomes[at] as Outcome<R>)
+    }),
+  )
+  return items.map((item) => found.get(item) as Outcome<R>)
+}

@@ -2,7 +2,13 @@ import { ErrorCode, partitionKey } from '@millrace/base'
 import { AlterPartitionReassignmentsApi, ElectLeadersApi, ListPartitionReassignmentsApi } from '@millrace/protocol'
 import { type ErrorFields, checkResponse, checkPartitionResponse } from '../cluster/check-response.ts'
 import { KafkaError } from '../errors.ts'
-import { byTopic, sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
+import {
+  byTopic,
+  groupPartitions,
+  indexResults,
+  sortPartitions,
+  type TopicPartition,
+} from '../records/topic-partition.ts'
 import type { AdminCall } from './calls.ts'
 import { toChangeOutcome, type Outcome } from './outcomes.ts'
 
@@ -37,7 +43,7 @@ export function reassign(
       })),
     })
     checkResponse(response, 'partition moves')
-    const results = indexResults(response.responses, ({ partitionIndex }) => partitionIndex)
+    const results = indexResults(response.responses)
     return open.map((move) =>
       toChangeOutcome(results.get(partitionKey(move)), formatPartition(move), checkPartitionResponse),
     )
@@ -84,18 +90,15 @@ export function electLeaders(
   return call.runBatch('elections', partitions, async (open) => {
     const response = await call.sendToController(ElectLeadersApi, {
       electionType: ELECTIONS[election],
-      topicPartitions: byTopic(open).map(([topic, ofTopic]) => ({
-        topic,
-        partitions: ofTopic.map(({ partition }) => partition),
-      })),
+      topicPartitions: groupPartitions(open),
       timeoutMs: call.requestTimeoutMs,
     })
     checkResponse(response, 'elections')
-    const named = response.replicaElectionResults.map((entry) => ({
-      name: entry.topic,
-      partitions: entry.partitionResult,
-    }))
-    const results = indexResults(named, ({ partitionId }) => partitionId)
+    const results = new Map(
+      response.replicaElectionResults.flatMap(({ topic, partitionResult }) =>
+        partitionResult.map((one) => [partitionKey({ topic, partition: one.partitionId }), one] as const),
+      ),
+    )
     return open.map((one) => electionOutcome(results.get(partitionKey(one)), formatPartition(one)))
   })
 }
@@ -124,16 +127,4 @@ export async function findElectable(call: AdminCall, election: Election): Promis
 
 export function formatPartition({ topic, partition }: TopicPartition): string {
   return `topic ${topic} partition ${partition}`
-}
-
-/** Indexes a response's results by partition. */
-export function indexResults<P>(
-  topics: readonly { readonly name: string; readonly partitions: readonly P[] }[],
-  indexOf: (partition: P) => number,
-): ReadonlyMap<string, P> {
-  return new Map(
-    topics.flatMap(({ name, partitions }) =>
-      partitions.map((one) => [partitionKey({ topic: name, partition: indexOf(one) }), one] as const),
-    ),
-  )
 }

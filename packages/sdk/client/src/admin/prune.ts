@@ -2,6 +2,7 @@ import { argument, ErrorCode } from '@millrace/base'
 import { PruneStateApi, type PruneStateRequest, type PruneStateResponse, retryTopic } from '@millrace/protocol'
 import { checkResponse } from '../cluster/check-response.ts'
 import { KafkaError } from '../errors.ts'
+import { callback } from '../options.ts'
 import { limits, namedArguments, notIgnored, OPTIONS } from './arguments.ts'
 import type { AdminCall, CallOptions } from './calls.ts'
 import { deleteRetryTopic } from './retry-topic-deletion.ts'
@@ -46,7 +47,7 @@ export const PRUNE_ARGUMENTS = namedArguments({
       idleMs: integerAtLeast(0),
       dryRun: optional(flag),
       force: optional(flag),
-      onIds: optional({ expected: 'a function', fits: (value) => typeof value === 'function' }),
+      onIds: optional(callback),
     },
     notIgnored(/dry|validate/i, 'dryRun'),
   ),

@@ -4,7 +4,6 @@ import { checkResponse } from '../cluster/check-response.ts'
 import { check } from '../options.ts'
 import { namedArguments, options as limits } from './arguments.ts'
 import type { AdminCalls, CallOptions } from './calls.ts'
-import { toChangeOutcome, unwrapOne } from './outcomes.ts'
 
 const { listOf, objectOf, text, integerAtLeast } = argument
 
@@ -60,24 +59,22 @@ export class QuorumAdmin {
   async describe(options: CallOptions = {}): Promise<QuorumDescription> {
     check('admin.quorum.describe', QUORUM.describe, { options })
     const request = { topics: [{ topicName: METADATA, partitions: [{ partitionIndex: 0 }] }] }
-    return this.calls.run(options, (call) =>
-      call.retry('metadata quorum', async () => {
-        // Send the request to any broker, because the cached controller may have failed. Every broker forwards this
-        // request to the active controller.
-        const response = await call.sendToAny(
-          DescribeQuorumApi,
-          request,
-          Math.min(call.requestTimeoutMs, RESPONSE_TIMEOUT_MS),
-        )
-        checkResponse(response, 'metadata quorum')
-        const [partition] = response.topics[0]?.partitions ?? []
-        checkResponse(partition, 'metadata quorum')
-        const { currentVoters, observers, leaderId, leaderEpoch, highWatermark } = partition as Partition
-        const nodes = response.nodes.map(({ nodeId, listeners }) => ({ id: nodeId, listeners }))
-        const [voters, others] = [currentVoters.map(replica), observers.map(replica)]
-        return { leaderId, leaderEpoch, highWatermark, voters, observers: others, nodes }
-      }),
-    )
+    return this.calls.retry(options, 'metadata quorum', async (call) => {
+      // Send the request to any broker, because the cached controller may have failed. Every broker forwards this
+      // request to the active controller.
+      const response = await call.sendToAny(
+        DescribeQuorumApi,
+        request,
+        Math.min(call.requestTimeoutMs, RESPONSE_TIMEOUT_MS),
+      )
+      checkResponse(response, 'metadata quorum')
+      const [partition] = response.topics[0]?.partitions ?? []
+      checkResponse(partition, 'metadata quorum')
+      const { currentVoters, observers, leaderId, leaderEpoch, highWatermark } = partition as Partition
+      const nodes = response.nodes.map(({ nodeId, listeners }) => ({ id: nodeId, listeners }))
+      const [voters, others] = [currentVoters.map(replica), observers.map(replica)]
+      return { leaderId, leaderEpoch, highWatermark, voters, observers: others, nodes }
+    })
   }
 
   /** Adds a running controller to the voters. The cluster must have a dynamic quorum (kraft.version 1). */
@@ -87,15 +84,11 @@ export class QuorumAdmin {
   ): Promise<void> {
     check('admin.quorum.addVoter', QUORUM.addVoter, { voter, options })
     const { id, directoryId, listeners } = voter
-    const outcomes = await this.calls.run(options, (call) => {
+    await this.calls.run(options, (call) => {
       const voterRequest = { clusterId: null, voterId: id, voterDirectoryId: directoryId }
       const request = { ...voterRequest, timeoutMs: call.requestTimeoutMs, listeners, ackWhenCommitted: true }
-      const attempt = async () => [
-        toChangeOutcome(await call.sendToController(AddRaftVoterApi, request), `voter ${id}`),
-      ]
-      return call.runMutations(`voter ${id}`, [id], attempt, ErrorCode.DUPLICATE_VOTER)
+      return call.mutate(`voter ${id}`, AddRaftVoterApi, request, ErrorCode.DUPLICATE_VOTER)
     })
-    unwrapOne(outcomes)
   }
 
   /** Removes a controller from the voters. */
@@ -103,13 +96,9 @@ export class QuorumAdmin {
     check('admin.quorum.removeVoter', QUORUM.removeVoter, { voter, options })
     const { id, directoryId } = voter
     const request = { clusterId: null, voterId: id, voterDirectoryId: directoryId }
-    const outcomes = await this.calls.run(options, (call) => {
-      const attempt = async () => [
-        toChangeOutcome(await call.sendToController(RemoveRaftVoterApi, request), `voter ${id}`),
-      ]
-      return call.runMutations(`voter ${id}`, [id], attempt, ErrorCode.VOTER_NOT_FOUND)
-    })
-    unwrapOne(outcomes)
+    await this.calls.run(options, (call) =>
+      call.mutate(`voter ${id}`, RemoveRaftVoterApi, request, ErrorCode.VOTER_NOT_FOUND),
+    )
   }
 }
 

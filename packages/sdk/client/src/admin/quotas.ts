@@ -74,16 +74,14 @@ export class QuotaAdmin {
       if (typeof wanted === 'string') return { entityType: ENTITY_TYPES[key], matchType: EXACT, match: wanted }
       return { entityType: ENTITY_TYPES[key], matchType: wanted === null ? DEFAULT : ANY, match: null }
     })
-    return this.calls.run(options, (call) =>
-      call.retry('client quotas', async () => {
-        const response = await call.sendToAny(DescribeClientQuotasApi, { components, strict: filter.strict ?? false })
-        checkResponse(response, 'client quotas')
-        return (response.entries ?? []).map(({ entity, values }) => ({
-          entity: Object.fromEntries(entity.map((part) => [toEntityKey(part.entityType), part.entityName])),
-          quotas: Object.fromEntries(values.map(({ key, value }) => [key, value])),
-        }))
-      }),
-    )
+    return this.calls.retry(options, 'client quotas', async (call) => {
+      const response = await call.sendToAny(DescribeClientQuotasApi, { components, strict: filter.strict ?? false })
+      checkResponse(response, 'client quotas')
+      return (response.entries ?? []).map(({ entity, values }) => ({
+        entity: Object.fromEntries(entity.map((part) => [toEntityKey(part.entityType), part.entityName])),
+        quotas: Object.fromEntries(values.map(({ key, value }) => [key, value])),
+      }))
+    })
   }
 
   /**

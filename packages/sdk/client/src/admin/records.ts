@@ -5,10 +5,10 @@ import { type ErrorFields, checkResponse } from '../cluster/check-response.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { EARLIEST, type FoundOffset, LATEST, listOffsets, listAvailableOffsets } from '../cluster/list-offsets.ts'
 import { KafkaError } from '../errors.ts'
-import { byTopic, type TopicPartition } from '../records/topic-partition.ts'
+import { byTopic, indexResults, type TopicPartition } from '../records/topic-partition.ts'
 import { type AdminCall, offsetOptions } from './calls.ts'
-import { toChangeOutcome, type Outcome, captureOutcome, unwrapOne } from './outcomes.ts'
-import { indexResults, formatPartition } from './partitions.ts'
+import { captureOutcome, type Outcome, perBroker, toChangeOutcome, unwrapOne } from './outcomes.ts'
+import { formatPartition } from './partitions.ts'
 import { describeTopics } from './topics.ts'
 
 const OFFSET_SPECS = {
@@ -210,10 +210,7 @@ export function abortTransactions(
     })
     return requested.map((transaction) => {
       const ofProducer = markers.filter(({ producerId }) => producerId === transaction.producerId)
-      const results = indexResults(
-        ofProducer.flatMap(({ topics }) => topics),
-        ({ partitionIndex }) => partitionIndex,
-      )
+      const results = indexResults(ofProducer.flatMap(({ topics }) => topics))
       return toChangeOutcome(results.get(partitionKey(transaction)), formatPartition(transaction))
     })
   })
@@ -225,7 +222,7 @@ function toOutcomes<P extends ErrorFields & { readonly partitionIndex: number },
   topics: readonly { readonly name: string; readonly partitions: readonly P[] }[],
   read: (result: P) => R,
 ): readonly Outcome<R>[] {
-  const results = indexResults(topics, ({ partitionIndex }) => partitionIndex)
+  const results = indexResults(topics)
   return requested.map((one) =>
     captureOutcome(() => {
       const result = results.get(partitionKey(one))
@@ -274,17 +271,12 @@ function sendToLeaders<I extends TopicPartition, R>(
       if (error === null) led.push(item)
       else found.set(item, error)
     }
-    await Promise.all(
-      [...Map.groupBy(led, ({ topic, partition }) => cluster.leader(topic, partition))].map(
-        async ([leader, requested]) => {
-          const outcomes = await call
-            .connection(leader)
-            .then((connection) => sendOnce(connection, requested))
-            .catch((error: Error) => requested.map(() => error))
-          for (const [at, one] of requested.entries()) found.set(one, outcomes[at] as Outcome<R>)
-        },
-      ),
+    const outcomes = await perBroker(
+      led,
+      ({ topic, partition }) => cluster.leader(topic, partition),
+      (leader, requested) => call.connection(leader).then((connection) => sendOnce(connection, requested)),
     )
+    for (const [at, item] of led.entries()) found.set(item, outcomes[at] as Outcome<R>)
     const moved = open.filter((item) => isRetriable(found.get(item))).map(({ topic }) => topic)
     if (moved.length > 0) await cluster.refresh([...new Set(moved)]).catch(() => undefined)
     return open.map((item) => found.get(item) as Outcome<R>)

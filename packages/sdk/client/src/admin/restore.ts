@@ -288,7 +288,6 @@ interface Results {
 }
 
 const POLL_MS = 100
-const UNDELETE_SINCE = 2
 
 /** Returns the time that selects a restore point, as the broker expects it. */
 export function pointTime({ at = -1 }: RestorePointOptions): number {
@@ -333,8 +332,6 @@ export async function backUpAndDelete(
   const connection = await call.retry('delete a topic', async () => call.connection(await lowestBroker(call)))
   if (!connection.supports(RestoreClusterApi))
     return { name, pointAt: null, hasBucket: false, problem: 'the cluster has no bucket' }
-  if (connection.version(RestoreClusterApi) < UNDELETE_SINCE)
-    return { name, pointAt: null, hasBucket: true, problem: 'the brokers run an older release' }
   const topicId = options.topicId ?? unwrapOne(await describeTopics(call, [name])).topicId
   return runDeletion(call, { topic: name, topicId, force: false }, options.onProgress)
 }
@@ -345,7 +342,7 @@ export async function backUpAndDelete(
  */
 export async function deleteWithoutBackup(call: AdminCall, topic: TopicRef): Promise<boolean> {
   const connection = await call.retry('delete a topic', async () => call.connection(await lowestBroker(call)))
-  if (!connection.supports(RestoreClusterApi) || connection.version(RestoreClusterApi) < UNDELETE_SINCE) return false
+  if (!connection.supports(RestoreClusterApi)) return false
   const { name, topicId } = unwrapOne(await describeTopics(call, [topic]))
   return (await runDeletion(call, { topic: name, topicId, force: true })).problem === null
 }

@@ -70,13 +70,11 @@ export class ScramAdmin {
   /** All users with a credential. */
   async list(options: CallOptions = {}): Promise<readonly ScramUser[]> {
     check('admin.scram.list', SCRAM.list, { options })
-    return this.calls.run(options, (call) =>
-      call.retry('SCRAM users', async () => {
-        const response = await call.sendToAny(DescribeUserScramCredentialsApi, { users: null })
-        checkResponse(response, 'SCRAM users')
-        return response.results.map(({ user, credentialInfos }) => toUser(user, credentialInfos))
-      }),
-    )
+    return this.calls.retry(options, 'SCRAM users', async (call) => {
+      const response = await call.sendToAny(DescribeUserScramCredentialsApi, { users: null })
+      checkResponse(response, 'SCRAM users')
+      return response.results.map(({ user, credentialInfos }) => toUser(user, credentialInfos))
+    })
   }
 
   /**

@@ -1,4 +1,4 @@
-import { argument, ErrorCode } from '@millrace/base'
+import { argument, ErrorCode, partitionKey } from '@millrace/base'
 import {
   AlterShareGroupOffsetsApi,
   type Api,
@@ -12,7 +12,7 @@ import type { Connection } from '../cluster/connection.ts'
 import { Coordinators } from '../cluster/coordinators.ts'
 import { KafkaError } from '../errors.ts'
 import { check } from '../options.ts'
-import { byTopic, sortPartitions } from '../records/topic-partition.ts'
+import { byTopic, indexResults, sortPartitions } from '../records/topic-partition.ts'
 import { namedArguments, GROUPS, options as limits } from './arguments.ts'
 import type { AdminCall, AdminCalls, CallOptions } from './calls.ts'
 import { queryCoordinators } from './describe-groups.ts'
@@ -101,13 +101,9 @@ export async function alterShareOffsets(
   }))
   const response = await send(connection, AlterShareGroupOffsetsApi, { groupId, topics })
   checkResponse(response, `group ${groupId}`)
-  const results = new Map(
-    response.responses.flatMap(({ topicName, partitions }) =>
-      partitions.map((entry) => [`${topicName}/${entry.partitionIndex}`, entry] as const),
-    ),
-  )
+  const results = indexResults(response.responses)
   for (const { topic, partition } of offsets)
-    checkPartitionResponse(results.get(`${topic}/${partition}`), offsetText(groupId, topic, partition))
+    checkPartitionResponse(results.get(partitionKey({ topic, partition })), offsetText(groupId, topic, partition))
 }
 
 async function offsetsOfGroups(

@@ -1,7 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import { DescribeTopicPartitionsApi, type DescribeTopicPartitionsResponse } from '@millrace/protocol'
 import { toMetadata, type TopicMetadata } from '../cluster/metadata-cache.ts'
-import { KafkaError } from '../errors.ts'
+import { isUnsupported } from '../errors.ts'
 import type { AdminCall } from './calls.ts'
 
 type DescribedTopic = DescribeTopicPartitionsResponse['topics'][number]
@@ -42,7 +42,7 @@ export async function topicPage(
       }
     })
   } catch (error) {
-    if (cursor !== null || !(error instanceof KafkaError) || error.code !== ErrorCode.UNSUPPORTED_VERSION) throw error
+    if (cursor !== null || !isUnsupported(error)) throw error
     const all = await call.cluster.allTopics(call.retryPolicy)
     return { topics: all.toSorted((a, b) => (a.name < b.name ? -1 : 1)), next: null }
   }

@@ -93,17 +93,8 @@ export class TopicVerification {
       return replica.unavailable !== UNSUPPORTED && world.now() - (failingSinceMs.get(replica) as number) < PATIENCE_MS
     }
     for (let pending = all.filter(({ unavailable }) => unavailable === null); pending.length > 0;) {
-      const brokers = new Set(pending.map(({ broker }) => broker))
-      const polled = pending
-      await Promise.all(
-        Array.from(brokers, (each) =>
-          this.poll(
-            each,
-            id,
-            polled.filter(({ broker }) => broker === each),
-          ),
-        ),
-      )
+      const byBroker = Map.groupBy(pending, ({ broker }) => broker)
+      await Promise.all(Array.from(byBroker, ([broker, replicas]) => this.poll(broker, id, replicas)))
       onProgress?.(progressOf(all))
       pending = pending.filter(isPending)
       if (pending.length > 0) await new Promise<void>((resolve) => world.after(POLL_MS, resolve))

@@ -5,7 +5,7 @@ import type { Connection } from '../cluster/connection.ts'
 import { Coordinators } from '../cluster/coordinators.ts'
 import { KafkaError } from '../errors.ts'
 import { check } from '../options.ts'
-import { sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
+import { flattenPartitions, sortPartitions, type TopicPartition } from '../records/topic-partition.ts'
 import { namedArguments, limits, OPTIONS, options, partitions, texts } from './arguments.ts'
 import type { AdminCalls, CallOptions } from './calls.ts'
 import { unwrapAll, type Outcome } from './outcomes.ts'
@@ -71,17 +71,15 @@ export class TransactionAdmin {
     check('admin.transactions.list', TRANSACTIONS.list, { options })
     const { states = [], producerIds = [], openForMs = -1 } = options
     const filter = { stateFilters: states, producerIdFilters: producerIds, durationFilter: openForMs }
-    const found = await this.calls.run(options, (call) =>
-      call.retry('transactions', async () => {
-        await call.cluster.refreshBrokers()
-        const request = { ...filter, transactionalIdPattern: null }
-        const responses = call.cluster.brokerIds.map((id) => call.sendToBroker(id, ListTransactionsApi, request))
-        return (await Promise.all(responses)).flatMap((response) => {
-          checkResponse(response, 'transactions')
-          return response.transactionStates
-        })
-      }),
-    )
+    const found = await this.calls.retry(options, 'transactions', async (call) => {
+      await call.cluster.refreshBrokers()
+      const request = { ...filter, transactionalIdPattern: null }
+      const responses = call.cluster.brokerIds.map((id) => call.sendToBroker(id, ListTransactionsApi, request))
+      return (await Promise.all(responses)).flatMap((response) => {
+        checkResponse(response, 'transactions')
+        return response.transactionStates
+      })
+    })
     return found
       .map(({ transactionalId, producerId, transactionState }) => ({
         transactionalId,
@@ -238,9 +236,7 @@ async function describeTransaction(connection: Connection, transactionalId: stri
     timeoutMs: state.transactionTimeoutMs,
     // Apache Kafka also returns the start time of a completed transaction.
     startedAt: OPEN_STATES.includes(state.transactionState) ? state.transactionStartTimeMs : null,
-    partitions: sortPartitions(
-      state.topics.flatMap(({ topic, partitions }) => partitions.map((partition) => ({ topic, partition }))),
-    ),
+    partitions: sortPartitions(flattenPartitions(state.topics)),
   }
 }
 

@@ -1,6 +1,7 @@
-import { argument, ErrorCode, isRetriable } from '@millrace/base'
+import { argument, ErrorCode, isRetriable, partitionKey } from '@millrace/base'
 import { ListOffsetsApi, type ListOffsetsResponse } from '@millrace/protocol'
 import { KafkaError } from '../errors.ts'
+import { indexResults } from '../records/topic-partition.ts'
 import { type RetryPolicy, withRetries } from '../retry.ts'
 import { responseError } from './check-response.ts'
 import type { Cluster } from './cluster.ts'
@@ -255,13 +256,11 @@ async function sendListOffsets(
     })
   }
   const response = await sendToLeader(cluster, { pool: options.pool, leader, partitions: requested }, send)
-  const responses = new Map<string, (typeof response.topics)[number]['partitions'][number]>()
-  for (const { name, partitions } of response.topics)
-    for (const partition of partitions) responses.set(`${name}/${partition.partitionIndex}`, partition)
+  const responses = indexResults(response.topics)
   let failure: KafkaError | null = null
   for (const query of requested) {
     const what = `topic ${query.topic} partition ${query.partition}`
-    const partition = responses.get(`${query.topic}/${query.partition}`)
+    const partition = responses.get(partitionKey(query))
     if (partition?.errorCode === ErrorCode.NONE)
       found.set(query, { offset: partition.offset, timestamp: partition.timestamp })
     else failure ??= responseError(partition, what)

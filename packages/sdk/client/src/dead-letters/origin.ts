@@ -1,7 +1,7 @@
 // Inspects the origin, the topic to which dead letters are sent back: whether it is a valid target, which records it
 // accepts, and which groups read it.
 import { gzipSync } from 'node:zlib'
-import { ErrorCode, MillraceError, progressSource } from '@millrace/base'
+import { ErrorCode, MillraceError, progressSource, toChunks } from '@millrace/base'
 import type { GroupListing } from '../admin/group-descriptions.ts'
 import type { TopicMetadata } from '../cluster/metadata-cache.ts'
 import { BatchError, KafkaError } from '../errors.ts'
@@ -185,8 +185,7 @@ export async function findConsumerGroups(
 /** Splits groups into pages. Share groups get separate pages, because their offsets use a different API. */
 function* paginate(groups: readonly GroupListing[]): Iterable<{ isShare: boolean; page: readonly string[] }> {
   for (const [isShare, listed] of Map.groupBy(groups, ({ type }) => type === 'share'))
-    for (let first = 0; first < listed.length; first += GROUPS_PER_REQUEST)
-      yield { isShare, page: listed.slice(first, first + GROUPS_PER_REQUEST).map(({ groupId }) => groupId) }
+    for (const page of toChunks(listed, GROUPS_PER_REQUEST)) yield { isShare, page: page.map(({ groupId }) => groupId) }
 }
 
 /** The results of a call with several items; undefined for those that failed. */

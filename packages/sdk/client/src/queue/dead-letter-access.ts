@@ -1,15 +1,15 @@
-import { DEAD_LETTER_CONFIGS, ErrorCode, ZERO_UUID } from '@millrace/base'
+import { DEAD_LETTER_CONFIGS, ErrorCode } from '@millrace/base'
 import { MetadataApi } from '@millrace/protocol'
-import { decodeOperations } from '../admin/acls.ts'
 import { AdminCall, AdminCalls } from '../admin/calls.ts'
 import { UNKNOWN_TOPIC_TIMEOUT_MS } from '../cluster/cluster.ts'
 import type { KafkaError } from '../errors.ts'
 import { ensureFailureTopic, type FailureTopicDeps } from '../group/handling/failure-topics.ts'
 import { withDeadline } from '../retry.ts'
-import { AuthorizationError, DENIAL_CODES } from '../security/authorization-error.ts'
+import { AuthorizationError } from '../security/authorization-error.ts'
 import { principal } from '../security/principal.ts'
 import { sleep } from '../world.ts'
 import { type ConfigDeps, isRefusal } from './group-config.ts'
+import { isDenied, operationsRequest } from './read-access.ts'
 
 const RETRY_MS = 2_000
 
@@ -46,14 +46,7 @@ export class DeadLetterAccess {
     const { cluster, pool, signal } = this.deps
     const { world } = cluster
     const call = new AdminCall(new AdminCalls(cluster, pool), cluster.retryPolicy(signal))
-    const { topics } = await call.retry(`topic ${name}`, () =>
-      call.sendToAny(MetadataApi, {
-        topics: [{ name, topicId: ZERO_UUID }],
-        allowAutoTopicCreation: false,
-        includeClusterAuthorizedOperations: false,
-        includeTopicAuthorizedOperations: true,
-      }),
-    )
+    const { topics } = await call.retry(`topic ${name}`, () => call.sendToAny(MetadataApi, operationsRequest([name])))
     const denial = (operation: 'write' | 'create'): KafkaError =>
       new AuthorizationError(`topic ${name}`, {
         principal: principal(cluster.options),
@@ -62,11 +55,8 @@ export class DeadLetterAccess {
         operation,
       })
     const topic = topics.find((entry) => entry.name === name)
-    // Brokers report the operations even for a missing topic. Those that report any always include `describe`.
-    const operations = decodeOperations(topic?.topicAuthorizedOperations ?? -1) ?? []
-    const lacks = (operation: 'write' | 'create'): boolean =>
-      operations.includes('describe') && !operations.includes(operation)
-    if (topic?.errorCode === DENIAL_CODES.topic || lacks('write')) return denial('write')
+    // Brokers report the operations even for a missing topic.
+    if (isDenied(topic, 'write')) return denial('write')
     if (topic?.errorCode === ErrorCode.NONE) return null
     // Only the controller knows whether an ACL on the cluster allows the creation, or a policy forbids it.
     const validation = ensureFailureTopic(this.deps, { name, configs: DEAD_LETTER_CONFIGS }, { validateOnly: true })
@@ -82,7 +72,7 @@ export class DeadLetterAccess {
     } catch (error) {
       // An outage of the controller or of some brokers does not hold up a worker that has the ACLs.
       if (isRefusal(error)) return error.code === ErrorCode.INVALID_REPLICATION_FACTOR ? null : error
-      return lacks('create') ? denial('create') : null
+      return isDenied(topic, 'create') ? denial('create') : null
     }
   }
 }

@@ -1,7 +1,7 @@
 import { ErrorCode } from '@millrace/base'
-import { DescribeConfigsApi, type DescribeConfigsRequest } from '@millrace/protocol'
+import { DescribeConfigsApi } from '@millrace/protocol'
 import { AdminCall, AdminCalls } from '../admin/calls.ts'
-import { alterConfigs } from '../admin/configs.ts'
+import { alterConfigs, settingsRequest } from '../admin/configs.ts'
 import { unwrapOne } from '../admin/outcomes.ts'
 import { checkResponse } from '../cluster/check-response.ts'
 import { type Cluster, UNKNOWN_TOPIC_TIMEOUT_MS } from '../cluster/cluster.ts'
@@ -18,11 +18,7 @@ const BROKER_LIMIT = `group.${DELIVERY_LIMIT}`
 const RENEW = 'share.renew.acknowledge.enable'
 const DEAD_LETTER_TOPIC = 'errors.deadletterqueue.topic.name'
 const GROUP_CONFIGS = [OFFSET_RESET, ISOLATION_LEVEL, DELIVERY_LIMIT, RENEW, DEAD_LETTER_TOPIC]
-/**
- * DescribeConfigs codes: the resource types for a broker and a group, and the config source for a value set on a group.
- */
-const BROKER_RESOURCE = 4
-const GROUP_RESOURCE = 32
+/** The config source of a value that is set on a group. */
 const GROUP_SOURCE = 8
 const DEFAULT_DELIVERY_LIMIT = 5
 const REFRESH_MS = 30_000
@@ -138,7 +134,7 @@ export class ShareGroupConfig {
   /** Reads the group's configs, from any broker unless a connection is given. */
   private async read(connection?: Connection): Promise<ReadonlySet<string>> {
     const { group } = this.deps
-    const request = requestFor(GROUP_RESOURCE, group, GROUP_CONFIGS)
+    const request = settingsRequest({ type: 'group', name: group }, GROUP_CONFIGS)
     const { results } = await (connection?.send(DescribeConfigsApi, request) ??
       this.call.sendToAny(DescribeConfigsApi, request))
     checkResponse(results[0], `group ${group}`)
@@ -161,7 +157,7 @@ export class ShareGroupConfig {
     const limits: number[] = []
     const errors: unknown[] = []
     const ask = async (broker: number): Promise<void> => {
-      const request = requestFor(BROKER_RESOURCE, `${broker}`, [BROKER_LIMIT])
+      const request = settingsRequest({ type: 'broker', name: `${broker}` }, [BROKER_LIMIT])
       const { results } = await this.call.sendToBroker(broker, DescribeConfigsApi, request)
       checkResponse(results[0], `broker ${broker}`)
       limits.push(Number(results[0]?.configs[0]?.value) || DEFAULT_DELIVERY_LIMIT)
@@ -185,9 +181,4 @@ export class ShareGroupConfig {
 /** Whether an error is a definite refusal by the brokers, which a retry would not change. */
 export function isRefusal(error: unknown): error is KafkaError {
   return error instanceof KafkaError && !error.retriable && error.code !== ErrorCode.UNKNOWN_SERVER_ERROR
-}
-
-function requestFor(resourceType: number, resourceName: string, configurationKeys: string[]): DescribeConfigsRequest {
-  const resources = [{ resourceType, resourceName, configurationKeys }]
-  return { resources, includeSynonyms: false, includeDocumentation: false }
 }

@@ -1,8 +1,9 @@
-import { ZERO_UUID } from '@millrace/base'
-import { MetadataApi } from '@millrace/protocol'
-import { decodeOperations } from '../admin/acls.ts'
+import { MetadataApi, type MetadataRequest } from '@millrace/protocol'
+import { type Acl, decodeOperations } from '../admin/acls.ts'
 import { AdminCall, AdminCalls } from '../admin/calls.ts'
+import { metadataRequest } from '../admin/topics.ts'
 import { UNKNOWN_TOPIC_TIMEOUT_MS } from '../cluster/cluster.ts'
+import type { MetadataTopic } from '../cluster/metadata-cache.ts'
 import { withDeadline } from '../retry.ts'
 import { AuthorizationError, DENIAL_CODES } from '../security/authorization-error.ts'
 import { principal } from '../security/principal.ts'
@@ -47,18 +48,20 @@ export async function checkReadAccess(deps: ConfigDeps, topics: readonly string[
 }
 
 async function findUnreadable(call: AdminCall, broker: number, names: ReadonlySet<string>): Promise<readonly string[]> {
-  const { topics } = await call.sendToBroker(broker, MetadataApi, {
-    topics: Array.from(names, (name) => ({ name, topicId: ZERO_UUID })),
-    allowAutoTopicCreation: false,
-    includeClusterAuthorizedOperations: false,
-    includeTopicAuthorizedOperations: true,
-  })
-  return topics.flatMap(({ name, errorCode, topicAuthorizedOperations }) => {
-    // Some brokers do not report authorized operations, so a missing `read` counts as a denial only if `describe` is
-    // listed. A broker that does report them always lists `describe`, because this request needs that permission.
-    const operations = decodeOperations(topicAuthorizedOperations) ?? []
-    const isDenied =
-      errorCode === DENIAL_CODES.topic || (operations.includes('describe') && !operations.includes('read'))
-    return isDenied && name !== null ? [name] : []
-  })
+  const { topics } = await call.sendToBroker(broker, MetadataApi, operationsRequest([...names]))
+  return topics.flatMap((topic) => (isDenied(topic, 'read') ? (topic.name ?? []) : []))
+}
+
+/** Builds a request for the operations that this client may perform on these topics. */
+export function operationsRequest(names: readonly string[]): MetadataRequest {
+  return { ...metadataRequest(names), includeTopicAuthorizedOperations: true }
+}
+
+/**
+ * Some brokers do not report authorized operations, so a missing one counts as a denial only if `describe` is listed.
+ * A broker that does report them always lists `describe`, because the request needs that permission.
+ */
+export function isDenied(topic: MetadataTopic | undefined, operation: Acl['operation']): boolean {
+  const operations = decodeOperations(topic?.topicAuthorizedOperations ?? -1) ?? []
+  return topic?.errorCode === DENIAL_CODES.topic || (operations.includes('describe') && !operations.includes(operation))
 }

@@ -6,7 +6,7 @@ import {
 } from '@millrace/protocol'
 import { checkResponse } from '../../cluster/check-response.ts'
 import { reactionTo } from '../../error-reactions.ts'
-import { byTopic, type TopicPartition } from '../../records/topic-partition.ts'
+import { byTopic, flattenPartitions, type TopicPartition } from '../../records/topic-partition.ts'
 import type { GroupSettings } from '../options.ts'
 import {
   responseTimeoutMs,
@@ -271,9 +271,7 @@ export class ConsumerProtocolMember implements Membership {
       return topic === undefined ? [] : [{ topic, topicId, partitions }]
     })
     for (const { topic, topicId } of known) this.topicIds.set(topic, topicId)
-    reconciler.setTarget(
-      known.flatMap(({ topic, partitions }) => partitions.map((partition) => ({ topic, partition }))),
-    )
+    reconciler.setTarget(flattenPartitions(known))
     this.unresolved = known.length < assigned.length ? assigned : null
   }
 

@@ -10,7 +10,7 @@ import {
   string,
   struct,
 } from '@millrace/codec'
-import { byTopic, type TopicPartition } from '../../records/topic-partition.ts'
+import { flattenPartitions, groupPartitions, type TopicPartition } from '../../records/topic-partition.ts'
 
 /** The protocol type of consumers. */
 export const CONSUMER_PROTOCOL = 'consumer'
@@ -51,7 +51,7 @@ export function encodeSubscription({ topics, owned, generation, userData = null 
   return encodeVersioned(SubscriptionMessage, 2, {
     topics: [...topics],
     userData,
-    owned: groupByTopic(owned),
+    owned: groupPartitions(owned),
     generation,
   })
 }
@@ -59,7 +59,7 @@ export function encodeSubscription({ topics, owned, generation, userData = null 
 export function decodeSubscription(bytes: Uint8Array, maxVersion = 2): Subscription {
   const reader = new Reader(bytes)
   const { topics, owned, ...rest } = decodeFrom(SubscriptionMessage, Math.min(reader.int16(), maxVersion), reader)
-  return { topics, owned: flatten(owned), ...rest }
+  return { topics, owned: flattenPartitions(owned), ...rest }
 }
 
 export interface Assignment {
@@ -69,7 +69,7 @@ export interface Assignment {
 }
 
 export function encodeAssignment({ partitions, userData }: Assignment): Uint8Array {
-  return encodeVersioned(AssignmentMessage, 0, { topics: groupByTopic(partitions), userData })
+  return encodeVersioned(AssignmentMessage, 0, { topics: groupPartitions(partitions), userData })
 }
 
 /** Decodes a member's assignment. Empty bytes mean no partitions. */
@@ -78,21 +78,5 @@ export function decodeAssignment(bytes: Uint8Array): Assignment {
   const reader = new Reader(bytes)
   reader.int16()
   const { topics, userData } = decodeFrom(AssignmentMessage, 0, reader)
-  return { partitions: flatten(topics), userData }
-}
-
-interface TopicEntry {
-  readonly topic: string
-  readonly partitions: readonly number[]
-}
-
-function groupByTopic(partitions: readonly TopicPartition[]): { topic: string; partitions: number[] }[] {
-  return byTopic(partitions).map(([topic, own]) => ({
-    topic,
-    partitions: own.map(({ partition }) => partition),
-  }))
-}
-
-function flatten(topics: readonly TopicEntry[]): readonly TopicPartition[] {
-  return topics.flatMap(({ topic, partitions }) => partitions.map((partition) => ({ topic, partition })))
+  return { partitions: flattenPartitions(topics), userData }
 }
