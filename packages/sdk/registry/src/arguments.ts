@@ -1,4 +1,4 @@
-import { argument } from '@millrace/base'
+import { argument, isObject } from '@millrace/base'
 import type { ConnectionOptions } from '@millrace/client'
 import { CONNECTION_FIELDS, refusedSecurity } from '@millrace/client/internal'
 import type { AvroOptions } from './avro.ts'
@@ -46,10 +46,6 @@ const connection = objectOf<Partial<ConnectionOptions>>(
   { ...CONNECTION_FIELDS, bootstrap: optional(CONNECTION_FIELDS.bootstrap) },
   { open: true, refusal: refusedSecurity },
 )
-
-function isObject(value: unknown): value is object {
-  return typeof value === 'object' && value !== null
-}
 
 function isAuth(auth: unknown): boolean {
   const given = isObject(auth) ? Object.entries(auth).filter(([, value]) => value !== undefined) : []

@@ -92,3 +92,11 @@ export class PayloadError extends SchemaError {
     this.summary = summary
   }
 }
+
+/** Resolves with `fallback` if the registry responds that something does not exist. */
+export function unlessMissing<T, F>(request: Promise<T>, fallback: F): Promise<T | F> {
+  return request.catch((error: unknown) => {
+    if (error instanceof RegistryError && error.status === 404) return fallback
+    throw error
+  })
+}

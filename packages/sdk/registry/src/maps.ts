@@ -1,3 +1,5 @@
+import { getOrInsert } from '@millrace/base'
+
 const OBJECT_TAG = '[object Object]'
 
 /**
@@ -51,11 +53,7 @@ export function hiddenNames(value: object): readonly string[] {
 const getters = new WeakMap<object, readonly string[]>()
 
 function getterNames(prototype: object): readonly string[] {
-  const known = getters.get(prototype)
-  if (known !== undefined) return known
-  const names = Object.getOwnPropertyNames(prototype).filter(
-    (name) => name !== '__proto__' && Object.getOwnPropertyDescriptor(prototype, name)?.get !== undefined,
-  )
-  getters.set(prototype, names)
-  return names
+  const isGetter = (name: string): boolean =>
+    name !== '__proto__' && Object.getOwnPropertyDescriptor(prototype, name)?.get !== undefined
+  return getOrInsert(getters, prototype, () => Object.getOwnPropertyNames(prototype).filter(isGetter))
 }

@@ -1,7 +1,7 @@
 import { loadAvro } from './avro.ts'
 import { loadJsonSchema } from './json-schema.ts'
 import { parseFile } from './protobuf-files.ts'
-import { RegistryError } from './errors.ts'
+import { RegistryError, unlessMissing } from './errors.ts'
 import type { RegistryHttp } from './registry-http.ts'
 import type { NewSchema, Pin, Schema, Schemas, SchemaReference, SchemaType, Stored } from './schemas.ts'
 
@@ -155,20 +155,14 @@ export class RegistryAdmin {
     const query = `?subject=${encodeURIComponent(subject)}`
     // Check whether the subject uses this ID. Include soft-deleted versions, because they also show which schema
     // context the ID belongs to.
-    const own = await list(`${query}&deleted=true`).catch((error: unknown) => {
-      if (error instanceof RegistryError && error.status === 404) return []
-      throw error
-    })
+    const own = await unlessMissing(list(`${query}&deleted=true`), [])
     return own.length > 0 ? list(query) : list()
   }
 
   /** @internal Whether the subject has a version with this schema ID or GUID. A soft-deleted version counts. */
   async hasSchema(subject: string, key: number | string): Promise<boolean> {
     const list = <T>(at: string): Promise<T[]> =>
-      this.http.request<T[]>(`cannot list the uses of schema ${key}`, 'GET', `/schemas/${at}`).catch((error) => {
-        if (error instanceof RegistryError && error.status === 404) return []
-        throw error
-      })
+      unlessMissing(this.http.request<T[]>(`cannot list the uses of schema ${key}`, 'GET', `/schemas/${at}`), [])
     const ids = typeof key === 'number' ? [{ id: key }] : await list<{ id: number }>(`guids/${key}/ids`)
     for (const { id } of ids) {
       const uses = await list<Pin>(`ids/${id}/versions?subject=${encodeURIComponent(subject)}&deleted=true`)
@@ -188,11 +182,7 @@ export class RegistryAdmin {
 
   /** The version of the subject that has exactly this schema; null if there is none. */
   async find(subject: string, schema: SchemaToRegister): Promise<RegisteredSchema | null> {
-    const found = this.schemas.find(subject, toNewSchema(schema)).then(toRegisteredSchema)
-    return found.catch((error: unknown) => {
-      if (error instanceof RegistryError && error.status === 404) return null
-      throw error
-    })
+    return unlessMissing(this.schemas.find(subject, toNewSchema(schema)).then(toRegisteredSchema), null)
   }
 
   /**

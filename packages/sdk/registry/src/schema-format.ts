@@ -1,3 +1,4 @@
+import { getOrInsert } from '@millrace/base'
 import { hash } from 'node:crypto'
 import type { Format, FormatContext, ReaderSchema } from '@millrace/client'
 import {
@@ -151,9 +152,7 @@ export class SchemaFormat<T> implements Format<T> {
 
   private decoderCache({ topic, part, isOwn }: FormatContext): LoadingCache<SchemaKey, Decoder<T>> {
     if (typeof this.options.subjectNameStrategy !== 'function' && isOwn !== true) return this.decoders
-    const topics = this.decodersOfTopics[part]
-    if (!topics.has(topic)) topics.set(topic, new LoadingCache())
-    return topics.get(topic) as LoadingCache<SchemaKey, Decoder<T>>
+    return getOrInsert(this.decodersOfTopics[part], topic, () => new LoadingCache<SchemaKey, Decoder<T>>())
   }
 
   private newReader(given: NewSchema): ReaderSchema {

@@ -29,19 +29,6 @@ export function writePrefix(bytes: Buffer, id: number): void {
   bytes.writeUInt32BE(id, 1)
 }
 
-/** Reads the schema ID from the prefix. Throws if the bytes are not in Confluent's wire format. */
-function schemaIdOf(bytes: Buffer): number {
-  if (bytes.length >= PREFIX_BYTES && bytes[0] === MAGIC) return bytes.readUInt32BE(1)
-  throw withoutId(bytes)
-}
-
-function withoutId(bytes: Buffer): SchemaError {
-  return new SchemaError(
-    `the bytes do not begin with a schema id, but with ${bytes.length === 0 ? 'nothing' : `0x${bytes.toString('hex', 0, PREFIX_BYTES)}`}`,
-    'Read the topic with the format in which it is written.',
-  )
-}
-
 /**
  * Returns the schema ID or GUID from a header or the prefix, or null if there is none. An ID of 0 also gives null: no
  * schema has that ID, and the zero bytes are more likely the start of a plain numeric key.
@@ -63,9 +50,12 @@ export function framed(bytes: Uint8Array, context: HeaderContext): { readonly ke
   const header = readSchemaHeader(context)
   if (header !== null)
     return { key: header.key, bytes: Buffer.concat([Buffer.alloc(PREFIX_BYTES), header.indexes, buffer]) }
-  const key = schemaIdOf(buffer)
-  if (key === 0) throw withoutId(buffer)
-  return { key, bytes: buffer }
+  const key = buffer.length >= PREFIX_BYTES && buffer[0] === MAGIC ? buffer.readUInt32BE(1) : 0
+  if (key !== 0) return { key, bytes: buffer }
+  throw new SchemaError(
+    `the bytes do not begin with a schema id, but with ${buffer.length === 0 ? 'nothing' : `0x${buffer.toString('hex', 0, PREFIX_BYTES)}`}`,
+    'Read the topic with the format in which it is written.',
+  )
 }
 
 /** Reads the schema header. If it is repeated, the last one wins, as in Confluent's deserializers. */
