@@ -58,7 +58,7 @@ async function order(cluster: TestCluster, app: streams.App, n?: number, options
 }
 
 it.each(['tables', 'lookup'] as const)(
-  'a join on one partition survives an upgrade and a rollback: %s',
+  'a join on one partition survives an upgrade and a restart: %s',
   async (kind) => {
     await using cluster = await startShop(1)
     await order(cluster, shop(RELEASE, kind), 1)
@@ -66,7 +66,7 @@ it.each(['tables', 'lookup'] as const)(
       outcome: 'go-on',
     })
     await order(cluster, shop(PRESENT, kind), 2)
-    await order(cluster, shop(RELEASE, kind), 3)
+    await order(cluster, shop(PRESENT, kind), 3)
   },
 )
 

@@ -40,9 +40,7 @@ export interface Subscription extends Subscriber {
 export function withoutKey(rightKeys: TextFormat<unknown>): (unsent: Row) => Pick<Row, 'key' | 'value'> {
   return ({ key, value }) => ({
     key: null,
-    // Set `isOver`, so that earlier library releases, which do not know `refused`, treat this as a harmless
-    // unsubscription.
-    value: { ...(value as Subscription), isOver: true, refused: rightKeys.encode(key) } satisfies Subscription,
+    value: { ...(value as Subscription), refused: rightKeys.encode(key) } satisfies Subscription,
   })
 }
 
