@@ -18,7 +18,7 @@ export const FOLLOWED_ELSEWHERE: Readonly<Record<string, string>> = {
   'Delete X': 'a streams application stops if a failover has left its offsets behind its state',
   'If no application uses X, delete it.': 'does not write to the changelog of an application whose topology it may not',
   'Read the entries again.': 'iterating entries survives a task restart',
-  'Stop the workers that run an earlier release': 'waits for the workers of an earlier release to stop',
+  'Stop the workers that run an earlier version': 'waits for the workers of a version that reads the input',
   'Restart the worker, which stores the topology again.': 'continues after a restart if its topology was deleted',
   'Or X': 'an upgraded application equals a recomputed one, or is refused',
   'First run the unchanged application with this release': 'tables of the last release follow random upgrades',
