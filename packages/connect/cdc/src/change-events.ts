@@ -1,14 +1,15 @@
 import {
   type ConfigProblem,
   type Logger,
+  type LossContext,
+  Losses,
   type Properties,
   type Schema,
   type SourceContext,
   type SourceMap,
   type SourcePosition,
   type SourceRecord,
-  type LossContext,
-  Losses,
+  valueProblems,
 } from '@millrace/connect'
 import { ColumnRules, isRule } from './column-rules.ts'
 import { type EventConfig, SELECT_OVERRIDES } from './config.ts'
@@ -152,13 +153,7 @@ export interface WindowPosition {
 /** Validates the settings of `ChangeEvents`, beyond the types of their values. */
 export function eventProblems(config: EventConfig, properties: Properties): readonly ConfigProblem[] {
   const problems: ConfigProblem[] = []
-  const check = (key: string, read: () => unknown): void => {
-    try {
-      read()
-    } catch (error) {
-      problems.push({ key, message: `Invalid value for configuration ${key}: ${(error as Error).message}` })
-    }
-  }
+  const check = (key: string, read: () => unknown): void => void problems.push(...valueProblems(key, read))
   for (const [included, excluded] of EXCLUSIVE) {
     check(included, () => compilePattern(config[included]))
     check(excluded, () => compilePattern(config[excluded]))

@@ -4,6 +4,7 @@ import {
   DECIMAL,
   decimalBytes,
   isoYear,
+  narrowInteger,
   type ReportLoss,
   type Schema,
   STRING,
@@ -18,7 +19,8 @@ export interface ValueType<Raw> {
   readonly convert: (raw: Raw, report?: ReportLoss) => unknown
 }
 
-function logical(type: Schema['type'], name: string, parameters?: Readonly<Record<string, string>>): Schema {
+/** Returns the schema of a logical type, in its first version. */
+export function logical(type: Schema['type'], name: string, parameters?: Readonly<Record<string, string>>): Schema {
   return Object.freeze({ type, name, version: 1, ...(parameters !== undefined && { parameters }) })
 }
 
@@ -133,12 +135,6 @@ export function timestampType(mode: TimeMode, digits: number): ValueType<number 
     schema: logical('int64', `${DEBEZIUM}.MicroTimestamp`),
     convert: (micros, report) => (typeof micros === 'number' ? micros : withinLong(micros, report)),
   }
-}
-
-/** Converts a `bigint` to a `number` if it is a safe integer. */
-export function narrowInteger(value: bigint): number | bigint {
-  const number = Number(value)
-  return Number.isSafeInteger(number) ? number : value
 }
 
 const LONG = 2n ** 63n

@@ -1,4 +1,4 @@
-import { isRawNumber } from '@millrace/base'
+import { isJsonObject } from '@millrace/base'
 import { isTombstone, isUnavailable, type Schema, type SinkRecord, timeOf } from '@millrace/connect'
 import type { Config } from './config.ts'
 import { type Document, DocumentFormat, documentId, InvalidRecordError } from './document.ts'
@@ -72,8 +72,8 @@ function overwrites(later: Change, earlier: Change): boolean {
  * replaces other values as a whole.
  */
 function overwritesValue(later: unknown, earlier: unknown): boolean {
-  if (!isObject(later)) return true
-  if (!isObject(earlier)) return false
+  if (!isJsonObject(later)) return true
+  if (!isJsonObject(earlier)) return false
   return Object.keys(earlier).every((name) => Object.hasOwn(later, name) && overwritesValue(later[name], earlier[name]))
 }
 
@@ -83,10 +83,6 @@ function overwritesValue(later: unknown, earlier: unknown): boolean {
  */
 export function needsFields({ action, kept, origins }: Change): boolean {
   return kept.length > 0 && (action === 'index' || origins !== undefined)
-}
-
-function isObject(value: unknown): value is Document {
-  return typeof value === 'object' && value !== null && !Array.isArray(value) && !isRawNumber(value)
 }
 
 /** A tombstone that identifies no document. It is always skipped, because it has no data to lose. */

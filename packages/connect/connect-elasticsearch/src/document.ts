@@ -1,12 +1,12 @@
 import { rawNumber } from '@millrace/base'
 import {
+  base64,
   type Data,
-  DATE,
   DECIMAL,
   decimalText,
   isLongNumber,
   type Schema,
-  TIMESTAMP,
+  TIME_TYPES,
   unscaledText,
   withAllDigits,
 } from '@millrace/connect'
@@ -105,26 +105,15 @@ export class DocumentFormat {
   }
 }
 
-const DAY_MS = 86_400_000n
 /** Infinity is about the largest 64-bit value in any unit. Servers reject the smallest, so that one is converted. */
 const INFINITY = 9.223372e18
 
-/** For each logical time type, the factor that converts its values to nanoseconds since the epoch. */
-const NANOS: Readonly<Record<string, bigint>> = {
-  [DATE]: DAY_MS * 1_000_000n,
-  [TIMESTAMP]: 1_000_000n,
-  'io.debezium.time.Date': DAY_MS * 1_000_000n,
-  'io.debezium.time.Timestamp': 1_000_000n,
-  'io.debezium.time.MicroTimestamp': 1_000n,
-  'io.debezium.time.NanoTimestamp': 1n,
-}
-
 /** Converts a value of a logical type to JSON. Returns undefined if the plain value should be written. */
 function logicalJson(name: string, value: unknown, field: FieldMapping | undefined): unknown {
-  const nanos = NANOS[name]
-  if (nanos !== undefined && (typeof value === 'number' || typeof value === 'bigint'))
+  const time = TIME_TYPES.get(name)
+  if (time !== undefined && time.of !== 'time' && (typeof value === 'number' || typeof value === 'bigint'))
     return field?.type?.startsWith('date') === true && value < INFINITY
-      ? dateJson(BigInt(value) * nanos, name)
+      ? dateJson(BigInt(value) * time.nanos, name)
       : undefined
   if (name === DECIMAL && typeof value === 'string') return /^-?\d/.test(value) ? rawNumber(value) : value
   if (name !== 'io.debezium.data.VariableScaleDecimal') return undefined
@@ -145,8 +134,4 @@ function dateJson(nanos: bigint, name: string): unknown {
     .padStart(9, '0')
     .replace(/(000){1,2}$/, '')
   return `${text.slice(0, 19)}.${digits}Z`
-}
-
-function base64(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64')
 }

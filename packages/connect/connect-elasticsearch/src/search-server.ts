@@ -93,16 +93,11 @@ export class SearchServer {
     })
     const text = await response.text()
     if (BUSY.has(status)) throw new Error(`status ${status}, ${text.slice(0, 300)}`)
-    const result = { status, body: parseJson(text) }
+    const result = { status, body: parseExactJson(text) ?? text }
     // A blocked index returns 403 like an authorization error, but the condition is transient.
     if (status === 403 && text.includes('cluster_block_exception')) throw new Error(failureReason(result))
     return result
   }
-}
-
-/** Parses a response body without rounding large numbers. Tolerates other text, because proxies respond with HTML. */
-function parseJson(text: string): unknown {
-  return parseExactJson(text) ?? text
 }
 
 /** The URLs in `connection.url`. Throws if one is invalid. */

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { createSecureContext, type SecureContextOptions } from 'node:tls'
 import { pemText } from '@millrace/base'
-import type { ConfigProblem } from '@millrace/connect'
+import { type ConfigProblem, problemsOf } from '@millrace/connect'
 import type { Config } from './config.ts'
 
 const PREFIX = 'elastic.https.ssl.'
@@ -34,22 +34,21 @@ function readConfiguredFile(config: Config, key: 'truststore.location' | 'keysto
 
 /** Validates the TLS settings. Java keystores are a common mistake, so the messages explain how to convert them. */
 export function tlsProblems(config: Config): readonly ConfigProblem[] {
-  const problems: ConfigProblem[] = []
-  const check = (key: 'truststore.location' | 'keystore.location', advice: string, test: () => void): void => {
-    try {
-      test()
-    } catch (error) {
-      problems.push({ key: PREFIX + key, message: `${(error as Error).message}. ${advice}` })
-    }
-  }
-  check('truststore.location', 'Convert a Java truststore with: keytool -list -rfc -keystore FILE > FILE.pem', () => {
-    const file = readConfiguredFile(config, 'truststore.location')
-    if (file !== null && !PEM.test(pemText(file))) throw new Error('The file has no certificates in PEM format')
-  })
-  check(
-    'keystore.location',
-    'Convert a JKS file with: keytool -importkeystore -srckeystore FILE -destkeystore FILE.p12 -deststoretype PKCS12',
-    () => void createSecureContext(readClientKey(config)),
-  )
-  return problems
+  const check = (key: 'truststore.location' | 'keystore.location', advice: string, test: () => void) =>
+    problemsOf(PREFIX + key, test, (reason) => `${reason}. ${advice}`)
+  return [
+    ...check(
+      'truststore.location',
+      'Convert a Java truststore with: keytool -list -rfc -keystore FILE > FILE.pem',
+      () => {
+        const file = readConfiguredFile(config, 'truststore.location')
+        if (file !== null && !PEM.test(pemText(file))) throw new Error('The file has no certificates in PEM format')
+      },
+    ),
+    ...check(
+      'keystore.location',
+      'Convert a JKS file with: keytool -importkeystore -srckeystore FILE -destkeystore FILE.p12 -deststoretype PKCS12',
+      () => void createSecureContext(readClientKey(config)),
+    ),
+  ]
 }

@@ -1,4 +1,4 @@
-import type { ConfigProblem } from '@millrace/connect'
+import { type ConfigProblem, problemsOf } from '@millrace/connect'
 import type { Config } from './config.ts'
 import { parseUrls, ClusterBusyError, failureReason, SearchServer } from './search-server.ts'
 import { namesByTopic, writesStreams } from './targets.ts'
@@ -74,14 +74,8 @@ function streamProblems(config: Config): readonly ConfigProblem[] {
 }
 
 function nameProblems(config: Config): readonly ConfigProblem[] {
-  return (['topic.index.map', 'topic.to.external.resource.mapping'] as const).flatMap((key) => {
-    try {
-      namesByTopic(config[key])
-      return []
-    } catch (error) {
-      return [problem(key, (error as Error).message)]
-    }
-  })
+  const keys = ['topic.index.map', 'topic.to.external.resource.mapping'] as const
+  return keys.flatMap((key) => problemsOf(key, () => namesByTopic(config[key])))
 }
 
 /** How long validation waits for the cluster. */

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { ConfigKeys, ConfigOf, ConfigProblem } from '@millrace/connect'
+import { type ConfigKeys, type ConfigOf, type ConfigProblem, valueProblems } from '@millrace/connect'
 import { type Address, parseConnectionUrl } from './database/connection-url.ts'
 import { Session } from './database/session.ts'
 import { offsetMs } from './times.ts'
@@ -49,14 +49,8 @@ export const CONNECTION_KEYS = {
 export function ignored<Type extends 'INT' | 'LONG' | 'STRING' | 'BOOLEAN' | 'LIST' | 'CLASS'>(
   type: Type,
   why: string,
-): {
-  readonly type: Type
-  readonly default: null
-  readonly importance: 'LOW'
-  readonly ignored: true
-  readonly doc: string
-} {
-  return { type, default: null, importance: 'LOW', ignored: true, doc: `It has no effect: ${why}.` }
+) {
+  return { type, default: null, importance: 'LOW', ignored: true, doc: `It has no effect: ${why}.` } as const
 }
 
 type ConnectionConfig = Pick<
@@ -71,17 +65,10 @@ export function parseAddress(config: ConnectionConfig): Address {
 
 /** Validates the connection settings without connecting to the database. */
 export function connectionProblems(config: ConnectionConfig): readonly ConfigProblem[] {
-  const problems: ConfigProblem[] = []
-  const check = (key: string, test: () => unknown): void => {
-    try {
-      test()
-    } catch (error) {
-      problems.push({ key, message: `Invalid value for configuration ${key}: ${(error as Error).message}` })
-    }
-  }
-  check('connection.url', () => parseAddress(config))
-  check('db.timezone', () => offsetMs(config['db.timezone'], 0))
-  return problems
+  return [
+    ...valueProblems('connection.url', () => parseAddress(config)),
+    ...valueProblems('db.timezone', () => offsetMs(config['db.timezone'], 0)),
+  ]
 }
 
 /** How long validation waits for the database. */

@@ -1,4 +1,13 @@
-import { calendarDate, epochDays, isValidDate } from '@millrace/connect'
+import { getOrInsert } from '@millrace/base'
+import {
+  calendarDate,
+  epochDays,
+  isValidDate,
+  narrowInteger,
+  parseUtcOffset,
+  QUARTER_MS,
+  zoneOffset,
+} from '@millrace/connect'
 
 /** A point in time to the nanosecond. */
 export interface Instant {
@@ -36,8 +45,7 @@ export function fromEpochUnits(units: number | bigint, perMs: 1 | 1_000 | 1_000_
 /** Converts an instant to whole units since the epoch. `perMs` is the number of units per millisecond. */
 export function toEpochUnits({ ms, nanos }: Instant, perMs: 1 | 1_000 | 1_000_000): number | bigint {
   if (perMs === 1 && Number.isSafeInteger(ms)) return ms
-  const units = BigInt(ms) * BigInt(perMs) + BigInt(Math.floor(nanos / (1_000_000 / perMs)))
-  return Number.isSafeInteger(Number(units)) ? Number(units) : units
+  return narrowInteger(BigInt(ms) * BigInt(perMs) + BigInt(Math.floor(nanos / (1_000_000 / perMs))))
 }
 
 /** Whether an instant is so far away that a `number` has rounded its milliseconds, but is not infinity. */
@@ -101,20 +109,13 @@ export function parseDateTime(text: string, zone = 'UTC'): Instant | null {
   const dayMs = epochDays(ofEra, Number(month), Number(day)) * DAY_MS
   const clock = dayMs + Number(hour) * 3_600_000 + Number(minute) * 60_000 + Number(second) * 1_000
   const local = clock + Number(digits.slice(0, 3))
-  return { ms: local - resolveOffset(offset, local, zone), nanos: Number(digits.slice(3)) }
+  const ahead = offset === undefined ? localOffsetMs(zone, local) : parseUtcOffset(offset)
+  return { ms: local - ahead, nanos: Number(digits.slice(3)) }
 }
 
 /** Whether a date-time string includes a UTC offset, and so denotes an instant. */
 export function hasOffset(text: string): boolean {
   return /\d\d:\d\d.*(?:Z|[+-]\d\d(?::?\d\d)*)$/i.test(text)
-}
-
-function resolveOffset(offset: string | undefined, localMs: number, zone: string): number {
-  if (offset === undefined) return localOffsetMs(zone, localMs)
-  if (offset.toUpperCase() === 'Z') return 0
-  const [hours = '0', minutes = '0', seconds = '0'] = offset.slice(1).match(/\d\d/g) ?? []
-  const ms = (Number(hours) * 3_600 + Number(minutes) * 60 + Number(seconds)) * 1_000
-  return offset.startsWith('-') ? -ms : ms
 }
 
 /**
@@ -142,34 +143,10 @@ export function settledUntil(now: Instant, zone: string): Instant {
   return now
 }
 
-interface Clock {
-  readonly format: Intl.DateTimeFormat
-  /**
-   * The 15-minute interval for which the UTC offset is cached. A zone's offset does not change within such an interval,
-   * and most records of a batch fall in the same interval.
-   */
-  quarter: number
-  offsetMs: number
-}
-
-const QUARTER_MS = 900_000
-const clocks = new Map<string, Clock>()
+const zones = new Map<string, (utcMs: number) => number>()
 
 /** The UTC offset of a zone. Throws `RangeError` if there is no such zone. */
 export function offsetMs(zone: string, ms: number): number {
   if (zone === 'UTC') return 0
-  const known = clocks.get(zone)
-  const clock = known ?? {
-    format: new Intl.DateTimeFormat('en', { timeZone: zone, timeZoneName: 'longOffset' }),
-    quarter: Number.NaN,
-    offsetMs: 0,
-  }
-  if (known === undefined) clocks.set(zone, clock)
-  const quarter = Math.floor(Math.min(Math.max(ms, -MAX_MS), MAX_MS) / QUARTER_MS)
-  if (quarter !== clock.quarter) {
-    // The text ends with the offset, such as GMT-05:00. For UTC it is only GMT.
-    clock.offsetMs = resolveOffset(/GMT(.+)$/.exec(clock.format.format(quarter * QUARTER_MS))?.[1] ?? 'Z', 0, zone)
-    clock.quarter = quarter
-  }
-  return clock.offsetMs
+  return getOrInsert(zones, zone, () => zoneOffset(zone))(Math.min(Math.max(ms, -MAX_MS), MAX_MS))
 }

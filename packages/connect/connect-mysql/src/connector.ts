@@ -1,6 +1,6 @@
 import { VERSION } from '@millrace/base'
 import { capturedNames, eventProblems, hasEventKey, compilePattern, TableStates } from '@millrace/cdc'
-import type { ConfigContext, ConfigProblem, SourceConnector } from '@millrace/connect'
+import { type ConfigContext, type ConfigProblem, problemsOf, type SourceConnector } from '@millrace/connect'
 import { parsePosition } from './binlog/position.ts'
 import type { ConnectorName } from './changes/source-info.ts'
 import { CONFIG, type MySqlConfig } from './config.ts'
@@ -52,16 +52,11 @@ const PATTERNS = [
 ] as const
 
 async function validate(config: MySqlConfig, { properties }: ConfigContext): Promise<readonly ConfigProblem[]> {
-  const problems = [...eventProblems(config, properties)]
-  const check = (key: string, read: () => unknown): void => {
-    try {
-      read()
-    } catch (error) {
-      problems.push({ key, message: (error as Error).message })
-    }
-  }
-  for (const key of PATTERNS) check(key, () => compilePattern(config[key]))
-  check('database.ssl.truststore', () => sslOptions(config))
+  const problems = [
+    ...eventProblems(config, properties),
+    ...PATTERNS.flatMap((key) => problemsOf(key, () => compilePattern(config[key]))),
+    ...problemsOf('database.ssl.truststore', () => sslOptions(config)),
+  ]
   if (problems.length > 0) return problems
   try {
     await using database = await Database.connect(config, properties)

@@ -1,6 +1,6 @@
 import { VERSION } from '@millrace/base'
 import { eventProblems, hasEventKey, compilePattern, TableStates } from '@millrace/cdc'
-import type { ConfigProblem, SourceConnector } from '@millrace/connect'
+import { type ConfigProblem, type SourceConnector, valueProblems } from '@millrace/connect'
 import { CONFIG, type PostgresConfig } from './config.ts'
 import { parsePosition } from './replication/position.ts'
 import { closeClient, connect } from './server/connection.ts'
@@ -40,16 +40,9 @@ const PATTERNS = [
 ] as const
 
 function ownProblems(config: PostgresConfig): readonly ConfigProblem[] {
-  const problems: ConfigProblem[] = []
-  const check = (key: string, read: () => unknown): void => {
-    try {
-      read()
-    } catch (error) {
-      problems.push({ key, message: `Invalid value for configuration ${key}: ${(error as Error).message}` })
-    }
-  }
-  for (const key of PATTERNS) check(key, () => compilePattern(config[key]))
-  check('replica.identity.autoset.values', () => identityRules(config['replica.identity.autoset.values']))
+  const problems = PATTERNS.flatMap((key) => valueProblems(key, () => compilePattern(config[key])))
+  const identities = 'replica.identity.autoset.values'
+  problems.push(...valueProblems(identities, () => identityRules(config[identities])))
   if (!/^[a-z0-9_]{1,63}$/.test(config['slot.name']))
     problems.push({
       key: 'slot.name',

@@ -1,6 +1,6 @@
 // Headers are stored and restored as their raw bytes. A converter would infer their types, and turn 007 into 7.
 import { isUtf8 } from 'node:buffer'
-import { type Header, headerText, OPTIONAL_STRING, type Schema, STRING } from '@millrace/connect'
+import { type Header, headerText, OPTIONAL_BYTES, OPTIONAL_STRING, type Schema, STRING } from '@millrace/connect'
 
 export interface StoredHeader {
   readonly key: string
@@ -20,8 +20,6 @@ export const STORED_HEADERS: Schema = {
     ],
   },
 }
-
-const OPTIONAL_BYTES: Schema = Object.freeze({ type: 'bytes', optional: true })
 
 export function storeHeader(header: Header): StoredHeader {
   // A header added by a transformation has no raw bytes, so use its value.

@@ -121,11 +121,8 @@ export interface TaskContext<Config> {
    * part of the task's status.
    */
   status(text: string): void
-  /**
-   * Logs a warning, and keeps it in the task's status until the task restarts, whatever `status` reports later. Workers
-   * before 0.3.0 lack this function.
-   */
-  warn?(text: string): void
+  /** Logs a warning, and keeps it in the task's status until the task restarts, whatever `status` reports later. */
+  warn(text: string): void
   /** Sets a metric of the task. */
   gauge(name: string, value: number): void
   /**

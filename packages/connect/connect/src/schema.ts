@@ -82,3 +82,4 @@ export const TIMESTAMP = 'org.apache.kafka.connect.data.Timestamp'
 export const STRING: Schema = Object.freeze({ type: 'string' })
 /** The schema of a string that may be null. */
 export const OPTIONAL_STRING: Schema = Object.freeze({ type: 'string', optional: true })
+export const OPTIONAL_BYTES: Schema = Object.freeze({ type: 'bytes', optional: true })

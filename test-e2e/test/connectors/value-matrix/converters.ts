@@ -1,7 +1,6 @@
 import { converterOf } from '../../../../packages/connect/connect/src/converters/converters.ts'
 import { Losses, type Properties, withAllDigits } from '../../../../packages/connect/connect/src/index.ts'
 import { ReplacedNulls } from '../../../../packages/connect/connect/src/tasks/replaced-nulls.ts'
-import { LOG } from '../../../../packages/connect/connect/test/logs.ts'
 import { field, type Outcomes, type Sample, schemaId, STRICT, toRecordValue } from './samples.ts'
 
 const KEEP_NULLS = { 'ignore.default.for.nullables': 'true', 'optional.for.nullables': 'true' }
@@ -32,7 +31,7 @@ export function createConverters(
       name,
       writer,
       reader: create(),
-      nulls: new ReplacedNulls(writer, Losses.of({ properties: STRICT, log: LOG })),
+      nulls: new ReplacedNulls(writer, Losses.of({ properties: STRICT, warn: () => undefined })),
     }
   })
   return async (samples, outcomes) => {

@@ -1,4 +1,4 @@
-import { DATE, DECIMAL, type Schema, TIME, TIMESTAMP } from '@millrace/connect'
+import { DECIMAL, type Schema, TIME_TYPES } from '@millrace/connect'
 import type mysql from 'mysql2'
 import { bitsType, type Column, type ColumnKind, type ReadValue, shortestFloat } from './database.ts'
 
@@ -107,22 +107,12 @@ const TYPES: Readonly<Record<Schema['type'], string>> = {
 const NAMED_TYPES: Readonly<Record<string, string>> = {
   'io.debezium.data.geometry.Geometry': 'GEOMETRY',
   'io.debezium.data.geometry.Point': 'POINT',
-  [DATE]: 'DATE',
-  [TIME]: 'TIME(3)',
-  [TIMESTAMP]: 'DATETIME(3)',
   'io.debezium.data.Json': 'JSON',
   'io.debezium.data.Uuid': 'CHAR(36)',
   'io.debezium.data.VariableScaleDecimal': 'DECIMAL(65,30)',
-  'io.debezium.time.Date': 'DATE',
   'io.debezium.time.IsoDate': 'DATE',
   'io.debezium.time.IsoTime': 'TIME(6)',
   'io.debezium.time.IsoTimestamp': 'DATETIME(6)',
-  'io.debezium.time.MicroTime': 'TIME(6)',
-  'io.debezium.time.MicroTimestamp': 'DATETIME(6)',
-  'io.debezium.time.NanoTime': 'TIME(6)',
-  'io.debezium.time.NanoTimestamp': 'DATETIME(6)',
-  'io.debezium.time.Time': 'TIME(3)',
-  'io.debezium.time.Timestamp': 'DATETIME(3)',
   'io.debezium.time.ZonedTimestamp': 'DATETIME(6)',
 }
 
@@ -130,6 +120,9 @@ const MAX_BITS = 64
 
 /** Returns the type for a new column. Key columns get a collation under which different strings never compare equal. */
 export function newType(schema: Schema, keyCollation: string | null): string {
+  const time = TIME_TYPES.get(schema.name)
+  if (time?.of === 'date') return 'DATE'
+  if (time !== undefined) return `${time.of === 'time' ? 'TIME' : 'DATETIME'}(${time.perMs === 1 ? 3 : 6})`
   const type =
     schema.type === 'bytes' && schema.name === DECIMAL
       ? decimalType(schema)

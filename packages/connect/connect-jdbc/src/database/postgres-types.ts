@@ -1,10 +1,11 @@
-import { DATE, DECIMAL, type Schema, TIME, TIMESTAMP } from '@millrace/connect'
+import { DECIMAL, type Schema, TIME_TYPES } from '@millrace/connect'
 import { bitsType } from './database.ts'
 
 /** Returns the PostgreSQL type for a new column that stores values of this schema. */
 export function newType(schema: Schema): string {
   if (schema.type === 'array') return `${newType(schema.values as Schema)}[]`
-  return bitsType(schema, MAX_BITS) ?? NAMED_TYPES[schema.name ?? ''] ?? TYPES[schema.type]
+  const time = TIME_TYPES.get(schema.name)?.of.toUpperCase()
+  return time ?? bitsType(schema, MAX_BITS) ?? NAMED_TYPES[schema.name ?? ''] ?? TYPES[schema.type]
 }
 
 const TYPES: Readonly<Record<Exclude<Schema['type'], 'array'>, string>> = {
@@ -33,25 +34,15 @@ const NAMED_TYPES: Readonly<Record<string, string>> = {
   'io.debezium.data.geometry.Line': 'LINE',
   'io.debezium.data.geometry.Point': 'POINT',
   [DECIMAL]: 'NUMERIC',
-  [DATE]: 'DATE',
-  [TIME]: 'TIME',
-  [TIMESTAMP]: 'TIMESTAMP',
   'io.debezium.data.Json': 'JSON',
   'io.debezium.data.Uuid': 'UUID',
   'io.debezium.data.VariableScaleDecimal': 'NUMERIC',
   'io.debezium.data.Xml': 'XML',
-  'io.debezium.time.Date': 'DATE',
   'io.debezium.time.IsoDate': 'DATE',
   'io.debezium.time.IsoTime': 'TIME',
   'io.debezium.time.IsoTimestamp': 'TIMESTAMP',
   'io.debezium.time.Interval': 'INTERVAL',
   'io.debezium.time.MicroDuration': 'INTERVAL',
-  'io.debezium.time.MicroTime': 'TIME',
-  'io.debezium.time.MicroTimestamp': 'TIMESTAMP',
-  'io.debezium.time.NanoTime': 'TIME',
-  'io.debezium.time.NanoTimestamp': 'TIMESTAMP',
-  'io.debezium.time.Time': 'TIME',
-  'io.debezium.time.Timestamp': 'TIMESTAMP',
   'io.debezium.time.ZonedTime': 'TIMETZ',
   'io.debezium.time.ZonedTimestamp': 'TIMESTAMPTZ',
 }

@@ -1,5 +1,6 @@
 import type { DatabaseSync, SQLInputValue } from 'node:sqlite'
-import { DATE, DECIMAL, type Schema, TIME, TIMESTAMP } from '@millrace/connect'
+import { toChunks } from '@millrace/base'
+import { DECIMAL, type Schema, TIME_TYPES } from '@millrace/connect'
 import type { Address } from './connection-url.ts'
 import {
   updatableColumns,
@@ -163,16 +164,10 @@ class SqliteDatabase implements Database {
   async *read({ sql, pageRows }: Read): AsyncGenerator<readonly (readonly ReadValue[])[]> {
     const statement = this.database.prepare(sql)
     statement.setReadBigInts(true)
-    let page: (readonly ReadValue[])[] = []
-    for (const row of statement.iterate()) {
-      page.push(
+    for (const page of toChunks(statement.iterate(), pageRows))
+      yield page.map((row) =>
         Object.values(row).map((value) => (value === null || value instanceof Uint8Array ? value : String(value))),
       )
-      if (page.length < pageRows) continue
-      yield page
-      page = []
-    }
-    if (page.length > 0) yield page
   }
 
   /** SQLite has one writer at a time, so rows commit in order. */
@@ -194,7 +189,7 @@ class SqliteDatabase implements Database {
   }
 
   typeFor(schema: Schema): string {
-    return NAMED_TYPES[schema.name ?? ''] ?? TYPES[schema.type]
+    return TIME_TYPES.get(schema.name)?.of.toUpperCase() ?? NAMED_TYPES[schema.name ?? ''] ?? TYPES[schema.type]
   }
 
   defaultSql(value: SqlValue, column: Column): string {
@@ -324,19 +319,9 @@ const TYPES: Readonly<Record<Schema['type'], string>> = {
  */
 const NAMED_TYPES: Readonly<Record<string, string>> = {
   [DECIMAL]: 'TEXT',
-  [DATE]: 'DATE',
-  [TIME]: 'TIME',
-  [TIMESTAMP]: 'TIMESTAMP',
   'io.debezium.data.VariableScaleDecimal': 'TEXT',
-  'io.debezium.time.Date': 'DATE',
   'io.debezium.time.IsoDate': 'DATE',
   'io.debezium.time.IsoTime': 'TIME',
   'io.debezium.time.IsoTimestamp': 'TIMESTAMP',
-  'io.debezium.time.MicroTime': 'TIME',
-  'io.debezium.time.MicroTimestamp': 'TIMESTAMP',
-  'io.debezium.time.NanoTime': 'TIME',
-  'io.debezium.time.NanoTimestamp': 'TIMESTAMP',
-  'io.debezium.time.Time': 'TIME',
-  'io.debezium.time.Timestamp': 'TIMESTAMP',
   'io.debezium.time.ZonedTimestamp': 'TIMESTAMP',
 }

@@ -1,4 +1,4 @@
-import { type Data, isTombstone, type Schema, withAllDigits } from '@millrace/connect'
+import { type Data, isFields, isTombstone, type Schema, withAllDigits } from '@millrace/connect'
 import { RefusedError } from '../database/database.ts'
 
 export type Fields = Readonly<Record<string, unknown>>
@@ -61,10 +61,6 @@ const OPERATIONS: Readonly<Record<string, ChangeEvent['operation']>> = {
 function isEnvelope(schema: Schema | null, value: Fields): boolean {
   if (schema !== null) return /(^|\.)Envelope$/.test(schema.name ?? '')
   return typeof value['op'] === 'string' && 'after' in value && 'before' in value && isFields(value['source'])
-}
-
-function isFields(value: unknown): value is Fields {
-  return typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array)
 }
 
 function fieldsOrNull(value: unknown): Fields | null {

@@ -1,4 +1,4 @@
-import type { ConfigKeys, ConfigOf, ConfigProblem, Properties } from '@millrace/connect'
+import { type ConfigKeys, type ConfigOf, type ConfigProblem, problemsOf, type Properties } from '@millrace/connect'
 import { parseAddress, CONNECTION_KEYS, connectionProblems, ignored } from '../connection-config.ts'
 import type { TableName } from '../database/database.ts'
 import { splitName, PROGRESS_TABLE, toTableName } from '../database/table-name.ts'
@@ -217,11 +217,8 @@ export function sinkConnection(config: SinkConfig): SinkConfig {
 
 export function sinkProblems(config: SinkConfig, properties: Properties): readonly ConfigProblem[] {
   const problems: ConfigProblem[] = [...connectionProblems(sinkConnection(config))]
-  try {
-    if (config['progress.table'] !== '') splitName(config['progress.table'])
-  } catch (error) {
-    problems.push({ key: 'progress.table', message: (error as Error).message })
-  }
+  const { 'progress.table': table } = config
+  if (table !== '') problems.push(...problemsOf('progress.table', () => splitName(table)))
   if (problems.length > 0) return problems
   const { mode, keyMode, keyFields, deletes } = sinkSettings(config, properties)
   const problem = (key: string, message: string): void => void problems.push({ key, message })

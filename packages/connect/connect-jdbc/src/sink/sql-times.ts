@@ -1,4 +1,4 @@
-import { DATE, type ReportLoss, type Schema, TIME, TIMESTAMP } from '@millrace/connect'
+import { type ReportLoss, type Schema, TIME_TYPES, TIMESTAMP, type TimeType } from '@millrace/connect'
 import { type Column, RefusedError, type SqlValue } from '../database/database.ts'
 import {
   dateText,
@@ -42,8 +42,9 @@ function dayConversion(convert: Convert): Convert {
 }
 
 function conversion(schema: Schema | null, column: Column, options: ConversionOptions): Convert | null {
-  const time = TIMES[schema?.name ?? '']
-  if (time !== undefined) return logicalTime(time, column, options.zone)
+  const time = TIME_TYPES.get(schema?.name)
+  // Only Kafka Connect's timestamp is a moment. Debezium's are local times, which are counted as if they were in UTC.
+  if (time !== undefined) return logicalTime(time, column, schema?.name === TIMESTAMP ? options.zone : 'UTC')
   // Debezium writes local date-times as if they were in UTC.
   if (schema?.name?.startsWith('io.debezium.time.Iso') === true) return (value) => isoText(String(value))
   if (column.kind === 'interval')
@@ -63,33 +64,12 @@ function isoText(text: string): string {
   return [date, clock, era].filter((part) => part !== undefined).join(' ')
 }
 
-/** A logical type that counts time since the epoch or since midnight. */
-interface TimeType {
-  readonly of: 'date' | 'time' | 'timestamp'
-  readonly perMs: 1 | 1_000 | 1_000_000
-  /** Whether the value is an instant rather than a local date-time. */
-  readonly isMoment?: boolean
-}
-
-const TIMES: Readonly<Record<string, TimeType>> = {
-  [DATE]: { of: 'date', perMs: 1 },
-  [TIME]: { of: 'time', perMs: 1 },
-  [TIMESTAMP]: { of: 'timestamp', perMs: 1, isMoment: true },
-  'io.debezium.time.Date': { of: 'date', perMs: 1 },
-  'io.debezium.time.Time': { of: 'time', perMs: 1 },
-  'io.debezium.time.MicroTime': { of: 'time', perMs: 1_000 },
-  'io.debezium.time.NanoTime': { of: 'time', perMs: 1_000_000 },
-  'io.debezium.time.Timestamp': { of: 'timestamp', perMs: 1 },
-  'io.debezium.time.MicroTimestamp': { of: 'timestamp', perMs: 1_000 },
-  'io.debezium.time.NanoTimestamp': { of: 'timestamp', perMs: 1_000_000 },
-}
-
-function logicalTime({ of, perMs, isMoment = false }: TimeType, column: Column, zone: string): Convert {
+function logicalTime({ of, perMs }: TimeType, column: Column, zone: string): Convert {
   // Numeric columns get the raw number. SQLite's JDBC driver and some existing tables store times this way.
   if (/^(integer|decimal|float)$/.test(column.kind)) return (value) => value as SqlValue
   if (of === 'date') return (value) => dateText(Number(value))
   if (of === 'time') return (value) => timeText(fromEpochUnits(value as number | bigint, perMs))
-  const write = instantText(column, isMoment ? zone : 'UTC')
+  const write = instantText(column, zone)
   return (value) => write(fromEpochUnits(value as number | bigint, perMs))
 }
 

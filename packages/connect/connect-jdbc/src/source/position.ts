@@ -1,4 +1,4 @@
-import type { SourceContext, SourceMap } from '@millrace/connect'
+import { narrowInteger, type SourceContext, type SourceMap } from '@millrace/connect'
 import { isTable, type Selection } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
 import type { Instant } from '../times.ts'
@@ -35,17 +35,12 @@ export function toSourcePartition(selection: Selection, isBulk: boolean): Source
 
 export function toOffset({ number, time }: Position): SourceMap {
   return {
-    ...(number !== null && { incrementing: parseInteger(number) }),
+    ...(number !== null && { incrementing: narrowInteger(BigInt(number.replace(/\.0*$/, ''))) }),
     ...(time !== null && {
       timestamp: time.ms,
       timestamp_nanos: (((time.ms % 1000) + 1000) % 1000) * 1e6 + time.nanos,
     }),
   }
-}
-
-function parseInteger(digits: string): number | bigint {
-  const value = BigInt(digits.replace(/\.0*$/, ''))
-  return Number.isSafeInteger(Number(value)) ? Number(value) : value
 }
 
 export function parsePosition(offset: SourceMap): Position {

@@ -191,7 +191,7 @@ export class TableReader {
     const verdict = await checkTable(this.landmarks, { identity, isCounted, rows, current })
     const wantsAll = isCounted || this.config['timestamp.initial'] === null
     if (verdict.goOn !== 'beginning' && wantsAll && current && (await hasUnreadRows(this.landmarks, current, rows)))
-      this.context.warn?.(
+      this.context.warn(
         `${this.name} has new or changed rows before its offset, which are not read. To read them, reset the table's offset.`,
       )
     this.follow(verdict, offsetColumns)

@@ -1,4 +1,4 @@
-import { narrowInteger } from '@millrace/cdc'
+import { narrowInteger } from '@millrace/connect'
 
 /**
  * Reads numbers and strings in MySQL's binary formats sequentially. Throws a `RangeError` if the input is truncated.

@@ -1,5 +1,4 @@
-import { narrowInteger } from '@millrace/cdc'
-import { epochDays, isValidDate } from '@millrace/connect'
+import { epochDays, isValidDate, narrowInteger } from '@millrace/connect'
 
 const DAY_MS = 86_400_000
 

@@ -4,10 +4,11 @@ import {
   dateType,
   decimalType,
   isoTimestamp,
-  zeroValue,
+  logical,
   timestampType,
   timeType,
   type ValueType,
+  zeroValue,
 } from '@millrace/cdc'
 import { type ReportLoss, type Schema, STRING } from '@millrace/connect'
 import { INVALID_DATE } from '../binlog/timestamps.ts'
@@ -86,15 +87,6 @@ function describeType({ name, sizes, isUnsigned }: SqlType): Column['type'] {
 const same = <T>(raw: T): T => raw
 const plain = (type: Schema['type']): ValueType<unknown> => ({ schema: Object.freeze({ type }), convert: same })
 
-function logical(type: Schema['type'], name: string, parameters?: Readonly<Record<string, string>>): Schema {
-  return Object.freeze({
-    type,
-    name: `io.debezium.${name}`,
-    version: 1,
-    ...(parameters !== undefined && { parameters }),
-  })
-}
-
 const INTEGERS: Readonly<Record<string, readonly [signed: Schema['type'], unsigned: Schema['type']]>> = {
   tinyint: ['int8', 'int16'],
   smallint: ['int16', 'int32'],
@@ -128,13 +120,13 @@ function valueType(type: SqlType, config: MySqlConfig): ValueType<never> {
     case 'longblob':
       return binaryType(config['binary.handling.mode'])
     case 'enum':
-      return { schema: logical('string', 'data.Enum', allowed), convert: same }
+      return { schema: logical('string', 'io.debezium.data.Enum', allowed), convert: same }
     case 'set':
-      return { schema: logical('string', 'data.EnumSet', allowed), convert: same }
+      return { schema: logical('string', 'io.debezium.data.EnumSet', allowed), convert: same }
     case 'json':
-      return { schema: logical('string', 'data.Json'), convert: same }
+      return { schema: logical('string', 'io.debezium.data.Json'), convert: same }
     case 'uuid':
-      return { schema: logical('string', 'data.Uuid'), convert: same }
+      return { schema: logical('string', 'io.debezium.data.Uuid'), convert: same }
     case 'vector':
       return vectorType()
     default:
@@ -148,7 +140,7 @@ function timeValueType({ name, sizes }: SqlType, config: MySqlConfig): ValueType
   const isAdjusted = config['enable.time.adjuster']
   switch (name) {
     case 'year':
-      return { schema: logical('int32', 'time.Year'), convert: isAdjusted ? adjustYear : same }
+      return { schema: logical('int32', 'io.debezium.time.Year'), convert: isAdjusted ? adjustYear : same }
     case 'date': {
       const { schema, convert } = dateType(mode)
       return { schema, convert: isAdjusted ? (days: number, report) => convert(adjustDays(days, report)) : convert }
@@ -174,7 +166,7 @@ function timeValueType({ name, sizes }: SqlType, config: MySqlConfig): ValueType
     }
     case 'timestamp':
       return {
-        schema: logical('string', 'time.ZonedTimestamp'),
+        schema: logical('string', 'io.debezium.time.ZonedTimestamp'),
         convert: (micros: number) => formatZoned(micros, digits),
       }
     default:
@@ -217,7 +209,7 @@ function unsignedBigint(config: MySqlConfig): ValueType<number | bigint> {
 function bitType(length: number): ValueType<Buffer> {
   if (length === 1) return { schema: Object.freeze({ type: 'boolean' }), convert: (bits) => bits.at(-1) === 1 }
   return {
-    schema: logical('bytes', 'data.Bits', { length: String(length) }),
+    schema: logical('bytes', 'io.debezium.data.Bits', { length: String(length) }),
     convert: (bits) => Buffer.concat([Buffer.from(bits).reverse()], Math.ceil(length / 8)),
   }
 }

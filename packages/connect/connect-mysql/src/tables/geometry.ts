@@ -1,32 +1,5 @@
-import type { ValueType } from '@millrace/cdc'
-import { type Field, type Schema, STRING } from '@millrace/connect'
-
-const SRID: Field = { name: 'srid', schema: { type: 'int32', optional: true } }
-
-const GEOMETRY: Schema = Object.freeze({
-  type: 'struct',
-  name: 'io.debezium.data.geometry.Geometry',
-  version: 2,
-  doc: 'Geometry',
-  fields: [
-    { name: 'wkb', schema: { type: 'bytes' } },
-    SRID,
-    { name: 'extensions', schema: { type: 'map', optional: true, keys: STRING, values: STRING } },
-  ],
-} satisfies Schema)
-
-const POINT: Schema = Object.freeze({
-  type: 'struct',
-  name: 'io.debezium.data.geometry.Point',
-  version: 1,
-  doc: 'Geometry (POINT)',
-  fields: [
-    { name: 'x', schema: { type: 'float64' } },
-    { name: 'y', schema: { type: 'float64' } },
-    { name: 'wkb', schema: { type: 'bytes', optional: true } },
-    SRID,
-  ],
-} satisfies Schema)
+import { POINT, SHAPE, type ValueType } from '@millrace/cdc'
+import type { Schema } from '@millrace/connect'
 
 const SRID_BYTES = 4
 /** The offset of X in a WKB point, which consists of the byte order, the type, and two 8-byte coordinates. */
@@ -39,7 +12,7 @@ export function geometryType(name: string): ValueType<Buffer> {
     wkb: bytes.subarray(SRID_BYTES),
     srid: bytes.readInt32LE() || null,
   })
-  if (name !== 'point') return { schema: GEOMETRY, convert: (bytes) => ({ ...parts(bytes), extensions: null }) }
+  if (name !== 'point') return { schema: SHAPE, convert: (bytes) => ({ ...parts(bytes), extensions: null }) }
   return {
     schema: POINT,
     convert: (bytes) => {

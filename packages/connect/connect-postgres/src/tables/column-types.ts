@@ -1,4 +1,13 @@
-import { binaryType, dateType, decimalType, zeroValue, timestampType, timeType, type ValueType } from '@millrace/cdc'
+import {
+  binaryType,
+  dateType,
+  decimalType,
+  logical,
+  timestampType,
+  timeType,
+  type ValueType,
+  zeroValue,
+} from '@millrace/cdc'
 import {
   isDecimal,
   LEADING_ZERO_BITS,
@@ -43,10 +52,6 @@ export function columnType(config: PostgresConfig, type: PostgresType, modifier:
   if (type.labels !== undefined)
     return { schema: text('io.debezium.data.Enum', { allowed: type.labels.join() }), read: values.readText }
   return (TYPES[type.name] ?? plainText)(config, modifier)
-}
-
-function logical(type: Schema['type'], name: string, parameters?: Readonly<Record<string, string>>): Schema {
-  return Object.freeze({ type, name, version: 1, ...(parameters !== undefined && { parameters }) })
 }
 
 function text(name: string, parameters?: Readonly<Record<string, string>>): Schema {

@@ -1,26 +1,5 @@
+import { CIRCLE, LINE, POINT, SHAPE } from '@millrace/cdc'
 import type { Schema } from '@millrace/connect'
-
-const DOUBLE: Schema = { type: 'float64' }
-const OPTIONAL_INT: Schema = { type: 'int32', optional: true }
-
-function geometry(name: string, version: number, doc: string, fields: Readonly<Record<string, Schema>>): Schema {
-  const list = Object.entries(fields).map(([field, schema]) => ({ name: field, schema }))
-  return Object.freeze({ type: 'struct', name: `io.debezium.data.geometry.${name}`, version, doc, fields: list })
-}
-
-const POINT = geometry('Point', 1, 'Geometry (POINT)', {
-  x: DOUBLE,
-  y: DOUBLE,
-  wkb: { type: 'bytes', optional: true },
-  srid: OPTIONAL_INT,
-})
-const LINE = geometry('Line', 1, 'Geometry (LINE)', { a: DOUBLE, b: DOUBLE, c: DOUBLE })
-const CIRCLE = geometry('Circle', 1, 'Geometry (CIRCLE)', { center: POINT, radius: DOUBLE })
-const SHAPE = geometry('Geometry', 2, 'Geometry', {
-  wkb: { type: 'bytes' },
-  srid: OPTIONAL_INT,
-  extensions: { type: 'map', optional: true, keys: { type: 'string' }, values: { type: 'string' } },
-})
 
 interface GeometryType {
   readonly schema: Schema

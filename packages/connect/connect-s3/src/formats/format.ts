@@ -1,6 +1,4 @@
-import type { Data, Schema } from '@millrace/connect'
-
-const OPTIONAL_BYTES: Schema = Object.freeze({ type: 'bytes', optional: true })
+import { type Data, OPTIONAL_BYTES, type Schema } from '@millrace/connect'
 
 /**
  * Returns the data to store for a null key or value. If the format needs a schema and the record has none, this uses a

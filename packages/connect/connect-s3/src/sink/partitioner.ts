@@ -1,6 +1,6 @@
-import { type Schema, type SinkRecord, timeOf } from '@millrace/connect'
+import { type Schema, type SinkRecord, timeOf, zoneOffset } from '@millrace/connect'
 import { type SinkConfig, SettingError } from './sink-config.ts'
-import { pathFormat, zoneOffset } from './path-format.ts'
+import { pathFormat } from './path-format.ts'
 
 /** A record's directory, relative to its topic's directory. */
 export interface Directory {

@@ -3,9 +3,10 @@ import {
   DATE,
   DECIMAL,
   decimalText,
+  fromAvroSchema,
+  narrowInteger,
   parseExactly,
   type Schema,
-  fromAvroSchema,
   type SchemaType,
   TIME,
   TIMESTAMP,
@@ -94,10 +95,6 @@ function slice({ size, ...object }: ObjectFile, start: number, end = size): Prom
 
 function toArrayBuffer({ buffer, byteOffset, length }: Uint8Array): ArrayBuffer {
   return buffer.slice(byteOffset, byteOffset + length) as ArrayBuffer
-}
-
-function narrowInteger(value: number | bigint): number | bigint {
-  return Number.isSafeInteger(Number(value)) ? Number(value) : value
 }
 
 /**

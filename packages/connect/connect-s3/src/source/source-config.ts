@@ -1,5 +1,5 @@
 import { encodingName } from '@millrace/base'
-import type { ConfigKeys, ConfigOf, ConfigProblem } from '@millrace/connect'
+import { type ConfigKeys, type ConfigOf, type ConfigProblem, problemsOf } from '@millrace/connect'
 import { CONNECTION_KEYS, connectionProblems } from '../connection.ts'
 import { readAvro } from './avro-reader.ts'
 import { LIMIT_KEYS } from './limits.ts'
@@ -157,11 +157,6 @@ export function sourceProblems(config: SourceConfig): readonly ConfigProblem[] {
     problems.push({ key, message: 'mode=GENERIC needs topic.regex.list, such as orders:uploads/.*\\.csv' })
   if (config[key].some((pair) => pair.indexOf(':') < 1))
     problems.push({ key, message: 'topic.regex.list must have pairs TOPIC:REGEX, such as orders:uploads/.*\\.csv' })
-  else
-    try {
-      topicsByKey(config)
-    } catch (error) {
-      problems.push({ key, message: (error as Error).message })
-    }
+  else problems.push(...problemsOf(key, () => topicsByKey(config)))
   return problems
 }

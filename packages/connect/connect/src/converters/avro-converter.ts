@@ -33,7 +33,7 @@ export function avroConverter(
   const { registry } = ids
   const register = config['auto.register.schemas']
   const nullOptions = { nullIsDefault: !config['ignore.default.for.nullables'] }
-  const formats = new SchemaCache<Schema, Format<unknown>>()
+  const formats = new SchemaCache<Format<unknown>>()
   const options = { dates: false, bytesWithLength: config['bytes.with.length'] } as const
   const reading: Format<unknown> = registry.avro(options)
   const schemas = new Map<SchemaKey, Schema>()
@@ -56,7 +56,7 @@ export function avroConverter(
       if (data.schema === null && isNull(data)) return null
       const { schema, value } = data
       const known = schema ?? inferSchema(value) ?? JSON_TEXT
-      const format = formats.get(known, topic) ?? (await formats.load(known, topic, () => newFormat(known, topic)))
+      const format = await formats.load(known, topic, () => newFormat(known, topic))
       await format.prepareEncode?.(value, { topic, part })
       return format.encode(toAvro(known, value, nullOptions), { topic, part })
     },

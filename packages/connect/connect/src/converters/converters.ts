@@ -8,9 +8,10 @@ import type { Converter } from './converter.ts'
 import { headerConverter } from './header-text.ts'
 import { JSON_CONFIG, JsonConverter } from './json-converter.ts'
 import { JSON_SCHEMA_CONFIG, JsonSchemaConverter } from './json-schema-converter.ts'
-import { PROTOBUF_CONFIG, ProtobufConverter } from './protobuf-converter.ts'
+import { PROTOBUF_CONFIG } from './protobuf-config.ts'
+import { ProtobufConverter } from './protobuf-converter.ts'
 import { type ConvertedKey, REGISTRY_URL } from './schema-ids.ts'
-import { bytesConverter, numberConverter, stringConverter } from './simple-converters.ts'
+import { booleanConverter, bytesConverter, numberConverter, stringConverter } from './simple-converters.ts'
 
 export type ConvertedPart = 'key' | 'value' | 'header'
 
@@ -67,8 +68,9 @@ export const CONVERTER_CLASSES: readonly ConverterClass[] = [
   withoutConfig('org.apache.kafka.connect.storage.StringConverter', stringConverter),
   withoutConfig('org.apache.kafka.connect.storage.SimpleHeaderConverter', headerConverter),
   withoutConfig(`${CONVERTERS}ByteArrayConverter`, bytesConverter),
-  ...['Boolean', 'Short', 'Integer', 'Long', 'Float', 'Double'].map((type) =>
-    withoutConfig(`${CONVERTERS}${type}Converter`, numberConverter(`${type}Converter`) as Converter),
+  withoutConfig(`${CONVERTERS}BooleanConverter`, booleanConverter),
+  ...(['Short', 'Integer', 'Long', 'Float', 'Double'] as const).map((type) =>
+    withoutConfig(`${CONVERTERS}${type}Converter`, numberConverter(`${type}Converter`)),
   ),
 ]
 

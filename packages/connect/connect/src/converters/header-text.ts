@@ -1,7 +1,9 @@
+import { significantDigits } from '@millrace/base'
 import { floatJson, textJson } from '@millrace/schema-model'
 import { type Data, NOTHING } from '../record.ts'
 import { DATE, DECIMAL, type Schema, type SchemaType, STRING, TIME, TIMESTAMP } from '../schema.ts'
 import { toText } from '../transforms/cast.ts'
+import { narrowInteger } from '../values/forms.ts'
 import type { Converter } from './converter.ts'
 import { isDecimal } from './decimal.ts'
 
@@ -55,11 +57,6 @@ function isRounded(text: string): boolean {
   return significantDigits(text) !== significantDigits(String(Number.isInteger(number) ? BigInt(number) : number))
 }
 
-function significantDigits(number: string): string {
-  const [mantissa = ''] = number.split(/e/i)
-  return /[1-9](?:\d*[1-9])?/.exec(mantissa.replace('.', ''))?.[0] ?? ''
-}
-
 function hasRoundedNumber(json: string): boolean {
   return (json.match(/(?<=[[:,\s])-?\d[\d.eE+-]*/g) ?? []).some((text) => NUMBER.test(text) && isRounded(text))
 }
@@ -76,7 +73,7 @@ function parseNumber(text: string): Data {
   const type = INTEGERS.find(([, bits]) => BigInt.asIntN(bits, whole) === whole)?.[0]
   if (type === undefined)
     return { schema: { type: 'bytes', name: DECIMAL, version: 1, parameters: { scale: '0' } }, value: String(whole) }
-  return { schema: { type }, value: Number.isSafeInteger(Number(whole)) ? Number(whole) : whole }
+  return { schema: { type }, value: narrowInteger(whole) }
 }
 
 /** Converts parsed JSON to Connect data. A list or map gets a schema only if all its elements have the same type. */

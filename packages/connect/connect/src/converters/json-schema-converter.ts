@@ -5,6 +5,7 @@ import { type Data, isNull, NOTHING } from '../record.ts'
 import type { Schema } from '../schema.ts'
 import { defaultProblem, type Converter, type Encoded } from './converter.ts'
 import { DataError } from './data-error.ts'
+import { JSON_CONFIG } from './json-converter.ts'
 import { jsonDocument } from './json-documents.ts'
 import { ANY_JSON } from './json-schema-names.ts'
 import { jsonReader } from './json-schema-reader.ts'
@@ -18,12 +19,7 @@ import { type ConvertedKey, inferSchema, REGISTRY_CONFIG, SchemaIds } from './sc
 
 export const JSON_SCHEMA_CONFIG = {
   ...REGISTRY_CONFIG,
-  'decimal.format': {
-    type: 'STRING',
-    default: 'BASE64',
-    oneOf: ['BASE64', 'NUMERIC'],
-    doc: 'Write decimals as the Base64 of their bytes, or as numbers.',
-  },
+  'decimal.format': JSON_CONFIG['decimal.format'],
   'object.additional.properties': {
     type: 'BOOLEAN',
     default: true,
@@ -44,7 +40,7 @@ export class JsonSchemaConverter implements Converter {
   private readonly ids: SchemaIds
   private readonly config: ConfigOf<typeof JSON_SCHEMA_CONFIG>
   private readonly options: ValueOptions
-  private readonly written = new SchemaCache<Schema, number>()
+  private readonly written = new SchemaCache<number>()
   private readonly readers = new Map<SchemaKey, JsonReader>()
 
   constructor(config: ConfigOf<typeof JSON_SCHEMA_CONFIG>, part: ConvertedKey) {
@@ -61,9 +57,7 @@ export class JsonSchemaConverter implements Converter {
     const { schema, value } = data
     const known = schema ?? inferSchema(value) ?? ANY_JSON
     const text = schema === null ? anyJson(value) : valueJson(known, value, this.options)
-    const id =
-      this.written.get(known, topic) ??
-      (await this.written.load(known, topic, () => this.resolveSchemaId(known, topic)))
+    const id = await this.written.load(known, topic, () => this.resolveSchemaId(known, topic))
     const bytes = Buffer.allocUnsafe(PREFIX_BYTES + Buffer.byteLength(text))
     writePrefix(bytes, id)
     bytes.write(text, PREFIX_BYTES)

@@ -1,6 +1,7 @@
 import { getOrInsert } from '@millrace/base'
 import { doubleJson, floatJson, numberJson, textJson } from '@millrace/schema-model'
 import { type NullOptions, orDefault, type Schema } from '../schema.ts'
+import { base64, isFields, mapEntries } from '../values/forms.ts'
 import { DataError, withFieldName } from './data-error.ts'
 import { decimalBytes, decimalText, isDecimal, decimalScale, parseInteger } from './decimal.ts'
 import { fitsDouble, isLongNumber, LongNumber, roundNumbers, withAllDigits } from './long-numbers.ts'
@@ -35,9 +36,8 @@ function memoize<T>(
   schema: Schema,
   make: () => T,
 ): T {
-  const bySchema = cache.get(options) ?? new WeakMap<Schema, T>()
-  if (!cache.has(options)) cache.set(options, bySchema)
-  return getOrInsert(bySchema, schema, () => make())
+  const bySchema = getOrInsert(cache, options, () => new WeakMap<Schema, T>())
+  return getOrInsert(bySchema, schema, make)
 }
 
 function getEncoder(schema: Schema, options: ValueOptions): Encoder {
@@ -64,10 +64,8 @@ function encoderWithoutNull(schema: Schema, options: ValueOptions): Encoder {
       return mapEncoder(schema, options)
     case 'struct':
       return structEncoder(schema, options)
-    default: {
-      const encode = SIMPLE[schema.type]
-      return (value) => encode(value)
-    }
+    default:
+      return SIMPLE[schema.type]
   }
 }
 
@@ -146,7 +144,7 @@ function mapEncoder({ keys, values }: Schema, options: ValueOptions): Encoder {
   const [key, item] = [getEncoder(keys as Schema, options), getEncoder(values as Schema, options)]
   const isObject = hasTextKeys(keys)
   return (value) => {
-    const entries = value instanceof Map ? [...value] : isObject && isRecordObject(value) ? Object.entries(value) : null
+    const entries = value instanceof Map ? [...value] : isObject && isFields(value) ? Object.entries(value) : null
     if (entries === null) throw mismatch(value, 'map')
     if (isObject && value instanceof Map && value.has(null))
       throw new DataError('JSON cannot hold a map with the key null')
@@ -180,16 +178,12 @@ function partJson(value: unknown): string {
       if (value instanceof Uint8Array) return `"${base64(value)}"`
       if (Array.isArray(value)) return `[${value.map(partJson).join()}]`
       if (isLongNumber(value)) return value.text
-      return `{${toEntries(value)
+      return `{${mapEntries(value)
         .map(([name, one]) => `${textJson(String(name))}:${partJson(one)}`)
         .join()}}`
     default:
       throw new DataError(`a ${typeof value} cannot be written as JSON`)
   }
-}
-
-function toEntries(value: object): readonly (readonly [unknown, unknown])[] {
-  return value instanceof Map ? [...value] : Object.entries(value)
 }
 
 function getDecoder(schema: Schema, options: ValueOptions): Decoder {
@@ -250,7 +244,7 @@ function decimalDecoder(schema: Schema): Decoder {
 function structDecoder({ fields = [] }: Schema, options: ValueOptions): Decoder {
   const parts = fields.map(({ name, schema }) => ({ name, decode: getDecoder(schema, options) }))
   return (json) => {
-    if (!isRecordObject(json)) throw mismatch(json, 'struct')
+    if (!isFields(json)) throw mismatch(json, 'struct')
     const value: Record<string, unknown> = {}
     let field = ''
     try {
@@ -269,7 +263,7 @@ function mapDecoder({ keys, values }: Schema, options: ValueOptions): Decoder {
   const [key, item] = [getDecoder(keys as Schema, options), getDecoder(values as Schema, options)]
   if (hasTextKeys(keys))
     return (json) => {
-      if (!isRecordObject(json)) throw mismatch(json, 'map')
+      if (!isFields(json)) throw mismatch(json, 'map')
       return new Map(Object.entries(json).map(([name, one]) => [name, item(one)]))
     }
   return (json) => new Map(asArray(json).map((pair) => [key(asArray(pair)[0]), item(asArray(pair)[1])]))
@@ -295,21 +289,13 @@ function exactValue(json: unknown, found: { hasLongFraction: boolean }): unknown
     return json.isWhole && !Number.isSafeInteger(number) ? parseInteger(json.text) : number
   }
   if (Array.isArray(json)) return json.map((item) => exactValue(item, found))
-  if (!isRecordObject(json)) return json
+  if (!isFields(json)) return json
   for (const name of Object.keys(json)) json[name] = exactValue(json[name], found)
   return json
 }
 
-function isRecordObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array)
-}
-
 function asArray(value: unknown): readonly unknown[] {
   return Array.isArray(value) ? value : fail(value, 'array')
-}
-
-function base64(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64')
 }
 
 function fail(value: unknown, type: string): never {

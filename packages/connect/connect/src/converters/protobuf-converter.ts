@@ -16,60 +16,17 @@ import {
   writePrefix,
 } from '@millrace/registry/internal'
 import type Protobuf from 'protobufjs'
-import type { ConfigKeys, ConfigOf } from '../config.ts'
 import { type Data, isNull, NOTHING } from '../record.ts'
 import type { Schema } from '../schema.ts'
 import { defaultProblem, type Converter, type Encoded } from './converter.ts'
 import { DataError } from './data-error.ts'
-import { type Reader, type ReadOptions, rootReader } from './protobuf-reader.ts'
+import type { ProtobufConfig } from './protobuf-config.ts'
+import { type Reader, rootReader } from './protobuf-reader.ts'
 import { buildProto, isScalar, type ProtoText } from './protobuf-schema.ts'
 import { messageWriter } from './protobuf-writer.ts'
-import { type ConvertedKey, inferSchema, REGISTRY_CONFIG, SchemaIds, type WrittenSchema } from './schema-ids.ts'
+import { type ConvertedKey, inferSchema, SchemaIds, type WrittenSchema } from './schema-ids.ts'
 import { SchemaCache } from './schema-cache.ts'
 
-export const PROTOBUF_CONFIG = {
-  ...REGISTRY_CONFIG,
-  'optional.for.nullables': {
-    type: 'BOOLEAN',
-    default: false,
-    doc: 'Declare nullable fields as optional. Otherwise a null becomes 0, false or an empty string.',
-  },
-  'wrapper.for.nullables': {
-    type: 'BOOLEAN',
-    default: false,
-    doc: 'Declare nullable fields as wrapper messages such as google.protobuf.StringValue.',
-  },
-  'zero.for.null.elements': {
-    type: 'BOOLEAN',
-    default: false,
-    doc: 'Write a null in a list as 0, false or an empty value. Otherwise the record fails.',
-  },
-  'wrapper.for.raw.primitives': {
-    type: 'BOOLEAN',
-    default: true,
-    doc: 'Read a message such as google.protobuf.StringValue as its value.',
-  },
-  'enhanced.protobuf.schema.support': {
-    type: 'BOOLEAN',
-    default: false,
-    doc: 'Name structs with the package of their message.',
-  },
-  'int.for.enums': { type: 'BOOLEAN', default: false, doc: 'Read the values of enums as numbers.' },
-  'optional.for.proto2': { type: 'BOOLEAN', default: true, doc: 'Read missing optional fields of proto2 as null.' },
-  'generate.index.for.unions': {
-    type: 'BOOLEAN',
-    default: true,
-    doc: 'Add a number to the names of fields for a oneof, such as payment_0.',
-  },
-  'flatten.unions': { type: 'BOOLEAN', default: false, doc: 'Read the members of a oneof as fields of the message.' },
-  'scrub.invalid.names': {
-    type: 'BOOLEAN',
-    default: true,
-    doc: 'It has no effect: names that Protobuf does not allow are always changed.',
-  },
-} as const satisfies ConfigKeys
-
-type ProtobufConfig = ConfigOf<typeof PROTOBUF_CONFIG>
 type Library = typeof Protobuf
 type Encode = (value: unknown) => Uint8Array
 
@@ -88,7 +45,7 @@ interface ParsedFile {
 export class ProtobufConverter implements Converter {
   private readonly ids: SchemaIds
   private readonly config: ProtobufConfig
-  private readonly encoders = new SchemaCache<Schema, Encode>()
+  private readonly encoders = new SchemaCache<Encode>()
   private readonly files = new Map<SchemaKey, ParsedFile>()
 
   constructor(config: ProtobufConfig, part: ConvertedKey) {
@@ -102,8 +59,7 @@ export class ProtobufConverter implements Converter {
     const known = schema ?? inferSchema(value)
     if (known === null)
       throw new DataError('ProtobufConverter needs a schema for structs, maps and lists. JsonConverter does not.')
-    const encode =
-      this.encoders.get(known, topic) ?? (await this.encoders.load(known, topic, () => this.encoder(known, topic)))
+    const encode = await this.encoders.load(known, topic, () => this.encoder(known, topic))
     return encode(value)
   }
 
@@ -135,26 +91,12 @@ export class ProtobufConverter implements Converter {
 
   private decoder(file: ProtobufFile, path: string): Decoder {
     const type = file.root.lookupType(file.prefix + path)
-    return { type, ...rootReader(type, this.readOptions()) }
-  }
-
-  private readOptions(): ReadOptions {
-    const { config } = this
-    return {
-      fullNames: config['enhanced.protobuf.schema.support'],
-      intForEnums: config['int.for.enums'],
-      optionalForNullables: config['optional.for.nullables'],
-      optionalForProto2: config['optional.for.proto2'],
-      wrapperForNullables: config['wrapper.for.nullables'],
-      wrapperForRawPrimitives: config['wrapper.for.raw.primitives'],
-      indexForUnions: config['generate.index.for.unions'],
-      flattenUnions: config['flatten.unions'],
-    }
+    return { type, ...rootReader(type, this.config) }
   }
 
   private async encoder(schema: Schema, topic: string): Promise<Encode> {
     const protobuf = await loadLibrary()
-    const proto = this.buildProto(schema, null)
+    const proto = buildProto(schema, this.config)
     const subject = this.ids.subject(topic, proto.message)
     const written = (await this.ids.configuredSchema(subject)) ?? (await this.register(subject, schema, proto))
     const file = parseFile(protobuf, written.schema)
@@ -171,20 +113,11 @@ export class ProtobufConverter implements Converter {
     return (value) => type.encode(write(isValue ? { value } : value), protobuf.Writer.create().raw(prefix)).finish()
   }
 
-  private buildProto(schema: Schema, known: Protobuf.Type | null): ProtoText {
-    const { config } = this
-    const options = {
-      optionalForNullables: config['optional.for.nullables'],
-      wrapperForNullables: config['wrapper.for.nullables'],
-    }
-    return buildProto(schema, options, known)
-  }
-
   /** Registers a schema. Fields that exist in the subject's latest version keep their numbers. */
   private async register(subject: string, schema: Schema, plain: ProtoText): Promise<WrittenSchema> {
     const latest = schema.type === 'struct' ? await this.ids.latest(subject) : null
     const isKnown = latest === null || (await this.ids.has(subject, { type: 'PROTOBUF', schema: plain.text }))
-    const proto = isKnown ? plain : this.buildProto(schema, await findMessage(latest.schema, plain.message))
+    const proto = isKnown ? plain : buildProto(schema, this.config, await findMessage(latest.schema, plain.message))
     return this.ids.register(subject, { type: 'PROTOBUF', schema: proto.text })
   }
 }

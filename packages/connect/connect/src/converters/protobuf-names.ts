@@ -1,5 +1,6 @@
 import type { Field, Type } from 'protobufjs'
 import type { Schema } from '../schema.ts'
+import { narrowInteger } from '../values/forms.ts'
 
 const OWN = 'io.confluent.connect.protobuf.'
 
@@ -61,6 +62,5 @@ export function parseMapKey(type: string, text: string): unknown {
   if (type === 'string') return text
   if (type === 'bool') return text === 'true'
   if (!type.endsWith('64')) return Number(text)
-  const key = Buffer.from(text, 'latin1').readBigInt64LE()
-  return Number.isSafeInteger(Number(key)) ? Number(key) : key
+  return narrowInteger(Buffer.from(text, 'latin1').readBigInt64LE())
 }

@@ -1,20 +1,9 @@
 import { protobufJson } from '@millrace/registry/internal'
 import type { Enum, Field, Type } from 'protobufjs'
 import type { Field as StructField, Schema } from '../schema.ts'
+import type { ProtobufConfig } from './protobuf-config.ts'
 import { DECIMAL_MESSAGE, ENUM, isWrapper, parseMapKey, messageType, oneofName, TAG, TYPE } from './protobuf-names.ts'
 import { LOGICAL_MESSAGES } from './protobuf-times.ts'
-
-/** Options for converting messages to structs, named after the settings of Confluent's converter. */
-export interface ReadOptions {
-  readonly fullNames: boolean
-  readonly intForEnums: boolean
-  readonly optionalForNullables: boolean
-  readonly optionalForProto2: boolean
-  readonly wrapperForNullables: boolean
-  readonly wrapperForRawPrimitives: boolean
-  readonly indexForUnions: boolean
-  readonly flattenUnions: boolean
-}
 
 /** The Connect schema for a message or field, and the function that converts its values. */
 export interface Reader {
@@ -25,8 +14,8 @@ export interface Reader {
 type Parameters = Readonly<Record<string, string>>
 
 /** Creates the reader for a top-level message. It yields a struct, or the plain value of a Google wrapper. */
-export function rootReader(type: Type, options: ReadOptions): Reader {
-  const wrapped = options.wrapperForRawPrimitives ? wrapperReader(type) : null
+export function rootReader(type: Type, options: ProtobufConfig): Reader {
+  const wrapped = options['wrapper.for.raw.primitives'] ? wrapperReader(type) : null
   return wrapped ?? new MessageReaders(options).message(type)
 }
 
@@ -42,12 +31,12 @@ function wrapperReader(type: Type): Reader | null {
 }
 
 class MessageReaders {
-  private readonly options: ReadOptions
+  private readonly options: ProtobufConfig
   /** The messages that enclose the current one, to detect recursion. */
   private readonly enclosing: Type[] = []
   private readonly known = new Map<Type, Reader>()
 
-  constructor(options: ReadOptions) {
+  constructor(options: ProtobufConfig) {
     this.options = options
   }
 
@@ -67,29 +56,29 @@ class MessageReaders {
   }
 
   private schemaName({ name, fullName }: Type | Enum): string {
-    return this.options.fullNames ? fullName.slice(1) : name
+    return this.options['enhanced.protobuf.schema.support'] ? fullName.slice(1) : name
   }
 
   private fields(type: Type): readonly FieldReader[] {
     return type.fieldsArray
-      .filter((field) => this.options.flattenUnions || !isInOneof(field))
+      .filter((field) => this.options['flatten.unions'] || !isInOneof(field))
       .map((field) => ({ name: field.name, reader: this.field(field) }))
   }
 
   private oneofs(type: Type): readonly FieldReader[] {
-    if (this.options.flattenUnions) return []
+    if (this.options['flatten.unions']) return []
     return type.oneofsArray
       .filter((oneof) => !oneof.isProto3Optional)
       .map(({ name, fieldsArray }, at) => {
         const members = fieldsArray.map((field) => ({ name: field.name, reader: this.field(field) }))
         const fields = members.map((member): StructField => ({ name: member.name, schema: member.reader.schema }))
-        const full = this.options.fullNames ? `${type.fullName.slice(1)}.${name}` : name
+        const full = this.options['enhanced.protobuf.schema.support'] ? `${type.fullName.slice(1)}.${name}` : name
         const schema: Schema = Object.freeze({ type: 'struct', name: oneofName(full), fields, optional: true })
         const read = (message: unknown): unknown => {
           if (!members.some((member) => Object.hasOwn(message as object, member.name))) return null
           return Object.fromEntries(members.map((member) => [member.name, member.reader.read(message)]))
         }
-        return { name: this.options.indexForUnions ? `${name}_${at}` : name, reader: { schema, read } }
+        return { name: this.options['generate.index.for.unions'] ? `${name}_${at}` : name, reader: { schema, read } }
       })
   }
 
@@ -117,7 +106,7 @@ class MessageReaders {
     if (field.repeated || field.map) return false
     if (messageType(field) !== null || isInOneof(field)) return true
     const isProto2 = field.partOf === null || field.partOf === undefined
-    return field.hasPresence && (!isProto2 || this.options.optionalForProto2)
+    return field.hasPresence && (!isProto2 || this.options['optional.for.proto2'])
   }
 
   /**
@@ -126,8 +115,8 @@ class MessageReaders {
    */
   private isOptional(field: Field): boolean {
     if (field.required) return false
-    const { optionalForNullables, wrapperForNullables } = this.options
-    return this.isNullable(field) || (!optionalForNullables && !wrapperForNullables)
+    const { options } = this
+    return this.isNullable(field) || (!options['optional.for.nullables'] && !options['wrapper.for.nullables'])
   }
 
   private value(field: Field): Reader {
@@ -162,7 +151,7 @@ class MessageReaders {
         schema: { type: 'string' },
         read: (message) => JSON.stringify(resolvedType.toObject(message as never, AS_JSON)),
       }
-    const wrapped = this.options.wrapperForNullables ? wrapperReader(resolvedType) : null
+    const wrapped = this.options['wrapper.for.nullables'] ? wrapperReader(resolvedType) : null
     return wrapped ?? this.message(resolvedType)
   }
 
@@ -170,7 +159,7 @@ class MessageReaders {
     const name = this.schemaName(type)
     const symbols = Object.entries(type.values).map(([symbol, number]) => [`${ENUM}.${symbol}`, String(number)])
     const parameters = { [ENUM]: name, ...(Object.fromEntries(symbols) as Parameters) }
-    if (this.options.intForEnums) return { schema: { type: 'int32', name, parameters }, read: (number) => number }
+    if (this.options['int.for.enums']) return { schema: { type: 'int32', name, parameters }, read: (number) => number }
     // An unknown enum number comes from a newer schema. Return the number as a string.
     const read = (number: unknown): unknown => type.valuesById[number as number] ?? String(number)
     return { schema: { type: 'string', name, parameters }, read }
@@ -203,7 +192,9 @@ class MessageReaders {
     const entry =
       field.resolvedType !== null && !field.map ? field.resolvedType.name.replace(/Entry\d*$/, '') : field.name
     const name = entry.replaceAll(/(?<=[a-z\d])[A-Z]/g, '_$&').toLowerCase()
-    return this.options.fullNames ? `${(field.parent as Type).fullName.slice(1)}.${name}` : name
+    return this.options['enhanced.protobuf.schema.support']
+      ? `${(field.parent as Type).fullName.slice(1)}.${name}`
+      : name
   }
 }
 

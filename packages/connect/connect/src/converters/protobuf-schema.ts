@@ -2,15 +2,8 @@ import type { Type } from 'protobufjs'
 import { DATE, DECIMAL, type Field, type Schema, TIME, TIMESTAMP } from '../schema.ts'
 import { avroFieldNames, avroTypeName } from './avro-names.ts'
 import { DataError } from './data-error.ts'
+import type { ProtobufConfig } from './protobuf-config.ts'
 import { ENUM, messageType, findOneofName, TAG, TYPE, WRAPPERS } from './protobuf-names.ts'
-
-/** How nullable fields are declared. */
-export interface NullableOptions {
-  /** Whether nullable fields are declared `optional`. */
-  readonly optionalForNullables: boolean
-  /** Whether nullable fields use wrapper messages, such as `google.protobuf.StringValue`. */
-  readonly wrapperForNullables: boolean
-}
 
 /** A .proto file, and the full name of the message for the value. */
 export interface ProtoText {
@@ -54,7 +47,7 @@ const WRAPPERS_FILE = [
  * Builds the .proto file for a Connect schema, as Confluent's converter does. `known` is the message in the subject's
  * latest version. Fields that exist in `known` keep their numbers, and the numbers of removed fields are not reused.
  */
-export function buildProto(schema: Schema, options: NullableOptions, known: Type | null = null): ProtoText {
+export function buildProto(schema: Schema, options: ProtobufConfig, known: Type | null = null): ProtoText {
   if (schema.type !== 'struct') return buildWrapper(schema)
   const path = avroTypeName(schema.name ?? `${UNNAMED}1`)
   const at = path.lastIndexOf('.')
@@ -110,11 +103,11 @@ export function messageMembers({ fields = [] }: Schema): readonly Member[] {
 
 class ProtoWriter {
   readonly imports = new Set<string>()
-  private readonly settings: NullableOptions
+  private readonly settings: ProtobufConfig
   /** The counter for naming anonymous messages. The top-level message counts as the first. */
   private unnamed = 1
 
-  constructor(options: NullableOptions) {
+  constructor(options: ProtobufConfig) {
     this.settings = options
   }
 
@@ -146,8 +139,8 @@ class ProtoWriter {
     }
     const type = this.fieldType(name, schema, scope)
     if (schema.optional !== true || !isScalar(schema) || oneof !== null) return `${type} ${name}`
-    const wrapper = this.settings.wrapperForNullables ? WRAPPERS[type] : undefined
-    if (wrapper === undefined) return `${this.settings.optionalForNullables ? 'optional ' : ''}${type} ${name}`
+    const wrapper = this.settings['wrapper.for.nullables'] ? WRAPPERS[type] : undefined
+    if (wrapper === undefined) return `${this.settings['optional.for.nullables'] ? 'optional ' : ''}${type} ${name}`
     this.imports.add('google/protobuf/wrappers.proto')
     return `google.protobuf.${wrapper} ${name}`
   }

@@ -126,7 +126,7 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
     const fields = { file: filename, position: this.position, bytesWithoutNewline: this.readEnd - this.position }
     this.context.log.warn(fields, 'file was truncated or replaced, and is read from its start')
     if (performance.now() - this.caughtUpMs > MAX_UNWATCHED_MS)
-      this.context.warn?.(
+      this.context.warn(
         `${filename} was rotated or rewritten while the task was stopped or behind. Any lines after byte ${this.position} of the former file were not read: look for them in the rotated files.`,
       )
     await this.file?.close()

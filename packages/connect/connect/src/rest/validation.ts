@@ -6,6 +6,7 @@ import { REGISTRY_URL } from '../converters/schema-ids.ts'
 import { SINK_KEYS, SOURCE_KEYS } from '../settings/common-keys.ts'
 import { parseConfig } from '../settings/config-values.ts'
 import { isError } from '../settings/guards.ts'
+import { problemsOf } from '../settings/problems.ts'
 import { aliases, transformChain } from '../transforms/chain.ts'
 import { javaRegex } from '../transforms/java-regex.ts'
 import { connectorClassName, connectorNames } from '../plugins.ts'
@@ -189,41 +190,19 @@ function deduplicate(problems: readonly ConfigProblem[]): ConfigProblem[] {
 
 function topicProblems(properties: Properties): readonly ConfigProblem[] {
   const [topics, pattern = ''] = [aliases(properties['topics']), properties['topics.regex']]
-  if (topics.length > 0 && pattern !== '') return [both('topics'), both('topics.regex')]
-  if (topics.length === 0 && pattern === '') return [neither('topics'), neither('topics.regex')]
+  const ofBoth = (message: string) => ['topics', 'topics.regex'].map((key) => ({ key, message }))
+  if (topics.length > 0 && pattern !== '')
+    return ofBoth('The sink has both topics and topics.regex. Remove one of them.')
+  if (topics.length === 0 && pattern === '') return ofBoth('The sink has nothing to read. Set topics or topics.regex.')
   const queue = properties['errors.deadletterqueue.topic.name'] ?? ''
-  if (queue !== '' && topics.includes(queue))
-    return [
-      {
-        key: 'topics',
-        message: `The sink would read its own DLQ topic '${queue}'. Remove it from topics=[${topics.join(', ')}].`,
-      },
-    ]
-  try {
-    if (pattern !== '' && queue !== '' && javaRegex(pattern, 'topics.regex').test(queue))
-      return [
-        {
-          key: 'topics.regex',
-          message: `The sink would read its own DLQ topic '${queue}'. Exclude it from topics.regex=${pattern}.`,
-        },
-      ]
-    return []
-  } catch (error) {
-    return [
-      {
-        key: 'topics.regex',
-        message: (error as Error).message,
-      },
-    ]
-  }
-}
-
-function both(key: string): ConfigProblem {
-  return { key, message: 'The sink has both topics and topics.regex. Remove one of them.' }
-}
-
-function neither(key: string): ConfigProblem {
-  return { key, message: 'The sink has nothing to read. Set topics or topics.regex.' }
+  if (queue === '') return []
+  const loop = `The sink would read its own DLQ topic '${queue}'.`
+  if (topics.includes(queue))
+    return [{ key: 'topics', message: `${loop} Remove it from topics=[${topics.join(', ')}].` }]
+  return problemsOf('topics.regex', () => {
+    if (pattern !== '' && javaRegex(pattern, 'topics.regex').test(queue))
+      throw new Error(`${loop} Exclude it from topics.regex=${pattern}.`)
+  })
 }
 
 /** Reports invalid client security settings. Each error message starts with the offending key. */

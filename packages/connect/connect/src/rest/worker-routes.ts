@@ -1,4 +1,5 @@
-import { Exposition, type MetricSample, addBuildInfo, COMMIT, VERSION } from '@millrace/base'
+import { addBuildInfo, COMMIT, Exposition, VERSION } from '@millrace/base'
+import type { TaskRunner } from '../worker/task-runner.ts'
 import type { RouteDeps } from './route-deps.ts'
 import type { RestWorker } from './rest-worker.ts'
 
@@ -26,37 +27,31 @@ export function addWorkerRoutes({ server, worker }: RouteDeps): void {
 function workerMetrics({ assignments, budget }: RestWorker): string {
   const { tasks } = assignments
   const metrics = new Exposition()
-  const of = (value: (task: (typeof tasks)[number]) => number): readonly MetricSample[] =>
-    tasks.map((task) => [{ connector: task.connector, task: task.task }, value(task)])
+  const ofTasks = (name: string, help: string, value: (runner: TaskRunner) => number): void =>
+    metrics.addAll(
+      name,
+      help,
+      tasks.map(({ connector, task, runner }) => [{ connector, task }, value(runner)]),
+    )
   metrics.addAll('millrace_connect_tasks', 'Tasks of this worker.', [[{}, tasks.length]])
   metrics.addAll('millrace_connect_leader', 'Whether this worker is the leader.', [[{}, assignments.isLeader ? 1 : 0]])
   metrics.addAll('millrace_connect_memory_used_bytes', 'Bytes of in-flight source records.', [[{}, budget.usedBytes]])
   metrics.addAll('millrace_connect_memory_limit_bytes', 'The setting memory.bytes.', [[{}, budget.limit]])
-  metrics.addAll(
-    'millrace_connect_task_running',
-    'Whether the task is running.',
-    of(({ runner }) => (runner.state === 'RUNNING' ? 1 : 0)),
+  ofTasks('millrace_connect_task_running', 'Whether the task is running.', (runner) =>
+    runner.state === 'RUNNING' ? 1 : 0,
   )
-  metrics.addAll(
+  ofTasks(
     'millrace_connect_task_records_total',
     'Records written to topics, or stored by the connector.',
-    of(({ runner }) => runner.counts.records),
+    (runner) => runner.counts.records,
   )
-  metrics.addAll(
-    'millrace_connect_task_record_errors_total',
-    'Records that failed.',
-    of(({ runner }) => runner.counts.failed),
-  )
-  metrics.addAll(
+  ofTasks('millrace_connect_task_record_errors_total', 'Records that failed.', (runner) => runner.counts.failed)
+  ofTasks(
     'millrace_connect_task_records_skipped_total',
     'Records that were skipped because of errors.',
-    of(({ runner }) => runner.counts.skipped),
+    (runner) => runner.counts.skipped,
   )
-  metrics.addAll(
-    'millrace_connect_task_failures_total',
-    'Failures of the task.',
-    of(({ runner }) => runner.failures),
-  )
+  ofTasks('millrace_connect_task_failures_total', 'Failures of the task.', (runner) => runner.failures)
   const own = tasks.flatMap(({ connector, task, runner }) =>
     Array.from(runner.gauges, ([name, value]) => [{ connector, task, name }, value] as const),
   )

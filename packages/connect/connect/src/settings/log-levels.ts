@@ -1,4 +1,4 @@
-import type { Logger, LogFields } from '@millrace/base'
+import type { Logger } from '@millrace/base'
 
 /** Log levels as Kafka Connect's REST API names them. */
 export const LEVELS = ['TRACE', 'DEBUG', 'INFO', 'WARN', 'ERROR', 'FATAL', 'OFF'] as const
@@ -38,7 +38,7 @@ export class LogLevels {
   /** Returns a named logger that filters entries by its current level. */
   logger(name: string, to: Logger): Logger {
     if (!this.levels.has(name)) this.levels.set(name, this.nearest(name))
-    return new LeveledLogger(to, (level) => LEVELS.indexOf(level) >= LEVELS.indexOf(this.nearest(name).level))
+    return leveled(to, (level) => LEVELS.indexOf(level) >= LEVELS.indexOf(this.nearest(name).level))
   }
 
   private nearest(name: string): LoggerLevel {
@@ -50,32 +50,12 @@ export class LogLevels {
   }
 }
 
-class LeveledLogger implements Logger {
-  private readonly to: Logger
-  private readonly isOn: (level: Level) => boolean
-
-  constructor(to: Logger, isOn: (level: Level) => boolean) {
-    this.to = to
-    this.isOn = isOn
-  }
-
-  debug(fields: LogFields, event: string): void {
-    if (this.isOn('DEBUG')) this.to.debug(fields, event)
-  }
-
-  info(fields: LogFields, event: string): void {
-    if (this.isOn('INFO')) this.to.info(fields, event)
-  }
-
-  warn(fields: LogFields, event: string): void {
-    if (this.isOn('WARN')) this.to.warn(fields, event)
-  }
-
-  error(fields: LogFields, event: string): void {
-    if (this.isOn('ERROR')) this.to.error(fields, event)
-  }
-
-  child(fields: LogFields): Logger {
-    return new LeveledLogger(this.to.child(fields), this.isOn)
+function leveled(to: Logger, isOn: (level: Level) => boolean): Logger {
+  return {
+    debug: (fields, event) => void (isOn('DEBUG') && to.debug(fields, event)),
+    info: (fields, event) => void (isOn('INFO') && to.info(fields, event)),
+    warn: (fields, event) => void (isOn('WARN') && to.warn(fields, event)),
+    error: (fields, event) => void (isOn('ERROR') && to.error(fields, event)),
+    child: (fields) => leveled(to.child(fields), isOn),
   }
 }

@@ -1,4 +1,4 @@
-import { type Logger, MillraceError, restoreCount } from '@millrace/base'
+import { asBuffer, type Logger, MillraceError, restoreCount } from '@millrace/base'
 import { type Client, type Consumer, isAccessError, type Producer, type TopicMetadata } from '@millrace/client'
 import { DENIED_RETRY_MS, type WorkerDenials } from '../denials.ts'
 import { pause } from '../pause.ts'
@@ -209,7 +209,7 @@ export class TopicLog {
       for (const { key, value, partition, offset } of records) {
         positions.set(partition, offset + 1)
         if (key === null) continue
-        this.applyRead({ key: decodeText(key), value: value === null ? null : decodeText(value), partition, offset })
+        this.applyRead({ key: asBuffer(key).toString(), value: value && asBuffer(value).toString(), partition, offset })
       }
       this.wake()
     }
@@ -246,8 +246,4 @@ export class TopicLog {
   private wake(): void {
     for (const { resolve } of this.waiting.splice(0)) resolve()
   }
-}
-
-function decodeText(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString()
 }

@@ -5,10 +5,7 @@ import type { TaskContext } from '../connector.ts'
 const MAX_WARNINGS = 5
 
 /** Combines a task's current activity and its lasting warnings into one status text. */
-export function taskStatus(
-  report: (text: string) => void,
-  log: Logger,
-): Required<Pick<TaskContext<unknown>, 'status' | 'warn'>> {
+export function taskStatus(report: (text: string) => void, log: Logger): Pick<TaskContext<unknown>, 'status' | 'warn'> {
   const shown: string[] = []
   let activity = ''
   let hidden = 0

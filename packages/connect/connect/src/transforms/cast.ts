@@ -4,7 +4,16 @@ import { DataError } from '../converters/data-error.ts'
 import { isDecimal, parseInteger } from '../converters/decimal.ts'
 import { type Data, isNull } from '../record.ts'
 import { DATE, type NullOptions, orDefault, type Schema, type SchemaType, TIME, TIMESTAMP } from '../schema.ts'
-import { cacheBySchema, requireFields, KAFKA, onKeyOrValue, type TransformClass, withFields } from './transformation.ts'
+import { narrowInteger } from '../values/forms.ts'
+import {
+  cacheBySchema,
+  KAFKA,
+  NULL_IS_DEFAULT,
+  onKeyOrValue,
+  requireFields,
+  type TransformClass,
+  withFields,
+} from './transformation.ts'
 
 const CAST = {
   spec: {
@@ -12,12 +21,7 @@ const CAST = {
     importance: 'HIGH',
     doc: 'Entries such as age:int32, or one type alone for the whole key or value. A type is string, boolean, int8 to int64, float32 or float64. Bytes can become only a string.',
   },
-  'replace.null.with.default': {
-    type: 'BOOLEAN',
-    default: true,
-    importance: 'MEDIUM',
-    doc: 'Read a null field as the default of its schema, if there is one.',
-  },
+  'replace.null.with.default': NULL_IS_DEFAULT,
 } as const satisfies ConfigKeys
 
 const TARGETS = new Set<string>(['int8', 'int16', 'int32', 'int64', 'float32', 'float64', 'boolean', 'string'])
@@ -112,7 +116,7 @@ function castValue(value: unknown, type: SchemaType, schema: Schema | null): unk
   const kept = BigInt.asIntN(bits, whole)
   if (typeof value === 'string' && plain === value && kept !== whole)
     throw new DataError(`"${value}" is out of the range of ${type}`)
-  return Number.isSafeInteger(Number(kept)) ? Number(kept) : kept
+  return narrowInteger(kept)
 }
 
 /**

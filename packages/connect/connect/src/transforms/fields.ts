@@ -2,26 +2,21 @@ import type { ConfigKeys } from '../config.ts'
 import { DataError } from '../converters/data-error.ts'
 import { type Data, isNull } from '../record.ts'
 import type { Field, Schema } from '../schema.ts'
+import { isFields } from '../values/forms.ts'
 import { FIELD_SYNTAX, fieldPath } from './field-path.ts'
 import {
   cacheBySchema,
   type Fields,
-  ownField,
-  requireFields,
   fieldValue,
   KAFKA,
+  NULL_IS_DEFAULT,
   onKeyOrValue,
+  ownField,
+  requireFields,
   type TransformClass,
   uniqueFields,
   withFields,
 } from './transformation.ts'
-
-const NULL_IS_DEFAULT = {
-  type: 'BOOLEAN',
-  default: true,
-  importance: 'MEDIUM',
-  doc: 'Read a null field as the default of its schema, if there is one.',
-} as const
 
 const EXTRACT_FIELD = {
   field: { type: 'STRING', importance: 'MEDIUM', doc: 'The field that replaces the whole key or value.' },
@@ -246,7 +241,7 @@ function flattenInto(
   for (const [at, name] of names.entries()) {
     const value = fields?.[name] ?? null
     const inner = schema?.fields?.[at]?.schema ?? null
-    const isNested = inner === null ? isMap(value) : inner.type === 'struct'
+    const isNested = inner === null ? isFields(value) : inner.type === 'struct'
     if (isNested)
       flattenInto(into, value === null ? null : requireFields({ schema: inner, value }, 'flattening'), {
         schema: inner,
@@ -255,8 +250,4 @@ function flattenInto(
       })
     else into.push([prefix + name, inner === null || fields === null ? value : fieldValue(value, { schema: inner })])
   }
-}
-
-function isMap(value: unknown): boolean {
-  return typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array)
 }

@@ -4,10 +4,11 @@ import { parseHeader } from '../converters/header-text.ts'
 import type { Data, Header } from '../record.ts'
 import {
   cacheBySchema,
-  ownField,
-  requireFields,
   fieldValue,
   KAFKA,
+  NULL_IS_DEFAULT,
+  ownField,
+  requireFields,
   type TransformClass,
   withFields,
 } from './transformation.ts'
@@ -63,12 +64,7 @@ const HEADER_FROM = {
     importance: 'HIGH',
     doc: 'Whether a field stays in the record (copy) or is dropped from it (move).',
   },
-  'replace.null.with.default': {
-    type: 'BOOLEAN',
-    default: true,
-    importance: 'MEDIUM',
-    doc: 'Read a null field as the default of its schema, if there is one.',
-  },
+  'replace.null.with.default': NULL_IS_DEFAULT,
 } as const satisfies ConfigKeys
 
 export const headerFrom: TransformClass<typeof HEADER_FROM> = {

@@ -5,11 +5,12 @@ import { type Field, OPTIONAL_STRING, type Schema, type SchemaType, STRING, TIME
 import {
   cacheBySchema,
   type ConnectRecord,
-  ownField,
-  requireFields,
   fieldValue,
   KAFKA,
+  NULL_IS_DEFAULT,
   onKeyOrValue,
+  ownField,
+  requireFields,
   type TransformClass,
   withFields,
 } from './transformation.ts'
@@ -30,12 +31,7 @@ const INSERT_FIELD = {
     importance: 'MEDIUM',
     doc: 'The text that every record gets in static.field.',
   },
-  'replace.null.with.default': {
-    type: 'BOOLEAN',
-    default: true,
-    importance: 'MEDIUM',
-    doc: 'Read a null field as the default of its schema, if there is one.',
-  },
+  'replace.null.with.default': NULL_IS_DEFAULT,
 } as const satisfies ConfigKeys
 
 interface Insertion extends Field {

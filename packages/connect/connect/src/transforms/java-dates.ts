@@ -21,7 +21,7 @@ interface Token {
 
 /** Compiles a date pattern. Throws if it has an unknown pattern letter. */
 export function datePattern(pattern: string): DatePattern {
-  const tokens = tokenize(pattern)
+  const tokens = patternTokens(pattern)
   for (const { letter } of tokens)
     if (letter !== null && !(letter in FIELDS)) throw new Error(`Illegal pattern character '${letter}' in ${pattern}`)
   return {
@@ -37,7 +37,8 @@ export function datePattern(pattern: string): DatePattern {
   }
 }
 
-function tokenize(pattern: string): readonly Token[] {
+/** Splits a pattern into runs of one letter and literal texts. Java and Joda-Time share this syntax. */
+export function patternTokens(pattern: string): readonly Token[] {
   return Array.from(pattern.matchAll(/'((?:[^']|'')*)'|([A-Za-z])\2*|[^A-Za-z']+/g), ([all, quoted, letter]) => {
     if (quoted !== undefined) return { letter: null, text: quoted === '' ? "'" : quoted.replaceAll("''", "'") }
     return { letter: letter ?? null, text: all }
@@ -218,11 +219,11 @@ const FIELDS: Readonly<Record<string, DateField>> = {
   z: offset('UTC', 'Coordinated Universal Time'),
 }
 
-function dateField(letter: string): DateField {
+export function dateField(letter: string): DateField {
   return FIELDS[letter] as DateField
 }
 
-function dayOfYear(date: Date): number {
+export function dayOfYear(date: Date): number {
   return Math.floor((date.getTime() - Date.UTC(date.getUTCFullYear(), 0, 1)) / 86_400_000) + 1
 }
 

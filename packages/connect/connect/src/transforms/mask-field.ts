@@ -3,7 +3,14 @@ import { DataError } from '../converters/data-error.ts'
 import { isDecimal, unscaledText } from '../converters/decimal.ts'
 import { isNull } from '../record.ts'
 import type { Schema } from '../schema.ts'
-import { requireFields, fieldValue, KAFKA, onKeyOrValue, type TransformClass } from './transformation.ts'
+import {
+  fieldValue,
+  KAFKA,
+  NULL_IS_DEFAULT,
+  onKeyOrValue,
+  requireFields,
+  type TransformClass,
+} from './transformation.ts'
 
 const MASK_FIELD = {
   fields: { type: 'LIST', importance: 'HIGH', doc: 'The fields whose values are hidden.' },
@@ -13,12 +20,7 @@ const MASK_FIELD = {
     importance: 'LOW',
     doc: 'What masked strings and numbers become. Default: the empty value of their type, such as 0.',
   },
-  'replace.null.with.default': {
-    type: 'BOOLEAN',
-    default: true,
-    importance: 'MEDIUM',
-    doc: 'Read a null field as the default of its schema, if there is one.',
-  },
+  'replace.null.with.default': NULL_IS_DEFAULT,
 } as const satisfies ConfigKeys
 
 export const maskField: TransformClass<typeof MASK_FIELD> = {

@@ -5,7 +5,7 @@ import { parseExactly } from '../converters/long-numbers.ts'
 import { decodeValue } from '../converters/json-values.ts'
 import { timeOf } from '../logical-times.ts'
 import { type Data, type Header, isTombstone } from '../record.ts'
-import { OPTIONAL_STRING, type Schema } from '../schema.ts'
+import { OPTIONAL_BYTES, OPTIONAL_STRING, type Schema } from '../schema.ts'
 import { javaRegex, javaReplacement } from './java-regex.ts'
 import { isEnvelope } from './new-record-state.ts'
 import { type Fields, type TransformClass } from './transformation.ts'
@@ -220,7 +220,6 @@ function exactIntegers(source: string, value: number): bigint | number {
   return isIntegerText(source) ? BigInt(source) : value
 }
 
-const OPTIONAL_BYTES: Schema = Object.freeze({ type: 'bytes', optional: true })
 const EMPTY_ARRAY: Schema = Object.freeze({ type: 'array', values: OPTIONAL_STRING, optional: true })
 
 interface InferenceContext {

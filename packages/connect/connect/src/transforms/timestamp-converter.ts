@@ -2,14 +2,16 @@ import type { ConfigKeys, ConfigOf } from '../config.ts'
 import { DataError } from '../converters/data-error.ts'
 import { DATE, type Schema, TIME, TIMESTAMP } from '../schema.ts'
 import { timeOf } from '../logical-times.ts'
+import { narrowInteger } from '../values/forms.ts'
 import { datePattern } from './java-dates.ts'
 import {
   cacheBySchema,
-  ownField,
-  requireFields,
   fieldValue,
   KAFKA,
+  NULL_IS_DEFAULT,
   onKeyOrValue,
+  ownField,
+  requireFields,
   type TransformClass,
   withFields,
 } from './transformation.ts'
@@ -40,12 +42,7 @@ const TIMESTAMP_CONVERTER = {
     importance: 'LOW',
     doc: 'The unit of times that are read or written as numbers. Anything finer than a millisecond is lost.',
   },
-  'replace.null.with.default': {
-    type: 'BOOLEAN',
-    default: true,
-    importance: 'MEDIUM',
-    doc: 'Read a null field as the default of its schema, if there is one.',
-  },
+  'replace.null.with.default': NULL_IS_DEFAULT,
 } as const satisfies ConfigKeys
 
 type Config = ConfigOf<typeof TIMESTAMP_CONVERTER>
@@ -109,8 +106,7 @@ function createConverter(config: Config): (value: unknown, schema: Schema | null
   const write: Readonly<Record<Config['target.type'], (ms: number) => unknown>> = {
     string: (ms) => dates?.format(ms),
     unix(ms) {
-      const exact = unit < 1 ? BigInt(ms) * BigInt(Math.round(1 / unit)) : BigInt(Math.trunc(ms / unit))
-      return Number.isSafeInteger(Number(exact)) ? Number(exact) : exact
+      return narrowInteger(unit < 1 ? BigInt(ms) * BigInt(Math.round(1 / unit)) : BigInt(Math.trunc(ms / unit)))
     },
     Date: (ms) => Math.floor(ms / DAY_MS),
     Time: (ms) => ((ms % DAY_MS) + DAY_MS) % DAY_MS,

@@ -96,3 +96,11 @@ function checkUnique(names: readonly string[]): void {
 export function fieldValue(value: unknown, { schema }: Pick<Field, 'schema'>): unknown {
   return value ?? schema.default ?? null
 }
+
+/** The setting `replace.null.with.default`. */
+export const NULL_IS_DEFAULT = {
+  type: 'BOOLEAN',
+  default: true,
+  importance: 'MEDIUM',
+  doc: 'Read a null field as the default of its schema, if there is one.',
+} as const

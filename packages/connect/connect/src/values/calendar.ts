@@ -1,4 +1,5 @@
 // The proleptic Gregorian calendar, for all years that databases support. The year before 1 is 0.
+import { getOrInsert } from '@millrace/base'
 
 const DAY_MS = 86_400_000
 /** The days of 400 years, after which the calendar repeats. */
@@ -30,4 +31,27 @@ export function calendarDate(days: number): { readonly year: number; readonly re
 /** Formats a year as ISO 8601 does, with a sign if it is negative or has more than four digits. */
 export function isoYear(year: number): string {
   return `${year < 0 ? '-' : year > 9999 ? '+' : ''}${String(Math.abs(year)).padStart(4, '0')}`
+}
+
+/** Parses a UTC offset such as `Z`, `+05` or `-03:30`, to milliseconds. */
+export function parseUtcOffset(text: string): number {
+  const [hours = '0', minutes = '0', seconds = '0'] = text.match(/\d\d/g) ?? []
+  const ms = (Number(hours) * 3_600 + Number(minutes) * 60 + Number(seconds)) * 1_000
+  return text.startsWith('-') ? -ms : ms
+}
+
+/** Time zone offsets change only on quarter-hour boundaries. */
+export const QUARTER_MS = 900_000
+const MAX_QUARTERS = 1_000
+
+/** Returns a function that gives a zone's UTC offset in milliseconds at any time. Throws if the zone is unknown. */
+export function zoneOffset(timeZone: string): (utcMs: number) => number {
+  const format = new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' })
+  const known = new Map<number, number>()
+  return (utcMs) => {
+    const quarter = Math.floor(utcMs / QUARTER_MS)
+    if (known.size > MAX_QUARTERS) known.clear()
+    // The text ends with the offset, such as GMT-05:00. For UTC it is only GMT.
+    return getOrInsert(known, quarter, () => parseUtcOffset(format.format(quarter * QUARTER_MS).split('GMT')[1] ?? ''))
+  }
 }

@@ -9,7 +9,7 @@ import { hasStrictGuards } from '../settings/guards.ts'
  */
 export type ReportLoss = (problem: string) => void
 
-export type LossContext = Pick<TaskContext<unknown>, 'properties' | 'log' | 'warn'>
+export type LossContext = Pick<TaskContext<unknown>, 'properties' | 'warn'>
 
 /** The number of columns that a task remembers, so that it warns about each only once. */
 const MAX_COLUMNS = 100_000
@@ -38,8 +38,7 @@ export class Losses {
       if (this.isStrict) throw new DataError(problem)
       if (this.warned.has(column) || this.warned.size >= MAX_COLUMNS) return
       this.warned.add(column)
-      if (this.context.warn === undefined) this.context.log.warn({ column, problem }, 'values are not exact')
-      else this.context.warn(`${column}: ${problem}`)
+      this.context.warn(`${column}: ${problem}`)
     }
   }
 }

@@ -1,24 +1,12 @@
 import { decimalText, isDecimal, parseInteger } from '../converters/decimal.ts'
 import { anyJson, decodeValue, encodeValue } from '../converters/json-values.ts'
 import { parseExactly } from '../converters/long-numbers.ts'
+import { TIME_TYPES } from '../logical-times.ts'
 import { isUnavailable, placeholderTest } from '../record.ts'
-import { DATE, type Schema, TIME, TIMESTAMP } from '../schema.ts'
+import type { Schema } from '../schema.ts'
 import type { Cell, ComparedColumn, SourceVerifier } from '../verifier.ts'
 
 const DAY = 86_400_000_000_000n
-/** For each logical time type, its kind and the nanoseconds per unit. */
-const TIMES: Readonly<Record<string, readonly [type: string, nanos: bigint]>> = {
-  [DATE]: ['timestamp', DAY],
-  [TIMESTAMP]: ['timestamp', 1_000_000n],
-  [TIME]: ['time', 1_000_000n],
-  'io.debezium.time.Date': ['timestamp', DAY],
-  'io.debezium.time.Timestamp': ['timestamp', 1_000_000n],
-  'io.debezium.time.MicroTimestamp': ['timestamp', 1_000n],
-  'io.debezium.time.NanoTimestamp': ['timestamp', 1n],
-  'io.debezium.time.Time': ['time', 1_000_000n],
-  'io.debezium.time.MicroTime': ['time', 1_000n],
-  'io.debezium.time.NanoTime': ['time', 1n],
-}
 const VARIABLE_DECIMAL = 'io.debezium.data.VariableScaleDecimal'
 const JSON_TEXT = 'io.debezium.data.Json'
 
@@ -38,7 +26,7 @@ export function cellMaker(schema: Schema | null, forms: ValueForms = {}, origina
 }
 
 function textMaker(schema: Schema | null): (value: unknown) => string {
-  const [, nanos] = TIMES[schema?.name ?? ''] ?? []
+  const nanos = TIME_TYPES.get(schema?.name)?.nanos
   if (nanos !== undefined) return (value) => String(BigInt(value as number) * nanos)
   if (schema?.name === VARIABLE_DECIMAL)
     return (given) => {
@@ -60,8 +48,8 @@ function trimTrailingZeros(decimal: string): string {
 /** Returns a type name that is the same for all schemas whose values can be compared. */
 export function comparableType(schema: Schema | null): string | null {
   if (schema === null) return null
-  const [time] = TIMES[schema.name ?? ''] ?? []
-  if (time !== undefined) return time
+  const time = TIME_TYPES.get(schema.name)?.of
+  if (time !== undefined) return time === 'time' ? time : 'timestamp'
   if (schema.type.startsWith('int') || isDecimal(schema) || schema.name === VARIABLE_DECIMAL) return 'number'
   if (schema.type === 'array') return `${schema.values?.name}${anyJson(schema.values?.parameters)}[]`
   return schema.type.startsWith('float') ? 'float' : `${schema.type} ${schema.name ?? ''}`
@@ -104,7 +92,7 @@ function wideningTest(schema: Schema, decoded: Schema | null): (old: string, now
   if (schema.name === VARIABLE_DECIMAL) return (old) => !old.startsWith('{')
   if (isDecimal(schema))
     return (old, now) => BASE64.test(now) && unscaled(old).some((candidate) => isScaled(candidate, unscaledBytes(now)))
-  const [, nanos] = TIMES[schema.name ?? ''] ?? []
+  const nanos = TIME_TYPES.get(schema.name)?.nanos
   if (nanos === undefined) return () => false
   return (old, now) =>
     WHOLE.test(old) &&

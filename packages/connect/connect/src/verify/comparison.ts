@@ -1,3 +1,4 @@
+import { getOrInsert } from '@millrace/base'
 import type { RowChange } from '../verifier.ts'
 import type { RecordPosition } from './key-history.ts'
 import { type TableReport, Tally } from './report.ts'
@@ -220,12 +221,10 @@ export class Comparison {
   }
 
   private stateOf(table: string): TableState {
-    const known = this.states.get(table)
-    if (known !== undefined) return known
-    const maps = { early: new Map(), late: new Map(), newColumns: new Map() }
-    const state: TableState = { rows: 0, tally: new Tally(), suspects: 0, keys: new Set(), ...maps }
-    this.states.set(table, state)
-    return state
+    return getOrInsert(this.states, table, () => {
+      const maps = { early: new Map(), late: new Map(), newColumns: new Map() }
+      return { rows: 0, tally: new Tally(), suspects: 0, keys: new Set(), ...maps }
+    })
   }
 }
 

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { type FileHandle, open, unlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { crc32 } from 'node:zlib'
 
 /** Temporary storage for text, which is appended and later read back. */
 export interface Scratch {
@@ -86,7 +87,7 @@ export class Spill {
   }
 
   add(key: string, line: string): void {
-    this.buckets[(fnv1a(key) >>> (this.level * BITS)) & ((1 << BITS) - 1)]?.add(line)
+    this.buckets[(crc32(key) >>> (this.level * BITS)) & ((1 << BITS) - 1)]?.add(line)
     this.waiting += line.length
   }
 
@@ -123,13 +124,6 @@ export class Spill {
       await finer.close()
     }
   }
-}
-
-/** FNV-1a, with the high bits folded into the low ones. */
-function fnv1a(text: string): number {
-  let hash = 0x81_1c_9d_c5
-  for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01_00_01_93)
-  return hash ^ (hash >>> 15)
 }
 
 const READ_BYTES = 256 << 10

@@ -136,6 +136,7 @@ function createContext(connector: Connector, deps: VerificationDeps): SourceCont
     signal: session.signal,
     bufferBytes: BUFFER_BYTES,
     status: (text) => session.step(text),
+    warn: (warning) => log.warn({ warning }, 'verification has a warning'),
     gauge: () => undefined,
     requestTaskConfigs: () => undefined,
     offset: (partition) => offsets.readToEnd().then(() => offsets.get(name, partition)),

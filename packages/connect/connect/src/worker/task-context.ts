@@ -55,38 +55,20 @@ export interface TaskRunDeps {
 }
 
 /** What a task gets from its worker. */
-export class WorkerContext<Config> implements TaskContext<Config> {
-  readonly config: Config
-  readonly properties: Properties
-  readonly connector: string
-  readonly task: number
-  readonly log: Logger
-  readonly signal: AbortSignal
-  readonly status: TaskContext<Config>['status']
-  readonly warn: (text: string) => void
-  readonly gauge: TaskContext<Config>['gauge']
-  readonly requestTaskConfigs: TaskContext<Config>['requestTaskConfigs']
-  private readonly budget: MemoryBudget
-
-  constructor(
-    { connector, task, log, stopController, report }: TaskRunDeps,
-    own: { readonly config: Config; readonly properties: Properties; readonly budget: MemoryBudget },
-  ) {
-    this.config = own.config
-    this.properties = own.properties
-    this.budget = own.budget
-    this.connector = connector
-    this.task = task
-    this.log = log
-    this.signal = stopController.signal
-    const { status, warn } = taskStatus(report.status, log)
-    this.status = status
-    this.warn = warn
-    this.gauge = report.gauge
-    this.requestTaskConfigs = report.requestTaskConfigs
-  }
-
-  get bufferBytes(): number {
-    return this.budget.bytesPerTask
+export function workerContext<Config>(
+  { connector, task, log, stopController: { signal }, report }: TaskRunDeps,
+  { budget, ...own }: { readonly config: Config; readonly properties: Properties; readonly budget: MemoryBudget },
+): TaskContext<Config> {
+  return {
+    ...own,
+    ...report,
+    ...taskStatus(report.status, log),
+    connector,
+    task,
+    log,
+    signal,
+    get bufferBytes() {
+      return budget.bytesPerTask
+    },
   }
 }

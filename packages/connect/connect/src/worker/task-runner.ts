@@ -14,7 +14,7 @@ import {
   type TaskCounts,
   type TaskResources,
   type TaskRunDeps,
-  WorkerContext,
+  workerContext,
 } from './task-context.ts'
 
 const RESTART_MS = { first: 1_000, max: 300_000 }
@@ -223,7 +223,7 @@ async function runTask(run: TaskRunDeps, resources: TaskResources, lastError: un
   if (connector === null)
     throw new Error(`This worker has no connector ${name}. Install its package, or name it in plugin.path.`)
   const config = validConfig(connector.config, properties)
-  const context = new WorkerContext(run, { config, properties, budget: resources.budget })
+  const context = workerContext(run, { config, properties, budget: resources.budget })
   await using connection = await resources.connections.open(connector, properties)
   const own = { ...resources, clients: connection.clients, registries: connection.registries }
   if (await isStillDenied(lastError, own, run.stopController.signal)) throw lastError

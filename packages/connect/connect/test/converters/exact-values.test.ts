@@ -48,10 +48,7 @@ it('warns once, and for the rest of the run, when Protobuf writes a null as zero
   }
   const statuses: string[] = []
   const { status, warn } = taskStatus((text) => statuses.push(text), LOG)
-  const nulls = new ReplacedNulls(
-    converterOf('value', properties, {}).converter!,
-    Losses.of({ properties, log: LOG, warn }),
-  )
+  const nulls = new ReplacedNulls(converterOf('value', properties, {}).converter!, Losses.of({ properties, warn }))
   const schema = { type: 'struct', fields: [{ name: 'age', schema: { type: 'int32', optional: true } }] } as const
   for (const age of [1, null, null]) nulls.check('people', { schema, value: { age } })
   status('reading')
