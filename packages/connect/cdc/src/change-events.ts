@@ -122,6 +122,15 @@ export class ChangeEvents {
     }
   }
 
+  /** Runs a conversion. Returns undefined if it fails, and the settings allow skipping it. */
+  attempt<Result>(position: SourcePosition, convert: () => Result): Result | undefined {
+    try {
+      return convert()
+    } catch (error) {
+      return void this.failed(error, position)
+    }
+  }
+
   /**
    * Handles a change that could not be converted. Rethrows the error, unless the connector is configured to skip such
    * changes.

@@ -8,8 +8,8 @@ export const ignored = (doc: string) =>
   ({ type: 'STRING', default: null, ignored: true, importance: 'LOW', doc }) as const
 
 /**
- * The Debezium settings that control which changes are captured and how their records are formatted. Each CDC connector
- * includes them in its own settings.
+ * The Debezium settings that do not depend on the database, such as which changes are captured and how their records
+ * are formatted. Each CDC connector includes them in its own settings.
  */
 export const EVENT_KEYS = {
   'topic.prefix': {
@@ -101,6 +101,18 @@ export const EVENT_KEYS = {
     min: 0,
     doc: 'How often to write a heartbeat record; 0 disables heartbeats. Offsets advance without them.',
   },
+  'database.initial.statements': {
+    type: 'STRING',
+    default: null,
+    doc: 'SQL to run on each new connection, separated by semicolons; use two for a literal semicolon.',
+  },
+  'snapshot.include.collection.list': {
+    type: 'LIST',
+    default: [],
+    doc: 'Regular expressions for the tables to include in a snapshot. Default: those of table.include.list.',
+  },
+  'snapshot.delay.ms': { type: 'LONG', default: 0, min: 0, doc: 'How long to wait before a snapshot.' },
+  'heartbeat.action.query': { type: 'STRING', default: null, doc: 'SQL to run with each heartbeat.' },
   'signal.data.collection': {
     type: 'STRING',
     default: null,

@@ -1,12 +1,12 @@
 // The schemas of Debezium's geometry types.
 import type { Schema } from '@millrace/connect'
+import { fixedStruct } from './schemas.ts'
 
 const DOUBLE: Schema = { type: 'float64' }
 const OPTIONAL_INT: Schema = { type: 'int32', optional: true }
 
 function geometry(name: string, version: number, doc: string, fields: Readonly<Record<string, Schema>>): Schema {
-  const list = Object.entries(fields).map(([field, schema]) => ({ name: field, schema }))
-  return Object.freeze({ type: 'struct', name: `io.debezium.data.geometry.${name}`, version, doc, fields: list })
+  return Object.freeze({ ...fixedStruct(`io.debezium.data.geometry.${name}`, fields), version, doc })
 }
 
 export const POINT = geometry('Point', 1, 'Geometry (POINT)', {

@@ -1,5 +1,5 @@
 import { isRetriable } from '@millrace/base'
-import type { Logger, SourcePosition, SourceRecord } from '@millrace/connect'
+import type { SourceContext, SourcePosition, SourceRecord } from '@millrace/connect'
 import type { EventConfig } from './config.ts'
 import { hasElapsed } from './pauses.ts'
 import { HEARTBEAT_KEY, HEARTBEAT_VALUE } from './schemas.ts'
@@ -30,14 +30,9 @@ export class Heartbeats {
   }
 }
 
-export interface HeartbeatQuery {
-  readonly config: { readonly 'heartbeat.action.query': string | null }
-  readonly log: Logger
-}
-
 /** Runs `heartbeat.action.query`. Rejects only with `retriable` errors, which close the connection. */
 export async function runHeartbeatQuery(
-  { config, log }: HeartbeatQuery,
+  { config, log }: Pick<SourceContext<EventConfig>, 'config' | 'log'>,
   run: (query: string) => Promise<unknown>,
 ): Promise<void> {
   const query = config['heartbeat.action.query']

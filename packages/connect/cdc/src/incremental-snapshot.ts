@@ -1,3 +1,4 @@
+import { isSameList } from '@millrace/base'
 import type { Logger, SourceMap } from '@millrace/connect'
 import { Removals } from './removals.ts'
 import { type Signal, stoppedTables, type TableToRead, tablesToRead, WINDOW_CLOSE, WINDOW_OPEN } from './signals.ts'
@@ -260,7 +261,7 @@ export class IncrementalSnapshot {
   change(path: Table['path'], operation: Operation, { before, after, unavailableIn, isSkipped }: ChangedRow): void {
     this.removals.onRowWritten(path, after)
     const { window } = this
-    if (window === null || !window.isOpen || !isSame(window.chunk.path, path)) return
+    if (window === null || !window.isOpen || !isSameList(window.chunk.path, path)) return
     // Keep the snapshot row if the change is skipped, because no change record will replace it.
     if (isSkipped === true && after !== null) return
     if (operation === 't') window.rows.clear()
@@ -279,7 +280,7 @@ export class IncrementalSnapshot {
   /** Called when a table's columns may have changed. A pending chunk of that table is read again. */
   onTableAltered(path: Table['path']): void {
     this.removals.onTableAltered(path)
-    if (this.window !== null && isSame(this.window.chunk.path, path)) this.window = null
+    if (this.window !== null && isSameList(this.window.chunk.path, path)) this.window = null
   }
 
   /** Called when both the columns and the rows of a table may have changed. */
@@ -381,10 +382,6 @@ export class IncrementalSnapshot {
 
 function withoutFirstMark(tables: readonly TableToRead[]): readonly TableToRead[] {
   return tables.map(({ mark, ...table }, at) => (at === 0 || mark === undefined ? table : { ...table, mark }))
-}
-
-function isSame(one: Table['path'], other: Table['path']): boolean {
-  return one[0] === other[0] && one[1] === other[1]
 }
 
 /** Returns a string that identifies the row, or null if the change lacks the identity columns. */

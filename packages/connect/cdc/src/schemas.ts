@@ -8,6 +8,12 @@ export function struct(name: string | undefined, fields: readonly Field[], more:
   return Object.freeze({ type: 'struct', ...(name !== undefined && { name }), ...more, fields: Object.freeze(fields) })
 }
 
+/** Returns a struct whose fields are known in advance, by default in its first version. */
+export function fixedStruct(name: string, fields: Readonly<Record<string, Schema>>, more?: Partial<Schema>): Schema {
+  const list = Object.entries(fields).map(([field, schema]) => ({ name: field, schema }))
+  return struct(name, list, { version: 1, ...more })
+}
+
 const SNAPSHOT: Schema = Object.freeze({
   type: 'string',
   optional: true,
@@ -34,63 +40,36 @@ export function sourceSchema(connector: string, fields: readonly Field[]): Schem
 }
 
 /** The `transaction` block of a record. */
-export const TRANSACTION_BLOCK = struct(
+export const TRANSACTION_BLOCK = fixedStruct(
   'event.block',
-  [
-    { name: 'id', schema: STRING },
-    { name: 'total_order', schema: INT64 },
-    { name: 'data_collection_order', schema: INT64 },
-  ],
-  { version: 1, optional: true },
+  { id: STRING, total_order: INT64, data_collection_order: INT64 },
+  { optional: true },
 )
 
 /** The schema of a record value: Debezium's change event envelope. */
 export function envelopeSchema(name: string, row: Schema, source: Schema): Schema {
-  return struct(
-    name,
-    [
-      { name: 'before', schema: row },
-      { name: 'after', schema: row },
-      { name: 'source', schema: source },
-      { name: 'transaction', schema: TRANSACTION_BLOCK },
-      { name: 'op', schema: STRING },
-      { name: 'ts_ms', schema: OPTIONAL_INT64 },
-      { name: 'ts_us', schema: OPTIONAL_INT64 },
-      { name: 'ts_ns', schema: OPTIONAL_INT64 },
-    ],
-    { version: 2 },
-  )
+  const change = { before: row, after: row, source, transaction: TRANSACTION_BLOCK, op: STRING }
+  const times = { ts_ms: OPTIONAL_INT64, ts_us: OPTIONAL_INT64, ts_ns: OPTIONAL_INT64 }
+  return fixedStruct(name, { ...change, ...times }, { version: 2 })
 }
 
 const COMMON = 'io.debezium.connector.common'
 
-export const HEARTBEAT_KEY = struct(`${COMMON}.ServerNameKey`, [{ name: 'serverName', schema: STRING }], { version: 1 })
-export const HEARTBEAT_VALUE = struct(`${COMMON}.Heartbeat`, [{ name: 'ts_ms', schema: INT64 }], { version: 1 })
+export const HEARTBEAT_KEY = fixedStruct(`${COMMON}.ServerNameKey`, { serverName: STRING })
+export const HEARTBEAT_VALUE = fixedStruct(`${COMMON}.Heartbeat`, { ts_ms: INT64 })
 
-export const TRANSACTION_KEY = struct(`${COMMON}.TransactionMetadataKey`, [{ name: 'id', schema: STRING }], {
-  version: 1,
-})
+export const TRANSACTION_KEY = fixedStruct(`${COMMON}.TransactionMetadataKey`, { id: STRING })
 
-const CHANGES_OF_TABLE = struct(
+const CHANGES_OF_TABLE = fixedStruct(
   'event.collection',
-  [
-    { name: 'data_collection', schema: STRING },
-    { name: 'event_count', schema: INT64 },
-  ],
-  { version: 1, optional: true },
+  { data_collection: STRING, event_count: INT64 },
+  { optional: true },
 )
 
-export const TRANSACTION_VALUE = struct(
-  `${COMMON}.TransactionMetadataValue`,
-  [
-    { name: 'status', schema: STRING },
-    { name: 'id', schema: STRING },
-    { name: 'event_count', schema: OPTIONAL_INT64 },
-    {
-      name: 'data_collections',
-      schema: Object.freeze({ type: 'array', optional: true, values: CHANGES_OF_TABLE }),
-    },
-    { name: 'ts_ms', schema: INT64 },
-  ],
-  { version: 1 },
-)
+export const TRANSACTION_VALUE = fixedStruct(`${COMMON}.TransactionMetadataValue`, {
+  status: STRING,
+  id: STRING,
+  event_count: OPTIONAL_INT64,
+  data_collections: Object.freeze({ type: 'array', optional: true, values: CHANGES_OF_TABLE }),
+  ts_ms: INT64,
+})

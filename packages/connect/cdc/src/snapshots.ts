@@ -12,7 +12,7 @@ export function selectOverride(properties: Properties, path: Table['path']): str
 
 /** Whether a snapshot reads the rows of a table. */
 export function snapshotFilter(
-  config: { readonly 'snapshot.include.collection.list': readonly string[] },
+  config: EventConfig,
   { signals }: ChangeEvents,
 ): (table: Pick<Table, 'path'>) => boolean {
   const isChosen = createFilter(config['snapshot.include.collection.list'], [])

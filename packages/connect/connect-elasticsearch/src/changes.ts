@@ -104,18 +104,12 @@ interface ChangesDeps {
 /** Turns records into changes of documents. */
 export class Changes {
   private readonly config: Config
-  private readonly targets: Targets
-  private readonly indices: Indices
-  private readonly versions: Versions
-  private readonly ids: OffsetIds
+  private readonly deps: ChangesDeps
   private readonly format: DocumentFormat
 
   constructor(config: Config, deps: ChangesDeps) {
     this.config = config
-    this.targets = deps.targets
-    this.indices = deps.indices
-    this.versions = deps.versions
-    this.ids = deps.ids
+    this.deps = deps
     this.format = new DocumentFormat(config['compact.map.entries'])
   }
 
@@ -124,13 +118,13 @@ export class Changes {
    * cannot be converted to a document.
    */
   async fromRecord(record: SinkRecord): Promise<Change | null> {
-    const target = this.targets.of(record.topic)
+    const target = this.deps.targets.of(record.topic)
     const isKeyed = this.isKeyed(target, record.topic)
     const parts = { target, records: [record] }
     if (isTombstone(record)) {
       if (!this.deletes(record)) return null
       if (!isKeyed || record.key.value === null) throw new KeylessTombstoneError()
-      await this.indices.prepare(target, null)
+      await this.deps.indices.prepare(target, null)
       const id = documentId(record.key.value)
       return {
         ...parts,
@@ -143,9 +137,9 @@ export class Changes {
     }
     const keyId = isKeyed ? documentId(record.key.value) : null
     const usesOffset = !isKeyed && !this.generatesIds
-    if (usesOffset) await this.ids.identify(record)
+    if (usesOffset) await this.deps.ids.identify(record)
     const { document, kept } = await this.buildDocument(target, record)
-    const id = usesOffset ? await this.ids.of(target, record) : keyId
+    const id = usesOffset ? await this.deps.ids.of(target, record) : keyId
     if (target.isStream)
       return { ...parts, id, action: 'create', document: this.withTimestamp(document, record), kept: [], version: null }
     if (this.config['write.method'] === 'upsert')
@@ -183,8 +177,8 @@ export class Changes {
     { topic, value }: SinkRecord,
   ): Promise<Pick<Change, 'document' | 'kept'>> {
     const isPlain = this.config['schema.ignore'] || this.config['topic.schema.ignore'].includes(topic)
-    await this.indices.prepare(target, isPlain ? null : value.schema)
-    const all = this.format.toDocument(value, isPlain ? null : this.indices.propertiesOf(target))
+    await this.deps.indices.prepare(target, isPlain ? null : value.schema)
+    const all = this.format.toDocument(value, isPlain ? null : this.deps.indices.propertiesOf(target))
     const fields = value.value as Readonly<Record<string, unknown>>
     const kept = Object.keys(all).filter(
       (name) => isUnavailable(fields[name]) && !isNested(value.schema, name, fields[name]),
@@ -211,8 +205,8 @@ export class Changes {
     if (method === 'upsert') return null
     if (name !== '') return { number: readNumber(record, name), from: 'header' }
     // Switch before any conflict, because the next task cannot know that documents have the offsets of lost records.
-    if (record.reusesOffset === true) await this.versions.useTimestamps(target)
-    const from = await this.versions.versionKind(target, record.source.topic)
+    if (record.reusesOffset === true) await this.deps.versions.useTimestamps(target)
+    const from = await this.deps.versions.versionKind(target, record.source.topic)
     return { number: from === 'offsets' ? BigInt(record.offset) : timestampVersion(record), from }
   }
 }

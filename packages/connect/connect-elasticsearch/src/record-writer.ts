@@ -56,12 +56,7 @@ export class RecordWriter {
     this.versions = new Versions(this.indices, context)
     this.ids = new OffsetIds(this.indices, context)
     const { indices, versions, ids } = this
-    this.changes = new Changes(config, {
-      targets: new Targets(config),
-      indices,
-      versions,
-      ids,
-    })
+    this.changes = new Changes(config, { targets: new Targets(config), indices, versions, ids })
     this.bulk = new BulkWriter(this.server, context)
   }
 

@@ -49,11 +49,6 @@ export const CONFIG = {
     doc: 'The keystore: a PEM file with the client certificate and private key.',
   },
   'database.ssl.keystore.password': { type: 'PASSWORD', default: null, doc: 'The password of the private key.' },
-  'database.initial.statements': {
-    type: 'STRING',
-    default: null,
-    doc: 'SQL to run on each new connection, separated by semicolons; use two for a literal semicolon.',
-  },
   'connect.timeout.ms': { type: 'INT', default: 30_000, min: 1, doc: 'The connection timeout.' },
   'connect.keep.alive': { type: 'BOOLEAN', default: true, doc: 'Enable TCP keepalive.' },
   'connect.keep.alive.interval.ms': {
@@ -105,17 +100,11 @@ export const CONFIG = {
     min: 0,
     doc: 'The maximum time that a snapshot waits for its locks, while writers queue behind it. It then backs off for five times as long and retries.',
   },
-  'snapshot.include.collection.list': {
-    type: 'LIST',
-    default: [],
-    doc: 'Regular expressions for the tables to include in a snapshot. Default: those of table.include.list.',
-  },
   'snapshot.select.statement.overrides': {
     type: 'LIST',
     default: [],
     doc: 'Tables with a custom SELECT for the snapshot, given in snapshot.select.statement.overrides.DATABASE.TABLE.',
   },
-  'snapshot.delay.ms': { type: 'LONG', default: 0, min: 0, doc: 'How long to wait before a snapshot.' },
   'include.query': {
     type: 'BOOLEAN',
     default: false,
@@ -154,7 +143,6 @@ export const CONFIG = {
     default: '__debezium_unavailable_value',
     doc: 'The placeholder for an unchanged value that the binlog omits. binlog_row_image=FULL avoids it.',
   },
-  'heartbeat.action.query': { type: 'STRING', default: null, doc: 'SQL to run with each heartbeat.' },
   'gtid.source.filter.dml.events': ignored('gtid.source.includes and gtid.source.excludes always filter DML events.'),
   'gtid.ignore.on.recovery': ignored('The offset also has a binlog file and position.'),
   'schema.history.internal': ignored('The schema history is stored with the offsets.'),

@@ -133,7 +133,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
       const { value, done } = await this.items.next()
       if (done !== true)
         return this.states.saveWith(this.lists.length === 0 ? value : [...value, ...this.lists.splice(0)])
-      await untilAborted(this.context.signal)
+      await pause(Infinity, { signal: this.context.signal, ref: false })
       return []
     } catch (error) {
       this.items = null
@@ -391,9 +391,4 @@ function dumpOptions(config: MySqlConfig, charsets: Charsets, serverId: number |
  */
 function chunkWaitMs({ snapshot }: ChangeReader): number | null {
   return snapshot.request === null ? null : Math.max(0, snapshot.notBefore - performance.now())
-}
-
-function untilAborted(signal: AbortSignal): Promise<void> {
-  if (signal.aborted) return Promise.resolve()
-  return new Promise((resolve) => signal.addEventListener('abort', () => resolve(), { once: true }))
 }

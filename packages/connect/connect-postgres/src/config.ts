@@ -18,11 +18,6 @@ export const CONFIG = {
   'database.sslcert': { type: 'STRING', default: null, doc: 'A file with the client certificate.' },
   'database.sslkey': { type: 'STRING', default: null, doc: 'A PEM file with the private key of the client.' },
   'database.sslpassword': { type: 'PASSWORD', default: null, doc: 'The password of the private key.' },
-  'database.initial.statements': {
-    type: 'STRING',
-    default: null,
-    doc: 'SQL to run on each new connection, separated by semicolons; use two for a literal semicolon.',
-  },
   'plugin.name': {
     type: 'STRING',
     default: 'pgoutput',
@@ -68,17 +63,11 @@ export const CONFIG = {
     importance: 'MEDIUM',
     doc: 'When to take a snapshot: at the first start, at every start, once and then stop, never, or when changes are missing.',
   },
-  'snapshot.include.collection.list': {
-    type: 'LIST',
-    default: [],
-    doc: 'Regular expressions for the tables to include in a snapshot. Default: those of table.include.list.',
-  },
   'snapshot.select.statement.overrides': {
     type: 'STRING',
     default: null,
     doc: 'Tables with a custom SELECT for the snapshot, given in snapshot.select.statement.overrides.SCHEMA.TABLE.',
   },
-  'snapshot.delay.ms': { type: 'LONG', default: 0, min: 0, doc: 'How long to wait before a snapshot.' },
   'hstore.handling.mode': {
     type: 'STRING',
     default: 'json',
@@ -107,7 +96,6 @@ export const CONFIG = {
     default: [],
     doc: 'Regular expressions for the prefixes of logical decoding messages to exclude.',
   },
-  'heartbeat.action.query': { type: 'STRING', default: null, doc: 'SQL to run with each heartbeat.' },
   'status.update.interval.ms': {
     type: 'INT',
     default: 10_000,

@@ -1,6 +1,6 @@
 import { HeadBucketCommand, type S3Client, type S3ClientConfig } from '@aws-sdk/client-s3'
 import type { ConfigKeys, ConfigOf, ConfigProblem } from '@millrace/connect'
-import { createClient, PROVIDER_CLIENT, type S3Error } from '@millrace/s3'
+import { createClient, describeError, isRetriable, PROVIDER_CLIENT, type S3Error } from '@millrace/s3'
 
 /** The bucket connection settings that the sink and the source share. */
 export const CONNECTION_KEYS = {
@@ -142,4 +142,11 @@ export async function bucketProblems(config: ConnectionConfig, signal: AbortSign
   } finally {
     client.destroy()
   }
+}
+
+/** Describes a failed request. The worker retries the task's call if the failure is transient. */
+export function requestError(cause: unknown): Error {
+  const retriable = isRetriable(cause)
+  const problem = retriable ? 'S3 cannot be reached' : 'S3 rejected a request'
+  return Object.assign(new Error(`${problem}: ${describeError(cause)}`, { cause }), retriable && { retriable })
 }

@@ -83,3 +83,13 @@ export const STRING: Schema = Object.freeze({ type: 'string' })
 /** The schema of a string that may be null. */
 export const OPTIONAL_STRING: Schema = Object.freeze({ type: 'string', optional: true })
 export const OPTIONAL_BYTES: Schema = Object.freeze({ type: 'bytes', optional: true })
+
+/** Builds a value of a struct from its fields. */
+export function structValue({ fields = [] }: Schema, valueOf: (field: Field) => unknown): Record<string, unknown> {
+  return Object.fromEntries(fields.map((field) => [field.name, valueOf(field)]))
+}
+
+/** Returns the schema of a struct's field, or null if there is no such field. */
+export function fieldSchema(struct: Schema | null | undefined, name: string): Schema | null {
+  return struct?.fields?.find((field) => field.name === name)?.schema ?? null
+}

@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises'
+import { pause } from '@millrace/connect'
 import type { Address } from './connection-url.ts'
 import { type Database, type Driver, type ErrorKind, RefusedError, SetupError } from './database.ts'
 import { mysqlAndMariadb } from './mysql.ts'
@@ -75,7 +75,7 @@ export class Session {
         if (isOver || errorKind === 'refused' || errorKind === 'setup' || signal.aborted) throw error
         const ms = errorKind === 'lost' ? backoffMs : Math.random() * MAX_CONFLICT_BACKOFF_MS
         failed(error as Error, ms)
-        await sleep(ms, undefined, { signal }).catch(() => undefined)
+        await pause(ms, { signal })
         if (signal.aborted) throw error
       }
   }

@@ -1,7 +1,8 @@
+import { isSameList } from '@millrace/base'
 import type { RereadBinlog } from '../binlog/committed.ts'
 import type { EventData } from '../binlog/events.ts'
 import { isReached } from '../binlog/position.ts'
-import { computeEffects, isSamePath } from '../statements/effects.ts'
+import { computeEffects } from '../statements/effects.ts'
 import { type Dialect, parseQueryEvent } from '../statements/statement.ts'
 import type { Path } from '../statements/alter-table.ts'
 import type { BinlogCoordinates } from '../tables/schema-history.ts'
@@ -67,11 +68,11 @@ async function* readEvents(
 
 function changesTable(data: EventData, path: Path, dialect: Dialect): boolean {
   const statement = data.kind === 'query' ? parseQueryEvent(data, dialect) : null
-  return statement !== null && computeEffects(statement, () => [path]).some((effect) => isSamePath(effect.path, path))
+  return statement !== null && computeEffects(statement, () => [path]).some((effect) => isSameList(effect.path, path))
 }
 
 function isUnnamed(data: EventData, path: Path): boolean {
   if (data.kind !== 'table') return false
   const { database, name, key } = data.read()
-  return key === null && isSamePath([database, name], path)
+  return key === null && isSameList([database, name], path)
 }

@@ -199,11 +199,7 @@ export class ReplacedTables {
     { position }: Cause,
   ): readonly SourceRecord[] {
     const change = { operation: after === null ? 't' : 'r', before: null, after, source } as const
-    try {
-      return table.events.records({ ...change, ...position, previousOffset: position.sourceOffset })
-    } catch (error) {
-      this.deps.events.failed(error, position)
-      return []
-    }
+    const convert = () => table.events.records({ ...change, ...position, previousOffset: position.sourceOffset })
+    return this.deps.events.attempt(position, convert) ?? []
   }
 }

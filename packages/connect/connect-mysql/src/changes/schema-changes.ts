@@ -1,4 +1,4 @@
-import { type Row, struct, topicName } from '@millrace/cdc'
+import { fixedStruct, type Row, struct, topicName } from '@millrace/cdc'
 import { OPTIONAL_STRING, type Schema, type SourcePosition, type SourceRecord, STRING } from '@millrace/connect'
 import type { MySqlConfig } from '../config.ts'
 import type { Path } from '../statements/alter-table.ts'
@@ -14,29 +14,24 @@ const INT32: Schema = Object.freeze({ type: 'int32' })
 const OPTIONAL_INT32: Schema = Object.freeze({ type: 'int32', optional: true })
 const OPTIONAL_BOOLEAN: Schema = Object.freeze({ type: 'boolean', optional: true })
 const TEXTS: Schema = Object.freeze({ type: 'array', optional: true, values: STRING })
-const VERSION = { version: 1 }
 
-const COLUMN = struct(
-  'io.debezium.connector.schema.Column',
-  [
-    { name: 'name', schema: STRING },
-    { name: 'jdbcType', schema: INT32 },
-    { name: 'nativeType', schema: OPTIONAL_INT32 },
-    { name: 'typeName', schema: STRING },
-    { name: 'typeExpression', schema: OPTIONAL_STRING },
-    { name: 'charsetName', schema: OPTIONAL_STRING },
-    { name: 'length', schema: OPTIONAL_INT32 },
-    { name: 'scale', schema: OPTIONAL_INT32 },
-    { name: 'position', schema: INT32 },
-    { name: 'optional', schema: OPTIONAL_BOOLEAN },
-    { name: 'autoIncremented', schema: OPTIONAL_BOOLEAN },
-    { name: 'generated', schema: OPTIONAL_BOOLEAN },
-    { name: 'comment', schema: OPTIONAL_STRING },
-    { name: 'defaultValueExpression', schema: OPTIONAL_STRING },
-    { name: 'enumValues', schema: TEXTS },
-  ],
-  VERSION,
-)
+const COLUMN = fixedStruct('io.debezium.connector.schema.Column', {
+  name: STRING,
+  jdbcType: INT32,
+  nativeType: OPTIONAL_INT32,
+  typeName: STRING,
+  typeExpression: OPTIONAL_STRING,
+  charsetName: OPTIONAL_STRING,
+  length: OPTIONAL_INT32,
+  scale: OPTIONAL_INT32,
+  position: INT32,
+  optional: OPTIONAL_BOOLEAN,
+  autoIncremented: OPTIONAL_BOOLEAN,
+  generated: OPTIONAL_BOOLEAN,
+  comment: OPTIONAL_STRING,
+  defaultValueExpression: OPTIONAL_STRING,
+  enumValues: TEXTS,
+})
 
 const TABLE = struct(
   'io.debezium.connector.schema.Table',
@@ -46,18 +41,14 @@ const TABLE = struct(
     { name: 'columns', schema: Object.freeze({ type: 'array', values: COLUMN }) },
     { name: 'comment', schema: OPTIONAL_STRING },
   ],
-  { ...VERSION, optional: true },
+  { version: 1, optional: true },
 )
 
-const CHANGE = struct(
-  'io.debezium.connector.schema.Change',
-  [
-    { name: 'type', schema: STRING },
-    { name: 'id', schema: STRING },
-    { name: 'table', schema: TABLE },
-  ],
-  VERSION,
-)
+const CHANGE = fixedStruct('io.debezium.connector.schema.Change', {
+  type: STRING,
+  id: STRING,
+  table: TABLE,
+})
 
 /** The state of a table after a DDL statement. */
 interface TableChange {
@@ -100,19 +91,15 @@ export class SchemaChanges {
     this.deps = deps
     this.topic = topicName(config['topic.prefix'])
     const name = `io.debezium.connector.${connector}`
-    this.key = struct(`${name}.SchemaChangeKey`, [{ name: 'databaseName', schema: STRING }], VERSION)
-    this.value = struct(
-      `${name}.SchemaChangeValue`,
-      [
-        { name: 'source', schema: SOURCES[connector] },
-        { name: 'ts_ms', schema: Object.freeze({ type: 'int64' }) },
-        { name: 'databaseName', schema: OPTIONAL_STRING },
-        { name: 'schemaName', schema: OPTIONAL_STRING },
-        { name: 'ddl', schema: OPTIONAL_STRING },
-        { name: 'tableChanges', schema: Object.freeze({ type: 'array', values: CHANGE }) },
-      ],
-      VERSION,
-    )
+    this.key = fixedStruct(`${name}.SchemaChangeKey`, { databaseName: STRING })
+    this.value = fixedStruct(`${name}.SchemaChangeValue`, {
+      source: SOURCES[connector],
+      ts_ms: Object.freeze({ type: 'int64' }),
+      databaseName: OPTIONAL_STRING,
+      schemaName: OPTIONAL_STRING,
+      ddl: OPTIONAL_STRING,
+      tableChanges: Object.freeze({ type: 'array', values: CHANGE }),
+    })
   }
 
   /**

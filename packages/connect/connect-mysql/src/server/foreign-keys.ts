@@ -1,5 +1,5 @@
+import { isSameList } from '@millrace/base'
 import type { Path } from '../statements/alter-table.ts'
-import { isSamePath } from '../statements/effects.ts'
 import { readPath, readStatement } from '../statements/statement.ts'
 import { splitAtCommas, Tokens } from '../statements/tokens.ts'
 import { listTables, quotedName } from '../tables/catalog.ts'
@@ -61,7 +61,7 @@ export class ForeignKeys {
 
   /** The keys that refer to a table. */
   to(path: Path): readonly ForeignKey[] {
-    return this.keys.filter(({ parent }) => isSamePath(parent, path))
+    return this.keys.filter(({ parent }) => isSameList(parent, path))
   }
 
   /** The captured tables that may change if these columns of a table are updated. Null stands for a deleted row. */

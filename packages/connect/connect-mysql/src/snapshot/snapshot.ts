@@ -234,11 +234,7 @@ export class Snapshot {
     const coordinates = { path, snapshot: row.mark, serverId: 0, file, pos, row: 0 }
     const operation = row.row === null ? 't' : 'r'
     const change = { operation, before: null, after: row.row, previousOffset: position.sourceOffset } as const
-    try {
-      return row.table.events.records({ ...change, ...position, source: source.at(this.commitInfo, coordinates) })
-    } catch (error) {
-      events.failed(error, position)
-      return []
-    }
+    const whole = { ...change, ...position, source: source.at(this.commitInfo, coordinates) }
+    return events.attempt(position, () => row.table.events.records(whole)) ?? []
   }
 }

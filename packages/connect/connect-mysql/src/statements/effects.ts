@@ -1,3 +1,4 @@
+import { isSameList } from '@millrace/base'
 import type { TableShape } from '../tables/shape.ts'
 import { applyAlter, createdShape, type Path } from './alter-table.ts'
 import type { AlterStatement, Statement } from './statement.ts'
@@ -55,10 +56,6 @@ export function computeEffects(statement: Statement, known: () => readonly Path[
   }
 }
 
-export function isSamePath(one: Path, other: Path): boolean {
-  return one[0] === other[0] && one[1] === other[1]
-}
-
 const same: Effect['shape'] = (shape) => shape
 
 function dropEffect(path: Path): Effect {
@@ -88,7 +85,7 @@ function renameEffects(pairs: readonly (readonly [from: Path, to: Path])[]): rea
   }
   // Omit the temporary name in a swap, which has no table before or after the statement.
   return [...effects.values()].filter(({ kind, path, from }) =>
-    kind === 'gone' ? isLeftFirst(pairs, path) : !isSamePath(from as Path, path),
+    kind === 'gone' ? isLeftFirst(pairs, path) : !isSameList(from as Path, path),
   )
 }
 
@@ -97,13 +94,13 @@ function renameEffects(pairs: readonly (readonly [from: Path, to: Path])[]): rea
  * before the statement.
  */
 function isLeftFirst(pairs: readonly (readonly [from: Path, to: Path])[], path: Path): boolean {
-  return pairs.flat().findIndex((renamed) => isSamePath(renamed, path)) % 2 === 0
+  return pairs.flat().findIndex((renamed) => isSameList(renamed, path)) % 2 === 0
 }
 
 function alterEffects(statement: AlterStatement): readonly Effect[] {
   const { table, to, clauses, other } = statement
   const shape: Effect['shape'] = (before) => before && applyAlter(before, clauses)
-  if (!isSamePath(table, to)) return [{ kind: 'moved', path: to, from: table, shape }, dropEffect(table)]
+  if (!isSameList(table, to)) return [{ kind: 'moved', path: to, from: table, shape }, dropEffect(table)]
   // Options such as `ALGORITHM` can precede the clause that moves or deletes rows.
   const has = (...words: readonly string[]): boolean => clauses.some((clause) => new Tokens(clause).skip(...words))
   const kept = (kind: Effect['kind'], path = table): Effect => ({ kind, path, from: path, shape: same })

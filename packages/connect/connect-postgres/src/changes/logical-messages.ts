@@ -2,9 +2,9 @@ import {
   binaryType,
   type ChangeEvents,
   createFilter,
+  fixedStruct,
   type Pattern,
   type Row,
-  struct,
   topicName,
   TRANSACTION_BLOCK,
   type ValueType,
@@ -14,25 +14,20 @@ import type { PostgresConfig } from '../config.ts'
 import { SOURCE } from './source-info.ts'
 
 const NAME = 'io.debezium.connector.postgresql'
-const KEY = struct(`${NAME}.MessageKey`, [{ name: 'prefix', schema: OPTIONAL_STRING }], { version: 1 })
+const KEY = fixedStruct(`${NAME}.MessageKey`, { prefix: OPTIONAL_STRING })
 
 function valueSchema(content: Schema): Schema {
-  const message = struct(
-    `${NAME}.Message`,
-    [
-      { name: 'prefix', schema: OPTIONAL_STRING },
-      { name: 'content', schema: Object.freeze({ ...content, optional: true }) },
-    ],
-    { version: 1 },
-  )
-  const fields = [
-    { name: 'op', schema: STRING },
-    { name: 'ts_ms', schema: Object.freeze({ type: 'int64', optional: true } as const) },
-    { name: 'source', schema: SOURCE },
-    { name: 'transaction', schema: TRANSACTION_BLOCK },
-    { name: 'message', schema: message },
-  ]
-  return struct(`${NAME}.MessageValue`, fields, { version: 1 })
+  const message = fixedStruct(`${NAME}.Message`, {
+    prefix: OPTIONAL_STRING,
+    content: Object.freeze({ ...content, optional: true }),
+  })
+  return fixedStruct(`${NAME}.MessageValue`, {
+    op: STRING,
+    ts_ms: Object.freeze({ type: 'int64', optional: true } as const),
+    source: SOURCE,
+    transaction: TRANSACTION_BLOCK,
+    message,
+  })
 }
 
 /** Builds the records for logical decoding messages, which applications write with `pg_logical_emit_message`. */

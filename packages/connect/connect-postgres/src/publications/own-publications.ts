@@ -43,19 +43,13 @@ const IS_WHOLE = `CASE relkind WHEN 'r' THEN ${HAS_IDENTITY('c')} ELSE
     (SELECT 1 FROM pg_class part WHERE part.oid IN (${leafPartitionsSql('c.oid')}) AND NOT ${HAS_IDENTITY('part')}) END`
 
 const TABLES = `
-  SELECT c.oid AS id, nspname AS schema, relname AS name, relkind = 'p' AS "isPartitioned", ${IS_WHOLE} AS "isWhole",
+  SELECT c.oid AS id, ARRAY[nspname, relname]::text[] AS path, relkind = 'p' AS "isPartitioned", ${IS_WHOLE} AS "isWhole",
     (SELECT max(pubname::text) FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid
      WHERE prrelid = c.oid AND pubname = ANY ($1)) AS present
   FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
   WHERE ${IS_USER_TABLE}
     AND CASE WHEN $2 THEN relkind IN ('r', 'p') AND NOT relispartition ELSE relkind = 'r' END
-  ORDER BY 2, 3`
-
-interface TableRow extends Pick<Placement, 'id' | 'isPartitioned' | 'present'> {
-  readonly schema: string
-  readonly name: string
-  readonly isWhole: boolean
-}
+  ORDER BY nspname, relname`
 
 /**
  * The two publications that the connector manages when `publication.autocreate.mode` is not set. Together they contain
@@ -105,12 +99,11 @@ export class OwnPublications {
 
   /** The tables that are not in the right publication, and those whose rows were not read. */
   async misplaced(sql: Client): Promise<readonly Placement[]> {
-    const { rows } = await sql.query<TableRow>(
+    const { rows } = await sql.query<Omit<Placement, 'wanted' | 'isUnread'> & { isWhole: boolean }>(
       queryWithTimeout(TABLES, [this.names, this.config['publish.via.partition.root']]),
     )
     const unread = await unreadTables(sql, this.names[0])
-    return rows.flatMap(({ id, schema, name, isPartitioned, present, isWhole }) => {
-      const path = [schema, name] as const
+    return rows.flatMap(({ id, path, isPartitioned, present, isWhole }) => {
       const wanted = this.includes(path) ? this.names[isWhole ? 0 : 1] : null
       const isUnread = wanted !== null && unread.includes(id)
       return present === wanted && !isUnread ? [] : [{ id, path, isPartitioned, present, wanted, isUnread }]

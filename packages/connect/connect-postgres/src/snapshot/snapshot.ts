@@ -203,12 +203,7 @@ export class Snapshot {
   }
 
   private attempt<Result>(convert: () => Result): Result | undefined {
-    try {
-      return convert()
-    } catch (error) {
-      this.deps.events.failed(error, { sourcePartition: this.deps.partition, sourceOffset: this.deps.offset })
-      return undefined
-    }
+    return this.deps.events.attempt({ sourcePartition: this.deps.partition, sourceOffset: this.deps.offset }, convert)
   }
 
   private beginReads(tables: PublishedTable[]): PublishedTable[] {

@@ -220,12 +220,7 @@ const TYPES: Readonly<Record<string, (config: PostgresConfig, modifier: number) 
   hstore,
   vector: vector('DoubleVector', 'float64'),
   halfvec: vector('FloatVector', 'float32'),
-  ...Object.fromEntries(
-    Object.entries(GEOMETRY).map(([name, { schema, read }]) => [
-      name,
-      () => convertedType({ schema, convert: read }, (raw) => raw),
-    ]),
-  ),
+  ...Object.fromEntries(Object.entries(GEOMETRY).map(([name, type]) => [name, () => convertedType(type, String)])),
 }
 
 function arrayType({ schema, read }: ColumnType, { delimiter }: PostgresType): ColumnType {

@@ -1,39 +1,33 @@
-import { CIRCLE, LINE, POINT, SHAPE } from '@millrace/cdc'
-import type { Schema } from '@millrace/connect'
-
-interface GeometryType {
-  readonly schema: Schema
-  readonly read: (text: string) => unknown
-}
+import { CIRCLE, LINE, POINT, SHAPE, type ValueType } from '@millrace/cdc'
 
 type Point = readonly [number, number]
 
 /** Maps PostgreSQL's geometric types to Debezium's structs. Shapes are encoded as well-known binary (WKB). */
-export const GEOMETRY: Readonly<Record<string, GeometryType>> = {
-  point: { schema: POINT, read: (text) => point(parsePoints(text)[0] as Point) },
+export const GEOMETRY: Readonly<Record<string, ValueType<string>>> = {
+  point: { schema: POINT, convert: (text) => point(parsePoints(text)[0] as Point) },
   line: {
     schema: LINE,
-    read: (text) => {
+    convert: (text) => {
       const [a, b, c] = parseNumbers(text)
       return { a, b, c }
     },
   },
   circle: {
     schema: CIRCLE,
-    read: (text) => {
+    convert: (text) => {
       const [x, y, radius] = parseNumbers(text) as [number, number, number]
       return { center: point([x, y]), radius }
     },
   },
-  lseg: { schema: SHAPE, read: (text) => shape(lineString(parsePoints(text)), { type: 'lseg' }) },
+  lseg: { schema: SHAPE, convert: (text) => shape(lineString(parsePoints(text)), { type: 'lseg' }) },
   path: {
     schema: SHAPE,
-    read: (text) => shape(lineString(parsePoints(text)), { type: 'path', closed: String(text.startsWith('(')) }),
+    convert: (text) => shape(lineString(parsePoints(text)), { type: 'path', closed: String(text.startsWith('(')) }),
   },
-  polygon: { schema: SHAPE, read: (text) => shape(polygon(parsePoints(text)), { type: 'polygon' }) },
+  polygon: { schema: SHAPE, convert: (text) => shape(polygon(parsePoints(text)), { type: 'polygon' }) },
   box: {
     schema: SHAPE,
-    read: (text) => {
+    convert: (text) => {
       const [[right, top], [left, bottom]] = parsePoints(text) as [Point, Point]
       const corners: readonly Point[] = [
         [right, top],

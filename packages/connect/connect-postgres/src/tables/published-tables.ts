@@ -19,29 +19,17 @@ export async function publishedTables(
   id: number | null = null,
 ): Promise<readonly PublishedTable[]> {
   // Column lists and row filters exist since PostgreSQL 15.
-  const { rows } = await sql.query<{
-    id: number
-    schema: string
-    name: string
-    kind: string
-    columns: readonly number[] | null
-    condition: string | null
-  }>(
-    `SELECT DISTINCT ON (2, 3) c.oid AS id, schemaname AS schema, tablename AS name, relkind AS kind,
+  const { rows } = await sql.query<PublishedTable>(
+    `SELECT DISTINCT ON (schemaname, tablename) c.oid AS id, ARRAY[schemaname, tablename]::text[] AS path,
+       relkind = 'p' AS "isPartitioned",
        (SELECT array_agg(attnum) FROM pg_attribute WHERE attrelid = c.oid AND to_jsonb(t) -> 'attnames' ? attname) AS columns,
        to_jsonb(t) ->> 'rowfilter' AS condition
      FROM pg_publication_tables t JOIN pg_namespace ON nspname = schemaname
      JOIN pg_class c ON relnamespace = pg_namespace.oid AND relname = tablename
-     WHERE pubname = ANY ($1) AND ($2::oid IS NULL OR c.oid = $2) ORDER BY 2, 3`,
+     WHERE pubname = ANY ($1) AND ($2::oid IS NULL OR c.oid = $2) ORDER BY schemaname, tablename`,
     [names, id],
   )
-  return rows.map(({ id: found, schema, name, kind, columns, condition }) => ({
-    id: found,
-    path: [schema, name],
-    isPartitioned: kind === 'p',
-    columns,
-    condition,
-  }))
+  return rows
 }
 
 interface ColumnRow {

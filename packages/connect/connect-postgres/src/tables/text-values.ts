@@ -125,14 +125,7 @@ const AS_STRING = 'Set interval.handling.mode=string.'
  */
 export function intervalMicros(text: string, report?: ReportLoss): number | bigint {
   if (text.endsWith('infinity')) return text.startsWith('-') ? -LONG : LONG - 1n
-  const [years, months, days, hours, minutes, seconds] = parseInterval(text).map(Number) as [
-    number,
-    number,
-    number,
-    number,
-    number,
-    number,
-  ]
+  const [years = 0, months = 0, days = 0, hours = 0, minutes = 0, seconds = 0] = parseInterval(text).map(Number)
   if (years !== 0 || months !== 0) report?.(`The months of an interval become ${MONTH_DAYS} days each. ${AS_STRING}`)
   const wholeMinutes = ((years * 12 + months) * MONTH_DAYS + days) * 1_440 + hours * 60 + minutes
   const rest = Math.round(seconds * 1_000_000)

@@ -2,6 +2,7 @@ import { HeadObjectCommand, paginateListObjectsV2 } from '@aws-sdk/client-s3'
 import { RESTORE_GAP, UNDELETE_GAP } from '@millrace/base'
 import type { Logger, SinkRecord, TopicDescription } from '@millrace/connect'
 import { isRetriable, isUnauthenticated, isUnsupported, describeError, type S3Error } from '@millrace/s3'
+import { requestError } from '../connection.ts'
 import { topicIdMark, parseObjectName, namePrefix, RESTORES, TOPIC_ID } from '../object-names.ts'
 import {
   type BucketDeps,
@@ -98,10 +99,7 @@ export function objectMark({ topicId, restores, mark, reuses }: Archive, record:
 }
 
 function warnOrThrow(error: unknown, { source }: SinkRecord, { isStrict, log }: ArchiveDeps): void {
-  if (isRetriable(error))
-    throw Object.assign(new Error(`S3 cannot be reached: ${describeError(error)}`), { retriable: true })
-  if (!isDeniedOrUnsupported(error as S3Error))
-    throw new Error(`S3 rejected a request: ${describeError(error)}`, { cause: error })
+  if (isRetriable(error) || !isDeniedOrUnsupported(error as S3Error)) throw requestError(error)
   const fix =
     "the sink needs s3:ListBucket and s3:GetObject, and s3:PutObject in the topic's directory, to keep the objects of a recreated or truncated topic"
   if (isStrict) throw new Error(`S3 rejected a request: ${describeError(error)}; ${fix}`, { cause: error })

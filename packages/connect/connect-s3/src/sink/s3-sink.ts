@@ -12,8 +12,8 @@ import {
   type TopicPartition,
   type Logger,
 } from '@millrace/connect'
-import { isRetriable, MIN_PART_BYTES, describeError, abortUpload, incompleteUploads } from '@millrace/s3'
-import { bucketProblems, s3Client } from '../connection.ts'
+import { abortUpload, incompleteUploads, isRetriable, MIN_PART_BYTES } from '@millrace/s3'
+import { bucketProblems, requestError, s3Client } from '../connection.ts'
 import { formatLocation } from '../object-names.ts'
 import { type ArchiveDeps, findArchive, withReuse } from './archive.ts'
 import { isCopy } from './copies.ts'
@@ -282,7 +282,7 @@ class S3SinkTask implements SinkTask<SinkConfig> {
     try {
       await abortIncompleteUploads([...opened], { client, config: this.context.config, log: this.context.log, endings })
     } catch (error) {
-      if (isRetriable(error)) throw retriable(`S3 cannot be reached: ${describeError(error)}`)
+      if (isRetriable(error)) throw requestError(error)
       // Only warn, because this cleanup needs permissions that the sink does not otherwise require.
       this.context.log.warn({ error }, 'incomplete uploads of earlier tasks cannot be removed')
     }

@@ -1,5 +1,5 @@
 import { getOrInsert } from '@millrace/base'
-import type { Data, Schema } from '@millrace/connect'
+import { type Data, type Schema, structValue } from '@millrace/connect'
 import type { SinkConfig } from './sink-config.ts'
 
 type Compatibility = SinkConfig['schema.compatibility']
@@ -11,14 +11,12 @@ export class KnownSchemas {
 
   /** Returns the canonical instance of a schema: the first equal one that was seen. */
   find(schema: Schema): Schema {
-    const found = this.same.get(schema)
-    if (found !== undefined) return found
-    const text = JSON.stringify(schema, (_, value: unknown) =>
-      typeof value === 'bigint' ? `${value}n` : value instanceof Map ? [...value] : value,
-    )
-    const first = getOrInsert(this.byText, text, () => schema)
-    this.same.set(schema, first)
-    return first
+    return getOrInsert(this.same, schema, () => {
+      const text = JSON.stringify(schema, (_, value: unknown) =>
+        typeof value === 'bigint' ? `${value}n` : value instanceof Map ? [...value] : value,
+      )
+      return getOrInsert(this.byText, text, () => schema)
+    })
   }
 }
 
@@ -62,15 +60,13 @@ export function project({ schema, value }: Data, to: Schema): unknown {
 
 function projectStruct(from: Schema, value: Readonly<Record<string, unknown>>, to: Schema): object {
   const known = new Map((from.fields ?? []).map(({ name, schema }) => [name, schema]))
-  return Object.fromEntries(
-    (to.fields ?? []).map(({ name, schema }) => {
-      try {
-        return [name, project({ schema: known.get(name) ?? null, value: value[name] }, schema)]
-      } catch (error) {
-        throw new Error(`field "${name}": ${(error as Error).message}`, { cause: error })
-      }
-    }),
-  )
+  return structValue(to, ({ name, schema }) => {
+    try {
+      return project({ schema: known.get(name) ?? null, value: value[name] }, schema)
+    } catch (error) {
+      throw new Error(`field "${name}": ${(error as Error).message}`, { cause: error })
+    }
+  })
 }
 
 const NUMBERS = ['int8', 'int16', 'int32', 'int64', 'float32', 'float64']

@@ -1,7 +1,8 @@
 import { exponentialBackoff } from '@millrace/base'
 import type { S3Client } from '@aws-sdk/client-s3'
 import { pause } from '@millrace/connect'
-import { isRetriable, describeError } from '@millrace/s3'
+import { isRetriable } from '@millrace/s3'
+import { requestError } from '../connection.ts'
 
 const MAX_REQUESTS = 8
 const BACKOFF_MS = { first: 100, max: 10_000 }
@@ -86,10 +87,10 @@ export class Uploads {
         if (retries.aborted) this.retriableError = null
         if (retries.aborted) throw error
         if (!isRetriable(error)) {
-          this.failure ??= new Error(`S3 rejected a request: ${describeError(error)}`, { cause: error })
+          this.failure ??= requestError(error)
           throw error
         }
-        this.retriableError = new Error(`S3 cannot be reached: ${describeError(error)}`, { cause: error })
+        this.retriableError = requestError(error)
         this.deps.failed(this.retriableError.message)
         this.notifyChange()
         await pause(exponentialBackoff(BACKOFF_MS, failures), { signal: retries })

@@ -8,6 +8,7 @@ import {
   parseExactly,
   type Schema,
   type SchemaType,
+  structValue,
   TIME,
   TIMESTAMP,
   unscaledText,
@@ -261,9 +262,7 @@ function fromParquet(schema: Schema, value: unknown): unknown {
   switch (schema.type) {
     case 'struct': {
       const row = value as Readonly<Record<string, unknown>>
-      return Object.fromEntries(
-        (schema.fields ?? []).map((field) => [field.name, fromParquet(field.schema, row[escapeName(field.name)])]),
-      )
+      return structValue(schema, (field) => fromParquet(field.schema, row[escapeName(field.name)]))
     }
     case 'array':
       return groupItems(value as readonly unknown[] | object).map((item) => fromParquet(schema.values as Schema, item))

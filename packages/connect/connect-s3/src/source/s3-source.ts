@@ -12,8 +12,8 @@ import {
   type SourceRemoval,
   type SourceTask,
 } from '@millrace/connect'
-import { isMissing, isRetriable, describeError } from '@millrace/s3'
-import { bucketProblems, s3Client } from '../connection.ts'
+import { isMissing, isRetriable } from '@millrace/s3'
+import { bucketProblems, requestError, s3Client } from '../connection.ts'
 import { SOURCE_CONFIG, type SourceConfig, sourceProblems } from './source-config.ts'
 import { ObjectFiles } from './object-files.ts'
 import { type FoundObject, sortObjects, listObjects, type Shard } from './object-list.ts'
@@ -281,12 +281,7 @@ class S3SourceTask implements SourceTask<SourceConfig> {
     await this.closeAll()
     if ((error as Error).name === 'InvalidObjectState' && object !== undefined) return this.skipArchived(object)
     if (isNetworkError(error)) {
-      if (isRetriable(error))
-        throw Object.assign(new Error(`S3 cannot be reached: ${describeError(error)}`, { cause: error }), {
-          retriable: true,
-        })
-      if (!isGone(error) || object === undefined)
-        throw new Error(`S3 rejected a request: ${describeError(error)}`, { cause: error })
+      if (isRetriable(error) || !isGone(error) || object === undefined) throw requestError(error)
       // If the object was replaced, the next scan finds the new version.
       this.context.log.info({ key: object.key }, 'object was deleted or replaced while it was read')
       this.close(object)

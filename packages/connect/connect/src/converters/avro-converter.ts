@@ -2,7 +2,7 @@ import type { Format } from '@millrace/client'
 import type { SchemaRegistry } from '@millrace/registry'
 import { framed, type SchemaKey } from '@millrace/registry/internal'
 import { type Data, isNull, NOTHING } from '../record.ts'
-import { type NullOptions, orDefault, type Schema } from '../schema.ts'
+import { type NullOptions, orDefault, type Schema, structValue } from '../schema.ts'
 import { avroFieldNames } from './avro-names.ts'
 import { type AvroSchema, toAvroSchema, fromAvroSchema } from './avro-schema.ts'
 import { isUnionSchema, findUnionMember, RECURSIVE } from './avro-unions.ts'
@@ -135,17 +135,7 @@ export function fromAvro(schema: Schema, value: unknown): unknown {
   if (schema.type !== 'struct') return value
   if (isUnionSchema(schema)) {
     const member = findUnionMember(schema, value)
-    return Object.fromEntries(
-      (schema.fields ?? []).map(({ name, schema: own }) => [
-        name,
-        name === member.name ? fromAvro(own, member.value) : null,
-      ]),
-    )
+    return structValue(schema, ({ name, schema: own }) => (name === member.name ? fromAvro(own, member.value) : null))
   }
-  return Object.fromEntries(
-    (schema.fields ?? []).map(({ name, schema: own }) => [
-      name,
-      fromAvro(own, (value as Record<string, unknown>)[name]),
-    ]),
-  )
+  return structValue(schema, ({ name, schema: own }) => fromAvro(own, (value as Record<string, unknown>)[name]))
 }

@@ -1,7 +1,7 @@
 import { significantDigits } from '@millrace/base'
 import { floatJson, textJson } from '@millrace/schema-model'
 import { type Data, NOTHING } from '../record.ts'
-import { DATE, DECIMAL, type Schema, type SchemaType, STRING, TIME, TIMESTAMP } from '../schema.ts'
+import { DATE, DECIMAL, fieldSchema, type Schema, type SchemaType, STRING, TIME, TIMESTAMP } from '../schema.ts'
 import { toText } from '../transforms/cast.ts'
 import { narrowInteger } from '../values/forms.ts'
 import type { Converter } from './converter.ts'
@@ -123,8 +123,6 @@ function partText(schema: Schema | null, value: unknown): string {
   if (Array.isArray(value)) return `[${value.map((element) => partText(schema?.values ?? null, element)).join()}]`
   const entries = value instanceof Map ? [...(value as Map<unknown, unknown>)] : Object.entries(value)
   const schemaOf = (key: unknown): Schema | null =>
-    schema?.type === 'struct'
-      ? (schema.fields?.find(({ name }) => name === key)?.schema ?? null)
-      : (schema?.values ?? null)
+    schema?.type === 'struct' ? fieldSchema(schema, key as string) : (schema?.values ?? null)
   return `{${entries.map(([key, one]) => `${partText(schema?.keys ?? null, key)}:${partText(schemaOf(key), one)}`).join()}}`
 }

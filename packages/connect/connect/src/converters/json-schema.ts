@@ -54,14 +54,8 @@ function childSchema({ type }: Schema, part: Schema | undefined): Schema {
   return part
 }
 
-interface SchemaObject {
+interface SchemaObject extends Omit<Schema, 'type' | 'fields' | 'keys' | 'values'> {
   readonly type?: unknown
-  readonly optional?: boolean
-  readonly name?: string
-  readonly version?: number
-  readonly doc?: string
-  readonly parameters?: Readonly<Record<string, string>>
-  readonly default?: unknown
   readonly fields?: readonly (SchemaObject & { readonly field?: string })[]
   readonly keys?: SchemaObject
   readonly values?: SchemaObject

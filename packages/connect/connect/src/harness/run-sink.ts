@@ -10,7 +10,7 @@ import type {
 } from '../connector.ts'
 import { type Data, type Header, NOTHING, type SinkOffset, type SinkRecord, type TopicPartition } from '../record.ts'
 import { SinkDelivery } from '../tasks/sink-delivery.ts'
-import { errorHandling, type HarnessOptions, TaskContexts, type TaskReports } from './task-contexts.ts'
+import { errorHandling, type HarnessOptions, taskContexts, type TaskReports } from './task-contexts.ts'
 
 export interface SinkRunOptions extends HarnessOptions {
   /** The results of `context.topic`, by name. By default, every topic exists and has one partition. */
@@ -68,8 +68,8 @@ export async function runSink<Keys extends ConfigKeys>(
   options: SinkRunOptions = {},
 ): Promise<SinkRun> {
   const stopController = new AbortController()
-  const contexts = new TaskContexts(connector, properties, { signal: stopController.signal, options })
-  const [context] = await contexts.all()
+  const { contexts, reports } = await taskContexts(connector, properties, { ...options, signal: stopController.signal })
+  const [context] = contexts
   if (context === undefined) throw new Error('The connector has no task: its taskConfigs has returned an empty list.')
   const paused = new Map<string, TopicPartition>()
   const rejected: { record: SinkRecord; error: Error }[] = []
@@ -94,7 +94,7 @@ export async function runSink<Keys extends ConfigKeys>(
   const sink: SinkContext<ConfigOf<Keys>> = { ...context, ...own }
   const delivery = new SinkDelivery(connector.createTask(), sink)
   await delivery.start()
-  return new HarnessedSink({ delivery, stopController, reports: contexts, rejected, sought, pausedByName: paused })
+  return new HarnessedSink({ delivery, stopController, reports, rejected, sought, pausedByName: paused })
 }
 
 interface SinkDeps extends Pick<SinkRun, 'reports' | 'rejected' | 'sought'> {

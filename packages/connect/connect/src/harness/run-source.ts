@@ -5,7 +5,7 @@ import type { SourceMap, SourcePosition, SourceRecord } from '../record.ts'
 import { mapKey } from '../settings/map-key.ts'
 import { Positions } from '../tasks/source-delivery.ts'
 import { type Delivery, isRecord, runSourceTask, type SourceItem } from '../tasks/source-loop.ts'
-import { errorHandling, type HarnessOptions, TaskContexts, type TaskReports } from './task-contexts.ts'
+import { errorHandling, type HarnessOptions, taskContexts, type TaskReports } from './task-contexts.ts'
 
 export interface SourceRunOptions extends HarnessOptions {
   /** The committed offsets at the start, such as `offsets` of an earlier run. */
@@ -49,9 +49,9 @@ export async function runSource<Keys extends ConfigKeys>(
   options: SourceRunOptions = {},
 ): Promise<SourceRun> {
   const stopController = new AbortController()
-  const contexts = new TaskContexts(connector, properties, { signal: stopController.signal, options })
-  const run = new HarnessedSource(stopController, contexts, options.offsets ?? [])
-  for (const context of await contexts.all()) run.start(connector, context)
+  const { contexts, reports } = await taskContexts(connector, properties, { ...options, signal: stopController.signal })
+  const run = new HarnessedSource(stopController, reports, options.offsets ?? [])
+  for (const context of contexts) run.start(connector, context)
   return run
 }
 

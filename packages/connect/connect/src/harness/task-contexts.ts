@@ -30,51 +30,35 @@ export interface TaskReports {
  * Validates a configuration as a worker does, and creates a context for each task. An invalid configuration causes an
  * error that lists the problems.
  */
-export class TaskContexts<Keys extends ConfigKeys> implements TaskReports {
-  readonly statuses: string[] = []
-  readonly gauges = new Map<string, number>()
-  taskConfigRequests = 0
-  private readonly connector: Connector<Keys>
-  private readonly properties: Properties
-  private readonly signal: AbortSignal
-  private readonly options: HarnessOptions
-
-  constructor(
-    connector: Connector<Keys>,
-    properties: Properties,
-    deps: { signal: AbortSignal; options: HarnessOptions },
-  ) {
-    this.connector = connector
-    this.properties = properties
-    this.signal = deps.signal
-    this.options = deps.options
-  }
-
-  async all(): Promise<readonly TaskContext<ConfigOf<Keys>>[]> {
-    const { connector, properties, signal } = this
-    const config = validConfig(connector.config, properties)
-    const problems = (await connector.validate?.(config, { properties, signal })) ?? []
-    for (const warning of checkProblems(problems, properties)) this.options.log?.('warn', warning, {})
-    const max = this.options.tasksMax ?? 1
-    const configs = (await connector.taskConfigs?.(config, { properties, signal, most: max })) ?? [{}]
-    return configs.map((own, task) => this.context({ ...properties, ...own }, task))
-  }
-
-  private context(properties: Properties, task: number): TaskContext<ConfigOf<Keys>> {
-    const log = logger(this.options.log ?? (() => undefined))
-    return {
-      config: validConfig(this.connector.config, properties),
-      properties,
-      connector: this.connector.name,
-      task,
-      log,
-      signal: this.signal,
-      bufferBytes: this.options.bufferBytes ?? 16 << 20,
-      ...taskStatus((text) => void (this.statuses[task] = text), log),
-      gauge: (name, value) => void this.gauges.set(name, value),
-      requestTaskConfigs: () => void this.taskConfigRequests++,
-    }
-  }
+export async function taskContexts<Keys extends ConfigKeys>(
+  connector: Connector<Keys>,
+  properties: Properties,
+  {
+    signal,
+    log: write = () => undefined,
+    tasksMax = 1,
+    bufferBytes = 16 << 20,
+  }: HarnessOptions & { readonly signal: AbortSignal },
+): Promise<{ readonly contexts: readonly TaskContext<ConfigOf<Keys>>[]; readonly reports: TaskReports }> {
+  const config = validConfig(connector.config, properties)
+  const problems = (await connector.validate?.(config, { properties, signal })) ?? []
+  for (const warning of checkProblems(problems, properties)) write('warn', warning, {})
+  const configs = (await connector.taskConfigs?.(config, { properties, signal, most: tasksMax })) ?? [{}]
+  const reports = { statuses: [] as string[], gauges: new Map<string, number>(), taskConfigRequests: 0 }
+  const log = logger(write)
+  const context = (own: Properties, task: number): TaskContext<ConfigOf<Keys>> => ({
+    config: validConfig(connector.config, own),
+    properties: own,
+    connector: connector.name,
+    task,
+    log,
+    signal,
+    bufferBytes,
+    ...taskStatus((text) => void (reports.statuses[task] = text), log),
+    gauge: (name, value) => void reports.gauges.set(name, value),
+    requestTaskConfigs: () => void reports.taskConfigRequests++,
+  })
+  return { contexts: configs.map((own, task) => context({ ...properties, ...own }, task)), reports }
 }
 
 /** Applies the `errors.…` settings of a task as a worker does. */

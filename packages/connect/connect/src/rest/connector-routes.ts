@@ -1,6 +1,6 @@
 // Programs match on the words "not found", "No status found", "Unknown connector" and "already exists" in errors.
 import type { FastifyRequest } from 'fastify'
-import type { Properties } from '../connector.ts'
+import type { Connector, Properties } from '../connector.ts'
 import type { RestartRequest, StoredConnector, TargetState } from '../state/config-store.ts'
 import type { Status } from '../state/status-store.ts'
 import type { RestWorker } from './rest-worker.ts'
@@ -220,6 +220,13 @@ export function requireConnector(worker: RestWorker, request: FastifyRequest, un
   const name = nameParam(request)
   if (unknown !== undefined && worker.configs.get(name) === null) throw new RestError(404, unknown + name)
   return known(worker, name)
+}
+
+export async function requirePlugin({ plugins }: RestWorker, config: Properties): Promise<Connector> {
+  const name = config['connector.class'] ?? ''
+  const connector = await plugins.find(name)
+  if (connector === null) throw new RestError(500, `This worker has no connector ${name}`)
+  return connector
 }
 
 function known({ configs }: RestWorker, name: string): StoredConnector {

@@ -1,11 +1,10 @@
 import { ErrorCode, isObject } from '@millrace/base'
 import { type Admin, KafkaError, type NewOffset, type TopicPartition } from '@millrace/client'
-import type { Connector } from '../connector.ts'
 import { anyJson } from '../converters/json-values.ts'
 import type { SourceMap, SourcePosition } from '../record.ts'
 import { sinkGroupId } from '../settings/client-options.ts'
 import type { StoredConnector } from '../state/config-store.ts'
-import { requireConnector } from './connector-routes.ts'
+import { requireConnector, requirePlugin } from './connector-routes.ts'
 import { asObject } from './request-properties.ts'
 import { RestError } from './rest-error.ts'
 import type { RouteDeps } from './route-deps.ts'
@@ -20,7 +19,7 @@ interface RequestedOffset {
 export function addOffsetRoutes({ server, worker, rest }: RouteDeps): void {
   server.get('/connectors/:name/offsets', async (request, reply) => {
     const stored = requireConnector(worker, request)
-    const { kind } = await requirePlugin(worker, stored)
+    const { kind } = await requirePlugin(worker, stored.config)
     const offsets = kind === 'sink' ? await sinkOffsets(worker, stored) : await sourceOffsets(worker, stored)
     // Serialize the response here, because Fastify cannot handle integers beyond JavaScript's safe range.
     return reply.type('application/json').send(anyJson({ offsets }))
@@ -30,7 +29,7 @@ export function addOffsetRoutes({ server, worker, rest }: RouteDeps): void {
     rest.onLeader(async (request) => {
       const stored = requireConnector(worker, request)
       const offsets = parseOffsets(request.body)
-      const connector = await requirePlugin(worker, stored)
+      const connector = await requirePlugin(worker, stored.config)
       await hasEnded(worker, stored)
       if (connector.kind === 'sink') await alterSink(worker, stored, offsets)
       else await alterSource(worker, stored, { offsets, check: connector.checkPosition })
@@ -42,7 +41,7 @@ export function addOffsetRoutes({ server, worker, rest }: RouteDeps): void {
     '/connectors/:name/offsets',
     rest.onLeader(async (request) => {
       const stored = requireConnector(worker, request)
-      const { kind } = await requirePlugin(worker, stored)
+      const { kind } = await requirePlugin(worker, stored.config)
       await hasEnded(worker, stored)
       if (kind === 'sink') await resetSink(worker, stored)
       else await resetSource(worker, stored)
@@ -50,13 +49,6 @@ export function addOffsetRoutes({ server, worker, rest }: RouteDeps): void {
       return { message: 'Offsets reset successfully' }
     }),
   )
-}
-
-async function requirePlugin({ plugins }: RestWorker, { config }: StoredConnector): Promise<Connector> {
-  const name = config['connector.class'] ?? ''
-  const connector = await plugins.find(name)
-  if (connector === null) throw new RestError(500, `This worker has no connector ${name}`)
-  return connector
 }
 
 /**
@@ -128,7 +120,7 @@ async function withGroup<T>(
   use: (groups: Admin['groups'], group: string) => Promise<T>,
 ): Promise<T> {
   const properties = await worker.effectiveConfig(stored.config)
-  await using connection = await worker.connections.open(await requirePlugin(worker, stored), properties)
+  await using connection = await worker.connections.open(await requirePlugin(worker, stored.config), properties)
   return await use(connection.clients.admin.admin.groups, sinkGroupId(stored.name, properties))
 }
 

@@ -9,7 +9,7 @@ import { parseProperties } from './request-properties.ts'
 import { RestError } from './rest-error.ts'
 import type { RouteDeps } from './route-deps.ts'
 import { withSecrets } from './redacted-config.ts'
-import { toKeyDefinition, unknownClass, validateConfig, withoutClass } from './validation.ts'
+import { requestedClass, toKeyDefinition, validateConfig } from './validation.ts'
 
 const HEADER_CONVERTER = 'org.apache.kafka.connect.storage.SimpleHeaderConverter'
 
@@ -35,12 +35,9 @@ export function addPluginRoutes({ server, worker }: RouteDeps): void {
     const { plugin } = request.params as { readonly plugin: string }
     const given = parseProperties(request.body)
     const config = withSecrets(worker, given['name'] ?? '', given)
-    const named = config['connector.class']
-    if (named === undefined) throw withoutClass(config)
-    const connector = await worker.plugins.find(named)
-    if (connector === null) throw new RestError(400, unknownClass(named, await worker.plugins.all()))
+    const connector = await requestedClass(worker, config)
     if ((await worker.plugins.find(plugin)) !== connector)
-      throw new RestError(400, `connector.class is ${named}, but the URL names ${plugin}`)
+      throw new RestError(400, `connector.class is ${config['connector.class']}, but the URL names ${plugin}`)
     return validateConfig(worker, connector, config)
   })
 }

@@ -1,29 +1,19 @@
 import type { Logger } from '@millrace/base'
 import type { Client } from '@millrace/client'
-import type { Connections } from '../connections.ts'
 import type { WorkerDenials } from '../denials.ts'
-import type { Plugins } from '../plugins.ts'
-import type { EffectiveConfig } from '../settings/effective-config.ts'
 import type { LogLevels } from '../settings/log-levels.ts'
-import type { Secrets } from '../settings/secrets.ts'
-import type { WorkerConfig } from '../settings/worker-config.ts'
 import type { ConfigStore } from '../state/config-store.ts'
 import type { OffsetStore } from '../state/offset-store.ts'
 import type { StatusStore } from '../state/status-store.ts'
 import type { Assignments } from '../worker/assignments.ts'
+import type { WorkerServices } from '../worker/task-context.ts'
 
 /** The parts of a worker that the REST API uses. */
-export interface RestWorker {
-  readonly config: WorkerConfig
+export interface RestWorker extends WorkerServices {
   readonly log: Logger
   readonly levels: Pick<LogLevels, 'all' | 'get' | 'set'>
-  readonly secrets: Secrets
-  readonly effectiveConfig: EffectiveConfig
-  readonly plugins: Plugins
   /** The client for the cluster that holds the workers' internal topics. */
   readonly client: Client
-  /** Provides the clients for connectors' topics and groups. */
-  readonly connections: Connections
   readonly denials: Pick<WorkerDenials, 'current'>
   readonly configs: ConfigStore
   readonly statuses: StatusStore

@@ -89,10 +89,7 @@ export async function validateConfig(
 
 /** Validates a configuration, and throws a REST error if it is invalid. */
 export async function checkConfig(worker: RestWorker, config: Properties): Promise<void> {
-  const name = config['connector.class']
-  if (name === undefined) throw withoutClass(config)
-  const connector = await worker.plugins.find(name)
-  if (connector === null) throw new RestError(400, unknownClass(name, await worker.plugins.all()))
+  const connector = await requestedClass(worker, config)
   const { configs, error_count: count } = await validateConfig(worker, connector, config)
   if (count === 0) return
   const errors = configs.flatMap(({ value }) => value.errors)
@@ -103,15 +100,18 @@ export async function checkConfig(worker: RestWorker, config: Properties): Promi
   )
 }
 
-export function unknownClass(name: string, connectors: readonly Connector[]): string {
-  const available = connectors.map((connector) => connectorNames(connector).join(' or ')).join(', ')
+/** Returns the connector that the settings of a request name. */
+export async function requestedClass({ plugins }: RestWorker, config: Properties): Promise<Connector> {
+  const name = config['connector.class']
+  if (name === undefined) {
+    const text = Object.entries(redactProperties(config)).map(([key, value]) => `${key}=${value}`)
+    throw new RestError(400, `The settings {${text.join(', ')}} name no connector type. Set connector.class.`)
+  }
+  const connector = await plugins.find(name)
+  if (connector !== null) return connector
+  const available = (await plugins.all()).map((other) => connectorNames(other).join(' or ')).join(', ')
   // Programs match on the words "Failed to find any class".
-  return `Failed to find any class named ${name}. This worker has the connectors: ${available}`
-}
-
-export function withoutClass(config: Properties): RestError {
-  const text = Object.entries(redactProperties(config)).map(([key, value]) => `${key}=${value}`)
-  return new RestError(400, `The settings {${text.join(', ')}} name no connector type. Set connector.class.`)
+  throw new RestError(400, `Failed to find any class named ${name}. This worker has the connectors: ${available}`)
 }
 
 export function toKeyDefinition(name: string, key: ConfigKey, order: number): KeyDefinition {

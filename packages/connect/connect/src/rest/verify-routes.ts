@@ -5,7 +5,7 @@ import type { FastifyRequest } from 'fastify'
 import type { VerifyLine } from '../verify/report.ts'
 import { Session } from '../verify/session.ts'
 import { verify } from '../verify/verification.ts'
-import { requireConnector, connectorType } from './connector-routes.ts'
+import { connectorType, requireConnector, requirePlugin } from './connector-routes.ts'
 import { RestError } from './rest-error.ts'
 import type { RouteDeps } from './route-deps.ts'
 
@@ -27,11 +27,12 @@ export function addVerifyRoutes({ server, worker }: RouteDeps): void {
     const stopController = new AbortController()
     reply.raw.once('close', () => stopController.abort())
     const properties = await worker.effectiveConfig(config)
-    const className = properties['connector.class'] ?? ''
-    const connector = await worker.plugins.find(className)
-    if (connector === null) throw new RestError(500, `This worker has no connector ${className}`)
+    const connector = await requirePlugin(worker, properties)
     if (connector.verifier === undefined)
-      throw new RestError(400, `Connector ${name} cannot be verified: ${className} does not support it.`)
+      throw new RestError(
+        400,
+        `Connector ${name} cannot be verified: ${properties['connector.class']} does not support it.`,
+      )
     const foreignTopics = await topicsOfOtherSources(worker, name)
     const connection = await worker.connections.open(connector, properties)
     if (running >= MAX_CONCURRENT) {

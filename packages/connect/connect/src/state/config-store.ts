@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import type { Logger } from '@millrace/base'
+import { getOrInsert, type Logger } from '@millrace/base'
 import type { Properties } from '../connector.ts'
 import { type NewRecord, type StoredRecord, TopicLog, type TopicLogDeps, type TopicLogSettings } from './topic-log.ts'
 
@@ -95,8 +95,8 @@ export class ConfigStore {
    * created as stopped.
    */
   async putConnector(name: string, config: Properties, target?: TargetState): Promise<void> {
-    if (target !== undefined) await this.write([targetRecord(name, target)])
-    await this.write([{ key: CONNECTOR + name, value: JSON.stringify({ properties: config }) }])
+    if (target !== undefined) await this.topic.write([targetRecord(name, target)])
+    await this.topic.write([{ key: CONNECTOR + name, value: JSON.stringify({ properties: config }) }])
   }
 
   /**
@@ -105,30 +105,30 @@ export class ConfigStore {
   async deleteConnector(name: string): Promise<void> {
     const tasks = this.entries.get(name)?.tasks ?? []
     const keys = [CONNECTOR + name, TARGET + name, COMMIT + name, ...tasks.map((_, at) => `${TASK}${name}-${at}`)]
-    await this.write(keys.map((key) => ({ key, value: null })))
+    await this.topic.write(keys.map((key) => ({ key, value: null })))
   }
 
   async putTarget(name: string, target: TargetState): Promise<void> {
-    await this.write([targetRecord(name, target)])
+    await this.topic.write([targetRecord(name, target)])
   }
 
   /** Writes the task configurations, followed by the commit record that makes them take effect. */
   async putTasks(name: string, tasks: readonly Properties[]): Promise<void> {
     if (tasks.length > 0)
-      await this.write(
+      await this.topic.write(
         tasks.map((properties, at) => ({ key: `${TASK}${name}-${at}`, value: JSON.stringify({ properties }) })),
       )
-    await this.write([{ key: COMMIT + name, value: JSON.stringify({ tasks: tasks.length }) }])
+    await this.topic.write([{ key: COMMIT + name, value: JSON.stringify({ tasks: tasks.length }) }])
   }
 
   /** Writes Kafka Connect's fencing record, which states that all older producers of these tasks are fenced. */
   async putFencing(name: string, tasks: number): Promise<void> {
-    await this.write([{ key: `tasks-fencing-${name}`, value: JSON.stringify({ tasks }) }])
+    await this.topic.write([{ key: `tasks-fencing-${name}`, value: JSON.stringify({ tasks }) }])
   }
 
   async requestRestart({ connector, includeTasks, onlyFailed }: RestartRequest): Promise<void> {
     const value = JSON.stringify({ 'include-tasks': includeTasks, 'only-failed': onlyFailed })
-    await this.write([{ key: RESTART + connector, value }])
+    await this.topic.write([{ key: RESTART + connector, value }])
   }
 
   lastReset(name: string): string | undefined {
@@ -137,11 +137,11 @@ export class ConfigStore {
 
   /** Records that a user has changed a sink's offsets, which its next tasks could otherwise take for a crash. */
   async putReset(name: string): Promise<void> {
-    await this.write([{ key: RESET + name, value: JSON.stringify({ id: randomUUID() }) }])
+    await this.topic.write([{ key: RESET + name, value: JSON.stringify({ id: randomUUID() }) }])
   }
 
   async putLevel(logger: string, level: string): Promise<void> {
-    await this.write([{ key: LEVEL + logger, value: JSON.stringify({ level }) }])
+    await this.topic.write([{ key: LEVEL + logger, value: JSON.stringify({ level }) }])
   }
 
   private apply({ key, value, offset }: StoredRecord): void {
@@ -205,19 +205,8 @@ export class ConfigStore {
   }
 
   private entry(name: string): Entry {
-    const entry = this.entries.get(name) ?? {
-      config: null,
-      target: 'STARTED',
-      tasks: [],
-      committedAt: -1,
-      open: new Map(),
-    }
-    this.entries.set(name, entry)
-    return entry
-  }
-
-  private write(records: readonly NewRecord[]): Promise<void> {
-    return this.topic.write(records)
+    const create = (): Entry => ({ config: null, target: 'STARTED', tasks: [], committedAt: -1, open: new Map() })
+    return getOrInsert(this.entries, name, create)
   }
 }
 

@@ -1,6 +1,6 @@
 import { assert } from '@millrace/base'
-import { pause } from '../pause.ts'
 import type { NewRecord } from '../state/topic-log.ts'
+import { repeat, serialQueue } from './scheduling.ts'
 import type { DeliveryDeps } from './source-delivery.ts'
 import type { Delivery, SourceItem } from './source-loop.ts'
 import { SourceTransaction } from './source-transaction.ts'
@@ -29,12 +29,14 @@ export class ExactlyOnceDelivery implements Delivery {
    * The promise of the last queued step. Writes and commits run one at a time, because the periodic commit can become
    * due while new records are being written.
    */
-  private last: Promise<unknown> = Promise.resolve()
+  private readonly enqueue = serialQueue()
 
   constructor(deps: DeliveryDeps, options: TransactionOptions) {
     this.deps = deps
     this.options = options
-    this.commitLoop = options.boundary === 'interval' ? this.commitPeriodically() : Promise.resolve()
+    const commit = (): Promise<void> => this.enqueue(() => this.commit()).catch(deps.fail)
+    const { signal } = this.closeController
+    this.commitLoop = options.boundary === 'interval' ? repeat(options.intervalMs, signal, commit) : Promise.resolve()
   }
 
   deliver(items: readonly SourceItem[]): Promise<void> {
@@ -103,19 +105,5 @@ export class ExactlyOnceDelivery implements Delivery {
     const { open } = this
     this.open = null
     await open?.abort()
-  }
-
-  private async commitPeriodically(): Promise<void> {
-    const { signal } = this.closeController
-    while (!signal.aborted) {
-      await pause(this.options.intervalMs, { signal })
-      if (!signal.aborted) await this.enqueue(() => this.commit()).catch((error: unknown) => this.deps.fail(error))
-    }
-  }
-
-  private enqueue<T>(step: () => Promise<T>): Promise<T> {
-    const result = this.last.then(step)
-    this.last = result.catch(() => undefined)
-    return result
   }
 }

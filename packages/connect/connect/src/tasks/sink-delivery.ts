@@ -3,6 +3,7 @@ import type { SinkClosing, SinkContext, SinkTask } from '../connector.ts'
 import type { SinkOffset, SinkRecord, TopicPartition } from '../record.ts'
 import { withGracePeriod, LateError } from './grace-period.ts'
 import { withRetries } from './retry.ts'
+import { serialQueue } from './scheduling.ts'
 
 /** A record for the task and the offset after it. The record is null if it was skipped. */
 export interface SinkItem {
@@ -52,7 +53,7 @@ export class SinkDelivery<Config> {
   private isStuck = false
   /** The number of removals from the consumer group that have not been reported to the task yet. */
   private unreportedLosses = 0
-  private last: Promise<unknown> = Promise.resolve()
+  private readonly after = serialQueue()
   private readonly partitions = new Map<string, Progress>()
   /** Aborted by the next offset commit, which wakes a `put` that is waiting to retry. */
   private nextCommit = new AbortController()
@@ -239,7 +240,7 @@ export class SinkDelivery<Config> {
     }
   }
 
-  private next<T>(step: () => Promise<T> | T): Promise<Awaited<T>> {
+  private next<T>(step: () => Promise<T> | T): Promise<T> {
     return this.after(() => {
       if (this.isStuck) throw new LateError('the task was abandoned')
       return this.withTimeLimit(step, this.options.graceMs)
@@ -256,11 +257,5 @@ export class SinkDelivery<Config> {
       }
       throw error
     }
-  }
-
-  private after<T>(step: () => Promise<T> | T): Promise<Awaited<T>> {
-    const result = this.last.then(step) as Promise<Awaited<T>>
-    this.last = result.catch(() => undefined)
-    return result
   }
 }

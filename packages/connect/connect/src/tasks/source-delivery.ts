@@ -7,6 +7,7 @@ import type { OffsetStore } from '../state/offset-store.ts'
 import type { ErrorHandling } from './error-handling.ts'
 import type { MemoryBudget } from './memory-budget.ts'
 import { isRejection } from './record-faults.ts'
+import { repeat, serialQueue } from './scheduling.ts'
 import type { SourceConversion } from './source-conversion.ts'
 import { estimateSize } from './source-conversion.ts'
 import { type Delivery, isRecord, type SourceItem } from './source-loop.ts'
@@ -77,14 +78,14 @@ export class AtLeastOnceDelivery implements Delivery {
   private readonly sent: SentBatch[] = []
   private readonly closeController = new AbortController()
   private readonly commitLoop: Promise<void>
-  private committing: Promise<void> = Promise.resolve()
+  private readonly enqueue = serialQueue()
   private failure: { readonly error: unknown } | null = null
   private readonly sending = new Set<Promise<void>>()
   private hasCommitted = false
 
   constructor(deps: DeliveryDeps) {
     this.deps = deps
-    this.commitLoop = this.commitPeriodically()
+    this.commitLoop = repeat(deps.flushIntervalMs, this.closeController.signal, () => this.commit().catch(deps.fail))
   }
 
   async deliver(items: readonly SourceItem[]): Promise<void> {
@@ -171,18 +172,8 @@ export class AtLeastOnceDelivery implements Delivery {
     this.commit().catch((error: unknown) => this.deps.fail(error))
   }
 
-  private async commitPeriodically(): Promise<void> {
-    const { signal } = this.closeController
-    while (!signal.aborted) {
-      await pause(this.deps.flushIntervalMs, { signal })
-      if (!signal.aborted) await this.commit().catch((error: unknown) => this.deps.fail(error))
-    }
-  }
-
   private commit(): Promise<void> {
-    const committing = this.committing.then(() => this.commitWritten())
-    this.committing = committing.catch(() => undefined)
-    return committing
+    return this.enqueue(() => this.commitWritten())
   }
 
   private async commitWritten(): Promise<void> {

@@ -1,7 +1,7 @@
 import type { ConfigKeys } from '../config.ts'
 import { DataError } from '../converters/data-error.ts'
 import type { Data } from '../record.ts'
-import type { Schema } from '../schema.ts'
+import { fieldSchema, type Schema } from '../schema.ts'
 import { ownField, requireFields, fieldValue } from './transformation.ts'
 
 export const FIELD_SYNTAX = {
@@ -26,9 +26,9 @@ export function fieldPath(text: string, version: 'V1' | 'V2'): FieldPath {
   const unknown = (): DataError => new DataError(`Unknown field: ${text}`)
   const findSchema = (schema: Schema): Schema =>
     steps.reduce((inner, name) => {
-      const field = inner.fields?.find((candidate) => candidate.name === name)
-      if (field === undefined) throw unknown()
-      return field.schema
+      const field = fieldSchema(inner, name)
+      if (field === null) throw unknown()
+      return field
     }, schema)
   return {
     findSchema,
@@ -37,8 +37,7 @@ export function fieldPath(text: string, version: 'V1' | 'V2'): FieldPath {
       for (const name of steps) {
         if (at.value === null) return { schema: data.schema === null ? null : findSchema(data.schema), value: null }
         const value = ownField(requireFields(at, 'field extraction'), name)
-        const schema =
-          at.schema === null ? null : (at.schema.fields?.find((candidate) => candidate.name === name)?.schema ?? null)
+        const schema = fieldSchema(at.schema, name)
         if (at.schema !== null && schema === null) throw unknown()
         at = { schema, value: schema !== null && nullIsDefault ? fieldValue(value, { schema }) : value }
       }

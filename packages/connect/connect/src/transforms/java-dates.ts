@@ -80,6 +80,11 @@ function numeric(get: (date: Date) => number, read: (value: number, found: Parse
   }
 }
 
+/** A number that is parsed as it is written. */
+function plain(name: 'week' | 'day' | 'hour' | 'minute' | 'second', get: (date: Date) => number): DateField {
+  return numeric(get, (value, found) => (found[name] = value))
+}
+
 const MONTH: DateField = {
   write(date, length) {
     const month = date.getUTCMonth()
@@ -161,10 +166,7 @@ const FIELDS: Readonly<Record<string, DateField>> = {
   y: YEAR,
   Y: { ...YEAR, write: (date, length) => YEAR.write(saturdayOf(date), length) },
   G: { write: (date) => (date.getUTCFullYear() > 0 ? 'AD' : 'BC'), expected: () => 'AD' },
-  w: numeric(
-    (date) => Math.ceil(dayOfYear(saturdayOf(date)) / 7),
-    (value, found) => (found.week = value),
-  ),
+  w: plain('week', (date) => Math.ceil(dayOfYear(saturdayOf(date)) / 7)),
   W: writeOnly((date) => Math.ceil((date.getUTCDate() + 6 - date.getUTCDay()) / 7)),
   F: writeOnly((date) => Math.ceil(date.getUTCDate() / 7)),
   u: numeric(
@@ -173,35 +175,20 @@ const FIELDS: Readonly<Record<string, DateField>> = {
   ),
   M: MONTH,
   L: MONTH,
-  d: numeric(
-    (date) => date.getUTCDate(),
-    (value, found) => (found.day = value),
-  ),
+  d: plain('day', (date) => date.getUTCDate()),
   D: numeric(dayOfYear, (value, found) => ([found.month, found.day] = [1, value])),
-  H: numeric(
-    (date) => date.getUTCHours(),
-    (value, found) => (found.hour = value),
-  ),
+  H: plain('hour', (date) => date.getUTCHours()),
   k: numeric(
     (date) => date.getUTCHours() || 24,
     (value, found) => (found.hour = value === 24 ? 0 : value),
   ),
-  K: numeric(
-    (date) => date.getUTCHours() % 12,
-    (value, found) => (found.hour = value),
-  ),
+  K: plain('hour', (date) => date.getUTCHours() % 12),
   h: numeric(
     (date) => date.getUTCHours() % 12 || 12,
     (value, found) => (found.hour = value === 12 ? 0 : value),
   ),
-  m: numeric(
-    (date) => date.getUTCMinutes(),
-    (value, found) => (found.minute = value),
-  ),
-  s: numeric(
-    (date) => date.getUTCSeconds(),
-    (value, found) => (found.second = value),
-  ),
+  m: plain('minute', (date) => date.getUTCMinutes()),
+  s: plain('second', (date) => date.getUTCSeconds()),
   S: MILLISECONDS,
   a: {
     write: (date) => (date.getUTCHours() < 12 ? 'AM' : 'PM'),

@@ -1,6 +1,6 @@
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import { type Data, type Header, isNull, isTombstone } from '../record.ts'
-import { type Field, OPTIONAL_STRING, type Schema, STRING } from '../schema.ts'
+import { type Field, fieldSchema, OPTIONAL_STRING, type Schema, STRING } from '../schema.ts'
 import {
   cacheBySchema,
   type ConnectRecord,
@@ -114,7 +114,10 @@ export const newRecordState: TransformClass<typeof NEW_RECORD_STATE> = {
       const route = config['route.by.field'] === null ? null : row?.[config['route.by.field']]
       const topic = typeof route === 'string' ? route : record.topic
       if (isDeletion && deletions.ofDeletion === 'tombstone')
-        return dropFields({ ...withHeaders, topic, value: { schema: findRowSchema(schema), value: null } }, config)
+        return dropFields(
+          { ...withHeaders, topic, value: { schema: fieldSchema(schema, 'after') as Schema, value: null } },
+          config,
+        )
       const extended: Record<string, unknown> = nullIsDefault ? withDefaults(schema, row) : { ...row }
       for (const addition of fields) extended[addition.name] = eventField(record.value, addition.path).value
       if (isMarked) extended['__deleted'] = String(isDeletion)
@@ -187,12 +190,8 @@ function toHeader(event: Data, { path, name }: Addition): Header {
 
 const optional = cacheBySchema((schema) => Object.freeze({ ...schema, optional: true }))
 
-function findRowSchema(envelope: Schema): Schema {
-  return envelope.fields?.find(({ name }) => name === 'after')?.schema as Schema
-}
-
 function extendedRow(envelope: Schema, additions: readonly Addition[], isMarked: boolean): Schema {
-  const row = findRowSchema(envelope)
+  const row = fieldSchema(envelope, 'after') as Schema
   const added = additions.map(({ path, name }): Field => {
     const { schema } = eventField({ schema: envelope, value: null }, path)
     return { name, schema: schema === null ? OPTIONAL_STRING : optional(schema) }
@@ -203,6 +202,6 @@ function extendedRow(envelope: Schema, additions: readonly Addition[], isMarked:
 }
 
 function withDefaults(envelope: Schema, row: Fields | null): Fields {
-  const { fields = [] } = findRowSchema(envelope)
+  const { fields = [] } = fieldSchema(envelope, 'after') as Schema
   return Object.fromEntries(fields.map((field) => [field.name, fieldValue(row?.[field.name], field)]))
 }

@@ -3,7 +3,7 @@ import { isDecimal } from '../converters/decimal.ts'
 import { parseExactly } from '../converters/long-numbers.ts'
 import { anyJson, decodeValue } from '../converters/json-values.ts'
 import { type Data, NOTHING, type SourceRecord } from '../record.ts'
-import type { Schema } from '../schema.ts'
+import { fieldSchema, type Schema } from '../schema.ts'
 import type { ConversionDeps } from '../tasks/conversion-deps.ts'
 import { transformed } from '../transforms/chain.ts'
 import type { ConnectRecord, Fields } from '../transforms/transformation.ts'
@@ -50,8 +50,9 @@ export class SourceFormat {
     if (made.key.value === null) throw new Error('its records have no key')
     const fields = made.value.schema?.fields ?? []
     this.topic = made.topic
-    this.isEnvelope = fields.some(({ name }) => name === 'op') && afterSchema(made.value.schema)?.type === 'struct'
-    this.rowSchema = this.isEnvelope ? afterSchema(made.value.schema) : made.value.schema
+    this.isEnvelope =
+      fields.some(({ name }) => name === 'op') && fieldSchema(made.value.schema, 'after')?.type === 'struct'
+    this.rowSchema = this.isEnvelope ? fieldSchema(made.value.schema, 'after') : made.value.schema
     this.keyNames = Object.keys(toFields(made.key.value))
   }
 
@@ -91,7 +92,10 @@ export class SourceFormat {
     if (!wants(key)) return null
     const row = this.extractRow(await this.roundTrip('value', made.value))
     if (row === null) throw new Error(`${CANNOT_FOLLOW}: a row has a record without a value`)
-    return { key, row: this.toRowImage(row, this.isEnvelope ? afterSchema(made.value.schema) : made.value.schema) }
+    return {
+      key,
+      row: this.toRowImage(row, this.isEnvelope ? fieldSchema(made.value.schema, 'after') : made.value.schema),
+    }
   }
 
   /**
@@ -151,7 +155,7 @@ export class SourceFormat {
     const fields = toFields(value)
     if (!this.isEnvelope || !('op' in fields)) return fields['__deleted'] === 'true' ? null : { schema, value: fields }
     const after = fields['after'] ?? null
-    return after === null || fields['op'] === 'd' ? null : { schema: afterSchema(schema), value: after }
+    return after === null || fields['op'] === 'd' ? null : { schema: fieldSchema(schema, 'after'), value: after }
   }
 
   /**
@@ -191,10 +195,6 @@ export class SourceFormat {
     this.shapes.set(signature, { columns, makers })
     return { columns, makers }
   }
-}
-
-function afterSchema(envelope: Schema | null): Schema | null {
-  return envelope?.fields?.find(({ name }) => name === 'after')?.schema ?? null
 }
 
 /**

@@ -1,29 +1,21 @@
 import type { Logger } from '@millrace/base'
 import { isAccessError } from '@millrace/client'
-import type { Connections } from '../connections.ts'
 import type { Connector, Properties } from '../connector.ts'
 import { DENIED_BACKOFF_MAX_MS, type WorkerDenials } from '../denials.ts'
 import { COMMON_KEYS, keysWithoutEffect } from '../settings/common-keys.ts'
-import type { EffectiveConfig } from '../settings/effective-config.ts'
-import type { Secrets } from '../settings/secrets.ts'
 import { validConfig } from '../settings/config-values.ts'
 import { checkProblems } from '../settings/guards.ts'
-import type { WorkerConfig } from '../settings/worker-config.ts'
 import type { ConfigStore, StoredConnector } from '../state/config-store.ts'
 import type { Status, StatusStore } from '../state/status-store.ts'
 import { backoffAfter } from '../tasks/retry.ts'
 import { transformChain } from '../transforms/chain.ts'
-import { connectorClassName, type Plugins } from '../plugins.ts'
+import { connectorClassName } from '../plugins.ts'
+import type { WorkerServices } from './task-context.ts'
 import { formatTrace } from './task-runner.ts'
 
-export interface PlannerDeps {
-  readonly connections: Connections
-  readonly config: WorkerConfig
+export interface PlannerDeps extends WorkerServices {
   readonly configs: ConfigStore
   readonly statuses: StatusStore
-  readonly plugins: Plugins
-  readonly effectiveConfig: EffectiveConfig
-  readonly secrets: Secrets
   readonly log: Logger
   readonly denials: WorkerDenials
   /** Returns the worker ID and group generation to include in status reports. */

@@ -13,15 +13,20 @@ import type { MemoryBudget } from '../tasks/memory-budget.ts'
 import { taskStatus } from '../tasks/task-status.ts'
 import type { Connections, ConnectorConnection } from '../connections.ts'
 
-/** What all tasks of a worker share. */
-export interface TaskResources {
-  /** The worker's own client. */
-  readonly client: Client
-  readonly connections: Connections
+/** The parts of a worker that its tasks, its planner and its REST API all use. */
+export interface WorkerServices {
   readonly config: WorkerConfig
+  /** Provides the clients for connectors' topics and groups. */
+  readonly connections: Connections
   readonly plugins: Plugins
   readonly effectiveConfig: EffectiveConfig
   readonly secrets: Secrets
+}
+
+/** What all tasks of a worker share. */
+export interface TaskResources extends WorkerServices {
+  /** The worker's own client. */
+  readonly client: Client
   readonly configs: Pick<ConfigStore, 'lastReset'>
   readonly offsets: OffsetStore
   readonly statuses: Pick<StatusStore, 'topicsOf'>
