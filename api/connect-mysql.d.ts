@@ -20,6 +20,10 @@ export declare const mariadb: SourceConnector<{
   readonly 'skip.messages.without.change': { type: 'BOOLEAN'; doc: string };
   readonly 'provide.transaction.metadata': { type: 'BOOLEAN'; doc: string };
   readonly 'heartbeat.interval.ms': { type: 'INT'; doc: string };
+  readonly 'database.initial.statements': { type: 'STRING'; doc: string };
+  readonly 'snapshot.include.collection.list': { type: 'LIST'; doc: string };
+  readonly 'snapshot.delay.ms': { type: 'LONG'; doc: string };
+  readonly 'heartbeat.action.query': { type: 'STRING'; doc: string };
   readonly 'signal.data.collection': { type: 'STRING'; doc: string };
   readonly 'incremental.snapshot.chunk.size': { type: 'INT'; doc: string };
   readonly 'incremental.snapshot.watermarking.strategy': { type: 'STRING'; doc: string };
@@ -56,7 +60,6 @@ export declare const mariadb: SourceConnector<{
   readonly 'database.ssl.truststore.password': { type: 'STRING'; doc: string };
   readonly 'database.ssl.keystore': { type: 'STRING'; doc: string };
   readonly 'database.ssl.keystore.password': { type: 'PASSWORD'; doc: string };
-  readonly 'database.initial.statements': { type: 'STRING'; doc: string };
   readonly 'connect.timeout.ms': { type: 'INT'; doc: string };
   readonly 'connect.keep.alive': { type: 'BOOLEAN'; doc: string };
   readonly 'connect.keep.alive.interval.ms': { type: 'INT'; doc: string };
@@ -65,9 +68,7 @@ export declare const mariadb: SourceConnector<{
   readonly 'snapshot.mode': { type: 'STRING'; doc: string };
   readonly 'snapshot.locking.mode': { type: 'STRING'; doc: string };
   readonly 'snapshot.lock.timeout.ms': { type: 'LONG'; doc: string };
-  readonly 'snapshot.include.collection.list': { type: 'LIST'; doc: string };
   readonly 'snapshot.select.statement.overrides': { type: 'LIST'; doc: string };
-  readonly 'snapshot.delay.ms': { type: 'LONG'; doc: string };
   readonly 'include.query': { type: 'BOOLEAN'; doc: string };
   readonly 'include.schema.changes': { type: 'BOOLEAN'; doc: string };
   readonly 'gtid.source.includes': { type: 'LIST'; doc: string };
@@ -76,7 +77,6 @@ export declare const mariadb: SourceConnector<{
   readonly 'bigint.unsigned.handling.mode': { type: 'STRING'; doc: string };
   readonly 'enable.time.adjuster': { type: 'BOOLEAN'; doc: string };
   readonly 'unavailable.value.placeholder': { type: 'STRING'; doc: string };
-  readonly 'heartbeat.action.query': { type: 'STRING'; doc: string };
   readonly 'gtid.source.filter.dml.events': { type: 'STRING'; doc: string };
   readonly 'gtid.ignore.on.recovery': { type: 'STRING'; doc: string };
   readonly 'schema.history.internal': { type: 'STRING'; doc: string };
@@ -126,6 +126,10 @@ export declare const mysql: SourceConnector<{
   readonly 'skip.messages.without.change': { type: 'BOOLEAN'; doc: string };
   readonly 'provide.transaction.metadata': { type: 'BOOLEAN'; doc: string };
   readonly 'heartbeat.interval.ms': { type: 'INT'; doc: string };
+  readonly 'database.initial.statements': { type: 'STRING'; doc: string };
+  readonly 'snapshot.include.collection.list': { type: 'LIST'; doc: string };
+  readonly 'snapshot.delay.ms': { type: 'LONG'; doc: string };
+  readonly 'heartbeat.action.query': { type: 'STRING'; doc: string };
   readonly 'signal.data.collection': { type: 'STRING'; doc: string };
   readonly 'incremental.snapshot.chunk.size': { type: 'INT'; doc: string };
   readonly 'incremental.snapshot.watermarking.strategy': { type: 'STRING'; doc: string };
@@ -162,7 +166,6 @@ export declare const mysql: SourceConnector<{
   readonly 'database.ssl.truststore.password': { type: 'STRING'; doc: string };
   readonly 'database.ssl.keystore': { type: 'STRING'; doc: string };
   readonly 'database.ssl.keystore.password': { type: 'PASSWORD'; doc: string };
-  readonly 'database.initial.statements': { type: 'STRING'; doc: string };
   readonly 'connect.timeout.ms': { type: 'INT'; doc: string };
   readonly 'connect.keep.alive': { type: 'BOOLEAN'; doc: string };
   readonly 'connect.keep.alive.interval.ms': { type: 'INT'; doc: string };
@@ -171,9 +174,7 @@ export declare const mysql: SourceConnector<{
   readonly 'snapshot.mode': { type: 'STRING'; doc: string };
   readonly 'snapshot.locking.mode': { type: 'STRING'; doc: string };
   readonly 'snapshot.lock.timeout.ms': { type: 'LONG'; doc: string };
-  readonly 'snapshot.include.collection.list': { type: 'LIST'; doc: string };
   readonly 'snapshot.select.statement.overrides': { type: 'LIST'; doc: string };
-  readonly 'snapshot.delay.ms': { type: 'LONG'; doc: string };
   readonly 'include.query': { type: 'BOOLEAN'; doc: string };
   readonly 'include.schema.changes': { type: 'BOOLEAN'; doc: string };
   readonly 'gtid.source.includes': { type: 'LIST'; doc: string };
@@ -182,7 +183,6 @@ export declare const mysql: SourceConnector<{
   readonly 'bigint.unsigned.handling.mode': { type: 'STRING'; doc: string };
   readonly 'enable.time.adjuster': { type: 'BOOLEAN'; doc: string };
   readonly 'unavailable.value.placeholder': { type: 'STRING'; doc: string };
-  readonly 'heartbeat.action.query': { type: 'STRING'; doc: string };
   readonly 'gtid.source.filter.dml.events': { type: 'STRING'; doc: string };
   readonly 'gtid.ignore.on.recovery': { type: 'STRING'; doc: string };
   readonly 'schema.history.internal': { type: 'STRING'; doc: string };

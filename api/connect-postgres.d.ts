@@ -25,6 +25,10 @@ declare const CONFIG: {
   readonly 'skip.messages.without.change': { type: 'BOOLEAN'; doc: string };
   readonly 'provide.transaction.metadata': { type: 'BOOLEAN'; doc: string };
   readonly 'heartbeat.interval.ms': { type: 'INT'; doc: string };
+  readonly 'database.initial.statements': { type: 'STRING'; doc: string };
+  readonly 'snapshot.include.collection.list': { type: 'LIST'; doc: string };
+  readonly 'snapshot.delay.ms': { type: 'LONG'; doc: string };
+  readonly 'heartbeat.action.query': { type: 'STRING'; doc: string };
   readonly 'signal.data.collection': { type: 'STRING'; doc: string };
   readonly 'incremental.snapshot.chunk.size': { type: 'INT'; doc: string };
   readonly 'incremental.snapshot.watermarking.strategy': { type: 'STRING'; doc: string };
@@ -62,7 +66,6 @@ declare const CONFIG: {
   readonly 'database.sslcert': { type: 'STRING'; doc: string };
   readonly 'database.sslkey': { type: 'STRING'; doc: string };
   readonly 'database.sslpassword': { type: 'PASSWORD'; doc: string };
-  readonly 'database.initial.statements': { type: 'STRING'; doc: string };
   readonly 'plugin.name': { type: 'STRING'; doc: string };
   readonly 'slot.name': { type: 'STRING'; doc: string };
   readonly 'slot.failover': { type: 'BOOLEAN'; doc: string };
@@ -73,16 +76,13 @@ declare const CONFIG: {
   readonly 'schema.include.list': { type: 'LIST'; doc: string };
   readonly 'schema.exclude.list': { type: 'LIST'; doc: string };
   readonly 'snapshot.mode': { type: 'STRING'; doc: string };
-  readonly 'snapshot.include.collection.list': { type: 'LIST'; doc: string };
   readonly 'snapshot.select.statement.overrides': { type: 'STRING'; doc: string };
-  readonly 'snapshot.delay.ms': { type: 'LONG'; doc: string };
   readonly 'hstore.handling.mode': { type: 'STRING'; doc: string };
   readonly 'interval.handling.mode': { type: 'STRING'; doc: string };
   readonly 'money.fraction.digits': { type: 'SHORT'; doc: string };
   readonly 'unavailable.value.placeholder': { type: 'STRING'; doc: string };
   readonly 'message.prefix.include.list': { type: 'LIST'; doc: string };
   readonly 'message.prefix.exclude.list': { type: 'LIST'; doc: string };
-  readonly 'heartbeat.action.query': { type: 'STRING'; doc: string };
   readonly 'status.update.interval.ms': { type: 'INT'; doc: string };
   readonly 'slot.max.retries': { type: 'STRING'; doc: string };
   readonly 'slot.retry.delay.ms': { type: 'STRING'; doc: string };

@@ -347,7 +347,7 @@ export interface TaskContext<Config> {
   readonly signal: AbortSignal;
   readonly bufferBytes: number;
   status(text: string): void;
-  warn?(text: string): void;
+  warn(text: string): void;
   gauge(name: string, value: number): void;
   requestTaskConfigs(): void;
 }
