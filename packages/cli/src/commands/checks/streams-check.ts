@@ -22,7 +22,7 @@ export async function checkStreams(file: string, options: CheckOptions): Promise
       for (const program of programs) {
         const check = await checkVersion(client, program, { dropState: options.dropState ?? [] })
         if (check.outcome === 'refuse') commandProcess().exitCode = 1
-        printResult(options, check, `${[...formatLines(check), ...formatWarnings(check)].join('\n')}`)
+        printResult(options, check, [...formatLines(check), ...formatWarnings(check)].join('\n'))
       }
     },
     { outlivesReader: true },

@@ -35,7 +35,7 @@ export function explainConfig(key: string | undefined, options: ExplainOptions):
     key !== undefined || options.all === true || setting.value !== setting.default
   const shown = explained.filter(isShown).sort((a, b) => (a.key < b.key ? -1 : 1))
   for (const setting of shown) {
-    printResult(options, setting, `${formatSetting(setting)}`)
+    printResult(options, setting, formatSetting(setting))
   }
   if (shown.length === 0) printError('All settings have their defaults.\n')
   warnings.forEach(note)
