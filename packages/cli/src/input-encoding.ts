@@ -13,7 +13,10 @@ export const BYTES = 'bytes'
  * the input is invalid in it. Without either, the bytes stay as they are, because records may be binary.
  */
 export async function* decodeInput(input: AsyncIterable<Buffer>, encoding?: string): AsyncGenerator<Buffer> {
-  if (encoding === BYTES) return yield* input
+  if (encoding === BYTES) {
+    yield* input
+    return
+  }
   if (encoding !== undefined && encodingName(encoding) === null)
     throw new UsageError(
       `--encoding: "${encoding}" is not known.`,
@@ -22,8 +25,10 @@ export async function* decodeInput(input: AsyncIterable<Buffer>, encoding?: stri
   const { start, rest } = await peekBom(input)
   if (encoding === undefined) {
     const marked = bomEncoding(start)
-    if (marked === null) return yield* rejoin({ start, rest })
-    if (marked === 'utf-8') return yield* rejoin({ start: start.subarray(UTF8_BOM_BYTES), rest })
+    if (marked === null || marked === 'utf-8') {
+      yield* rejoin({ start: marked === null ? start : start.subarray(UTF8_BOM_BYTES), rest })
+      return
+    }
     note('The input is text in UTF-16 and is written as UTF-8. --encoding bytes keeps its bytes.')
   }
   try {
