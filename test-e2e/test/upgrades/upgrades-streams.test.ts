@@ -12,7 +12,13 @@ import * as streams from '@millrace/streams'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { clusterForUpgrades, runUpgrades } from '../../../packages/sdk/streams/test/model/upgrades/upgrades.ts'
-import { FIRST_RELEASE, releasedCheckout, releasedPath, releases } from '../../src/harness/cluster/released-program.ts'
+import {
+  FIRST_RELEASE,
+  LAST_RELEASE,
+  releasedCheckout,
+  releasedPath,
+  releases,
+} from '../../src/harness/cluster/released-program.ts'
 import {
   AFTER,
   BEFORE,
@@ -134,7 +140,9 @@ describe.each(tested)('streams of release %s', async (release) => {
   const directory = join(import.meta.dirname, `../../.cache/streams-${release}`)
   rmSync(directory, { recursive: true, force: true })
   copyExamples(pathOf(EXAMPLES), directory)
-  const code = manualCode(checkout)
+  const code = manualCode(await releasedCheckout(LAST_RELEASE))
+  // Only the last release's programs must keep working. The state of every release must.
+  const isLast = release === LAST_RELEASE
   const find = (...starts: readonly RegExp[]): string[] =>
     starts.flatMap((first) => code.filter((piece) => first.test(piece)))
 
@@ -159,11 +167,12 @@ describe.each(tested)('streams of release %s', async (release) => {
     return stateDir
   }
 
-  describe('have examples whose tests pass', async () => {
-    for (const tests of ['examples.test.ts', 'revenue.test.ts']) await load(directory, tests)
-  })
+  if (isLast)
+    describe('have examples whose tests pass', async () => {
+      for (const tests of ['examples.test.ts', 'revenue.test.ts']) await load(directory, tests)
+    })
 
-  it('have examples that run, also with the state of the release', async () => {
+  it.runIf(isLast)('have examples that run, also with the state of the release', async () => {
     await cluster.client.admin.createTopic({ name: 'lines' })
     await cluster.send('lines', [{ value: 'to be' }])
     const { app } = await load<{ app: streams.App }>(pathOf(EXAMPLES), 'word-count.ts')
@@ -200,7 +209,7 @@ describe.each(tested)('streams of release %s', async (release) => {
     }
     const pieces = find(...starts)
     expect(pieces).toHaveLength(starts.length)
-    const globals = { app: { run }, bootstrap: cluster.bootstrap, brokers: cluster.bootstrap, stateDir }
+    const globals = { app: { run }, bootstrap: cluster.bootstrap, stateDir }
     await runCode(join(directory, `${name}.ts`), pieces, {
       ...globals,
       console: { log: (...line: unknown[]) => printed.push(line) },
@@ -208,13 +217,12 @@ describe.each(tested)('streams of release %s', async (release) => {
     return { worker: workers[0] as streams.Worker, printed, logged }
   }
 
-  it('have no code in their manual that these tests leave out', () => {
+  it.runIf(isLast)('have no code in their manual that these tests leave out', () => {
     expect(find(...Object.values(PIECES)).toSorted()).toEqual(code.toSorted())
   })
 
-  // The loop defines this test only for releases whose manual has the `orders` snippet.
   for (const source of find(PIECES.orders))
-    it('have a manual whose steps give their results', async () => {
+    it.runIf(isLast)('have a manual whose steps give their results', async () => {
       const app = streams.streams('manual')
       const globals = { app, json, count: streams.count, riskOf: () => Promise.resolve(0.5) }
       await runCode(join(directory, 'steps.ts'), [source, ...find(PIECES.hourly, PIECES.steps)], globals)
@@ -229,7 +237,7 @@ describe.each(tested)('streams of release %s', async (release) => {
     })
 
   for (const [at, piece] of find(PIECES.options, PIECES.stop).entries())
-    it(`have a manual whose worker runs: ${piece.split('\n')[0]}`, async () => {
+    it.runIf(isLast)(`have a manual whose worker runs: ${piece.split('\n')[0]}`, async () => {
       const name = `options${at}`
       const app = streams.streams(name)
       app.stream(`${name}-in`).to(`${name}-out`)
@@ -240,7 +248,6 @@ describe.each(tested)('streams of release %s', async (release) => {
       await runCode(join(directory, `${name}.ts`), [piece], {
         app: { run: (options: streams.RunOptions) => start(app, { ...options, stateDir }) },
         bootstrap: cluster.bootstrap,
-        brokers: cluster.bootstrap,
         connectionOptions: (file: string) => {
           writeFileSync(join(directory, file), `bootstrap.servers=${cluster.bootstrap.join()}\n`)
           return connectionOptions(join(directory, file))

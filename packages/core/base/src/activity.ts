@@ -88,7 +88,7 @@ export interface BrokerActivity {
   readonly quotas: readonly ExceededQuota[]
   readonly traffic: readonly ClientTopicActivity[]
   readonly rejected: readonly RejectedWrites[]
-  /** The budgets for the state that clients create. Older nodes do not report them. */
+  /** The budgets for the state that clients create. */
   readonly budgets?: readonly StateReport[] | undefined
 }
 

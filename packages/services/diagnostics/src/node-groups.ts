@@ -16,7 +16,7 @@ export interface GroupSummary extends LagStatus {
   readonly maxLag: number | null
   readonly maxLagSeconds: number | null
   readonly rebalances: number
-  /** When and why the group has stopped; null if it has not. Older nodes do not report it. */
+  /** When and why the group has stopped; null if it has not. */
   readonly stop?: {
     readonly since: string | null
     readonly cause: RebalanceCause | null
@@ -24,7 +24,7 @@ export interface GroupSummary extends LagStatus {
   } | null
 }
 
-/** The response of `/groups`. Older nodes send only the groups. */
+/** The response of `/groups`. */
 export interface NodeGroups {
   readonly groups: readonly GroupSummary[]
   readonly unmonitored?: number

@@ -128,7 +128,7 @@ export class Admin extends BackupAdmin {
 
   /**
    * Deletes the idle groups or transactional IDs that match a pattern, even if their coordinator has no memory to load
-   * them. The call needs Millrace 0.3 and the ALTER permission on the cluster.
+   * them. The call needs Millrace and the ALTER permission on the cluster.
    */
   async prune(kind: PruneKind, options: PruneOptions): Promise<PruneResult> {
     check('admin.prune', PRUNE_ARGUMENTS, { kind, options })

@@ -51,7 +51,7 @@ export interface BrokerHealth {
 
 /** The result of `health.describe`. */
 export interface ClusterHealth {
-  /** Whether brokers can be demoted. It is false until the upgrade to Millrace 0.3 is finalized. */
+  /** Whether brokers can be demoted. */
   readonly supportsDemotion: boolean
   /** Whether several machines are slow, so that a demotion would not help. */
   readonly overloaded: boolean

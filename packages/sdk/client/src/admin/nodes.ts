@@ -137,7 +137,7 @@ async function connectionFor(call: AdminCall, nodeId: number): Promise<Connectio
 }
 
 function unsupported(node: string): MillraceError {
-  return new MillraceError('REQUEST_REFUSED', `${node} does not support this: it runs Apache Kafka or Millrace 0.1.`, {
+  return new MillraceError('REQUEST_REFUSED', `${node} does not support this: it runs Apache Kafka.`, {
     fix: 'Upgrade Millrace. For the log levels of Apache Kafka, use kafka-configs --entity-type broker-loggers.',
   })
 }

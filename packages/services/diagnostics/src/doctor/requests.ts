@@ -10,7 +10,7 @@ export interface ActivityReport extends Omit<NodeReport, 'aheadMs'> {
   readonly activity: { readonly status: number; readonly body: string } | null
 }
 
-/** Reports the causes of slow, throttled and rejected requests. Older nodes and Apache Kafka have no such figures. */
+/** Reports the causes of slow, throttled and rejected requests. Apache Kafka has no such figures. */
 export function checkRequests(
   reports: readonly ActivityReport[],
   health: ClusterHealth | null = null,

@@ -26,7 +26,7 @@ export async function checkValidation(
 ): Promise<readonly CheckResult[]> {
   const check = 'validation'
   const reports = nodes.flatMap(({ invalidRecords }) => parseInvalidRecords(invalidRecords?.body ?? '') ?? [])
-  // Older nodes and Apache Kafka do not validate, and `checkRequests` explains why no node has responded.
+  // Apache Kafka does not validate, and `checkRequests` explains why no node has responded.
   if (reports.length === 0) return []
   const visible = new Set((await admin.listTopics()).map(({ name }) => name))
   const writes = invalidWrites(reports).filter(({ last }) => visible.has(last.topic))

@@ -9,7 +9,7 @@ import {
 import type { Finding } from '../finding.ts'
 import { clientText } from '../text.ts'
 
-/** Reads a response of `/invalid-records`. Returns null for anything else, such as the error of an older node. */
+/** Reads a response of `/invalid-records`. Returns null for anything else, such as an error. */
 export function parseInvalidRecords(text: string): InvalidRecordsReport | null {
   try {
     const report = JSON.parse(text) as InvalidRecordsReport

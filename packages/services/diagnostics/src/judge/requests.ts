@@ -49,7 +49,7 @@ const RETRIED_FIXES: Readonly<Record<string, string>> = {
   NOT_ENOUGH_REPLICAS: `Check that enough replicas are in sync. If the topic has schema validation, the broker must also be able to read the topic _schemas. ${SEE_LOG}`,
 }
 
-/** Reads a response of `/activity`. Returns null for anything else, such as the error of an older node. */
+/** Reads a response of `/activity`. Returns null for anything else, such as an error. */
 export function parseActivity(text: string): BrokerActivity | null {
   try {
     const activity = JSON.parse(text) as BrokerActivity
