@@ -1,6 +1,6 @@
 // Tests upgrades from the released versions: their data remains usable, the last one can be upgraded node by node, and
 // any other mix of versions is refused.
-import { appendFileSync, readdirSync, readFileSync } from 'node:fs'
+import { appendFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { crc32 } from 'node:zlib'
 import { join } from 'node:path'
 import { METADATA_LEVEL_FEATURE } from '@millrace/base'
@@ -8,6 +8,7 @@ import { createClient } from '@millrace/client'
 import { TestCa } from '@millrace/test-servers'
 import kafkajs, { type Admin, Kafka, logLevel } from 'kafkajs'
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest'
+import { METADATA_LOG } from '../../../packages/node/server/src/directories.ts'
 import { expectIntactReplicas } from '../../../packages/node/testing/test/intact-replicas.ts'
 import { ClusterView, waitFor } from '../../src/harness/cluster/cluster-view.ts'
 import { MILLRACE, type NodeProgram } from '../../src/harness/cluster/node-program.ts'
@@ -156,6 +157,20 @@ describe.runIf(releases.includes(LAST_RELEASE))('the last release', () => {
     await roll([1, 2, 3], MILLRACE)
     await expectNothingLost()
     expect(await client.admin.partitionOffsets([{ topic: 'trimmed', partition: 0 }], 'earliest')).toEqual([3])
+  })
+
+  it('is joined by an upgraded controller whose metadata disk was replaced', async () => {
+    await startReleased(LAST_RELEASE)
+    const node = cluster.node(1)
+    await node.kill('SIGTERM')
+    rmSync(join(node.data, METADATA_LOG), { recursive: true })
+    const meta = join(node.data, 'meta.properties')
+    writeFileSync(meta, readFileSync(meta, 'utf8').replace(/^format=.*/m, 'format=millrace-1'))
+    appendFileSync(node.configFile, `metadata.log.dir=${node.data}-metadata\n`)
+    node.start(MILLRACE)
+    await node.listening()
+    await view.inSync(TOPIC, 3)
+    await expectNothingLost()
   })
 
   it.each(['PLAINTEXT', 'SSL'])('replicates to and from a node of the present version over %s', async (protocol) => {

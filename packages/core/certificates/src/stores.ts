@@ -1,6 +1,6 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { commandText, errorMessage, MillraceError } from '@millrace/base'
-import type { pkcs12 } from 'node-forge'
+import type { asn1, pkcs12, pki } from 'node-forge'
 import { derBytes, loadForge } from './forge.ts'
 
 /** What a keystore or truststore contains, as PEM. */
@@ -68,7 +68,7 @@ function readPkcs12(file: Buffer, password: string): StoreContent {
   // node-forge parses only what uses RSA, and leaves the rest as ASN.1.
   const certificates = bags
     .filter(isCertificate)
-    .map(({ cert, asn1: value }) => new X509Certificate(derBytes(cert ? pki.certificateToAsn1(cert) : value)))
+    .map(({ cert, asn1: value }) => new X509Certificate(derBytes(cert ? originalCertificate(cert) : value)))
   const keyBag = bags.find((bag) => !isCertificate(bag))
   if (keyBag === undefined) return { key: null, certificates: certificates.map(String) }
   const info = keyBag.key ? pki.wrapRsaPrivateKey(pki.privateKeyToAsn1(keyBag.key)) : keyBag.asn1
@@ -78,4 +78,12 @@ function readPkcs12(file: Buffer, password: string): StoreContent {
     key: key.export({ type: 'pkcs8', format: 'pem' }) as string,
     certificates: certificates.toSorted((a, b) => isOwn(b) - isOwn(a)).map(String),
   }
+}
+
+/** Rebuilds a certificate from its original parts. `certificateToAsn1` would change the parameters of RSA-PSS. */
+function originalCertificate({ tbsCertificate, signature }: pki.Certificate): asn1.Asn1 {
+  const { Class, Type, create } = loadForge().asn1
+  const algorithm = (tbsCertificate.value as asn1.Asn1[]).find(({ type }) => type === Type.SEQUENCE) as asn1.Asn1
+  const bits = create(Class.UNIVERSAL, Type.BITSTRING, false, `\0${signature as string}`)
+  return create(Class.UNIVERSAL, Type.SEQUENCE, true, [tbsCertificate, algorithm, bits])
 }

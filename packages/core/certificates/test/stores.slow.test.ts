@@ -39,6 +39,13 @@ function refusal(...args: Parameters<typeof read>): MillraceError {
 }
 
 describe('a PKCS12 file of keytool or openssl', () => {
+  it.runIf(hasOpenSsl3)('keeps the bytes of a certificate that is signed with RSA-PSS', () => {
+    const pss = '-sigopt rsa_padding_mode:pss -sigopt rsa_pss_saltlen:20'
+    sh(`openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=node ${pss} -keyout pss.key -out pss.crt`)
+    sh(`openssl pkcs12 -export -in pss.crt -inkey pss.key -passout pass:${PASSWORD} -out pss.p12`)
+    expect(read(at('pss.p12'), PASSWORD).certificates).toEqual([readFileSync(at('pss.crt'), 'utf8')])
+  })
+
   it.each(STORES.filter((name) => !UNREADABLE.includes(name)))('is read: %s', (name) => {
     const { key, certificates } = read(join(FIXTURES, name), passwordOf(name))
     const [first = '', ...others] = certificates

@@ -13,7 +13,7 @@ interface AgentOptions extends Pick<
   readonly tls: HttpTls
   /** The limit for connecting, including the handshake. 0 means none. */
   readonly connectTimeoutMs: number
-  /** Closes the connections. The signal of a request has no effect until the request is connected. */
+  /** Ends the attempts to connect. The signal of a request has no effect until the request is connected. */
   readonly signal?: AbortSignal
 }
 
@@ -21,16 +21,23 @@ interface AgentOptions extends Pick<
 export async function createAgent({ tls, connectTimeoutMs, signal, ...options }: AgentOptions): Promise<HttpAgent> {
   // Name the file, because Bun replaces the bare name with an incomplete imitation.
   const { Agent, buildConnector } = await import('undici/index.js')
-  const connect = buildConnector({ ...tlsConnectOptions(tls), timeout: connectTimeoutMs, ...(signal && { signal }) })
   return new Agent({
     ...options,
-    connect: (target, done) =>
+    connect: (target, done) => {
+      // A socket never removes its listener from a signal, so a long-lived one would keep every closed socket.
+      const attempt = new AbortController()
+      const abort = (): void => attempt.abort(signal?.reason)
+      if (signal?.aborted === true) abort()
+      else signal?.addEventListener('abort', abort)
+      const connect = buildConnector({ ...tlsConnectOptions(tls), timeout: connectTimeoutMs, signal: attempt.signal })
       connect(target, (...result) => {
+        signal?.removeEventListener('abort', abort)
         const [, socket] = result
         // Otherwise undici reports a TLS alert, such as "certificate required", only as "other side closed".
         socket?.once('error', () => socket.destroy())
         done(...result)
-      }),
+      })
+    },
   })
 }
 

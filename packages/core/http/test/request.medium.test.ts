@@ -1,9 +1,10 @@
-import { once } from 'node:events'
+import { getEventListeners, once } from 'node:events'
 import type { RequestListener } from 'node:http'
 import { createServer as createSecureServer } from 'node:https'
 import { type AddressInfo, createServer, type Server } from 'node:net'
 import { createCa } from '@millrace/certificates'
 import { expect, onTestFinished, test } from 'vitest'
+import { createAgent } from '../src/agent.ts'
 import { type HttpRequest, httpRequest } from '../src/request.ts'
 
 const ca = createCa({ name: 'Test' })
@@ -58,4 +59,16 @@ test('the signal also ends a request whose handshake never completes', async () 
   const abort = new AbortController()
   const port = await listen(createServer((socket) => socket.resume().once('data', () => abort.abort())))
   await expect(get(`https://127.0.0.1:${port}`, { signal: abort.signal })).rejects.toMatchObject({ name: 'AbortError' })
+})
+
+test('closed connections leave nothing on the signal of a long-lived agent', async () => {
+  const port = await serve((_, response) => response.setHeader('connection', 'close').end('ok'))
+  const { signal } = new AbortController()
+  const agent = await createAgent({ tls: { rejectUnauthorized: false }, connectTimeoutMs: 0, signal })
+  for (let count = 0; count < 3; count++) {
+    const { body } = await agent.request({ origin: `https://127.0.0.1:${port}`, method: 'GET', path: '/', signal })
+    await body.text()
+  }
+  await agent.close()
+  await expect.poll(() => getEventListeners(signal, 'abort')).toEqual([])
 })

@@ -100,7 +100,7 @@ async function bootstrapBlocker(disk: Disk, directories: readonly FormattedDirec
 }
 
 /** Whether the directory holds a metadata log, or null if the disk cannot be read. */
-async function hasMetadataLog(disk: Disk, path: string): Promise<boolean | null> {
+export async function hasMetadataLog(disk: Disk, path: string): Promise<boolean | null> {
   const directory = `${path}/${METADATA_LOG}`
   const identity = await fromCallback<{ kind: string }>((done) => readIdentity(disk, directory, done)).catch(() => null)
   return identity === null ? null : identity.kind !== 'absent'
