@@ -4,6 +4,7 @@ import {
   type ClusterImage,
   type MetadataRecord,
   minInsyncReplicas,
+  partitionIdKey,
   type PartitionImage,
 } from '@millrace/metadata'
 import { assertInvariant } from './assert-invariant.ts'
@@ -33,6 +34,19 @@ export function keepsFloor(
   const rest = isr.filter((member) => member !== id)
   const racks = (ids: readonly number[]): number => new Set(ids.map((member) => image.brokers.get(member)?.rack)).size
   return rest.length >= Math.max(2, minInsyncReplicas(image, topic)) && racks(rest) >= Math.min(2, racks([...rest, id]))
+}
+
+/**
+ * Returns the partition with the ISR of the record that removed broker `id`. A later decision in the same entry may have
+ * removed a replica that failed.
+ */
+export function afterRemoval(now: PartitionImage, id: number, records: readonly MetadataRecord[]): PartitionImage {
+  const isrs = records.flatMap(({ name, value }) =>
+    name === 'partitionChange' && partitionIdKey(value) === partitionIdKey(now) && value.isr !== null
+      ? [value.isr]
+      : [],
+  )
+  return { ...now, isr: isrs.find((isr) => !isr.includes(id)) ?? now.isr }
 }
 
 /** Checks a partition, given that only its demotion can have removed broker `id` from the ISR. */

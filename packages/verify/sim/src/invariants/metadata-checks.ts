@@ -10,7 +10,7 @@ import {
   type PartitionImage,
 } from '@millrace/metadata'
 import { assertInvariant } from './assert-invariant.ts'
-import { checkFloor, checkOneDemotion, removableByDemotion } from './demotion-checks.ts'
+import { afterRemoval, checkFloor, checkOneDemotion, removableByDemotion } from './demotion-checks.ts'
 import { checkFormats, checkSameState } from './level-checks.ts'
 
 /** Called for each partition that a committed entry created or changed. `old` is null for a new partition. */
@@ -78,7 +78,8 @@ export class MetadataChecks {
     this.takeBrokers(index, changes)
     for (const id of removableByDemotion(this.image, records))
       for (const now of partitions)
-        if (this.partitions.asOf(partitionIdKey(now), index)?.isr.includes(id) === true) checkFloor(this.image, now, id)
+        if (this.partitions.asOf(partitionIdKey(now), index)?.isr.includes(id) === true)
+          checkFloor(this.image, afterRemoval(now, id, records), id)
     for (const partition of partitions) this.takePartition(index, partition)
     for (const id of changes.brokers)
       for (const partition of this.image.partitionsOf(id)) {
