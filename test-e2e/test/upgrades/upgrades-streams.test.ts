@@ -167,10 +167,9 @@ describe.each(tested)('streams of release %s', async (release) => {
     return stateDir
   }
 
-  if (isLast)
-    describe('have examples whose tests pass', async () => {
-      for (const tests of ['examples.test.ts', 'revenue.test.ts']) await load(directory, tests)
-    })
+  describe.each(isLast ? [release] : [])('have examples whose tests pass', async () => {
+    for (const tests of ['examples.test.ts', 'revenue.test.ts']) await load(directory, tests)
+  })
 
   it.runIf(isLast)('have examples that run, also with the state of the release', async () => {
     await cluster.client.admin.createTopic({ name: 'lines' })

@@ -169,7 +169,7 @@ describe.runIf(releases.includes(LAST_RELEASE))('the last release', () => {
     appendFileSync(node.configFile, `metadata.log.dir=${node.data}-metadata\n`)
     node.start(MILLRACE)
     await node.listening()
-    await view.inSync(TOPIC, 3)
+    expect(await view.inSync(TOPIC, 3)).toBeGreaterThan(0)
     await expectNothingLost()
   })
 

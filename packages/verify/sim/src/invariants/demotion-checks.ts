@@ -37,8 +37,8 @@ export function keepsFloor(
 }
 
 /**
- * Returns the partition with the ISR of the record that removed broker `id`. A later decision in the same entry may have
- * removed a replica that failed.
+ * Returns the partition with the ISR of the record that removed broker `id`. A later decision in the same entry may
+ * have removed a replica that failed.
  */
 export function afterRemoval(now: PartitionImage, id: number, records: readonly MetadataRecord[]): PartitionImage {
   const isrs = records.flatMap(({ name, value }) =>
