@@ -127,7 +127,8 @@ export class ChangeEvents {
     try {
       return convert()
     } catch (error) {
-      return void this.failed(error, position)
+      this.failed(error, position)
+      return undefined
     }
   }
 

@@ -15,7 +15,7 @@ export interface Body {
 }
 
 /** Reads a body into new memory. */
-export async function readAll(body: AsyncIterable<Uint8Array> | Uint8Array[], maxBytes = Infinity): Promise<Body> {
+export async function readAll(body: AsyncIterable<Uint8Array>, maxBytes = Infinity): Promise<Body> {
   const chunks: Uint8Array[] = []
   let bytes = 0
   for await (const chunk of body) {

@@ -9,8 +9,6 @@ import type {
   ListObjectsV2Request,
   S3Client,
 } from '@aws-sdk/client-s3'
-import { asBuffer } from '@millrace/base'
-import { readAll } from './bodies.ts'
 import { invalidResponse } from './errors.ts'
 
 interface Response {
@@ -108,10 +106,15 @@ function errorDocument(operation: string): string {
 }
 
 async function collect(operation: string, { body }: Response): Promise<Buffer> {
-  const chunks = body instanceof Blob ? body.stream() : body instanceof Uint8Array ? [body] : (body ?? [])
-  const { bytes, content } = await readAll(chunks, MAX_BODY_BYTES)
-  if (bytes > MAX_BODY_BYTES) throw invalidResponse(operation, `has more than ${MAX_BODY_BYTES} bytes`)
-  return asBuffer(content)
+  const chunks: Uint8Array[] = []
+  let bytes = 0
+  const content = body instanceof Blob ? body.stream() : body
+  for await (const chunk of content instanceof Uint8Array ? [content] : (content ?? [])) {
+    bytes += chunk.length
+    if (bytes > MAX_BODY_BYTES) throw invalidResponse(operation, `has more than ${MAX_BODY_BYTES} bytes`)
+    chunks.push(chunk)
+  }
+  return Buffer.concat(chunks)
 }
 
 /** Returns a check that the output has at least one of these fields. */

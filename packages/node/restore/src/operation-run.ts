@@ -43,7 +43,7 @@ export class OperationRun {
           return await backUpAndDelete(context, request, onChanged)
         case 'undelete':
           return await undeleteTopic({ ...context, client: await this.openClient() }, request, onChanged)
-        case 'cluster':
+        default:
           return await new ClusterRestore(context, request).run(await this.openClient())
       }
     } finally {

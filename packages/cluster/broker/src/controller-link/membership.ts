@@ -382,7 +382,8 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
     // A controller of this release has raised the level before it registers a broker.
     if (level < OLDEST_LEVEL) {
       this.session.end('the controller runs an earlier version')
-      return this.events?.registrationFailed(olderControllerError())
+      this.events?.registrationFailed(olderControllerError())
+      return
     }
     this.config.finalized?.(level)
     const due = this.isApplied ? changes : this.beginEpoch()
