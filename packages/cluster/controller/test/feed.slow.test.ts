@@ -112,6 +112,8 @@ describe('the metadata sent to a broker', () => {
     const [one, two] = brokers as [FakeBroker, FakeBroker]
     for (const topic of TOPICS) one.createTopic(topic, [[1]])
     two.stalled = true
+    // The entries compress so well that they would never fill a connection of the usual size.
+    using _limits = overrideLimits({ metadataQueuedBytes: 256 })
     // Write more than the 16 MiB of entries that the controller keeps.
     for (let i = 0; i < 30; i++) {
       throttle(one, throttled(i))
