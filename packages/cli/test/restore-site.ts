@@ -26,6 +26,7 @@ export const RARE_POINTS = {
   'backup.retention.ms': '86400000',
 }
 export const AUTHORIZER = { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' }
+export { until } from '../../node/testing/test/eventually.ts'
 export const tieringOf = (cluster: TestCluster, id = 1) => cluster.node(id).broker?.tiering ?? expect.unreachable()
 export const valuesOf = async (cluster: TestCluster, topic: string) =>
   (await cluster.records(topic)).map(({ value }) => value)

@@ -2,8 +2,7 @@ import { RESTORE_OFFSET_GAP } from '@millrace/base'
 import { Kafka, logLevel } from 'kafkajs'
 import { expect, it, onTestFinished } from 'vitest'
 import { connectTo, run } from '../command.ts'
-import { RARE_POINTS, Site, valuesOf } from '../restore-site.ts'
-import { until } from '../../../node/testing/test/eventually.ts'
+import { RARE_POINTS, Site, valuesOf, until } from '../restore-site.ts'
 
 it('new records do not reuse lost offsets, and neither consumers nor their lag notice the gap', async () => {
   const site = new Site()

@@ -1,8 +1,7 @@
 import { RESTORE_OFFSET_GAP } from '@millrace/base'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { run } from '../command.ts'
-import { RARE_POINTS, Site, startLocal, tieringOf, upload } from '../restore-site.ts'
-import { until } from '../../../node/testing/test/eventually.ts'
+import { RARE_POINTS, Site, startLocal, tieringOf, upload, until } from '../restore-site.ts'
 
 it('a rehearsal leaves the bucket to its running owner, also with --force and after a restart', async () => {
   const [site, { directory }] = [new Site(), new Site()]

@@ -1,7 +1,6 @@
 import type { TestCluster } from '@millrace/testing'
 import { describe, expect, it } from 'vitest'
-import { Site, tieringOf, upload, valuesOf } from '../restore-site.ts'
-import { until } from '../../../node/testing/test/eventually.ts'
+import { Site, tieringOf, upload, valuesOf, until } from '../restore-site.ts'
 
 const properties = {
   'remote.log.snapshot.interval.ms': '3600000',

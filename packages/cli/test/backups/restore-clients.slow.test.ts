@@ -4,8 +4,7 @@ import { createClientIn } from '@millrace/client/internal'
 import type { TestCluster } from '@millrace/testing'
 import { expect, it, onTestFinished } from 'vitest'
 import { PROCESS } from '../../../sdk/client/src/process-world.ts'
-import { Site, valuesOf } from '../restore-site.ts'
-import { until } from '../../../node/testing/test/eventually.ts'
+import { Site, valuesOf, until } from '../restore-site.ts'
 
 const PROTOCOLS = ['classic', 'consumer'] as const
 const properties = { 'backup.interval.ms': '3600000', 'remote.log.snapshot.interval.ms': '3600000' }

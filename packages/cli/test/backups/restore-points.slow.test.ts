@@ -6,8 +6,7 @@ import { createTestCluster, type TestCluster, type TestClusterOptions } from '@m
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { expectIntactReplicas } from '../../../node/testing/test/intact-replicas.ts'
 import { connectTo, propertiesFile, run } from '../command.ts'
-import { AUTHORIZER, register, Site as QuickSite, TIERED, tieringOf, upload, valuesOf } from '../restore-site.ts'
-import { until } from '../../../node/testing/test/eventually.ts'
+import { AUTHORIZER, register, Site as QuickSite, TIERED, tieringOf, upload, valuesOf, until } from '../restore-site.ts'
 
 const DAY_MS = 86_400_000
 const iso = (ms: number) => new Date(ms).toISOString()

@@ -1,7 +1,6 @@
 import { expect, it, vi } from 'vitest'
 import { TrustedClock } from '../../../cluster/broker/src/clock/trusted-clock.ts'
-import { failUploads, RARE_POINTS, Site, TIERED, valuesOf } from '../restore-site.ts'
-import { until } from '../../../node/testing/test/eventually.ts'
+import { failUploads, RARE_POINTS, Site, TIERED, valuesOf, until } from '../restore-site.ts'
 
 const DAY_MS = 86_400_000
 

@@ -15,8 +15,8 @@ import {
   tieringOf,
   upload,
   valuesOf,
+  until,
 } from '../restore-site.ts'
-import { until } from '../../../node/testing/test/eventually.ts'
 
 class Site extends PointSite {
   override restore(cluster: TestCluster, ...args: string[]): Promise<Ended> {

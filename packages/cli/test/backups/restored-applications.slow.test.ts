@@ -7,8 +7,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { Numbers } from '../../../connect/connect/test/numbers.ts'
 import { ask, create, startTestWorker } from '../../../connect/connect/test/workers.ts'
 import { propertiesFile } from '../command.ts'
-import { register, Site, tieringOf, valuesOf } from '../restore-site.ts'
-import { until } from '../../../node/testing/test/eventually.ts'
+import { register, Site, tieringOf, valuesOf, until } from '../restore-site.ts'
 
 const PROPERTIES = {
   'remote.log.snapshot.interval.ms': '3600000',

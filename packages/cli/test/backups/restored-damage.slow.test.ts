@@ -2,8 +2,7 @@ import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
 import { expectIntactReplicas } from '../../../node/testing/test/intact-replicas.ts'
 import { propertiesFile } from '../command.ts'
-import { RARE_POINTS, Site, valuesOf } from '../restore-site.ts'
-import { until } from '../../../node/testing/test/eventually.ts'
+import { RARE_POINTS, Site, valuesOf, until } from '../restore-site.ts'
 
 const TOPICS = { topics: { mirrored: { partitions: 1 } } }
 

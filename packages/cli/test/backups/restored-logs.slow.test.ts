@@ -4,8 +4,16 @@ import { rmSync } from 'node:fs'
 import { createClient } from '@millrace/client'
 import type { TestCluster } from '@millrace/testing'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { RARE_POINTS as properties, Site, stallPacks, TIERED, tieringOf, upload, valuesOf } from '../restore-site.ts'
-import { until } from '../../../node/testing/test/eventually.ts'
+import {
+  RARE_POINTS as properties,
+  Site,
+  stallPacks,
+  TIERED,
+  tieringOf,
+  upload,
+  valuesOf,
+  until,
+} from '../restore-site.ts'
 
 const MIB = 2 ** 20
 const large = () => randomBytes(375_000).toString('base64')

@@ -4,8 +4,7 @@ import { createTestCluster, type TestCluster, type TestClusterOptions } from '@m
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { expectIntactReplicas } from '../../../node/testing/test/intact-replicas.ts'
 import { connectTo, run, runConfirmed } from '../command.ts'
-import { AUTHORIZER, RARE_POINTS, Site, stallPacks, tieringOf, upload, valuesOf } from '../restore-site.ts'
-import { until } from '../../../node/testing/test/eventually.ts'
+import { AUTHORIZER, RARE_POINTS, Site, stallPacks, tieringOf, upload, valuesOf, until } from '../restore-site.ts'
 
 const POLL = { timeout: 40_000, interval: 50 }
 const ORDERS = { topic: 'orders', partition: 0 }
