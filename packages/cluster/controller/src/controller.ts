@@ -214,8 +214,8 @@ class ControllerNode implements Controller, QuorumListener {
   }
 
   /**
-   * Becomes active in a cluster below the oldest level, which raises the level for good. Nodes that are down cannot
-   * prevent that. But if an earlier release is still running, this node stops instead, so that it can be rolled back.
+   * Becomes the active controller of a cluster below `OLDEST_LEVEL`, which raises the level irreversibly. It does not
+   * wait for nodes that are down. If a node still runs an earlier release, this node exits and leaves the level as is.
    */
   private migrate(term: number): void {
     const { world, quorum, config } = this

@@ -5,7 +5,7 @@ import { type ClusterImage, findPeerEndpoint, MIGRATION_STEP, OLDEST_LEVEL } fro
 import { Hello, PROTOCOL_VERSION } from '@millrace/rpc'
 import { probeNode } from './quorum/probe.ts'
 
-/** A node's address, and a kind of stream that every release in the node's role answers with its hello. */
+/** A node to probe. Controllers of every release answer a `broker` stream, and brokers an `offsets` stream. */
 export interface NodeTarget {
   readonly address: Address
   readonly purpose: 'broker' | 'offsets'

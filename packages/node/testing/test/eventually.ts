@@ -20,6 +20,6 @@ export async function eventually<T>(
 }
 
 /** Waits up to a minute for a condition. */
-export async function until(isTrue: () => unknown, what = String(isTrue)): Promise<void> {
-  await eventually(what, async () => Boolean(await isTrue()), 60_000)
+export async function until(isTrue: () => unknown): Promise<void> {
+  await eventually(String(isTrue), async () => Boolean(await isTrue()), 60_000)
 }
