@@ -12,8 +12,7 @@ const PHASES: Readonly<Record<ChaosProgress['phase'], string>> = {
   starting: 'starting the cluster and the clients',
   faults: 'no fault',
   healing: 'all faults are healed: waiting for the cluster to recover',
-  reading: 'reading all records with new clients',
-  checking: 'checking the client history',
+  checking: 'reading all records with new clients, and checking the history',
 }
 
 /**

@@ -1,4 +1,4 @@
-export { createWorkload, type WorkloadOptions } from './clients/workload.ts'
+export { Violation } from '@millrace/history-checker'
 export { Throttle, whyNoThrottle } from './faults/throttle.ts'
 export { createEnvironment, type EnvironmentOptions } from './nodes/environment.ts'
 export { whyNoNamespaces } from './nodes/namespaces.ts'
@@ -18,9 +18,10 @@ export { FaultRunner } from './run/fault-runner.ts'
 export { Health } from './run/health.ts'
 export { ownCluster, type OwnClusterOptions } from './run/own-cluster.ts'
 export { type ReportFiles, writeReport } from './run/report-files.ts'
-export { type ChaosOptions, type ChaosProgress, runChaos } from './run/run.ts'
+export { type ChaosOptions, runChaos } from './run/run.ts'
 export type { Mix, PlannedFault } from './run/schedule.ts'
 export { type FaultSummary, summarizeFaults } from './run/summary.ts'
+export { type ChaosProgress, runTrial, type TrialOptions } from './run/trial.ts'
 export { FAULTS, SICK_FAULTS } from './types.ts'
 export type {
   Availability,
@@ -29,7 +30,12 @@ export type {
   Environment,
   FaultKind,
   FaultRecord,
+  FaultTarget,
+  Judgement,
   Link,
   Period,
+  System,
+  Trial,
   Workload,
+  WorkloadContext,
 } from './types.ts'

@@ -1,5 +1,5 @@
 import type { ConnectionOptions } from '@millrace/client'
-import type { Ledger, Operation, Violation } from '@millrace/history-checker'
+import type { Operation, Violation } from '@millrace/history-checker'
 
 /**
  * The kinds of faults that a run injects by default. `docs/reference/chaos.md` describes each. A change to this list
@@ -40,11 +40,10 @@ export interface Link {
   readonly to: number
 }
 
-/** A node of the cluster under test. Its files remain when its process exits, except after `wipe`. */
-export interface ChaosNode {
-  readonly id: number
+/** A process that faults can kill and pause. */
+export interface FaultTarget {
   readonly running: boolean
-  /** Starts the process. Resolves when it accepts clients. */
+  /** Starts the process. For a node, resolves when it accepts clients. */
   start(): Promise<void>
   /** Kills the process (SIGKILL). */
   kill(): Promise<void>
@@ -52,6 +51,12 @@ export interface ChaosNode {
   stop(): Promise<void>
   pause(): Promise<void>
   resume(): Promise<void>
+}
+
+/** A node of the cluster under test. Its files remain when its process exits, except after `wipe`. */
+export interface ChaosNode extends FaultTarget {
+  /** The `node.id`. */
+  readonly id: number
   /**
    * Simulates a power failure: the process dies, and unsynced writes are lost. The node must not be running afterwards.
    */
@@ -76,6 +81,8 @@ export interface ChaosNode {
 export interface Environment {
   readonly name: 'containers' | 'namespaces' | 'processes' | 'own'
   readonly nodes: readonly ChaosNode[]
+  /** How many brokers must be running. Default: all nodes. */
+  readonly brokers?: number
   /** Where clients connect. */
   readonly bootstrap: readonly string[]
   /** The TLS and SASL options of the clients, if the cluster requires them. */
@@ -100,25 +107,76 @@ export interface Environment {
   close(options?: { readonly keep?: boolean }): Promise<void>
 }
 
-/**
- * The clients of a run and the history of their operations. Times are microseconds since the start of the run, from one
- * monotonic clock.
- */
+export interface WorkloadContext {
+  readonly bootstrap: readonly string[]
+  /** The TLS and SASL options of the clients. */
+  readonly connection: Partial<ConnectionOptions>
+  readonly seed: number
+  /** Microseconds since the start of the run, from a monotonic clock. */
+  readonly nowUs: () => number
+  /** Aborted when the faults end. */
+  readonly signal: AbortSignal
+}
+
+/** What a workload has found. */
+export interface Judgement {
+  readonly violations: readonly Violation[]
+  readonly figures?: Readonly<Record<string, number | string>>
+  /** What the workload could not verify. With any reason, the run cannot pass. */
+  readonly reasons?: readonly string[]
+}
+
+/** What a run does to the cluster, and how it is judged. */
 export interface Workload {
-  readonly history: readonly Operation[]
-  /** The transactions, which are recorded separately from the history. */
-  readonly ledger: Ledger
-  /** The number of successful operations and transactions so far. */
+  start(context: WorkloadContext): Promise<void>
+  /** The number of successful operations so far. */
   readonly progress: number
-  /** Creates the topics and starts the clients. */
-  start(): Promise<void>
-  /** Stops starting operations, and resolves when those in flight have completed. */
-  quiesce(): Promise<void>
+  /** The processes of the workload that faults may kill or pause too. */
+  readonly workers?: readonly FaultTarget[]
+  /** Aborted with an error if the workload cannot continue. The faults then end, and the run cannot pass. */
+  readonly failed?: AbortSignal
   /**
-   * Reads everything from the log start with new clients. Their polls and lookups are marked `final` in the history.
+   * Called when all faults are healed: stops, reads everything, and judges. Rejects if it cannot tell. `isWhole` says
+   * whether the cluster has recovered.
    */
-  readAll(timeoutMs: number): Promise<void>
+  check(recovery: { readonly isWhole: boolean; readonly healedUs: number }): Promise<Judgement>
   close(): Promise<void>
+}
+
+/** The settings that differ from their defaults, and those that decide whether records survive. */
+export type Settings = Readonly<Record<string, string>>
+
+/** The cluster under test, as it described itself before the first fault. Null stands for what could not be read. */
+export interface System {
+  readonly clusterId: string
+  readonly brokers: readonly {
+    readonly id: number
+    readonly address: string
+    readonly product: string | null
+    readonly settings: Settings | null
+  }[]
+  readonly topics: readonly {
+    readonly name: string
+    readonly partitions: number
+    readonly replicas: number
+    readonly settings: Settings | null
+  }[]
+}
+
+export interface Conclusion {
+  readonly verdict: 'passed' | 'failed' | 'inconclusive'
+  /** Why the run could not have passed. A violation fails it all the same. */
+  readonly reasons: readonly string[]
+}
+
+/** The result of `runTrial`. */
+export interface Trial extends Conclusion, Required<Judgement> {
+  readonly faults: readonly FaultRecord[]
+  readonly system: System
+  /** When the faults began, when they had ended, and when the workload was checked. */
+  readonly startedUs: number
+  readonly healedUs: number
+  readonly readUs: number
 }
 
 /** A part of a run, in microseconds since its start. */
@@ -139,9 +197,12 @@ export interface Availability {
 
 /** A fault that was active during a run. */
 export interface FaultRecord extends Period {
-  readonly kind: FaultKind
+  /** An `outage` is a fault that the run has seen, but not injected. */
+  readonly kind: FaultKind | 'custom' | 'outage'
   /** A description of the affected nodes, links or files. */
   readonly detail: string
+  /** The effect that was observed. A fault without one does not count. Absent in reports of earlier versions. */
+  readonly observed?: string | null
   /** Whether a majority of the nodes were up and connected, so that clients must make progress. */
   readonly majority: boolean
   /** The number of operations that succeeded during the fault. */
@@ -157,7 +218,9 @@ export interface FaultSchedule {
 }
 
 /** The results of a chaos run. They are saved as JSON, and rendered as an HTML page. */
-export interface ChaosReport {
+export interface ChaosReport extends Partial<Conclusion> {
+  /** Absent in reports of earlier versions, like the verdict. */
+  readonly system?: System
   readonly seed: number
   readonly environment: Environment['name']
   readonly version: string

@@ -1,8 +1,10 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import { Draw } from '@millrace/base'
-import { type Client, type ConnectionOptions, createClient } from '@millrace/client'
+import { type Client, createClient } from '@millrace/client'
 import { SeededRandom } from '@millrace/runtime'
-import type { Ledger } from '@millrace/history-checker'
-import type { Workload } from '../types.ts'
+import { checkHistory, checkLedger, Violation } from '@millrace/history-checker'
+import type { Judgement, Workload, WorkloadContext } from '../types.ts'
+import { RECOVERED, RECOVERY_MS } from '../run/trial.ts'
 import { CommitLog } from './commit-log.ts'
 import { watchCommitted } from './committed-offsets.ts'
 import { copy } from './copier.ts'
@@ -15,19 +17,7 @@ import { createTopics, deleteAll, Names, QUICK_TOPIC, WRITES_TOPIC } from './top
 import { transfer } from './transfers.ts'
 import { write } from './writer.ts'
 
-/** The options of `createWorkload`. */
 export interface WorkloadOptions {
-  /** `host:port` of one or more brokers. */
-  readonly bootstrap: readonly string[]
-  /** The TLS and SASL options of the clients. */
-  readonly connection?: Partial<ConnectionOptions>
-  /**
-   * The seed for the clients' random choices. Two runs with the same seed still differ, because their timing depends on
-   * the cluster.
-   */
-  readonly seed: number
-  /** Microseconds since the start of the run. */
-  readonly nowUs: () => number
   /** The prefix of all topic names, group names and transactional IDs. Default `chaos-`. */
   readonly prefix?: string
   /** Whether `close` deletes the topics and groups. */
@@ -39,15 +29,18 @@ export interface WorkloadOptions {
 const GROUPS = ['readers', 'classic'] as const
 const REQUEST_MS = 5_000
 
-/** Creates the clients of a run. They connect at `start`. */
-export function createWorkload(options: WorkloadOptions): ClientWorkload {
-  return new ClientWorkload(options)
-}
+/**
+ * The minimum time allowed for the final read. It is granted even if the cluster did not recover in time, so that the
+ * report can show which records are lost.
+ */
+const MIN_READ_MS = 20_000
+/** Faults begin when the clients have completed this many operations. */
+const FIRST_OPERATIONS = 100
 
 /** Producers, consumers, group members and transactions, which record every response. */
 export class ClientWorkload implements Workload {
   private readonly options: WorkloadOptions
-  private readonly random: SeededRandom
+  private cluster!: WorkloadContext
   private readonly recorder: Recorder
   private readonly names: Names
   private readonly stopping = new AbortController()
@@ -56,8 +49,7 @@ export class ClientWorkload implements Workload {
 
   constructor(options: WorkloadOptions) {
     this.options = options
-    this.random = new SeededRandom(`clients ${options.seed}`)
-    this.recorder = new Recorder(options.nowUs, options.onClientError)
+    this.recorder = new Recorder(() => this.cluster.nowUs(), options.onClientError)
     this.names = new Names(options.prefix ?? 'chaos-')
   }
 
@@ -65,8 +57,12 @@ export class ClientWorkload implements Workload {
     return this.recorder.history
   }
 
-  get ledger(): Ledger {
-    return this.recorder.ledger
+  get prefix(): string {
+    return this.names.prefix
+  }
+
+  get failed(): AbortSignal {
+    return this.denied
   }
 
   get progress(): number {
@@ -77,7 +73,8 @@ export class ClientWorkload implements Workload {
     return this.recorder.denied
   }
 
-  async start(): Promise<void> {
+  async start(cluster: WorkloadContext): Promise<void> {
+    this.cluster = cluster
     await this.once((client) => createTopics(client, this.names))
     const { commits } = this
     const member = (group: (typeof GROUPS)[number]) => (context: ClientContext) =>
@@ -96,16 +93,30 @@ export class ClientWorkload implements Workload {
       ...['c1', 'c2'].map((name) => this.run(name, copy)),
       this.run('l1', followLedger),
     ]
+    for (let tries = 0; tries < 600 && this.progress < FIRST_OPERATIONS && !cluster.signal.aborted; tries++)
+      await sleep(100)
   }
 
-  async quiesce(): Promise<void> {
+  hasViolation(): boolean {
+    return checkHistory(this.history).length > 0
+  }
+
+  async check({ healedUs }: Parameters<Workload['check']>[0]): Promise<Judgement> {
+    await this.quiesce()
+    const leftMs = RECOVERY_MS - Math.round((this.cluster.nowUs() - healedUs) / 1_000)
+    const signal = AbortSignal.any([AbortSignal.timeout(Math.max(leftMs, MIN_READ_MS)), this.denied])
+    try {
+      await readEverything(this.context('final', signal), GROUPS)
+    } catch (error) {
+      const seen = checkHistory(this.history.filter(({ final }) => final !== true))
+      return { violations: [new Violation('unreadable', `${RECOVERED} ${(error as Error).message}`), ...seen] }
+    }
+    return { violations: [...checkHistory(this.history), ...checkLedger(this.recorder.ledger)] }
+  }
+
+  private async quiesce(): Promise<void> {
     this.stopping.abort()
     await Promise.all(this.clients)
-  }
-
-  async readAll(timeoutMs: number): Promise<void> {
-    const signal = AbortSignal.any([AbortSignal.timeout(Math.ceil(timeoutMs)), this.denied])
-    await readEverything(this.context('final', signal), GROUPS)
   }
 
   async close(): Promise<void> {
@@ -119,12 +130,13 @@ export class ClientWorkload implements Workload {
   }
 
   private context(name: string, signal: AbortSignal): ClientContext {
-    const { recorder, names, random } = this
+    const { recorder, names } = this
+    const random = new SeededRandom(`clients ${this.cluster.seed}`)
     return { name, recorder, names, draw: new Draw(random.fork(name)), signal, connect: () => this.connect(name) }
   }
 
   private connect(name: string): Client {
-    const { bootstrap, connection = {} } = this.options
+    const { bootstrap, connection } = this.cluster
     return createClient({ ...connection, bootstrap, clientId: name, requestTimeoutMs: REQUEST_MS })
   }
 

@@ -1,11 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Random } from '@millrace/base'
-import type { ChaosNode, Environment, FaultKind, FaultRecord } from '../types.ts'
+import type { ChaosNode, Environment, FaultRecord, FaultTarget } from '../types.ts'
+import type { Brokers } from './brokers.ts'
 import { hasMajority, mergeStates, type NetworkState } from './links.ts'
 import type { Mix, PlannedFault } from './schedule.ts'
 
 export interface FaultRunnerDeps {
   readonly environment: Environment
+  readonly brokers?: Pick<Brokers, 'ids' | 'silence' | 'symptom'>
+  readonly workers?: () => readonly FaultTarget[]
   /** Microseconds since the start of the run. */
   readonly nowUs: () => number
   /** The number of operations that have succeeded so far. */
@@ -16,7 +19,7 @@ export interface FaultRunnerDeps {
    * Called when a fault could not be injected or healed as planned, for example because a node failed to restart while
    * other faults were active.
    */
-  readonly onProblem: (message: string) => void
+  readonly onProblem: (message: string, fault: PlannedFault) => void
   /** Aborted when the faults have to end. */
   readonly signal: AbortSignal
   readonly random: Random
@@ -27,6 +30,7 @@ interface ActiveFault {
   readonly startedUs: number
   readonly progress: number
   detail: string
+  observed: string | null
   /** The nodes that the fault takes down. */
   down: readonly number[]
   /** What the fault does to the network at this moment. */
@@ -49,6 +53,7 @@ const STALLS = { onMs: 3_000, offMs: 2_000 }
 const PAUSES = { onMs: 1_500, offMs: 1_500 }
 const FLAPS = { onMs: 4_000, offMs: 4_000 }
 
+const KILLED: Effect = { begin: (node) => node.kill(), end: (node) => node.start() }
 const PAUSED: Effect = { begin: (node) => node.pause(), end: (node) => node.resume() }
 
 function delayedDisk(delayMs: number): Effect {
@@ -56,7 +61,7 @@ function delayedDisk(delayMs: number): Effect {
 }
 
 /** These faults leave their nodes available. */
-const HARMLESS: ReadonlySet<FaultKind> = new Set(['clock-jump', 'bit-rot', 'rolling-restart'])
+const HARMLESS: ReadonlySet<PlannedFault['kind']> = new Set(['clock-jump', 'bit-rot', 'rolling-restart'])
 
 /** Injects the faults of a schedule, and keeps a record of them. */
 export class FaultRunner {
@@ -91,15 +96,26 @@ export class FaultRunner {
     const down = HARMLESS.has(fault.kind) ? [] : fault.nodes
     const detail = describeTargets(fault)
     const { network = {} } = fault
-    const active = { fault, network, startedUs: nowUs(), progress: progress(), detail, down, majority: true }
+    const active: ActiveFault = {
+      fault,
+      network,
+      startedUs: nowUs(),
+      progress: progress(),
+      detail,
+      down,
+      majority: true,
+      observed: null,
+    }
     this.active.add(active)
     this.noteMajority()
-    await this.effect(active).catch((error: Error) => onProblem(`${fault.kind}, ${active.detail}: ${error.message}`))
+    await this.effect(active).catch((error: Error) =>
+      onProblem(`${fault.kind}, ${active.detail}: ${error.message}`, fault),
+    )
     this.active.delete(active)
     const { kind } = fault
-    const { startedUs, majority } = active
+    const { startedUs, majority, observed } = active
     const succeeded = progress() - active.progress
-    this.records.push({ kind, detail: active.detail, startedUs, endedUs: nowUs(), majority, succeeded })
+    this.records.push({ kind, detail: active.detail, observed, startedUs, endedUs: nowUs(), majority, succeeded })
   }
 
   private effect(active: ActiveFault): Promise<void> {
@@ -107,6 +123,10 @@ export class FaultRunner {
     const reconnect = (): Promise<void> => this.setNetwork(active, {})
     const unplug = (): Promise<void> => this.setNetwork(active, { unplugged: nodes })
     switch (kind) {
+      case 'custom':
+        return this.custom(active)
+      case 'kill':
+        return this.onNodes(active, KILLED)
       case 'rolling-restart':
         return this.restart(active)
       case 'bit-rot':
@@ -149,13 +169,17 @@ export class FaultRunner {
     }
   }
 
-  private async onNodes({ fault }: ActiveFault, { begin, end, cycle }: Effect): Promise<void> {
-    const nodes = fault.nodes.map((id) => this.node(id))
+  private async onNodes(active: ActiveFault, { begin, end, cycle }: Effect): Promise<void> {
+    const { fault } = active
+    const workers = (fault.workers ?? []).map((at) => this.deps.workers?.()[at] as ChaosNode)
+    const nodes = [...fault.nodes.map((id) => this.node(id)), ...workers]
     const { onMs, offMs } = cycle ?? { onMs: fault.forMs, offMs: 0 }
     let leftMs = fault.forMs
     do {
       try {
+        const wereRunning = nodes.every(({ running }) => running)
         await Promise.all(nodes.map(begin))
+        if (wereRunning) active.observed = 'the signal reached a running process'
         await this.wait(Math.min(onMs, leftMs))
       } finally {
         await Promise.all(nodes.map(end))
@@ -163,6 +187,10 @@ export class FaultRunner {
       if (leftMs > onMs) await this.wait(Math.min(offMs, leftMs - onMs))
       leftMs -= onMs + offMs
     } while (leftMs > 0 && !this.deps.signal.aborted)
+  }
+
+  private async custom(active: ActiveFault): Promise<void> {
+    if (await active.fault.inject?.(this.deps.signal)) active.observed = 'the fault reported its effect'
   }
 
   private async bringDown(node: ChaosNode, active: ActiveFault): Promise<void> {
@@ -192,6 +220,7 @@ export class FaultRunner {
       active.down = [id]
       this.noteMajority()
       await this.node(id).stop()
+      active.observed = 'the process exited'
       await this.node(id).start()
       active.down = []
       await inSync(signal)
@@ -201,6 +230,7 @@ export class FaultRunner {
   private async disturbLinks(active: ActiveFault): Promise<void> {
     try {
       await this.setNetwork(active, active.network)
+      active.observed = 'the rules were installed'
       await this.wait(active.fault.forMs)
     } finally {
       await this.setNetwork(active, {})
@@ -237,9 +267,12 @@ export class FaultRunner {
   }
 }
 
-function describeTargets({ nodes, network = {}, byMs }: PlannedFault): string {
+function describeTargets({ nodes, workers = [], network = {}, byMs, name }: PlannedFault): string {
+  if (name !== undefined) return name
   const { cut = [], delayMs, loss } = network
-  const hit = nodes.length === 1 ? `node ${nodes[0]}` : `nodes ${nodes.join(', ')}`
+  const list = (noun: string, ids: readonly number[]): string[] =>
+    ids.length === 0 ? [] : [`${noun}${ids.length === 1 ? '' : 's'} ${ids.join(', ')}`]
+  const hit = [...list('node', nodes), ...list('worker', workers)].join(' and ')
   if (byMs !== undefined) return `${hit} by ${byMs / 1_000} s`
   if (delayMs !== undefined) return `all links, ${delayMs} ms`
   if (loss !== undefined) return `all links, ${loss}% of the packets`

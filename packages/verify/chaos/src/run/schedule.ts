@@ -5,15 +5,21 @@ import { drawNetwork, type NetworkKind, type NetworkState, shuffle } from './lin
 
 /** A fault of the schedule. */
 export interface PlannedFault {
-  readonly kind: FaultKind
+  readonly kind: FaultKind | 'custom'
   /** When the fault starts, in milliseconds since the start of its schedule phase (`Mix`). */
   readonly fromMs: number
   readonly forMs: number
   /** The nodes that the fault hits. Empty for network faults. */
   readonly nodes: readonly number[]
+  /** The indexes of the workload's workers that a `kill`, `pause` or `repeated-pauses` hits, besides `nodes`. */
+  readonly workers?: readonly number[]
   readonly network?: NetworkState
   /** The size of a clock jump. */
   readonly byMs?: number
+  /** The name of a `custom` fault. */
+  readonly name?: string
+  /** Injects and heals a `custom` fault, which takes `nodes` down. Resolves with whether its effect was observed. */
+  readonly inject?: (signal: AbortSignal) => Promise<boolean>
 }
 
 /** A phase of the schedule, with faults of up to two kinds. They all end within `lengthMs`. */
@@ -74,11 +80,17 @@ const LASTS: Readonly<Record<FaultKind, readonly [number, number]>> = {
 }
 
 /** Faults that occur alone and begin with all replicas in sync, so that their time to recover is their own. */
-const SICK: ReadonlySet<FaultKind> = new Set(SICK_FAULTS)
+const SICK: ReadonlySet<PlannedFault['kind']> = new Set(SICK_FAULTS)
 /** Faults that can destroy data, including data that no other replica has. */
-const HARMFUL: ReadonlySet<FaultKind> = new Set(['full-disk', 'damaged-files', 'bit-rot', 'wiped-node', 'power-cut'])
+const HARMFUL: ReadonlySet<PlannedFault['kind']> = new Set([
+  'full-disk',
+  'damaged-files',
+  'bit-rot',
+  'wiped-node',
+  'power-cut',
+])
 /** Faults that occur at most once per schedule phase, and are combined only with `MILD` faults. */
-const DEMANDING: ReadonlySet<FaultKind> = new Set([...HARMFUL, ...SICK, 'hanging-disk', 'rolling-restart'])
+const DEMANDING: ReadonlySet<PlannedFault['kind']> = new Set([...HARMFUL, ...SICK, 'hanging-disk', 'rolling-restart'])
 /** Faults that leave all nodes available. */
 const MILD: ReadonlySet<FaultKind> = new Set(['slow-links', 'lossy-links', 'clock-jump'])
 /**

@@ -1,9 +1,9 @@
 import { firstIndex } from '@millrace/base'
-import type { ChaosReport, FaultKind } from '../types.ts'
+import type { ChaosReport, FaultRecord } from '../types.ts'
 
 /** All faults of one kind in a run. */
 export interface FaultSummary {
-  readonly kind: FaultKind
+  readonly kind: FaultRecord['kind']
   readonly times: number
   readonly seconds: number
   /** The number of operations that succeeded during these faults. */

@@ -1,6 +1,6 @@
 import { durationText, stopwatchText } from '@millrace/base'
-import { checkHistory, checkLedger, Violation } from '@millrace/history-checker'
-import type { Availability, ChaosReport, FaultRecord, Workload } from '../types.ts'
+import { Violation } from '@millrace/history-checker'
+import type { Availability, Conclusion, FaultRecord } from '../types.ts'
 import { lengthMs, overlaps, unexplainedPeriods } from './availability.ts'
 
 /** The minimum number of operations that must succeed during a fault while a majority is available. */
@@ -11,31 +11,28 @@ export const MIN_OPERATIONS = 100
  */
 export const FAIR_US = 15_000_000
 
-export type Verdict = ChaosReport['violations']
+const NO_FAULT = 'No fault was observed, so nothing was tested.'
 
-/** Creates a violation that is not tied to specific operations. */
-export function violation(invariant: string, detail: string): Violation {
-  return new Violation(invariant, detail)
-}
-
-/**
- * Checks the clients' history. An incomplete final read is ignored, because the records that it missed are not
- * necessarily lost.
- */
-export function checkClients({ history, ledger }: Workload, isComplete: boolean): Verdict {
-  const seen = isComplete ? history : history.filter(({ final }) => final !== true)
-  return [...checkHistory(seen), ...(isComplete ? checkLedger(ledger) : [])]
+/** A violation always fails a run. A run passes only if a fault was observed, and no doubt is left. */
+export function conclude(run: {
+  readonly violations: readonly unknown[]
+  readonly faults: readonly FaultRecord[]
+  readonly reasons: readonly string[]
+}): Conclusion {
+  const isTested = run.faults.some(({ observed }) => typeof observed === 'string')
+  const reasons = [...new Set([...run.reasons, ...(isTested ? [] : [NO_FAULT])])]
+  return { verdict: run.violations.length > 0 ? 'failed' : reasons.length > 0 ? 'inconclusive' : 'passed', reasons }
 }
 
 /** Checks that the clients made progress during each fault that leaves a majority. */
-export function checkProgress(faults: readonly FaultRecord[]): Verdict {
+export function checkProgress(faults: readonly FaultRecord[]): Violation[] {
   return faults
     .filter(({ majority, startedUs, endedUs }) => majority && endedUs - startedUs >= FAIR_US)
     .filter(({ succeeded }) => succeeded < MIN_OPERATIONS)
     .map(({ kind, detail, startedUs, endedUs, succeeded }) => {
       const [from, to] = [startedUs, endedUs].map((us) => (us / 1_000_000).toFixed(1))
       const when = `from ${from} to ${to} s`
-      return violation(
+      return new Violation(
         'no-progress',
         `only ${succeeded} operations succeeded during ${kind} (${detail}), ${when}, although a majority was available`,
       )
@@ -46,7 +43,7 @@ export function checkProgress(faults: readonly FaultRecord[]): Verdict {
  * Checks that writes were never slow for longer than `maxMs`. No cluster can recover while it has no majority, or while
  * all of its links are bad, so faults at such times are exempt.
  */
-export function checkRecovery(faults: readonly FaultRecord[], availability: Availability, maxMs: number): Verdict {
+export function checkRecovery(faults: readonly FaultRecord[], availability: Availability, maxMs: number): Violation[] {
   const hopeless = faults.filter(({ kind, majority }) => !majority || kind === 'slow-links' || kind === 'lossy-links')
   const injected = faults
     .filter((fault) => !hopeless.some((other) => overlaps(fault, other)))
@@ -63,10 +60,11 @@ export function checkRecovery(faults: readonly FaultRecord[], availability: Avai
   const slow = `writes failed or took more than ${durationText(availability.latencyGoalMs)}`
   return [...injected, ...others]
     .filter(({ recoveryMs }) => recoveryMs > maxMs)
-    .map(({ startedUs, recoveryMs, cause }) =>
-      violation(
-        'slow-recovery',
-        `${slow} for ${durationText(recoveryMs)}${cause}, from ${stopwatchText(startedUs / 1_000)}; the limit is ${durationText(maxMs)}`,
-      ),
+    .map(
+      ({ startedUs, recoveryMs, cause }) =>
+        new Violation(
+          'slow-recovery',
+          `${slow} for ${durationText(recoveryMs)}${cause}, from ${stopwatchText(startedUs / 1_000)}; the limit is ${durationText(maxMs)}`,
+        ),
     )
 }

@@ -1,7 +1,7 @@
-import { checkHistory, checkLedger, type Operation } from '@millrace/history-checker'
+import type { Operation } from '@millrace/history-checker'
 import { createTestCluster } from '@millrace/testing'
 import { expect, test } from 'vitest'
-import { createWorkload } from '../../src/clients/workload.ts'
+import { ClientWorkload } from '../../src/clients/workload.ts'
 
 function clock(): () => number {
   const since = performance.now()
@@ -16,22 +16,14 @@ function kindsOf(history: readonly Operation[]): readonly string[] {
 test('the clients of a healthy cluster see no contradiction, and find everything again at the end', async () => {
   await using cluster = await createTestCluster({ nodes: 3 })
   const troubles: unknown[] = []
-  const workload = createWorkload({
-    bootstrap: cluster.bootstrap,
-    seed: 1,
-    nowUs: clock(),
-    onClientError: (reportError) => troubles.push(reportError),
-  })
-  await workload.start()
-  await expect
-    .poll(() => workload.ledger.transactions.filter(({ outcome }) => outcome === 'committed').length)
-    .toBeGreaterThan(50)
-  await workload.quiesce()
-  await workload.readAll(30_000)
+  const workload = new ClientWorkload({ onClientError: (error) => troubles.push(error) })
+  const { signal } = new AbortController()
+  await workload.start({ bootstrap: cluster.bootstrap, connection: {}, seed: 1, nowUs: clock(), signal })
+  const committed = (topic: string): number =>
+    workload.history.filter((entry) => entry.topic === topic && entry.outcome === 'ok').length
+  await expect.poll(() => committed('__transfers') > 50 && committed('__copies') > 0).toBe(true)
+  expect((await workload.check({ isWhole: true, healedUs: 0 })).violations).toEqual([])
   expect(troubles).toEqual([])
   expect(kindsOf(workload.history)).toEqual(['claim', 'commit', 'committed', 'lookup', 'poll', 'send', 'transaction'])
-  expect(checkHistory(workload.history)).toEqual([])
-  expect(workload.ledger.finalLogs.some(({ topic, values }) => topic === '__copies' && values.length > 0)).toBe(true)
-  expect(checkLedger(workload.ledger)).toEqual([])
   await workload.close()
 })

@@ -34,8 +34,8 @@ function overlapping(faults: readonly PlannedFault[]): readonly (readonly [Plann
   )
 }
 
-function countsOf(mixes: readonly Mix[]): ReadonlyMap<FaultKind, number> {
-  const counts = new Map<FaultKind, number>()
+function countsOf(mixes: readonly Mix[]): ReadonlyMap<string, number> {
+  const counts = new Map<string, number>()
   for (const { kind } of mixes.flatMap(({ faults }) => faults)) counts.set(kind, (counts.get(kind) ?? 0) + 1)
   return counts
 }

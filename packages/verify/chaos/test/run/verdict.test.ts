@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
-import { Ledger, type Operation } from '@millrace/history-checker'
+import type { Operation } from '@millrace/history-checker'
 import { summarizeFaults } from '../../src/run/summary.ts'
-import { checkClients, checkProgress } from '../../src/run/verdict.ts'
-import type { FaultRecord, Workload } from '../../src/types.ts'
+import { checkProgress, conclude } from '../../src/run/verdict.ts'
+import type { FaultRecord } from '../../src/types.ts'
 
 const S = 1_000_000
 
@@ -45,18 +45,13 @@ describe('clients that stall', () => {
   })
 })
 
-test('a record that new clients do not find is lost, but not if they could not read everything', () => {
-  const final = {
-    client: 'final',
-    kind: 'lookup',
-    topic: 'writes',
-    partition: 0,
-    asked: 'earliest',
-    answer: 0,
-    final: true,
-  } as const
-  const history: Operation[] = [sent(1), { ...final, invokedUs: 5, endedUs: 6, outcome: 'ok', values: [] }]
-  const workload = { history, ledger: new Ledger() } as unknown as Workload
-  expect(checkClients(workload, true).map(({ invariant }) => invariant)).toEqual(['unseen'])
-  expect(checkClients(workload, false)).toEqual([])
+test.each([
+  ['passed', {}],
+  ['inconclusive', { faults: [] }],
+  ['inconclusive', { faults: [fault({ observed: null })] }],
+  ['inconclusive', { reasons: ['The run was interrupted.'] }],
+  ['failed', { violations: [{}], faults: [], reasons: ['The run was interrupted.'] }],
+])('the verdict is %s for %j', (verdict, run) => {
+  const faults = [fault({ observed: null }), fault({ observed: 'broker 1 was unreachable' })]
+  expect(conclude({ violations: [], reasons: [], faults, ...run }).verdict).toBe(verdict)
 })

@@ -1,0 +1,101 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { formatAddress } from '@millrace/base'
+import { type Client, type ConfigEntry, type ConnectionOptions, createClient, TimeoutError } from '@millrace/client'
+import type { FaultRecord, Settings, System } from '../types.ts'
+
+const CALL = { timeoutMs: 5_000 }
+const WATCH_INTERVAL_MS = 250
+/** The settings that decide whether records survive. They are reported even if they have their default values. */
+const DURABILITY =
+  /^(?:default\.replication\.factor|min\.insync\.replicas|unclean\.leader\.election\.enable|flush\.mode)$/
+
+/** Observes the brokers as a client does, at their advertised addresses. */
+export class Brokers implements AsyncDisposable {
+  /** The brokers that responded when `discover` was called. Only their silence is evidence of a fault. */
+  ids: readonly number[] = []
+  private readonly client: Client
+
+  constructor(bootstrap: readonly string[], connection: Partial<ConnectionOptions> = {}) {
+    this.client = createClient({ ...connection, bootstrap, clientId: 'chaos-observer' })
+  }
+
+  async discover(): Promise<void> {
+    const ids = (await this.client.admin.describeCluster()).brokers.map(({ id }) => id)
+    const silences = await Promise.all(ids.map((id) => this.silence(id, CALL.timeoutMs)))
+    this.ids = ids.filter((_, at) => silences[at] === null)
+  }
+
+  /** Sends a request to a broker. Resolves with null if it responds in time, and otherwise with what happened. */
+  silence(id: number, timeoutMs: number): Promise<string | null> {
+    return this.client.admin.features.apiVersions(id, { timeoutMs }).then(
+      () => null,
+      (error: unknown) => `broker ${id} ${error instanceof TimeoutError ? 'did not respond' : 'was unreachable'}`,
+    )
+  }
+
+  /** Resolves with what the cluster reports about a broker that does not keep up, or with null if it does. */
+  async symptom(id: number): Promise<string | null> {
+    const health = await this.client.admin.health.describe(CALL).catch(() => null)
+    const broker = health?.brokers.find((candidate) => candidate.id === id)
+    if (broker === undefined) return null
+    if (!broker.isRunning) return `the cluster fenced broker ${id}`
+    return broker.suspect || broker.demotion !== null ? `the cluster reported broker ${id} as slow` : null
+  }
+
+  /** Records the outages of all brokers until the signal is aborted. These are the faults that an operator injects. */
+  async outages(signal: AbortSignal, run: { nowUs(): number; progress(): number }): Promise<readonly FaultRecord[]> {
+    const records: FaultRecord[] = []
+    const watch = async (id: number): Promise<void> => {
+      while (!signal.aborted) {
+        const [startedUs, progress] = [run.nowUs(), run.progress()]
+        const observed = await this.silence(id, CALL.timeoutMs)
+        do await sleep(WATCH_INTERVAL_MS)
+        while (observed !== null && !signal.aborted && (await this.silence(id, CALL.timeoutMs)) !== null)
+        if (observed === null) continue
+        const period = { startedUs, endedUs: run.nowUs(), succeeded: run.progress() - progress }
+        records.push({ kind: 'outage', detail: `broker ${id}`, ...period, majority: false, observed })
+      }
+    }
+    await Promise.all(this.ids.map(watch))
+    return records
+  }
+
+  /** Reads what is being tested. Settings that cannot be read are null, and their error is passed to `onError`. */
+  async describe(topicPrefix: string, onError: (error: Error) => void): Promise<System> {
+    const { admin } = this.client
+    const read = (type: 'broker' | 'topic', name: string): Promise<readonly ConfigEntry[] | null> =>
+      admin.configs.describe([{ type, name }], { ...CALL, documentation: false }).then(
+        ([entries = []]) => entries,
+        (error: Error) => (onError(error), null),
+      )
+    const { clusterId, brokers } = await admin.describeCluster()
+    const topics = (await admin.listTopics()).filter(({ name }) => name.startsWith(topicPrefix))
+    const describeBroker = async (broker: (typeof brokers)[number]): Promise<System['brokers'][number]> => {
+      const entries = await read('broker', String(broker.id))
+      const version = entries?.find(({ name }) => name === 'millrace.version')?.value
+      const product = entries === null ? null : version === undefined ? 'not Millrace' : `Millrace ${version}`
+      return { id: broker.id, address: formatAddress(broker), product, settings: toSettings(entries) }
+    }
+    const describeTopic = async ({ name, partitions }: (typeof topics)[number]): Promise<System['topics'][number]> => ({
+      name,
+      partitions: partitions.length,
+      replicas: partitions[0]?.replicas.length ?? 0,
+      settings: toSettings(await read('topic', name)),
+    })
+    return {
+      clusterId,
+      brokers: await Promise.all(brokers.map(describeBroker)),
+      topics: await Promise.all(topics.map(describeTopic)),
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.client.close({ timeoutMs: 0 })
+  }
+}
+
+function toSettings(entries: readonly ConfigEntry[] | null): Settings | null {
+  if (entries === null) return null
+  const chosen = entries.filter(({ name, source }) => source !== 'default' || DURABILITY.test(name))
+  return Object.fromEntries(chosen.flatMap(({ name, value }) => (value === null ? [] : [[name, value]])))
+}
