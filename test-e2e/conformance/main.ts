@@ -1,6 +1,7 @@
 // Runs the conformance tests. See README.md in this directory.
 import { parseArgs } from 'node:util'
-import { ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
+import type { Cluster } from '@millrace/chaos'
+import { startCluster } from '../src/harness/cluster/local-cluster.ts'
 import { CLIENTS } from './clients/clients.ts'
 import { platformatic } from './clients/node-clients.ts'
 import type { ClientSpec } from './core/client.ts'
@@ -109,9 +110,9 @@ async function main(options: Options): Promise<number> {
   const needsSasl = startsNodes && options.features.some(({ login }) => login !== undefined)
   const needsCluster = startsNodes && options.features.some(({ login }) => login === undefined)
   const secured = needsSasl ? await SecuredCluster.start(ONE_NODE_LINES) : null
-  let cluster: ProcessCluster | null = null
+  let cluster: Cluster | null = null
   try {
-    if (needsCluster) cluster = await ProcessCluster.start(3, CLUSTER_LINES)
+    if (needsCluster) cluster = await startCluster(3, CLUSTER_LINES)
     const brokers = cluster?.bootstrap ?? options.bootstrap?.split(',') ?? null
     const reference = brokers === null ? null : await ReferenceClient.open(brokers, cluster === null ? 1 : 3)
     const plain = reference === null ? null : { reference, bootstrap: String(brokers) }
@@ -123,7 +124,7 @@ async function main(options: Options): Promise<number> {
     return cells.some(({ outcome }) => outcome === 'FAIL') ? 1 : 0
   } finally {
     await secured?.stop()
-    await cluster?.stop()
+    await cluster?.close()
   }
 }
 

@@ -2,13 +2,13 @@
 import { createClient } from '@millrace/client'
 import { expect, it, onTestFinished } from 'vitest'
 import { ClusterView } from '../src/harness/cluster/cluster-view.ts'
-import { ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
+import { startCluster } from '../src/harness/cluster/local-cluster.ts'
 
 const TOPIC = 'orders'
 
 it('three nodes take records, lose the leader, and serve all of them', async () => {
-  const cluster = await ProcessCluster.start(3)
-  onTestFinished(() => cluster.stop())
+  const cluster = await startCluster(3)
+  onTestFinished(() => cluster.close())
   await using client = createClient({ bootstrap: cluster.bootstrap })
   await client.admin.createTopic({ name: TOPIC, partitions: 1, replicationFactor: 3 })
   const producer = client.producer()

@@ -1,5 +1,5 @@
 // Runs the conformance tests. Each has a time limit and its own topic and group.
-import type { ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import type { Cluster } from '@millrace/chaos'
 import type { Feature } from '../features/feature.ts'
 import type { Adapter } from './adapter.ts'
 import type { ClientSpec, ReadyClient } from './client.ts'
@@ -29,7 +29,7 @@ export interface RunOptions {
   /** The cluster with TLS and SASL, or null if no test needs it or an external cluster is being tested. */
   readonly secured: SecuredCluster | null
   /** The processes of the `plain` cluster, or null if the tests did not start that cluster. */
-  readonly processes: ProcessCluster | null
+  readonly processes: Cluster | null
   /** A client with `group.protocol=consumer`, for groups that have members of both protocols. */
   readonly newProtocolClient: ReadyClient
   /** Called with each result. */

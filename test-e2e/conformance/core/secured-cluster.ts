@@ -2,9 +2,10 @@
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { generateKeyPairSync, sign } from 'node:crypto'
 import { join } from 'node:path'
+import type { Cluster } from '@millrace/chaos'
 import { createCa } from '@millrace/certificates'
 import { freePorts } from '@millrace/testing'
-import { ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { prepareCluster } from '../../src/harness/cluster/local-cluster.ts'
 import { ReferenceClient } from './reference-client.ts'
 
 export const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER'] as const
@@ -38,10 +39,10 @@ const ISSUER = 'conformance'
 export class SecuredCluster {
   readonly bootstrap: string
   readonly reference: ReferenceClient
-  private readonly nodes: ProcessCluster
+  private readonly nodes: Cluster
   private readonly logins: ReadonlyMap<Mechanism, Login>
 
-  private constructor(nodes: ProcessCluster, bootstrap: string, reference: ReferenceClient) {
+  private constructor(nodes: Cluster, bootstrap: string, reference: ReferenceClient) {
     this.nodes = nodes
     this.bootstrap = bootstrap
     this.reference = reference
@@ -49,7 +50,7 @@ export class SecuredCluster {
   }
 
   static async start(lines: readonly string[]): Promise<SecuredCluster> {
-    const nodes = await ProcessCluster.prepare(1, lines)
+    const nodes = await prepareCluster(1, lines)
     const [port] = await freePorts(1)
     const [node] = nodes.nodes
     if (node === undefined) throw new Error('there is no node')
@@ -65,7 +66,7 @@ export class SecuredCluster {
         await reference.client.admin.scram.set([{ user: USER, mechanism, password: PASSWORD }])
       return new SecuredCluster(nodes, `127.0.0.1:${port}`, reference)
     } catch (error) {
-      await nodes.stop()
+      await nodes.close()
       throw error
     }
   }
@@ -76,7 +77,7 @@ export class SecuredCluster {
 
   async stop(): Promise<void> {
     await this.reference.close()
-    await this.nodes.stop()
+    await this.nodes.close()
   }
 }
 

@@ -1,4 +1,4 @@
-import type { ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import type { Cluster } from '@millrace/chaos'
 import type { Adapter } from './adapter.ts'
 import { eventually } from './checks.ts'
 import type { ReferenceClient } from './reference-client.ts'
@@ -34,13 +34,13 @@ export class TestContext {
   /** Starts another process of the client. */
   private readonly start: () => Adapter
   /** The cluster's processes, or null if the tests run against an external cluster. */
-  private readonly processes: ProcessCluster | null
+  private readonly processes: Cluster | null
 
   constructor(
     parts: Pick<TestContext, 'reference' | 'newProtocolClient' | 'limitations' | 'tool' | 'name'> & {
       readonly adapter: Adapter
       readonly start: () => Adapter
-      readonly processes: ProcessCluster | null
+      readonly processes: Cluster | null
     },
   ) {
     this.start = parts.start

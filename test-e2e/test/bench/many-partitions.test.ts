@@ -1,22 +1,23 @@
 // Tests startup time, file descriptor use and idle cost in two setups: 1,000 partitions on one node, and 300 partitions
 // on three nodes.
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Cluster, ProcessNode } from '@millrace/chaos'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { ClusterView, waitFor, withWire } from '../../src/harness/cluster/cluster-view.ts'
 import { badLines } from '../../src/harness/cluster/log-lines.ts'
 import { cpuMs, descriptors, hasProc, residentBytes } from '../../src/harness/cluster/proc.ts'
-import { type NodeProcess, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { startCluster } from '../../src/harness/cluster/local-cluster.ts'
 
 const MANY = 1_000
 const TOPIC = 'many'
 
 describe('a thousand partitions on one node', () => {
-  let cluster: ProcessCluster
+  let cluster: Cluster
   let view: ClusterView
-  let node: NodeProcess
+  let node: ProcessNode
 
   beforeAll(async () => {
-    cluster = await ProcessCluster.start(1)
+    cluster = await startCluster(1)
     view = new ClusterView(cluster)
     node = cluster.node(1)
     const begun = performance.now()
@@ -34,7 +35,7 @@ describe('a thousand partitions on one node', () => {
     })
   })
 
-  afterAll(() => cluster?.stop())
+  afterAll(() => cluster?.close())
 
   /** Waits until every partition returns its end offset. */
   async function allServe(): Promise<number> {
@@ -52,8 +53,7 @@ describe('a thousand partitions on one node', () => {
     const begun = performance.now()
     await node.kill(signal)
     const stopped = performance.now()
-    node.start()
-    await node.listening()
+    await node.start()
     expect(await allServe()).toBe(MANY)
     const served = performance.now()
     process.stdout.write(
@@ -81,17 +81,17 @@ describe('a thousand partitions on one node', () => {
 })
 
 describe.skipIf(!hasProc)('three hundred idle partitions on three nodes', () => {
-  let cluster: ProcessCluster
+  let cluster: Cluster
 
   beforeAll(async () => {
-    cluster = await ProcessCluster.start(3)
+    cluster = await startCluster(3)
     const view = new ClusterView(cluster)
     const assignments = Array.from({ length: 300 }, (_, at) => [0, 1, 2].map((index) => ((at + index) % 3) + 1))
     await view.createTopic(TOPIC, assignments, { 'min.insync.replicas': '2' })
     await view.inSync(TOPIC, 3)
   })
 
-  afterAll(() => cluster?.stop())
+  afterAll(() => cluster?.close())
 
   it('need few resources', async () => {
     await sleep(3_000)

@@ -1,11 +1,12 @@
 // Kills consumers and coordinators while records are written. No record may be skipped, and only uncommitted ones may
 // be repeated.
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Cluster } from '@millrace/chaos'
 import { createClient } from '@millrace/client'
 import { Kafka, logLevel, type Producer } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { waitFor } from '../../src/harness/cluster/cluster-view.ts'
-import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, startCluster } from '../../src/harness/cluster/local-cluster.ts'
 import { type Position, Reader } from '../programs/reader.ts'
 
 const PARTITIONS = 6
@@ -13,7 +14,7 @@ const TOPIC = 'read-on'
 const GROUP = 'readers'
 
 describe('a group of kafkajs consumers', () => {
-  let cluster: ProcessCluster
+  let cluster: Cluster
   let producer: Producer
   const readers: Reader[] = []
   /** The number of records in each partition. */
@@ -22,7 +23,7 @@ describe('a group of kafkajs consumers', () => {
   let writer: Promise<void> = Promise.resolve()
 
   beforeAll(async () => {
-    cluster = await ProcessCluster.start(3, [
+    cluster = await startCluster(3, [
       ...FEW_INTERNAL_PARTITIONS,
       'group.initial.rebalance.delay.ms=0',
       'offsets.topic.replication.factor=3',
@@ -43,7 +44,7 @@ describe('a group of kafkajs consumers', () => {
     await writer
     await producer?.disconnect()
     await Promise.all(readers.map((reader) => reader.kill()))
-    await cluster?.stop()
+    await cluster?.close()
   })
 
   async function writeOn(): Promise<void> {
@@ -125,8 +126,7 @@ describe('a group of kafkajs consumers', () => {
       ({ partition, offset }) => offset < (floor.get(partition) ?? 0),
     )
     expect(low).toEqual([])
-    node.start()
-    await node.listening()
+    await node.start()
   })
 })
 

@@ -1,16 +1,17 @@
 // A worker that is paused beyond its session timeout must not resume orders that other workers have since handled.
+import type { Cluster } from '@millrace/chaos'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { OrderRun } from '../../src/faults/orders/order-run.ts'
-import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, startCluster } from '../../src/harness/cluster/local-cluster.ts'
 
 const SESSION_MS = 6_000
 const ORDERS = 4_000
 
-let cluster: ProcessCluster
+let cluster: Cluster
 let run: OrderRun
 
 beforeAll(async () => {
-  cluster = await ProcessCluster.start(3, [
+  cluster = await startCluster(3, [
     ...FEW_INTERNAL_PARTITIONS,
     `group.consumer.min.session.timeout.ms=${SESSION_MS}`,
     `group.consumer.session.timeout.ms=${SESSION_MS}`,
@@ -23,7 +24,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await run?.stop()
-  await cluster?.stop()
+  await cluster?.close()
 })
 
 it('a paused worker handles nothing that the group committed during the pause', async () => {

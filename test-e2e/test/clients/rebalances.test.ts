@@ -1,5 +1,6 @@
 // Changes a group's members and restarts its coordinator while records are written. For longer runs, use
 // `npm run e2e -- rebalance`.
+import type { Cluster } from '@millrace/chaos'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { badLines } from '../../src/harness/cluster/log-lines.ts'
 import { unloggedRebalances } from '../../src/harness/cluster/members/rebalance-lines.ts'
@@ -7,13 +8,13 @@ import { findPauses } from '../../src/harness/cluster/members/pauses.ts'
 import { GroupScenario } from '../../src/harness/cluster/members/group-scenario.ts'
 import { CLASSIC_TIMES } from '../../src/harness/cluster/members/member.ts'
 import { measuredRebalances } from '../../src/harness/cluster/members/measured-rebalances.ts'
-import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, startCluster } from '../../src/harness/cluster/local-cluster.ts'
 
-let cluster: ProcessCluster
+let cluster: Cluster
 
 beforeAll(async () => {
   // With KIP-848 the broker sets these timeouts, so configure the same values that the classic members use.
-  cluster = await ProcessCluster.start(3, [
+  cluster = await startCluster(3, [
     ...FEW_INTERNAL_PARTITIONS,
     `group.consumer.session.timeout.ms=${CLASSIC_TIMES.sessionTimeout}`,
     `group.consumer.min.heartbeat.interval.ms=${CLASSIC_TIMES.heartbeatInterval}`,
@@ -21,7 +22,7 @@ beforeAll(async () => {
   ])
 })
 
-afterAll(() => cluster?.stop())
+afterAll(() => cluster?.close())
 
 describe.each(['kafkajs', 'platformatic'] as const)('a group of %s consumers while records are written', (client) => {
   let scenario: GroupScenario
@@ -61,8 +62,7 @@ describe.each(['kafkajs', 'platformatic'] as const)('a group of %s consumers whi
   it('becomes stable after its coordinator restarts', async () => {
     const node = cluster.node(await scenario.coordinator())
     await node.kill('SIGTERM')
-    node.start()
-    await node.listening()
+    await node.start()
     await scenario.settled()
     expect(scenario.processes.failures()).toEqual([])
   })

@@ -1,25 +1,26 @@
 // Tests that killing workers and brokers does not change a streams application's results.
 // `npm run e2e -- streams-faults` does the same with a million records.
+import type { Cluster } from '@millrace/chaos'
 import { type Client, createClient } from '@millrace/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { startCluster } from '../../src/harness/cluster/local-cluster.ts'
 import { runApplication, SETTINGS } from '../../src/faults/streams-faults/application-run.ts'
 import { differences } from '../../src/faults/streams-faults/results.ts'
 import { writeShopInput } from '../../src/faults/streams-faults/shop-input.ts'
 
 const SEED = 5
 
-let cluster: ProcessCluster
+let cluster: Cluster
 let client: Client
 
 beforeAll(async () => {
-  cluster = await ProcessCluster.start(3, SETTINGS)
+  cluster = await startCluster(3, SETTINGS)
   client = createClient({ bootstrap: cluster.bootstrap })
 })
 
 afterAll(async () => {
   await client?.close()
-  await cluster?.stop()
+  await cluster?.close()
 })
 
 it('windows and joins have the results of an undisturbed run while workers and brokers are killed', async () => {

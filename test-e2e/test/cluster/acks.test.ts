@@ -1,10 +1,11 @@
 // Tests acks=0, acks=1 and acks=all, also with fewer in-sync replicas than min.insync.replicas.
 import { spawnSync } from 'node:child_process'
+import type { Cluster } from '@millrace/chaos'
 import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { ClusterView, waitFor, withWire } from '../../src/harness/cluster/cluster-view.ts'
 import { badLines } from '../../src/harness/cluster/log-lines.ts'
-import { ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { startCluster } from '../../src/harness/cluster/local-cluster.ts'
 import { readBack } from '../../src/harness/cluster/clients/read-back.ts'
 import type { FetchResult } from '../../src/harness/cluster/clients/wire.ts'
 import { hasKcat } from '../../src/harness/cluster/clients/writers.ts'
@@ -14,13 +15,13 @@ const REQUEST_TIMED_OUT = 7
 const NOT_ENOUGH_REPLICAS = 19
 const NOT_ENOUGH_REPLICAS_AFTER_APPEND = 20
 
-let cluster: ProcessCluster
+let cluster: Cluster
 let view: ClusterView
 let leader: number
 let follower: number
 
 beforeAll(async () => {
-  cluster = await ProcessCluster.start(3, ['broker.session.timeout.ms=4000', 'broker.heartbeat.interval.ms=500'])
+  cluster = await startCluster(3, ['broker.session.timeout.ms=4000', 'broker.heartbeat.interval.ms=500'])
   view = new ClusterView(cluster)
   const controller = await view.controller()
   // The node to be paused is neither the leader nor the controller.
@@ -34,7 +35,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await cluster?.node(follower).kill('SIGCONT')
-  await cluster?.stop()
+  await cluster?.close()
 })
 
 function readFrom(offset: number): Promise<FetchResult> {

@@ -1,18 +1,19 @@
 // Adds and removes controllers in a running cluster with Kafka's own tool, kafka-metadata-quorum.
 import { readFileSync, writeFileSync } from 'node:fs'
+import type { Cluster } from '@millrace/chaos'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { ClusterView } from '../../src/harness/cluster/cluster-view.ts'
 import { hasKafka, kafkaTool } from '../../src/harness/cluster/clients/kafka-tools.ts'
-import { ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { prepareCluster } from '../../src/harness/cluster/local-cluster.ts'
 
 const VOTERS = /^controller\.quorum\.voters=.*$/m
 
 describe.skipIf(!hasKafka)('kafka-metadata-quorum', { timeout: 120_000 }, () => {
-  let cluster: ProcessCluster
+  let cluster: Cluster
 
   /** The first three nodes are the configured controllers. The fourth one knows only their addresses. */
   beforeAll(async () => {
-    cluster = await ProcessCluster.prepare(4)
+    cluster = await prepareCluster(4)
     const first = cluster.nodes.slice(0, 3)
     const voters = first.map(({ id, peerPort }) => `${id}@127.0.0.1:${peerPort}`)
     const servers = first.map(({ peerPort }) => `127.0.0.1:${peerPort}`)
@@ -24,7 +25,7 @@ describe.skipIf(!hasKafka)('kafka-metadata-quorum', { timeout: 120_000 }, () => 
     await cluster.startAll()
   }, 60_000)
 
-  afterAll(() => cluster?.stop())
+  afterAll(() => cluster?.close())
 
   async function quorum(...args: readonly string[]): Promise<string> {
     const { status, out, err } = await kafkaTool('metadata-quorum', [

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { failures, Trial, type TrialOptions } from '../../src/faults/flood/trial.ts'
 import { whyNoMemoryCgroup } from '../../src/harness/cluster/memory-cgroup.ts'
-import { FEW_INTERNAL_PARTITIONS } from '../../src/harness/cluster/process-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS } from '../../src/harness/cluster/local-cluster.ts'
 
 const OPTIONS: TrialOptions = {
   kinds: ['producers', 'groups', 'transactional-ids'],

@@ -1,8 +1,9 @@
 // Kills the leader, a follower and the controller while other clients write with acks=all.
+import type { Cluster } from '@millrace/chaos'
 import { afterAll, beforeAll, describe, expect, inject, it } from 'vitest'
 import { ClusterView } from '../../src/harness/cluster/cluster-view.ts'
 import { badLines } from '../../src/harness/cluster/log-lines.ts'
-import { ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { startCluster } from '../../src/harness/cluster/local-cluster.ts'
 import { readBack } from '../../src/harness/cluster/clients/read-back.ts'
 import {
   compare,
@@ -16,12 +17,12 @@ import {
 
 const ROUNDS = inject('depth')
 
-let cluster: ProcessCluster
+let cluster: Cluster
 let view: ClusterView
 const gaps: { role: string; writer: string; ms: number }[] = []
 
 beforeAll(async () => {
-  cluster = await ProcessCluster.start(3)
+  cluster = await startCluster(3)
   view = new ClusterView(cluster)
 })
 
@@ -34,7 +35,7 @@ afterAll(async () => {
   process.stdout.write(
     `${sorted.length} gaps: median ${sorted[Math.floor(sorted.length / 2)]?.toFixed(0)} ms, worst ${sorted.at(-1)?.toFixed(0)} ms\n`,
   )
-  await cluster?.stop()
+  await cluster?.close()
 })
 
 interface Roles {
@@ -82,7 +83,7 @@ async function killUnderLoad(role: string, round: number): Promise<Outcome[]> {
   await cluster.node(victim).kill('SIGKILL')
   await Promise.all(writers.map((writer) => progress(writer, 50)))
   for (const writer of writers) gaps.push({ role, writer: writer.name, ms: longestGap(writer, killed) })
-  cluster.node(victim).start()
+  cluster.node(victim).launch()
   await view.inSync(topic, 3)
   await Promise.all(writers.map((writer) => progress(writer, 20)))
   await Promise.all(writers.map((writer) => writer.stop()))

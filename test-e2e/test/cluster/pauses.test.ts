@@ -1,9 +1,10 @@
 // Pauses a node beyond its session timeout while clients write. After resuming, the node must not act as leader.
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Cluster } from '@millrace/chaos'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { ClusterView, waitFor, withWire } from '../../src/harness/cluster/cluster-view.ts'
 import { badLines } from '../../src/harness/cluster/log-lines.ts'
-import { ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { startCluster } from '../../src/harness/cluster/local-cluster.ts'
 import { readBack } from '../../src/harness/cluster/clients/read-back.ts'
 import { compare, KafkaJsWriter, longestGap, progress } from '../../src/harness/cluster/clients/writers.ts'
 import { Wire } from '../../src/harness/cluster/clients/wire.ts'
@@ -44,7 +45,7 @@ async function askAll(
   return answers.map(({ error }, at) => ({ request: ['acks=1', 'acks=all', 'fetch'][at] as string, error }))
 }
 
-async function pauseLeader(cluster: ProcessCluster, view: ClusterView, choose: 'leader' | 'controller'): Promise<Seen> {
+async function pauseLeader(cluster: Cluster, view: ClusterView, choose: 'leader' | 'controller'): Promise<Seen> {
   const topic = `paused-${choose}`
   const controller = await view.controller()
   const others = cluster.nodes.map(({ id }) => id).filter((id) => id !== controller)
@@ -94,7 +95,7 @@ async function pauseLeader(cluster: ProcessCluster, view: ClusterView, choose: '
 }
 
 interface Paused {
-  readonly cluster: ProcessCluster
+  readonly cluster: Cluster
   readonly view: ClusterView
   readonly seen: Seen
 }
@@ -106,7 +107,7 @@ const runs = new Map<string, Paused>()
 beforeAll(() => Promise.all(ROLES.map((role) => run(role))))
 
 async function run(role: (typeof ROLES)[number]): Promise<void> {
-  const cluster = await ProcessCluster.start(3)
+  const cluster = await startCluster(3)
   try {
     const view = new ClusterView(cluster)
     const seen = await pauseLeader(cluster, view, role)
@@ -115,13 +116,13 @@ async function run(role: (typeof ROLES)[number]): Promise<void> {
       `paused ${role}: writable again after ${seen.writableMs.toFixed(0)} ms, kafkajs without acknowledgement for ${seen.gapMs.toFixed(0)} ms\n`,
     )
   } catch (error) {
-    await cluster.stop()
+    await cluster.close()
     throw error
   }
 }
 
 afterAll(async () => {
-  for (const { cluster } of runs.values()) await cluster.stop()
+  for (const { cluster } of runs.values()) await cluster.close()
 })
 
 describe.each(ROLES)('a paused %s', (choose) => {

@@ -3,27 +3,28 @@ import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { ErrorCode } from '@millrace/base'
+import type { Cluster } from '@millrace/chaos'
 import { AlterPartitionReassignmentsApi, DescribeConfigsApi, ListPartitionReassignmentsApi } from '@millrace/protocol'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { ClusterView, waitFor } from '../../src/harness/cluster/cluster-view.ts'
 import { hasKafka, kafkaTool } from '../../src/harness/cluster/clients/kafka-tools.ts'
 import { badLines } from '../../src/harness/cluster/log-lines.ts'
-import { ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { startCluster } from '../../src/harness/cluster/local-cluster.ts'
 import { readBack } from '../../src/harness/cluster/clients/read-back.ts'
 import type { Wire } from '../../src/harness/cluster/clients/wire.ts'
 import { KafkaJsWriter, progress } from '../../src/harness/cluster/clients/writers.ts'
 
 const SETTINGS = { 'min.insync.replicas': '2', 'file.delete.delay.ms': '100' }
 
-let cluster: ProcessCluster
+let cluster: Cluster
 let view: ClusterView
 
 beforeAll(async () => {
-  cluster = await ProcessCluster.start(4, ['default.replication.factor=3', 'log.segment.bytes=1048576'])
+  cluster = await startCluster(4, ['default.replication.factor=3', 'log.segment.bytes=1048576'])
   view = new ClusterView(cluster)
 })
 
-afterAll(() => cluster?.stop())
+afterAll(() => cluster?.close())
 
 /** Starts a reassignment of partition 0, and returns the error code. */
 async function alter(topic: string, replicas: readonly number[] | null): Promise<number> {
@@ -111,8 +112,7 @@ describe('a partition with a writing client', () => {
     expect(await alter('killed', [4, 3])).toBe(ErrorCode.NONE)
     await cluster.node(4).kill('SIGKILL')
     await progress(writer, 20)
-    cluster.node(4).start()
-    await cluster.node(4).listening()
+    await cluster.node(4).start()
     await arrived('killed')
     await progress(writer, 20)
     await writer.stop()

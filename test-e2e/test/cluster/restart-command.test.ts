@@ -9,7 +9,7 @@ it('stops at a node that does not restart or return, and resumes there', async (
   site.set(4, 'process.roles', 'controller')
   for (const key of ['listeners', 'advertised.listeners'])
     site.set(4, key, `CONTROLLER://127.0.0.1:${site.node(4).peerPort}`)
-  site.node(4).start()
+  site.node(4).launch()
   await expect
     .poll(() => site.run('controllers', 'millrace quorum add-controller 4'), { timeout: 60_000, interval: 1_000 })
     .toContain('a voter')
@@ -20,7 +20,7 @@ it('stops at a node that does not restart or return, and resumes there', async (
   const restart = (broken?: number) => async (id: number) => {
     asked.push(id)
     if (site.node(id).running) await site.stop(id)
-    if (id !== broken) site.node(id).start()
+    if (id !== broken) site.node(id).launch()
   }
 
   await expect(site.runRestart(() => Promise.resolve(), '--timeout 5s')).rejects.toThrow('old process is still running')

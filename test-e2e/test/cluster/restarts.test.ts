@@ -1,13 +1,14 @@
 // Shuts down, kills and restarts nodes, then compares their files with each other and checks them with Kafka's tool.
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import type { Cluster } from '@millrace/chaos'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { ClusterView, waitFor } from '../../src/harness/cluster/cluster-view.ts'
 import { dumpDirectories } from '../../src/harness/cluster/disk/dump-log.ts'
 import { hasKafka } from '../../src/harness/cluster/clients/kafka-tools.ts'
 import { badLines } from '../../src/harness/cluster/log-lines.ts'
 import { batchesOnDisk, segmentFiles } from '../../src/harness/cluster/disk/log-files.ts'
-import { ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { startCluster } from '../../src/harness/cluster/local-cluster.ts'
 import { readBack } from '../../src/harness/cluster/clients/read-back.ts'
 import {
   compare,
@@ -22,12 +23,12 @@ const TOPIC = 'restarts'
 /** Uses the smallest segment size that Kafka allows, so that the test has several segments. */
 const CONFIG = { 'min.insync.replicas': '2', 'segment.bytes': '1048576', 'index.interval.bytes': '1024' }
 
-let cluster: ProcessCluster
+let cluster: Cluster
 let view: ClusterView
 let writers: NumberedWriter[] = []
 
 beforeAll(async () => {
-  cluster = await ProcessCluster.start(3)
+  cluster = await startCluster(3)
   view = new ClusterView(cluster)
   await view.createTopic(TOPIC, [[1, 2, 3]], CONFIG)
   await view.inSync(TOPIC, 3)
@@ -39,14 +40,13 @@ beforeAll(async () => {
   await Promise.all(writers.map((writer) => progress(writer, 100)))
 })
 
-afterAll(() => cluster?.stop())
+afterAll(() => cluster?.close())
 
 /** Starts a node, waits until it is in sync, and returns its new log events. */
 async function comeBack(id: number): Promise<{ events: string[]; clean: unknown }> {
   const node = cluster.node(id)
   const before = node.output().length
-  node.start()
-  await node.listening()
+  await node.start()
   await view.inSync(TOPIC, 3)
   const lines = node.lines(before)
   return {
@@ -101,8 +101,7 @@ describe('a killed node', () => {
 
   it('recovers even if all three were killed at the same time', async () => {
     await Promise.all(cluster.nodes.map((node) => node.kill('SIGKILL')))
-    for (const node of cluster.nodes) node.start()
-    await Promise.all(cluster.nodes.map((node) => node.listening()))
+    await Promise.all(cluster.nodes.map((node) => node.start()))
     await view.inSync(TOPIC, 3)
     await Promise.all(writers.map((writer) => progress(writer, 50)))
     expect((await view.partition(TOPIC)).isr).toHaveLength(3)

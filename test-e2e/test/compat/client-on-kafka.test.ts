@@ -2,11 +2,12 @@
 // brokers, so only Kafka can test them. Needs Java and Kafka's jars. The tests run concurrently, because committed
 // offsets take at least a minute to expire.
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Cluster } from '@millrace/chaos'
 import { type Client, createClient, type GroupConsumer, type GroupConsumerOptions, text } from '@millrace/client'
 import { afterAll, beforeAll, describe, it, vi } from 'vitest'
 import { hasKafka } from '../../src/harness/cluster/clients/kafka-tools.ts'
 import { apacheKafka } from '../../src/harness/cluster/node-program.ts'
-import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, startCluster } from '../../src/harness/cluster/local-cluster.ts'
 
 const SETTINGS = [
   ...FEW_INTERNAL_PARTITIONS,
@@ -23,7 +24,7 @@ const SETTINGS = [
 ]
 const WAIT = { timeout: 120_000, interval: 250 }
 
-let cluster: ProcessCluster
+let cluster: Cluster
 let client: Client
 
 /** Creates a topic with one record in each partition. */
@@ -55,13 +56,13 @@ function join(options: GroupConsumerOptions): GroupConsumer {
 
 describe.skipIf(!hasKafka)('on Apache Kafka', { concurrent: true, timeout: 300_000 }, () => {
   beforeAll(async () => {
-    cluster = await ProcessCluster.start(1, SETTINGS, apacheKafka())
+    cluster = await startCluster(1, SETTINGS, apacheKafka())
     client = createClient({ bootstrap: cluster.bootstrap })
   })
 
   afterAll(async () => {
     await client?.close()
-    await cluster?.stop()
+    await cluster?.close()
   })
 
   it('stopped members keep the offset of a partition that was idle for the whole offset retention', async ({

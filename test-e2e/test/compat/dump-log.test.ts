@@ -1,13 +1,14 @@
 // Checks all files with Apache Kafka's dump tool after retention, compaction, kills and a full disk.
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import type { Cluster, ProcessNode } from '@millrace/chaos'
 import { createClient } from '@millrace/client'
 import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { ClusterView, waitFor } from '../../src/harness/cluster/cluster-view.ts'
 import { dumpDirectories } from '../../src/harness/cluster/disk/dump-log.ts'
 import { hasKafka } from '../../src/harness/cluster/clients/kafka-tools.ts'
-import { type NodeProcess, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { prepareCluster } from '../../src/harness/cluster/local-cluster.ts'
 import { mountSmall, unmountSmall } from '../../src/harness/cluster/disk/small-disk.ts'
 
 const SETTINGS = [
@@ -24,13 +25,13 @@ const COMPACTED = new Set(['compacted', '__consumer_offsets', '__transaction_sta
 const SHORT = { 'segment.ms': '300', 'index.interval.bytes': '200', 'min.insync.replicas': '2' }
 const STORAGE_ERROR = 56
 
-function hasDeletedAndCompacted(node: NodeProcess): boolean {
+function hasDeletedAndCompacted(node: ProcessNode): boolean {
   const events = node.lines().map(({ event }) => event)
   return events.includes('log compacted') && events.some((event) => event.includes('deleted by retention.bytes'))
 }
 
 describe.skipIf(!hasKafka)('Kafka’s dump tool', () => {
-  let cluster: ProcessCluster
+  let cluster: Cluster
   let view: ClusterView
   /** The number of rounds of `write`, each of which uses every codec. */
   let rounds = 0
@@ -38,7 +39,7 @@ describe.skipIf(!hasKafka)('Kafka’s dump tool', () => {
   let refusal: string | null = 'not mounted yet'
 
   beforeAll(async () => {
-    cluster = await ProcessCluster.prepare(3, SETTINGS)
+    cluster = await prepareCluster(3, SETTINGS)
     refusal = mountSmall(cluster.node(3).data, 300)
     if (refusal !== null)
       process.stdout.write(`cannot create a small file system (${refusal}): skipping the test with a full disk\n`)
@@ -58,7 +59,7 @@ describe.skipIf(!hasKafka)('Kafka’s dump tool', () => {
   afterAll(async () => {
     for (const node of cluster.nodes) await node.kill('SIGKILL')
     if (refusal === null) unmountSmall(cluster.node(3).data)
-    await cluster.stop()
+    await cluster.close()
   })
 
   /** Writes to both topics with every codec, in several segments, with idempotent producers, and in transactions. */

@@ -3,12 +3,13 @@ import { execFile } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import type { Cluster } from '@millrace/chaos'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { ClusterView, waitFor } from '../../src/harness/cluster/cluster-view.ts'
 import { hasKafka, kafkaTool, type KafkaTool } from '../../src/harness/cluster/clients/kafka-tools.ts'
 import { badLines } from '../../src/harness/cluster/log-lines.ts'
 import { CLI } from '../../src/harness/cluster/node-program.ts'
-import { ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { startCluster } from '../../src/harness/cluster/local-cluster.ts'
 
 /** The remaining lines of a typical server.properties of Kafka. */
 const KAFKA_LINES = [
@@ -26,17 +27,17 @@ const KAFKA_LINES = [
 const TOPIC = 'tools'
 
 describe.skipIf(!hasKafka)('Kafka’s own tools', () => {
-  let cluster: ProcessCluster
+  let cluster: Cluster
   let view: ClusterView
   let bootstrap: string
 
   beforeAll(async () => {
-    cluster = await ProcessCluster.start(3, KAFKA_LINES)
+    cluster = await startCluster(3, KAFKA_LINES)
     view = new ClusterView(cluster)
     bootstrap = cluster.bootstrap.join(',')
   })
 
-  afterAll(() => cluster?.stop())
+  afterAll(() => cluster?.close())
 
   /** Runs a tool, checks that it succeeds, and returns its standard output. */
   async function tool(name: KafkaTool, args: readonly string[], input = ''): Promise<string> {
@@ -174,8 +175,7 @@ describe.skipIf(!hasKafka)('Kafka’s own tools', () => {
     await waitFor('another leader', 10_000, async () =>
       (await view.partition(TOPIC, 1)).leader !== preferred ? true : null,
     )
-    cluster.node(preferred).start()
-    await cluster.node(preferred).listening()
+    await cluster.node(preferred).start()
     await waitFor('a whole ISR', 20_000, async () => ((await view.partition(TOPIC, 1)).isr.length === 3 ? true : null))
     const args = ['--bootstrap-server', bootstrap, '--election-type', 'preferred', '--topic', TOPIC, '--partition', '1']
     expect(await tool('leader-election', args)).toMatch(

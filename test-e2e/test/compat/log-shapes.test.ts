@@ -14,7 +14,7 @@ import { confluent, kafkaPython } from '../../conformance/clients/python-clients
 import type { ReadyClient } from '../../conformance/core/client.ts'
 import { hasKafka } from '../../src/harness/cluster/clients/kafka-tools.ts'
 import { apacheKafka } from '../../src/harness/cluster/node-program.ts'
-import { ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { startCluster } from '../../src/harness/cluster/local-cluster.ts'
 import { until } from '../../../packages/node/testing/test/eventually.ts'
 
 const COMPACTED = {
@@ -126,8 +126,8 @@ it(
 )
 
 it.skipIf(!hasKafka)('Apache Kafka accepts every framing that Millrace stores unchanged', async () => {
-  const cluster = await ProcessCluster.start(1, [], apacheKafka())
-  onTestFinished(() => cluster.stop())
+  const cluster = await startCluster(1, [], apacheKafka())
+  onTestFinished(() => cluster.close())
   await using client = createClient({ bootstrap: cluster.bootstrap })
   await client.admin.createTopic({ name: 'codecs', partitions: 1, replicationFactor: 1 })
   const refused: string[] = []

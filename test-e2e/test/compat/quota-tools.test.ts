@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
 import { hasKafka, kafkaTool } from '../../src/harness/cluster/clients/kafka-tools.ts'
 import { apacheKafka } from '../../src/harness/cluster/node-program.ts'
-import { ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { startCluster } from '../../src/harness/cluster/local-cluster.ts'
 
 const RECORDED = fileURLToPath(new URL('quota-tools.txt', import.meta.url))
 const ALICE = '--entity-type users --entity-name alice'
@@ -106,11 +106,11 @@ async function transcript(bootstrap: string): Promise<string> {
 /** Records Apache Kafka's output as the expected result. */
 async function record(): Promise<void> {
   const few = ['offsets.topic.replication.factor=1', 'transaction.state.log.replication.factor=1']
-  const kafka = await ProcessCluster.start(1, few, apacheKafka())
+  const kafka = await startCluster(1, few, apacheKafka())
   try {
     writeFileSync(RECORDED, await transcript(kafka.bootstrap.join()))
   } finally {
-    await kafka.stop()
+    await kafka.close()
   }
 }
 

@@ -1,6 +1,7 @@
 // Applications of @millrace/streams run on Apache Kafka, too. Needs Java and Kafka's jars.
 import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
+import type { Cluster } from '@millrace/chaos'
 import { type Client, createClient, json, text } from '@millrace/client'
 import type { App, Worker } from '@millrace/streams'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -9,7 +10,7 @@ import { app as revenue } from '../../../packages/sdk/streams/examples/revenue.t
 import { app as wordCount } from '../../../packages/sdk/streams/examples/word-count.ts'
 import { hasKafka } from '../../src/harness/cluster/clients/kafka-tools.ts'
 import { apacheKafka } from '../../src/harness/cluster/node-program.ts'
-import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, startCluster } from '../../src/harness/cluster/local-cluster.ts'
 
 const ONE_NODE = [
   ...FEW_INTERNAL_PARTITIONS,
@@ -21,17 +22,17 @@ const ONE_NODE = [
 const HOUR_MS = 3_600_000
 
 describe.skipIf(!hasKafka)('on Apache Kafka', () => {
-  let cluster: ProcessCluster
+  let cluster: Cluster
   let client: Client
 
   beforeAll(async () => {
-    cluster = await ProcessCluster.start(1, ONE_NODE, apacheKafka())
+    cluster = await startCluster(1, ONE_NODE, apacheKafka())
     client = createClient({ bootstrap: cluster.bootstrap })
   })
 
   afterAll(async () => {
     await client?.close()
-    await cluster?.stop()
+    await cluster?.close()
   })
 
   const start = (app: App): Promise<Worker> =>

@@ -1,13 +1,14 @@
 // Checks that the console answers typical user questions, in a real browser against real processes. Each case starts at
 // the home page and lists the clicks needed.
 import { appendFileSync } from 'node:fs'
+import type { Cluster } from '@millrace/chaos'
 import { type Client, createClient } from '@millrace/client'
 import { TestCa } from '@millrace/test-servers'
 import { freePorts } from '../../../packages/node/testing/src/ports.ts'
 import type { Browser, Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { CHROMIUM, startBrowser } from '../../src/harness/browser/chromium.ts'
-import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, prepareCluster } from '../../src/harness/cluster/local-cluster.ts'
 import { addSaslListener, type SaslListener } from '../../src/harness/cluster/secure-listeners.ts'
 
 const USERS = { mara: 'mara-secret', ann: 'ann-secret', tracker: 'tracker-secret' }
@@ -70,7 +71,7 @@ const QUESTIONS: readonly Question[] = [
 
 describe.skipIf(CHROMIUM === undefined)('the console in a browser', () => {
   const ca = new TestCa()
-  let cluster: ProcessCluster
+  let cluster: Cluster
   let listeners: readonly SaslListener[]
   let browser: Browser
   let url: string
@@ -89,7 +90,7 @@ describe.skipIf(CHROMIUM === undefined)('the console in a browser', () => {
   beforeAll(async () => {
     const [port] = await freePorts(1)
     url = `https://127.0.0.1:${port}`
-    cluster = await ProcessCluster.prepare(3, [
+    cluster = await prepareCluster(3, [
       ...FEW_INTERNAL_PARTITIONS,
       'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
       'super.users=User:ANONYMOUS;User:mara',
@@ -109,7 +110,7 @@ describe.skipIf(CHROMIUM === undefined)('the console in a browser', () => {
     clearInterval(writing)
     await tracker?.close({ timeoutMs: 0 })
     await browser?.close()
-    await cluster?.stop()
+    await cluster?.close()
     ca.remove()
   })
 

@@ -11,12 +11,13 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
+import type { Cluster, LogLine, ProcessNode } from '@millrace/chaos'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { ClusterView, waitFor, withWire } from '../../src/harness/cluster/cluster-view.ts'
 import { hasKafka, kafkaTool } from '../../src/harness/cluster/clients/kafka-tools.ts'
 import { batchesOnDisk, flip, segmentFiles } from '../../src/harness/cluster/disk/log-files.ts'
 import { badLines } from '../../src/harness/cluster/log-lines.ts'
-import { type LogLine, type NodeProcess, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { prepareCluster, startCluster } from '../../src/harness/cluster/local-cluster.ts'
 import { mountSmall, unmountSmall } from '../../src/harness/cluster/disk/small-disk.ts'
 
 const TOPIC = 'damaged'
@@ -24,17 +25,17 @@ const RECORDS = 300
 const STORAGE_ERROR = 56
 
 describe('a node in a cluster of three', () => {
-  let cluster: ProcessCluster
+  let cluster: Cluster
   let view: ClusterView
-  let victim: NodeProcess
+  let victim: ProcessNode
   let end = 0
 
   beforeAll(async () => {
     // Create snapshots after few changes, so that there are some to damage.
-    cluster = await ProcessCluster.start(3, ['metadata.log.max.record.bytes.between.snapshots=2000'])
+    cluster = await startCluster(3, ['metadata.log.max.record.bytes.between.snapshots=2000'])
     view = new ClusterView(cluster)
     const controller = await view.controller()
-    victim = cluster.nodes.find(({ id }) => id !== controller) as NodeProcess
+    victim = cluster.nodes.find(({ id }) => id !== controller) as ProcessNode
     const others = cluster.nodes.map(({ id }) => id).filter((id) => id !== victim.id)
     await view.createTopic(TOPIC, [[...others, victim.id]], {
       'min.insync.replicas': '2',
@@ -48,7 +49,7 @@ describe('a node in a cluster of three', () => {
     })
   })
 
-  afterAll(() => cluster?.stop())
+  afterAll(() => cluster?.close())
 
   /**
    * Stops the node, damages its files and restarts it. Returns the messages that the node logged from the restart until
@@ -61,8 +62,7 @@ describe('a node in a cluster of three', () => {
     await victim.kill(signal)
     const before = victim.output().length
     damage(victim.data)
-    victim.start()
-    await victim.listening()
+    await victim.start()
     await view.inSync(TOPIC, 3)
     await waitFor('three voters', 20_000, async () => {
       const { voters, observers } = await view.ask((wire) => wire.quorum())
@@ -75,7 +75,7 @@ describe('a node in a cluster of three', () => {
   }
 
   async function expectWhole(): Promise<void> {
-    const other = cluster.nodes.find(({ id }) => id !== victim.id) as NodeProcess
+    const other = cluster.nodes.find(({ id }) => id !== victim.id) as ProcessNode
     const range = { from: 0, to: end }
     await waitFor('the same bytes', 10_000, () => {
       const [mine, theirs] = [victim, other].map(({ data }) => batchesOnDisk(data, TOPIC, range))
@@ -149,8 +149,7 @@ describe('a node in a cluster of three', () => {
     for (const file of files) expect(readFileSync(file).length).toBeGreaterThan(0)
     const checked = hasKafka ? await kafkaTool('dump-log', ['--files', files.join(','), '--index-sanity-check']) : null
     expect(checked?.out.match(/passed sanity check/g) ?? files).toHaveLength(2)
-    victim.start()
-    await victim.listening()
+    await victim.start()
     await view.inSync(TOPIC, 3)
   })
 
@@ -216,12 +215,11 @@ describe('a node in a cluster of three', () => {
     later.writeUInt32BE(crc32(later.subarray(0, 8)), 8)
     writeFileSync(path, later)
     const before = victim.output().length
-    victim.start()
+    victim.launch()
     expect(await victim.ended()).not.toBe(0)
     expect(victim.output().slice(before).join('\n') + victim.errors()).toMatch(/version 2/)
     writeFileSync(path, whole)
-    victim.start()
-    await victim.listening()
+    await victim.start()
     expect(await view.inSync(TOPIC, 3)).toBeGreaterThan(0)
   })
 
@@ -231,12 +229,12 @@ describe('a node in a cluster of three', () => {
 })
 
 describe('a node whose disk is full', () => {
-  let cluster: ProcessCluster
+  let cluster: Cluster
   let refusal: string | null
   let ballast: string
 
   beforeAll(async () => {
-    cluster = await ProcessCluster.prepare(1)
+    cluster = await prepareCluster(1)
     refusal = mountSmall(cluster.node(1).data, 200)
     if (refusal !== null)
       process.stdout.write(`cannot create a small file system (${refusal}): skipping the test with a full disk\n`)
@@ -247,7 +245,7 @@ describe('a node whose disk is full', () => {
   afterAll(async () => {
     for (const node of cluster.nodes) await node.kill('SIGKILL')
     if (refusal === null) unmountSmall(cluster.node(1).data)
-    await cluster.stop()
+    await cluster.close()
   })
 
   it('refuses writes with KAFKA_STORAGE_ERROR, allows reads, and accepts writes again when there is space', async (context) => {

@@ -2,11 +2,12 @@
 // finally mounted again.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import type { Cluster, ProcessNode } from '@millrace/chaos'
 import { createClient } from '@millrace/client'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { ClusterView, waitFor, withWire } from '../../src/harness/cluster/cluster-view.ts'
 import { MountedDisk, whyNoDisk } from '../../src/harness/cluster/disk/mounted-disk.ts'
-import { type NodeProcess, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { prepareCluster } from '../../src/harness/cluster/local-cluster.ts'
 
 const missing = whyNoDisk()
 const why = missing === null ? '' : ` (skipped: ${missing})`
@@ -15,8 +16,8 @@ const PARTITIONS = [0, 1, 2, 3]
 
 describe.skipIf(missing !== null)(`a node with a log directory on a disk of its own${why}`, () => {
   let disk: MountedDisk
-  let cluster: ProcessCluster
-  let node: NodeProcess
+  let cluster: Cluster
+  let node: ProcessNode
   let view: ClusterView
   let more: string
   let lost: number[]
@@ -24,7 +25,7 @@ describe.skipIf(missing !== null)(`a node with a log directory on a disk of its 
   beforeAll(async () => {
     disk = new MountedDisk(150)
     more = join(disk.directory, 'more')
-    cluster = await ProcessCluster.prepare(1)
+    cluster = await prepareCluster(1)
     node = cluster.node(1)
     const config = readFileSync(node.configFile, 'utf8')
     writeFileSync(node.configFile, config.replace(/^log\.dirs=.*$/m, `log.dirs=${node.data},${more}`))
@@ -55,7 +56,7 @@ describe.skipIf(missing !== null)(`a node with a log directory on a disk of its 
   })
 
   afterAll(async () => {
-    await cluster?.stop()
+    await cluster?.close()
     disk?.remove()
   })
 

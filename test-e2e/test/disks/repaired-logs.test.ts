@@ -4,26 +4,27 @@ import { once } from 'node:events'
 import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
+import type { Cluster, ProcessNode } from '@millrace/chaos'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { ClusterView, waitFor } from '../../src/harness/cluster/cluster-view.ts'
 import { flip, segmentFiles } from '../../src/harness/cluster/disk/log-files.ts'
 import { CLI } from '../../src/harness/cluster/node-program.ts'
-import { type NodeProcess, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { startCluster } from '../../src/harness/cluster/local-cluster.ts'
 
 const RECORDS = 30
 const BROKEN = 12
 
-let cluster: ProcessCluster
+let cluster: Cluster
 let view: ClusterView
-let node: NodeProcess
+let node: ProcessNode
 
 beforeAll(async () => {
-  cluster = await ProcessCluster.start(1)
+  cluster = await startCluster(1)
   view = new ClusterView(cluster)
   node = cluster.node(1)
 })
 
-afterAll(() => cluster?.stop())
+afterAll(() => cluster?.close())
 
 interface Ended {
   readonly code: number | null
@@ -58,8 +59,7 @@ async function damaged(topic: string): Promise<string> {
 }
 
 async function restart(): Promise<void> {
-  node.start()
-  await node.listening()
+  await node.start()
   // Wait for the node to load the metadata, because it closes client connections until then.
   await waitFor('the metadata', 30_000, () => view.controller())
 }

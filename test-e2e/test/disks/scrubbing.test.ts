@@ -2,28 +2,29 @@
 import { execFile } from 'node:child_process'
 import { existsSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import type { Cluster } from '@millrace/chaos'
 import { type Client, createClient } from '@millrace/client'
 import { computeCrc } from '@millrace/records'
 import { afterEach, expect, it } from 'vitest'
 import { ClusterView, waitFor } from '../../src/harness/cluster/cluster-view.ts'
 import { flip, segmentFiles } from '../../src/harness/cluster/disk/log-files.ts'
 import { MILLRACE } from '../../src/harness/cluster/node-program.ts'
-import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, startCluster } from '../../src/harness/cluster/local-cluster.ts'
 import { releasedProgram, releases, upgradeNode } from '../../src/harness/cluster/released-program.ts'
 
 const MAIN = join(import.meta.dirname, '../../../packages/cli/src/main.js')
 const VALUES = Array.from({ length: 45 }, (_, at) => `amount=${at}`.padEnd(100_000, '.'))
 
-let cluster: ProcessCluster
+let cluster: Cluster
 let client: Client
 
 afterEach(async () => {
   await client?.close()
-  await cluster?.stop()
+  await cluster?.close()
 })
 
 async function start(nodes: number, lines: readonly string[] = [], program = MILLRACE): Promise<void> {
-  cluster = await ProcessCluster.start(nodes, [...FEW_INTERNAL_PARTITIONS, ...lines], program)
+  cluster = await startCluster(nodes, [...FEW_INTERNAL_PARTITIONS, ...lines], program)
   client = createClient({ bootstrap: cluster.bootstrap })
   const view = new ClusterView(cluster)
   await view.createTopic('ledger', [cluster.nodes.map(({ id }) => id)], { 'segment.bytes': '1048576' })

@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Cluster, ProcessNode } from '@millrace/chaos'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { ClusterView, waitFor, withWire } from '../../src/harness/cluster/cluster-view.ts'
 import { hasKafka, kafkaTool } from '../../src/harness/cluster/clients/kafka-tools.ts'
@@ -11,7 +12,7 @@ import { batchesOnDisk } from '../../src/harness/cluster/disk/log-files.ts'
 import { badLines } from '../../src/harness/cluster/log-lines.ts'
 import { freePorts } from '../../../packages/node/testing/src/ports.ts'
 import { CLI } from '../../src/harness/cluster/node-program.ts'
-import { type NodeProcess, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { prepareCluster, startCluster } from '../../src/harness/cluster/local-cluster.ts'
 
 const REPLICATED = 'replicated'
 const ALONE = 'alone'
@@ -19,7 +20,7 @@ const NUMBER_OF_RECORDS = 200
 /** How long to wait for a process to exit. On a busy machine, startup alone can take 15 s. */
 const END_MS = 120_000
 
-async function fill(cluster: ProcessCluster, view: ClusterView, topic: string): Promise<string[]> {
+async function fill(cluster: Cluster, view: ClusterView, topic: string): Promise<string[]> {
   const leader = (await view.partition(topic)).leader
   const values = Array.from({ length: NUMBER_OF_RECORDS }, (_, at) => `${topic}-${at}`)
   await withWire(cluster.node(leader).port, async (wire) => {
@@ -30,24 +31,24 @@ async function fill(cluster: ProcessCluster, view: ClusterView, topic: string): 
   return values
 }
 
-async function readAll(cluster: ProcessCluster, view: ClusterView, topic: string): Promise<readonly string[]> {
+async function readAll(cluster: Cluster, view: ClusterView, topic: string): Promise<readonly string[]> {
   const { leader } = await view.partition(topic)
   return withWire(cluster.node(leader).port, async (wire) => (await wire.fetch(topic, 0)).values)
 }
 
 describe('a node whose log directory was wiped', () => {
-  let cluster: ProcessCluster
+  let cluster: Cluster
   let view: ClusterView
   let values: string[]
-  let victim: NodeProcess
+  let victim: ProcessNode
   let directoryBefore: string | undefined
   let seenLeading = false
 
   beforeAll(async () => {
-    cluster = await ProcessCluster.start(3)
+    cluster = await startCluster(3)
     view = new ClusterView(cluster)
     const controller = await view.controller()
-    victim = cluster.nodes.find(({ id }) => id !== controller) as NodeProcess
+    victim = cluster.nodes.find(({ id }) => id !== controller) as ProcessNode
     const others = cluster.nodes.map(({ id }) => id).filter((id) => id !== victim.id)
     await view.createTopic(REPLICATED, [[victim.id, ...others]], { 'min.insync.replicas': '2' })
     await view.createTopic(ALONE, [[victim.id]])
@@ -57,15 +58,14 @@ describe('a node whose log directory was wiped', () => {
     directoryBefore = (await view.ask((wire) => wire.quorum())).directories.get(victim.id)
     await victim.kill('SIGKILL')
     rmSync(victim.data, { recursive: true })
-    victim.start()
-    await victim.listening()
+    await victim.start()
     // Check that the wiped node does not lead the partition before it has caught up.
     const watching = watchLeaders()
     await view.inSync(REPLICATED, 3)
     seenLeading = await watching
   })
 
-  afterAll(() => cluster?.stop())
+  afterAll(() => cluster?.close())
 
   /** Returns whether a leader ever served an incomplete partition. */
   async function watchLeaders(): Promise<boolean> {
@@ -88,7 +88,7 @@ describe('a node whose log directory was wiped', () => {
   it('has the same bytes again', async () => {
     expect(await readAll(cluster, view, REPLICATED)).toEqual(values)
     const range = { from: 0, to: NUMBER_OF_RECORDS }
-    const survivor = cluster.nodes.find(({ id }) => id !== victim.id) as NodeProcess
+    const survivor = cluster.nodes.find(({ id }) => id !== victim.id) as ProcessNode
     const copied = (): string[] => batchesOnDisk(victim.data, REPLICATED, range)
     // Poll the segment file. A replica counts as in sync as soon as the records are in its journal, but they reach the
     // segment file slightly later.
@@ -119,14 +119,14 @@ describe('a node whose log directory was wiped', () => {
 })
 
 describe('a cluster with two of three log directories wiped', () => {
-  let cluster: ProcessCluster
+  let cluster: Cluster
   let view: ClusterView
   let values: string[]
   const wiped = [1, 2]
   const linesBefore = new Map<number, number>()
 
   beforeAll(async () => {
-    cluster = await ProcessCluster.start(3)
+    cluster = await startCluster(3)
     view = new ClusterView(cluster)
     await view.createTopic(REPLICATED, [[3, 1, 2]], { 'min.insync.replicas': '2' })
     await view.inSync(REPLICATED, 3)
@@ -134,12 +134,11 @@ describe('a cluster with two of three log directories wiped', () => {
     for (const node of cluster.nodes) await node.kill('SIGTERM')
     for (const id of wiped) renameSync(cluster.node(id).data, `${cluster.node(id).data}.aside`)
     for (const node of cluster.nodes) linesBefore.set(node.id, node.output().length)
-    for (const node of cluster.nodes) node.start()
-    await Promise.all(cluster.nodes.map((node) => node.listening()))
+    await Promise.all(cluster.nodes.map((node) => node.start()))
     await sleep(4_000)
   })
 
-  afterAll(() => cluster?.stop())
+  afterAll(() => cluster?.close())
 
   it('has no leader, and refuses reads and writes', async () => {
     const answers = await Promise.all(
@@ -193,19 +192,19 @@ describe('a cluster with two of three log directories wiped', () => {
 })
 
 describe('a log directory with other content', () => {
-  let cluster: ProcessCluster
-  let node: NodeProcess
+  let cluster: Cluster
+  let node: ProcessNode
 
   beforeAll(async () => {
-    cluster = await ProcessCluster.prepare(1)
+    cluster = await prepareCluster(1)
     node = cluster.node(1)
   })
 
-  afterAll(() => cluster?.stop())
+  afterAll(() => cluster?.close())
 
   async function refusal(): Promise<{ exitCode: number | null; said: string }> {
     const before = node.errors().length
-    node.start()
+    node.launch()
     const exitCode = await node.ended(END_MS)
     return { exitCode, said: node.errors().slice(before) }
   }
@@ -276,19 +275,19 @@ describe('a log directory with other content', () => {
 })
 
 describe('a second process', () => {
-  let cluster: ProcessCluster
+  let cluster: Cluster
   let view: ClusterView
   let values: string[]
 
   beforeAll(async () => {
-    cluster = await ProcessCluster.start(1)
+    cluster = await startCluster(1)
     view = new ClusterView(cluster)
     await view.createTopic(ALONE, [[1]])
     await view.inSync(ALONE, 1)
     values = await fill(cluster, view, ALONE)
   })
 
-  afterAll(() => cluster?.stop())
+  afterAll(() => cluster?.close())
 
   async function second(change: (config: string) => string): Promise<{ exitCode: number | null; said: string }> {
     const node = cluster.node(1)

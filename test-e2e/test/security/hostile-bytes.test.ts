@@ -2,6 +2,7 @@
 import { LONG_MAX, ZERO_UUID } from '@millrace/base'
 import { connect as connectHttp2, constants as http2 } from 'node:http2'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Cluster, ProcessNode } from '@millrace/chaos'
 import {
   ApiVersionsApi,
   CreateTopicsApi,
@@ -17,14 +18,14 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { ClusterView, waitFor } from '../../src/harness/cluster/cluster-view.ts'
 import { badLines } from '../../src/harness/cluster/log-lines.ts'
 import { hasProc, residentBytes } from '../../src/harness/cluster/proc.ts'
-import { type NodeProcess, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { startCluster } from '../../src/harness/cluster/local-cluster.ts'
 import { Wire } from '../../src/harness/cluster/clients/wire.ts'
 
 const FRAME_CAP = 100 * 1024 * 1024
 const TOPIC = 'honest'
 
-let cluster: ProcessCluster
-let node: NodeProcess
+let cluster: Cluster
+let node: ProcessNode
 let view: ClusterView
 let residentBefore = 0
 let honest: HonestClient
@@ -68,7 +69,7 @@ class HonestClient {
 }
 
 beforeAll(async () => {
-  cluster = await ProcessCluster.start(1)
+  cluster = await startCluster(1)
   node = cluster.node(1)
   view = new ClusterView(cluster)
   await view.createTopic(TOPIC, [[1]])
@@ -81,7 +82,7 @@ beforeAll(async () => {
   if (hasProc) residentBefore = residentBytes(node.pid)
 })
 
-afterAll(() => cluster?.stop())
+afterAll(() => cluster?.close())
 
 function int32(value: number): Buffer {
   const bytes = Buffer.alloc(4)

@@ -1,21 +1,22 @@
 import { copyFileSync } from 'node:fs'
+import type { Cluster } from '@millrace/chaos'
 import { TestCa } from '@millrace/test-servers'
 import { Kafka, logLevel, type Producer } from 'kafkajs'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { waitFor } from '../../src/harness/cluster/cluster-view.ts'
 import { badLines } from '../../src/harness/cluster/log-lines.ts'
-import { ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { prepareCluster } from '../../src/harness/cluster/local-cluster.ts'
 import { addSaslListener, type SaslListener } from '../../src/harness/cluster/secure-listeners.ts'
 
 const TOPIC = 'secret'
 const ca = new TestCa()
-let cluster: ProcessCluster
+let cluster: Cluster
 let listeners: readonly SaslListener[]
 let kafka: Kafka
 let producer: Producer
 
 beforeAll(async () => {
-  cluster = await ProcessCluster.prepare(3)
+  cluster = await prepareCluster(3)
   listeners = await Promise.all(cluster.nodes.map((node) => addSaslListener(node, { ca, tls: true, peers: true })))
   await cluster.startAll()
   kafka = new Kafka({
@@ -42,7 +43,7 @@ beforeAll(async () => {
 })
 afterAll(async () => {
   await producer.disconnect()
-  await cluster.stop()
+  await cluster.close()
   ca.remove()
 })
 
@@ -83,15 +84,15 @@ it('a node uses a renewed certificate without a restart, and nobody is disconnec
 })
 
 it('a program with the certificate of a client is not a node', async () => {
-  const intruder = await ProcessCluster.prepare(1)
+  const intruder = await prepareCluster(1)
   try {
-    const [node] = intruder.nodes as [ProcessCluster['nodes'][number]]
+    const [node] = intruder.nodes as [Cluster['nodes'][number]]
     const { certificate } = await addSaslListener(node, { ca, tls: true, peers: true })
     copyFileSync(ca.issue('/OU=clients/CN=alice').path, certificate?.path ?? '')
-    node.start()
+    node.launch()
     expect(await node.ended()).not.toBe(0)
     expect(node.errors()).toContain('is not in peer.principals')
   } finally {
-    await intruder.stop()
+    await intruder.close()
   }
 })

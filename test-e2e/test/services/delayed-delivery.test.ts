@@ -1,5 +1,6 @@
 // Runs the sections of docs/develop/delayed-delivery.md that need Java and Kafka's jars.
 import { execFile } from 'node:child_process'
+import type { NodeProgram } from '@millrace/chaos'
 import { createClient, text } from '@millrace/client'
 import { createTestCluster } from '@millrace/testing'
 import { promisify } from 'node:util'
@@ -8,8 +9,8 @@ import { temporaryFiles } from '../../../packages/cli/test/apply/fixtures.ts'
 import { run, start } from '../../../packages/cli/test/command.ts'
 import { manualCode, manualCommands } from '../../../packages/cli/test/records/delayed-delivery-page.ts'
 import { hasKafka } from '../../src/harness/cluster/clients/kafka-tools.ts'
-import { apacheKafka, type NodeProgram, SHORT_JVM } from '../../src/harness/cluster/node-program.ts'
-import { FEW_INTERNAL_PARTITIONS, type NodeProcess, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { apacheKafka, SHORT_JVM } from '../../src/harness/cluster/node-program.ts'
+import { FEW_INTERNAL_PARTITIONS, startCluster } from '../../src/harness/cluster/local-cluster.ts'
 
 const PLAIN = 'org.apache.kafka.common.security.plain.PlainLoginModule required'
 const ONE_NODE = [
@@ -30,19 +31,19 @@ const { write } = temporaryFiles()
 /** Runs Apache Kafka with a SASL listener, on the port that a Millrace node would use for HTTP. */
 function kafkaWithUsers(): NodeProgram {
   const kafka = apacheKafka()
-  const lines = (node: { readonly httpPort: number }): string[] => {
-    const { port, peerPort, httpPort } = node as NodeProcess
+  const lines: NodeProgram['lines'] = (node) => {
+    const { port, peerPort, httpPort } = node
     const listeners = `PLAINTEXT://127.0.0.1:${port},USERS://127.0.0.1:${httpPort}`
     const all = `${listeners},CONTROLLER://127.0.0.1:${peerPort}`
-    return [...kafka.lines(node), `listeners=${all}`, `advertised.listeners=${listeners}`]
+    return [...(kafka.lines?.(node) ?? []), `listeners=${all}`, `advertised.listeners=${listeners}`]
   }
   return { ...kafka, lines }
 }
 
 describe.skipIf(!hasKafka)('delayed delivery', () => {
   it('works on Apache Kafka with millrace scheduler and the ACLs of the manual', async () => {
-    const cluster = await ProcessCluster.start(1, ONE_NODE, kafkaWithUsers())
-    onTestFinished(() => cluster.stop())
+    const cluster = await startCluster(1, ONE_NODE, kafkaWithUsers())
+    onTestFinished(() => cluster.close())
     const as = (user: string): string[] => {
       const login = `sasl.jaas.config=${PLAIN} username="${user}" password="pass";`
       const file = write(`security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n${login}\n`, `${user}.properties`)

@@ -3,12 +3,13 @@ import { execFile } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import type { Cluster } from '@millrace/chaos'
 import { type Client, createClient, text } from '@millrace/client'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { hasKafka } from '../../src/harness/cluster/clients/kafka-tools.ts'
 import { apacheKafka, CLI, pathWithMillrace } from '../../src/harness/cluster/node-program.ts'
-import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, startCluster } from '../../src/harness/cluster/local-cluster.ts'
 
 const SOURCE = [
   ...FEW_INTERNAL_PARTITIONS,
@@ -27,14 +28,14 @@ const LONG_TIMEOUT = { timeout: 120_000, interval: 500 }
 const run = promisify(execFile)
 
 describe.skipIf(!hasKafka)('from Apache Kafka', () => {
-  let kafka: ProcessCluster
+  let kafka: Cluster
   let target: TestCluster
   let source: Client
   let from: string
   let to: string
 
   beforeAll(async () => {
-    kafka = await ProcessCluster.start(1, SOURCE, apacheKafka())
+    kafka = await startCluster(1, SOURCE, apacheKafka())
     source = createClient({ bootstrap: kafka.bootstrap })
     from = join(kafka.directory, 'source.properties')
     writeFileSync(from, `bootstrap.servers=${kafka.bootstrap.join()}\n`)
@@ -65,7 +66,7 @@ describe.skipIf(!hasKafka)('from Apache Kafka', () => {
   afterAll(async () => {
     await source?.close()
     await target?.close()
-    await kafka?.stop()
+    await kafka?.close()
   })
 
   async function millrace(...args: string[]): Promise<string> {

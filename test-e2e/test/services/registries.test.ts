@@ -1,19 +1,20 @@
 // A short run of `npm run e2e -- registries`, with only a few kills.
+import type { Cluster } from '@millrace/chaos'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, startCluster } from '../../src/harness/cluster/local-cluster.ts'
 import { RegistryRun, SETTINGS } from '../../src/faults/registries/registry-run.ts'
 
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 
-let cluster: ProcessCluster
+let cluster: Cluster
 let run: RegistryRun
 beforeAll(async () => {
-  cluster = await ProcessCluster.start(3, [...SETTINGS, ...FEW_INTERNAL_PARTITIONS])
+  cluster = await startCluster(3, [...SETTINGS, ...FEW_INTERNAL_PARTITIONS])
   run = await RegistryRun.begin(cluster, SEED)
 })
 afterAll(async () => {
   await run?.stop()
-  await cluster?.stop()
+  await cluster?.close()
 })
 
 it('schema registries lose nothing and agree, although each is killed, and a broker too', async () => {

@@ -2,6 +2,7 @@
 // batches that they stored.
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Cluster } from '@millrace/chaos'
 import { createClient } from '@millrace/client'
 import { recordCount, splitBatches } from '@millrace/records'
 import { CompressionTypes, Kafka, logLevel } from 'kafkajs'
@@ -10,20 +11,20 @@ import { expectIntactReplicas } from '../../../packages/node/testing/test/intact
 import { ClusterView, waitFor } from '../../src/harness/cluster/cluster-view.ts'
 import { segmentFiles } from '../../src/harness/cluster/disk/log-files.ts'
 import { MILLRACE } from '../../src/harness/cluster/node-program.ts'
-import { ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { startCluster } from '../../src/harness/cluster/local-cluster.ts'
 import { readBack } from '../../src/harness/cluster/clients/read-back.ts'
 import { releasedProgram, releases, upgradeNode } from '../../src/harness/cluster/released-program.ts'
 
 const TOPIC = 'upgraded'
 
-let cluster: ProcessCluster
+let cluster: Cluster
 let view: ClusterView
 
 describe.each(releases)('release %s', (release) => {
-  afterEach(() => cluster?.stop())
+  afterEach(() => cluster?.close())
 
   it.each([1, 5])('creates a cluster of size %i that keeps working after the upgrade', async (count) => {
-    cluster = await ProcessCluster.start(count, [], await releasedProgram(release))
+    cluster = await startCluster(count, [], await releasedProgram(release))
     view = new ClusterView(cluster)
     const clusterId = async (): Promise<string> => {
       const admin = new Kafka({ brokers: cluster.bootstrap, logLevel: logLevel.NOTHING }).admin()
@@ -43,7 +44,7 @@ describe.each(releases)('release %s', (release) => {
     }
     await write('released')
     await Promise.all(cluster.nodes.map((node) => node.kill('SIGTERM')))
-    for (const node of cluster.nodes) node.start(MILLRACE)
+    for (const node of cluster.nodes) node.launch(MILLRACE)
     await cluster.startAll()
     await view.inSync(TOPIC, count)
     await write('upgraded')
@@ -56,7 +57,7 @@ describe.each(releases)('release %s', (release) => {
 
   it('may have written wrong timestamps in compressed batches, but only old records are deleted', async () => {
     const checks = ['log.retention.check.interval.ms=500']
-    cluster = await ProcessCluster.start(1, checks, await releasedProgram(release))
+    cluster = await startCluster(1, checks, await releasedProgram(release))
     view = new ClusterView(cluster)
     const old = String(Date.now() - 7 * 86_400_000)
     const producer = new Kafka({ brokers: cluster.bootstrap, logLevel: logLevel.NOTHING }).producer()
@@ -87,7 +88,7 @@ describe.each(releases)('release %s', (release) => {
   })
 
   it('may leave an empty compressed batch after compaction, which is readable after the upgrade', async () => {
-    cluster = await ProcessCluster.start(1, ['log.cleaner.backoff.ms=100'], await releasedProgram(release))
+    cluster = await startCluster(1, ['log.cleaner.backoff.ms=100'], await releasedProgram(release))
     view = new ClusterView(cluster)
     const often = { 'segment.ms': '100', 'min.cleanable.dirty.ratio': '0', 'max.compaction.lag.ms': '100' }
     await view.createTopic('prices', [[1]], { 'cleanup.policy': 'compact', ...often })

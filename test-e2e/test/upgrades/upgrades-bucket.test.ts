@@ -5,12 +5,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
+import type { Cluster, NodeProgram } from '@millrace/chaos'
 import { createClient } from '@millrace/client'
 import { expect, it, onTestFinished } from 'vitest'
 import { readBack } from '../../src/harness/cluster/clients/read-back.ts'
 import { ClusterView } from '../../src/harness/cluster/cluster-view.ts'
-import { CLI, MILLRACE, type NodeProgram } from '../../src/harness/cluster/node-program.ts'
-import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { CLI, MILLRACE } from '../../src/harness/cluster/node-program.ts'
+import { FEW_INTERNAL_PARTITIONS, startCluster } from '../../src/harness/cluster/local-cluster.ts'
 import { RELEASE_0_1, releasedProgram, releases, upgradeNode } from '../../src/harness/cluster/released-program.ts'
 
 const TOPIC = 'orders'
@@ -23,17 +24,17 @@ function newBucket(): string {
 }
 
 /** Runs a command against the cluster. It rejects with the error output if the command fails. */
-async function run({ bootstrap }: ProcessCluster, args: readonly string[], input = ''): Promise<string> {
+async function run({ bootstrap }: Cluster, args: readonly string[], input = ''): Promise<string> {
   const running = promisify(execFile)(process.execPath, [CLI, ...args, '--bootstrap', bootstrap.join(',')])
   running.child.stdin?.end(input)
   return (await running).stdout
 }
 
 /** Deletes the records before an offset, takes a restore point, and destroys the cluster. */
-async function trimAndLose(cluster: ProcessCluster, offset: number): Promise<void> {
+async function trimAndLose(cluster: Cluster, offset: number): Promise<void> {
   await run(cluster, ['topic', 'delete-records', '--yes', TOPIC, '--before', `offset:${offset}`])
   await run(cluster, ['backup', 'now'])
-  await cluster.stop()
+  await cluster.close()
 }
 
 it.runIf(releases.includes(RELEASE_0_1))(
@@ -42,10 +43,10 @@ it.runIf(releases.includes(RELEASE_0_1))(
   async () => {
     const released = await releasedProgram(RELEASE_0_1)
     const url = newBucket()
-    const start = async (program: NodeProgram): Promise<ProcessCluster> => {
+    const start = async (program: NodeProgram): Promise<Cluster> => {
       const settings = [...FEW_INTERNAL_PARTITIONS, `remote.log.storage.url=${url}`]
-      const cluster = await ProcessCluster.start(1, settings, program)
-      onTestFinished(() => cluster.stop())
+      const cluster = await startCluster(1, settings, program)
+      onTestFinished(() => cluster.close())
       return cluster
     }
 
@@ -70,8 +71,8 @@ it.runIf(releases.includes(RELEASE_0_1))(
   { timeout: 600_000 },
   async () => {
     const settings = [...FEW_INTERNAL_PARTITIONS, `remote.log.storage.url=${newBucket()}`]
-    const cluster = await ProcessCluster.start(1, settings, await releasedProgram(RELEASE_0_1))
-    onTestFinished(() => cluster.stop())
+    const cluster = await startCluster(1, settings, await releasedProgram(RELEASE_0_1))
+    onTestFinished(() => cluster.close())
     await using client = createClient({ bootstrap: cluster.bootstrap, retryTimeoutMs: 120_000 })
     const { admin } = client
     await admin.createTopic({ name: TOPIC, partitions: 1 })

@@ -5,7 +5,7 @@ import { promisify } from 'node:util'
 import * as present from '@millrace/client'
 import { expect, it, onTestFinished } from 'vitest'
 import { CLI } from '../../src/harness/cluster/node-program.ts'
-import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, startCluster } from '../../src/harness/cluster/local-cluster.ts'
 import {
   RELEASE_0_1,
   releasedCheckout,
@@ -17,8 +17,8 @@ import {
 const WAIT = { timeout: 120_000, interval: 100 }
 
 it.skipIf(!releases.includes(RELEASE_0_1))('schedules and retries of version 0.1 work after an upgrade', async () => {
-  const cluster = await ProcessCluster.start(1, FEW_INTERNAL_PARTITIONS, await releasedProgram(RELEASE_0_1))
-  onTestFinished(() => cluster.stop())
+  const cluster = await startCluster(1, FEW_INTERNAL_PARTITIONS, await releasedProgram(RELEASE_0_1))
+  onTestFinished(() => cluster.close())
   const { bootstrap } = cluster
   const entry = join(await releasedCheckout(RELEASE_0_1), 'packages/sdk/client/src/index.ts')
   const released = (await import(pathToFileURL(entry).href)) as typeof present

@@ -4,6 +4,7 @@ import { appendFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from
 import { crc32 } from 'node:zlib'
 import { join } from 'node:path'
 import { METADATA_LEVEL_FEATURE } from '@millrace/base'
+import type { Cluster, NodeProgram } from '@millrace/chaos'
 import { createClient } from '@millrace/client'
 import { TestCa } from '@millrace/test-servers'
 import kafkajs, { type Admin, Kafka, logLevel } from 'kafkajs'
@@ -11,8 +12,8 @@ import { afterEach, describe, expect, it, onTestFinished } from 'vitest'
 import { METADATA_LOG } from '../../../packages/node/server/src/directories.ts'
 import { expectIntactReplicas } from '../../../packages/node/testing/test/intact-replicas.ts'
 import { ClusterView, waitFor } from '../../src/harness/cluster/cluster-view.ts'
-import { MILLRACE, type NodeProgram } from '../../src/harness/cluster/node-program.ts'
-import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
+import { MILLRACE } from '../../src/harness/cluster/node-program.ts'
+import { FEW_INTERNAL_PARTITIONS, prepareCluster, startCluster } from '../../src/harness/cluster/local-cluster.ts'
 import { readBack } from '../../src/harness/cluster/clients/read-back.ts'
 import { LAST_RELEASE, releasedProgram, releases, upgradeNode } from '../../src/harness/cluster/released-program.ts'
 import { addSaslListener } from '../../src/harness/cluster/secure-listeners.ts'
@@ -22,12 +23,12 @@ const TOPIC = 'upgraded'
 const CONFIG = { 'min.insync.replicas': '2', 'segment.bytes': '1048576', 'retention.ms': '86400000' }
 const GROUP = 'readers'
 
-let cluster: ProcessCluster
+let cluster: Cluster
 let view: ClusterView
 let writer: KafkaJsWriter
 
 async function startReleased(release: string, lines: readonly string[] = []): Promise<void> {
-  cluster = await ProcessCluster.start(3, [...FEW_INTERNAL_PARTITIONS, ...lines], await releasedProgram(release))
+  cluster = await startCluster(3, [...FEW_INTERNAL_PARTITIONS, ...lines], await releasedProgram(release))
   view = new ClusterView(cluster)
   await view.createTopic(TOPIC, [[1, 2, 3]], CONFIG)
   await view.inSync(TOPIC, 3)
@@ -79,7 +80,7 @@ async function expectNothingLost(): Promise<void> {
 
 /** Starts a cluster in which node 1 runs the current version, and the other two nodes run `release`. */
 async function startMixed(release: string, protocol: string): Promise<void> {
-  cluster = await ProcessCluster.prepare(3, [], await releasedProgram(release))
+  cluster = await prepareCluster(3, [], await releasedProgram(release))
   view = new ClusterView(cluster)
   if (protocol === 'SSL') {
     const ca = new TestCa()
@@ -104,7 +105,7 @@ async function writeTo(id: number, topic: string, value: string): Promise<void> 
 async function roll(ids: readonly number[], program: NodeProgram): Promise<void> {
   for (const id of ids) {
     await cluster.node(id).kill('SIGTERM')
-    cluster.node(id).start(program)
+    cluster.node(id).launch(program)
     await cluster.startAll()
     await view.inSync(TOPIC, 3)
     await progress(writer, 50)
@@ -129,14 +130,14 @@ function checksums(directory: string): Readonly<Record<string, number>> {
 async function refusalOf(id: number, program: NodeProgram): Promise<string> {
   const node = cluster.node(id)
   const [lines, errors] = [node.output().length, node.errors().length]
-  node.start(program)
+  node.launch(program)
   expect(await node.ended(60_000)).toBeGreaterThan(0)
   return [...node.output().slice(lines), node.errors().slice(errors)].join('\n')
 }
 
 afterEach(async () => {
   await writer?.stop()
-  await cluster?.stop()
+  await cluster?.close()
 })
 
 describe.runIf(releases.includes(LAST_RELEASE))('the last release', () => {
@@ -167,7 +168,7 @@ describe.runIf(releases.includes(LAST_RELEASE))('the last release', () => {
     const meta = join(node.data, 'meta.properties')
     writeFileSync(meta, readFileSync(meta, 'utf8').replace(/^format=.*/m, 'format=millrace-1'))
     appendFileSync(node.configFile, `metadata.log.dir=${node.data}-metadata\n`)
-    node.start(MILLRACE)
+    node.launch(MILLRACE)
     await node.listening()
     expect(await view.inSync(TOPIC, 3)).toBeGreaterThan(0)
     await expectNothingLost()
@@ -203,14 +204,14 @@ describe.each(releases)('release %s', (release) => {
     const files = checksums(node.data)
     expect(await refusalOf(1, MILLRACE)).toMatch(/still runs at .*Stop all nodes, then start them with this version/s)
     expect(checksums(node.data)).toEqual(files)
-    node.start(await releasedProgram(release))
+    node.launch(await releasedProgram(release))
     await view.inSync(TOPIC, 3)
     await progress(writer, 50)
   })
 
   it('is not migrated by a dedicated controller while a broker still runs it', async () => {
     const released = await releasedProgram(release)
-    cluster = await ProcessCluster.prepare(2, settings, released)
+    cluster = await prepareCluster(2, settings, released)
     const [controller, broker] = [cluster.node(1), cluster.node(2)]
     const voters = `controller.quorum.voters=1@127.0.0.1:${controller.peerPort}`
     const listeners = `listeners=CONTROLLER://127.0.0.1:${controller.peerPort}\nadvertised.listeners=`
@@ -221,16 +222,16 @@ describe.each(releases)('release %s', (release) => {
       await using client = createClient({ bootstrap: cluster.bootstrap.slice(1) })
       await client.admin.createTopic({ name: `at-${Date.now()}`, partitions: 1, replicationFactor: 1 })
     }
-    for (const node of cluster.nodes) node.start()
+    for (const node of cluster.nodes) node.launch()
     await serves()
     await controller.kill('SIGTERM')
     expect(await refusalOf(1, MILLRACE)).toContain(`still runs at 127.0.0.1:${broker.peerPort}`)
-    controller.start(released)
+    controller.launch(released)
     await serves()
     await broker.kill('SIGTERM')
     expect(await refusalOf(2, MILLRACE)).toContain('Stop all nodes, then start them with this version')
     await controller.kill('SIGTERM')
-    for (const node of cluster.nodes) node.start(MILLRACE)
+    for (const node of cluster.nodes) node.launch(MILLRACE)
     await serves()
   })
 
@@ -239,15 +240,15 @@ describe.each(releases)('release %s', (release) => {
     const kill = (): Promise<unknown> => Promise.all(cluster.nodes.map((node) => node.kill('SIGKILL')))
     const present = cluster.nodes.slice(0, 2)
     await kill()
-    for (const node of present) node.start(MILLRACE)
+    for (const node of present) node.launch(MILLRACE)
     const isRaising = (): true | null =>
       present.some((node) => node.lines().some(({ event }) => event.startsWith('raising the metadata level'))) || null
     await waitFor('the migration', 60_000, isRaising)
     await kill()
-    for (const node of present) node.start(MILLRACE)
+    for (const node of present) node.launch(MILLRACE)
     await Promise.all(present.map((node) => node.listening()))
     await expect.poll(metadataLevel, { timeout: 30_000 }).toBe(11)
-    cluster.node(3).start(MILLRACE)
+    cluster.node(3).launch(MILLRACE)
     await cluster.node(3).listening()
     expect(await view.inSync(TOPIC, 3)).toBeGreaterThan(0)
     await expectNothingLost()

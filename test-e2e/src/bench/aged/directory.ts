@@ -4,10 +4,10 @@ import { globSync, readdirSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import type { Done, Entry, RaftStore, RaftStoreState, RaftWrite } from '@millrace/base'
+import type { Cluster } from '@millrace/chaos'
 import { createClient, type NewTopic } from '@millrace/client'
 import { LevelStoreFactory, MemoryLogger, SystemClock, SystemTimers } from '@millrace/runtime'
 import { createImage, encodeBatch, type MetadataRecord } from '@millrace/metadata'
-import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { CLICK_PARTITIONS, CLICKS, type Contents, FIRST_OFFSET, HISTORY, MIB, PAYMENTS, PROFILES } from './contents.ts'
 import { LogFiles, writeCheckpoint } from './log-files.ts'
 import { LOG_WRITERS } from './logs.ts'
@@ -22,7 +22,7 @@ const TOPICS: readonly NewTopic[] = [
 ]
 
 /** Builds the directory and leaves the cluster's only node cleanly stopped. Returns each topic's log size. */
-export async function buildDirectory(cluster: ProcessCluster, contents: Contents): Promise<Map<string, number>> {
+export async function buildDirectory(cluster: Cluster, contents: Contents): Promise<Map<string, number>> {
   const node = cluster.node(1)
   await cluster.startAll()
   await createLogs(cluster, contents)
@@ -35,7 +35,7 @@ export async function buildDirectory(cluster: ProcessCluster, contents: Contents
  * Creates the topics and writes one record to each partition, because a partition has no directory until its first
  * write.
  */
-async function createLogs({ bootstrap }: ProcessCluster, { partitions }: Contents): Promise<void> {
+async function createLogs({ bootstrap }: Cluster, { partitions }: Contents): Promise<void> {
   await using client = createClient({ bootstrap })
   await client.admin.createTopics(TOPICS)
   await client

@@ -1,8 +1,8 @@
 // A node that is instrumented with probe.mjs.
 import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { ProcessNode } from '@millrace/chaos'
 import { MILLRACE } from '../../harness/cluster/node-program.ts'
-import type { NodeProcess } from '../../harness/cluster/process-cluster.ts'
 
 /** A node's resource usage during a step. */
 export interface Usage {
@@ -21,12 +21,12 @@ export interface Usage {
 }
 
 export class ProbedNode {
-  readonly process: NodeProcess
+  readonly process: ProcessNode
   private readonly reportFile: string
   private seenErrors: number
 
   /** `main` is the entry file of the CLI that runs the node. */
-  constructor(node: NodeProcess, main: string) {
+  constructor(node: ProcessNode, main: string) {
     this.process = node
     this.reportFile = `${node.logFile}.usage`
     this.seenErrors = node.errors().length

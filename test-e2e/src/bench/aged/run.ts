@@ -1,7 +1,8 @@
 // Starts a node three times on an aged directory, and measures each step.
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Cluster } from '@millrace/chaos'
 import { MILLRACE } from '../../harness/cluster/node-program.ts'
-import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, prepareCluster } from '../../harness/cluster/local-cluster.ts'
 import { CLICK_BYTES, CLICKS, Contents, FIRST_OFFSET, type Sizes } from './contents.ts'
 import { buildDirectory } from './directory.ts'
 import { ProbedNode, type Usage } from './probed-node.ts'
@@ -29,7 +30,7 @@ const START: Step = { name: 'start', run: start }
 /** Resolves when every partition responds and has all acknowledged records. */
 async function start(fixture: Fixture): Promise<void> {
   const { node, contents, written } = fixture
-  node.start()
+  node.launch()
   await node.listening(LONG_TIMEOUT.timeoutMs)
   for (const { topic, partition, endOffset } of contents.partitions) {
     let end = -1
@@ -100,13 +101,13 @@ export interface AgedOptions {
   /** The names of steps that are left out. */
   readonly skipped?: readonly string[]
   /** Called with the cluster before anything is written, so that the caller can clean up on a signal. */
-  readonly prepared?: (cluster: ProcessCluster) => void
+  readonly prepared?: (cluster: Cluster) => void
   readonly measured?: (step: Measurement) => void
 }
 
 export async function runAged(options: AgedOptions): Promise<AgedRun> {
   const { sizes, main } = options
-  const cluster = await ProcessCluster.prepare(1, LINES, {
+  const cluster = await prepareCluster(1, LINES, {
     ...MILLRACE,
     command: (configFile) => [process.execPath, main, 'server', '--config', configFile],
   })
@@ -120,7 +121,7 @@ export async function runAged(options: AgedOptions): Promise<AgedRun> {
     for (const phase of Object.keys(PHASES) as Phase[]) await run.runPhase(phase)
     return { sizes, logBytes: [...topicBytes.values()].reduce((sum, bytes) => sum + bytes), steps: run.steps }
   } finally {
-    await cluster.stop()
+    await cluster.close()
   }
 }
 

@@ -1,11 +1,11 @@
 // The fixture for the benchmark's steps: the node, the expected log contents, and raw requests that are not retried.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorName, LONG_MAX, ZERO_UUID } from '@millrace/base'
+import type { ProcessNode } from '@millrace/chaos'
 import { type Client, createClient } from '@millrace/client'
 import { type Api, FetchApi, ListOffsetsApi, ProduceApi } from '@millrace/protocol'
 import { type BatchRecord, isControl, producerId, readRecords, splitBatches } from '@millrace/records'
 import { withWire } from '../../harness/cluster/cluster-view.ts'
-import type { NodeProcess } from '../../harness/cluster/process-cluster.ts'
 import { type Contents, MIB } from './contents.ts'
 
 export const LATEST = -1
@@ -48,13 +48,13 @@ export interface Fetched {
 }
 
 export class Fixture implements AsyncDisposable {
-  readonly node: NodeProcess
+  readonly node: ProcessNode
   readonly written: Written
   readonly contents: Contents
   readonly client: Client
   private hasEnded = false
 
-  constructor(node: NodeProcess, written: Written) {
+  constructor(node: ProcessNode, written: Written) {
     this.node = node
     this.written = written
     this.contents = written.contents

@@ -132,7 +132,7 @@ async function onCluster<Result>(
   return result
 }
 
-cleanAtSignal(async () => running?.cluster.stop())
+cleanAtSignal(async () => running?.cluster.close())
 if (parts.some((part) => part !== 'restore')) await onCluster([], measureLoad)
 if (parts.includes('restore')) {
   const restore = await onCluster([SHORT_LEASE], (site) =>

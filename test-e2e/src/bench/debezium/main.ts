@@ -7,7 +7,7 @@ import { ConnectWorker } from '../../compat/debezium/connect-worker.ts'
 import { startDatabase } from '../../compat/debezium/database.ts'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import { compilerCpuMs, cpuMs, residentBytes, WARM_SHARE } from '../../harness/cluster/proc.ts'
-import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { startCluster } from '../../harness/cluster/local-cluster.ts'
 import { DATABASES, type DatabaseName } from '../../harness/databases/connection.ts'
 import { cleanAtSignal } from '../../harness/program.ts'
 import { benchmark } from '../../harness/report/benchmark.ts'
@@ -86,7 +86,7 @@ async function main(): Promise<boolean> {
   const readers: Reader[] = []
   for (const title of ['Millrace', 'Debezium']) {
     say(`Starting ${title}`)
-    const { bootstrap } = stack.adopt(await ProcessCluster.start(1), (cluster) => cluster.stop())
+    const { bootstrap } = stack.adopt(await startCluster(1), (cluster) => cluster.close())
     const worker = stack.use(await ConnectWorker.start(title === 'Millrace' ? 'millrace' : 'debezium', bootstrap))
     const reader = { title, worker, client: stack.use(createClient({ bootstrap })) }
     const capture = { name: 'bench', settings: { 'table.include.list': TABLE_NAME } }

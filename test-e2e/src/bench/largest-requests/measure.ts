@@ -1,4 +1,5 @@
 import { ErrorCode, errorName, ZERO_UUID } from '@millrace/base'
+import type { Cluster, NodeProgram, ProcessNode } from '@millrace/chaos'
 import {
   type Api,
   APIS,
@@ -11,9 +12,9 @@ import {
   OffsetCommitApi,
 } from '@millrace/protocol'
 import { ClusterView, waitFor } from '../../harness/cluster/cluster-view.ts'
-import { CLI, MILLRACE, type NodeProgram } from '../../harness/cluster/node-program.ts'
+import { CLI, MILLRACE } from '../../harness/cluster/node-program.ts'
 import { cpuMs, peakBytes, residentBytes } from '../../harness/cluster/proc.ts'
-import { type NodeProcess, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { startCluster } from '../../harness/cluster/local-cluster.ts'
 import { Wire } from '../../harness/cluster/clients/wire.ts'
 import { OtherClient } from './other-client.ts'
 import { type Content, type Known, type LargestRequest, largestRequests } from './requests.ts'
@@ -65,7 +66,7 @@ export async function measureLargestRequests(
   apis: readonly string[],
   done: (measured: Measurement) => void = () => {},
 ): Promise<LargestRequests> {
-  const cluster = await ProcessCluster.start(1, LINES, SMALL)
+  const cluster = await startCluster(1, LINES, SMALL)
   const node = cluster.node(1)
   let other: OtherClient | null = null
   try {
@@ -95,17 +96,17 @@ export async function measureLargestRequests(
     return { measured, failures, peakBytes: peakBytes(node.pid) }
   } finally {
     await other?.stop()
-    await cluster.stop()
+    await cluster.close()
   }
 }
 
-const view = (cluster: ProcessCluster): ClusterView => new ClusterView(cluster)
+const view = (cluster: Cluster): ClusterView => new ClusterView(cluster)
 
 /**
  * Creates the resources that the requests refer to: a topic with many partitions, and a group with a committed offset
  * and large metadata for each partition. Also denies access to some names.
  */
-async function prepare(cluster: ProcessCluster): Promise<Known> {
+async function prepare(cluster: Cluster): Promise<Known> {
   const known = { topic: 'known', group: 'known', partitions: PARTITIONS }
   await view(cluster).createTopic(TOPIC, [[1]])
   await view(cluster).createTopic(
@@ -127,7 +128,7 @@ async function prepare(cluster: ProcessCluster): Promise<Known> {
   return { ...known, topicId: topics[0]?.topicId ?? ZERO_UUID }
 }
 
-async function commit(cluster: ProcessCluster, { topic, group }: Pick<Known, 'topic' | 'group'>): Promise<number> {
+async function commit(cluster: Cluster, { topic, group }: Pick<Known, 'topic' | 'group'>): Promise<number> {
   const partitions = Array.from({ length: PARTITIONS }, (_, partitionIndex) => ({
     partitionIndex,
     committedOffset: 0,
@@ -149,7 +150,7 @@ async function commit(cluster: ProcessCluster, { topic, group }: Pick<Known, 'to
 
 // oxlint-disable-next-line max-params -- the node, the request, and the failure callback.
 async function measure(
-  node: NodeProcess,
+  node: ProcessNode,
   { api, version, list, content, value }: LargestRequest,
   other: OtherClient,
   failures: string[],

@@ -6,13 +6,14 @@ import { connect as connectTcp, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect as connectTls, createSecureContext } from 'node:tls'
 import { fileURLToPath } from 'node:url'
+import type { Cluster, ProcessNode } from '@millrace/chaos'
 import { encodeRequest, SaslAuthenticateApi, SaslHandshakeApi } from '@millrace/protocol'
 import { TestCa } from '@millrace/test-servers'
 import { ClusterView, waitFor } from '../../harness/cluster/cluster-view.ts'
 import { benchmark } from '../../harness/report/benchmark.ts'
 import { median } from '../../harness/report/statistics.ts'
 import { cpuMs, residentBytes } from '../../harness/cluster/proc.ts'
-import { type NodeProcess, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { prepareCluster } from '../../harness/cluster/local-cluster.ts'
 import { addSaslListener } from '../../harness/cluster/secure-listeners.ts'
 import { Wire } from '../../harness/cluster/clients/wire.ts'
 
@@ -60,8 +61,8 @@ export interface FailedLogins extends Outcomes {
 /** Measures other clients before and during the failed authentication attempts. */
 export async function measureFailedLogins({ seconds, rate, tls }: FailedLoginsOptions): Promise<FailedLogins> {
   const ca = new TestCa()
-  const cluster = await ProcessCluster.prepare(1)
-  const other = await ProcessCluster.prepare(1)
+  const cluster = await prepareCluster(1)
+  const other = await prepareCluster(1)
   const node = cluster.node(1)
   try {
     const { port } = await addSaslListener(node, { ca, tls })
@@ -94,7 +95,7 @@ export async function measureFailedLogins({ seconds, rate, tls }: FailedLoginsOp
       failures: honest.failures,
     }
   } finally {
-    await Promise.all([cluster.stop(), other.stop()])
+    await Promise.all([cluster.close(), other.close()])
     ca.remove()
   }
 }
@@ -109,7 +110,7 @@ class HonestClient {
   }
 
   /** Starts the node. Resolves when the topic has a leader. */
-  static async start(cluster: ProcessCluster): Promise<HonestClient> {
+  static async start(cluster: Cluster): Promise<HonestClient> {
     await cluster.startAll()
     await new ClusterView(cluster).createTopic(TOPIC, [[1]])
     const wire = await Wire.open(cluster.node(1).port)
@@ -132,7 +133,7 @@ class HonestClient {
   }
 }
 
-function megabytes({ pid }: NodeProcess): number {
+function megabytes({ pid }: ProcessNode): number {
   return Math.round(residentBytes(pid) / 1_000_000)
 }
 

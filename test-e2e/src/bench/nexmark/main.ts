@@ -6,7 +6,7 @@ import { type Client, createClient, json } from '@millrace/client'
 import { type NexmarkEvent, nexmarkEvents } from '../../../../packages/sdk/streams/test/nexmark/events.ts'
 import { QUERIES } from '../../../../packages/sdk/streams/test/nexmark/queries.ts'
 import { WARM_SHARE } from '../../harness/cluster/proc.ts'
-import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { startCluster } from '../../harness/cluster/local-cluster.ts'
 import { Application, killApplications } from './application.ts'
 import { CLOSING, measure } from './measure.ts'
 import { kafkaStreams, MILLRACE_STREAMS, type System } from './systems.ts'
@@ -65,9 +65,9 @@ async function run(): Promise<boolean> {
     'num.partitions=1',
     'group.initial.rebalance.delay.ms=0',
   ]
-  const cluster = await ProcessCluster.start(nodes, settings)
+  const cluster = await startCluster(nodes, settings)
   const client = createClient({ bootstrap: cluster.bootstrap })
-  cleanAtSignal(() => killApplications().then(() => cluster.stop()))
+  cleanAtSignal(() => killApplications().then(() => cluster.close()))
   try {
     const libs = process.env['KAFKA_LIBS'] ?? ''
     const systems: System[] = [MILLRACE_STREAMS, ...(libs === '' ? [] : [kafkaStreams(libs, cluster.directory)])]
@@ -101,7 +101,7 @@ async function run(): Promise<boolean> {
   } finally {
     await killApplications()
     await client.close()
-    await cluster.stop()
+    await cluster.close()
   }
   return isOk
 }

@@ -1,10 +1,11 @@
 // Measures a three-node cluster with many partitions: topic creation time, idle CPU and memory use, and restart time
 // after SIGKILL. Takes some minutes. Needs Linux.
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Cluster } from '@millrace/chaos'
 import { type Client, createClient } from '@millrace/client'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import { cpuMs, residentBytes } from '../../harness/cluster/proc.ts'
-import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { startCluster } from '../../harness/cluster/local-cluster.ts'
 import { benchmark } from '../../harness/report/benchmark.ts'
 
 const USAGE = `npm run bench -- partitions [--partitions 10000] [--topic-partitions 100] [--replication 3]
@@ -33,7 +34,7 @@ interface Topic {
 const add = options.record('partitions', 'Operation')
 
 /** Returns a function that records the time since this call, and the usage of the busiest node. */
-function meter({ nodes }: ProcessCluster): (row: string) => void {
+function meter({ nodes }: Cluster): (row: string) => void {
   const [startMs, before] = [performance.now(), nodes.map(({ pid }) => cpuMs(pid))]
   return (row) => {
     say(`Done: ${row}`)
@@ -72,7 +73,7 @@ async function writeToAll(client: Client, topics: readonly Topic[]): Promise<voi
     await producer.sendAll(records.slice(at, at + CONCURRENT_RECORDS))
 }
 
-async function create(cluster: ProcessCluster, topics: readonly Topic[]): Promise<void> {
+async function create(cluster: Cluster, topics: readonly Topic[]): Promise<void> {
   await using client = createClient({ bootstrap: cluster.bootstrap, retryTimeoutMs: TIMEOUT_MS })
   const [together, apart] = [topics.slice(0, topics.length >> 1), topics.slice(topics.length >> 1)]
   let record = meter(cluster)
@@ -88,9 +89,9 @@ async function create(cluster: ProcessCluster, topics: readonly Topic[]): Promis
   record('Write the first record to each partition')
 }
 
-async function restart(cluster: ProcessCluster, topics: readonly Topic[]): Promise<void> {
+async function restart(cluster: Cluster, topics: readonly Topic[]): Promise<void> {
   await Promise.all(cluster.nodes.map((node) => node.kill('SIGKILL')))
-  for (const node of cluster.nodes) node.start()
+  for (const node of cluster.nodes) node.launch()
   const record = meter(cluster)
   await using client = createClient({ bootstrap: cluster.bootstrap, retryTimeoutMs: TIMEOUT_MS })
   await Promise.all(cluster.nodes.map((node) => node.listening(TIMEOUT_MS)))
@@ -103,7 +104,7 @@ async function restart(cluster: ProcessCluster, topics: readonly Topic[]): Promi
 const shape = { partitions: whole('topic-partitions', 1), replicationFactor: whole('replication', 1) }
 const length = Math.ceil(whole('partitions', 1) / shape.partitions)
 const topics = Array.from({ length }, (_, at) => ({ name: `many-${at}`, ...shape }))
-const cluster = await ProcessCluster.start(3)
+const cluster = await startCluster(3)
 try {
   await create(cluster, topics)
   await sleep(whole('settle-seconds', 0) * 1000)
@@ -112,6 +113,6 @@ try {
   record('Idle')
   await restart(cluster, topics)
 } finally {
-  await cluster.stop()
+  await cluster.close()
 }
 await options.finish()

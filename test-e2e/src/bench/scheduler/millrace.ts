@@ -1,8 +1,9 @@
 import { scheduleTopic } from '@millrace/base'
+import type { Cluster, ProcessNode } from '@millrace/chaos'
 import { type Client, createClient, type Producer, text } from '@millrace/client'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import { residentBytes } from '../../harness/cluster/proc.ts'
-import { FEW_INTERNAL_PARTITIONS, type NodeProcess, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, startCluster } from '../../harness/cluster/local-cluster.ts'
 
 const TOPIC = 'reminders'
 const TIMEOUT_MS = 900_000
@@ -10,19 +11,19 @@ const TIMEOUT_MS = 900_000
 /** A three-node cluster in which both the target topic and its schedule topic have three replicas. */
 export class MillraceSystem implements AsyncDisposable {
   onDelivery: (value: string) => void = () => undefined
-  private readonly cluster: ProcessCluster
+  private readonly cluster: Cluster
   private readonly client: Client
   private readonly producer: Producer
   private scheduled = 0
 
-  private constructor(cluster: ProcessCluster) {
+  private constructor(cluster: Cluster) {
     this.cluster = cluster
     this.client = createClient({ bootstrap: cluster.bootstrap, retryTimeoutMs: TIMEOUT_MS })
     this.producer = this.client.producer({ deliveryTimeoutMs: TIMEOUT_MS })
   }
 
   static async start(): Promise<MillraceSystem> {
-    const system = new MillraceSystem(await ProcessCluster.start(3, FEW_INTERNAL_PARTITIONS))
+    const system = new MillraceSystem(await startCluster(3, FEW_INTERNAL_PARTITIONS))
     const configs = { 'min.insync.replicas': '2' }
     await system.client.admin.createTopic({ name: TOPIC, partitions: 6, replicationFactor: 3, configs })
     void system.consume()
@@ -67,7 +68,7 @@ export class MillraceSystem implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.client.close({ timeoutMs: 0 })
-    await this.cluster.stop()
+    await this.cluster.close()
   }
 
   private async consume(): Promise<void> {
@@ -75,12 +76,12 @@ export class MillraceSystem implements AsyncDisposable {
       for (const { value } of batch) this.onDelivery(value ?? '')
   }
 
-  private async leader(): Promise<NodeProcess> {
+  private async leader(): Promise<ProcessNode> {
     const { partitions } = await this.client.metadata(scheduleTopic(TOPIC), { refresh: true })
     return this.cluster.node(partitions[0]?.leader ?? -1)
   }
 
-  private async metric({ httpPort }: NodeProcess, name: string): Promise<number> {
+  private async metric({ httpPort }: ProcessNode, name: string): Promise<number> {
     const lines = (await (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text()).split('\n')
     return Number(
       lines

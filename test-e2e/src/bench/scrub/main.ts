@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, createClient } from '@millrace/client'
 import { segmentFiles } from '../../harness/cluster/disk/log-files.ts'
-import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { prepareCluster } from '../../harness/cluster/local-cluster.ts'
 import { LAST_RELEASE, millraceProgram } from '../../harness/cluster/released-program.ts'
 import { cleanAtSignal } from '../../harness/program.ts'
 import { benchmark } from '../../harness/report/benchmark.ts'
@@ -35,12 +35,12 @@ const samples = new Map<string, number[]>()
 
 const [before, current] = [await millraceProgram(options.values.before), await millraceProgram()]
 const data = mkdtempSync(join(options.values.data, 'millrace-scrub-'))
-const cluster = await ProcessCluster.prepare(1, [], before)
+const cluster = await prepareCluster(1, [], before)
 const node = cluster.node(1)
 node.overrides = () => [`log.dirs=${data}`]
 
 async function clean(): Promise<void> {
-  await cluster.stop()
+  await cluster.close()
   rmSync(data, { recursive: true, force: true })
 }
 
@@ -60,7 +60,7 @@ async function fill(client: Client): Promise<void> {
 /** Restarts the node, so that it has none of the backlog in memory, and warms it up. */
 async function restart(client: Client, program: typeof current): Promise<void> {
   await node.kill('SIGTERM')
-  node.start(program)
+  node.launch(program)
   await cluster.startAll()
   await backlogRate(client)
 }

@@ -37,7 +37,7 @@ async function main(): Promise<boolean> {
   const localBytes = values.local === undefined ? Math.min(200e6, bytes / 10) : size('local')
   const plan = { bytes, localBytes, bytesPerSecond: size('rate'), say }
   await using site = await TieredCluster.start([`remote.log.cache.bytes=${size('cache')}`, NO_POINTS])
-  cleanAtSignal(() => site.cluster.stop())
+  cleanAtSignal(() => site.cluster.close())
   const results = await measure(site, plan)
   recordResults(results, options.record('tiered', 'Replay'), options.record('tiered-requests', 'Per GB'))
   say(`The topic took at most ${sizeText(results.written.peakLocalBytes)} of a broker's disk.`)

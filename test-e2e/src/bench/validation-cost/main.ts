@@ -5,7 +5,7 @@ import { type Client, createClient, type Format, type Producer } from '@millrace
 import { schemaRegistry, type SchemaRegistry } from '@millrace/registry'
 import { createRegistries, ready } from '../../faults/registries/registries.ts'
 import { cpuMs } from '../../harness/cluster/proc.ts'
-import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, startCluster } from '../../harness/cluster/local-cluster.ts'
 import { cleanAtSignal } from '../../harness/program.ts'
 import { benchmark } from '../../harness/report/benchmark.ts'
 import { sum } from '../../harness/report/statistics.ts'
@@ -57,15 +57,12 @@ const CASES = [
   { row: 'JSON payload', format: 'json', level: 'payload' },
 ] as const
 
-const cluster = await ProcessCluster.start(1, [
-  ...FEW_INTERNAL_PARTITIONS,
-  'transaction.state.log.replication.factor=1',
-])
+const cluster = await startCluster(1, [...FEW_INTERNAL_PARTITIONS, 'transaction.state.log.replication.factor=1'])
 const registries = await createRegistries(1, cluster)
 
 async function clean(): Promise<void> {
   for (const { process } of registries) await process.stop()
-  await cluster.stop()
+  await cluster.close()
 }
 
 /** The CPU time of the node and of its validation process. */

@@ -1,10 +1,11 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { getPriority } from 'node:os'
+import type { Cluster } from '@millrace/chaos'
 import { createClient } from '@millrace/client'
 import { TestCa } from '@millrace/test-servers'
 import { compilerCpuMs, compilerThreads, cpuMs, residentBytes } from '../../harness/cluster/proc.ts'
-import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { prepareCluster } from '../../harness/cluster/local-cluster.ts'
 import { addTlsListener } from '../../harness/cluster/secure-listeners.ts'
 import { progress } from '../../harness/report/benchmark.ts'
 import { formatNumber } from '../../harness/report/result.ts'
@@ -41,12 +42,12 @@ export interface Window extends Answer {
 /** Three nodes of one system. */
 export class MeasuredCluster {
   readonly name: System['name']
-  readonly processes: ProcessCluster
+  readonly processes: Cluster
   readonly #java: JavaClients
   #connection: Readonly<Record<string, string>>
   readonly #topics = new Set<string>()
 
-  private constructor(name: System['name'], processes: ProcessCluster, java: JavaClients) {
+  private constructor(name: System['name'], processes: Cluster, java: JavaClients) {
     this.name = name
     this.processes = processes
     this.#java = java
@@ -55,8 +56,8 @@ export class MeasuredCluster {
 
   /** Prepares the nodes without starting them. */
   static async prepare(system: System, java: JavaClients, cleanup: AsyncDisposableStack): Promise<MeasuredCluster> {
-    const processes = await ProcessCluster.prepare(3, [...SETTINGS, ...(system.lines ?? [])], system.program)
-    cleanup.defer(() => processes.stop())
+    const processes = await prepareCluster(3, [...SETTINGS, ...(system.lines ?? [])], system.program)
+    cleanup.defer(() => processes.close())
     const cluster = new MeasuredCluster(system.name, processes, java)
     if (system.usesTls === true) await cluster.#useTls(cleanup.adopt(new TestCa(), (ca) => ca.remove()))
     return cluster

@@ -1,5 +1,6 @@
 // The systems that are compared, and the program that runs Apache Kafka for a comparison.
-import { apacheKafka, type NodeProgram } from '../../harness/cluster/node-program.ts'
+import type { NodeProgram } from '@millrace/chaos'
+import { apacheKafka } from '../../harness/cluster/node-program.ts'
 import { kafkaLibs } from './java-clients.ts'
 
 export interface System {

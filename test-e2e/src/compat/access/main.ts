@@ -2,12 +2,13 @@
 // ACLs. Takes some minutes. Needs Linux, Java and KAFKA_LIBS.
 import { writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
+import type { NodeProgram } from '@millrace/chaos'
 import { type Answers, answersOf, PROPERTIES, report } from '../../../../packages/node/testing/test/access/matrix.ts'
 import { REQUESTS } from '../../../../packages/node/testing/test/access/requests.ts'
 import { RULE_SETS } from '../../../../packages/node/testing/test/access/rules.ts'
-import { apacheKafka, MILLRACE, type NodeProgram } from '../../harness/cluster/node-program.ts'
+import { apacheKafka, MILLRACE } from '../../harness/cluster/node-program.ts'
 import { program } from '../../harness/program.ts'
-import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { prepareCluster } from '../../harness/cluster/local-cluster.ts'
 
 const USAGE = `npm run e2e -- access [--record]
 Sends each request under each set of ACLs to Apache Kafka and Millrace, and prints where their responses differ. Needs Linux, Java, and KAFKA_LIBS=<directory of Apache Kafka's jars>. --record writes the responses of Apache Kafka for the quick test of packages/node/testing.`
@@ -31,10 +32,10 @@ async function ask(name: string, program: NodeProgram): Promise<Answers> {
   for (const setting of ['num.partitions', 'replication.factor', 'min.isr'])
     lines.push(`share.coordinator.state.topic.${setting}=1`)
   for (const [key, value] of Object.entries(PROPERTIES)) lines.push(`${key}=${value}`)
-  const cluster = await ProcessCluster.prepare(1, lines, program)
+  const cluster = await prepareCluster(1, lines, program)
   try {
     const node = cluster.node(1)
-    node.start()
+    node.launch()
     await node.listening(START_MS)
     await cluster.startAll()
     progress(name, 'started')
@@ -44,7 +45,7 @@ async function ask(name: string, program: NodeProgram): Promise<Answers> {
     }
     return await answersOf(node.port, { answered })
   } finally {
-    await cluster.stop()
+    await cluster.close()
   }
 }
 

@@ -1,5 +1,6 @@
-import { apacheKafka, MILLRACE, type NodeProgram } from '../../harness/cluster/node-program.ts'
-import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import type { NodeProgram } from '@millrace/chaos'
+import { apacheKafka, MILLRACE } from '../../harness/cluster/node-program.ts'
+import { prepareCluster } from '../../harness/cluster/local-cluster.ts'
 import { coordinatorsReady } from './coordinators.ts'
 import { PROPERTIES } from './settings.ts'
 
@@ -22,10 +23,10 @@ export async function startSystem(program: 'kafka' | 'millrace', brokers: number
     'transaction.state.log.min.isr': 1,
   }).map(([key, value]) => `${key}=${value}`)
   const node: NodeProgram = program === 'kafka' ? apacheKafka() : MILLRACE
-  const cluster = await ProcessCluster.prepare(brokers, lines, node)
-  const stop = (): Promise<void> => cluster.stop()
+  const cluster = await prepareCluster(brokers, lines, node)
+  const stop = (): Promise<void> => cluster.close()
   try {
-    for (const server of cluster.nodes) server.start()
+    for (const server of cluster.nodes) server.launch()
     await Promise.all(cluster.nodes.map((server) => server.listening(START_MS)))
     await cluster.startAll()
   } catch (error) {

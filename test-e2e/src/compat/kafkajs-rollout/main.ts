@@ -1,10 +1,11 @@
 // Switches a group's members one by one from kafkajs to @millrace/kafkajs and back again, while records are written. A
 // broker is killed during both the rollout and the rollback. Checks that no record is lost, and that each library has
 // acted as leader of the mixed group. Takes two minutes.
+import type { Cluster } from '@millrace/chaos'
 import { GroupScenario, outcomeLines } from '../../harness/cluster/members/group-scenario.ts'
 import type { MemberClient } from '../../harness/cluster/members/member.ts'
 import { apacheKafka, MILLRACE } from '../../harness/cluster/node-program.ts'
-import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, startCluster } from '../../harness/cluster/local-cluster.ts'
 import { exitWith, program } from '../../harness/program.ts'
 
 const USAGE =
@@ -21,7 +22,7 @@ const { values, say, whole } = program(USAGE, {
  * Replaces all members one by one, the group leader last. Returns the client libraries that led the group while both
  * libraries had members.
  */
-async function roll(cluster: ProcessCluster, scenario: GroupScenario, client: MemberClient): Promise<MemberClient[]> {
+async function roll(cluster: Cluster, scenario: GroupScenario, client: MemberClient): Promise<MemberClient[]> {
   const { processes } = scenario
   const leaders: MemberClient[] = []
   const outdated = processes.running.toSorted((a, b) => Number(a.isLeader) - Number(b.isLeader))
@@ -42,7 +43,7 @@ async function roll(cluster: ProcessCluster, scenario: GroupScenario, client: Me
  * Kills the broker that coordinates the group, which is also the leader of some partitions. Restarts the broker once
  * every member is reading again.
  */
-async function killCoordinator(cluster: ProcessCluster, scenario: GroupScenario): Promise<void> {
+async function killCoordinator(cluster: Cluster, scenario: GroupScenario): Promise<void> {
   const node = cluster.node(await scenario.coordinator())
   await node.kill('SIGKILL')
   say(`killed broker ${node.id}, the group's coordinator`)
@@ -63,11 +64,7 @@ async function main(): Promise<boolean> {
     throw new Error(`--against ${values.against}: use millrace or kafka`)
   const members = whole('members', 1)
   const size = { members, partitions: whole('partitions', members + 1), rate: whole('rate', 1) }
-  const cluster = await ProcessCluster.start(
-    3,
-    FEW_INTERNAL_PARTITIONS,
-    values.against === 'kafka' ? apacheKafka() : MILLRACE,
-  )
+  const cluster = await startCluster(3, FEW_INTERNAL_PARTITIONS, values.against === 'kafka' ? apacheKafka() : MILLRACE)
   // Keep kafkajs's low default retry count. While kafkajs retries a dead coordinator, it keeps reading partitions that
   // it no longer owns.
   const retries = 5
@@ -88,7 +85,7 @@ async function main(): Promise<boolean> {
     if (values.json) process.stdout.write(`${JSON.stringify({ good, leaders, pauses, outcome })}\n`)
   } finally {
     await scenario.stop()
-    await cluster.stop(!good)
+    await cluster.close({ keep: !good })
   }
   return good
 }

@@ -3,7 +3,7 @@
 // Takes a minute, plus the installation on the first run. Needs python3 and npm, and Go 1.26.10 and Java with Maven for
 // those serializers.
 import { isDeepStrictEqual } from 'node:util'
-import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { startCluster } from '../../harness/cluster/local-cluster.ts'
 import { exitWith, program } from '../../harness/program.ts'
 import { createRegistries, ready } from '../../faults/registries/registries.ts'
 import { markdownTable } from '../../harness/report/markdown-table.ts'
@@ -98,7 +98,7 @@ async function compare(all: readonly Serializers[], format: FormatName): Promise
 }
 
 async function main(): Promise<boolean> {
-  const cluster = await ProcessCluster.start(1, ['transaction.state.log.replication.factor=1'])
+  const cluster = await startCluster(1, ['transaction.state.log.replication.factor=1'])
   const registries = await createRegistries(1, cluster)
   let all: readonly Serializers[] = []
   try {
@@ -111,7 +111,7 @@ async function main(): Promise<boolean> {
   } finally {
     for (const serializers of all) serializers.stop()
     for (const { process } of registries) await process.stop()
-    await cluster.stop()
+    await cluster.close()
   }
 }
 

@@ -4,11 +4,12 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import type { Cluster } from '@millrace/chaos'
 import { type Client, createClient, json } from '@millrace/client'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import { PacedWriter } from '../../harness/cluster/members/paced-writer.ts'
 import { SupervisedProcess } from '../../harness/cluster/supervised-process.ts'
-import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { startCluster } from '../../harness/cluster/local-cluster.ts'
 import { program } from '../../harness/program.ts'
 
 const SERVICES = ['millrace', 'kafkajs', 'platformatic'] as const
@@ -67,11 +68,11 @@ async function invoices({ admin }: Client): Promise<number | null> {
  * Kills the service, then a broker, then both, and finally restarts the service gracefully. Waits for new invoices
  * after each step.
  */
-async function disturb(cluster: ProcessCluster, client: Client, service: SupervisedProcess): Promise<void> {
+async function disturb(cluster: Cluster, client: Client, service: SupervisedProcess): Promise<void> {
   const broker = async (id: number): Promise<void> => {
     await cluster.node(id).kill('SIGKILL')
     await sleep(1_000)
-    cluster.node(id).start()
+    cluster.node(id).launch()
   }
   const restart = async (signal: 'SIGKILL' | 'SIGTERM'): Promise<void> => {
     await service.stop(signal)
@@ -122,7 +123,7 @@ async function allInvoices(client: Client, acknowledged: readonly number[]): Pro
 
 async function run(name: Service): Promise<Result> {
   say(`\n${name}`)
-  const cluster = await ProcessCluster.start(3, ['group.initial.rebalance.delay.ms=0'])
+  const cluster = await startCluster(3, ['group.initial.rebalance.delay.ms=0'])
   const client = createClient({ bootstrap: cluster.bootstrap })
   const service = new SupervisedProcess([fileOf(name), ...cluster.bootstrap], join(cluster.directory, 'service.err'))
   const record = (id: number) => {
@@ -158,7 +159,7 @@ async function run(name: Service): Promise<Result> {
     await service.stop()
     await writer.stop()
     await client.close()
-    await cluster.stop(finished ? undefined : true)
+    await cluster.close({ keep: !finished })
   }
 }
 

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, createClient } from '@millrace/client'
 import { KillableProcess } from '@millrace/chaos/process'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
-import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { startCluster } from '../../harness/cluster/local-cluster.ts'
 import { program } from '../../harness/program.ts'
 
 const USAGE = `npm run e2e -- streams [--records 200000] [--kills 3] [--words 1000] [--json]
@@ -101,10 +101,7 @@ const wrongOf = (expected: ReadonlyMap<string, number>, counts: ReadonlyMap<stri
 
 async function run(libs: string): Promise<boolean> {
   const kills = Number(options.kills)
-  const cluster = await ProcessCluster.start(3, [
-    'offsets.topic.num.partitions=5',
-    'transaction.state.log.num.partitions=5',
-  ])
+  const cluster = await startCluster(3, ['offsets.topic.num.partitions=5', 'transaction.state.log.num.partitions=5'])
   const client = createClient({ bootstrap: cluster.bootstrap })
   const application = new Application(libs, cluster.bootstrap)
   let good = false
@@ -120,8 +117,7 @@ async function run(libs: string): Promise<boolean> {
       say(`killing broker ${node.id}; ${input.written} records are written`)
       await node.kill('SIGKILL')
       await sleep(3_000)
-      node.start()
-      await node.listening()
+      await node.start()
       await sleep(7_000)
       say(`killing the application; ${input.written} records are written`)
       await application.kill()
@@ -143,7 +139,7 @@ async function run(libs: string): Promise<boolean> {
   } finally {
     await client.close()
     await application.end(!good)
-    await cluster.stop(!good)
+    await cluster.close({ keep: !good })
   }
   return good
 }

@@ -2,10 +2,11 @@
 // record has a new schema version and nodes are killed. Bad records must be refused meanwhile, with every codec.
 // Takes five minutes, plus the installation on the first run. Needs python3, and Java with Maven.
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Cluster } from '@millrace/chaos'
 import { type Client, createClient, KafkaError, type Producer } from '@millrace/client'
 import { schemaRegistry } from '@millrace/registry'
 import { createRegistries, ready } from '../../faults/registries/registries.ts'
-import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, startCluster } from '../../harness/cluster/local-cluster.ts'
 import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
 import { markdownTable } from '../../harness/report/markdown-table.ts'
 import { compiledTypes, type FormatName, type Request, Serializers, SPECS } from '../serializers/programs.ts'
@@ -86,7 +87,7 @@ async function write(stream: Stream, producers: readonly Producer[], versions: n
   say(`${topic} is written`)
 }
 
-async function killNodes(cluster: ProcessCluster, signal: AbortSignal): Promise<number> {
+async function killNodes(cluster: Cluster, signal: AbortSignal): Promise<number> {
   for (let kills = 0; ; kills++) {
     await sleep(1000 * options.whole('kill-every', 1), null, { signal }).catch(() => null)
     if (signal.aborted) return kills
@@ -117,7 +118,7 @@ function streamsOf(serializers: Serializers): readonly Stream[] {
   )
 }
 
-async function run(cluster: ProcessCluster, url: string, all: readonly Serializers[]): Promise<void> {
+async function run(cluster: Cluster, url: string, all: readonly Serializers[]): Promise<void> {
   await using client = createClient({ bootstrap: cluster.bootstrap })
   const streams = all.flatMap(streamsOf)
   await client.admin.createTopics(
@@ -155,13 +156,13 @@ async function run(cluster: ProcessCluster, url: string, all: readonly Serialize
 async function main(): Promise<boolean> {
   const commands = []
   for (const spec of SPECS) if (WRITERS.includes(spec.name)) commands.push({ spec, command: await spec.install() })
-  const cluster = await ProcessCluster.start(3, FEW_INTERNAL_PARTITIONS)
+  const cluster = await startCluster(3, FEW_INTERNAL_PARTITIONS)
   const registries = await createRegistries(1, cluster)
   const all: Serializers[] = []
   const clean = async (): Promise<void> => {
     for (const serializers of all) serializers.stop()
     for (const { process } of registries) await process.stop()
-    await cluster.stop()
+    await cluster.close()
   }
   cleanAtSignal(clean)
   try {

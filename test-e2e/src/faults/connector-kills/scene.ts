@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Cluster, ProcessNode, ServerProcess } from '@millrace/chaos'
 import { type Client, createClient } from '@millrace/client'
 import { KillableWorker } from '../../harness/cluster/killable-worker.ts'
-import { type NodeProcess, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { startCluster } from '../../harness/cluster/local-cluster.ts'
 import { Bucket } from './bucket.ts'
 import { type DatabaseName } from '../../harness/databases/connection.ts'
 import { FEW_PARTITIONS } from '../../harness/databases/small-cluster.ts'
@@ -16,13 +17,13 @@ const SESSION_MS = 10_000
 
 /** A cluster, a worker, databases and an S3 server, all in processes of their own. */
 export class Fixture {
-  readonly cluster: ProcessCluster
+  readonly cluster: Cluster
   readonly databases: readonly Database[]
   readonly bucket: Bucket
   readonly client: Client
   private readonly worker: KillableWorker
 
-  private constructor(cluster: ProcessCluster, worker: KillableWorker, stores: Pick<Fixture, 'databases' | 'bucket'>) {
+  private constructor(cluster: Cluster, worker: KillableWorker, stores: Pick<Fixture, 'databases' | 'bucket'>) {
     this.cluster = cluster
     this.worker = worker
     this.databases = stores.databases
@@ -34,7 +35,7 @@ export class Fixture {
     const settings = { ...FEW_PARTITIONS, 'group.initial.rebalance.delay.ms': 0, 'offsets.topic.replication.factor': 3 }
     const lines = Object.entries(settings).map((entry) => entry.join('='))
     await using started = new AsyncDisposableStack()
-    const cluster = started.adopt(await ProcessCluster.start(BROKERS, lines), (resource) => resource.stop())
+    const cluster = started.adopt(await startCluster(BROKERS, lines), (resource) => resource.close())
     const bucket = started.adopt(await Bucket.start(), (resource) => resource.close())
     const databases: Database[] = []
     // Start the databases sequentially, so that they do not pick the same free port.
@@ -59,7 +60,7 @@ export class Fixture {
   async kill(part: Part, chance: () => number): Promise<void> {
     if (part === 'worker') await this.killProcess(this.worker.process, chance() * 1_000)
     else if (part === 'broker') {
-      const node = this.cluster.nodes[Math.floor(chance() * BROKERS)] as NodeProcess
+      const node = this.cluster.nodes[Math.floor(chance() * BROKERS)] as ProcessNode
       await this.killProcess(node, chance() * 2_000)
     } else {
       const servers = part === 's3' ? [this.bucket.server] : this.databases.map(({ server }) => server)
@@ -74,13 +75,12 @@ export class Fixture {
     await this.client.close()
     await this.worker.process.kill('SIGKILL')
     await Promise.all([this.bucket.close(), ...this.databases.map(({ server }) => server[Symbol.asyncDispose]())])
-    await this.cluster.stop(keep || undefined)
+    await this.cluster.close({ keep })
   }
 
-  private async killProcess(node: NodeProcess, pauseMs: number): Promise<void> {
+  private async killProcess(node: ServerProcess, pauseMs: number): Promise<void> {
     await node.kill('SIGKILL')
     await sleep(pauseMs)
-    node.start()
-    await node.listening()
+    await node.start()
   }
 }

@@ -12,7 +12,7 @@ import {
 } from '../../../../packages/sdk/client/test/integration/contract/random-program.ts'
 import { hasKafka } from '../../harness/cluster/clients/kafka-tools.ts'
 import { apacheKafka } from '../../harness/cluster/node-program.ts'
-import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { startCluster } from '../../harness/cluster/local-cluster.ts'
 import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
 
 const USAGE = `npm run e2e -- consumer-contract [--against millrace] [--minutes 10] [--seed N] [--nodes 3] [--json]
@@ -69,8 +69,8 @@ async function startKafka(): Promise<Cluster> {
     ...internal.slice(1).map((topic) => `${topic}.min.isr=1`),
     'auto.create.topics.enable=false',
   ]
-  const cluster = await ProcessCluster.start(nodes, lines, apacheKafka())
-  return { connection: { bootstrap: cluster.bootstrap }, close: () => cluster.stop() }
+  const cluster = await startCluster(nodes, lines, apacheKafka())
+  return { connection: { bootstrap: cluster.bootstrap }, close: () => cluster.close() }
 }
 
 async function main({ start, unsupported }: Target, minutes: number): Promise<boolean> {

@@ -4,9 +4,10 @@
 import { availableParallelism, loadavg } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
+import type { Cluster } from '@millrace/chaos'
 import { type Client, createClient } from '@millrace/client'
 import { median } from '../../harness/report/statistics.ts'
-import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { startCluster } from '../../harness/cluster/local-cluster.ts'
 import { readBack } from '../../harness/cluster/clients/read-back.ts'
 import {
   compare,
@@ -72,7 +73,7 @@ function say(text: string): void {
   ;(values.json ? process.stderr : process.stdout).write(`${text}\n`)
 }
 
-async function writerOf(client: ClientName, cluster: ProcessCluster): Promise<NumberedWriter> {
+async function writerOf(client: ClientName, cluster: Cluster): Promise<NumberedWriter> {
   if (client === 'kafkajs') return new KafkaJsWriter(cluster.bootstrap, client).start()
   return new KcatWriter(cluster.bootstrap, client, {})
 }
@@ -88,12 +89,7 @@ async function steadyLeader({ admin }: Client, topic: string, replicas: number):
   }
 }
 
-async function killLeader(
-  cluster: ProcessCluster,
-  admin: Client,
-  writer: NumberedWriter,
-  topic: string,
-): Promise<Kill> {
+async function killLeader(cluster: Cluster, admin: Client, writer: NumberedWriter, topic: string): Promise<Kill> {
   await progress(writer, 20, 60_000)
   const leader = await steadyLeader(admin, topic, cluster.nodes.length)
   const killedAt = performance.now()
@@ -101,12 +97,11 @@ async function killLeader(
   await progress(writer, 20, 60_000)
   const pauseMs = Math.round(longestGap(writer, killedAt))
   say(`kill ${String(leader).padStart(2)}: no acknowledgement for ${pauseMs} ms`)
-  cluster.node(leader).start()
-  await cluster.node(leader).listening()
+  await cluster.node(leader).start()
   return { leader, pauseMs }
 }
 
-async function tryClient(cluster: ProcessCluster, name: ClientName, count: number): Promise<Run> {
+async function tryClient(cluster: Cluster, name: ClientName, count: number): Promise<Run> {
   await using client = createClient({ bootstrap: cluster.bootstrap })
   await client.admin.createTopic({
     name,
@@ -179,7 +174,7 @@ function silenceTimersOfKafkajs(): void {
 
 async function main(clients: readonly ClientName[], kills: number): Promise<boolean> {
   const runs: Run[] = []
-  const cluster = await ProcessCluster.start(3)
+  const cluster = await startCluster(3)
   let good = false
   try {
     for (const client of clients) {
@@ -190,7 +185,7 @@ async function main(clients: readonly ClientName[], kills: number): Promise<bool
     }
     good = runs.every((run) => run.good)
   } finally {
-    await cluster.stop(!good)
+    await cluster.close({ keep: !good })
   }
   if (values.json) process.stdout.write(`${JSON.stringify({ good, runs })}\n`)
   return good

@@ -1,5 +1,5 @@
+import type { ProcessNode } from '@millrace/chaos'
 import { Wire } from '../../harness/cluster/clients/wire.ts'
-import type { NodeProcess } from '../../harness/cluster/process-cluster.ts'
 
 const INTERVAL_MS = 500
 
@@ -8,7 +8,7 @@ export class ConnectionProbe {
   private readonly attempts: Promise<number>[] = []
   private readonly timer: NodeJS.Timeout
 
-  constructor(nodes: readonly NodeProcess[]) {
+  constructor(nodes: readonly ProcessNode[]) {
     const probe = (): void => void this.attempts.push(...nodes.map((node) => connectMs(node).catch(() => Infinity)))
     this.timer = setInterval(probe, INTERVAL_MS).unref()
   }
@@ -20,7 +20,7 @@ export class ConnectionProbe {
   }
 }
 
-async function connectMs({ port }: NodeProcess): Promise<number> {
+async function connectMs({ port }: ProcessNode): Promise<number> {
   const startMs = performance.now()
   const wire = await Wire.open(port)
   await wire.metadata([]).finally(() => wire.close())

@@ -3,6 +3,7 @@
 import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ErrorCode, getOrInsert, ZERO_UUID } from '@millrace/base'
+import type { Cluster } from '@millrace/chaos'
 import {
   type Api,
   FindCoordinatorApi,
@@ -16,7 +17,6 @@ import {
 } from '@millrace/protocol'
 import { encodeBatch } from '@millrace/records'
 import { Wire } from '../../harness/cluster/clients/wire.ts'
-import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 
 export const FLOODED_TOPIC = { name: 'flooded', partitions: 12 }
 const PARTITIONS = Array.from({ length: FLOODED_TOPIC.partitions }, (_, partition) => partition)
@@ -66,13 +66,13 @@ export class Flood {
   readonly clientId: string
   /** The number of attempts that ended with each error code. */
   readonly outcomes = new Map<number, number>()
-  private readonly cluster: ProcessCluster
+  private readonly cluster: Cluster
   private readonly wires = new Map<string, Promise<Wire>>()
   private connections = 1
   private requests = 0
   private isStopped = false
 
-  constructor(cluster: ProcessCluster, kind: FloodKind) {
+  constructor(cluster: Cluster, kind: FloodKind) {
     this.cluster = cluster
     this.kind = kind
     this.clientId = `careless-${kind}`

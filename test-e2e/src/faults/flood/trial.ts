@@ -1,11 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type BrokerActivity, errorName, type StateReport } from '@millrace/base'
+import type { Cluster, NodeProgram, ProcessNode } from '@millrace/chaos'
 import { createClient } from '@millrace/client'
 import type { CheckResult } from '@millrace/diagnostics'
 import { runProgram } from '../../../conformance/core/install.ts'
 import { MemoryCgroup } from '../../harness/cluster/memory-cgroup.ts'
-import { CLI, type NodeProgram } from '../../harness/cluster/node-program.ts'
-import { type NodeProcess, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { CLI } from '../../harness/cluster/node-program.ts'
+import { prepareCluster } from '../../harness/cluster/local-cluster.ts'
 import { millraceProgram } from '../../harness/cluster/released-program.ts'
 import { ConnectionProbe } from './connection-probe.ts'
 import { Flood, FLOODED_TOPIC, type FloodKind } from './floods.ts'
@@ -94,14 +95,14 @@ export function latencyFailures(report: Report): readonly string[] {
 /** A cluster with limited memory, some floods, and a well-behaved service. */
 export class Trial {
   private readonly options: TrialOptions
-  private readonly cluster: ProcessCluster
-  private readonly cgroups: ReadonlyMap<NodeProcess, MemoryCgroup>
+  private readonly cluster: Cluster
+  private readonly cgroups: ReadonlyMap<ProcessNode, MemoryCgroup>
   private readonly floods: readonly Flood[]
   private readonly service: Service
   private readonly namedAfterSeconds = new Map<Flood, number>()
-  private readonly crashed = new Set<NodeProcess>()
+  private readonly crashed = new Set<ProcessNode>()
 
-  private constructor(cluster: ProcessCluster, options: TrialOptions) {
+  private constructor(cluster: Cluster, options: TrialOptions) {
     this.options = options
     this.cluster = cluster
     this.cgroups = new Map(cluster.nodes.map((node) => [node, new MemoryCgroup(options.memoryBytes)]))
@@ -110,7 +111,7 @@ export class Trial {
   }
 
   static async prepare(options: TrialOptions): Promise<Trial> {
-    return new Trial(await ProcessCluster.prepare(options.nodes, options.properties), options)
+    return new Trial(await prepareCluster(options.nodes, options.properties), options)
   }
 
   /** Measures the service alone, beside floods that are admitted, beside floods that are refused, and in a failover. */
@@ -172,7 +173,7 @@ export class Trial {
   async stop(): Promise<void> {
     for (const flood of this.floods) flood.stop()
     await this.service.close()
-    await this.cluster.stop()
+    await this.cluster.close()
     await Promise.all(Array.from(this.cgroups.values(), (cgroup) => cgroup.remove()))
   }
 
@@ -209,7 +210,7 @@ export class Trial {
     if (!victim.running) this.crashed.add(victim)
     await victim.kill()
     await pass(0.1 * lengthMs)
-    const returning = pass(Math.max(0.1 * lengthMs, MIN_DOWN_MS)).then(() => victim.start())
+    const returning = pass(Math.max(0.1 * lengthMs, MIN_DOWN_MS)).then(() => victim.launch())
     await Promise.all([service.restart('billing-1'), returning])
     await Promise.all([this.awaitBrokers(), pass(0.4 * lengthMs)])
     options.say('Restarting the service with a new transactional ID')
@@ -299,7 +300,7 @@ function outcomesOf({ outcomes }: Flood): Record<string, number> {
   return Object.fromEntries(Array.from(outcomes, ([code, count]) => [code === 0 ? 'ok' : errorName(code), count]))
 }
 
-async function budgetsOf({ httpPort }: NodeProcess): Promise<readonly StateReport[]> {
+async function budgetsOf({ httpPort }: ProcessNode): Promise<readonly StateReport[]> {
   const response = await fetch(`http://127.0.0.1:${httpPort}/activity`, { signal: AbortSignal.timeout(20_000) })
   return ((await response.json()) as BrokerActivity).budgets ?? []
 }

@@ -1,9 +1,10 @@
 import { appendFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Cluster } from '@millrace/chaos'
 import { type Client, createClient } from '@millrace/client'
 import { CLI, MILLRACE } from '../../harness/cluster/node-program.ts'
-import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, prepareCluster } from '../../harness/cluster/local-cluster.ts'
 import type { NodeFault } from './node-faults.ts'
 
 /** Each topic has one producer and one consumer group. */
@@ -25,7 +26,7 @@ const MAX_MESSAGE_BYTES = 20_000
 
 /** Three nodes under a light load, with switches for the incidents. */
 export class Stage {
-  readonly cluster: ProcessCluster
+  readonly cluster: Cluster
   readonly operator: Client
   /** The application whose records are too large for its topic. */
   oversized: Application | null = null
@@ -35,14 +36,14 @@ export class Stage {
   private readonly clients: Client[] = []
   private isStopped = false
 
-  private constructor(cluster: ProcessCluster) {
+  private constructor(cluster: Cluster) {
     this.cluster = cluster
     this.operator = this.connect('operator')
   }
 
   /** Prepares the cluster. If `consolePort` is given, node 1 serves the console on it. */
   static async prepare(consolePort: number | undefined): Promise<Stage> {
-    const cluster = await ProcessCluster.prepare(BROKERS.length, SETTINGS, {
+    const cluster = await prepareCluster(BROKERS.length, SETTINGS, {
       ...MILLRACE,
       command: (file) => [process.execPath, '--import', NODE_FAULTS, CLI, 'server', '--config', file],
     })
@@ -71,7 +72,7 @@ export class Stage {
   async stop(): Promise<void> {
     this.isStopped = true
     await Promise.allSettled(this.clients.map((client) => client.close({ timeoutMs: 0 })))
-    await this.cluster.stop()
+    await this.cluster.close()
   }
 
   /**

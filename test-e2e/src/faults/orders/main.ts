@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { describeFault, planFaults } from '../../harness/cluster/fault-plan.ts'
 import { ORDER_CLIENTS } from './order-clients.ts'
 import { OrderRun, type Outcome } from './order-run.ts'
-import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { startCluster } from '../../harness/cluster/local-cluster.ts'
 import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
 
 const USAGE = `npm run e2e -- orders [--minutes 10] [--orders 100000] [--seed N] [--client ${ORDER_CLIENTS.join('|')}] [--json]
@@ -76,9 +76,9 @@ async function main(): Promise<boolean> {
   const durationMs = minutes * 60_000
   const faults = planFaults({ seed, durationMs, workers: WORKERS, brokers: BROKERS, sessionMs: SESSION_MS })
   say(`${BROKERS} brokers, ${WORKERS} workers with ${client}, ${orders} orders in ${minutes} minutes, seed ${seed}`)
-  const cluster = await ProcessCluster.start(BROKERS, SETTINGS)
+  const cluster = await startCluster(BROKERS, SETTINGS)
   const run = new OrderRun(cluster, { client, workers: WORKERS, orders, durationMs, sessionMs: SESSION_MS })
-  cleanAtSignal(() => run.stop().then(() => cluster.stop()))
+  cleanAtSignal(() => run.stop().then(() => cluster.close()))
   let good = false
   try {
     await run.begin()
@@ -96,7 +96,7 @@ async function main(): Promise<boolean> {
     if (values.json) process.stdout.write(`${JSON.stringify({ good, client, seed, minutes, faults, ...outcome })}\n`)
   } finally {
     await run.stop()
-    await cluster.stop(good ? undefined : true)
+    await cluster.close({ keep: !good })
   }
   return good
 }

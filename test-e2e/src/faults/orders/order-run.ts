@@ -2,11 +2,11 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import type { Cluster } from '@millrace/chaos'
 import { type Client, createClient } from '@millrace/client'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import { CommitMonitor } from '../../harness/cluster/members/commit-monitor.ts'
 import { PacedWriter } from '../../harness/cluster/members/paced-writer.ts'
-import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { checkOrders, type Verdict } from './check-orders.ts'
 import { type Fault, inject } from '../../harness/cluster/fault-plan.ts'
 import { type Order, readHandlings } from './handlings.ts'
@@ -45,14 +45,14 @@ function orderOf(index: number): Order {
 
 /** One run of the order workers and their producer. Call `stop` to clean up. */
 export class OrderRun {
-  private readonly cluster: ProcessCluster
+  private readonly cluster: Cluster
   private readonly client: Client
   private readonly writer: PacedWriter
   private readonly files: readonly string[]
   private readonly workers: readonly SupervisedProcess[]
   private monitor: CommitMonitor | null = null
 
-  constructor(cluster: ProcessCluster, options: RunOptions) {
+  constructor(cluster: Cluster, options: RunOptions) {
     this.cluster = cluster
     this.client = createClient({ bootstrap: cluster.bootstrap })
     const record = (index: number) => {

@@ -3,7 +3,7 @@
 // Takes six minutes.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describeFault, planFaults } from '../../harness/cluster/fault-plan.ts'
-import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { startCluster } from '../../harness/cluster/local-cluster.ts'
 import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
 import { BROKERS, LOCK_MS, type Outcome, QueueRun, SETTINGS } from './queue-run.ts'
 
@@ -62,9 +62,9 @@ async function main(): Promise<boolean> {
   const seed = options.whole('seed', 0)
   const faults = planFaults({ seed, durationMs, workers: processes, brokers: BROKERS, sessionMs: LOCK_MS })
   say(`${jobs} jobs in ${partitions} partitions, ${workers} workers in ${processes} processes, seed ${seed}`)
-  const cluster = await ProcessCluster.start(BROKERS, SETTINGS)
+  const cluster = await startCluster(BROKERS, SETTINGS)
   const run = new QueueRun(cluster, sizes)
-  cleanAtSignal(() => run.stop().then(() => cluster.stop()))
+  cleanAtSignal(() => run.stop().then(() => cluster.close()))
   const progress = (text: string): void => say(`${new Date().toISOString().slice(11, 19)} ${run.progress()}; ${text}`)
   let good = false
   try {
@@ -82,7 +82,7 @@ async function main(): Promise<boolean> {
   } finally {
     await run.stop()
     if (!good) say(`the files and logs of the nodes and workers are in ${cluster.directory}`)
-    await (good ? cluster.stop() : Promise.all(cluster.nodes.map((node) => node.kill())))
+    await (good ? cluster.close() : Promise.all(cluster.nodes.map((node) => node.kill())))
   }
   return good
 }

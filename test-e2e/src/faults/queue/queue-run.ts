@@ -3,11 +3,12 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import type { Cluster } from '@millrace/chaos'
 import { type Client, createClient } from '@millrace/client'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import { type Fault, inject } from '../../harness/cluster/fault-plan.ts'
 import { PacedWriter } from '../../harness/cluster/members/paced-writer.ts'
-import { FEW_INTERNAL_PARTITIONS, type ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS } from '../../harness/cluster/local-cluster.ts'
 import { SupervisedProcess } from '../../harness/cluster/supervised-process.ts'
 import { JournalReader } from './journal.ts'
 import { Tally, type Verdict } from './tally.ts'
@@ -50,7 +51,7 @@ export interface Outcome extends Verdict {
 
 /** One run of the queue workers and their producer. Call `stop` to clean up. */
 export class QueueRun {
-  private readonly cluster: ProcessCluster
+  private readonly cluster: Cluster
   private readonly sizes: Sizes
   private readonly client: Client
   private readonly writer: PacedWriter
@@ -58,7 +59,7 @@ export class QueueRun {
   private readonly processes: readonly SupervisedProcess[]
   private readonly tally = new Tally()
 
-  constructor(cluster: ProcessCluster, sizes: Sizes) {
+  constructor(cluster: Cluster, sizes: Sizes) {
     const { bootstrap } = cluster
     this.cluster = cluster
     this.sizes = sizes

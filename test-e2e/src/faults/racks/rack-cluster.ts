@@ -1,51 +1,35 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { freePorts } from '../../../../packages/node/testing/src/ports.ts'
-import { MAIN, MILLRACE, type NodeProgram } from '../../harness/cluster/node-program.ts'
-import { NodeProcess } from '../../harness/cluster/process-cluster.ts'
+import type { Cluster, ProcessNode } from '@millrace/chaos'
+import { prepareCluster } from '../../harness/cluster/local-cluster.ts'
+import { MAIN, millraceFrom } from '../../harness/cluster/node-program.ts'
 import type { Costs } from './probe.ts'
 
 export const RACKS = ['a', 'b', 'c'] as const
-const FIRST_CONTROLLER = 1001
-
-const PROBED: NodeProgram = {
-  ...MILLRACE,
-  command: (file) => [
-    process.execPath,
-    '--import',
-    join(import.meta.dirname, 'probe.ts'),
-    MAIN,
-    'server',
-    '--config',
-    file,
-  ],
-}
+const PROBED = millraceFrom(MAIN, '--import', join(import.meta.dirname, 'probe.ts'))
 
 /** A controller in each of three racks, and brokers that are spread over them, as processes on this machine. */
 export class RackCluster {
-  readonly directory = mkdtempSync(join(tmpdir(), 'millrace-racks-'))
-  readonly controllers: readonly NodeProcess[]
+  private readonly cluster: Cluster
+  readonly controllers: readonly ProcessNode[]
   /** All brokers. The last one joins the cluster later. */
-  readonly brokers: readonly NodeProcess[]
+  readonly brokers: readonly ProcessNode[]
 
-  private constructor(ports: readonly number[], settings: readonly string[]) {
-    const nodes = Array.from({ length: ports.length / 3 }, (_, at) => {
-      const [port = 0, peerPort = 0, httpPort = 0] = ports.slice(3 * at)
-      const [id, program] = at < RACKS.length ? [FIRST_CONTROLLER + at, PROBED] : [at - RACKS.length + 1, MILLRACE]
-      return new NodeProcess(id, { port, peerPort, httpPort }, this.directory, program)
-    })
+  private constructor(cluster: Cluster, settings: readonly string[]) {
+    const { nodes } = cluster
+    this.cluster = cluster
     this.controllers = nodes.slice(0, RACKS.length)
+    for (const node of this.controllers) node.program = PROBED
     this.brokers = nodes.slice(RACKS.length)
     for (const node of nodes) writeFileSync(node.configFile, `${[...this.linesOf(node), ...settings].join('\n')}\n`)
   }
 
   /** Writes the files, but starts no node. */
   static async prepare(brokers: number, settings: readonly string[]): Promise<RackCluster> {
-    return new RackCluster(await freePorts(3 * (RACKS.length + brokers)), settings)
+    return new RackCluster(await prepareCluster(RACKS.length + brokers), settings)
   }
 
-  get nodes(): readonly NodeProcess[] {
+  get nodes(): readonly ProcessNode[] {
     return [...this.controllers, ...this.brokers]
   }
 
@@ -54,14 +38,14 @@ export class RackCluster {
   }
 
   rackOf(id: number): string {
-    return RACKS[(id >= FIRST_CONTROLLER ? id - FIRST_CONTROLLER : id - 1) % RACKS.length] as string
+    return RACKS[(id - 1) % RACKS.length] as string
   }
 
   /** The controller that took over last. */
-  activeController(): NodeProcess {
-    const termOf = (node: NodeProcess): number =>
+  activeController(): ProcessNode {
+    const termOf = (node: ProcessNode): number =>
       Number(node.lines().findLast(({ event }) => event === 'this node is the active controller')?.['term'] ?? -1)
-    return this.controllers.toSorted((a, b) => termOf(b) - termOf(a))[0] as NodeProcess
+    return this.controllers.toSorted((a, b) => termOf(b) - termOf(a))[0] as ProcessNode
   }
 
   /** The costs of the active controller since the previous call. */
@@ -76,12 +60,10 @@ export class RackCluster {
 
   /** Kills every process, and deletes the files unless they are to be kept. */
   async stop({ keep }: { readonly keep: boolean }): Promise<void> {
-    await Promise.all(this.nodes.map((node) => node.kill('SIGKILL')))
-    if (keep) process.stderr.write(`the files and logs of the nodes are in ${this.directory}\n`)
-    else rmSync(this.directory, { recursive: true, force: true })
+    await this.cluster.close({ keep })
   }
 
-  private linesOf(node: NodeProcess): readonly string[] {
+  private linesOf(node: ProcessNode): readonly string[] {
     const { id, port, peerPort, data } = node
     const role = this.controllers.includes(node)
       ? ['process.roles=controller', `listeners=CONTROLLER://127.0.0.1:${peerPort}`]

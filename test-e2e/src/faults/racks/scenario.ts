@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { ProcessNode } from '@millrace/chaos'
 import { type Client, createClient, type TopicMetadata } from '@millrace/client'
-import type { NodeProcess } from '../../harness/cluster/process-cluster.ts'
 import { hasProc, residentBytes } from '../../harness/cluster/proc.ts'
 import { Load, type Verdict } from './load.ts'
 import type { Costs } from './probe.ts'
@@ -112,10 +112,10 @@ export class RackScenario {
       },
     )
     await this.event('the rack returns: all replicas in sync', ids, async () => {
-      for (const node of rack) node.start()
+      for (const node of rack) node.launch()
       await this.untilAll('not in sync', 1_000, isInSync)
     })
-    const joiner = cluster.brokers.at(-1) as NodeProcess
+    const joiner = cluster.brokers.at(-1) as ProcessNode
     await this.event(`broker ${joiner.id} joins: the cluster is balanced`, [], () => this.join(joiner))
     const records = await load.verify()
     return { events: this.events, share: await this.shareOf(joiner.id), records }
@@ -163,15 +163,15 @@ export class RackScenario {
   }
 
   /** Returns the running brokers and the controller of the rack to be killed. */
-  private doomedRack(): readonly NodeProcess[] {
+  private doomedRack(): readonly ProcessNode[] {
     const { cluster, options } = this
     const active = cluster.rackOf(cluster.activeController().id)
     const rack = RACKS.find((candidate) => (candidate === active) === options.killsActive)
     return cluster.nodes.filter(({ id, running }) => running && cluster.rackOf(id) === rack)
   }
 
-  private async join(joiner: NodeProcess): Promise<void> {
-    joiner.start()
+  private async join(joiner: ProcessNode): Promise<void> {
+    joiner.launch()
     await joiner.listening(CALL.timeoutMs)
     let hasMoved = false
     await this.until(1_000, async () => {

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { ServerProcess } from '@millrace/chaos'
 import type { TestCluster } from '@millrace/testing'
 import { endSessions } from '../../../../packages/connect/connect/e2e/sessions.ts'
 import { KillableWorker } from '../../harness/cluster/killable-worker.ts'
-import type { NodeProcess } from '../../harness/cluster/process-cluster.ts'
 import { persist } from './retry.ts'
 
 /** The session timeout must outlast a worker's stalls on a busy machine, or its tasks would keep restarting. */
@@ -17,9 +17,9 @@ export interface WorkersOptions {
 
 /** The workers of one group, as processes that are killed and paused. */
 export class Workers {
-  readonly processes: readonly NodeProcess[]
+  readonly processes: readonly ServerProcess[]
   /** The worker that is currently killed or paused. */
-  disturbed: NodeProcess | null = null
+  disturbed: ServerProcess | null = null
   private readonly workers: readonly KillableWorker[]
   private readonly cluster: TestCluster
 
@@ -46,13 +46,13 @@ export class Workers {
     for (const process of this.processes) await this.ready(process)
   }
 
-  async kill(process: NodeProcess): Promise<void> {
+  async kill(process: ServerProcess): Promise<void> {
     this.disturbed = process
     await process.kill('SIGKILL')
     // With a single worker, end its group sessions at once, so that the restart need not wait for a timeout. With two
     // workers, let the sessions expire as they would in production.
     if (this.processes.length === 1) await endSessions(this.cluster)
-    process.start()
+    process.launch()
     await this.ready(process)
     this.disturbed = null
   }
@@ -61,7 +61,7 @@ export class Workers {
    * Pauses a worker until its sessions have expired, and then for another `longerMs`, while the other worker runs the
    * paused worker's tasks.
    */
-  async pause(process: NodeProcess, longerMs: number): Promise<void> {
+  async pause(process: ServerProcess, longerMs: number): Promise<void> {
     this.disturbed = process
     await process.kill('SIGSTOP')
     await sleep(SESSION_MS + longerMs)
@@ -76,8 +76,8 @@ export class Workers {
    */
   ask(method: string, path: string, body?: object): Promise<unknown> {
     const { processes } = this
-    const chosen = (): NodeProcess =>
-      (processes.find((candidate) => candidate !== this.disturbed) ?? processes[0]) as NodeProcess
+    const chosen = (): ServerProcess =>
+      (processes.find((candidate) => candidate !== this.disturbed) ?? processes[0]) as ServerProcess
     return persist(() => request(chosen(), { method, path, body }))
   }
 
@@ -91,7 +91,7 @@ export class Workers {
     await Promise.all(this.processes.map((process) => process.kill('SIGKILL')))
   }
 
-  private async ready(process: NodeProcess): Promise<void> {
+  private async ready(process: ServerProcess): Promise<void> {
     await persist(
       () => request(process, { method: 'GET', path: '/health' }),
       () => process.running,
@@ -107,7 +107,7 @@ interface Request {
   readonly body?: object | undefined
 }
 
-async function request({ port }: NodeProcess, { method, path, body }: Request): Promise<unknown> {
+async function request({ port }: ServerProcess, { method, path, body }: Request): Promise<unknown> {
   const headers = { 'content-type': 'application/json' }
   const content = body === undefined ? {} : { body: JSON.stringify(body), headers }
   const signal = AbortSignal.timeout(REQUEST_MS)

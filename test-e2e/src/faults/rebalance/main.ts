@@ -13,7 +13,7 @@ import {
   measuredRebalances,
   worstPause,
 } from '../../harness/cluster/members/measured-rebalances.ts'
-import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { startCluster } from '../../harness/cluster/local-cluster.ts'
 import { exitWith, program } from '../../harness/program.ts'
 
 const USAGE = `npm run e2e -- rebalance [--seconds 180] [--members 10] [--partitions 30] [--rate 600] [--seed N] [--client ${MEMBER_CLIENTS.join('|')}] [--json]`
@@ -86,7 +86,7 @@ async function main(): Promise<boolean> {
   const client = MEMBER_CLIENTS.find((name) => name === values.client)
   if (client === undefined) throw new Error(`--client ${values.client}: use ${MEMBER_CLIENTS.join(', ')}`)
   say(`three processes, ${members} ${client} consumers, ${rate} records a second, ${seconds} s, seed ${values.seed}`)
-  const cluster = await ProcessCluster.start(3)
+  const cluster = await startCluster(3)
   const scenario = new GroupScenario(cluster, { client, partitions, rate, members })
   let good = false
   try {
@@ -107,7 +107,7 @@ async function main(): Promise<boolean> {
       process.stdout.write(`${JSON.stringify({ good, seed: Number(values.seed), done, rebalances, outcome })}\n`)
   } finally {
     await scenario.stop()
-    await cluster.stop(!good)
+    await cluster.close({ keep: !good })
   }
   return good
 }

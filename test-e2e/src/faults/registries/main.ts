@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { seededRandom } from '../../harness/cluster/chance.ts'
 import { apacheKafka, MILLRACE } from '../../harness/cluster/node-program.ts'
-import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { startCluster } from '../../harness/cluster/local-cluster.ts'
 import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
 import { drawnFault, faultText, type Outcome, REGISTRIES, RegistryRun, SETTINGS } from './registry-run.ts'
 
@@ -44,11 +44,11 @@ async function disturb(run: RegistryRun, chance: () => number, endMs: number): P
 async function main(): Promise<boolean> {
   const [minutes, seed] = [whole('minutes', 1), whole('seed', 0)]
   say(`${BROKERS} brokers, ${REGISTRIES} registries, ${minutes} minutes, seed ${seed}`)
-  const cluster = await ProcessCluster.start(BROKERS, SETTINGS, values.kafka ? apacheKafka() : MILLRACE)
+  const cluster = await startCluster(BROKERS, SETTINGS, values.kafka ? apacheKafka() : MILLRACE)
   let [good, run] = [false, null as RegistryRun | null]
   cleanAtSignal(async () => {
     await run?.stop()
-    await cluster.stop()
+    await cluster.close()
   })
   try {
     run = await RegistryRun.begin(cluster, seed)
@@ -59,7 +59,7 @@ async function main(): Promise<boolean> {
     if (values.json) process.stdout.write(`${JSON.stringify({ good, seed, minutes, ...outcome })}\n`)
   } finally {
     await run?.stop()
-    await cluster.stop(good ? undefined : true)
+    await cluster.close({ keep: !good })
   }
   return good
 }

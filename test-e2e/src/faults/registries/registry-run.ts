@@ -1,9 +1,9 @@
 // Writers use several registries of one cluster while processes fail. Afterwards, every registry's contents are
 // checked.
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Cluster } from '@millrace/chaos'
 import { seededRandom } from '../../harness/cluster/chance.ts'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
-import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { drawnSchema, TYPES } from './drawn-schemas.ts'
 import { KnownIds } from './known-ids.ts'
 import { AnyRegistry, createRegistries, ready, type RegistryProcess } from './registries.ts'
@@ -71,7 +71,7 @@ export interface Outcome {
 
 /** One run of the registries and their writers. Call `stop` to clean up. */
 export class RegistryRun {
-  private readonly cluster: ProcessCluster
+  private readonly cluster: Cluster
   private readonly registries: readonly RegistryProcess[]
   /** A registry that starts only after all writes and faults have ended. */
   private readonly late: RegistryProcess
@@ -84,7 +84,7 @@ export class RegistryRun {
   private isEnding = false
   private numbers = 0
 
-  private constructor(cluster: ProcessCluster, registries: readonly RegistryProcess[], seed: number) {
+  private constructor(cluster: Cluster, registries: readonly RegistryProcess[], seed: number) {
     this.cluster = cluster
     this.registries = registries.slice(0, -1)
     this.late = registries.at(-1) as RegistryProcess
@@ -93,7 +93,7 @@ export class RegistryRun {
   }
 
   /** Starts the registries and the writers. */
-  static async begin(cluster: ProcessCluster, seed: number): Promise<RegistryRun> {
+  static async begin(cluster: Cluster, seed: number): Promise<RegistryRun> {
     const run = new RegistryRun(cluster, await createRegistries(REGISTRIES + 1, cluster), seed)
     for (const { process } of run.registries) process.start()
     await Promise.all(run.registries.map(ready))
@@ -110,10 +110,10 @@ export class RegistryRun {
   /** Kills or pauses the fault's processes, and then brings them back. */
   async fail({ registry, isPause, broker, forMs }: Fault): Promise<void> {
     const { process } = this.registries[registry] as RegistryProcess
-    const node = broker === null ? null : (this.cluster.nodes[broker] as ProcessCluster['nodes'][number])
+    const node = broker === null ? null : (this.cluster.nodes[broker] as Cluster['nodes'][number])
     await Promise.all([isPause ? process.kill('SIGSTOP') : process.stop(), node?.kill('SIGKILL')])
     await sleep(forMs)
-    node?.start()
+    node?.launch()
     if (isPause) await process.kill('SIGCONT')
     else process.start()
   }

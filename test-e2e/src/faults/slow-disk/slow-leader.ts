@@ -1,6 +1,7 @@
 import { closeSync, constants, openSync, readFileSync, rmSync, writeFileSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Cluster, ProcessNode } from '@millrace/chaos'
 import { Throttle, whyNoThrottle } from '@millrace/chaos'
 import { readBack } from '../../harness/cluster/clients/read-back.ts'
 import { Wire } from '../../harness/cluster/clients/wire.ts'
@@ -8,7 +9,7 @@ import { compare, KafkaJsWriter, longestGap, progress } from '../../harness/clus
 import { ClusterView } from '../../harness/cluster/cluster-view.ts'
 import { MountedDisk, whyNoDisk } from '../../harness/cluster/disk/mounted-disk.ts'
 import { median } from '../../harness/report/statistics.ts'
-import { type NodeProcess, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { prepareCluster } from '../../harness/cluster/local-cluster.ts'
 
 const TOPIC = 'slow'
 /** The node whose disk becomes slow. */
@@ -39,14 +40,14 @@ export const whyNoSlowDisk = (): string | null => whyNoDisk() ?? whyNoThrottle()
  * that node's metadata log.
  */
 export class SlowLeader {
-  private readonly cluster: ProcessCluster
+  private readonly cluster: Cluster
   private readonly disk: MountedDisk
   private readonly view: ClusterView
-  private readonly node: NodeProcess
+  private readonly node: ProcessNode
   private readonly writer: KafkaJsWriter
   private throttle: Throttle | null = null
 
-  private constructor(cluster: ProcessCluster, disk: MountedDisk) {
+  private constructor(cluster: Cluster, disk: MountedDisk) {
     this.cluster = cluster
     this.disk = disk
     this.view = new ClusterView(cluster)
@@ -59,7 +60,7 @@ export class SlowLeader {
 
   /** Prepares the cluster. Call `start` next, and always call `stop`. */
   static async prepare(): Promise<SlowLeader> {
-    return new SlowLeader(await ProcessCluster.prepare(3, ['auto.demotion.enable=false']), new MountedDisk(400))
+    return new SlowLeader(await prepareCluster(3, ['auto.demotion.enable=false']), new MountedDisk(400))
   }
 
   async start(): Promise<void> {
@@ -124,7 +125,7 @@ export class SlowLeader {
   async stop(): Promise<void> {
     this.throttle?.lift()
     await Promise.race([this.writer.stop(), sleep(5_000)])
-    await this.cluster.stop()
+    await this.cluster.close()
     this.throttle?.remove()
     this.throttle = null
     this.disk.remove()

@@ -1,10 +1,11 @@
 import { appendFileSync, readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
+import type { Cluster, NodeProgram, ProcessNode } from '@millrace/chaos'
 import { type Client, type ClientOptions, createClient } from '@millrace/client'
 import { freePorts } from '../../../../packages/node/testing/src/ports.ts'
-import { MAIN, MILLRACE, type NodeProgram } from '../../harness/cluster/node-program.ts'
+import { MAIN, MILLRACE } from '../../harness/cluster/node-program.ts'
 import { cpuMs, descriptors } from '../../harness/cluster/proc.ts'
-import { FEW_INTERNAL_PARTITIONS, type NodeProcess, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, prepareCluster } from '../../harness/cluster/local-cluster.ts'
 import type { Memory, ProbeRequest } from './probe.ts'
 
 /** The only topic that is never deleted. */
@@ -48,7 +49,7 @@ const PROBED: NodeProgram = {
 }
 
 export interface SoakNode {
-  readonly process: NodeProcess
+  readonly process: ProcessNode
   /** The port of the SASL listener. */
   readonly saslPort: number
   readonly ports: Readonly<Record<Service, number>>
@@ -65,9 +66,9 @@ export interface Usage extends Memory {
 /** Real nodes with authentication, ACLs, a console and a schema registry, configured to expire unused state quickly. */
 export class SoakCluster {
   readonly nodes: readonly SoakNode[]
-  private readonly processes: ProcessCluster
+  private readonly processes: Cluster
 
-  private constructor(processes: ProcessCluster, nodes: readonly SoakNode[]) {
+  private constructor(processes: Cluster, nodes: readonly SoakNode[]) {
     this.processes = processes
     this.nodes = nodes
   }
@@ -79,14 +80,14 @@ export class SoakCluster {
       ...LONG_TIMEOUTS,
       `default.replication.factor=${count}`,
     ]
-    const processes = await ProcessCluster.prepare(count, lines, PROBED)
+    const processes = await prepareCluster(count, lines, PROBED)
     const cluster = new SoakCluster(processes, await Promise.all(processes.nodes.map(addServices)))
     try {
       await processes.startAll()
       await using client = cluster.client()
       await client.admin.createTopic({ name: STEADY_TOPIC, partitions: 3 })
     } catch (error) {
-      await processes.stop()
+      await processes.close()
       throw error
     }
     return cluster
@@ -134,11 +135,11 @@ export class SoakCluster {
   }
 
   [Symbol.asyncDispose](): Promise<void> {
-    return this.processes.stop()
+    return this.processes.close()
   }
 }
 
-async function addServices(node: NodeProcess): Promise<SoakNode> {
+async function addServices(node: ProcessNode): Promise<SoakNode> {
   const [saslPort = 0, consolePort = 0, registryPort = 0] = await freePorts(3)
   const forClients = `PLAINTEXT://127.0.0.1:${node.port},LOGIN://127.0.0.1:${saslPort}`
   const lines = [

@@ -3,12 +3,12 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import type { Cluster } from '@millrace/chaos'
 import type { Client } from '@millrace/client'
 import { seededRandom } from '../../harness/cluster/chance.ts'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import { pauseAfter } from '../../harness/cluster/pacing.ts'
 import { SupervisedProcess } from '../../harness/cluster/supervised-process.ts'
-import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { Results } from './results.ts'
 
 const PROGRAM = fileURLToPath(new URL('worker-program.ts', import.meta.url))
@@ -27,7 +27,7 @@ export const SETTINGS = [
 
 export interface ApplicationRun {
   readonly name: string
-  readonly cluster: ProcessCluster
+  readonly cluster: Cluster
   readonly client: Client
   /** The number of orders, which make up half of the input records. */
   readonly orders: number
@@ -115,6 +115,5 @@ async function killOne(
   const broker = cluster.node(number)
   await broker.kill('SIGKILL')
   await sleep(downMs)
-  broker.start()
-  await broker.listening()
+  await broker.start()
 }

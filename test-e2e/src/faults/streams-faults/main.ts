@@ -1,7 +1,7 @@
 // Counts orders in windows and joins them with payments, while workers and brokers are killed. The results must match
 // the results of a run without faults. Takes some minutes.
 import { createClient } from '@millrace/client'
-import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { startCluster } from '../../harness/cluster/local-cluster.ts'
 import { type Outcome, runApplication, SETTINGS } from './application-run.ts'
 import { differences } from './results.ts'
 import { writeShopInput } from './shop-input.ts'
@@ -22,7 +22,7 @@ const SHOWN = 10
 async function main(): Promise<boolean> {
   const [records, kills, seed] = [whole('records', 2), whole('kills', 0), whole('seed', 0)]
   say(`three brokers, two workers, ${records} records, ${kills} kills, seed ${seed}`)
-  const cluster = await ProcessCluster.start(3, SETTINGS)
+  const cluster = await startCluster(3, SETTINGS)
   const client = createClient({ bootstrap: cluster.bootstrap })
   let good = false
   try {
@@ -44,7 +44,7 @@ async function main(): Promise<boolean> {
     if (values.json) process.stdout.write(`${JSON.stringify(report)}\n`)
   } finally {
     await client.close()
-    await cluster.stop(good ? undefined : true)
+    await cluster.close({ keep: !good })
   }
   return good
 }

@@ -22,7 +22,7 @@ async function main(): Promise<boolean> {
   const kills = (of: 'brokers' | 'workers'): number => faults.flatMap((fault) => fault[of]).length
   say(`seed ${seed}: ${kills('brokers')} kills of brokers, ${kills('workers')} of the S3 server`)
   await using site = await TieredCluster.start(SETTINGS)
-  cleanAtSignal(() => site.cluster.stop())
+  cleanAtSignal(() => site.cluster.close())
   const outcome = await runFaults(site, faults, say)
   const { acknowledged, read, readFromBucket, objects, problems } = outcome
   say(

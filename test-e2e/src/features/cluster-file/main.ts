@@ -10,7 +10,7 @@ import { createTestCluster } from '@millrace/testing'
 import { CLUSTER_FILE } from '../../../../examples/shop/src/layout.ts'
 import { startDatabase } from '../../../../examples/shop/src/run/database.ts'
 import { apacheKafka } from '../../harness/cluster/node-program.ts'
-import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { startCluster } from '../../harness/cluster/local-cluster.ts'
 import { cleanAtSignal, program } from '../../harness/program.ts'
 import { Deployment, until } from '../shop/deployment.ts'
 
@@ -70,8 +70,8 @@ async function startKafka(): Promise<readonly [PlanOptions, PlanOptions]> {
       'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
       'super.users=User:ANONYMOUS',
     ]
-    const cluster = await ProcessCluster.start(1, settings, apacheKafka())
-    cleanups.push(() => cluster.stop())
+    const cluster = await startCluster(1, settings, apacheKafka())
+    cleanups.push(() => cluster.close())
     return { connection: { bootstrap: cluster.bootstrap } }
   }
   const source = await start()

@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Cluster } from '@millrace/chaos'
 import { createClient } from '@millrace/client'
 import { median } from '../../harness/report/statistics.ts'
-import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { startCluster } from '../../harness/cluster/local-cluster.ts'
 import { ConsoleProcess } from './console-process.ts'
 import { PageClient } from './page-client.ts'
 
@@ -23,7 +24,7 @@ interface Found {
 
 /** Searches a large topic for its newest and its oldest record. Returns whether both were found, and nothing else. */
 export async function searchMillion(records: number, say: (text: string) => void): Promise<boolean> {
-  const cluster = await ProcessCluster.start(1)
+  const cluster = await startCluster(1)
   let isGood = false
   try {
     await write(cluster, records)
@@ -39,11 +40,11 @@ export async function searchMillion(records: number, say: (text: string) => void
     isGood = true
     return true
   } finally {
-    await cluster.stop(!isGood)
+    await cluster.close({ keep: !isGood })
   }
 }
 
-async function write({ bootstrap }: ProcessCluster, records: number): Promise<void> {
+async function write({ bootstrap }: Cluster, records: number): Promise<void> {
   await using client = createClient({ bootstrap })
   await client.admin.createTopic({ name: TOPIC, partitions: 1 })
   await using producer = client.producer()

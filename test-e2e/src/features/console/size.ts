@@ -1,11 +1,12 @@
 import { appendFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Cluster } from '@millrace/chaos'
 import { type Client, createClient } from '@millrace/client'
 import { freePorts } from '@millrace/testing'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import { median } from '../../harness/report/statistics.ts'
 import { cpuMs, residentBytes } from '../../harness/cluster/proc.ts'
-import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { prepareCluster } from '../../harness/cluster/local-cluster.ts'
 import { markdownTable } from '../../harness/report/markdown-table.ts'
 import { pagesOf } from './pages.ts'
 import { PageClient } from './page-client.ts'
@@ -44,7 +45,7 @@ interface PageTimes {
  * every page loaded fast enough.
  */
 export async function measureSize(size: Size, say: (text: string) => void): Promise<boolean> {
-  const cluster = await ProcessCluster.prepare(3)
+  const cluster = await prepareCluster(3)
   let isGood = false
   try {
     const [port = 0] = await freePorts(1)
@@ -63,11 +64,11 @@ export async function measureSize(size: Size, say: (text: string) => void): Prom
     say(`${isGood ? 'Every' : 'Not every'} response took less than ${MAX_MS} ms.`)
     return isGood
   } finally {
-    await cluster.stop(!isGood)
+    await cluster.close({ keep: !isGood })
   }
 }
 
-async function fill(cluster: ProcessCluster, size: Size, say: (text: string) => void): Promise<void> {
+async function fill(cluster: Cluster, size: Size, say: (text: string) => void): Promise<void> {
   const startMs = performance.now()
   const done = (what: string): void => say(`${((performance.now() - startMs) / 1000).toFixed(0)} s: ${what}`)
   await using client = createClient({ bootstrap: cluster.bootstrap, retryTimeoutMs: TIMEOUT_MS })

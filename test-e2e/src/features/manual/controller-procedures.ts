@@ -13,7 +13,7 @@ export const CONTROLLERS: readonly Procedure[] = [
     run: async (site) => {
       const node = site.node(4)
       site.set(4, 'node.id', '3')
-      node.start()
+      node.launch()
       const refusal = /node\.id=3 belongs to the node at/
       await waitFor('the refusal', 60_000, () =>
         refusal.test(`${node.output().join()}${node.errors()}`) ? true : null,

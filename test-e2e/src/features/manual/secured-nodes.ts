@@ -3,9 +3,9 @@ import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import type { Cluster, ProcessNode } from '@millrace/chaos'
 import { freePort } from '../../../../packages/cli/test/dev-ports.ts'
 import { CLI } from '../../harness/cluster/node-program.ts'
-import type { NodeProcess, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 
 /** With `optional`, the nodes have an additional plaintext listener that allows every request. */
 export type Security = 'optional' | 'required'
@@ -16,7 +16,7 @@ export type Security = 'optional' | 'required'
  * edited the config files.
  */
 export async function secureNodes(
-  { directory, nodes }: ProcessCluster,
+  { directory, nodes }: Cluster,
   { security, voters, lines }: { security: Security; voters: number; lines: readonly string[] },
 ): Promise<void> {
   const port = await freePort(nodes.length)
@@ -36,7 +36,7 @@ export async function secureNodes(
 }
 
 /** Returns overrides that add a plaintext listener to the settings in the node's config file. */
-function plaintextListener(node: NodeProcess): string[] {
+function plaintextListener(node: ProcessNode): string[] {
   const plain = `PLAINTEXT://127.0.0.1:${node.port}`
   return [
     `listeners=${plain},${settingOf(node, 'listeners')}`,
@@ -46,6 +46,6 @@ function plaintextListener(node: NodeProcess): string[] {
   ]
 }
 
-function settingOf({ configFile }: NodeProcess, key: string): string {
+function settingOf({ configFile }: ProcessNode, key: string): string {
   return new RegExp(`^${key}=(.*)$`, 'm').exec(readFileSync(configFile, 'utf8'))?.[1] ?? ''
 }

@@ -1,12 +1,12 @@
 // Procedures for certificates, users, ACLs and quotas.
 import { readFileSync, writeFileSync } from 'node:fs'
+import { ServerProcess } from '@millrace/chaos'
 import { clientConfig, createClient } from '@millrace/client'
 import { TestCa } from '@millrace/test-servers'
 import { expect } from 'vitest'
 import { freePort } from '../../../../packages/cli/test/dev-ports.ts'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
-import { CLI, MILLRACE } from '../../harness/cluster/node-program.ts'
-import { NodeProcess } from '../../harness/cluster/process-cluster.ts'
+import { CLI } from '../../harness/cluster/node-program.ts'
 import { addSaslListener } from '../../harness/cluster/secure-listeners.ts'
 import type { Procedure } from './procedure.ts'
 
@@ -60,12 +60,11 @@ export const ACCESS: readonly Procedure[] = [
       await site.run('security', 'millrace security init secure', { secure: `secure --port ${port}` })
       const nodes = [1, 2, 3].map((id) => {
         const args = ['server', '--config', site.file(`secure/node-${id}.properties`)] as const
-        const program = { ...MILLRACE, command: () => [process.execPath, CLI, ...args] as const }
-        return new NodeProcess(id, { port: port + id - 1, peerPort: 0, httpPort: 0 }, site.file('secure'), program)
+        const program = { command: () => [process.execPath, CLI, ...args] as const }
+        return new ServerProcess(id, { port: port + id - 1, directory: site.file(`secure-${id}`), program })
       })
       try {
-        for (const node of nodes) node.start()
-        await Promise.all(nodes.map((node) => node.listening()))
+        await Promise.all(nodes.map((node) => node.start()))
         await using client = createClient({
           ...(await clientConfig(site.file('secure/admin.properties'))),
           bootstrap: [`127.0.0.1:${port}`],

@@ -4,10 +4,11 @@ import { once } from 'node:events'
 import { appendFileSync, existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Cluster, NodeProgram, ProcessNode } from '@millrace/chaos'
 import { type Client, type ClientOptions, connectionOptions, createClient } from '@millrace/client'
 import { ClusterView, waitFor } from '../../harness/cluster/cluster-view.ts'
-import { type NodeProgram, pathWithMillrace } from '../../harness/cluster/node-program.ts'
-import { type NodeProcess, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { pathWithMillrace } from '../../harness/cluster/node-program.ts'
+import { prepareCluster } from '../../harness/cluster/local-cluster.ts'
 import { commandOf, type Page } from './page.ts'
 import { secureNodes, type Security } from './secured-nodes.ts'
 
@@ -61,7 +62,7 @@ export interface SiteOptions {
   /** If set, the nodes have the settings that `millrace security init` writes, in the directory `secure`. */
   readonly security?: Security
   /** Further settings of a node. */
-  readonly settings?: (node: NodeProcess, directory: string) => readonly string[]
+  readonly settings?: (node: ProcessNode, directory: string) => readonly string[]
   /** The program that the initial nodes run. Defaults to this checkout. */
   readonly program?: NodeProgram
   /** Whether each command and each start of a node is first interrupted, then repeated. */
@@ -85,7 +86,7 @@ function commandWith(page: Page, words: string, changes: Readonly<Record<string,
 }
 
 export class Site {
-  readonly cluster: ProcessCluster
+  readonly cluster: Cluster
   /** A view of the cluster through raw requests, which requires a plaintext listener. */
   readonly view: ClusterView
   readonly client: Client
@@ -94,7 +95,7 @@ export class Site {
   readonly env: NodeJS.ProcessEnv
   load = NO_LOAD
 
-  private constructor(cluster: ProcessCluster, connection: ClientOptions, { cut, security }: SiteOptions) {
+  private constructor(cluster: Cluster, connection: ClientOptions, { cut, security }: SiteOptions) {
     this.cluster = cluster
     this.cut = cut
     this.view = new ClusterView(cluster)
@@ -113,7 +114,7 @@ export class Site {
 
   static async open(options: SiteOptions): Promise<Site> {
     const { nodes = VOTERS, later = 0, security, settings, program } = options
-    const cluster = await ProcessCluster.prepare(nodes + later, QUICK)
+    const cluster = await prepareCluster(nodes + later, QUICK)
     const controllers = cluster.nodes.slice(0, VOTERS)
     const voters = controllers.map(({ id, peerPort }) => `${id}@127.0.0.1:${peerPort}`).join()
     for (const { configFile } of cluster.nodes) appendFileSync(configFile, `controller.quorum.voters=${voters}\n`)
@@ -127,7 +128,7 @@ export class Site {
       for (const node of cluster.nodes)
         for (const line of settings?.(node, cluster.directory) ?? []) appendFileSync(node.configFile, `${line}\n`)
       const first = cluster.nodes.slice(0, nodes)
-      for (const node of first) node.start(program)
+      for (const node of first) node.launch(program)
       await Promise.all(first.map((node) => node.listening()))
       await site.client.admin.waitForBrokers(nodes)
     } catch (error) {
@@ -137,11 +138,11 @@ export class Site {
     return site
   }
 
-  node(id: number): NodeProcess {
+  node(id: number): ProcessNode {
     return this.cluster.node(id)
   }
 
-  running(): NodeProcess[] {
+  running(): ProcessNode[] {
     return this.cluster.nodes.filter(({ running }) => running)
   }
 
@@ -150,12 +151,11 @@ export class Site {
     const node = this.node(id)
     node.program = program ?? node.program
     if (this.cut) {
-      node.start()
+      node.launch()
       await sleep(CUT_MS)
       await node.kill('SIGKILL')
     }
-    node.start()
-    await node.listening()
+    await node.start()
   }
 
   async stop(id: number): Promise<void> {
@@ -310,6 +310,6 @@ export class Site {
   async close(keep?: boolean): Promise<void> {
     // Limit the wait, because after a failure the client may have no cluster to send a leave request to.
     await this.client.close({ timeoutMs: 5_000 })
-    await this.cluster.stop(keep)
+    await this.cluster.close({ keep: keep === true })
   }
 }

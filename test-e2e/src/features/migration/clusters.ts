@@ -1,15 +1,16 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { MILLRACE, type NodeProgram } from '../../harness/cluster/node-program.ts'
-import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import type { Cluster, NodeProgram } from '@millrace/chaos'
+import { MILLRACE } from '../../harness/cluster/node-program.ts'
+import { prepareCluster } from '../../harness/cluster/local-cluster.ts'
 import { cleanAtSignal } from '../../harness/program.ts'
 
 /** A long startup timeout, because Java starts slowly on a busy machine. */
 export const START_MS = 300_000
 
 export interface Clusters extends AsyncDisposable {
-  readonly source: ProcessCluster
-  readonly target: ProcessCluster
+  readonly source: Cluster
+  readonly target: Cluster
   /** The file of client settings for the source. */
   readonly from: string
 }
@@ -37,16 +38,16 @@ export async function startClusters({
   lines = [],
 }: ClustersOptions): Promise<Clusters> {
   const replication = sourceNodes < 3 ? ONE_BROKER : ['min.insync.replicas=2']
-  const source = await ProcessCluster.prepare(sourceNodes, [...replication, ...lines], program)
+  const source = await prepareCluster(sourceNodes, [...replication, ...lines], program)
   const from = join(source.directory, 'source.properties')
   writeFileSync(from, `bootstrap.servers=${source.bootstrap.join()}\n`)
   const stopping = [source]
-  const stop = async (): Promise<void> => void (await Promise.all(stopping.map((cluster) => cluster.stop())))
+  const stop = async (): Promise<void> => void (await Promise.all(stopping.map((cluster) => cluster.close())))
   cleanAtSignal(stop)
   try {
     await start(source)
     // Prepare the target only after the source has started, so that their ports cannot collide.
-    const target = await ProcessCluster.prepare(targetNodes, [`migration.source.config=${from}`])
+    const target = await prepareCluster(targetNodes, [`migration.source.config=${from}`])
     stopping.push(target)
     await start(target)
     return { source, target, from, [Symbol.asyncDispose]: stop }
@@ -56,8 +57,8 @@ export async function startClusters({
   }
 }
 
-async function start(cluster: ProcessCluster): Promise<void> {
-  for (const node of cluster.nodes) node.start()
+async function start(cluster: Cluster): Promise<void> {
+  for (const node of cluster.nodes) node.launch()
   await Promise.all(cluster.nodes.map((node) => node.listening(START_MS)))
   await cluster.startAll()
 }

@@ -2,17 +2,17 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Draw } from '@millrace/base'
+import type { Cluster } from '@millrace/chaos'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import { CLI } from '../../harness/cluster/node-program.ts'
-import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { START_MS } from './clusters.ts'
 
 const POLL_INTERVAL_MS = 500
 const LONGEST_MS = 900_000
 
 export interface CommandsDeps {
-  readonly source: ProcessCluster
-  readonly target: ProcessCluster
+  readonly source: Cluster
+  readonly target: Cluster
   /** The file of client settings for the source. */
   readonly from: string
   /** The random source that decides when brokers and commands are killed, or null to disable kills. */
@@ -86,7 +86,7 @@ export class Commands {
     say(`killed during ${what}: ${theirs} brokers of Kafka, ${own} of Millrace, ${this.cut.length} commands`)
   }
 
-  private async kill(cluster: ProcessCluster, draw: Draw): Promise<number> {
+  private async kill(cluster: Cluster, draw: Draw): Promise<number> {
     let killed = 0
     await sleep(draw.between(500, 3_000))
     while (this.isKilling) {
@@ -94,7 +94,7 @@ export class Commands {
       await node.kill('SIGKILL')
       killed++
       await sleep(draw.between(100, 2_000))
-      node.start()
+      node.launch()
       await node.listening(START_MS)
       // Wait longer after each kill, so that the step eventually succeeds. Promoting a mirror topic needs stable
       // leaders for several seconds, or longer on a slow machine.

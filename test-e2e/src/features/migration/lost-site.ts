@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Cluster } from '@millrace/chaos'
 import { createClient } from '@millrace/client'
-import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { startClusters } from './clusters.ts'
 import { Commands, until } from './commands.ts'
 import { readAll } from './contents.ts'
@@ -79,7 +79,7 @@ function findProblems({ ends, missing, since }: Printed, lost: readonly Acked[],
 }
 
 /** Writes to a new topic while `work` runs, and returns the records in acknowledgement order. */
-async function writeDuring({ bootstrap }: ProcessCluster, work: () => Promise<void>): Promise<readonly Acked[]> {
+async function writeDuring({ bootstrap }: Cluster, work: () => Promise<void>): Promise<readonly Acked[]> {
   const client = createClient({ bootstrap })
   await client.admin.createTopic({ name: TOPIC, partitions: PARTITIONS })
   const producer = client.producer()

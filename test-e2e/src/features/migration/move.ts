@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Draw } from '@millrace/base'
+import type { Cluster } from '@millrace/chaos'
 import { type Client, createClient } from '@millrace/client'
 import { SeededRandom } from '@millrace/runtime'
-import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { Arrivals } from './arrivals.ts'
 import { Commands, until } from './commands.ts'
 import { Contents, notOnce, readAll } from './contents.ts'
@@ -14,8 +14,8 @@ const WORK_MS = 3_000
 const READ_MS = 300_000
 
 export interface MigrationDeps {
-  readonly source: ProcessCluster
-  readonly target: ProcessCluster
+  readonly source: Cluster
+  readonly target: Cluster
   /** The file of client settings for the source. */
   readonly from: string
   readonly records: number
@@ -144,7 +144,7 @@ export class Migration implements AsyncDisposable {
   }
 
   /** Starts the consumers on a cluster, and waits until each group has read a record. */
-  private async startReaders({ bootstrap }: ProcessCluster): Promise<void> {
+  private async startReaders({ bootstrap }: Cluster): Promise<void> {
     const before = this.readers.map(({ ids }) => ids.length)
     await Promise.all(this.readers.map((reader) => reader.start(bootstrap)))
     await until('the groups read', () => this.readers.every(({ ids }, at) => ids.length > (before[at] ?? 0)), READ_MS)

@@ -1,5 +1,5 @@
+import type { Cluster } from '@millrace/chaos'
 import type { Client } from '@millrace/client'
-import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 
 /** The client IDs with which the mirroring brokers and the CLI read the source. */
 const READERS = { copy: 'millrace-migration', verify: 'millrace-migrate' } as const
@@ -21,7 +21,7 @@ export async function setQuota({ admin }: Client, bytesPerSecond: number): Promi
 }
 
 /** Counts the throttled fetches in the brokers' log output. */
-export function throttledFetches({ nodes }: ProcessCluster): Readonly<Record<keyof typeof READERS, number>> {
+export function throttledFetches({ nodes }: Cluster): Readonly<Record<keyof typeof READERS, number>> {
   const lines = nodes.flatMap((node) => node.output()).filter((line) => line.includes('Quota violated'))
   const count = (clientId: string): number => lines.filter((line) => line.includes(`:${clientId})`)).length
   return { copy: count(READERS.copy), verify: count(READERS.verify) }

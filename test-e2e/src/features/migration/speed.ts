@@ -2,10 +2,10 @@ import { spawn } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Cluster } from '@millrace/chaos'
 import { type Client, createClient } from '@millrace/client'
 import { apacheKafka } from '../../harness/cluster/node-program.ts'
 import { cpuMs } from '../../harness/cluster/proc.ts'
-import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { produce } from './load.ts'
 import { startClusters } from './clusters.ts'
 
@@ -77,11 +77,11 @@ export async function compareSpeed(
   return true
 }
 
-function replicasIn({ nodes }: ProcessCluster): number {
+function replicasIn({ nodes }: Cluster): number {
   return Math.min(3, nodes.length)
 }
 
-function cpuOf({ nodes }: ProcessCluster): number {
+function cpuOf({ nodes }: Cluster): number {
   return nodes.reduce((sum, { pid }) => sum + cpuMs(pid), 0)
 }
 
@@ -98,7 +98,7 @@ function waitsText({ medianMs, worstMs }: Waits): string {
 }
 
 interface MeasureDeps {
-  readonly target: ProcessCluster
+  readonly target: Cluster
   readonly records: number
   readonly topic: string
   readonly own: Client
@@ -154,7 +154,7 @@ async function waitsDuring(client: Client, work: () => Promise<unknown>): Promis
   return { medianMs: at(0.5), worstMs: at(0.99) }
 }
 
-function startMirrorMaker(source: ProcessCluster, target: ProcessCluster): ReturnType<typeof spawn> {
+function startMirrorMaker(source: Cluster, target: Cluster): ReturnType<typeof spawn> {
   const file = join(source.directory, 'mirror-maker.properties')
   const lines = [
     'clusters=source,target',

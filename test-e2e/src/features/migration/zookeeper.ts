@@ -3,9 +3,10 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import type { NodeProgram } from '@millrace/chaos'
 import { KillableProcess } from '@millrace/chaos/process'
 import { freePorts } from '../../../../packages/node/testing/src/ports.ts'
-import { type NodeProgram, SHORT_JVM } from '../../harness/cluster/node-program.ts'
+import { SHORT_JVM } from '../../harness/cluster/node-program.ts'
 import { START_MS } from './clusters.ts'
 
 const DOWNLOAD = join(import.meta.dirname, '../../../../scripts/setup/kafka-broker')

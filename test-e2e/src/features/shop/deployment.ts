@@ -4,6 +4,7 @@ import { copyFileSync, cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, sym
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import type { NodeProgram } from '@millrace/chaos'
 import { type Service, SERVICE_NAMES } from '../../../../examples/shop/src/layout.ts'
 import { query } from '../../../../examples/shop/src/run/database.ts'
 import type { Program } from '../../../../examples/shop/src/run/program.ts'
@@ -12,7 +13,6 @@ import type { Facts, Verdict } from '../../../../examples/shop/src/verdict/judge
 import type { Payment } from '../../../../examples/shop/src/verdict/ledger.ts'
 import { freePorts } from '../../../../packages/node/testing/src/ports.ts'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
-import type { NodeProgram } from '../../harness/cluster/node-program.ts'
 import { ADMIN_CONFIG, type Load, Site } from '../manual/site.ts'
 import { Wallet, WALLET_SERVICES, type WalletService } from './wallet.ts'
 

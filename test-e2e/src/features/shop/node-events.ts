@@ -3,9 +3,9 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect } from 'node:tls'
+import type { ProcessNode } from '@millrace/chaos'
 import { expect } from 'vitest'
 import { MILLRACE } from '../../harness/cluster/node-program.ts'
-import type { NodeProcess } from '../../harness/cluster/process-cluster.ts'
 import { drainWithMillrace, replaceDisk } from '../disks/replacement.ts'
 import { DISKS, RESTARTS } from '../manual/disk-procedures.ts'
 import { idsOf, type Procedure, voters } from '../manual/procedure.ts'
@@ -46,7 +46,7 @@ function killed(name: string, choose: (site: Site) => Promise<number | null | un
 }
 
 /** The serial number of the certificate that a node presents to clients. */
-async function serialNumber(site: Site, { port }: NodeProcess): Promise<string> {
+async function serialNumber(site: Site, { port }: ProcessNode): Promise<string> {
   const socket = connect({ host: '127.0.0.1', port, ca: readFileSync(site.file('secure/authority.pem')) })
   try {
     await once(socket, 'secureConnect')
@@ -82,7 +82,7 @@ function promoteAll({ client }: Site): Promise<void> {
   return client.admin.health.promote([1, 2, 3])
 }
 
-async function pauseRepeatedly(node: NodeProcess, signal: AbortSignal): Promise<void> {
+async function pauseRepeatedly(node: ProcessNode, signal: AbortSignal): Promise<void> {
   while (!signal.aborted)
     for (const name of ['SIGSTOP', 'SIGCONT'] as const) {
       await node.kill(name)

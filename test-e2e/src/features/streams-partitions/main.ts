@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createClient, json, partitionOfKey, text } from '@millrace/client'
 import { apacheKafka } from '../../harness/cluster/node-program.ts'
-import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, startCluster } from '../../harness/cluster/local-cluster.ts'
 import { cleanAtSignal, program } from '../../harness/program.ts'
 
 const USAGE = `npm run e2e -- streams-partitions [options]
@@ -33,7 +33,7 @@ const PATIENCE_MS = 90_000
 
 const options = program(USAGE, { keys: '10000', kafka: false })
 const keys = options.whole('keys', BUSY_KEYS)
-const cluster = await ProcessCluster.start(1, ONE_NODE, options.values.kafka ? apacheKafka() : undefined)
+const cluster = await startCluster(1, ONE_NODE, options.values.kafka ? apacheKafka() : undefined)
 const client = createClient({ bootstrap: cluster.bootstrap })
 const producer = client.producer({ value: json() })
 const workers: ChildProcess[] = []
@@ -141,7 +141,7 @@ async function run(): Promise<boolean> {
 
 function stop(): Promise<void> {
   for (const worker of workers) worker.kill('SIGKILL')
-  return cluster.stop()
+  return cluster.close()
 }
 
 cleanAtSignal(stop)

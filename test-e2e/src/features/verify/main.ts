@@ -2,7 +2,7 @@
 // after repairing them. Measures the command's time and memory use. Needs the test servers.
 import { countText } from '@millrace/base'
 import { KillableWorker } from '../../harness/cluster/killable-worker.ts'
-import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { startCluster } from '../../harness/cluster/local-cluster.ts'
 import { DATABASES } from '../../harness/databases/connection.ts'
 import { FEW_PARTITIONS } from '../../harness/databases/small-cluster.ts'
 import { cleanAtSignal, program } from '../../harness/program.ts'
@@ -33,7 +33,7 @@ const stack = new AsyncDisposableStack()
 cleanAtSignal(() => stack.disposeAsync())
 try {
   const lines = Object.entries(FEW_PARTITIONS).map((entry) => entry.join('='))
-  const cluster = stack.adopt(await ProcessCluster.start(1, lines), (resource) => resource.stop())
+  const cluster = stack.adopt(await startCluster(1, lines), (resource) => resource.close())
   const worker = stack.adopt(await KillableWorker.create(cluster.directory), (resource) =>
     resource.process.kill('SIGKILL'),
   )

@@ -1,7 +1,7 @@
 // Asks the nodes of a cluster for its state.
+import type { Cluster } from '@millrace/chaos'
 import { IncrementalAlterConfigsApi, CreateTopicsApi } from '@millrace/protocol'
 import { pauseAfter } from './pacing.ts'
-import type { ProcessCluster } from './process-cluster.ts'
 import { Wire } from './clients/wire.ts'
 
 export interface PartitionView {
@@ -45,11 +45,11 @@ export async function withWire<T>(port: number, use: (wire: Wire) => Promise<T>)
 }
 
 export class ClusterView {
-  private readonly cluster: ProcessCluster
+  private readonly cluster: Cluster
   /** Nodes to skip, such as paused ones, which accept connections but never respond. */
   readonly silent = new Set<number>()
 
-  constructor(cluster: ProcessCluster) {
+  constructor(cluster: Cluster) {
     this.cluster = cluster
   }
 

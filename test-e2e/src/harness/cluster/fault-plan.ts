@@ -1,7 +1,7 @@
 // The faults of a run, determined by a seed.
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Cluster } from '@millrace/chaos'
 import { seededRandom } from './chance.ts'
-import type { ProcessCluster } from './process-cluster.ts'
 import type { SupervisedProcess } from './supervised-process.ts'
 
 /** Some processes that fail together, and come back together. */
@@ -73,15 +73,15 @@ export function planFaults(options: PlanOptions): Fault[] {
 export async function inject(
   { kind, workers, brokers, forMs }: Fault,
   processes: readonly SupervisedProcess[],
-  cluster: ProcessCluster,
+  cluster: Cluster,
 ): Promise<void> {
   const failing = workers.map((at) => processes[at] as SupervisedProcess)
-  const nodes = brokers.map((at) => cluster.nodes[at] as ProcessCluster['nodes'][number])
+  const nodes = brokers.map((at) => cluster.nodes[at] as Cluster['nodes'][number])
   if (kind === 'pause') for (const worker of failing) if (worker.running) await worker.exchange({}, 'pauses')
   const killed = kind === 'pause' ? [] : failing.map((worker) => worker.stop())
   await Promise.all([...killed, ...nodes.map((node) => node.kill('SIGKILL'))])
   await sleep(forMs)
-  for (const node of nodes) node.start()
+  for (const node of nodes) node.launch()
   for (const worker of failing)
     if (kind === 'pause') await worker.kill('SIGCONT')
     else worker.start()

@@ -1,10 +1,10 @@
 // A Connect worker in a separate process, which tests can kill.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { type NodeProgram, ServerProcess } from '@millrace/chaos'
 import { freePorts } from '@millrace/testing'
 import { waitFor } from './cluster-view.ts'
-import { END_WITH_PARENT, MAIN, type NodeProgram } from './node-program.ts'
-import { NodeProcess } from './process-cluster.ts'
+import { END_WITH_PARENT, MAIN } from './node-program.ts'
 
 const ID = 10
 const MAX_REPLICAS = 3
@@ -30,25 +30,22 @@ export interface WorkerIdentity {
 function nodeProgram(checkout: string | undefined): NodeProgram {
   const main = checkout === undefined ? MAIN : join(checkout, 'packages/cli/src/main.js')
   return {
-    lines: () => [],
-    prepare: () => undefined,
     command: (configFile) => [process.execPath, '--import', END_WITH_PARENT, main, 'connect', '--config', configFile],
   }
 }
 
 export class KillableWorker {
-  readonly process: NodeProcess
+  readonly process: ServerProcess
 
-  private constructor(process: NodeProcess) {
+  private constructor(process: ServerProcess) {
     this.process = process
   }
 
   /** Creates a worker with its files in `directory`. Call `configure` to start it. */
   static async create(directory: string, { id = ID, checkout }: WorkerIdentity = {}): Promise<KillableWorker> {
     const [port = 0] = await freePorts(1)
-    return new KillableWorker(
-      new NodeProcess(id, { port, peerPort: 0, httpPort: port }, directory, nodeProgram(checkout)),
-    )
+    const options = { port, directory: join(directory, `worker-${id}`), program: nodeProgram(checkout) }
+    return new KillableWorker(new ServerProcess(id, options))
   }
 
   /** Starts or restarts the worker with these options. */
@@ -74,8 +71,7 @@ export class KillableWorker {
       'value.converter.schemas.enable=false',
     ]
     writeFileSync(this.process.configFile, `${lines.join('\n')}\n`)
-    this.process.start()
-    await this.process.listening()
+    await this.process.start()
   }
 
   /**
@@ -86,7 +82,7 @@ export class KillableWorker {
     const { process } = this
     await process.kill('SIGKILL')
     const before = process.output().length
-    process.start()
+    process.launch()
     const isReady = (): boolean => process.lines(before).some(({ event }) => event === 'worker ready')
     await waitFor('the worker is ready again', RESPONSE_MS, () => isReady() || null)
   }

@@ -1,9 +1,9 @@
-import type { LogLine, ProcessCluster } from './process-cluster.ts'
+import type { Cluster, LogLine } from '@millrace/chaos'
 
 const LEVELS = ['debug', 'info', 'warn', 'error']
 
 /** Returns all stderr output, and every log line that is not a JSON object with level, time, node and event. */
-export function badLines(cluster: ProcessCluster): string[] {
+export function badLines(cluster: Cluster): string[] {
   const bad: string[] = []
   for (const node of cluster.nodes) {
     for (const text of node.output()) {

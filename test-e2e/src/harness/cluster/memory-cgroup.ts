@@ -1,8 +1,8 @@
 // Lets the kernel enforce the memory limit of a node. Needs root on Linux.
 import { accessSync, constants, mkdtempSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import type { NodeProgram } from '@millrace/chaos'
 import { waitFor } from './cluster-view.ts'
-import type { NodeProgram } from './node-program.ts'
 
 const ROOT = '/sys/fs/cgroup'
 const V1 = { limit: 'memory.limit_in_bytes', swap: 'memory.swappiness', events: 'memory.oom_control', used: 'rss' }

@@ -2,6 +2,7 @@
 import { spawnSync } from 'node:child_process'
 import { chmodSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
+import type { NodeProgram } from '@millrace/chaos'
 import { bundledMain } from '../../../../packages/cli/test/bundle.ts'
 
 const root = join(import.meta.dirname, '../../../..')
@@ -28,19 +29,15 @@ export function pathWithMillrace(directory: string): string {
   return `${directory}${delimiter}${process.env['PATH']}`
 }
 
-export interface NodeProgram {
-  /** Additional lines for server.properties. */
-  lines(node: { readonly httpPort: number }): readonly string[]
-  /** Prepares the log directory for the first start. */
-  prepare(configFile: string): void
-  command(configFile: string): readonly [string, ...string[]]
+/** Returns the program that runs nodes from this entry file of a CLI, with these options of Node.js. */
+export function millraceFrom(main: string, ...nodeOptions: readonly string[]): NodeProgram {
+  return {
+    lines: ({ host, httpPort }) => [`http.listener=${host}:${httpPort}`],
+    command: (configFile) => [process.execPath, ...nodeOptions, main, 'server', '--config', configFile],
+  }
 }
 
-export const MILLRACE: NodeProgram = {
-  lines: ({ httpPort }) => [`http.listener=127.0.0.1:${httpPort}`],
-  prepare: () => {},
-  command: (configFile) => [process.execPath, CLI, 'server', '--config', configFile],
-}
+export const MILLRACE: NodeProgram = millraceFrom(CLI)
 
 /** Options for a short-lived JVM, for which the optimizing compiler would not pay off. */
 export const SHORT_JVM = ['-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1'] as const

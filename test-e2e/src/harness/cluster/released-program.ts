@@ -2,9 +2,9 @@
 import { spawnSync, type SpawnSyncReturns } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import type { Cluster, NodeProgram } from '@millrace/chaos'
 import { bundledMain, createDirectory } from '../../../../packages/cli/test/bundle.ts'
-import { MILLRACE, type NodeProgram } from './node-program.ts'
-import type { ProcessCluster } from './process-cluster.ts'
+import { MILLRACE, millraceFrom } from './node-program.ts'
 
 /** The first release. Its nodes cannot replace a voter while they run. */
 export const FIRST_RELEASE = '95b6782'
@@ -34,8 +34,7 @@ export const releases = RELEASES.filter((commit) => git('cat-file', '-e', `${com
 
 /** Returns the program that runs a release's nodes. */
 export async function releasedProgram(commit: string): Promise<NodeProgram> {
-  const main = await releasedMain(commit)
-  return { ...MILLRACE, command: (configFile) => [process.execPath, main, 'server', '--config', configFile] }
+  return millraceFrom(await releasedMain(commit))
 }
 
 /** The entry file of a release's command line. The first call bundles it. */
@@ -53,10 +52,10 @@ export async function releasedCheckout(commit: string): Promise<string> {
 }
 
 /** Starts a node again with the current version. */
-export async function upgradeNode(cluster: ProcessCluster, id: number): Promise<void> {
+export async function upgradeNode(cluster: Cluster, id: number): Promise<void> {
   const node = cluster.node(id)
   await node.kill('SIGTERM')
-  node.start(MILLRACE)
+  node.launch(MILLRACE)
   // Wait until the broker has rejoined the cluster, because a node listens before it serves clients.
   await cluster.startAll()
 }
@@ -102,6 +101,5 @@ function check({ status, stderr, stdout }: SpawnSyncReturns<Buffer>, what: strin
 
 /** Bundles Millrace like the published package. `source` is an installed checkout or a commit. */
 export async function millraceProgram(source: string = root): Promise<NodeProgram> {
-  const main = await (existsSync(source) ? bundledMain(resolve(source)) : releasedMain(source))
-  return { ...MILLRACE, command: (file) => [process.execPath, main, 'server', '--config', file] }
+  return millraceFrom(await (existsSync(source) ? bundledMain(resolve(source)) : releasedMain(source)))
 }

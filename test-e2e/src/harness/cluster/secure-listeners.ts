@@ -1,7 +1,7 @@
 import { appendFileSync } from 'node:fs'
+import type { ProcessNode } from '@millrace/chaos'
 import type { TestCa, TestCertificate } from '@millrace/test-servers'
 import { freePorts } from '../../../../packages/node/testing/src/ports.ts'
-import type { NodeProcess } from './process-cluster.ts'
 
 const USERS = { alice: 'alice-secret' }
 
@@ -23,7 +23,7 @@ export interface SecureOptions {
 
 /** Adds a SASL listener to the configuration of a node, beside the plaintext listener that the test itself uses. */
 export async function addSaslListener(
-  node: NodeProcess,
+  node: ProcessNode,
   { ca, tls, peers = false, users = USERS }: SecureOptions,
 ): Promise<SaslListener> {
   const [port] = (await freePorts(1)) as [number]
@@ -44,7 +44,7 @@ export async function addSaslListener(
 }
 
 /** Adds a TLS listener beside the plaintext one, and makes the nodes use TLS too. Returns the listener's port. */
-export async function addTlsListener(node: NodeProcess, ca: TestCa): Promise<number> {
+export async function addTlsListener(node: ProcessNode, ca: TestCa): Promise<number> {
   const [port] = (await freePorts(1)) as [number]
   const lines = [
     `listeners=PLAINTEXT://127.0.0.1:${node.port},SSL://127.0.0.1:${port},CONTROLLER://127.0.0.1:${node.peerPort}`,

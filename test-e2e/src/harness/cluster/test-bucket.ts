@@ -1,7 +1,8 @@
 import { CreateBucketCommand, GetObjectCommand, paginateListObjectsV2, S3Client } from '@aws-sdk/client-s3'
 import type { ObjectEntry } from '@millrace/base'
+import type { NodeProgram } from '@millrace/chaos'
 import { startServer, type TestServer } from '@millrace/test-servers'
-import { MILLRACE, type NodeProgram } from './node-program.ts'
+import { MILLRACE } from './node-program.ts'
 
 /** An empty bucket on a dedicated S3 server. Tests may kill the server. */
 export class TestBucket {
@@ -40,11 +41,10 @@ export class TestBucket {
 
   /** The node program for a `ProcessCluster` that keeps its tiered storage in this bucket. */
   get program(): NodeProgram {
-    const variables = Object.entries(this.environment).map(([name, value]) => `${name}=${value}`)
     return {
       ...MILLRACE,
-      lines: (node) => [...MILLRACE.lines(node), `remote.log.storage.url=${this.url}`],
-      command: (configFile) => ['env', ...variables, ...MILLRACE.command(configFile)],
+      lines: (node) => [...(MILLRACE.lines?.(node) ?? []), `remote.log.storage.url=${this.url}`],
+      env: { ...process.env, ...this.environment },
     }
   }
 

@@ -1,7 +1,8 @@
+import type { Cluster } from '@millrace/chaos'
 import { type Client, createClient, type LogDirReplica } from '@millrace/client'
 import { parseSamples } from '@millrace/diagnostics'
 import { waitFor } from './cluster-view.ts'
-import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from './process-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, startCluster } from './local-cluster.ts'
 import { TestBucket } from './test-bucket.ts'
 
 /** Short intervals. With the defaults, a run would end before any local segment is deleted. */
@@ -15,12 +16,12 @@ const REPLICATED = ['default.replication.factor=3', 'min.insync.replicas=2', ...
 /** Three nodes that have their tiered storage on an S3 server. */
 export class TieredCluster {
   readonly bucket: TestBucket
-  readonly cluster: ProcessCluster
+  readonly cluster: Cluster
   readonly client: Client
   /** Whether the run has failed, in which case the nodes' files are kept. */
   hasFailed = true
 
-  private constructor(bucket: TestBucket, cluster: ProcessCluster) {
+  private constructor(bucket: TestBucket, cluster: Cluster) {
     this.bucket = bucket
     this.cluster = cluster
     this.client = createClient({ bootstrap: cluster.bootstrap })
@@ -28,10 +29,7 @@ export class TieredCluster {
 
   static async start(lines: readonly string[]): Promise<TieredCluster> {
     const bucket = await TestBucket.start()
-    return new TieredCluster(
-      bucket,
-      await ProcessCluster.start(3, [...PROMPT, ...REPLICATED, ...lines], bucket.program),
-    )
+    return new TieredCluster(bucket, await startCluster(3, [...PROMPT, ...REPLICATED, ...lines], bucket.program))
   }
 
   /**
@@ -66,7 +64,7 @@ export class TieredCluster {
     try {
       await this.client.close()
     } finally {
-      await this.cluster.stop(this.hasFailed || undefined)
+      await this.cluster.close({ keep: this.hasFailed })
       await this.bucket[Symbol.asyncDispose]()
     }
   }

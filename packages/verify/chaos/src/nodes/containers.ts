@@ -10,16 +10,8 @@ import type { Link } from '../types.ts'
 import { NodeClock } from '../faults/clock.ts'
 import { SlowSyncs } from '../faults/slow-syncs.ts'
 import { run, tryRunSync } from './commands.ts'
-import {
-  type ClusterSettings,
-  fixedLinks,
-  type LinkState,
-  type Machines,
-  type NodeSettings,
-  withoutDelays,
-  withoutDrops,
-} from './machines.ts'
-import { ProcessNode } from './process-node.ts'
+import { fixedLinks, type LinkState, type Machines, withoutDelays, withoutDrops } from './machines.ts'
+import { type ClusterSettings, type NodeSettings, ProcessNode } from './process-node.ts'
 import type { NodeAddress } from './properties.ts'
 import { isLeftover, newRunName } from './run-name.ts'
 

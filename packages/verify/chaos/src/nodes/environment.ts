@@ -1,14 +1,17 @@
-import { MillraceError, formatAddress } from '@millrace/base'
+import { assert, MillraceError, formatAddress } from '@millrace/base'
+import { createClient } from '@millrace/client'
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import type { ChaosNode, Environment, FaultKind } from '../types.ts'
+import type { Environment, FaultKind } from '../types.ts'
 import { createContainers, whyNoContainers } from './containers.ts'
 import { onExit } from './exit.ts'
-import type { LinkState, Machines, NodeSettings } from './machines.ts'
+import type { LinkState, Machines } from './machines.ts'
 import { createNamespaces, whyNoNamespaces } from './namespaces.ts'
+import type { NodeSettings, ProcessNode } from './process-node.ts'
 import { createProcesses } from './processes.ts'
 import { nodeFiles } from './properties.ts'
+import type { NodeProgram } from './server-process.ts'
 
 type Kind = Exclude<Environment['name'], 'own'>
 
@@ -28,8 +31,11 @@ export interface EnvironmentOptions {
   readonly image?: string
   /** Lines for server.properties of every node. */
   readonly overrides?: readonly string[]
-  /** The command line that runs Millrace, to which `server --config FILE` is added. Default: the current program. */
-  readonly program?: readonly string[]
+  /**
+   * The command line that runs Millrace, to which `server --config FILE` is added. Default: the current program. A
+   * `NodeProgram` runs unchanged, so it does not get `nodeOptions`, and its clock and syncs cannot be disturbed.
+   */
+  readonly program?: readonly string[] | NodeProgram
   /** Node.js options for the nodes, such as `--max-old-space-size=512`. */
   readonly nodeOptions?: readonly string[]
 }
@@ -38,7 +44,7 @@ export interface EnvironmentOptions {
  * Creates the machines of a cluster without starting the nodes. The caller must start the nodes concurrently, because
  * one node alone cannot elect a controller.
  */
-export async function createEnvironment(options: EnvironmentOptions): Promise<Environment> {
+export async function createEnvironment(options: EnvironmentOptions): Promise<Cluster> {
   const kind = options.kind ?? (whyNoNamespaces() === null ? 'namespaces' : 'processes')
   const directory = createDirectory(options)
   const settings: NodeSettings = {
@@ -54,7 +60,7 @@ export async function createEnvironment(options: EnvironmentOptions): Promise<En
     for (const path of directories) rmSync(path, { recursive: true, force: true, maxRetries: 10 })
   }
   try {
-    return new OpenEnvironment(kind, await createMachines(kind, settings, options), removeFiles)
+    return new Cluster(kind, await createMachines(kind, settings, options), { directory, removeFiles })
   } catch (error) {
     removeFiles()
     throw error
@@ -87,24 +93,47 @@ async function createMachines(kind: Kind, settings: NodeSettings, options: Envir
   return kind === 'namespaces' ? createNamespaces(nodes, settings) : createContainers(nodes, settings, image)
 }
 
-class OpenEnvironment implements Environment {
+interface ClusterFiles {
+  readonly directory: string
+  readonly removeFiles: () => void
+}
+
+/** An environment whose nodes this process runs. They are killed and removed if it exits without closing them. */
+export class Cluster implements Environment, AsyncDisposable {
   readonly name: Kind
-  readonly nodes: readonly ChaosNode[]
-  readonly bootstrap: readonly string[]
+  readonly nodes: readonly ProcessNode[]
+  readonly directory: string
   private readonly machines: Machines
   private readonly removeFiles: () => void
   private readonly closed: () => void
 
-  constructor(name: Kind, machines: Machines, removeFiles: () => void) {
+  constructor(name: Kind, machines: Machines, { directory, removeFiles }: ClusterFiles) {
     this.name = name
     this.nodes = machines.nodes
-    this.bootstrap = machines.addresses.map(formatAddress)
+    this.directory = directory
     this.machines = machines
     this.removeFiles = removeFiles
     this.closed = onExit(() => {
       machines.remove()
       removeFiles()
     })
+  }
+
+  get bootstrap(): string[] {
+    return this.nodes.map(formatAddress)
+  }
+
+  node(id: number): ProcessNode {
+    const node = this.nodes[id - 1]
+    assert(node !== undefined, `there is no node ${id}`)
+    return node
+  }
+
+  /** Starts all stopped nodes, and resolves when the cluster has all brokers. */
+  async startAll(): Promise<void> {
+    await Promise.all(this.nodes.map((node) => node.start()))
+    await using client = createClient({ bootstrap: this.bootstrap })
+    await client.admin.waitForBrokers(this.nodes.length)
   }
 
   whyUnsupported(kind: FaultKind): string | null {
@@ -115,10 +144,15 @@ class OpenEnvironment implements Environment {
     return this.machines.links(state)
   }
 
+  /** With `keep`, or the variable MILLRACE_KEEP, the files remain. */
   async close({ keep = false }: { readonly keep?: boolean } = {}): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.kill()))
     this.machines.remove()
-    if (!keep) this.removeFiles()
+    if (!keep && process.env['MILLRACE_KEEP'] === undefined) this.removeFiles()
     this.closed()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
   }
 }

@@ -35,6 +35,19 @@ export class KillableProcess {
     await exited
   }
 
+  async pause(): Promise<void> {
+    await this.kill('SIGSTOP')
+  }
+
+  async resume(): Promise<void> {
+    await this.kill('SIGCONT')
+  }
+
+  /** Kills the process without waiting, for use in an exit handler. */
+  killNow(): void {
+    this.child?.kill('SIGKILL')
+  }
+
   /** Sends an IPC message to the process. Resolves with the `answerField` of the next reply that has this field. */
   async exchange<T>(message: object, answerField: string): Promise<T> {
     const { child } = this

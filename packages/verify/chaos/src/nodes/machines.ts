@@ -1,32 +1,13 @@
 import { MillraceError } from '@millrace/base'
-import type { ChaosNode, Environment, FaultKind } from '../types.ts'
+import type { Environment, FaultKind } from '../types.ts'
+import type { ProcessNode } from './process-node.ts'
 import type { NodeAddress } from './properties.ts'
-
-/** The settings shared by all nodes of an environment. */
-export interface NodeSettings {
-  readonly directory: string
-  /** The command line of Millrace. */
-  readonly program: readonly string[]
-  /** The entries of the nodes' NODE_OPTIONS. */
-  readonly nodeOptions: readonly string[]
-  /** Lines for server.properties. */
-  readonly overrides: readonly string[]
-  /** Whether nodes with their own disks get block devices that can be slowed. */
-  readonly hasSlowDevices?: boolean
-  /** The path under which a node sees its own directory, if that differs from the path on the host. */
-  readonly seenDirectory?: string
-}
-
-export interface ClusterSettings extends NodeSettings {
-  /** The node addresses, starting with node 1. */
-  readonly addresses: readonly NodeAddress[]
-}
 
 export type LinkState = Parameters<Environment['links']>[0]
 
 /** The part of an environment that is specific to containers, namespaces or plain processes. */
 export interface Machines {
-  readonly nodes: readonly ChaosNode[]
+  readonly nodes: readonly ProcessNode[]
   /** The node addresses, starting with node 1. */
   readonly addresses: readonly NodeAddress[]
   /** The unsupported faults, with the reason. */

@@ -1,22 +1,39 @@
 import { assert, MillraceError } from '@millrace/base'
-import { currentSystem } from '@millrace/runtime'
-import { appendFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ChaosNode } from '../types.ts'
 import { NodeClock } from '../faults/clock.ts'
 import { damageFiles, rotSegments } from '../faults/damage.ts'
 import { SlowSyncs } from '../faults/slow-syncs.ts'
-import { isListening, KillableProcess } from './killable-process.ts'
-import type { ClusterSettings } from './machines.ts'
 import { nodeFiles, type NodeAddress, type NodeFiles, formatProperties } from './properties.ts'
+import { type NodeProgram, ServerProcess } from './server-process.ts'
 
-const START_TIMEOUT_MS = 120_000
-/** The grace period of a shutdown before SIGKILL, as under systemd or Kubernetes. */
-const STOP_TIMEOUT_MS = 60_000
+/** The settings shared by all nodes of an environment. */
+export interface NodeSettings {
+  readonly directory: string
+  /** The command line of Millrace, or another program. */
+  readonly program: readonly string[] | NodeProgram
+  /** The entries of the nodes' NODE_OPTIONS. */
+  readonly nodeOptions: readonly string[]
+  /** Lines for server.properties. */
+  readonly overrides: readonly string[]
+  /** Whether nodes with their own disks get block devices that can be slowed. */
+  readonly hasSlowDevices?: boolean
+  /** The path under which a node sees its own directory, if that differs from the path on the host. */
+  readonly seenDirectory?: string
+}
+
+export interface ClusterSettings extends NodeSettings {
+  /** The node addresses, starting with node 1. */
+  readonly addresses: readonly NodeAddress[]
+}
 
 /** A node that is a process of this machine, with its files in a directory. */
-export class ProcessNode extends KillableProcess implements ChaosNode {
-  readonly id: number
+export class ProcessNode extends ServerProcess implements ChaosNode {
+  readonly peerPort: number
+  readonly httpPort: number
+  /** The node's `log.dirs` directory. */
+  readonly data: string
   protected readonly files: NodeFiles
   protected readonly address: NodeAddress
   private readonly settings: ClusterSettings
@@ -24,39 +41,23 @@ export class ProcessNode extends KillableProcess implements ChaosNode {
   private readonly syncs: SlowSyncs
 
   constructor(id: number, settings: ClusterSettings) {
-    super()
-    this.id = id
+    const files = nodeFiles(settings.directory, id)
+    const address = settings.addresses[id - 1] as NodeAddress
+    super(id, { ...address, directory: files.directory, program: toProgram(settings.program) })
     this.settings = settings
-    this.files = nodeFiles(settings.directory, id)
-    this.address = settings.addresses[id - 1] as NodeAddress
-    mkdirSync(this.files.disk, { recursive: true })
-    writeFileSync(this.files.properties, formatProperties(id, settings, this.files.data))
-    this.clock = new NodeClock(this.files.directory, settings.seenDirectory)
-    this.syncs = new SlowSyncs(this.files.directory, settings.seenDirectory)
-  }
-
-  async start(): Promise<void> {
-    if (!this.running) this.launch()
-    if (await this.waitUntil(() => this.accepts(), START_TIMEOUT_MS)) return
-    throw this.failure(
-      this.running ? `did not accept clients within ${START_TIMEOUT_MS / 1000} s` : 'exited before it accepted clients',
-    )
-  }
-
-  async stop(): Promise<void> {
-    // Resume first, because a paused process would not handle SIGTERM.
-    await this.resume()
-    const timer = setTimeout(() => void this.signal('SIGKILL'), STOP_TIMEOUT_MS)
-    await this.kill('SIGTERM')
-    clearTimeout(timer)
-  }
-
-  async pause(): Promise<void> {
-    await this.kill('SIGSTOP')
-  }
-
-  async resume(): Promise<void> {
-    await this.kill('SIGCONT')
+    this.files = files
+    this.address = address
+    this.peerPort = address.peerPort
+    this.httpPort = address.httpPort
+    this.data = files.data
+    mkdirSync(files.disk)
+    this.clock = new NodeClock(files.directory, settings.seenDirectory)
+    this.syncs = new SlowSyncs(files.directory, settings.seenDirectory)
+    if (this.hasPreloads) this.program = { ...this.program, env: { ...cleanEnv(), NODE_OPTIONS: this.nodeOptions() } }
+    const own = this.program.lines?.({ ...address, host: address.peerHost ?? address.host }) ?? []
+    const overrides = [...own, ...settings.overrides]
+    writeFileSync(this.configFile, formatProperties(id, { ...settings, overrides }, files.data))
+    this.program.prepare?.(this.configFile)
   }
 
   cutPower(): Promise<void> {
@@ -72,6 +73,7 @@ export class ProcessNode extends KillableProcess implements ChaosNode {
   }
 
   async delayDisk(delayMs: number): Promise<void> {
+    assert(this.hasPreloads, `the syncs of node ${this.id} cannot be delayed, because it runs another program`)
     this.syncs.set(delayMs)
   }
 
@@ -91,50 +93,30 @@ export class ProcessNode extends KillableProcess implements ChaosNode {
   }
 
   shiftClock(byMs: number): Promise<void> {
+    assert(this.hasPreloads, `the clock of node ${this.id} cannot be shifted, because it runs another program`)
     return this.clock.shift(byMs)
-  }
-
-  /** Kills the node without waiting, for use in an exit handler. */
-  killNow(): void {
-    this.child?.kill('SIGKILL')
-  }
-
-  /** The command that runs the node in the foreground. */
-  protected command(): readonly string[] {
-    return [...this.settings.program, 'server', '--config', this.files.properties]
   }
 
   protected nodeOptions(): string {
     return [...this.settings.nodeOptions, this.clock.option, this.syncs.option].join(' ')
   }
 
-  protected override async signal(signal: NodeJS.Signals): Promise<void> {
-    if (signal === 'SIGTERM' && !currentSystem().hasSignals) this.child?.send('shutdown', () => undefined)
-    else this.child?.kill(signal)
+  private get hasPreloads(): boolean {
+    return !('command' in this.settings.program)
   }
+}
 
-  protected accepts(): Promise<boolean> {
-    return isListening(this.address.port, this.address.host)
+function toProgram(program: ClusterSettings['program']): NodeProgram {
+  if ('command' in program) return program
+  return {
+    lines: ({ host, httpPort }) => [`http.listener=${host}:${httpPort}`],
+    command: (configFile) => [...program, 'server', '--config', configFile],
   }
+}
 
-  private launch(): void {
-    // Do not pass on variables such as KAFKA_LISTENERS, which would reconfigure the node.
-    const inherited = Object.entries(process.env).filter(([name]) => !/^(?:KAFKA|MILLRACE)_/.test(name))
-    // The node exits together with this process, because it stops when its IPC channel closes.
-    const child = this.spawnWithFiles(this.command(), this.files.log, {
-      errorFile: this.files.errors,
-      ...currentSystem().background,
-      env: { ...Object.fromEntries(inherited), NODE_OPTIONS: this.nodeOptions() },
-    })
-    child.once('error', (error) => appendFileSync(this.files.errors, `${error.message}\n`))
-  }
-
-  private failure(what: string): MillraceError {
-    const errors = readFileSync(this.files.errors, 'utf8').trim()
-    return new MillraceError('IO_FAILED', `Node ${this.id} ${what}. ${errors}`.trim(), {
-      fix: `See its log: ${this.files.log}`,
-    })
-  }
+/** Returns the environment without variables such as KAFKA_LISTENERS, which would reconfigure a node. */
+function cleanEnv(): NodeJS.ProcessEnv {
+  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(?:KAFKA|MILLRACE)_/.test(name)))
 }
 
 function impossible(reason: string): MillraceError {

@@ -1,7 +1,7 @@
 import { currentSystem } from '@millrace/runtime'
 import { freePorts } from '@millrace/testing'
-import { fixedLinks, type Machines, type NodeSettings, withoutDelays, withoutDrops } from './machines.ts'
-import { ProcessNode } from './process-node.ts'
+import { fixedLinks, type Machines, withoutDelays, withoutDrops } from './machines.ts'
+import { type NodeSettings, ProcessNode } from './process-node.ts'
 import type { NodeAddress } from './properties.ts'
 
 const LINKS =

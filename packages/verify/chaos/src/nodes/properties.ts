@@ -21,7 +21,7 @@ interface Cluster {
 
 /** The content of server.properties for node `id`, which is controller and broker. */
 export function formatProperties(id: number, { addresses, overrides }: Cluster, data: string): string {
-  const { host, peerHost = host, port, peerPort, httpPort } = addresses[id - 1] as NodeAddress
+  const { host, peerHost = host, port, peerPort } = addresses[id - 1] as NodeAddress
   const voters = addresses.map((node, at) => `${at + 1}@${node.peerHost ?? node.host}:${node.peerPort}`)
   const lines = [
     'process.roles=broker,controller',
@@ -31,7 +31,6 @@ export function formatProperties(id: number, { addresses, overrides }: Cluster, 
     `advertised.listeners=PLAINTEXT://${host}:${port}`,
     'controller.listener.names=CONTROLLER',
     'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT',
-    `http.listener=${peerHost}:${httpPort}`,
     // Use forward slashes, because backslashes would need escaping in a properties file.
     `log.dirs=${data.replaceAll('\\', '/')}`,
     ...overrides,
@@ -42,10 +41,6 @@ export function formatProperties(id: number, { addresses, overrides }: Cluster, 
 /** The files of a node in the directory of the environment. */
 export interface NodeFiles {
   readonly directory: string
-  readonly properties: string
-  /** The file with the node's output, across restarts. */
-  readonly log: string
-  readonly errors: string
   /** The mount point of the node's own disk, if it has one. */
   readonly disk: string
   /** The node's `log.dirs` directory. */
@@ -55,12 +50,5 @@ export interface NodeFiles {
 export function nodeFiles(environment: string, id: number): NodeFiles {
   const directory = join(environment, `n${id}`)
   const disk = join(directory, 'disk')
-  return {
-    directory,
-    properties: join(directory, 'server.properties'),
-    log: join(directory, 'node.log'),
-    errors: join(directory, 'node.err'),
-    disk,
-    data: join(disk, 'data'),
-  }
+  return { directory, disk, data: join(disk, 'data') }
 }

@@ -3,9 +3,9 @@ import { once } from 'node:events'
 import { appendFileSync, cpSync, existsSync, globSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import type { Cluster, NodeProgram } from '@millrace/chaos'
 import { type Client, createClient } from '@millrace/client'
-import type { NodeProgram } from '../../../harness/cluster/node-program.ts'
-import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../../harness/cluster/process-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, prepareCluster } from '../../../harness/cluster/local-cluster.ts'
 import { mountModelDisk } from './model-disk.ts'
 import type { ProducerCommand } from './small-producer.ts'
 import { eventually } from '../../../../../packages/node/testing/test/eventually.ts'
@@ -44,7 +44,7 @@ export interface SiteOptions {
 /** One system running on simulated disks, with the measured producer. Node 1 leads all topics. */
 export class Site {
   readonly client: Client
-  private readonly cluster: ProcessCluster
+  private readonly cluster: Cluster
   private readonly producer: ChildProcess
   private readonly producerEnded = new AbortController()
   private readonly directories: string[] = []
@@ -52,7 +52,7 @@ export class Site {
   private readonly filled = new Map<string, string>()
   private topics = 0
 
-  private constructor(cluster: ProcessCluster) {
+  private constructor(cluster: Cluster) {
     this.cluster = cluster
     this.input = join(cluster.directory, 'records')
     this.client = createClient({ bootstrap: cluster.bootstrap })
@@ -64,8 +64,8 @@ export class Site {
   static async start(options: SiteOptions, cleanup: AsyncDisposableStack): Promise<Site> {
     const { program, lines, disk, nodes, records, topics } = options
     const disks = cleanup.use(new AsyncDisposableStack())
-    const cluster = await ProcessCluster.prepare(nodes, [...LINES, ...lines], program)
-    cleanup.defer(() => cluster.stop())
+    const cluster = await prepareCluster(nodes, [...LINES, ...lines], program)
+    cleanup.defer(() => cluster.close())
     const site = new Site(cluster)
     cleanup.defer(() => site.client.close({ timeoutMs: 0 }))
     cleanup.defer(() => void site.producer.kill())

@@ -1,8 +1,8 @@
 // A group that reads a topic while records are written to it, in a cluster of processes.
 import { join } from 'node:path'
+import type { Cluster } from '@millrace/chaos'
 import { type Client, createClient } from '@millrace/client'
 import { waitFor } from '../cluster-view.ts'
-import type { ProcessCluster } from '../process-cluster.ts'
 import { CommitMonitor } from './commit-monitor.ts'
 import { MemberProcesses } from './member-processes.ts'
 import type { MemberClient, MemberOptions } from './member.ts'
@@ -41,7 +41,7 @@ export class GroupScenario {
   private writer: PacedWriter | null = null
   private monitor: CommitMonitor | null = null
 
-  constructor(cluster: ProcessCluster, options: ScenarioOptions) {
+  constructor(cluster: Cluster, options: ScenarioOptions) {
     this.options = options
     this.group = `group-of-${options.client}`
     this.topic = `topic-of-${options.client}`

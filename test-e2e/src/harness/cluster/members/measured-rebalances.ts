@@ -1,5 +1,5 @@
 // Combines the logged rebalances of a group with the pauses of its members.
-import type { ProcessCluster } from '../process-cluster.ts'
+import type { Cluster } from '@millrace/chaos'
 import { median } from '../../report/statistics.ts'
 import { longestWithin, type Span } from './pauses.ts'
 import { causesText, type LoggedRebalance, readRebalances } from './rebalance-lines.ts'
@@ -22,7 +22,7 @@ const AFTER_MS = 1_000
  * read.
  */
 export function measuredRebalances(
-  cluster: ProcessCluster,
+  cluster: Cluster,
   scenario: GroupScenario,
   { startedMs, endedMs }: Span,
 ): MeasuredRebalance[] {

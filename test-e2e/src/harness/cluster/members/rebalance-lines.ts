@@ -1,6 +1,6 @@
 // Reads the rebalances of a group from the logs of the nodes, and from the HTTP endpoint of its coordinator.
+import type { Cluster, LogLine } from '@millrace/chaos'
 import { MILLRACE } from '../node-program.ts'
-import type { LogLine, ProcessCluster } from '../process-cluster.ts'
 
 export interface Cause {
   readonly reason: string
@@ -22,7 +22,7 @@ export interface LoggedRebalance {
 }
 
 /** Returns the logged rebalances, ordered by their end; empty if the nodes run Apache Kafka. */
-export function readRebalances(cluster: ProcessCluster, group: string): LoggedRebalance[] {
+export function readRebalances(cluster: Cluster, group: string): LoggedRebalance[] {
   return cluster.nodes
     .flatMap((node) => (node.program === MILLRACE ? node.lines() : []))
     .filter((line) => line.event === 'group rebalanced' && line['group'] === group)
@@ -46,11 +46,7 @@ function parseRebalance(line: LogLine): LoggedRebalance {
 type ReportedRebalance = Pick<LoggedRebalance, 'generation' | 'members' | 'moved' | 'causes'>
 
 /** Describes each rebalance that the coordinator reports over HTTP but did not log. The list should be empty. */
-export async function unloggedRebalances(
-  cluster: ProcessCluster,
-  coordinator: number,
-  group: string,
-): Promise<string[]> {
+export async function unloggedRebalances(cluster: Cluster, coordinator: number, group: string): Promise<string[]> {
   const path = `/groups/${encodeURIComponent(group)}/rebalances`
   const answer = await fetch(`http://127.0.0.1:${cluster.node(coordinator).httpPort}${path}`)
   if (!answer.ok) return [`${path} of node ${coordinator} returned status ${answer.status}`]
