@@ -14,16 +14,22 @@ export function checkEnd(index: HistoryIndex, partition: PartitionHistory, findi
     const value = send.values.find(({ offset }) => lost(offset))
     if (value !== undefined)
       findings.add(
-        'unseen',
-        `${value.value} was acknowledged at offset ${value.offset} of ${logName(partition)}, but it is not in the log`,
+        ...partition.describeAbsence(
+          'unseen',
+          value.value,
+          `was acknowledged at offset ${value.offset} of ${logName(partition)}, but that offset is not in the log`,
+        ),
         send,
       )
   }
   for (const [offset, { value, operation }] of partition.read)
     if (lost(offset) && isVisible(index, value))
       findings.add(
-        'vanished',
-        `${value} was read at offset ${offset} of ${logName(partition)}, but it is not in the log at the end`,
+        ...partition.describeAbsence(
+          'vanished',
+          value,
+          `was read at offset ${offset} of ${logName(partition)}, but that offset is not in the log at the end`,
+        ),
         operation,
       )
 }

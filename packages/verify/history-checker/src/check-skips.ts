@@ -82,12 +82,8 @@ function checkRuns({ polls, afterClaims }: PartitionHistory, records: Records, f
  * Reports an acknowledged record as lost if readers moved past its offset but no reader received it. Records beyond the
  * highest offset that was read are not checked.
  */
-function checkPassed(
-  index: HistoryIndex,
-  { sends, read, deletable }: PartitionHistory,
-  runs: readonly Run[],
-  findings: Findings,
-): void {
+function checkPassed(index: HistoryIndex, partition: PartitionHistory, runs: readonly Run[], findings: Findings): void {
+  const { sends, read, deletable } = partition
   const end = runs.reduce((max, { to }) => Math.max(max, to), 0)
   for (const send of sends) {
     if (!index.isCommitted(send)) continue
@@ -95,7 +91,15 @@ function checkPassed(
       if (offset < deletable || offset >= end || read.has(offset)) continue
       const run = runs.find(({ from, to }) => from <= offset && offset < to)
       if (run !== undefined)
-        findings.add('lost-write', `${value} was acknowledged at offset ${offset}, but readers skip it`, send, run.last)
+        findings.add(
+          ...partition.describeAbsence(
+            'lost-write',
+            value,
+            `was acknowledged at offset ${offset}, but readers skip it`,
+          ),
+          send,
+          run.last,
+        )
     }
   }
 }

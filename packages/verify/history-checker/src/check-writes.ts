@@ -28,8 +28,11 @@ function checkAcknowledged(partition: PartitionHistory, findings: Findings): voi
       const seen = partition.read.get(offset)
       if (seen !== undefined && seen.value !== value)
         findings.add(
-          'lost-write',
-          `${value} was acknowledged at offset ${offset}, but ${seen.value} was read there`,
+          ...partition.describeAbsence(
+            'lost-write',
+            value,
+            `was acknowledged at offset ${offset}, but ${seen.value} was read there`,
+          ),
           send,
           seen.operation,
         )

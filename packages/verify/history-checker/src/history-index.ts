@@ -39,6 +39,9 @@ export class PartitionHistory {
    * aborted records.
    */
   hasTransactions = false
+  /** Whether the final read did not reach the end of the partition. */
+  isUnread = false
+  private survivors: ReadonlySet<string> | null = null
   private readonly claimants = new Set<string>()
 
   constructor({ topic, partition }: TopicPartition) {
@@ -75,6 +78,18 @@ export class PartitionHistory {
     const known = this.offsetsByValue.get(value)
     if (known === undefined) this.offsetsByValue.set(value, [offset])
     else if (!known.includes(offset)) known.push(offset)
+  }
+
+  /**
+   * Names the violation when a record is not at its offset. It is a `loss` only if the record can be nowhere else:
+   * after a rollback, two records may have had one offset, and either may have survived.
+   */
+  describeAbsence(loss: string, value: string, detail: string): readonly [invariant: string, detail: string] {
+    this.survivors ??= new Set(
+      this.polls.flatMap(({ final, values }) => (final === true ? values.map((read) => read.value) : [])),
+    )
+    if (!this.isUnread && !this.survivors.has(value)) return [loss, `${value} ${detail}`]
+    return ['reassigned-offset', `${value} ${detail}; the record itself ${this.isUnread ? 'may have' : 'has'} survived`]
   }
 
   private ends(at: number): void {
