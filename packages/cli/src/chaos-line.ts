@@ -2,6 +2,9 @@ import { countText, stopwatchText } from '@millrace/base'
 import type { ChaosProgress } from '@millrace/chaos'
 import { commandProcess } from './command-process.ts'
 
+/** An unstable service gives different results even without faults, so its check shows nothing either way. */
+export const VERDICT_EXIT_CODES = { passed: 0, failed: 1, inconclusive: 3, unstable: 3 } as const
+
 /** The maximum interval between status lines when the output is not a terminal. */
 const QUIET_MS = 10_000
 /** How often the progress is reported. */

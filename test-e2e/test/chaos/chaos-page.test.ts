@@ -54,7 +54,7 @@ describe.skipIf(CHROMIUM === undefined)('the page of a chaos run in a browser', 
       const errors: string[] = []
       page.on('pageerror', ({ message }) => errors.push(message))
       await page.goto(pathToFileURL(file).href)
-      expect(await page.textContent('h1')).toMatch(/^\d+ violations? in 60 operations under 1 fault\.$/)
+      expect(await page.textContent('h1')).toMatch(/^Failed: \d+ violations? in 60 operations under 1 fault\.$/)
       expect(await page.textContent('#timeline')).toContain('node 1')
       expect(await page.locator('#rows .own').count()).toBe(0)
       await page.click('[data-violation="0"]')

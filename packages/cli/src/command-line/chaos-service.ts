@@ -6,7 +6,7 @@ export function addChaosService(chaos: Command): void {
     .enablePositionalOptions()
     .command('service')
     .description(
-      'check whether your own service loses, doubles or reorders records when it fails; exit code 1 unless it passes',
+      'check whether your own service loses, doubles or reorders records when it fails; exit code 1 if it does, 3 if the check is inconclusive',
     )
     .usage('(--input <topic=file> | --drive <command>) [options] -- <command...>')
     .argument('<command...>', 'command that runs the service; it gets the address of the broker in KAFKA_BROKERS')

@@ -240,7 +240,7 @@ export function addChaos(program: Command): void {
   const chaos = program.command('chaos')
   addChaosService(chaos)
   alias(chaos, '--bootstrap-server <host:port,...>', 'bootstrap')
-    .description('run a cluster and clients under fault injection; exit code 1 if acknowledged data is lost')
+    .description('run a cluster and clients under fault injection; exit code 1 if it fails, 3 if it is inconclusive')
     .option('-m, --minutes <number>', 'duration of fault injection, in minutes', positive, 10)
     .option('--seed <number>', 'random seed, to replay the faults of an earlier run (default: random)', unsigned)
     .option('-n, --nodes <count>', 'number of nodes (default: 3)', unsigned)
@@ -269,6 +269,17 @@ export function addChaos(program: Command): void {
         'processes',
       ]),
     )
+    .option('--node-config <key=value>', 'setting of the nodes, such as flush.mode=pagecache; may be repeated', collect)
+    .option(
+      '--topic-config <key=value>',
+      'setting of the topics, such as min.insync.replicas=1; may be repeated',
+      collect,
+    )
+    .option('-r, --replication-factor <count>', 'replicas of the topics (default: that of the cluster)', unsigned)
+    .option(
+      '--workload <command|module>',
+      'your own client: a shell command that prints JSON lines, or a JS or TS file',
+    )
     .option('-o, --out <directory>', 'directory for the report and, after a violation, the logs and data of the nodes')
     .option('-b, --bootstrap <host:port,...>', 'test an existing cluster instead; you inject the faults')
     .addOption(
@@ -276,7 +287,7 @@ export function addChaos(program: Command): void {
         'MILLRACE_COMMAND_CONFIG',
       ),
     )
-    .option('--containers <names>', 'containers of the existing cluster to kill, pause and restart')
+    .option('--containers <names>', 'containers of the existing cluster to kill, pause, restart and disconnect')
     .option('--json', 'print the result as one line of JSON')
     .action(async (options, command: Command) => {
       // Use an existing cluster only if it is named on the command line. An environment variable alone must not

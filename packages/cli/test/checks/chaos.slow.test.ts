@@ -17,9 +17,21 @@ describe('millrace chaos', () => {
     const out = join(directory, 'own')
     const { code, stdout } = await runProcess(['chaos', ...connectTo(login), '-m', '0.05', '--out', out, '--json'])
     const report = JSON.parse(stdout)
-    expect(report).toMatchObject({ environment: 'own', violations: [], faults: [], skipped: [] })
+    expect(report).toMatchObject({
+      verdict: 'inconclusive',
+      reasons: [expect.stringContaining('No fault was observed')],
+      environment: 'own',
+      violations: [],
+      faults: [],
+      skipped: [],
+    })
     expect(report.operations).toBeGreaterThan(100)
-    expect(code).toBe(0)
+    expect(report.system.brokers[2]).toMatchObject({
+      product: `Millrace ${report.version}`,
+      settings: { 'flush.mode': expect.any(String) },
+    })
+    expect(report.system.topics[0]).toMatchObject({ replicas: 3, settings: { 'min.insync.replicas': '2' } })
+    expect(code).toBe(3)
     expect(readdirSync(out).toSorted((a, b) => (a < b ? -1 : 1))).toEqual([
       'clients.log',
       'history.jsonl',
@@ -36,7 +48,7 @@ describe('millrace chaos', () => {
     const login = await cluster.addApplication({ kind: 'chaos' })
     const limits = ['--latency-goal', '1ms', '--max-recovery', '0', '--out', join(directory, 'slow')]
     const { code, stdout } = await runProcess(['chaos', ...connectTo(login), '-m', '0.05', ...limits])
-    expect(stdout).toMatch(/^latency .*^slow writes from .*^slow-recovery: /ms)
+    expect(stdout).toMatch(/^Failed: 0 lost.*^slow-recovery: .*^latency .*^slow writes from /ms)
     expect(code).toBe(1)
   })
 
@@ -58,7 +70,8 @@ describe('millrace chaos', () => {
       const isCluster = missing.resourceType === 'cluster'
       const resource = isCluster ? '--cluster' : `--${missing.resourceType} \\S+`
       expect(stderr).toMatch(new RegExp(`millrace acl add --user chaos ${resource} --allow ${missing.operation}`))
-      expect(code).toBe(missing.operation === 'delete' || isCluster ? 0 : 1)
+      // Without these ACLs the run goes on, and is inconclusive because it has no faults.
+      expect(code).toBe(['delete', 'describe-configs'].includes(missing.operation) || isCluster ? 3 : 1)
     },
   )
 })

@@ -1,5 +1,5 @@
 import type { ConnectionOptions } from '@millrace/client'
-import type { Operation, Violation } from '@millrace/history-checker'
+import type { Operation, Totals, Violation } from '@millrace/history-checker'
 
 /**
  * The kinds of faults that a run injects by default. `docs/reference/chaos.md` describes each. A change to this list
@@ -75,6 +75,9 @@ export interface ChaosNode extends FaultTarget {
   damage(random: { below(limit: number): number }): Promise<readonly string[]>
   /** Moves the wall clock of the node. */
   shiftClock(byMs: number): Promise<void>
+  /** Whether the node's process has read the time since its clock was last moved. */
+  hasReadShift?(): boolean
+  isDiskFull?(): boolean
 }
 
 /** The machines that the cluster runs on: containers, network namespaces, or plain processes. */
@@ -83,6 +86,8 @@ export interface Environment {
   readonly nodes: readonly ChaosNode[]
   /** How many brokers must be running. Default: all nodes. */
   readonly brokers?: number
+  /** Why faults would not test this cluster. If this is set, the run injects none and cannot pass. */
+  readonly doubt?: string
   /** Where clients connect. */
   readonly bootstrap: readonly string[]
   /** The TLS and SASL options of the clients, if the cluster requires them. */
@@ -102,6 +107,11 @@ export interface Environment {
     readonly delayTo?: number
     /** The packet loss, in percent. */
     readonly loss?: number
+    /**
+     * Called when these faults are replaced, with the packets that they have hit. The keys are like `1>2` for a cut
+     * link, `unplugged 3`, `loss` and `delay`.
+     */
+    readonly onPackets?: (key: string, count: number) => void
   }): Promise<void>
   /** Stops everything and deletes the files, unless `keep` is set. */
   close(options?: { readonly keep?: boolean }): Promise<void>
@@ -126,6 +136,12 @@ export interface Judgement {
   readonly reasons?: readonly string[]
 }
 
+export interface Recovery {
+  /** Whether all brokers are running and all replicas are in sync again. */
+  readonly isWhole: boolean
+  readonly healedUs: number
+}
+
 /** What a run does to the cluster, and how it is judged. */
 export interface Workload {
   start(context: WorkloadContext): Promise<void>
@@ -135,11 +151,8 @@ export interface Workload {
   readonly workers?: readonly FaultTarget[]
   /** Aborted with an error if the workload cannot continue. The faults then end, and the run cannot pass. */
   readonly failed?: AbortSignal
-  /**
-   * Called when all faults are healed: stops, reads everything, and judges. Rejects if it cannot tell. `isWhole` says
-   * whether the cluster has recovered.
-   */
-  check(recovery: { readonly isWhole: boolean; readonly healedUs: number }): Promise<Judgement>
+  /** Called when all faults are healed: stops, reads everything, and judges. Rejects if it cannot tell. */
+  check(recovery: Recovery): Promise<Judgement>
   close(): Promise<void>
 }
 
@@ -219,8 +232,11 @@ export interface FaultSchedule {
 
 /** The results of a chaos run. They are saved as JSON, and rendered as an HTML page. */
 export interface ChaosReport extends Partial<Conclusion> {
-  /** Absent in reports of earlier versions, like the verdict. */
+  /** Absent in reports of earlier versions, like the verdict and the totals. */
   readonly system?: System
+  readonly totals?: Totals
+  /** The options of `millrace chaos` that chose the workload and the settings. */
+  readonly options?: readonly string[]
   readonly seed: number
   readonly environment: Environment['name']
   readonly version: string
@@ -241,5 +257,9 @@ export interface ChaosReport extends Partial<Conclusion> {
    * The violations, each with its conflicting operations, if any. The HTML report shows the history around those
    * operations.
    */
-  readonly violations: readonly (Pick<Violation, 'invariant' | 'message'> & Partial<Pick<Violation, 'operations'>>)[]
+  readonly violations: readonly (Pick<Violation, 'invariant' | 'message'> &
+    Partial<Pick<Violation, 'operations'>> & {
+      /** The observed fault that preceded the violation. */
+      readonly fault?: string
+    })[]
 }

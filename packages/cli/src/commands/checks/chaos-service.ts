@@ -3,6 +3,7 @@ import { join, resolve } from 'node:path'
 import { commandText, durationText, MillraceError, parseDuration } from '@millrace/base'
 import { renderServicePage } from '@millrace/chaos'
 import { checkService, formatServiceReport, type ServiceCheckOptions, type ServiceReport } from '@millrace/testing'
+import { VERDICT_EXIT_CODES } from '../../chaos-line.ts'
 import { commandProcess } from '../../command-process.ts'
 import { UsageError } from '../../failure.ts'
 import { print, printError, printJson, watchReader } from '../../output.ts'
@@ -27,7 +28,7 @@ interface ServiceCommandOptions
   readonly json?: boolean
 }
 
-/** Checks the user's service. The exit code is 1 if the service does not pass. */
+/** Checks the user's service. The exit code is that of the verdict. */
 export async function chaosService(command: readonly string[], options: ServiceCommandOptions): Promise<void> {
   const checkOptions = toCheckOptions(command, options)
   watchReader({ outlivesReader: true })
@@ -48,7 +49,7 @@ export async function chaosService(command: readonly string[], options: ServiceC
   writeFileSync(files.json, `${JSON.stringify({ ...report, runs }, null, 2)}\n`)
   writeFileSync(files.page, renderServicePage(report, repeat))
   if (options.json !== true) print(`Report: ${files.page}\n`)
-  if (report.verdict !== 'passed') commandProcess().exitCode = 1
+  commandProcess().exitCode = VERDICT_EXIT_CODES[report.verdict]
 }
 
 async function runUntilSignal(options: ServiceCheckOptions): Promise<ServiceReport | null> {

@@ -5,7 +5,11 @@ import {
   type Availability,
   type ChaosOptions,
   type ChaosReport,
+  conclusionOf,
   createEnvironment,
+  describeSystem,
+  describeTotals,
+  describeVerdict,
   type Environment,
   type FaultKind,
   FAULTS,
@@ -18,7 +22,14 @@ import {
   unexplainedPeriods,
   writeReport,
 } from '@millrace/chaos'
-import { ChaosLine } from '../../chaos-line.ts'
+import { ChaosLine, VERDICT_EXIT_CODES } from '../../chaos-line.ts'
+import {
+  type ChaosSettingOptions,
+  nodeOverrides,
+  repeatOptions,
+  toProgram,
+  topicSettings,
+} from '../../chaos-settings.ts'
 import { connectionSettings } from '../../client-settings.ts'
 import { commandProcess } from '../../command-process.ts'
 import { withClient } from '../../connect.ts'
@@ -27,7 +38,7 @@ import { print, printError, printJson, watchReader } from '../../output.ts'
 import { printTable } from '../../tables.ts'
 import { onShutdownSignal } from '../../signals.ts'
 
-export interface ChaosCommandOptions {
+export interface ChaosCommandOptions extends ChaosSettingOptions {
   readonly minutes: number
   readonly seed?: number
   readonly nodes?: number
@@ -36,8 +47,6 @@ export interface ChaosCommandOptions {
   readonly maxRecovery?: number
   readonly in?: 'containers' | 'namespaces' | 'processes'
   readonly out?: string
-  readonly bootstrap?: string
-  readonly commandConfig?: string
   readonly containers?: string
   readonly json?: boolean
 }
@@ -48,16 +57,25 @@ const GROUPS = new Map<string, readonly FaultKind[]>([
   ['sick', [...SICK_FAULTS, 'cut-partly']],
   ['all', ALL_FAULTS],
 ])
+const MAX_LOG_BYTES = 100 * 1024 ** 2
+/** What the errors of the harness's own clients mean for the run. */
+const WARNINGS: Readonly<Record<string, string>> = {
+  health: 'A demoted broker will count as out of sync in this run',
+  settings: 'The report will not name all settings',
+  cleanup: 'The topics and groups of this run were not all deleted',
+}
 const CHART_COLUMNS = 60
 const CHART_BARS = '▁▂▃▄▅▆▇█'
-const OWN_FAULTS = 'Inject faults into your cluster now, and heal them before this run ends. Ctrl-C stops it early.\n'
+const OWN_FAULTS =
+  'Inject faults into your cluster now, and heal them before this run ends. The run is inconclusive unless a broker goes down or is cut off.\n'
 
-/** Runs a chaos test on a new cluster, or on the user's existing cluster. Exits with 1 if a guarantee was violated. */
+/** Runs a chaos test on a new cluster, or on the user's existing cluster. The exit code is that of the verdict. */
 export async function chaos(given: ChaosCommandOptions): Promise<void> {
   const isExisting = given.bootstrap !== undefined || given.commandConfig !== undefined
   const options = isExisting ? { ...given, bootstrap: (await connectionSettings(given)).bootstrap.join() } : given
   checkCombination(options)
   const kinds = parseFaultKinds(options.faults)
+  const chosen = { program: toProgram(options), clients: topicSettings(options) }
   const { seed = Math.floor(Math.random() * 1_000_000) } = options
   const directory = resolve(options.out ?? `chaos-${new Date().toISOString().slice(0, 19).replaceAll(':', '-')}`)
   watchReader({ outlivesReader: true })
@@ -72,31 +90,37 @@ export async function chaos(given: ChaosCommandOptions): Promise<void> {
     mkdirSync(directory, { recursive: true })
     printError(`seed ${seed}, ${environment.name}, files in ${directory}\n`)
     const isWatched = environment.nodes.length === 0
-    if (isWatched) printError(OWN_FAULTS)
+    if (environment.doubt !== undefined) printError(`${environment.doubt} No fault is injected.\n`)
+    else if (isWatched) printError(OWN_FAULTS)
     else if (options.faults === undefined)
       printError('The faults of a sick node run only with --faults sick or --faults all.\n')
-    const running = { environment, kinds: isWatched ? [] : kinds, directory, signal: stopping.signal }
-    const report = await run({ ...options, seed }, running)
+    const running = { ...chosen, environment, kinds: isWatched ? [] : kinds, directory, signal: stopping.signal }
+    const report = { ...(await run({ ...options, seed }, running)), options: repeatOptions(options) }
     keep = report.violations.length > 0
     const files = await writeReport(report, directory)
     if (options.json === true) printJson(toJson(report, files))
     else printReport(report, files)
-    if (keep) commandProcess().exitCode = 1
+    commandProcess().exitCode = VERDICT_EXIT_CODES[conclusionOf(report).verdict]
   } finally {
     await environment.close({ keep })
   }
 }
 
-interface RunContext extends Pick<ChaosOptions, 'environment' | 'kinds' | 'signal'> {
+interface RunContext extends Pick<ChaosOptions, 'environment' | 'kinds' | 'signal' | 'program' | 'clients'> {
   readonly directory: string
 }
 
 async function run(
   { minutes, seed, bootstrap, latencyGoal, maxRecovery }: ChaosCommandOptions & { readonly seed: number },
-  { directory, ...running }: RunContext,
+  { directory, program, clients, ...running }: RunContext,
 ): Promise<ChaosReport> {
   const line = new ChaosLine()
   const log = createWriteStream(join(directory, 'clients.log'))
+  const programLog = program && createWriteStream(join(directory, 'workload.log'))
+  const onLog = (text: string): void => {
+    if (programLog && programLog.bytesWritten + programLog.writableLength < MAX_LOG_BYTES) programLog.write(text)
+  }
+  const warned = new Set<string>()
   try {
     return await runChaos({
       ...running,
@@ -106,21 +130,24 @@ async function run(
       maxRecoveryMs: maxRecovery,
       version: VERSION,
       onProgress: line.show,
+      program: program && { ...program, onLog },
       clients: {
+        ...clients,
         prefix: bootstrap === undefined ? 'chaos-' : `millrace-chaos-${seed}-`,
         deletesAll: bootstrap !== undefined,
         onClientError: (trouble) => {
           log.write(`${JSON.stringify(trouble)}\n`)
-          if (trouble.client === 'health')
-            printError(`A demoted broker will count as out of sync in this run: ${trouble.message}\n`)
-          if (trouble.client === 'cleanup')
-            printError(`The topics and groups of this run were not all deleted: ${trouble.message}\n`)
+          const warning = WARNINGS[trouble.client]
+          const text = `${warning}: ${trouble.message}\n`
+          if (warning !== undefined && !warned.has(text)) printError(text)
+          warned.add(warning === undefined ? '' : text)
         },
       },
     })
   } finally {
     line.end()
     log.end()
+    programLog?.end()
   }
 }
 
@@ -129,12 +156,11 @@ async function environmentOf(options: ChaosCommandOptions, directory: string): P
   const hasSlowDevices = parseFaultKinds(options.faults).some(
     (name) => name === 'slow-disk' || name === 'stalling-disk',
   )
+  const overrides = nodeOverrides(options)
   if (bootstrap === undefined)
-    return createEnvironment({ nodes, directory, hasSlowDevices, ...(kind !== undefined && { kind }) })
+    return createEnvironment({ nodes, directory, overrides, hasSlowDevices, ...(kind !== undefined && { kind }) })
   const connection = await connectionSettings(options)
-  // Check that the cluster is reachable. Skip this with --containers, because we start any stopped containers later.
-  if (containers === undefined)
-    await withClient(options, (client) => client.admin.describeCluster(), { outlivesReader: true })
+  await withClient(options, (client) => client.admin.describeCluster(), { outlivesReader: true })
   return ownCluster({ bootstrap: connection.bootstrap, containers: splitList(containers), connection })
 }
 
@@ -169,6 +195,7 @@ function parseFaultKinds(faults: string | undefined): readonly FaultKind[] {
 
 /** Rejects explicitly requested faults that this environment does not support. Those of a group are skipped. */
 function checkPossible(environment: Environment, { faults }: ChaosCommandOptions): void {
+  if (environment.doubt !== undefined) return
   for (const kind of ALL_FAULTS.filter((name) => splitList(faults).includes(name))) {
     const reason = environment.whyUnsupported(kind)
     if (reason !== null)
@@ -187,23 +214,51 @@ function splitList(text = ''): readonly string[] {
 }
 
 function printReport(report: ChaosReport, files: ReportFiles): void {
-  const rows = summarizeFaults(report).map(({ kind, times, seconds, operations, longestStopMs, recoveryMs }) => [
-    kind,
-    times,
-    durationText(seconds * 1_000),
-    operations,
-    durationText(longestStopMs),
-    durationText(recoveryMs),
-  ])
+  const { violations, availability, totals, system } = report
+  const { verdict, reasons } = conclusionOf(report)
+  const printField = (label: string, text: string): void => print(`${label.padEnd(12)}${text}\n`)
+  print(`${[`${describeVerdict(report)}.`, ...reasons].join('\n')}\n\n`)
+  printViolations(report)
+  for (const [label, text] of system === undefined ? [] : describeSystem(system)) printField(label, text)
+  print('\n')
+  printFaults(report)
+  if (availability !== undefined) printAvailability(availability, report)
+  print('\n')
+  if (totals !== undefined) printField('records', describeTotals(totals))
+  printField('violations', violations.length === 0 ? 'none' : String(violations.length))
+  printField('verdict', verdict)
+  printField('report', files.page)
+}
+
+/** Prints all examples of the totals, and the first violation of each other check. */
+function printViolations({ violations }: ChaosReport): void {
+  for (const [invariant, all] of Map.groupBy(violations, (violation) => violation.invariant)) {
+    const shown = ['lost-write', 'duplicate', 'reordered'].includes(invariant) ? all : all.slice(0, 1)
+    for (const { message, fault } of shown)
+      print(`${message}\n${fault === undefined ? '' : `  preceded by ${fault}\n`}`)
+    print(shown.length < all.length ? `  The report has ${all.length - shown.length} more of this kind.\n\n` : '\n')
+  }
+}
+
+function printFaults(report: ChaosReport): void {
+  const rows = summarizeFaults(report).map(
+    ({ kind, times, observed, seconds, operations, longestStopMs, recoveryMs }) => [
+      kind,
+      times,
+      observed,
+      durationText(seconds * 1_000),
+      operations,
+      durationText(longestStopMs),
+      durationText(recoveryMs),
+    ],
+  )
   if (rows.length > 0)
-    printTable(['FAULT', 'TIMES', 'ACTIVE', 'OPERATIONS', 'LONGEST TIME WITHOUT A WRITE', 'TIME TO RECOVER'], rows)
+    printTable(
+      ['FAULT', 'TIMES', 'OBSERVED', 'ACTIVE', 'OPERATIONS', 'LONGEST TIME WITHOUT A WRITE', 'TIME TO RECOVER'],
+      rows,
+    )
   for (const [reason, skipped] of Map.groupBy(report.skipped, (fault) => fault.reason))
     print(`skipped: ${skipped.map(({ kind }) => kind).join(', ')}, because ${reason}\n`)
-  const { violations, availability } = report
-  if (availability !== undefined) printAvailability(availability, report)
-  print(`\nviolations  ${violations.length === 0 ? 'none' : violations.length}\n`)
-  for (const { message } of violations) print(`\n${message}\n`)
-  print(`\nreport      ${files.page}\n`)
 }
 
 /** Draws the slowest writes over time on a logarithmic scale, and lists the slow periods that have no known fault. */
@@ -221,7 +276,7 @@ function printAvailability(availability: Availability, { faults }: ChaosReport):
 }
 
 function toJson(report: ChaosReport, files: ReportFiles): object {
-  const violations = report.violations.map(({ invariant, message }) => ({ invariant, message }))
+  const violations = report.violations.map(({ invariant, message, fault }) => ({ invariant, message, fault }))
   const { history } = report
   return {
     ...report,

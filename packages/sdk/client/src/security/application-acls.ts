@@ -243,10 +243,15 @@ export const APPLICATION_ACLS: Readonly<Record<ApplicationKind, Row>> = {
     description: '`millrace chaos` on an existing cluster',
     required: [],
     grants: [
-      ['topic', 'millrace-chaos-*', ['create', 'read', 'write', 'delete'], 'The topics of a run'],
+      ['topic', 'millrace-chaos-*', ['create', 'read', 'write', 'delete', 'describe-configs'], 'The topics of a run'],
       ['group', 'millrace-chaos-*', ['read', 'delete'], 'Its groups'],
       ['transactional-id', 'millrace-chaos-*', ['write'], 'Its transactions'],
-      ['cluster', CLUSTER, ['describe'], 'Recognizing a demoted broker'],
+      [
+        'cluster',
+        CLUSTER,
+        ['describe', 'describe-configs'],
+        'Recognizing a demoted broker, and reporting the settings',
+      ],
     ],
   },
 }

@@ -13,6 +13,8 @@ export interface ClientContext {
   readonly draw: Draw
   /** Aborted when no new operations may start. */
   readonly signal: AbortSignal
+  /** Returns a record's value as the history has it. Default: `decodeValue`. */
+  readonly decode?: (value: Uint8Array | null) => string
   /** Connects to the cluster as a new client. The caller closes it. */
   readonly connect: () => Client
 }
@@ -32,6 +34,12 @@ export async function untilStopped(context: ClientContext, step: () => Promise<u
       recorder.reportError(name, error)
       await pause(context, RETRY_MS)
     }
+}
+
+/** Resolves once the condition holds, or after this time. */
+export async function pauseUntil(condition: () => boolean, timeoutMs: number): Promise<void> {
+  const deadline = performance.now() + timeoutMs
+  while (!condition() && performance.now() < deadline) await sleep(100)
 }
 
 /** Resolves after this time, or at once when the clients stop. */

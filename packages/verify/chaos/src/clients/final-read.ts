@@ -11,8 +11,15 @@ import type { NamedValue } from './values.ts'
 const RETRY_MS = 250
 const OPEN_STATES = ['Ongoing', 'PrepareCommit', 'PrepareAbort']
 
-/** Thrown if the final read times out although all faults were healed. */
-export class UnreadableError extends Error {}
+/** How long a partition may look shorter than it was, or seem not to exist, before that is believed. */
+const STALE_US = 10_000_000
+
+export interface FinalRead {
+  /** The partitions that were not read to their end. */
+  readonly unread: ReadonlySet<string>
+  /** The first thing that could not be read, or null if the read is complete. */
+  readonly problem: string | null
+}
 
 /**
  * Signals that a transaction is still open. This is normal for a moment, because markers are written after the
@@ -21,23 +28,43 @@ export class UnreadableError extends Error {}
 class StillOpen extends Error {}
 
 /**
- * Reads all topics from the log start with new clients. Retries until the context's signal is aborted, and then rejects
- * with {@link UnreadableError}. Partial results stay in the history.
+ * Reads the topics and groups of the built-in clients from the start. Retries until the context's signal is aborted.
+ * Partial results stay in the history.
  */
-export async function readEverything(context: ClientContext, groups: readonly string[]): Promise<void> {
-  const client = context.connect()
-  try {
-    await Promise.all([
-      readWrites(context, client),
-      readLedger(context, client),
-      ...groups.map((group) =>
-        retry(context, `the offsets of group ${group}`, () =>
-          readCommittedOffsets(context, { client, group, final: true }),
-        ),
+export function readEverything(context: ClientContext, groups: readonly string[]): Promise<FinalRead> {
+  return readTopics(context, { topics: [WRITES_TOPIC, QUICK_TOPIC], committedOnly: false }, (client) => [
+    readLedger(context, client),
+    ...groups.map((group) =>
+      retry(context, `the offsets of group ${group}`, () =>
+        readCommittedOffsets(context, { client, group, final: true }),
       ),
-    ])
-  } finally {
-    await client.close(CLOSE)
+    ),
+  ])
+}
+
+/** Reads the topic of a user's program, whose values are plain text, and which may have used transactions. */
+export function readProgramTopic(context: ClientContext): Promise<FinalRead> {
+  const decode = (value: Uint8Array | null): string => Buffer.from(value ?? []).toString()
+  return readTopics({ ...context, decode }, { topics: [WRITES_TOPIC], committedOnly: true }, () => [])
+}
+
+async function readTopics(
+  context: ClientContext,
+  { topics, committedOnly }: { readonly topics: readonly string[]; readonly committedOnly: boolean },
+  readMore: (client: Client) => readonly Promise<void>[],
+): Promise<FinalRead> {
+  const client = context.connect()
+  const ranges = recordPolls(context.recorder, context.name, { final: true })
+  const partitions = allPartitions(...topics)
+  const reads = partitions.map((partition) =>
+    readPartition(context, client, { partitions: [partition], ranges, committedOnly }),
+  )
+  const results = await Promise.allSettled([...reads, ...readMore(client)])
+  ranges.end()
+  await client.close(CLOSE)
+  return {
+    unread: new Set(partitions.filter((_, at) => results[at]?.status === 'rejected').map(logName)),
+    problem: (results.find((result) => result.status === 'rejected')?.reason as Error | undefined)?.message ?? null,
   }
 }
 
@@ -55,61 +82,41 @@ async function retry<T>(context: ClientContext, what: string, step: () => Promis
       await pause(context, RETRY_MS)
     }
   const why = last === null ? '' : `: ${last.message}`
-  throw new UnreadableError(`${what} could not be read in time${why}`, { cause: last })
+  throw new Error(`${what} could not be read in time${why}`, { cause: last })
 }
 
-async function readWrites(context: ClientContext, client: Client): Promise<void> {
-  const { recorder, name } = context
-  const partitions = allPartitions(WRITES_TOPIC, QUICK_TOPIC)
-  await retry(context, 'the log starts', async () => {
+/** Reads one partition. A final `latest` lookup in the history shows that the read was complete. */
+function readPartition(context: ClientContext, client: Client, following: FollowOptions): Promise<void> {
+  const { recorder, names, name, signal } = context
+  const topicPartition = following.partitions[0] as TopicPartition
+  const acknowledged = acknowledgedEnd(context, topicPartition)
+  const staleUntilUs = recorder.nowUs() + STALE_US
+  const note = (asked: string, answer: number, invokedUs = recorder.nowUs()): void => {
+    const times = { invokedUs, endedUs: recorder.nowUs() }
+    recorder.add({ ...topicPartition, ...times, client: name, kind: 'lookup', asked, answer, values: [], final: true })
+  }
+  return retry(context, logName(topicPartition), async () => {
     const invokedUs = recorder.nowUs()
-    const starts = await client.admin.partitionOffsets(
-      partitions.map((topicPartition) => withPrefix(context, topicPartition)),
-      'earliest',
+    const topic = (await client.admin.listTopics({ signal })).find(
+      (found) => found.name === names.real(topicPartition.topic),
     )
-    partitions.forEach((topicPartition, at) => {
-      const answer = starts[at] ?? null
-      if (answer === null) throw new Error(`${logName(topicPartition)} has no leader`)
-      const times = { invokedUs, endedUs: recorder.nowUs() }
-      recorder.add({
-        ...topicPartition,
-        ...times,
-        client: name,
-        kind: 'lookup',
-        asked: 'earliest',
-        answer,
-        values: [],
-        final: true,
-      })
-    })
+    if (topic?.partitions[topicPartition.partition] === undefined) {
+      if (invokedUs < staleUntilUs) throw new Error('it does not exist')
+      return note('latest', -1)
+    }
+    note('earliest', await lookUp(context, client, { ...topicPartition, at: 'earliest' }), invokedUs)
+    const end = await readToEnd(context, client, following)
+    if (end < acknowledged && invokedUs < staleUntilUs)
+      throw new Error(`it ends at offset ${end}, but records up to ${acknowledged} were acknowledged`)
+    note('latest', end)
   })
-  const ends = acknowledgedEnds(context)
-  const ranges = recordPolls(recorder, name, { final: true })
-  try {
-    await Promise.all(
-      partitions.map((topicPartition) =>
-        retry(context, logName(topicPartition), async () => {
-          const read = await readToEnd(context, client, { partitions: [topicPartition], ranges, committedOnly: false })
-          const end = ends.get(logName(topicPartition)) ?? 0
-          if (read < end) throw new Error(`it ends at offset ${read}, but records up to ${end} were acknowledged`)
-        }),
-      ),
-    )
-  } finally {
-    ranges.end()
-  }
 }
 
-/** Returns, for each partition, the offset after the last record that was acknowledged with acks=all. */
-function acknowledgedEnds({ recorder }: ClientContext): ReadonlyMap<string, number> {
-  const ends = new Map<string, number>()
-  for (const operation of recorder.history) {
-    const { kind, acks, outcome, values } = operation
-    if (kind !== 'send' || acks !== -1 || outcome !== 'ok') continue
-    const name = logName(operation)
-    ends.set(name, Math.max(ends.get(name) ?? 0, (values.at(-1)?.offset ?? -1) + 1))
-  }
-  return ends
+/** Returns the offset after the last record that was acknowledged with acks=all. */
+function acknowledgedEnd({ recorder }: ClientContext, { topic, partition }: TopicPartition): number {
+  return recorder.history
+    .filter((send) => send.acks === -1 && send.outcome === 'ok' && send.topic === topic && send.partition === partition)
+    .reduce((end, { values }) => Math.max(end, (values.at(-1)?.offset ?? -1) + 1), 0)
 }
 
 /**
@@ -145,28 +152,30 @@ async function readCommittedLog(
 ): Promise<FinalLog> {
   const values: NamedValue[] = []
   const ranges = new ReadRanges(context.recorder.nowUs, (range) => values.push(...range.values))
-  const lastStableOffset = await readToEnd(context, client, {
-    partitions: [topicPartition],
-    ranges,
-    committedOnly: true,
-  })
+  const end = await readToEnd(context, client, { partitions: [topicPartition], ranges, committedOnly: true })
   ranges.end()
-  const [highWatermark = null] = await client.admin.partitionOffsets([withPrefix(context, topicPartition)], 'latest')
-  if (highWatermark === null) throw new Error('it has no leader')
-  if (lastStableOffset < highWatermark)
-    throw new Error(`its last stable offset is ${lastStableOffset}, but its high watermark is ${highWatermark}`)
-  return { ...topicPartition, values, lastStableOffset, highWatermark }
+  return { ...topicPartition, values, lastStableOffset: end, highWatermark: end }
 }
 
-/** Reads one partition up to its current end, and returns the offset there. */
+/** Reads one partition up to its high watermark, and returns that offset. An open transaction prevents this. */
 async function readToEnd(context: ClientContext, client: Client, following: FollowOptions): Promise<number> {
   const { signal } = context
   const consumer = client.consumer({ ...resumeOptions(context, following), until: 'end', signal })
   for await (const batch of consumer.batches()) take(context, following.ranges, batch)
   signal.throwIfAborted()
-  return consumer.position[0]?.offset ?? 0
+  const end = consumer.position[0]?.offset ?? 0
+  const highWatermark = await lookUp(context, client, { ...(following.partitions[0] as TopicPartition), at: 'latest' })
+  if (end < highWatermark)
+    throw new Error(`it can be read up to offset ${end}, but its high watermark is ${highWatermark}`)
+  return end
 }
 
-function withPrefix({ names }: ClientContext, { topic, partition }: TopicPartition): TopicPartition {
-  return { topic: names.real(topic), partition }
+async function lookUp(
+  { names, signal }: ClientContext,
+  { admin }: Client,
+  { topic, partition, at }: TopicPartition & { readonly at: 'earliest' | 'latest' },
+): Promise<number> {
+  const [offset = null] = await admin.partitionOffsets([{ topic: names.real(topic), partition }], at, { signal })
+  if (offset === null) throw new Error('it has no leader')
+  return offset
 }

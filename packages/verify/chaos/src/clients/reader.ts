@@ -58,9 +58,13 @@ export function resumeOptions({ names }: ClientContext, { partitions, ranges, co
 }
 
 /** Adds a batch to what the client has read. */
-export function take({ names, recorder }: ClientContext, ranges: ReadRanges, batch: readonly ConsumedRecord[]): void {
+export function take(
+  { names, recorder, decode = decodeValue }: ClientContext,
+  ranges: ReadRanges,
+  batch: readonly ConsumedRecord[],
+): void {
   const { topic, partition } = batch[0] as ConsumedRecord
-  const values: NamedValue[] = batch.map(({ value, offset }) => recorder.values.found(decodeValue(value), offset))
+  const values: NamedValue[] = batch.map(({ value, offset }) => recorder.values.found(decode(value), offset))
   ranges.add({ topic: names.plain(topic), partition }, values)
 }
 

@@ -1,4 +1,4 @@
-import type { Client, NewTopic } from '@millrace/client'
+import type { Client } from '@millrace/client'
 import { COPIES_TOPIC, type TopicPartition, TRANSFERS_TOPIC } from '@millrace/history-checker'
 
 /** The topic that is written with acks=all. */
@@ -42,14 +42,27 @@ export function allPartitions(...topics: readonly string[]): readonly TopicParti
   )
 }
 
-/** Creates the topics with the cluster's default replication, which is what its applications get. */
-export async function createTopics({ admin }: Client, names: Names): Promise<void> {
-  const topics: NewTopic[] = Object.entries(PARTITIONS).map(([name, partitions]) => ({
-    name: names.real(name),
-    partitions,
-    configs: { 'retention.ms': '-1', 'retention.bytes': '-1' },
-  }))
-  await admin.createTopics(topics)
+/** How the topics differ from the cluster's defaults, which is what its applications get. */
+export interface TopicSettings {
+  readonly replicationFactor?: number | undefined
+  readonly topicConfigs?: Readonly<Record<string, string>>
+}
+
+/** The checks need every record, so these settings cannot be changed. */
+export const KEEP_EVERYTHING = { 'cleanup.policy': 'delete', 'retention.ms': '-1', 'retention.bytes': '-1' }
+
+export async function createTopics(
+  { admin }: Client,
+  names: Names,
+  { topics, replicationFactor, topicConfigs }: TopicSettings & { readonly topics: readonly string[] },
+): Promise<void> {
+  const common = {
+    configs: { ...topicConfigs, ...KEEP_EVERYTHING },
+    ...(replicationFactor !== undefined && { replicationFactor }),
+  }
+  await admin.createTopics(
+    topics.map((name) => ({ name: names.real(name), partitions: PARTITIONS[name] ?? 1, ...common })),
+  )
 }
 
 /** Deletes the topics and groups with the prefix. */

@@ -9,7 +9,7 @@ import { pathToFileURL } from 'node:url'
  * that the node preloads.
  */
 function shiftDates(file: string): void {
-  const { readFileSync } = process.getBuiltinModule('node:fs')
+  const { readFileSync, writeSync } = process.getBuiltinModule('node:fs')
   const realNow = Date.now
   let shiftMs = 0
   let readAt = Number.NEGATIVE_INFINITY
@@ -19,7 +19,10 @@ function shiftDates(file: string): void {
       readAt = at
       try {
         const text = readFileSync(file, 'utf8')
-        if (text !== '') shiftMs = Number(text)
+        if (text !== '' && Number(text) !== shiftMs) {
+          shiftMs = Number(text)
+          writeSync(2, `The clock is shifted by ${shiftMs} ms.\n`)
+        }
       } catch {
         // Keep the previous shift. The file is briefly empty or missing while it is replaced.
       }
@@ -50,6 +53,11 @@ export class NodeClock {
     writeFileSync(this.file, '0')
     writeFileSync(join(directory, module), `(${shiftDates.toString()})(${JSON.stringify(join(seen, shift))})\n`)
     this.option = `--import=${pathToFileURL(join(seen, module)).href}`
+  }
+
+  /** Whether the last shift that the node has reported on standard error is the current one. */
+  isReportedIn(errors: string): boolean {
+    return errors.match(/(?<=^The clock is shifted by )\S+/gm)?.at(-1) === String(this.shiftMs)
   }
 
   /** Shifts the node's clock, and resolves once the node has picked up the change. */

@@ -43,6 +43,15 @@ export class ImageDisk {
     await this.mount()
   }
 
+  get isFull(): boolean {
+    return this.freeBytes <= SPARE_BYTES
+  }
+
+  private get freeBytes(): number {
+    const { bavail, bsize } = statfsSync(this.directory)
+    return bavail * bsize
+  }
+
   /** Fills the disk, or frees the space again. */
   fill(full: boolean): Promise<void> {
     return this.changes.run(async () => {
@@ -51,10 +60,9 @@ export class ImageDisk {
       const ballast = join(this.directory, 'ballast')
       rmSync(ballast, { force: true })
       if (!full) return
-      const free = (): number => statfsSync(this.directory).bavail * statfsSync(this.directory).bsize
-      await run(['fallocate', '--length', String(free() - SPARE_BYTES), ballast]).catch((error: unknown) => {
+      await run(['fallocate', '--length', String(this.freeBytes - SPARE_BYTES), ballast]).catch((error: unknown) => {
         // Ignore the error if the disk is full anyway. The node may have used up the spare space meanwhile.
-        if (free() > SPARE_BYTES) throw error
+        if (!this.isFull) throw error
       })
     })
   }

@@ -2,39 +2,16 @@
 // host, which has a separate veth pair to the router. Faults between nodes therefore never affect clients, and each
 // direction of a link can fail separately.
 import { MillraceError } from '@millrace/base'
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
-import { once } from 'node:events'
+import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync } from 'node:fs'
-import type { Link } from '../types.ts'
 import { SerialQueue, run, tryRunSync } from '../nodes/commands.ts'
 import type { LinkState } from '../nodes/machines.ts'
 import { freeSubnet } from '../nodes/subnet.ts'
+import { PacketFaults, type PacketPlan } from './packets.ts'
 
 const NAMESPACES = '/var/run/netns'
 const HOST = 253
 const ROUTER = 254
-/** The routing table for packets between nodes. While it is empty, the main table applies. */
-const BETWEEN_NODES = '100'
-/** The routing table for all packets, including those of clients. */
-const FROM_ANYWHERE = '101'
-
-/**
- * A Python script that delays packets through a TUN device named `late`, because not every kernel has `netem`. Closing
- * its stdin ends the script and removes the device.
- */
-const DELAY = `import collections, fcntl, os, select, struct, sys, time
-tun = os.open('/dev/net/tun', os.O_RDWR)
-fcntl.ioctl(tun, 0x400454CA, struct.pack('16sH22x', b'late', 0x1001))
-delay = float(sys.argv[1]) / 1000
-packets = collections.deque()
-print('ready', flush=True)
-while True:
-    wait = max(0, packets[0][0] - time.monotonic()) if packets else None
-    readable = select.select([tun, 0], [], [], wait)[0]
-    if 0 in readable: sys.exit()
-    if tun in readable: packets.append((time.monotonic() + delay, os.read(tun, 65536)))
-    while packets and packets[0][0] <= time.monotonic(): os.write(tun, packets.popleft()[1])
-`
 
 /**
  * Returns the command prefix that runs a program in a network namespace. `ip netns exec` is avoided because it also
@@ -49,7 +26,7 @@ export class Network {
   private readonly subnet: string
   /** Serializes changes, because faults may begin and end concurrently. */
   private readonly changes = new SerialQueue()
-  private delay: ChildProcess | null = null
+  private readonly faults = new PacketFaults()
 
   private constructor(name: string, subnet: string) {
     this.name = name
@@ -78,64 +55,33 @@ export class Network {
   }
 
   links(state: LinkState): Promise<void> {
-    return this.changes.run(() => this.apply(state))
+    return this.changes.run(() => this.faults.replace([this.plan(state)], state))
   }
 
-  private async apply({ cut = [], unplugged = [], delayMs = 0, delayTo, loss = 0 }: LinkState): Promise<void> {
-    const drop = ({ from, to }: Link): string => `-A FORWARD -s ${this.address(from)} -d ${this.address(to)} -j DROP`
-    const lossy = `-A FORWARD -i node+ ! -o host -m statistic --mode random --probability ${loss / 100} -j DROP`
-    const silent = unplugged.flatMap((id) => [`-A FORWARD -i node${id} -j DROP`, `-A FORWARD -o node${id} -j DROP`])
-    const rules = [
-      '*filter',
-      ':FORWARD ACCEPT',
-      ...cut.map(drop),
-      ...silent,
-      ...(loss > 0 ? [lossy] : []),
-      'COMMIT',
-      '',
-    ]
-    // Replaces all rules in one step.
-    await run([...enter(`${this.name}-router`), 'iptables-restore'], rules.join('\n'))
-    await this.setDelay(delayMs, delayTo)
-  }
-
-  private async setDelay(delayMs: number, to: number | undefined): Promise<void> {
-    if (this.delay !== null && this.delay.exitCode === null && this.delay.signalCode === null) {
-      const gone = once(this.delay, 'exit')
-      this.delay.kill('SIGKILL')
-      await gone
+  private plan({ cut = [], unplugged = [], delayTo, loss = 0 }: LinkState): PacketPlan {
+    const nodes = `${this.subnet}.0/25`
+    const lossy = `-i node+ ! -o host -m statistic --mode random --probability ${loss / 100}`
+    return {
+      enter: enter(`${this.name}-router`),
+      chain: 'FORWARD',
+      drop: [
+        ...cut.map(({ from, to }) => [`${from}>${to}`, `-s ${this.address(from)} -d ${this.address(to)}`] as const),
+        ...unplugged.flatMap((id) => ['-i', '-o'].map((side) => [`unplugged ${id}`, `${side} node${id}`] as const)),
+        ...(loss > 0 ? [['loss', lossy] as const] : []),
+      ],
+      delay: [delayTo === undefined ? `from ${nodes} to ${nodes}` : `to ${this.address(delayTo)}`],
     }
-    this.delay = null
-    if (delayMs === 0) return
-    const [program, ...args] = [...enter(`${this.name}-router`), 'python3', '-c', DELAY, String(delayMs)]
-    // Detach the child into its own process group, so that Ctrl-C does not reach it.
-    const child = spawn(program, args, { stdio: ['pipe', 'pipe', 'inherit'], detached: true })
-    this.delay = child
-    const started = once(child.stdout, 'data').then(() => true)
-    const ended = once(child, 'exit').then(() => false)
-    if (!(await Promise.race([started, ended])))
-      throw new MillraceError('IO_FAILED', 'Packets cannot be delayed: the helper process has exited.')
-    await this.configure('router', [
-      'link set late up txqueuelen 10000',
-      to === undefined
-        ? `route add default dev late table ${BETWEEN_NODES}`
-        : `route add ${this.address(to)} dev late table ${FROM_ANYWHERE}`,
-    ])
   }
 
   private async createRouter(): Promise<void> {
     const { subnet } = this
     // The host's end of the veth pair, named after the subnet to be unique.
     const device = `millrace-${subnet.split('.')[2]}`
-    const nodes = `${subnet}.0/25`
     await run(['ip', 'link', 'add', device, 'type', 'veth', 'peer', 'name', 'host', 'netns', `${this.name}-router`])
     await this.configure('router', [
       'link set lo up',
       `addr add ${subnet}.${ROUTER} peer ${subnet}.${HOST} dev host`,
       'link set host up',
-      'rule add pref 10 iif late lookup main',
-      `rule add pref 11 from ${nodes} to ${nodes} lookup ${BETWEEN_NODES}`,
-      `rule add pref 12 lookup ${FROM_ANYWHERE}`,
     ])
     await run([...enter(`${this.name}-router`), 'sh', '-c', 'echo 1 > /proc/sys/net/ipv4/ip_forward'])
     const host = [

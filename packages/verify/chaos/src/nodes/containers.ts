@@ -3,14 +3,13 @@
 import { MillraceError } from '@millrace/base'
 import { freePorts } from '@millrace/testing'
 import { spawnSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
-import type { Link } from '../types.ts'
 import { NodeClock } from '../faults/clock.ts'
+import { ContainerNetwork } from '../faults/container-network.ts'
 import { SlowSyncs } from '../faults/slow-syncs.ts'
 import { run, tryRunSync } from './commands.ts'
-import { fixedLinks, type LinkState, type Machines, withoutDelays, withoutDrops } from './machines.ts'
+import type { Machines } from './machines.ts'
 import { type ClusterSettings, type NodeSettings, ProcessNode } from './process-node.ts'
 import type { NodeAddress } from './properties.ts'
 import { isLeftover, newRunName } from './run-name.ts'
@@ -21,16 +20,13 @@ const CONFIG = '/etc/millrace'
 const LABEL = `millrace.chaos=${hostname()}`
 
 const IN_VOLUME = 'the files are in a volume of the container engine'
-const NO_DELAY = 'packets between containers cannot be delayed'
 const IMPOSSIBLE: Machines['impossible'] = {
-  ...withoutDelays(NO_DELAY),
   'full-disk': IN_VOLUME,
   'hanging-disk': IN_VOLUME,
   'power-cut': IN_VOLUME,
   'damaged-files': IN_VOLUME,
   'bit-rot': IN_VOLUME,
 }
-const NO_RULES = 'only root on the Linux machine that runs the containers can do that'
 
 function docker(...args: readonly string[]): Promise<string> {
   return run(['docker', ...args])
@@ -115,14 +111,6 @@ interface Names {
   readonly image: string
 }
 
-/** The container that owns the network of a node. */
-interface NetworkOwner {
-  readonly address: string
-  /** The container's process, whose network namespace holds the firewall rules. */
-  readonly pid: number
-  readonly isHere: boolean
-}
-
 /** Why this machine cannot run containers; null if it can. */
 export function whyNoContainers(image: string): string | null {
   if (!tryRunSync(['docker', 'info'])) return 'no container engine answers the command `docker info`'
@@ -137,9 +125,9 @@ export async function createContainers(count: number, settings: NodeSettings, im
   try {
     await docker('network', 'create', '--label', LABEL, `${names.run}-network`)
     const ports = await freePorts(count * 2)
-    const owners: NetworkOwner[] = []
+    const owners: string[] = []
     for (let id = 1; id <= count; id++) owners.push(await createOwner(id, names, ports.slice(id * 2 - 2, id * 2)))
-    const addresses = owners.map(({ address }, at): NodeAddress => {
+    const addresses = owners.map((address, at): NodeAddress => {
       const [port = 0, httpPort = 0] = ports.slice(at * 2)
       return { host: '127.0.0.1', peerHost: address, port, peerPort: 9093, httpPort }
     })
@@ -147,55 +135,23 @@ export async function createContainers(count: number, settings: NodeSettings, im
     const inside = { ...settings, addresses, overrides, seenDirectory: CONFIG }
     const nodes = addresses.map((_, at) => new ContainerNode(at + 1, inside, names))
     for (const node of nodes) await node.create()
-    const machines = { nodes, addresses, remove }
-    if (!owners.every(({ isHere }) => isHere))
-      return { ...machines, impossible: { ...IMPOSSIBLE, ...withoutDrops(NO_RULES) }, links: fixedLinks(NO_RULES) }
-    return { ...machines, impossible: IMPOSSIBLE, links: (state) => setLinks(owners, state) }
+    const network = new ContainerNetwork(new Map(nodes.map(({ id }) => [id, `${names.run}-n${id}-network`])))
+    const impossible = { ...IMPOSSIBLE, ...(await network.impossible()) }
+    return { nodes, addresses, remove, impossible, links: (state) => network.links(state) }
   } catch (error) {
     remove()
     throw error
   }
 }
 
-async function createOwner(id: number, { run, image }: Names, ports: readonly number[]): Promise<NetworkOwner> {
+/** Starts the container that owns the network of a node, and resolves with its address. */
+async function createOwner(id: number, { run, image }: Names, ports: readonly number[]): Promise<string> {
   const name = `${run}-n${id}-network`
   const published = ports.flatMap((port) => ['--publish', `127.0.0.1:${port}:${port}`])
   const options = ['--name', name, '--label', LABEL, '--no-healthcheck', '--network', `${run}-network`]
   const sleeping = ['--entrypoint', 'sleep', image, 'infinity']
-  const container = (await docker('run', '--detach', ...options, ...published, ...sleeping)).trim()
-  const format = '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}} {{.State.Pid}}'
-  const [address = '', pid = ''] = (await docker('inspect', '--format', format, name)).trim().split(' ')
-  return { address, pid: Number(pid), isHere: isHere(Number(pid), container) }
-}
-
-/** Whether the process runs on this machine, rather than on a remote host of the engine. */
-function isHere(pid: number, container: string): boolean {
-  try {
-    return process.getuid?.() === 0 && readFileSync(`/proc/${pid}/cgroup`, 'utf8').includes(container)
-  } catch {
-    return false
-  }
-}
-
-/**
- * Replaces the firewall rules in each node's network. Packets are dropped at the receiving node, so that each direction
- * of a link can fail separately.
- */
-async function setLinks(
-  owners: readonly NetworkOwner[],
-  { cut = [], unplugged = [], delayMs = 0, loss = 0 }: LinkState,
-): Promise<void> {
-  if (delayMs > 0) throw new MillraceError('CONFIG_INVALID', `The network cannot be changed: ${NO_DELAY}.`)
-  for (const [at, { pid }] of owners.entries()) {
-    const drop = ({ from }: Link): string => `-A INPUT -s ${owners[from - 1]?.address} -j DROP`
-    const lose = ({ address }: NetworkOwner): string =>
-      `-A INPUT -s ${address} -m statistic --mode random --probability ${loss / 100} -j DROP`
-    const rules = [...cut.filter(({ to }) => to === at + 1).map(drop), ...(loss > 0 ? owners.map(lose) : [])]
-    if (unplugged.includes(at + 1)) rules.push('-A INPUT ! -i lo -j DROP')
-    for (const from of unplugged) if (from !== at + 1) rules.push(drop({ from, to: at + 1 }))
-    const text = ['*filter', ':INPUT ACCEPT', ...rules, 'COMMIT', ''].join('\n')
-    await run(['nsenter', `--net=/proc/${pid}/ns/net`, 'iptables-restore'], text)
-  }
+  await docker('run', '--detach', ...options, ...published, ...sleeping)
+  return (await docker('inspect', '--format', '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}', name)).trim()
 }
 
 /** Removes the containers, networks and volumes whose name satisfies `chosen`. */

@@ -5,6 +5,7 @@ import { tryRunSync } from './commands.ts'
 import { ImageDisk, unmountImages } from '../faults/disk.ts'
 import { type Machines, withoutDelays } from './machines.ts'
 import { Network, removeNamespaces } from '../faults/network.ts'
+import { whyNoDelays } from '../faults/packets.ts'
 import { removeThrottles } from '../faults/throttle.ts'
 import { type ClusterSettings, type NodeSettings, ProcessNode } from './process-node.ts'
 import type { NodeAddress } from './properties.ts'
@@ -34,6 +35,10 @@ class NamespaceNode extends ProcessNode {
 
   override fillDisk(full: boolean): Promise<void> {
     return this.disk.fill(full)
+  }
+
+  isDiskFull(): boolean {
+    return this.disk.isFull
   }
 
   override hangDisk(hangs: boolean): Promise<void> {
@@ -99,8 +104,8 @@ function addressOf(network: Network, id: number): NodeAddress {
 }
 
 function impossible(): Partial<Record<FaultKind, string>> {
-  if (!hasPython()) return { 'power-cut': 'it needs python3', ...withoutDelays('it needs python3') }
-  return existsSync('/dev/net/tun') ? {} : withoutDelays('it needs /dev/net/tun')
+  const noDelays = whyNoDelays()
+  return { ...(!hasPython() && { 'power-cut': 'it needs python3' }), ...(noDelays !== null && withoutDelays(noDelays)) }
 }
 
 function hasPython(): boolean {

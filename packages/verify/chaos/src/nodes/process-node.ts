@@ -1,5 +1,5 @@
 import { assert, MillraceError } from '@millrace/base'
-import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ChaosNode } from '../types.ts'
 import { NodeClock } from '../faults/clock.ts'
@@ -95,6 +95,10 @@ export class ProcessNode extends ServerProcess implements ChaosNode {
   shiftClock(byMs: number): Promise<void> {
     assert(this.hasPreloads, `the clock of node ${this.id} cannot be shifted, because it runs another program`)
     return this.clock.shift(byMs)
+  }
+
+  hasReadShift(): boolean {
+    return this.clock.isReportedIn(readFileSync(this.errorFile, 'utf8'))
   }
 
   protected nodeOptions(): string {

@@ -1,6 +1,16 @@
 import { lengthMs, unexplainedPeriods } from '../run/availability.ts'
 import type { ChaosReport, FaultRecord, Period } from '../types.ts'
-import { pluralize, countText, durationText, html, Markup, scriptData, stopwatchText } from '@millrace/base'
+import {
+  commandText,
+  pluralize,
+  countText,
+  durationText,
+  html,
+  Markup,
+  scriptData,
+  stopwatchText,
+} from '@millrace/base'
+import { conclusionOf, describeSystem, describeTotals, describeVerdict } from './findings.ts'
 import { Operations } from './operations.ts'
 import { type PageData, buildPageData } from './page-data.ts'
 import { STYLE } from './style.ts'
@@ -26,8 +36,8 @@ export function renderPage(report: ChaosReport): string {
         </style>
       </head>
       <body>
-        ${renderHeader(report, data)} ${renderViolations(report)} ${renderTimeline(data)} ${renderOperations(report)}
-        ${renderFaults(report)}
+        ${renderHeader(report, data)} ${renderViolations(report)} ${renderSystem(report)} ${renderTimeline(data)}
+        ${renderOperations(report)} ${renderFaults(report)}
         <script type="application/json" id="data">
           ${scriptData(data)}
         </script>
@@ -48,23 +58,20 @@ addEventListener('resize', () => timeline.draw())
 addEventListener('beforeprint', () => timeline.draw())
 `
 
-/** Summarises in one sentence what the run found. */
-export function describeVerdict({ violations, history, faults }: ChaosReport): string {
-  const succeeded = history.reduce((sum, { outcome }) => sum + (outcome === 'ok' ? 1 : 0), 0)
-  if (violations.length > 0)
-    return `${pluralize(violations.length, 'violation')} in ${pluralize(history.length, 'operation')} under ${pluralize(faults.length, 'fault')}`
-  if (succeeded === 0) return 'No operation succeeded, so this run is inconclusive'
-  return `No violation in ${pluralize(history.length, 'operation')} under ${pluralize(faults.length, 'fault')}`
-}
+const COLORS = { passed: 'good', failed: 'bad', inconclusive: 'unsure' }
 
 function renderHeader(report: ChaosReport, { gaps }: PageData): Markup {
-  const { violations, seed, environment, version, startedMs, readUs } = report
+  const { seed, environment, version, startedMs, readUs, totals } = report
+  const { verdict, reasons } = conclusionOf(report)
   const longest = gaps.reduce((max, { from, to }) => Math.max(max, to - from), 0)
   const started = new Date(startedMs).toISOString().slice(0, 16).replace('T', ' ')
   return html`<header>
-    <h1 class="${violations.length > 0 ? 'bad' : 'good'}">${describeVerdict(report)}.</h1>
+    <h1 class="${COLORS[verdict]}">${describeVerdict(report)}.</h1>
+    ${reasons.map((reason) => html`<p>${reason}</p>`)}
+    ${totals === undefined || verdict === 'failed' ? '' : html`<p>${describeTotals(totals)}.</p>`}
     <p class="soft">
-      Millrace ${version} in ${environment}, ${started} UTC, for ${stopwatchText(readUs / 1_000)}.
+      Run by Millrace ${version} ${environment === 'own' ? 'on an existing cluster' : `in ${environment}`}, ${started}
+      UTC, for ${stopwatchText(readUs / 1_000)}.
       ${longest > 0 ? `The longest time without a successful write was ${longest.toFixed(1)} s.` : ''}
     </p>
     <p class="soft">Seed ${seed}. To replay the faults: <code>${replayCommand(report)}</code></p>
@@ -75,7 +82,7 @@ function renderHeader(report: ChaosReport, { gaps }: PageData): Markup {
  * Returns the command that repeats a run with the same faults. The result can still differ, because the effect of a
  * fault depends on timing.
  */
-function replayCommand({ seed, environment, healedUs, schedule, faults }: ChaosReport): string {
+function replayCommand({ seed, environment, healedUs, schedule, faults, options = [] }: ChaosReport): string {
   const lasted = healedUs / (60 * S)
   const { minutes = lasted < 1 ? lasted.toFixed(1) : Math.floor(lasted), nodes = 0 } = schedule ?? {}
   const kinds = schedule?.kinds ?? [...new Set(faults.map(({ kind }) => kind))]
@@ -83,7 +90,7 @@ function replayCommand({ seed, environment, healedUs, schedule, faults }: ChaosR
   const where = environment === 'own' ? own : `--in ${environment}${nodes === 0 ? '' : ` --nodes ${nodes}`}`
   // Omit --faults for a user's cluster without containers, where the user injected the faults.
   const which = kinds.length === 0 || (environment === 'own' && nodes === 0) ? '' : ` --faults ${kinds.join()}`
-  return `millrace chaos --seed ${seed} --minutes ${minutes} ${where}${which}`
+  return `millrace chaos --seed ${seed} --minutes ${minutes} ${where}${which}${options.map((word) => ` ${commandText(word)}`).join('')}`
 }
 
 function renderViolations({ violations }: ChaosReport): Markup {
@@ -91,15 +98,26 @@ function renderViolations({ violations }: ChaosReport): Markup {
   return html`<section>
     <h2>Violations</h2>
     <div class="violations">
-      ${violations.map(({ invariant, message }, at) => {
+      ${violations.map(({ invariant, message, fault }, at) => {
         const [first = '', ...operations] = message.replace(`${invariant}: `, '').split('\n')
         return html`<div class="violation">
-          <p><strong>${invariant}</strong> ${first}</p>
+          <p>
+            <strong>${invariant}</strong>
+            ${first}${fault === undefined ? '' : html`<br /><span class="soft">Preceded by ${fault}</span>`}
+          </p>
           <button data-violation="${at}" aria-pressed="false">Show what happened</button>
           <pre>${operations.map((line) => line.trim()).join('\n')}</pre>
         </div>`
       })}
     </div>
+  </section>`
+}
+
+function renderSystem({ system }: ChaosReport): Markup {
+  if (system === undefined) return html``
+  return html`<section>
+    <h2>What was tested</h2>
+    ${describeSystem(system).map(([label, text]) => html`<p><strong>${label}</strong> ${text}</p>`)}
   </section>`
 }
 
@@ -164,6 +182,7 @@ function renderFaults({ faults, skipped, availability }: ChaosReport): Markup {
           <tr>
             <th>Fault</th>
             <th>Where</th>
+            <th>Observed effect</th>
             <th class="number">From</th>
             <th class="number">Lasted</th>
             <th>Majority left</th>
@@ -181,13 +200,15 @@ function renderFaults({ faults, skipped, availability }: ChaosReport): Markup {
   </section>`
 }
 
-function faultRow({ kind, detail, startedUs, endedUs, majority, succeeded, recoveryMs }: FaultRecord): Markup {
+function faultRow(fault: FaultRecord): Markup {
+  const { kind, detail, observed = 'not recorded', startedUs, endedUs, majority, succeeded, recoveryMs } = fault
   return html`<tr>
     <td>${kind}</td>
     <td>${detail}</td>
+    <td>${observed ?? 'none, so it does not count'}</td>
     <td class="number">${stopwatchText(startedUs / 1_000)}</td>
     <td class="number">${((endedUs - startedUs) / S).toFixed(1)} s</td>
-    <td>${majority ? 'yes' : 'no'}</td>
+    <td>${kind === 'outage' ? 'unknown' : majority ? 'yes' : 'no'}</td>
     <td class="number ${majority && succeeded === 0 ? 'none' : ''}">${countText(succeeded)}</td>
     <td class="number">${recoveryMs === undefined ? '' : durationText(recoveryMs)}</td>
   </tr>`
@@ -195,7 +216,7 @@ function faultRow({ kind, detail, startedUs, endedUs, majority, succeeded, recov
 
 function periodRow(period: Period): Markup {
   return html`<tr>
-    <td colspan="2">slow writes, cause not injected by this run</td>
+    <td colspan="3">slow writes, cause not injected by this run</td>
     <td class="number">${stopwatchText(period.startedUs / 1_000)}</td>
     <td colspan="4" class="number">${durationText(lengthMs(period))}</td>
   </tr>`

@@ -36,7 +36,7 @@ addEventListener('resize', () => timeline.draw())`
       </style>
     </head>
     <body>
-      <h1 class="${verdict === 'passed' ? 'good' : 'bad'}">${summary}</h1>
+      <h1 class="${verdict === 'passed' ? 'good' : verdict === 'failed' ? 'bad' : 'unsure'}">${summary}</h1>
       <p class="soft">The guarantee is ${guarantee}. ${notes.join(' ')}</p>
       ${runs.map((run) => renderFinding(run, verdict === 'unstable' ? null : repeat(run.name)))}
       <section>

@@ -28,6 +28,7 @@ export const STYLE = `
 body { max-width: 1320px; margin: 0 auto; padding: 28px 24px 60px }
 h1 { font-size: 26px; line-height: 1.25; margin: 0 0 6px; font-weight: 650 }
 h1::before { content: ''; display: inline-block; width: 14px; height: 14px; border-radius: 50%; margin-right: 12px; background: var(--good) }
+h1.unsure::before { background: var(--unsure) }
 h1.bad::before { background: var(--bad) }
 h2 { font-size: 17px; margin: 0 0 10px; font-weight: 620 }
 p { margin: 0 0 6px }

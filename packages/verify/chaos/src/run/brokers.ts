@@ -1,10 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { formatAddress } from '@millrace/base'
-import { type Client, type ConfigEntry, type ConnectionOptions, createClient, TimeoutError } from '@millrace/client'
+import { type Client, type ConfigEntry, type ConnectionOptions, createClient } from '@millrace/client'
 import type { FaultRecord, Settings, System } from '../types.ts'
 
 const CALL = { timeoutMs: 5_000 }
-const WATCH_INTERVAL_MS = 250
+const PATIENT = { timeoutMs: 30_000 }
+const WATCH_INTERVAL_MS = 500
 /** The settings that decide whether records survive. They are reported even if they have their default values. */
 const DURABILITY =
   /^(?:default\.replication\.factor|min\.insync\.replicas|unclean\.leader\.election\.enable|flush\.mode)$/
@@ -16,30 +17,41 @@ export class Brokers implements AsyncDisposable {
   private readonly client: Client
 
   constructor(bootstrap: readonly string[], connection: Partial<ConnectionOptions> = {}) {
-    this.client = createClient({ ...connection, bootstrap, clientId: 'chaos-observer' })
+    // Only calls with a timeout are retried.
+    this.client = createClient({
+      ...connection,
+      bootstrap,
+      clientId: 'chaos-observer',
+      requestTimeoutMs: CALL.timeoutMs,
+      retryTimeoutMs: 0,
+    })
   }
 
   async discover(): Promise<void> {
-    const ids = (await this.client.admin.describeCluster()).brokers.map(({ id }) => id)
+    const ids = (await this.client.admin.describeCluster(PATIENT)).brokers.map(({ id }) => id)
     const silences = await Promise.all(ids.map((id) => this.silence(id, CALL.timeoutMs)))
     this.ids = ids.filter((_, at) => silences[at] === null)
   }
 
   /** Sends a request to a broker. Resolves with null if it responds in time, and otherwise with what happened. */
   silence(id: number, timeoutMs: number): Promise<string | null> {
-    return this.client.admin.features.apiVersions(id, { timeoutMs }).then(
+    const silent = `broker ${id} did not respond`
+    const response = this.client.admin.features.apiVersions(id, { timeoutMs }).then(
       () => null,
-      (error: unknown) => `broker ${id} ${error instanceof TimeoutError ? 'did not respond' : 'was unreachable'}`,
+      () => silent,
     )
+    // A lookup of the brokers between two attempts can outlast the timeout.
+    return Promise.race([response, sleep(timeoutMs, silent, { ref: false })])
   }
 
-  /** Resolves with what the cluster reports about a broker that does not keep up, or with null if it does. */
+  /** Resolves with what the cluster reports about a broker whose disk does not keep up, or with null. */
   async symptom(id: number): Promise<string | null> {
-    const health = await this.client.admin.health.describe(CALL).catch(() => null)
+    const health = await this.client.admin.health.describe({ timeoutMs: 1_000 }).catch(() => null)
     const broker = health?.brokers.find((candidate) => candidate.id === id)
-    if (broker === undefined) return null
-    if (!broker.isRunning) return `the cluster fenced broker ${id}`
-    return broker.suspect || broker.demotion !== null ? `the cluster reported broker ${id} as slow` : null
+    if (broker?.isRunning === false) return `the cluster fenced broker ${id}`
+    return (broker?.cause ?? broker?.demotion?.cause) === 'disk'
+      ? `the cluster found the disk of broker ${id} slow`
+      : null
   }
 
   /** Records the outages of all brokers until the signal is aborted. These are the faults that an operator injects. */
@@ -48,9 +60,9 @@ export class Brokers implements AsyncDisposable {
     const watch = async (id: number): Promise<void> => {
       while (!signal.aborted) {
         const [startedUs, progress] = [run.nowUs(), run.progress()]
-        const observed = await this.silence(id, CALL.timeoutMs)
+        const observed = await this.outage(id)
         do await sleep(WATCH_INTERVAL_MS)
-        while (observed !== null && !signal.aborted && (await this.silence(id, CALL.timeoutMs)) !== null)
+        while (observed !== null && !signal.aborted && (await this.outage(id)) !== null)
         if (observed === null) continue
         const period = { startedUs, endedUs: run.nowUs(), succeeded: run.progress() - progress }
         records.push({ kind: 'outage', detail: `broker ${id}`, ...period, majority: false, observed })
@@ -64,12 +76,12 @@ export class Brokers implements AsyncDisposable {
   async describe(topicPrefix: string, onError: (error: Error) => void): Promise<System> {
     const { admin } = this.client
     const read = (type: 'broker' | 'topic', name: string): Promise<readonly ConfigEntry[] | null> =>
-      admin.configs.describe([{ type, name }], { ...CALL, documentation: false }).then(
+      admin.configs.describe([{ type, name }], { ...PATIENT, documentation: false }).then(
         ([entries = []]) => entries,
         (error: Error) => (onError(error), null),
       )
-    const { clusterId, brokers } = await admin.describeCluster()
-    const topics = (await admin.listTopics()).filter(({ name }) => name.startsWith(topicPrefix))
+    const { clusterId, brokers } = await admin.describeCluster(PATIENT)
+    const topics = (await admin.listTopics(PATIENT)).filter(({ name }) => name.startsWith(topicPrefix))
     const describeBroker = async (broker: (typeof brokers)[number]): Promise<System['brokers'][number]> => {
       const entries = await read('broker', String(broker.id))
       const version = entries?.find(({ name }) => name === 'millrace.version')?.value
@@ -87,6 +99,19 @@ export class Brokers implements AsyncDisposable {
       brokers: await Promise.all(brokers.map(describeBroker)),
       topics: await Promise.all(topics.map(describeTopic)),
     }
+  }
+
+  /** Resolves with the evidence that a broker is down or cut off now, or with null. */
+  private async outage(id: number): Promise<string | null> {
+    const { admin } = this.client
+    try {
+      await admin.features.apiVersions(id)
+    } catch {
+      // The connection was refused or closed, or the request timed out. A single failure may be the client's own.
+      return this.silence(id, WATCH_INTERVAL_MS)
+    }
+    const cluster = await admin.describeCluster().catch(() => null)
+    return cluster?.brokers.every((broker) => broker.id !== id) === true ? `the cluster fenced broker ${id}` : null
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

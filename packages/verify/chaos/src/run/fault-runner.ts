@@ -1,13 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Random } from '@millrace/base'
+import { assert, type Random } from '@millrace/base'
 import type { ChaosNode, Environment, FaultRecord, FaultTarget } from '../types.ts'
-import type { Brokers } from './brokers.ts'
-import { hasMajority, mergeStates, type NetworkState } from './links.ts'
+import { EVIDENCE, type Traces } from './evidence.ts'
+import { hasMajority, mergeStates, type NetworkState, packetKeys } from './links.ts'
 import type { Mix, PlannedFault } from './schedule.ts'
 
 export interface FaultRunnerDeps {
   readonly environment: Environment
-  readonly brokers?: Pick<Brokers, 'ids' | 'silence' | 'symptom'>
+  /** Observes the effects of faults. Without it, no fault counts. */
+  readonly brokers?: Traces['brokers']
   readonly workers?: () => readonly FaultTarget[]
   /** Microseconds since the start of the run. */
   readonly nowUs: () => number
@@ -31,6 +32,8 @@ interface ActiveFault {
   readonly progress: number
   detail: string
   observed: string | null
+  /** The number of packets or files that the fault has hit. */
+  hits: number
   /** The nodes that the fault takes down. */
   down: readonly number[]
   /** What the fault does to the network at this moment. */
@@ -53,13 +56,15 @@ const STALLS = { onMs: 3_000, offMs: 2_000 }
 const PAUSES = { onMs: 1_500, offMs: 1_500 }
 const FLAPS = { onMs: 4_000, offMs: 4_000 }
 
-const KILLED: Effect = { begin: (node) => node.kill(), end: (node) => node.start() }
+const OBSERVE_INTERVAL_MS = 500
+
 const PAUSED: Effect = { begin: (node) => node.pause(), end: (node) => node.resume() }
 
 function delayedDisk(delayMs: number): Effect {
   return { begin: (node) => node.delayDisk(delayMs), end: (node) => node.delayDisk(0) }
 }
 
+const FOR_WORKERS: ReadonlySet<PlannedFault['kind']> = new Set(['kill', 'pause', 'repeated-pauses'])
 /** These faults leave their nodes available. */
 const HARMLESS: ReadonlySet<PlannedFault['kind']> = new Set(['clock-jump', 'bit-rot', 'rolling-restart'])
 
@@ -105,12 +110,15 @@ export class FaultRunner {
       down,
       majority: true,
       observed: null,
+      hits: 0,
     }
     this.active.add(active)
     this.noteMajority()
     await this.effect(active).catch((error: Error) =>
       onProblem(`${fault.kind}, ${active.detail}: ${error.message}`, fault),
     )
+    // Packets are counted when their rules are removed.
+    if (active.hits > 0) await this.observe(active)
     this.active.delete(active)
     const { kind } = fault
     const { startedUs, majority, observed } = active
@@ -125,8 +133,6 @@ export class FaultRunner {
     switch (kind) {
       case 'custom':
         return this.custom(active)
-      case 'kill':
-        return this.onNodes(active, KILLED)
       case 'rolling-restart':
         return this.restart(active)
       case 'bit-rot':
@@ -164,29 +170,47 @@ export class FaultRunner {
       case 'hanging-disk':
         return this.onNodes(active, { begin: (node) => node.hangDisk(true), end: (node) => node.hangDisk(false) })
       default:
-        if (nodes.length === 0) return this.disturbLinks(active)
+        if (active.fault.network !== undefined) return this.disturbLinks(active)
         return this.onNodes(active, { begin: (node) => this.bringDown(node, active), end: (node) => node.start() })
     }
   }
 
   private async onNodes(active: ActiveFault, { begin, end, cycle }: Effect): Promise<void> {
     const { fault } = active
-    const workers = (fault.workers ?? []).map((at) => this.deps.workers?.()[at] as ChaosNode)
+    const workers = (fault.workers ?? []).map((at) => this.worker(at, fault))
     const nodes = [...fault.nodes.map((id) => this.node(id)), ...workers]
     const { onMs, offMs } = cycle ?? { onMs: fault.forMs, offMs: 0 }
     let leftMs = fault.forMs
     do {
       try {
-        const wereRunning = nodes.every(({ running }) => running)
+        const wereRunning = workers.length > 0 && workers.every(({ running }) => running)
         await Promise.all(nodes.map(begin))
-        if (wereRunning) active.observed = 'the signal reached a running process'
-        await this.wait(Math.min(onMs, leftMs))
+        if (wereRunning) active.observed = 'the signal reached a running worker'
+        await this.observeFor(active, Math.min(onMs, leftMs))
       } finally {
         await Promise.all(nodes.map(end))
       }
       if (leftMs > onMs) await this.wait(Math.min(offMs, leftMs - onMs))
       leftMs -= onMs + offMs
     } while (leftMs > 0 && !this.deps.signal.aborted)
+  }
+
+  /** Waits while a fault is in effect, and looks for its effect meanwhile. */
+  private async observeFor(active: ActiveFault, ms: number): Promise<void> {
+    const untilMs = performance.now() + ms
+    do {
+      await this.observe(active)
+      const leftMs = Math.max(0, untilMs - performance.now())
+      await this.wait(active.observed === null ? Math.min(leftMs, OBSERVE_INTERVAL_MS) : leftMs)
+    } while (performance.now() < untilMs && !this.deps.signal.aborted)
+  }
+
+  private async observe(active: ActiveFault, ids = active.fault.nodes): Promise<void> {
+    const { fault, hits } = active
+    const { brokers } = this.deps
+    if (fault.kind === 'custom' || brokers === undefined) return
+    const nodes = ids.map((id) => this.node(id))
+    active.observed ??= await EVIDENCE[fault.kind]({ nodes, hits, brokers })
   }
 
   private async custom(active: ActiveFault): Promise<void> {
@@ -198,17 +222,21 @@ export class FaultRunner {
     if (kind === 'power-cut') return node.cutPower()
     await node.kill()
     if (kind === 'wiped-node') await node.wipe()
-    if (kind === 'damaged-files')
-      active.detail += `: ${(await node.damage(this.deps.random)).join(', ') || 'no file could be damaged'}`
+    if (kind !== 'damaged-files') return
+    const files = await node.damage(this.deps.random)
+    active.hits += files.length
+    active.detail += `: ${files.join(', ') || 'no file could be damaged'}`
   }
 
   /** Damages leaders and followers at once. Each node gets other offsets, so every batch keeps an intact copy. */
   private async rot(active: ActiveFault): Promise<void> {
     const { nodes, forMs } = active.fault
-    let batches = 0
     for (const [at, id] of nodes.entries())
-      batches += await this.node(id).rot(this.deps.random, (offset) => nodes.length > 1 && offset % nodes.length === at)
-    active.detail += `: ${batches} old batches`
+      active.hits += await this.node(id).rot(
+        this.deps.random,
+        (offset) => nodes.length > 1 && offset % nodes.length === at,
+      )
+    active.detail += `: ${active.hits} old batches`
     await this.wait(forMs)
   }
 
@@ -220,7 +248,7 @@ export class FaultRunner {
       active.down = [id]
       this.noteMajority()
       await this.node(id).stop()
-      active.observed = 'the process exited'
+      await this.observe(active, [id])
       await this.node(id).start()
       active.down = []
       await inSync(signal)
@@ -230,7 +258,6 @@ export class FaultRunner {
   private async disturbLinks(active: ActiveFault): Promise<void> {
     try {
       await this.setNetwork(active, active.network)
-      active.observed = 'the rules were installed'
       await this.wait(active.fault.forMs)
     } finally {
       await this.setNetwork(active, {})
@@ -240,7 +267,11 @@ export class FaultRunner {
   /** Changes what one fault does to the network, and applies the combined state of all faults. */
   private setNetwork(active: ActiveFault, network: NetworkState): Promise<void> {
     active.network = network
-    return this.deps.environment.links(mergeStates(this.networks))
+    const owners = [...this.active].map((owner) => ({ owner, keys: packetKeys(owner.network) }))
+    const onPackets = (key: string, count: number): void => {
+      for (const { owner, keys } of owners) if (keys.includes(key)) owner.hits += count
+    }
+    return this.deps.environment.links({ ...mergeStates(this.networks), onPackets })
   }
 
   private get networks(): readonly NetworkState[] {
@@ -260,6 +291,13 @@ export class FaultRunner {
 
   private node(id: number): ChaosNode {
     return this.deps.environment.nodes.find((node) => node.id === id) as ChaosNode
+  }
+
+  /** Returns a worker as a node, of which the kinds that are allowed here need only what a worker has. */
+  private worker(at: number, { kind }: PlannedFault): ChaosNode {
+    const worker = this.deps.workers?.()[at]
+    assert(worker !== undefined && FOR_WORKERS.has(kind), `${kind} cannot hit worker ${at}`)
+    return worker as ChaosNode
   }
 
   private async wait(ms: number): Promise<void> {

@@ -41,6 +41,12 @@ export function mergeStates(states: readonly NetworkState[]): NetworkState {
   }
 }
 
+/** Returns the keys under which the packets that a state hits are counted. */
+export function packetKeys({ cut = [], unplugged = [], delayMs, loss }: NetworkState): readonly string[] {
+  const links = [...cut.map(({ from, to }) => `${from}>${to}`), ...unplugged.map((id) => `unplugged ${id}`)]
+  return [...links, ...(delayMs === undefined ? [] : ['delay']), ...(loss === undefined ? [] : ['loss'])]
+}
+
 /** Whether more than half of all nodes are up and reach each other in both directions. */
 export function hasMajority(nodes: readonly number[], down: ReadonlySet<number>, cut: readonly Link[] = []): boolean {
   const isCut = new Set(cut.map(({ from, to }) => `${from}>${to}`))

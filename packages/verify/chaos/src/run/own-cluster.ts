@@ -1,18 +1,27 @@
-import { execFile } from 'node:child_process'
-import { promisify } from 'node:util'
 import { MillraceError } from '@millrace/base'
 import type { ConnectionOptions } from '@millrace/client'
-import type { ChaosNode, Environment, FaultKind } from '../types.ts'
-
-const runProgram = promisify(execFile)
+import { ContainerNetwork } from '../faults/container-network.ts'
+import { run, tryRunSync } from '../nodes/commands.ts'
+import { onExit } from '../nodes/exit.ts'
+import { withoutDelays, withoutDrops } from '../nodes/machines.ts'
+import type { ChaosNode, Environment } from '../types.ts'
+import { Brokers } from './brokers.ts'
 
 const NOT_OWN = 'this requires nodes that millrace chaos has started itself'
-const FOR_CONTAINERS: ReadonlySet<FaultKind> = new Set(['kill', 'pause', 'repeated-pauses', 'rolling-restart'])
+const FOR_CONTAINERS: ReadonlySet<string> = new Set([
+  'kill',
+  'pause',
+  'repeated-pauses',
+  'rolling-restart',
+  ...Object.keys({ ...withoutDrops(''), ...withoutDelays('') }),
+])
+/** How long a container is paused to find its broker. Later attempts give slow brokers more time to respond. */
+const IDENTIFY_MS = [500, 1_000, 3_000]
 
 export interface OwnClusterOptions {
   /** `host:port` of one or more brokers. */
   readonly bootstrap: readonly string[]
-  /** The names of Docker containers, one for each node, that are killed, paused and restarted. */
+  /** The names of Docker containers, one for each node, into which faults are injected. */
   readonly containers?: readonly string[]
   /** The TLS and SASL options of the clients. */
   readonly connection?: Partial<ConnectionOptions>
@@ -27,17 +36,59 @@ export async function ownCluster({
   containers = [],
   connection = {},
 }: OwnClusterOptions): Promise<Environment> {
-  const nodes = containers.map((name, at) => new ContainerNode(at + 1, name))
-  await Promise.all(nodes.map((node) => node.checkRunning()))
-  return {
-    name: 'own',
-    nodes,
-    bootstrap,
-    connection,
-    whyUnsupported: (kind) => (nodes.length > 0 && FOR_CONTAINERS.has(kind) ? null : NOT_OWN),
-    links: () => Promise.resolve(),
-    close: () => Promise.resolve(),
+  for (const name of containers) await checkRunning(name)
+  const cluster = { name: 'own', bootstrap, connection } as const
+  const watched = { ...cluster, nodes: [], whyUnsupported: () => NOT_OWN, links: async () => {}, close: async () => {} }
+  if (containers.length === 0) return watched
+  await using brokers = new Brokers(bootstrap, connection)
+  await brokers.discover()
+  const names = new Map<number, string>()
+  for (const name of containers) {
+    const id = await identify(name, brokers)
+    if (typeof id === 'string') return { ...watched, doubt: `The container ${name} is not one of the brokers: ${id}.` }
+    if (names.has(id))
+      return { ...watched, doubt: `The containers ${names.get(id)} and ${name} are both broker ${id}.` }
+    names.set(id, name)
   }
+  const network = new ContainerNetwork(names)
+  const impossible = await network.impossible()
+  return {
+    ...cluster,
+    nodes: [...names].map(([id, name]) => new ContainerNode(id, name, () => network.reapply())),
+    whyUnsupported: (kind) => (FOR_CONTAINERS.has(kind) ? (impossible[kind] ?? null) : NOT_OWN),
+    links: (state) => network.links(state),
+    close: () => network.links({}),
+  }
+}
+
+async function checkRunning(name: string): Promise<void> {
+  const state = (await docker('inspect', '--format', '{{.State.Status}}', name)).trim()
+  if (state === 'running') return
+  throw new MillraceError('REQUEST_REFUSED', `The container ${name} is not running: it is ${state}.`, {
+    fix: 'Start all containers of the cluster first.',
+  })
+}
+
+/**
+ * Finds the broker that stops responding whenever the container is paused. Resolves with its ID, or with what happened
+ * instead. Addresses would prove less, because ports may be published or proxied.
+ */
+async function identify(name: string, brokers: Brokers): Promise<number | string> {
+  const container = new ContainerNode(0, name, async () => {})
+  let silent = brokers.ids
+  for (const [attempt, timeoutMs] of IDENTIFY_MS.entries()) {
+    await container.pause()
+    const silences = await Promise.all(silent.map((id) => brokers.silence(id, timeoutMs))).finally(() =>
+      container.resume(),
+    )
+    silent = silent.filter((_, at) => silences[at] !== null)
+    const [id, other] = silent
+    if (id === undefined) return 'all of them responded while it was paused'
+    if ((await brokers.silence(id, 10_000)) !== null) return `broker ${id} did not respond when it was resumed`
+    // One silence could be a coincidence.
+    if (other === undefined && attempt > 0) return id
+  }
+  return `the brokers ${silent.join(', ')} all stopped responding while it was paused`
 }
 
 /** A node in a container that the user created. Neither the container nor its files are ever deleted. */
@@ -45,66 +96,75 @@ class ContainerNode implements ChaosNode {
   readonly id: number
   readonly name: string
   running = true
+  private readonly onStart: () => Promise<void>
+  /** Cancels what is undone if this process exits during a fault. */
+  private readonly undoing = new Map<'start' | 'unpause', () => void>()
 
-  constructor(id: number, name: string) {
+  constructor(id: number, name: string, onStart: () => Promise<void>) {
     this.id = id
     this.name = name
-  }
-
-  async checkRunning(): Promise<void> {
-    const state = await this.docker('inspect', '--format', '{{.State.Status}}')
-    if (state.trim() === 'running') return
-    throw new MillraceError('REQUEST_REFUSED', `The container ${this.name} is not running: it is ${state.trim()}.`, {
-      fix: 'Start all containers of the cluster first.',
-    })
+    this.onStart = onStart
   }
 
   async start(): Promise<void> {
-    await this.docker('start')
+    await this.undo('start')
     this.running = true
+    await this.onStart()
   }
 
-  async kill(): Promise<void> {
+  kill(): Promise<void> {
     this.running = false
-    await this.docker('kill')
+    return this.inject(['kill'], 'start')
   }
 
-  async stop(): Promise<void> {
+  stop(): Promise<void> {
     this.running = false
     // Raise Docker's ten-second timeout, because a controlled shutdown may take longer.
-    await this.docker('stop', '--time', '40')
+    return this.inject(['stop', '--time', '40'], 'start')
   }
 
-  async pause(): Promise<void> {
-    await this.docker('pause')
+  pause(): Promise<void> {
+    return this.inject(['pause'], 'unpause')
   }
 
-  async resume(): Promise<void> {
-    await this.docker('unpause')
+  resume(): Promise<void> {
+    return this.undo('unpause')
   }
 
-  readonly cutPower = impossible
-  readonly fillDisk = impossible
-  readonly hangDisk = impossible
-  readonly delayDisk = impossible
-  readonly wipe = impossible
-  readonly damage = impossible
-  readonly rot = impossible
-  readonly shiftClock = impossible
+  readonly cutPower = unsupported
+  readonly fillDisk = unsupported
+  readonly hangDisk = unsupported
+  readonly delayDisk = unsupported
+  readonly wipe = unsupported
+  readonly damage = unsupported
+  readonly rot = unsupported
+  readonly shiftClock = unsupported
 
-  private async docker(...args: readonly string[]): Promise<string> {
-    try {
-      return (await runProgram('docker', [...args, this.name])).stdout
-    } catch (error) {
-      const { stderr = '', message } = error as { readonly stderr?: string; readonly message: string }
-      throw new MillraceError('REQUEST_REFUSED', `docker ${args[0]} ${this.name} failed: ${stderr.trim() || message}`, {
-        cause: error,
-        fix: 'Check the names with "docker ps", and that you have permission to use Docker.',
-      })
-    }
+  private async inject(args: readonly string[], undo: 'start' | 'unpause'): Promise<void> {
+    if (!this.undoing.has(undo))
+      this.undoing.set(
+        undo,
+        onExit(() => tryRunSync(['docker', undo, this.name])),
+      )
+    await docker(...args, this.name)
+  }
+
+  private async undo(command: 'start' | 'unpause'): Promise<void> {
+    await docker(command, this.name)
+    this.undoing.get(command)?.()
+    this.undoing.delete(command)
   }
 }
 
-function impossible(): Promise<never> {
+function docker(...args: readonly string[]): Promise<string> {
+  return run(['docker', ...args]).catch((error: Error) => {
+    throw new MillraceError('REQUEST_REFUSED', error.message, {
+      cause: error,
+      fix: 'Check the names with "docker ps", and that you have permission to use Docker.',
+    })
+  })
+}
+
+function unsupported(): Promise<never> {
   return Promise.reject(new Error(NOT_OWN))
 }

@@ -1,9 +1,12 @@
-import { ClientWorkload, type WorkloadOptions } from '../clients/workload.ts'
+import { checkHistory, type Operation } from '@millrace/history-checker'
+import { type Program, ProgramWorkload } from '../clients/program-workload.ts'
+import type { WorkloadOptions } from '../clients/recorded-workload.ts'
+import { ClientWorkload } from '../clients/workload.ts'
 import { type ChaosReport, type FaultKind, FAULTS } from '../types.ts'
 import { LATENCY_GOAL_MS, measureAvailability, timeToRecoverMs, writesOf } from './availability.ts'
 import { type Mix, schedule } from './schedule.ts'
 import { runTrial, type TrialOptions } from './trial.ts'
-import { checkProgress, checkRecovery, conclude } from './verdict.ts'
+import { checkProgress, checkRecovery, conclude, withFault } from './verdict.ts'
 
 /** The options of `runChaos`. */
 export interface ChaosOptions extends Pick<TrialOptions, 'environment' | 'seed' | 'signal' | 'onProgress'> {
@@ -22,6 +25,8 @@ export interface ChaosOptions extends Pick<TrialOptions, 'environment' | 'seed' 
    * because the whole history is checked repeatedly.
    */
   readonly untilViolation?: boolean
+  /** The user's workload, which runs instead of the built-in clients. */
+  readonly program?: Program | undefined
   readonly clients?: WorkloadOptions
   /** The version of Millrace, for the report. */
   readonly version: string
@@ -38,22 +43,24 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
   const startedMs = Date.now()
   const kinds = wanted.filter((kind) => environment.whyUnsupported(kind) === null)
   const mixes = options.mixes ?? schedule({ seed, nodes: environment.nodes.map(({ id }) => id), kinds })
-  const workload = new ClientWorkload(clients)
+  const { program } = options
+  const workload = program === undefined ? new ClientWorkload(clients) : new ProgramWorkload(program, clients)
+  const { history, denied } = workload.recorder
   const trial = await runTrial({
     environment,
     workload,
-    schedule: options.untilViolation === true ? untilViolation(mixes, workload) : mixes,
+    schedule: options.untilViolation === true ? untilViolation(mixes, history) : mixes,
     seed,
     durationMs: minutes * 60_000,
-    topicPrefix: workload.prefix,
+    topicPrefix: workload.names.prefix,
     signal,
     onProgress,
     onError: clients.onClientError,
   })
-  workload.denied.throwIfAborted()
+  denied.throwIfAborted()
   const { startedUs, healedUs, readUs, system } = trial
   // The first writes also wait for connections and producer IDs, which is not the effect of a fault.
-  const writes = writesOf(workload.history, readUs).filter(({ invokedUs }) => invokedUs >= startedUs)
+  const writes = writesOf(history, readUs).filter(({ invokedUs }) => invokedUs >= startedUs)
   const availability = measureAvailability(writes, { startedUs, endedUs: healedUs }, goalMs)
   const faults = trial.faults.map((fault) => ({
     ...fault,
@@ -62,7 +69,8 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
   const injected = faults.filter(({ kind }) => kind !== 'outage')
   const violations = [
     ...trial.violations,
-    ...checkProgress(injected),
+    // The pace of a user's program is unknown.
+    ...(program === undefined ? checkProgress(injected) : []),
     ...checkRecovery(injected, availability, maxRecoveryMs),
   ]
   return {
@@ -71,6 +79,7 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
     environment: environment.name,
     version,
     system,
+    ...(workload.totals !== null && { totals: workload.totals }),
     startedMs,
     healedUs,
     readUs,
@@ -81,14 +90,14 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
       const reason = environment.whyUnsupported(kind)
       return reason === null ? [] : [{ kind, reason }]
     }),
-    history: workload.history,
-    violations,
+    history,
+    violations: violations.map((violation) => withFault(violation, faults)),
   }
 }
 
-async function* untilViolation(mixes: TrialOptions['schedule'], workload: ClientWorkload): AsyncGenerator<Mix> {
+async function* untilViolation(mixes: TrialOptions['schedule'], history: readonly Operation[]): AsyncGenerator<Mix> {
   for await (const mix of mixes) {
     yield mix
-    if (workload.hasViolation()) return
+    if (checkHistory(history).length > 0) return
   }
 }

@@ -106,12 +106,23 @@ const PAIRS_PERCENT = 40
  */
 export function* schedule(options: ScheduleOptions): Generator<Mix, never> {
   const draw = new Draw(new SeededRandom(`faults ${options.seed}`))
-  for (let isDamaged = false; ;)
-    for (const mix of round(options, draw)) {
+  for (let isDamaged = false, powerCuts = 0; ;)
+    for (const drawn of round(options, draw)) {
+      // Replicas hide what one node loses, so every other single power cut hits the whole cluster.
+      const mix = isSinglePowerCut(drawn) && powerCuts++ % 2 === 0 ? withBlackout(drawn, options.nodes) : drawn
       const isHarmful = mix.faults.some(({ kind }) => HARMFUL.has(kind))
       yield { ...mix, needsSync: isHarmful || isDamaged || mix.faults.some(({ kind }) => SICK.has(kind)) }
       isDamaged = isHarmful
     }
+}
+
+/** Whether the phase has a power cut, and is not a `handOver`. */
+function isSinglePowerCut({ faults }: Pick<Mix, 'faults'>): boolean {
+  return faults.some(({ kind }) => kind === 'power-cut') && !faults.some(({ kind }) => kind === 'pause')
+}
+
+function withBlackout(mix: Omit<Mix, 'needsSync'>, nodes: readonly number[]): Omit<Mix, 'needsSync'> {
+  return { ...mix, faults: mix.faults.map((fault) => (fault.kind === 'power-cut' ? { ...fault, nodes } : fault)) }
 }
 
 /**

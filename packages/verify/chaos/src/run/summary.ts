@@ -5,6 +5,8 @@ import type { ChaosReport, FaultRecord } from '../types.ts'
 export interface FaultSummary {
   readonly kind: FaultRecord['kind']
   readonly times: number
+  /** How many of these faults had an effect that was observed. */
+  readonly observed: number
   readonly seconds: number
   /** The number of operations that succeeded during these faults. */
   readonly operations: number
@@ -23,6 +25,7 @@ export function summarizeFaults({ faults, history }: Pick<ChaosReport, 'faults' 
   return [...Map.groupBy(faults, ({ kind }) => kind)].map(([kind, all]) => ({
     kind,
     times: all.length,
+    observed: all.filter(({ observed }) => typeof observed === 'string').length,
     seconds: all.reduce((sum, { startedUs, endedUs }) => sum + endedUs - startedUs, 0) / 1_000_000,
     operations: all.reduce((sum, { succeeded }) => sum + succeeded, 0),
     longestStopMs: Math.max(...all.map((fault) => longestStop(ends, fault))) / 1_000,

@@ -15,7 +15,7 @@ export interface TrialOptions {
   /** The cluster under test. The run starts any stopped nodes, and the caller closes the environment. */
   readonly environment: Environment
   readonly workload: Workload
-  /** The faults. It is first iterated when the workload has made progress. */
+  /** The faults. It is first iterated when an operation of the workload has succeeded. */
   readonly schedule: Iterable<Mix> | AsyncIterable<Mix>
   readonly seed: number
   /** Ends the faults after this time. Default: when the schedule ends. */
@@ -160,7 +160,8 @@ class TrialRun {
     await this.brokers.discover()
     await workload.start({ bootstrap, connection, seed, nowUs: this.nowUs, signal })
     while (workload.progress === 0 && !late.aborted && !signal.aborted) await sleep(100)
-    if (workload.progress === 0) this.ending.abort()
+    if (environment.doubt !== undefined) this.reasons.push(environment.doubt)
+    if (workload.progress === 0 || environment.doubt !== undefined) this.ending.abort()
     return this.brokers.describe(topicPrefix, (error) => this.report('settings', error))
   }
 

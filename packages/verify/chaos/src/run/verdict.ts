@@ -1,6 +1,6 @@
 import { durationText, stopwatchText } from '@millrace/base'
 import { Violation } from '@millrace/history-checker'
-import type { Availability, Conclusion, FaultRecord } from '../types.ts'
+import type { Availability, ChaosReport, Conclusion, FaultRecord } from '../types.ts'
 import { lengthMs, overlaps, unexplainedPeriods } from './availability.ts'
 
 /** The minimum number of operations that must succeed during a fault while a majority is available. */
@@ -22,6 +22,28 @@ export function conclude(run: {
   const isTested = run.faults.some(({ observed }) => typeof observed === 'string')
   const reasons = [...new Set([...run.reasons, ...(isTested ? [] : [NO_FAULT])])]
   return { verdict: run.violations.length > 0 ? 'failed' : reasons.length > 0 ? 'inconclusive' : 'passed', reasons }
+}
+
+/** The violations whose first operation is the last sign of a record, so that their cause comes after it. */
+const LOSSES: ReadonlySet<string> = new Set(['lost-write', 'unseen', 'vanished', 'committed-lost'])
+
+/** Adds the observed fault that preceded a violation. `faults` is sorted by start time. */
+export function withFault(violation: Violation, faults: readonly FaultRecord[]): ChaosReport['violations'][number] {
+  const { invariant, message, operations } = violation
+  const observed = faults.filter((fault) => fault.observed !== null)
+  const times = operations.map(({ invokedUs, endedUs }) => (Number.isFinite(endedUs) ? endedUs : invokedUs))
+  const seenUs = operations.length === 0 ? Infinity : Math.max(...times)
+  const next = LOSSES.has(invariant) ? observed.find(({ endedUs }) => endedUs >= (times[0] ?? 0)) : undefined
+  const fault = next ?? observed.findLast(({ startedUs }) => startedUs <= seenUs)
+  // Without an operation, the time of a violation is unknown, unless the run ended with it.
+  if (fault === undefined || (operations.length === 0 && invariant !== 'not-whole'))
+    return { invariant, message, operations }
+  return {
+    invariant,
+    message,
+    operations,
+    fault: `${fault.kind} (${fault.detail}) at ${stopwatchText(fault.startedUs / 1_000)}`,
+  }
 }
 
 /** Checks that the clients made progress during each fault that leaves a majority. */

@@ -20,10 +20,19 @@ test('the clients of a healthy cluster see no contradiction, and find everything
   const { signal } = new AbortController()
   await workload.start({ bootstrap: cluster.bootstrap, connection: {}, seed: 1, nowUs: clock(), signal })
   const committed = (topic: string): number =>
-    workload.history.filter((entry) => entry.topic === topic && entry.outcome === 'ok').length
+    workload.recorder.history.filter((entry) => entry.topic === topic && entry.outcome === 'ok').length
   await expect.poll(() => committed('__transfers') > 50 && committed('__copies') > 0).toBe(true)
   expect((await workload.check({ isWhole: true, healedUs: 0 })).violations).toEqual([])
   expect(troubles).toEqual([])
-  expect(kindsOf(workload.history)).toEqual(['claim', 'commit', 'committed', 'lookup', 'poll', 'send', 'transaction'])
+  expect(kindsOf(workload.recorder.history)).toEqual([
+    'claim',
+    'commit',
+    'committed',
+    'lookup',
+    'poll',
+    'send',
+    'transaction',
+  ])
+  expect(workload.totals).toMatchObject({ lost: 0, doubled: 0, reordered: 0, unread: 0 })
   await workload.close()
 })

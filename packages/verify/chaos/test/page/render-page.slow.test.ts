@@ -58,9 +58,15 @@ describe('the page of a chaos run', () => {
   it('begins with the verdict', () => {
     const bad = reportWith('text')
     const good = { ...bad, violations: [] }
-    expect(verdict(bad)).toBe('1 violation in 1 operation under 1 fault.')
-    expect(verdict(good)).toBe('No violation in 1 operation under 1 fault.')
-    expect(verdict({ ...good, history: [] })).toBe('No operation succeeded, so this run is inconclusive.')
+    const totals = { acknowledged: 9, lost: 3, doubled: 2, reordered: 1, unread: 0 }
+    expect(verdict({ ...bad, verdict: 'failed', totals })).toBe(
+      'Failed: 3 lost, 2 doubled and 1 reordered of 9 acknowledged records.',
+    )
+    expect(verdict({ ...good, verdict: 'passed' })).toBe('Passed: no violation in 1 operation under 1 fault.')
+    expect(verdict({ ...good, verdict: 'inconclusive' })).toMatch(/^Inconclusive/)
+    // Earlier versions recorded neither a verdict nor the effects of faults.
+    expect(verdict(bad)).toBe('Failed: 1 violation in 1 operation under 1 fault.')
+    expect(verdict(good)).toMatch(/^Inconclusive/)
   })
 
   it('has the command for the same faults', () => {

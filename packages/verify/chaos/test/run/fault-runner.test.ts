@@ -1,8 +1,8 @@
 import { SeededRandom } from '@millrace/runtime'
 import { describe, expect, test } from 'vitest'
-import { FaultRunner } from '../../src/run/fault-runner.ts'
+import { FaultRunner, type FaultRunnerDeps } from '../../src/run/fault-runner.ts'
 import type { PlannedFault } from '../../src/run/schedule.ts'
-import type { ChaosNode, Environment, FaultKind } from '../../src/types.ts'
+import type { ChaosNode, Environment } from '../../src/types.ts'
 
 /** A fake environment that records the calls made to it. */
 class RecordingMachines implements Environment {
@@ -12,12 +12,17 @@ class RecordingMachines implements Environment {
   readonly nodes = [1, 2, 3].map((id) => this.node(id))
   /** The step that fails. */
   failing = ''
+  /** The packets that any network fault hits. */
+  packets: Record<string, number> = {}
+  private linkState: Parameters<Environment['links']>[0] = {}
 
   whyUnsupported(): null {
     return null
   }
 
   links(state: Parameters<Environment['links']>[0]): Promise<void> {
+    for (const [key, count] of Object.entries(this.packets)) this.linkState.onPackets?.(key, count)
+    this.linkState = state
     return this.note(`links ${JSON.stringify(state)}`)
   }
 
@@ -52,7 +57,13 @@ class RecordingMachines implements Environment {
   }
 }
 
-function runnerOf(machines: Environment, signal = new AbortController().signal) {
+/** Brokers of which those with these IDs never respond. */
+function brokersOf(silent: readonly number[]): Required<FaultRunnerDeps>['brokers'] {
+  const silence = async (id: number) => (silent.includes(id) ? `broker ${id} did not respond` : null)
+  return { ids: [1, 2, 3], silence, symptom: async () => null }
+}
+
+function runnerOf(machines: Environment, more: Partial<FaultRunnerDeps> = {}) {
   let operations = 0
   const problems: string[] = []
   const runner = new FaultRunner({
@@ -61,13 +72,19 @@ function runnerOf(machines: Environment, signal = new AbortController().signal) 
     progress: () => (operations += 10),
     inSync: () => Promise.resolve(null),
     onProblem: (message) => problems.push(message),
-    signal,
+    signal: new AbortController().signal,
     random: new SeededRandom('1'),
+    brokers: brokersOf([]),
+    ...more,
   })
   return { runner, problems }
 }
 
-const fault = (kind: FaultKind, nodes: readonly number[], more: Partial<PlannedFault> = {}): PlannedFault => ({
+const fault = (
+  kind: PlannedFault['kind'],
+  nodes: readonly number[],
+  more: Partial<PlannedFault> = {},
+): PlannedFault => ({
   kind,
   nodes,
   fromMs: 0,
@@ -104,10 +121,29 @@ describe('a fault', () => {
     expect(problems).toEqual([])
   })
 
+  test.each<[PlannedFault, string | null]>([
+    [fault('kill', [2]), 'broker 2 did not respond'],
+    [fault('kill', [1]), null],
+    [fault('pause', [1, 2]), null],
+    [fault('slow-disk', [2]), null],
+    [fault('damaged-files', [1]), 'files changed: 1'],
+    [fault('cut-one-way', [], { network: { cut: [{ from: 1, to: 2 }] } }), 'packets dropped: 7'],
+    [fault('cut-one-way', [], { network: { cut: [{ from: 2, to: 1 }] } }), null],
+    [fault('kill', [], { workers: [0] }), 'the signal reached a running worker'],
+    [fault('custom', [], { name: 'x', inject: async () => true }), 'the fault reported its effect'],
+    [fault('custom', [], { name: 'x', inject: async () => false }), null],
+  ])('counts only if its effect was observed: %j', async (planned, observed) => {
+    const machines = new RecordingMachines()
+    machines.packets = { '1>2': 7, '2>1': 0 }
+    const { runner } = runnerOf(machines, { brokers: brokersOf([2]), workers: () => machines.nodes })
+    await runner.run({ faults: [planned], lengthMs: 0 })
+    expect(runner.records).toMatchObject([{ observed }])
+  })
+
   test('ends at once when the run ends, and nothing new begins', async () => {
     const machines = new RecordingMachines()
     const ending = new AbortController()
-    const { runner } = runnerOf(machines, ending.signal)
+    const { runner } = runnerOf(machines, { signal: ending.signal })
     const running = runner.run({
       faults: [fault('pause', [1], { forMs: 60_000 }), fault('kill', [2], { fromMs: 50_000 })],
       lengthMs: 70_000,

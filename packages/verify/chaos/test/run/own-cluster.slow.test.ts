@@ -1,6 +1,7 @@
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
+import { createTestCluster } from '@millrace/testing'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { ownCluster } from '../../src/run/own-cluster.ts'
 
@@ -31,29 +32,19 @@ afterEach(() => {
   rmSync(directory, { recursive: true, force: true })
 })
 
-test('the containers of a running cluster are killed, paused and restarted, and nothing else', async () => {
-  const cluster = await ownCluster({ bootstrap: ['127.0.0.1:9092'], containers: ['m1'] })
-  const [node] = cluster.nodes
-  await node?.kill()
-  expect(node?.running).toBe(false)
-  await node?.start()
-  await node?.pause()
-  await node?.resume()
-  await cluster.close()
+test('a container that is not a broker gets no faults, and is left running', async () => {
+  await using brokers = await createTestCluster()
+  const cluster = await ownCluster({ bootstrap: brokers.bootstrap, containers: ['m1'] })
+  expect(cluster.doubt).toBe('The container m1 is not one of the brokers: all of them responded while it was paused.')
+  expect(cluster.nodes).toEqual([])
   const calls = readFileSync(join(directory, 'calls'), 'utf8').trim().split('\n')
-  expect(calls.slice(1)).toEqual(['kill m1', 'start m1', 'pause m1', 'unpause m1'])
-  expect([
-    cluster.whyUnsupported('kill'),
-    cluster.whyUnsupported('pause'),
-    cluster.whyUnsupported('rolling-restart'),
-  ]).toEqual([null, null, null])
-  expect(cluster.whyUnsupported('wiped-node')).toMatch('nodes that millrace chaos has started itself')
+  expect(calls.slice(1)).toEqual(['pause m1', 'unpause m1'])
 })
 
 test('a container that does not exist or does not run is refused', async () => {
   const start = (name: string) => ownCluster({ bootstrap: ['127.0.0.1:9092'], containers: ['m1', name] })
   await expect(start('m2')).rejects.toThrow('The container m2 is not running: it is exited.')
-  await expect(start('m3')).rejects.toThrow('docker inspect m3 failed: No such container')
+  await expect(start('m3')).rejects.toThrow(/docker inspect .* m3 failed: No such container/)
 })
 
 test('without containers its operator causes all faults', async () => {

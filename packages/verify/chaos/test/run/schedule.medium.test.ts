@@ -24,6 +24,11 @@ function mixesOf(seed: number, { minutes = 60, nodes = [1, 2, 3], kinds = FAULTS
   return mixes
 }
 
+/** A power cut of all nodes harms no file that was synced. */
+function isBlackout({ kind, nodes }: PlannedFault, count = 3): boolean {
+  return kind === 'power-cut' && nodes.length === count
+}
+
 /** All pairs of faults that are active at the same time. */
 function overlapping(faults: readonly PlannedFault[]): readonly (readonly [PlannedFault, PlannedFault])[] {
   return faults.flatMap((earlier, at) =>
@@ -110,7 +115,9 @@ describe('the schedule of faults', () => {
     const nodes = Array.from({ length: count }, (_, at) => at + 1)
     for (const mixes of SEEDS.map((seed) => mixesOf(seed, { nodes }))) {
       const harmed = mixes.map(({ faults }) =>
-        faults.filter(({ kind }) => HARMFUL.includes(kind)).flatMap((fault) => fault.nodes),
+        faults
+          .filter((fault) => HARMFUL.includes(fault.kind) && !isBlackout(fault, count))
+          .flatMap((fault) => fault.nodes),
       )
       expect(Math.max(...harmed.map(({ length }) => length))).toBe(1)
       // Bit rot hits all nodes, but no batch on more than one.
@@ -118,6 +125,11 @@ describe('the schedule of faults', () => {
       const needing = harms.map((isHarmful, at) => isHarmful || harms[at - 1] === true)
       expect(mixes.map(({ needsSync }) => needsSync)).toEqual(needing)
     }
+  })
+
+  test('cuts the power of all nodes first, and then alternates with one node', () => {
+    const cuts = mixesOf(1, { kinds: ['power-cut'] }).flatMap(({ faults }) => faults)
+    expect(cuts.slice(0, 4).map(({ nodes }) => nodes.length)).toEqual([3, 1, 3, 1])
   })
 
   test('passes the cluster to nodes that were paused or have lost their power', () => {
@@ -136,9 +148,11 @@ describe('the schedule of faults', () => {
   test('never hits a node that another fault has already, unless one of them hits all nodes', () => {
     const pairs = HOURS.flat().flatMap(({ faults }) => overlapping(faults))
     const same = pairs.filter(([one, other]) => one.nodes.some((node) => other.nodes.includes(node)))
-    expect(same.filter((pair) => !pair.some(({ kind }) => kind === 'rolling-restart' || kind === 'bit-rot'))).toEqual(
-      [],
-    )
+    expect(
+      same.filter(
+        (pair) => !pair.some((fault) => ['rolling-restart', 'bit-rot'].includes(fault.kind) || isBlackout(fault)),
+      ),
+    ).toEqual([])
   })
 })
 

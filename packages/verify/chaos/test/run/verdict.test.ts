@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import type { Operation } from '@millrace/history-checker'
+import { type Operation, Violation } from '@millrace/history-checker'
 import { summarizeFaults } from '../../src/run/summary.ts'
-import { checkProgress, conclude } from '../../src/run/verdict.ts'
+import { checkProgress, conclude, withFault } from '../../src/run/verdict.ts'
 import type { FaultRecord } from '../../src/types.ts'
 
 const S = 1_000_000
@@ -43,6 +43,15 @@ describe('clients that stall', () => {
     expect(kill?.longestStopMs).toBeCloseTo(10_000, -1)
     expect(pause?.longestStopMs).toBeCloseTo(5_000, -1)
   })
+})
+
+test('a loss is attributed to the next observed fault after the write, and other violations to the last one before', () => {
+  const faults = (['kill', 'pause', 'power-cut'] as const).map((kind, at) =>
+    fault({ kind, startedUs: at * 10 * S, endedUs: (at * 10 + 2) * S, observed: kind === 'pause' ? null : 'seen' }),
+  )
+  const faultOf = (invariant: string) => withFault(new Violation(invariant, 'text', [sent(5 * S)]), faults).fault
+  expect(faultOf('lost-write')).toBe('power-cut (node 1) at 0:20')
+  expect(faultOf('duplicate')).toBe('kill (node 1) at 0:00')
 })
 
 test.each([

@@ -1,0 +1,66 @@
+// The sentences that the terminal and the HTML page share.
+import { countText, pluralize } from '@millrace/base'
+import type { ChaosReport, Conclusion, Settings, System } from '../types.ts'
+
+/** The settings that tell nodes apart, or connect them. They are only in the JSON report. */
+const WIRING =
+  /listener|^(?:node|broker)\.id$|^process\.roles$|^controller\.quorum\.(?:voters|bootstrap\.servers)$|log\.dirs?$|^millrace\.version$/
+const EARLIER = 'This report is from an earlier version, which did not record whether its faults took effect.'
+
+/** Returns the verdict of a report, which earlier versions did not record. */
+export function conclusionOf({ verdict, reasons = [], violations }: ChaosReport): Conclusion {
+  if (verdict !== undefined) return { verdict, reasons }
+  return violations.length > 0 ? { verdict: 'failed', reasons } : { verdict: 'inconclusive', reasons: [EARLIER] }
+}
+
+/** Summarises in one sentence what the run found. */
+export function describeVerdict(report: ChaosReport): string {
+  const { violations, history, faults, totals } = report
+  const { verdict } = conclusionOf(report)
+  const observed = faults.filter((fault) => fault.observed !== null).length
+  const scope = `in ${pluralize(history.length, 'operation')} under ${pluralize(observed, 'fault')}`
+  if (verdict === 'inconclusive') return 'Inconclusive: this run does not show that the cluster is safe'
+  if (verdict === 'passed') return `Passed: no violation ${scope}`
+  if (totals === undefined) return `Failed: ${pluralize(violations.length, 'violation')} ${scope}`
+  const isIntact = totals.lost + totals.doubled + totals.reordered + totals.unread === 0
+  return `Failed: ${describeTotals(totals)}${isIntact ? `, but ${pluralize(violations.length, 'other violation')}` : ''}`
+}
+
+export function describeTotals({
+  acknowledged,
+  lost,
+  doubled,
+  reordered,
+  unread,
+}: NonNullable<ChaosReport['totals']>): string {
+  const counts = `${countText(lost)} lost, ${countText(doubled)} doubled and ${countText(reordered)} reordered`
+  const unknown = unread === 0 ? '' : `, and ${countText(unread)} could not be read`
+  return `${counts} of ${pluralize(acknowledged, 'acknowledged record')}${unknown}`
+}
+
+/** Describes the cluster under test, as pairs of a label and a text. */
+export function describeSystem({ clusterId, brokers, topics }: System): readonly (readonly [string, string])[] {
+  const products = new Set(brokers.map(({ product }) => product ?? 'unknown software'))
+  const alike = Map.groupBy(
+    topics,
+    ({ replicas, settings }) => `${pluralize(replicas, 'replica')}, ${describeSettings([settings])}`,
+  )
+  return [
+    ['system', `${[...products].join(' and ')}, cluster ID ${clusterId}`],
+    ['brokers', brokers.map(({ id, address }) => `${id} at ${address}`).join(', ')],
+    ['nodes', describeSettings(brokers.map(({ settings }) => settings))],
+    ...[...alike].map(([text, same]) => ['topics', `${same.map(({ name }) => name).join(', ')}: ${text}`] as const),
+  ]
+}
+
+/** Lists settings. If the values of a setting differ, all are shown. */
+function describeSettings(all: readonly (Settings | null)[]): string {
+  if (all.includes(null)) return 'settings unknown'
+  const names = new Set(all.flatMap((settings) => Object.keys(settings ?? {})).filter((name) => !WIRING.test(name)))
+  const values = (name: string): string =>
+    [...new Set(all.map((settings) => settings?.[name] ?? 'default'))].join(' or ')
+  return [...names]
+    .toSorted()
+    .map((name) => `${name}=${values(name)}`)
+    .join(', ')
+}
