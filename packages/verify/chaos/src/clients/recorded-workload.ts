@@ -93,7 +93,10 @@ export abstract class RecordedWorkload implements Workload {
 
   private connect(name: string): Client {
     const { bootstrap, connection } = this.cluster
-    return createClient({ ...connection, bootstrap, clientId: name, requestTimeoutMs: REQUEST_MS })
+    // Warnings are expected during faults, so they go to the log of errors instead of the terminal.
+    const warn = (_fields: unknown, message: string): void => this.recorder.reportError(name, message)
+    const logger = { debug: () => {}, info: () => {}, warn, error: warn }
+    return createClient({ ...connection, bootstrap, clientId: name, requestTimeoutMs: REQUEST_MS, logger })
   }
 
   private async once(use: (client: Client) => Promise<void>): Promise<void> {
