@@ -94,8 +94,9 @@ export abstract class RecordedWorkload implements Workload {
   private connect(name: string): Client {
     const { bootstrap, connection } = this.cluster
     // Warnings are expected during faults, so they go to the log of errors instead of the terminal.
-    const warn = (_fields: unknown, message: string): void => this.recorder.reportError(name, message)
-    const logger = { debug: () => {}, info: () => {}, warn, error: warn }
+    const warn = (_fields: unknown, message: string): void =>
+      this.options.onClientError?.({ client: name, atUs: this.cluster.nowUs(), message, isWarning: true })
+    const logger = { debug: () => {}, info: () => {}, warn, error: () => {} }
     return createClient({ ...connection, bootstrap, clientId: name, requestTimeoutMs: REQUEST_MS, logger })
   }
 

@@ -7,6 +7,8 @@ export interface ClientError {
   readonly client: string
   readonly atUs: number
   readonly message: string
+  /** Set if no operation has failed, and the client only warned, as it does after retrying for some seconds. */
+  readonly isWarning?: true
 }
 
 /** Records the operations, transactions and errors of all clients of a run. */
