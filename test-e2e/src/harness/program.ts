@@ -20,22 +20,32 @@ export interface Program<D extends Defaults> {
   say(text: string): void
   /** The value of a numeric option. Throws unless it is an integer of at least `min`. */
   whole(name: keyof D & string, min: number): number
+  /** The value of a numeric option. Throws unless it is above 0. */
+  positive(name: keyof D & string): number
+  /** The value of an option. Throws unless it is one of `known`. */
+  one<T extends string>(name: keyof D & string, known: readonly T[]): T
   /** The names in a comma-separated option, or all known names without the option. Throws if a name is unknown. */
   some<T extends string>(name: keyof D & string, known: readonly T[]): readonly T[]
 }
 
-/** Parses the command line options. --help prints `usage` and exits. */
-export function program<const D extends Defaults>(usage: string, defaults: D): Program<D> {
+/** Parses the command line. --help prints `usage` and exits. The option `positional` may be given without its name. */
+export function program<const D extends Defaults>(usage: string, defaults: D, positional?: string): Program<D> {
   const options: ParseArgsOptionsConfig = { help: { type: 'boolean' } }
   for (const [name, value] of Object.entries(defaults))
     if (value === false) options[name] = { type: 'boolean', default: false }
     else if (value === null) options[name] = { type: 'string' }
     else if (typeof value === 'string') options[name] = { type: 'string', default: value }
     else options[name] = { type: 'string', multiple: true, default: [...value] }
-  const { values } = parseArgs({ options })
+  const { values, positionals } = parseArgs({ options, allowPositionals: positional !== undefined })
+  if (positional !== undefined && positionals.length > 0) values[positional] = positionals.join(' ')
   if (values['help'] === true) {
     process.stdout.write(`${usage}\n`)
     process.exit()
+  }
+  const find = <T extends string>(name: string, text: string, known: readonly T[]): T => {
+    const found = known.find((candidate) => candidate === text)
+    if (found === undefined) throw new Error(`--${name} ${text}: use ${known.join(', ')}`)
+    return found
   }
   return {
     values: values as Program<D>['values'],
@@ -45,13 +55,12 @@ export function program<const D extends Defaults>(usage: string, defaults: D): P
       if (Number.isInteger(value) && value >= min) return value
       throw new Error(`--${name} ${String(values[name])}: use an integer of at least ${min}`)
     },
-    some(name, known) {
-      return (values[name]?.toString().split(',') ?? known).map((text) => {
-        const found = known.find((candidate) => candidate === text)
-        if (found === undefined) throw new Error(`--${name} ${text}: use some of ${known.join(', ')}`)
-        return found
-      })
+    positive(name) {
+      if (Number(values[name]) > 0) return Number(values[name])
+      throw new Error(`--${name} ${String(values[name])}: use a number above 0`)
     },
+    one: (name, known) => find(name, String(values[name]), known),
+    some: (name, known) => (values[name]?.toString().split(',') ?? known).map((text) => find(name, text, known)),
   }
 }
 

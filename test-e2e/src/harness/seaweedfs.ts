@@ -1,11 +1,9 @@
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ListBucketsCommand, S3Client } from '@aws-sdk/client-s3'
 import { freePorts } from '@millrace/testing'
-import { ensureInstalled, waitUntilReady } from './every-column/installed-server.ts'
+import { ensureInstalled } from './every-column/installed-server.ts'
+import { ScratchServer } from './scratch-server.ts'
 
 export const SEAWEEDFS_KEYS = { accessKeyId: 'test', secretAccessKey: 'test-secret' }
 
@@ -21,37 +19,27 @@ export interface SeaweedFs extends AsyncDisposable {
 /** Starts SeaweedFS from conda-forge on free ports of the loopback interface. */
 export async function startSeaweedFs(): Promise<SeaweedFs> {
   const program = join(await ensureInstalled('seaweedfs=4.18'), 'bin/weed')
-  const directory = mkdtempSync(join(tmpdir(), 'millrace-seaweedfs-'))
+  const server = new ScratchServer()
+  const { directory } = server
   const ports = await freePorts(PORT_FLAGS.length)
   const credentials = [{ accessKey: SEAWEEDFS_KEYS.accessKeyId, secretKey: SEAWEEDFS_KEYS.secretAccessKey }]
   writeFileSync(
     join(directory, 's3.json'),
     JSON.stringify({ identities: [{ name: 'test', credentials, actions: ['Admin'] }] }),
   )
-  const child = spawn(program, serverArguments(directory, ports), {
-    cwd: directory,
-    // Use one volume per bucket. With more, a new SeaweedFS master stalls writes for 15 seconds.
-    env: { ...process.env, WEED_MASTER_VOLUME_GROWTH_COPY_1: '1' },
-    stdio: ['ignore', 'ignore', 'pipe'],
-  })
-  const exited = once(child, 'exit')
-  let log = ''
-  child.stderr.on('data', (text: Buffer) => (log = (log + text.toString()).slice(-2000)))
   const endpoint = `http://127.0.0.1:${ports[0]}`
   const client = new S3Client({ endpoint, region: 'us-east-1', forcePathStyle: true, credentials: SEAWEEDFS_KEYS })
+  await server.start({
+    command: [program, ...serverArguments(directory, ports)],
+    // Use one volume per bucket. With more, a new SeaweedFS master stalls writes for 15 seconds.
+    env: { ...process.env, WEED_MASTER_VOLUME_GROWTH_COPY_1: '1' },
+    ready: () => client.send(new ListBucketsCommand()).then(Boolean),
+  })
   const dispose = async (): Promise<void> => {
     client.destroy()
-    child.kill('SIGKILL')
-    await exited
+    await server[Symbol.asyncDispose]()
     for (const [at, part] of PARTS.entries())
       rmSync(`/tmp/seaweedfs-${part}-grpc-${ports[2 * at + 1]}.sock`, { force: true })
-    rmSync(directory, { recursive: true, force: true })
-  }
-  try {
-    await waitUntilReady(child, () => client.send(new ListBucketsCommand()).then(Boolean, () => false))
-  } catch (cause) {
-    await dispose()
-    throw new Error(`SeaweedFS does not start: ${log}`, { cause })
   }
   return { endpoint, client, [Symbol.asyncDispose]: dispose }
 }

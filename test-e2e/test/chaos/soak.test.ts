@@ -2,10 +2,9 @@
 import { availableParallelism } from 'node:os'
 import { expect, it } from 'vitest'
 import { hasProc } from '../../src/harness/cluster/proc.ts'
-import { Churn } from '../../src/faults/soak/churn.ts'
-import { leftovers } from '../../src/faults/soak/leftovers.ts'
-import { SoakCluster } from '../../src/faults/soak/soak-cluster.ts'
+import { soak } from '../../src/faults/soak/scenario.ts'
 import { type Point, computeTrend } from '../../src/faults/soak/trend.ts'
+import { PASSED, runScenario } from '../../src/harness/trial/scenario.ts'
 
 const NODES = 2
 const CYCLES = 2
@@ -15,9 +14,8 @@ it.skipIf(!hasProc)(
   'deleted and expired resources leave no directory, descriptor, group, producer or metric behind',
   { timeout: 2 * EXPIRY_MS },
   async () => {
-    await using cluster = await SoakCluster.start(NODES)
-    await new Churn(cluster, availableParallelism()).run(({ cycles }) => cycles >= CYCLES)
-    expect(await leftovers(cluster, EXPIRY_MS)).toEqual({})
+    const size = { nodes: NODES, minutes: 0, cycles: CYCLES, maxCores: availableParallelism() }
+    expect(await runScenario(soak({ ...size, expiryMs: EXPIRY_MS }))).toMatchObject(PASSED)
   },
 )
 

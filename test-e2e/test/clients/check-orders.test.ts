@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { checkOrders, type History } from '../../src/faults/orders/check-orders.ts'
-import type { Handling } from '../../src/faults/orders/handlings.ts'
+import { checkOrders, type Handling, type History } from '../../src/faults/orders/check-orders.ts'
 
 const GOOD = { lost: [], committedEarly: [], outOfOrder: [], handledTooLate: [] }
 
@@ -9,7 +8,7 @@ const GOOD = { lost: [], committedEarly: [], outOfOrder: [], handledTooLate: [] 
  * partition 0.
  */
 function handling(number: number, startedMs: number, rest: Partial<Handling> = {}): Handling {
-  const position = { partition: 0, offset: number, assignment: 'worker-1/1' }
+  const position = { partition: 0, offset: number, appendedMs: 0, assignment: 'worker-1/1' }
   return { customer: 'a', number, startedMs, endedMs: startedMs + 1, ...position, ...rest }
 }
 

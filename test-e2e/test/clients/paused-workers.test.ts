@@ -1,36 +1,16 @@
 // A worker that is paused beyond its session timeout must not resume orders that other workers have since handled.
-import type { Cluster } from '@millrace/chaos'
-import { afterAll, beforeAll, expect, it } from 'vitest'
-import { OrderRun } from '../../src/faults/orders/order-run.ts'
-import { FEW_INTERNAL_PARTITIONS, startCluster } from '../../src/harness/cluster/local-cluster.ts'
+import { expect, it } from 'vitest'
+import { SESSION_MS } from '../../src/faults/orders/member-clients.ts'
+import { orders } from '../../src/faults/orders/scenario.ts'
+import { FEW_INTERNAL_PARTITIONS } from '../../src/harness/cluster/local-cluster.ts'
+import { PASSED, runScenario } from '../../src/harness/trial/scenario.ts'
+import { step } from '../../src/harness/trial/schedules.ts'
 
-const SESSION_MS = 6_000
 const ORDERS = 4_000
 
-let cluster: Cluster
-let run: OrderRun
-
-beforeAll(async () => {
-  cluster = await startCluster(3, [
-    ...FEW_INTERNAL_PARTITIONS,
-    `group.consumer.min.session.timeout.ms=${SESSION_MS}`,
-    `group.consumer.session.timeout.ms=${SESSION_MS}`,
-    'group.consumer.min.heartbeat.interval.ms=1000',
-    'group.consumer.heartbeat.interval.ms=1000',
-  ])
-  const rate = { orders: ORDERS, durationMs: 16_000 }
-  run = new OrderRun(cluster, { client: 'millrace', workers: 2, sessionMs: SESSION_MS, ...rate })
-})
-
-afterAll(async () => {
-  await run?.stop()
-  await cluster?.close()
-})
-
-it('a paused worker handles nothing that the group committed during the pause', async () => {
-  await run.begin()
-  await run.fail({ kind: 'pause', workers: [0], brokers: [], afterMs: 0, forMs: SESSION_MS + 3_000 })
-  const outcome = await run.finish()
-  expect(outcome).toMatchObject({ lost: [], committedEarly: [], outOfOrder: [], handledTooLate: [], trouble: [] })
-  expect(outcome.handled).toBe(ORDERS)
+it('a paused worker handles nothing that the group committed during the pause', { timeout: 400_000 }, async () => {
+  const schedule = [step({ kind: 'pause', workers: [0], forMs: SESSION_MS + 3_000 })]
+  const options = { count: ORDERS, durationMs: 30_000, schedule, settings: FEW_INTERNAL_PARTITIONS }
+  const outcome = await runScenario(orders({ client: 'millrace', ...options }))
+  expect(outcome).toMatchObject({ ...PASSED, figures: { handled: ORDERS } })
 })

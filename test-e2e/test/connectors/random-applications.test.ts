@@ -4,11 +4,15 @@ import { join } from 'node:path'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { expect, inject, it } from 'vitest'
 import { DATABASES } from '../../src/harness/databases/connection.ts'
-import { type Plan, Round, withStage } from '../../src/faults/random-applications/round.ts'
+import { type ApplicationsOptions, randomApplications } from '../../src/faults/random-applications/scenario.ts'
+import { PASSED, runScenario } from '../../src/harness/trial/scenario.ts'
 
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 const SEEDS = Array.from({ length: inject('depth') }, (_, round) => SEED + round)
-const PLAN: Omit<Plan, 'database'> = {
+const PLAN: Omit<ApplicationsOptions, 'database'> = {
+  applications: 1,
+  acts: 1,
+  forMs: 0,
   workers: 1,
   disturbances: ['kills of a worker'],
   steps: Math.min(300, 100 * inject('depth')),
@@ -20,13 +24,7 @@ const PLAN: Omit<Plan, 'database'> = {
 it.skipIf(!HAS_SERVERS).each(DATABASES.flatMap((database) => SEEDS.map((seed) => [database, seed] as const)))(
   "topics and sink match a random application's tables after the worker is killed: %s, seed %i",
   async (database, seed) => {
-    await withStage({ ...PLAN, database }, async (stage) => {
-      const round = await Round.begin(stage, [seed])
-      const outcomes = await round.act()
-      await round.close()
-      expect(outcomes.map(({ faults, evidence }) => ({ faults: faults.slice(0, 10), evidence }))).toEqual([
-        { faults: [], evidence: null },
-      ])
-    })
+    const outcome = await runScenario(randomApplications({ ...PLAN, database }), { seed })
+    expect(outcome).toMatchObject({ ...PASSED, figures: { comparisons: 1 } })
   },
 )

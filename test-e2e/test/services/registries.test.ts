@@ -1,29 +1,11 @@
 // A short run of `npm run e2e -- registries`, with only a few kills.
-import type { Cluster } from '@millrace/chaos'
-import { afterAll, beforeAll, expect, it } from 'vitest'
-import { FEW_INTERNAL_PARTITIONS, startCluster } from '../../src/harness/cluster/local-cluster.ts'
-import { RegistryRun, SETTINGS } from '../../src/faults/registries/registry-run.ts'
-
-const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
-
-let cluster: Cluster
-let run: RegistryRun
-beforeAll(async () => {
-  cluster = await startCluster(3, [...SETTINGS, ...FEW_INTERNAL_PARTITIONS])
-  run = await RegistryRun.begin(cluster, SEED)
-})
-afterAll(async () => {
-  await run?.stop()
-  await cluster?.close()
-})
+import { expect, it } from 'vitest'
+import { registries } from '../../src/faults/registries/scenario.ts'
+import { FEW_INTERNAL_PARTITIONS } from '../../src/harness/cluster/local-cluster.ts'
+import { PASSED, runScenario } from '../../src/harness/trial/scenario.ts'
+import { step } from '../../src/harness/trial/schedules.ts'
 
 it('schema registries lose nothing and agree, although each is killed, and a broker too', async () => {
-  for (const registry of [0, 1, 2]) {
-    await run.progress()
-    await run.fail({ registry, isPause: false, broker: registry === 1 ? registry : null, forMs: 500 })
-  }
-  await run.progress()
-  const { schemas, crashes, faults } = await run.finish()
-  expect(faults).toEqual([])
-  expect({ crashes, hasSchemas: schemas > 0 }).toEqual({ crashes: 0, hasSchemas: true })
-})
+  const schedule = [0, 1, 2].map((at) => step({ kind: 'kill', workers: [at], nodes: at === 1 ? [2] : [], forMs: 500 }))
+  expect(await runScenario(registries({ schedule, settings: FEW_INTERNAL_PARTITIONS }))).toMatchObject(PASSED)
+}, 600_000)

@@ -1,10 +1,8 @@
 // Starts a node on a log directory that is two years old, uses all of its data, and prints start times, bytes read,
 // stalls and memory. Takes ten minutes and 4 GB of disk.
 import { join } from 'node:path'
-import type { Cluster } from '@millrace/chaos'
 import { bundledMain } from '../../../../packages/cli/test/bundle.ts'
 import { releasedMain } from '../../harness/cluster/released-program.ts'
-import { cleanAtSignal } from '../../harness/program.ts'
 import { benchmark } from '../../harness/report/benchmark.ts'
 import { sizesAt } from './contents.ts'
 import { describeStep, recordRun } from './report.ts'
@@ -31,8 +29,6 @@ async function run(): Promise<boolean> {
   const main = await (values.commit === undefined
     ? bundledMain(join(import.meta.dirname, '../../../..'))
     : releasedMain(values.commit))
-  let cluster: Cluster | undefined
-  cleanAtSignal(async () => cluster?.close())
   const add = options[values.commit === undefined ? 'record' : 'details']('aged-node', 'Measure')
   let isOk = true
   for (const percent of values.percent) {
@@ -42,7 +38,6 @@ async function run(): Promise<boolean> {
       main,
       stepTimeoutMs,
       skipped: values.skip,
-      prepared: (prepared) => (cluster = prepared),
       measured: (step) => say(`  ${describeStep(step)}`),
     })
     recordRun(add, `${percent}% of the size`, aged)

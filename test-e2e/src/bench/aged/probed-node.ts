@@ -2,7 +2,7 @@
 import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ProcessNode } from '@millrace/chaos'
-import { MILLRACE } from '../../harness/cluster/node-program.ts'
+import { millraceFrom } from '../../harness/cluster/node-program.ts'
 
 /** A node's resource usage during a step. */
 export interface Usage {
@@ -32,10 +32,7 @@ export class ProbedNode {
     this.seenErrors = node.errors().length
     const query = new URLSearchParams({ data: node.data, report: this.reportFile })
     const probe = new URL(`probe.mjs?${query.toString()}`, import.meta.url).href
-    node.program = {
-      ...MILLRACE,
-      command: (configFile) => [process.execPath, '--import', probe, main, 'server', '--config', configFile],
-    }
+    node.program = millraceFrom(main, '--import', probe)
   }
 
   /** Returns the usage since the last call, or null if the node was killed before it could report. */

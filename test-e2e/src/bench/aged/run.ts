@@ -1,7 +1,6 @@
 // Starts a node three times on an aged directory, and measures each step.
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Cluster } from '@millrace/chaos'
-import { MILLRACE } from '../../harness/cluster/node-program.ts'
+import { millraceFrom } from '../../harness/cluster/node-program.ts'
 import { FEW_INTERNAL_PARTITIONS, prepareCluster } from '../../harness/cluster/local-cluster.ts'
 import { CLICK_BYTES, CLICKS, Contents, FIRST_OFFSET, type Sizes } from './contents.ts'
 import { buildDirectory } from './directory.ts'
@@ -100,29 +99,19 @@ export interface AgedOptions {
   readonly stepTimeoutMs: number
   /** The names of steps that are left out. */
   readonly skipped?: readonly string[]
-  /** Called with the cluster before anything is written, so that the caller can clean up on a signal. */
-  readonly prepared?: (cluster: Cluster) => void
   readonly measured?: (step: Measurement) => void
 }
 
 export async function runAged(options: AgedOptions): Promise<AgedRun> {
   const { sizes, main } = options
-  const cluster = await prepareCluster(1, LINES, {
-    ...MILLRACE,
-    command: (configFile) => [process.execPath, main, 'server', '--config', configFile],
-  })
-  options.prepared?.(cluster)
-  try {
-    const contents = new Contents(sizes)
-    const topicBytes = await buildDirectory(cluster, contents)
-    const newest = { offset: contents.historyEnd - 1, timestamp: contents.timeOf(contents.historyEnd - 1) }
-    const written = { contents, topicBytes, newest, clicks: contents.clicks }
-    const run = new Run(new ProbedNode(cluster.node(1), main), written, options)
-    for (const phase of Object.keys(PHASES) as Phase[]) await run.runPhase(phase)
-    return { sizes, logBytes: [...topicBytes.values()].reduce((sum, bytes) => sum + bytes), steps: run.steps }
-  } finally {
-    await cluster.close()
-  }
+  await using cluster = await prepareCluster(1, LINES, millraceFrom(main))
+  const contents = new Contents(sizes)
+  const topicBytes = await buildDirectory(cluster, contents)
+  const newest = { offset: contents.historyEnd - 1, timestamp: contents.timeOf(contents.historyEnd - 1) }
+  const written = { contents, topicBytes, newest, clicks: contents.clicks }
+  const run = new Run(new ProbedNode(cluster.node(1), main), written, options)
+  for (const phase of Object.keys(PHASES) as Phase[]) await run.runPhase(phase)
+  return { sizes, logBytes: [...topicBytes.values()].reduce((sum, bytes) => sum + bytes), steps: run.steps }
 }
 
 class Run {

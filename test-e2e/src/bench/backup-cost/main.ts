@@ -3,7 +3,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '@millrace/client'
 import { TieredCluster } from '../../harness/cluster/tiered-cluster.ts'
-import { cleanAtSignal } from '../../harness/program.ts'
 import { benchmark } from '../../harness/report/benchmark.ts'
 import { percentile } from '../../harness/report/statistics.ts'
 import { measureRestore, SHORT_LEASE } from './restore-time.ts'
@@ -33,9 +32,7 @@ const phaseMs = options.whole('seconds', 1) * 1000
 const intervalMs = options.whole('interval', 1) * 1000
 const rate = options.whole('rate', 1)
 const restoredBytes = options.whole('megabytes', 1) * 1e6
-const parts = options.values.part
-for (const part of parts) if (!PARTS.includes(part)) throw new Error(`--part ${part}: use one of ${PARTS.join(', ')}`)
-let running: TieredCluster | undefined
+const parts = options.some('part', PARTS)
 
 const NEVER_MS = 86_400_000
 const TOPIC_PARTITIONS = 1000
@@ -126,13 +123,11 @@ async function onCluster<Result>(
   measure: (site: TieredCluster) => Promise<Result>,
 ): Promise<Result> {
   await using site = await TieredCluster.start([...SETTINGS, `backup.interval.ms=${NEVER_MS}`, ...settings])
-  running = site
   const result = await measure(site)
   site.hasFailed = false
   return result
 }
 
-cleanAtSignal(async () => running?.cluster.close())
 if (parts.some((part) => part !== 'restore')) await onCluster([], measureLoad)
 if (parts.includes('restore')) {
   const restore = await onCluster([SHORT_LEASE], (site) =>

@@ -86,7 +86,7 @@ async function main(): Promise<boolean> {
   const readers: Reader[] = []
   for (const title of ['Millrace', 'Debezium']) {
     say(`Starting ${title}`)
-    const { bootstrap } = stack.adopt(await startCluster(1), (cluster) => cluster.close())
+    const { bootstrap } = stack.use(await startCluster(1))
     const worker = stack.use(await ConnectWorker.start(title === 'Millrace' ? 'millrace' : 'debezium', bootstrap))
     const reader = { title, worker, client: stack.use(createClient({ bootstrap })) }
     const capture = { name: 'bench', settings: { 'table.include.list': TABLE_NAME } }

@@ -1,5 +1,5 @@
 import { ErrorCode, errorName, ZERO_UUID } from '@millrace/base'
-import type { Cluster, NodeProgram, ProcessNode } from '@millrace/chaos'
+import type { Cluster, ProcessNode } from '@millrace/chaos'
 import {
   type Api,
   APIS,
@@ -12,7 +12,7 @@ import {
   OffsetCommitApi,
 } from '@millrace/protocol'
 import { ClusterView, waitFor } from '../../harness/cluster/cluster-view.ts'
-import { CLI, MILLRACE } from '../../harness/cluster/node-program.ts'
+import { CLI, millraceFrom } from '../../harness/cluster/node-program.ts'
 import { cpuMs, peakBytes, residentBytes } from '../../harness/cluster/proc.ts'
 import { startCluster } from '../../harness/cluster/local-cluster.ts'
 import { Wire } from '../../harness/cluster/clients/wire.ts'
@@ -24,10 +24,7 @@ const HEAP_MB = 512
 const REQUEST_BYTES = 8 * 1024 * 1024
 const RESPONSE_MS = 60_000
 const PARTITIONS = 500
-const SMALL: NodeProgram = {
-  ...MILLRACE,
-  command: (configFile) => [process.execPath, `--max-old-space-size=${HEAP_MB}`, CLI, 'server', '--config', configFile],
-}
+const SMALL = millraceFrom(CLI, `--max-old-space-size=${HEAP_MB}`)
 const LINES = [
   'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
   'super.users=User:admin',
@@ -66,38 +63,32 @@ export async function measureLargestRequests(
   apis: readonly string[],
   done: (measured: Measurement) => void = () => {},
 ): Promise<LargestRequests> {
-  const cluster = await startCluster(1, LINES, SMALL)
+  await using cluster = await startCluster(1, LINES, SMALL)
   const node = cluster.node(1)
-  let other: OtherClient | null = null
-  try {
-    const known = await prepare(cluster)
-    const versions = await view(cluster).ask((wire) =>
-      wire.ask(ApiVersionsApi, 3, { clientSoftwareName: 'test', clientSoftwareVersion: '1' }),
-    )
-    other = new OtherClient({ port: node.port, topic: TOPIC })
-    await other.takeStats()
-    const measured: Measurement[] = []
-    const failures: string[] = []
-    for (const api of APIS.filter(({ name }) => apis.includes(name) && !NOT_TRIED.has(name))) {
-      const served = versions.apiKeys.find(({ apiKey }) => apiKey === api.key)
-      if (served === undefined) continue
-      const version = Math.min(served.maxVersion, api.versions[1])
-      for (const request of largestRequests(api, version, known, {
-        elements: MAX_REQUEST_ELEMENTS,
-        bytes: REQUEST_BYTES,
-      })) {
-        const one = await measure(node, request, other, failures)
-        measured.push(one)
-        done(one)
-      }
+  const known = await prepare(cluster)
+  const versions = await view(cluster).ask((wire) =>
+    wire.ask(ApiVersionsApi, 3, { clientSoftwareName: 'test', clientSoftwareVersion: '1' }),
+  )
+  await using other = new OtherClient({ port: node.port, topic: TOPIC })
+  await other.takeStats()
+  const measured: Measurement[] = []
+  const failures: string[] = []
+  for (const api of APIS.filter(({ name }) => apis.includes(name) && !NOT_TRIED.has(name))) {
+    const served = versions.apiKeys.find(({ apiKey }) => apiKey === api.key)
+    if (served === undefined) continue
+    const version = Math.min(served.maxVersion, api.versions[1])
+    for (const request of largestRequests(api, version, known, {
+      elements: MAX_REQUEST_ELEMENTS,
+      bytes: REQUEST_BYTES,
+    })) {
+      const one = await measure(node, request, other, failures)
+      measured.push(one)
+      done(one)
     }
-    const errors = node.lines().filter(({ level }) => level === 'error')
-    failures.push(...errors.map((line) => `log: ${JSON.stringify(line).slice(0, 500)}`))
-    return { measured, failures, peakBytes: peakBytes(node.pid) }
-  } finally {
-    await other?.stop()
-    await cluster.close()
   }
+  const errors = node.lines().filter(({ level }) => level === 'error')
+  failures.push(...errors.map((line) => `log: ${JSON.stringify(line).slice(0, 500)}`))
+  return { measured, failures, peakBytes: peakBytes(node.pid) }
 }
 
 const view = (cluster: Cluster): ClusterView => new ClusterView(cluster)

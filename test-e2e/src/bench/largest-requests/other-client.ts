@@ -51,7 +51,7 @@ export class OtherClient {
     })
   }
 
-  async stop(): Promise<void> {
+  async [Symbol.asyncDispose](): Promise<void> {
     await this.worker.terminate()
   }
 }

@@ -61,42 +61,38 @@ export interface FailedLogins extends Outcomes {
 /** Measures other clients before and during the failed authentication attempts. */
 export async function measureFailedLogins({ seconds, rate, tls }: FailedLoginsOptions): Promise<FailedLogins> {
   const ca = new TestCa()
-  const cluster = await prepareCluster(1)
-  const other = await prepareCluster(1)
+  using _ = { [Symbol.dispose]: () => ca.remove() }
+  await using cluster = await prepareCluster(1)
+  await using other = await prepareCluster(1)
   const node = cluster.node(1)
-  try {
-    const { port } = await addSaslListener(node, { ca, tls })
-    const [honest, control] = await Promise.all([HonestClient.start(cluster), HonestClient.start(other)])
-    await Promise.all([honest.writeFor(2_000), control.writeFor(2_000)])
-    const before = await honest.writeFor(Math.min(10, seconds) * 1_000)
-    const memory = [megabytes(node)]
-    const [cpuBefore, startedMs] = [cpuMs(node.pid), performance.now()]
-    const attack = new FailingClient({ port, seconds, rate, authority: tls ? ca.path : '' })
-    await attack.begun
-    const controlled = control.writeFor(seconds * 1_000)
-    const times: number[] = []
-    for (let part = 0; part < PARTS; part++) {
-      times.push(...(await honest.writeFor((seconds * 1_000) / PARTS)))
-      memory.push(megabytes(node))
-    }
-    const cpu = (cpuMs(node.pid) - cpuBefore) / (performance.now() - startedMs)
-    const outcomes = await attack.outcomes
-    const lines = node
-      .lines()
-      .filter(({ event }) => /^(authentication|\d+ authentication attempts) failed/.test(event)).length
-    return {
-      ...outcomes,
-      before: median(before),
-      during: median(times),
-      elsewhere: median(await controlled),
-      cpu,
-      memory,
-      lines,
-      failures: honest.failures,
-    }
-  } finally {
-    await Promise.all([cluster.close(), other.close()])
-    ca.remove()
+  const { port } = await addSaslListener(node, { ca, tls })
+  const [honest, control] = await Promise.all([HonestClient.start(cluster), HonestClient.start(other)])
+  await Promise.all([honest.writeFor(2_000), control.writeFor(2_000)])
+  const before = await honest.writeFor(Math.min(10, seconds) * 1_000)
+  const memory = [megabytes(node)]
+  const [cpuBefore, startedMs] = [cpuMs(node.pid), performance.now()]
+  const attack = new FailingClient({ port, seconds, rate, authority: tls ? ca.path : '' })
+  await attack.begun
+  const controlled = control.writeFor(seconds * 1_000)
+  const times: number[] = []
+  for (let part = 0; part < PARTS; part++) {
+    times.push(...(await honest.writeFor((seconds * 1_000) / PARTS)))
+    memory.push(megabytes(node))
+  }
+  const cpu = (cpuMs(node.pid) - cpuBefore) / (performance.now() - startedMs)
+  const outcomes = await attack.outcomes
+  const lines = node
+    .lines()
+    .filter(({ event }) => /^(authentication|\d+ authentication attempts) failed/.test(event)).length
+  return {
+    ...outcomes,
+    before: median(before),
+    during: median(times),
+    elsewhere: median(await controlled),
+    cpu,
+    memory,
+    lines,
+    failures: honest.failures,
   }
 }
 

@@ -6,13 +6,6 @@ const TIMEOUT_MS = 180_000
 /** How much of the application's output is included in errors. */
 const SHOWN = 2000
 
-const running = new Set<Application>()
-
-/** Kills all application processes, which would otherwise outlive this process. */
-export async function killApplications(): Promise<void> {
-  await Promise.all(Array.from(running, (application) => application.kill()))
-}
-
 /** The process that runs one system's queries. It is reused for all queries, to keep its JIT-compiled code. */
 export class Application extends KillableProcess {
   readonly system: System['name']
@@ -23,7 +16,7 @@ export class Application extends KillableProcess {
     this.system = name
     const { stdout, stderr } = this.spawn([...command, stateDir, bootstrap], 'pipe')
     for (const stream of [stdout, stderr]) stream?.on('data', (chunk: Buffer) => void (this.output += chunk.toString()))
-    running.add(this)
+    process.once('exit', () => this.killNow())
   }
 
   /** Starts a query, and resolves once it is reading events. */
@@ -47,10 +40,5 @@ export class Application extends KillableProcess {
     if (found.value !== null) return found.value
     const problem = !this.running ? 'exited before it had' : `has not in ${TIMEOUT_MS / 1000} s`
     throw new Error(`the application ${problem} ${what}. Its output ends with:\n${this.output.slice(-SHOWN)}`)
-  }
-
-  override async kill(): Promise<void> {
-    await super.kill()
-    running.delete(this)
   }
 }

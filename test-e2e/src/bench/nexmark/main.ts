@@ -7,10 +7,9 @@ import { type NexmarkEvent, nexmarkEvents } from '../../../../packages/sdk/strea
 import { QUERIES } from '../../../../packages/sdk/streams/test/nexmark/queries.ts'
 import { WARM_SHARE } from '../../harness/cluster/proc.ts'
 import { startCluster } from '../../harness/cluster/local-cluster.ts'
-import { Application, killApplications } from './application.ts'
+import { Application } from './application.ts'
 import { CLOSING, measure } from './measure.ts'
 import { kafkaStreams, MILLRACE_STREAMS, type System } from './systems.ts'
-import { cleanAtSignal } from '../../harness/program.ts'
 import { benchmark } from '../../harness/report/benchmark.ts'
 
 const USAGE = `npm run bench -- nexmark [--events 200000] [--queries q0,q5] [--rounds 3] [--warm-up 120] [--nodes 1]
@@ -65,44 +64,37 @@ async function run(): Promise<boolean> {
     'num.partitions=1',
     'group.initial.rebalance.delay.ms=0',
   ]
-  const cluster = await startCluster(nodes, settings)
-  const client = createClient({ bootstrap: cluster.bootstrap })
-  cleanAtSignal(() => killApplications().then(() => cluster.close()))
-  try {
-    const libs = process.env['KAFKA_LIBS'] ?? ''
-    const systems: System[] = [MILLRACE_STREAMS, ...(libs === '' ? [] : [kafkaStreams(libs, cluster.directory)])]
-    // Use one partition, so that both systems see the same event order and Kafka Streams treats no event as late.
-    await client.admin.createTopic({ name: 'events', partitions: 1 })
-    await write(client, events)
-    let closingTime = events.at(-1)?.time ?? 0
-    const closeWindows = (): Promise<void> => write(client, closingEvents((closingTime += MINUTE_MS)))
-    await closeWindows()
-    const applications = systems.map(
-      (system) => new Application(system, join(cluster.directory, 'state'), cluster.bootstrap[0] ?? ''),
-    )
-    const deps = {
-      warmUpMs: whole('warm-up', 1) * 1000,
-      say,
-      client,
-      events,
-      closeWindows,
-      answers: new Map<string, string>(),
-    }
-    for (let round = 1; round <= rounds; round++)
-      for (const query of queries)
-        for (const application of applications) {
-          const { system, eventsPerCore, compilerShare, isRight } = await measure(deps, application, query)
-          say(
-            `round ${round} ${query} ${system}: ${Math.round(eventsPerCore)} per core${isRight ? '' : ', WRONG RESULTS'}`,
-          )
-          if (isRight && compilerShare <= WARM_SHARE) add(query, system, eventsPerCore)
-          isOk &&= isRight || system !== 'Millrace'
-        }
-  } finally {
-    await killApplications()
-    await client.close()
-    await cluster.close()
+  await using cluster = await startCluster(nodes, settings)
+  await using client = createClient({ bootstrap: cluster.bootstrap })
+  const libs = process.env['KAFKA_LIBS'] ?? ''
+  const systems: System[] = [MILLRACE_STREAMS, ...(libs === '' ? [] : [kafkaStreams(libs, cluster.directory)])]
+  // Use one partition, so that both systems see the same event order and Kafka Streams treats no event as late.
+  await client.admin.createTopic({ name: 'events', partitions: 1 })
+  await write(client, events)
+  let closingTime = events.at(-1)?.time ?? 0
+  const closeWindows = (): Promise<void> => write(client, closingEvents((closingTime += MINUTE_MS)))
+  await closeWindows()
+  const applications = systems.map(
+    (system) => new Application(system, join(cluster.directory, 'state'), cluster.bootstrap[0] ?? ''),
+  )
+  const deps = {
+    warmUpMs: whole('warm-up', 1) * 1000,
+    say,
+    client,
+    events,
+    closeWindows,
+    answers: new Map<string, string>(),
   }
+  for (let round = 1; round <= rounds; round++)
+    for (const query of queries)
+      for (const application of applications) {
+        const { system, eventsPerCore, compilerShare, isRight } = await measure(deps, application, query)
+        say(
+          `round ${round} ${query} ${system}: ${Math.round(eventsPerCore)} per core${isRight ? '' : ', WRONG RESULTS'}`,
+        )
+        if (isRight && compilerShare <= WARM_SHARE) add(query, system, eventsPerCore)
+        isOk &&= isRight || system !== 'Millrace'
+      }
   return isOk
 }
 

@@ -104,15 +104,11 @@ async function restart(cluster: Cluster, topics: readonly Topic[]): Promise<void
 const shape = { partitions: whole('topic-partitions', 1), replicationFactor: whole('replication', 1) }
 const length = Math.ceil(whole('partitions', 1) / shape.partitions)
 const topics = Array.from({ length }, (_, at) => ({ name: `many-${at}`, ...shape }))
-const cluster = await startCluster(3)
-try {
-  await create(cluster, topics)
-  await sleep(whole('settle-seconds', 0) * 1000)
-  const record = meter(cluster)
-  await sleep(whole('idle-seconds', 1) * 1000)
-  record('Idle')
-  await restart(cluster, topics)
-} finally {
-  await cluster.close()
-}
+await using cluster = await startCluster(3)
+await create(cluster, topics)
+await sleep(whole('settle-seconds', 0) * 1000)
+const record = meter(cluster)
+await sleep(whole('idle-seconds', 1) * 1000)
+record('Idle')
+await restart(cluster, topics)
 await options.finish()

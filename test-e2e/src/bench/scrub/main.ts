@@ -36,13 +36,9 @@ const samples = new Map<string, number[]>()
 const [before, current] = [await millraceProgram(options.values.before), await millraceProgram()]
 const data = mkdtempSync(join(options.values.data, 'millrace-scrub-'))
 const cluster = await prepareCluster(1, [], before)
+process.once('exit', () => rmSync(data, { recursive: true, force: true, maxRetries: 10 }))
 const node = cluster.node(1)
 node.overrides = () => [`log.dirs=${data}`]
-
-async function clean(): Promise<void> {
-  await cluster.close()
-  rmSync(data, { recursive: true, force: true })
-}
 
 function note(row: string, column: string, value: number, unit: string): void {
   samples.set(row + column, [...(samples.get(row + column) ?? []), value])
@@ -105,21 +101,17 @@ async function measure(client: Client, row: string, intervalMs: number): Promise
   note(row, BACKLOG, await backlogRate(client), 'MB/s')
 }
 
-cleanAtSignal(clean)
-try {
-  await cluster.startAll()
-  await using client = createClient({ bootstrap: cluster.bootstrap })
-  await fill(client)
-  await restart(client, before)
-  for (let round = 0; round < rounds; round++) note(BEFORE, BACKLOG, await backlogRate(client), 'MB/s')
-  await restart(client, current)
-  await smallP99(client)
-  for (let round = 0; round < rounds; round++) {
-    await measure(client, IDLE, 0)
-    await measure(client, SCRUBBING, 1)
-  }
-} finally {
-  await clean()
+cleanAtSignal(() => cluster.close())
+await cluster.startAll()
+await using client = createClient({ bootstrap: cluster.bootstrap })
+await fill(client)
+await restart(client, before)
+for (let round = 0; round < rounds; round++) note(BEFORE, BACKLOG, await backlogRate(client), 'MB/s')
+await restart(client, current)
+await smallP99(client)
+for (let round = 0; round < rounds; round++) {
+  await measure(client, IDLE, 0)
+  await measure(client, SCRUBBING, 1)
 }
 
 const typical = (row: string, column: string): number => median(samples.get(row + column) ?? [])

@@ -5,7 +5,6 @@ import { sizeIn, sizeText } from '@millrace/base'
 import { hasKafka } from '../../harness/cluster/clients/kafka-tools.ts'
 import { hasKcat } from '../../harness/cluster/clients/writers.ts'
 import { TieredCluster } from '../../harness/cluster/tiered-cluster.ts'
-import { cleanAtSignal } from '../../harness/program.ts'
 import { benchmark } from '../../harness/report/benchmark.ts'
 import { measure } from './measure.ts'
 import { recordResults } from './report.ts'
@@ -37,7 +36,6 @@ async function main(): Promise<boolean> {
   const localBytes = values.local === undefined ? Math.min(200e6, bytes / 10) : size('local')
   const plan = { bytes, localBytes, bytesPerSecond: size('rate'), say }
   await using site = await TieredCluster.start([`remote.log.cache.bytes=${size('cache')}`, NO_POINTS])
-  cleanAtSignal(() => site.cluster.close())
   const results = await measure(site, plan)
   recordResults(results, options.record('tiered', 'Replay'), options.record('tiered-requests', 'Per GB'))
   say(`The topic took at most ${sizeText(results.written.peakLocalBytes)} of a broker's disk.`)

@@ -1,14 +1,14 @@
 // Measures what schema validation costs a node, in CPU time and in throughput, with records of 1 KB.
 // Takes three minutes. Needs Linux.
 import { readFileSync } from 'node:fs'
-import { type Client, createClient, type Format, type Producer } from '@millrace/client'
+import { type Client, type Format, type Producer } from '@millrace/client'
 import { schemaRegistry, type SchemaRegistry } from '@millrace/registry'
-import { createRegistries, ready } from '../../faults/registries/registries.ts'
+import { startRegistry } from '../../faults/registries/registries.ts'
 import { cpuMs } from '../../harness/cluster/proc.ts'
-import { FEW_INTERNAL_PARTITIONS, startCluster } from '../../harness/cluster/local-cluster.ts'
-import { cleanAtSignal } from '../../harness/program.ts'
+import { FEW_INTERNAL_PARTITIONS, prepareCluster } from '../../harness/cluster/local-cluster.ts'
 import { benchmark } from '../../harness/report/benchmark.ts'
 import { sum } from '../../harness/report/statistics.ts'
+import { Stage } from '../../harness/trial/stage.ts'
 
 const USAGE = `npm run bench -- validation-cost [options]
 
@@ -57,13 +57,9 @@ const CASES = [
   { row: 'JSON payload', format: 'json', level: 'payload' },
 ] as const
 
-const cluster = await startCluster(1, [...FEW_INTERNAL_PARTITIONS, 'transaction.state.log.replication.factor=1'])
-const registries = await createRegistries(1, cluster)
-
-async function clean(): Promise<void> {
-  for (const { process } of registries) await process.stop()
-  await cluster.close()
-}
+await using stage = new Stage()
+const lines = [...FEW_INTERNAL_PARTITIONS, 'transaction.state.log.replication.factor=1']
+const { cluster, client } = await stage.open(prepareCluster(1, lines))
 
 /** The CPU time of the node and of its validation process. */
 function nodeCpuMs(): number {
@@ -105,35 +101,27 @@ async function measure(client: Client, topic: string, value: Uint8Array): Promis
   return sides
 }
 
-cleanAtSignal(clean)
-try {
-  for (const { process } of registries) process.start()
-  await Promise.all(registries.map(ready))
-  const registry = schemaRegistry({ url: registries[0]?.url ?? '' })
-  await using client = createClient({ bootstrap: cluster.bootstrap })
-  const small = { 'segment.bytes': String(128 << 20), 'file.delete.delay.ms': '0' }
-  await client.admin.createTopic({ name: 'unchecked', partitions: 1, configs: small })
-  const prepared = []
-  for (const [at, { row, format: name, level }] of CASES.entries()) {
-    if (level !== null && level !== (options.values.level ?? level)) continue
-    const context = { topic: `case-${at}`, part: 'value' } as const
-    const validation = level && { 'confluent.value.schema.validation': 'true', 'schema.validation.level': level }
-    await client.admin.createTopic({ name: context.topic, partitions: 1, configs: { ...small, ...validation } })
-    const format = FORMATS[name](registry)
-    await format.prepareEncode?.(VALUE, context)
-    prepared.push({ row, topic: context.topic, value: format.encode(VALUE, context) })
-  }
-  // The first round lets the compilers come to rest.
-  for (const { topic, value } of prepared) await measure(client, topic, value)
-  for (let round = 0; round < options.whole('rounds', 1); round++)
-    for (const { row, topic, value } of prepared) {
-      const [own, unchecked] = await measure(client, topic, value)
-      record(row, 'CPU time per record', (1000 * own.cpuMs) / (turns * SLICE), 'µs')
-      record(row, 'CPU time, of unchecked', (100 * own.cpuMs) / unchecked.cpuMs, '%')
-      record(row, 'Rate', (1000 * turns * SLICE) / own.ms, 'records/s')
-      record(row, 'Rate, of unchecked', (100 * unchecked.ms) / own.ms, '%')
-    }
-} finally {
-  await clean()
+const registry = schemaRegistry({ url: await startRegistry(stage) })
+const small = { 'segment.bytes': String(128 << 20), 'file.delete.delay.ms': '0' }
+await client.admin.createTopic({ name: 'unchecked', partitions: 1, configs: small })
+const prepared = []
+for (const [at, { row, format: name, level }] of CASES.entries()) {
+  if (level !== null && level !== (options.values.level ?? level)) continue
+  const context = { topic: `case-${at}`, part: 'value' } as const
+  const validation = level && { 'confluent.value.schema.validation': 'true', 'schema.validation.level': level }
+  await client.admin.createTopic({ name: context.topic, partitions: 1, configs: { ...small, ...validation } })
+  const format = FORMATS[name](registry)
+  await format.prepareEncode?.(VALUE, context)
+  prepared.push({ row, topic: context.topic, value: format.encode(VALUE, context) })
 }
+// The first round lets the compilers come to rest.
+for (const { topic, value } of prepared) await measure(client, topic, value)
+for (let round = 0; round < options.whole('rounds', 1); round++)
+  for (const { row, topic, value } of prepared) {
+    const [own, unchecked] = await measure(client, topic, value)
+    record(row, 'CPU time per record', (1000 * own.cpuMs) / (turns * SLICE), 'µs')
+    record(row, 'CPU time, of unchecked', (100 * own.cpuMs) / unchecked.cpuMs, '%')
+    record(row, 'Rate', (1000 * turns * SLICE) / own.ms, 'records/s')
+    record(row, 'Rate, of unchecked', (100 * unchecked.ms) / own.ms, '%')
+  }
 await options.finish()

@@ -8,22 +8,15 @@ import { REQUESTS } from '../../../../packages/node/testing/test/access/requests
 import { RULE_SETS } from '../../../../packages/node/testing/test/access/rules.ts'
 import { apacheKafka, MILLRACE } from '../../harness/cluster/node-program.ts'
 import { program } from '../../harness/program.ts'
-import { prepareCluster } from '../../harness/cluster/local-cluster.ts'
+import { startCluster } from '../../harness/cluster/local-cluster.ts'
+import { progress } from '../../harness/report/benchmark.ts'
 
 const USAGE = `npm run e2e -- access [--record]
 Sends each request under each set of ACLs to Apache Kafka and Millrace, and prints where their responses differ. Needs Linux, Java, and KAFKA_LIBS=<directory of Apache Kafka's jars>. --record writes the responses of Apache Kafka for the quick test of packages/node/testing.`
 const RECORDED = fileURLToPath(new URL('../../../../packages/node/testing/test/access/kafka.txt', import.meta.url))
 
-/** A long startup timeout, because Java starts slowly on a busy machine. */
-const START_MS = 300_000
-
 const ALL = REQUESTS.length * RULE_SETS.length
 const PROGRESS_STEP = 1000
-const began = performance.now()
-
-function progress(name: string, text: string): void {
-  process.stderr.write(`${name}: ${text} after ${((performance.now() - began) / 1000).toFixed(0)} s\n`)
-}
 
 async function ask(name: string, program: NodeProgram): Promise<Answers> {
   const own = ['offsets.topic.replication.factor=1', 'transaction.state.log.replication.factor=1']
@@ -32,21 +25,12 @@ async function ask(name: string, program: NodeProgram): Promise<Answers> {
   for (const setting of ['num.partitions', 'replication.factor', 'min.isr'])
     lines.push(`share.coordinator.state.topic.${setting}=1`)
   for (const [key, value] of Object.entries(PROPERTIES)) lines.push(`${key}=${value}`)
-  const cluster = await prepareCluster(1, lines, program)
-  try {
-    const node = cluster.node(1)
-    node.launch()
-    await node.listening(START_MS)
-    await cluster.startAll()
-    progress(name, 'started')
-    let count = 0
-    const answered = (): void => {
-      if (++count % PROGRESS_STEP === 0 || count === ALL) progress(name, `${count} of ${ALL} answers`)
-    }
-    return await answersOf(node.port, { answered })
-  } finally {
-    await cluster.close()
+  await using cluster = await startCluster(1, lines, program)
+  let count = 0
+  const answered = (): void => {
+    if (++count % PROGRESS_STEP === 0 || count === ALL) progress(`${name}: ${count} of ${ALL} answers`)
   }
+  return await answersOf(cluster.node(1).port, { answered })
 }
 
 /** Prints where the responses differ. Returns the number of compared responses and of differences. */

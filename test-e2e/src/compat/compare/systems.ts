@@ -1,11 +1,7 @@
-import type { NodeProgram } from '@millrace/chaos'
 import { apacheKafka, MILLRACE } from '../../harness/cluster/node-program.ts'
-import { prepareCluster } from '../../harness/cluster/local-cluster.ts'
+import { startCluster } from '../../harness/cluster/local-cluster.ts'
 import { coordinatorsReady } from './coordinators.ts'
 import { PROPERTIES } from './settings.ts'
-
-/** A long startup timeout, because Java starts slowly on a busy machine. */
-const START_MS = 300_000
 
 /** A running cluster. */
 export interface System {
@@ -22,21 +18,9 @@ export async function startSystem(program: 'kafka' | 'millrace', brokers: number
     'transaction.state.log.replication.factor': replicas,
     'transaction.state.log.min.isr': 1,
   }).map(([key, value]) => `${key}=${value}`)
-  const node: NodeProgram = program === 'kafka' ? apacheKafka() : MILLRACE
-  const cluster = await prepareCluster(brokers, lines, node)
-  const stop = (): Promise<void> => cluster.close()
-  try {
-    for (const server of cluster.nodes) server.launch()
-    await Promise.all(cluster.nodes.map((server) => server.listening(START_MS)))
-    await cluster.startAll()
-  } catch (error) {
-    await stop()
-    throw error
-  }
-  return readySystem(
-    cluster.nodes.map(({ port }) => port),
-    stop,
-  )
+  const cluster = await startCluster(brokers, lines, program === 'kafka' ? apacheKafka() : MILLRACE)
+  const ports = cluster.nodes.map(({ port }) => port)
+  return readySystem(ports, () => cluster.close())
 }
 
 /**

@@ -1,4 +1,4 @@
-import type { DatabaseName } from '../../harness/databases/connection.ts'
+import { connectionSettings, type DatabaseName } from '../../harness/databases/connection.ts'
 import type { Database } from './database.ts'
 
 /** One connector configuration, which reads some or all of the script's tables. Its name is also its topic prefix. */
@@ -75,10 +75,7 @@ export function connectorSettings(
   const list = tables && [...tables, PROGRESS_TABLE].map((table) => `${schema}.${table}`).join()
   return {
     'topic.prefix': name,
-    'database.hostname': settings['HOST'] ?? '',
-    'database.port': settings['PORT'] ?? '',
-    'database.user': settings['USER'] ?? '',
-    'database.password': settings['PASSWORD'] ?? '',
+    ...connectionSettings({ settings }),
     ...(list === undefined ? {} : { 'table.include.list': list }),
     ...(database === 'postgres'
       ? {

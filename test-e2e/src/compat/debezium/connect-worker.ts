@@ -1,13 +1,10 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { freePorts } from '@millrace/testing'
-import { KillableProcess } from '@millrace/chaos/process'
 import { MAIN } from '../../harness/cluster/node-program.ts'
+import { ScratchServer } from '../../harness/scratch-server.ts'
 import { javaLibraries } from './java-libraries.ts'
 
-const START_TIMEOUT_MS = 600_000
 export const OFFSET_FLUSH_INTERVAL_MS = 1_000
 const JSON_CONVERTER = 'org.apache.kafka.connect.json.JsonConverter'
 
@@ -23,39 +20,18 @@ appender.out.layout.pattern = %d %p %m (%c)%n
 export type WorkerKind = 'debezium' | 'millrace'
 
 /** A Connect worker process. */
-export class ConnectWorker extends KillableProcess implements AsyncDisposable {
-  readonly url: string
-  private readonly directory: string
-
-  private constructor(url: string, directory: string, command: readonly [string, ...string[]]) {
-    super()
-    this.url = url
-    this.directory = directory
-    this.spawnWithFiles(command, join(directory, 'log'))
-  }
+export class ConnectWorker extends ScratchServer {
+  url = ''
 
   /** Resolves when the worker responds. */
   static async start(kind: WorkerKind, bootstrap: readonly string[]): Promise<ConnectWorker> {
-    const directory = mkdtempSync(join(tmpdir(), 'millrace-connect-'))
-    const [port = 0] = await freePorts(1)
-    const url = `http://127.0.0.1:${port}`
-    const file = join(directory, 'worker.properties')
-    const { command, settings } = await (kind === 'debezium' ? kafkaConnect(directory) : millraceConnect())
-    const all = { ...settingsOf(bootstrap), listeners: url, ...settings }
-    writeFileSync(
-      file,
-      Object.entries(all)
-        .map(([key, value]) => `${key}=${value}\n`)
-        .join(''),
-    )
-    const worker = new ConnectWorker(url, directory, [...command, file])
-    await worker.until('the worker responds', () =>
-      worker.ask('GET', '/connectors').then(
-        () => true,
-        () => false,
-      ),
-    )
-    return worker
+    const worker = new ConnectWorker()
+    worker.url = `http://127.0.0.1:${(await freePorts(1))[0]}`
+    const file = join(worker.directory, 'worker.properties')
+    const { command, settings } = await (kind === 'debezium' ? kafkaConnect(worker.directory) : millraceConnect())
+    const lines = Object.entries({ ...settingsOf(bootstrap), listeners: worker.url, ...settings })
+    writeFileSync(file, lines.map(([key, value]) => `${key}=${value}\n`).join(''))
+    return worker.start({ command: [...command, file], ready: () => worker.ask('GET', '/connectors').then(Boolean) })
   }
 
   async ask(method: string, path: string, body?: unknown): Promise<unknown> {
@@ -65,29 +41,6 @@ export class ConnectWorker extends KillableProcess implements AsyncDisposable {
     const text = await answer.text()
     if (!answer.ok) throw new Error(`${method} ${path}: ${answer.status} ${text}`)
     return text === '' ? null : JSON.parse(text)
-  }
-
-  /** Waits for a condition. Gives up if the worker or its tasks stop. */
-  async until(what: string, isTrue: () => Promise<boolean>): Promise<void> {
-    const deadline = Date.now() + START_TIMEOUT_MS
-    while (!(await isTrue())) {
-      if (!this.running || Date.now() > deadline) throw new Error(`no sign that ${what}: ${this.log().slice(-3_000)}`)
-      await sleep(300)
-    }
-  }
-
-  log(): string {
-    return readFileSync(join(this.directory, 'log'), 'utf8')
-  }
-
-  /** Stops the worker gracefully, so that it commits its offsets. */
-  async stop(): Promise<void> {
-    await this.kill('SIGTERM')
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.kill()
-    rmSync(this.directory, { recursive: true, force: true })
   }
 }
 

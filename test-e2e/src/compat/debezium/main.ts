@@ -12,6 +12,7 @@ import { Reader, reached, type Recording } from './reader.ts'
 import { loadRecording, saveRecordings } from './recordings.ts'
 import { formatReport } from './report.ts'
 import { program } from '../../harness/program.ts'
+import { progress as say } from '../../harness/report/benchmark.ts'
 
 const USAGE = `npm run e2e -- debezium --database ${DATABASES.join('|')} [--records DIR] [--against DIR] [--report FILE]
 
@@ -23,8 +24,12 @@ that test-e2e/src/compat/debezium/intended.txt does not list. Needs Java 17 and 
 --only     runs only debezium or millrace, and compares nothing
 --report   writes the differences to this file, too`
 
-const { values: options } = program(USAGE, {
-  database: '',
+const {
+  values: options,
+  one,
+  some,
+} = program(USAGE, {
+  database: null,
   only: null,
   records: null,
   against: null,
@@ -35,10 +40,6 @@ const { values: options } = program(USAGE, {
 const SIGNALLED_TABLES = 4
 
 const KINDS: readonly WorkerKind[] = ['debezium', 'millrace']
-
-function say(text: string): void {
-  process.stderr.write(`${new Date().toISOString().slice(11, 19)} ${text}\n`)
-}
 
 async function record(name: DatabaseName, kinds: readonly WorkerKind[]): Promise<readonly (readonly Recording[])[]> {
   const captures = capturesOf(name)
@@ -69,19 +70,14 @@ async function record(name: DatabaseName, kinds: readonly WorkerKind[]): Promise
   return await Promise.all(started.map((reader) => reader.recordings()))
 }
 
-function isDatabase(name: string): name is DatabaseName {
-  return (DATABASES as readonly string[]).includes(name)
-}
-
 /**
  * Returns the recordings of Debezium and of our connector, or null if the command line selected only one of the two.
  */
 async function bothRecordings(
   database: DatabaseName,
 ): Promise<readonly [readonly Recording[], readonly Recording[]] | null> {
-  const { only, against, records } = options
-  const wanted = against === undefined ? only : 'millrace'
-  const kinds = KINDS.filter((kind) => wanted === undefined || wanted === kind)
+  const { against, records } = options
+  const kinds = against === undefined ? some('only', KINDS) : (['millrace'] as const)
   const recorded = await record(database, kinds)
   if (records !== undefined)
     for (const [at, kind] of kinds.entries()) saveRecordings(records, database, kind, recorded[at] ?? [])
@@ -92,12 +88,7 @@ async function bothRecordings(
 }
 
 async function main(): Promise<number> {
-  const { database, only, against, report } = options
-  const isKnown = only === undefined || (KINDS as readonly string[]).includes(only)
-  if (!isDatabase(database) || !isKnown) {
-    process.stdout.write(`${USAGE}\n`)
-    return 2
-  }
+  const [{ against, report }, database] = [options, one('database', DATABASES)]
   const recordings = await bothRecordings(database)
   if (recordings === null) return 0
   const [debezium, millrace] = recordings

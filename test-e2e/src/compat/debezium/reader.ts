@@ -72,14 +72,15 @@ export class Reader implements AsyncDisposable {
     }
     // Wait until every snapshot has begun, so that later rows in `PROGRESS_TABLE` arrive as streamed changes and not as
     // snapshot rows.
-    await this.worker.until('all snapshots have begun', () => this.haveBegun().catch(() => false))
+    await this.worker.until('all snapshots have begun', () => this.haveBegun())
   }
 
   /**
    * Replaces the worker with a new one that resumes the connectors from the same topics. Runs `meanwhile` in between.
    */
   async replaceWorker(kind: WorkerKind, meanwhile: () => Promise<void>): Promise<void> {
-    await this.worker.stop()
+    // A graceful stop lets the worker commit its offsets.
+    await this.worker.kill('SIGTERM')
     await meanwhile()
     await this.worker[Symbol.asyncDispose]()
     this.worker = await ConnectWorker.start(kind, this.cluster.bootstrap)

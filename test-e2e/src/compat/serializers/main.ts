@@ -3,10 +3,11 @@
 // Takes a minute, plus the installation on the first run. Needs python3 and npm, and Go 1.26.10 and Java with Maven for
 // those serializers.
 import { isDeepStrictEqual } from 'node:util'
-import { startCluster } from '../../harness/cluster/local-cluster.ts'
+import { prepareCluster } from '../../harness/cluster/local-cluster.ts'
 import { exitWith, program } from '../../harness/program.ts'
-import { createRegistries, ready } from '../../faults/registries/registries.ts'
+import { startRegistry } from '../../faults/registries/registries.ts'
 import { markdownTable } from '../../harness/report/markdown-table.ts'
+import { Stage } from '../../harness/trial/stage.ts'
 import { compiledTypes, type FormatName, FORMATS, type Request, Serializers, SPECS } from './programs.ts'
 
 const USAGE = `npm run e2e -- serializers [--url URL]
@@ -98,21 +99,13 @@ async function compare(all: readonly Serializers[], format: FormatName): Promise
 }
 
 async function main(): Promise<boolean> {
-  const cluster = await startCluster(1, ['transaction.state.log.replication.factor=1'])
-  const registries = await createRegistries(1, cluster)
-  let all: readonly Serializers[] = []
-  try {
-    if (values.url === undefined) for (const { process } of registries) process.start()
-    if (values.url === undefined) await Promise.all(registries.map(ready))
-    all = await started(values.url ?? registries[0]?.url ?? '', await compiledTypes(cluster.directory))
-    const results: boolean[] = []
-    for (const format of FORMATS) results.push(await compare(all, format))
-    return !results.includes(false)
-  } finally {
-    for (const serializers of all) serializers.stop()
-    for (const { process } of registries) await process.stop()
-    await cluster.close()
-  }
+  await using stage = new Stage()
+  const { cluster } = await stage.open(prepareCluster(1, ['transaction.state.log.replication.factor=1']))
+  const all = await started(values.url ?? (await startRegistry(stage)), await compiledTypes(cluster.directory))
+  for (const serializers of all) stage.cleanup.defer(() => serializers.stop())
+  const results: boolean[] = []
+  for (const format of FORMATS) results.push(await compare(all, format))
+  return !results.includes(false)
 }
 
 await exitWith(main())

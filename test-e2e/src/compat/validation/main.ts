@@ -2,27 +2,27 @@
 // record has a new schema version and nodes are killed. Bad records must be refused meanwhile, with every codec.
 // Takes five minutes, plus the installation on the first run. Needs python3, and Java with Maven.
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Cluster } from '@millrace/chaos'
-import { type Client, createClient, KafkaError, type Producer } from '@millrace/client'
+import type { Mix } from '@millrace/chaos'
+import { type Client, KafkaError, type Producer } from '@millrace/client'
 import { schemaRegistry } from '@millrace/registry'
-import { createRegistries, ready } from '../../faults/registries/registries.ts'
-import { FEW_INTERNAL_PARTITIONS, startCluster } from '../../harness/cluster/local-cluster.ts'
-import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
-import { markdownTable } from '../../harness/report/markdown-table.ts'
+import { startRegistry } from '../../faults/registries/registries.ts'
+import { waitFor } from '../../harness/cluster/cluster-view.ts'
+import { FEW_INTERNAL_PARTITIONS, prepareCluster } from '../../harness/cluster/local-cluster.ts'
+import { faultProgram } from '../../harness/trial/fault-program.ts'
+import { step } from '../../harness/trial/schedules.ts'
+import type { Row } from '../../harness/trial/stage.ts'
 import { compiledTypes, type FormatName, type Request, Serializers, SPECS } from '../serializers/programs.ts'
 
 const USAGE = `npm run e2e -- validation [--versions N] [--kill-every SECONDS]
 
 The serializers register N schema versions in all (default 1000), and each record is sent as soon as it is serialized.
 The Java serializer is Flink's, which contains Confluent's registry client.`
-const options = program(USAGE, { versions: '1000', 'kill-every': '15' })
-const { say } = options
+const cli = faultProgram(USAGE, { versions: '1000', 'kill-every': '15' })
 
 const WRITERS = ['python', 'java (Flink)', 'millrace']
 const CODECS = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
 const LEVELS = ['id', 'payload'] as const
 const PARTITIONS = 3
-const ATTEMPTS = 30
 
 /** The records of one serializer in one format, which go to their own topic. */
 interface Stream {
@@ -53,13 +53,13 @@ function requestFor({ format, topic }: Stream, version: number): Request {
 }
 
 /** Serializes a record. The registry can be unavailable while the leader of its topic is down. */
-async function serialize(stream: Stream, version: number): Promise<Buffer> {
-  for (let attempt = 1; ; attempt++) {
+function serialize(stream: Stream, version: number): Promise<Buffer> {
+  const attempt = async (): Promise<Buffer> => {
     const { record, error } = await stream.serializers.ask(requestFor(stream, version))
-    if (record !== undefined) return Buffer.from(record, 'hex')
-    if (attempt === ATTEMPTS) throw new Error(`${stream.serializers.name} cannot serialize: ${error}`)
-    await sleep(1000)
+    if (record === undefined) throw new Error(error)
+    return Buffer.from(record, 'hex')
   }
+  return waitFor(`a record of ${stream.serializers.name}`, 90_000, attempt, 1_000)
 }
 
 /** Sends a bad record and a good one, which usually share a batch. */
@@ -84,27 +84,18 @@ async function write(stream: Stream, producers: readonly Producer[], versions: n
     sending.push(sendPair(stream, send, [bad, value]))
   }
   await Promise.all(sending)
-  say(`${topic} is written`)
 }
 
-async function killNodes(cluster: Cluster, signal: AbortSignal): Promise<number> {
-  for (let kills = 0; ; kills++) {
-    await sleep(1000 * options.whole('kill-every', 1), null, { signal }).catch(() => null)
-    if (signal.aborted) return kills
-    await cluster.node(1 + (kills % cluster.nodes.length)).kill('SIGKILL')
-    await sleep(3000)
-    await cluster.startAll()
-  }
-}
-
-/** Returns the number of schema IDs in the topic, after checking that it has each acknowledged record exactly once. */
-async function verify(client: Client, { topic, acknowledged }: Stream): Promise<number> {
+/** Checks that a topic has each acknowledged record exactly once, and a schema ID for each version. */
+async function verify(client: Client, { topic, acknowledged, refusedBad }: Stream, versions: number): Promise<Row> {
   const stored: string[] = []
   for await (const { value } of client.consumer({ assign: [{ topic }], until: 'end' }))
     stored.push(Buffer.from(value ?? []).toString('hex'))
   if (stored.toSorted().join() !== acknowledged.toSorted().join())
     problems.push(`${topic} has ${stored.length} records, which differ from the ${acknowledged.length} acknowledged`)
-  return new Set(stored.map((hex) => hex.slice(0, 10))).size
+  const ids = new Set(stored.map((hex) => hex.slice(0, 10))).size
+  if (ids !== versions) problems.push(`${topic} has ${ids} schema versions instead of ${versions}`)
+  return { Topic: topic, Versions: ids, Stored: acknowledged.length, 'Bad and refused': refusedBad }
 }
 
 function streamsOf(serializers: Serializers): readonly Stream[] {
@@ -118,8 +109,12 @@ function streamsOf(serializers: Serializers): readonly Stream[] {
   )
 }
 
-async function run(cluster: Cluster, url: string, all: readonly Serializers[]): Promise<void> {
-  await using client = createClient({ bootstrap: cluster.bootstrap })
+await cli.finish(async (stage) => {
+  const { cluster, client } = await stage.open(prepareCluster(3, FEW_INTERNAL_PARTITIONS))
+  const [url, types] = [await startRegistry(stage), await compiledTypes(cluster.directory)]
+  const all: Serializers[] = []
+  for (const spec of SPECS.filter(({ name }) => WRITERS.includes(name)))
+    all.push(stage.cleanup.adopt(new Serializers(spec, [...(await spec.install()), url, types]), (own) => own.stop()))
   const streams = all.flatMap(streamsOf)
   await client.admin.createTopics(
     streams.map(({ topic: name, level }) => {
@@ -134,48 +129,24 @@ async function run(cluster: Cluster, url: string, all: readonly Serializers[]): 
   await format.prepareEncode?.(7, context)
   const foreign = Buffer.from(format.encode(7, context))
   const producers = CODECS.map((compression) => client.producer({ compression }))
-  const versions = Math.ceil(options.whole('versions', 1) / streams.length)
-  const done = new AbortController()
-  const killing = killNodes(cluster, done.signal)
-  const writing = all.map(async (serializers) => {
+  const versions = Math.ceil(cli.whole('versions', 1) / streams.length)
+  const writers = all.map(async (serializers) => {
     for (const stream of streams)
       if (stream.serializers === serializers) await write(stream, producers, versions, foreign)
   })
-  await Promise.all(writing).finally(() => done.abort())
-  const kills = await killing
-  if (kills === 0) problems.push('no node was killed; lower --kill-every')
-  const rows: string[][] = []
-  for (const stream of streams) {
-    const ids = await verify(client, stream)
-    if (ids !== versions) problems.push(`${stream.topic} has ${ids} schema versions instead of ${versions}`)
-    rows.push([stream.topic, ...[ids, stream.acknowledged.length, stream.refusedBad].map(String)])
+  const writing = stage.attempt('write-failed', Promise.all(writers)).then(() => false)
+  async function* schedule(): AsyncGenerator<Mix> {
+    for (let kills = 0; await Promise.race([writing, sleep(1000 * cli.whole('kill-every', 1), true)]); kills++)
+      yield step({ kind: 'kill', nodes: [1 + (kills % 3)], forMs: 3_000 })
   }
-  say(`${markdownTable(['Topic', 'Versions', 'Stored', 'Bad and refused'], rows)}\n${kills} nodes were killed.`)
-}
-
-async function main(): Promise<boolean> {
-  const commands = []
-  for (const spec of SPECS) if (WRITERS.includes(spec.name)) commands.push({ spec, command: await spec.install() })
-  const cluster = await startCluster(3, FEW_INTERNAL_PARTITIONS)
-  const registries = await createRegistries(1, cluster)
-  const all: Serializers[] = []
-  const clean = async (): Promise<void> => {
-    for (const serializers of all) serializers.stop()
-    for (const { process } of registries) await process.stop()
-    await cluster.close()
+  return {
+    progress: () => streams.flatMap(({ acknowledged }) => acknowledged).length,
+    schedule: schedule(),
+    async check() {
+      await writing
+      stage.table('topics', await Promise.all(streams.map((stream) => verify(client, stream, versions))))
+      stage.report({ 'wrong-validation': problems })
+      return {}
+    },
   }
-  cleanAtSignal(clean)
-  try {
-    for (const { process } of registries) process.start()
-    await Promise.all(registries.map(ready))
-    const [url, types] = [registries[0]?.url ?? '', await compiledTypes(cluster.directory)]
-    for (const { spec, command } of commands) all.push(new Serializers(spec, [...command, url, types]))
-    await run(cluster, url, all)
-  } finally {
-    await clean()
-  }
-  for (const problem of problems) say(problem)
-  return problems.length === 0
-}
-
-await exitWith(main())
+})

@@ -1,6 +1,5 @@
 import { DeleteObjectCommand, ListMultipartUploadsCommand } from '@aws-sdk/client-s3'
-import type { TestServer } from '@millrace/test-servers'
-import { TestBucket } from '../../harness/cluster/test-bucket.ts'
+import type { TestBucket } from '../../harness/cluster/test-bucket.ts'
 import type { SeenChange } from './judge.ts'
 import { parseChange } from './seen-changes.ts'
 
@@ -11,22 +10,16 @@ interface ReadObject {
 
 /** A bucket of an S3 server that is killed while a sink writes to it. */
 export class Bucket {
-  readonly server: TestServer
   private readonly bucket: TestBucket
   private readonly objects = new Map<string, ReadObject>()
 
-  private constructor(bucket: TestBucket) {
+  constructor(bucket: TestBucket) {
     this.bucket = bucket
-    this.server = bucket.server
-  }
-
-  static async start(): Promise<Bucket> {
-    return new Bucket(await TestBucket.start())
   }
 
   /** The settings of a connector for this bucket. */
   get settings(): Readonly<Record<string, string>> {
-    const { ENDPOINT = '', REGION = '', ACCESS_KEY = '', SECRET_KEY = '' } = this.server.settings
+    const { ENDPOINT = '', REGION = '', ACCESS_KEY = '', SECRET_KEY = '' } = this.bucket.server.settings
     return {
       's3.bucket.name': this.bucket.name,
       's3.region': REGION,
@@ -64,10 +57,6 @@ export class Bucket {
       keys.map((key) => this.bucket.client.send(new DeleteObjectCommand({ Bucket: this.bucket.name, Key: key }))),
     )
     for (const key of keys) this.objects.delete(key)
-  }
-
-  async close(): Promise<void> {
-    await this.bucket[Symbol.asyncDispose]()
   }
 
   private async read(key: string): Promise<readonly SeenChange[]> {

@@ -1,34 +1,26 @@
-import { setTimeout as sleep } from 'node:timers/promises'
-import { waitFor } from '../../harness/cluster/cluster-view.ts'
+import { type Client, type Consumer, text } from '@millrace/client'
+import { until, waitFor } from '../../harness/cluster/cluster-view.ts'
+import type { KillableWorker } from '../../harness/cluster/killable-worker.ts'
+import { sum } from '../../harness/report/statistics.ts'
+import type { Stage } from '../../harness/trial/stage.ts'
+import type { Bucket } from './bucket.ts'
 import { type Changing, ChangingTable, readVersions } from './changing-table.ts'
 import { withConnection, type Database, isInSnapshot } from './databases.ts'
-import { type CommittedChange, judge, type SeenChange, type Verdict } from './judge.ts'
-import type { Fixture } from './scene.ts'
-import { TopicReader } from './seen-changes.ts'
+import { judge, type SeenChange } from './judge.ts'
+import { parseChange } from './seen-changes.ts'
 
-export interface PipelineOptions extends Changing {
-  /** Whether the sources write in transactions, so that duplicates are not allowed. */
+export interface PipelineDeps extends Changing {
+  readonly stage: Stage
+  readonly client: Client
+  readonly worker: KillableWorker
+  readonly bucket: Bucket
+  readonly databases: readonly Database[]
   readonly isExact: boolean
 }
 
-export interface Outcome {
-  readonly changes: number
-  readonly lost: number
-  readonly outOfOrder: number
-  readonly repeated: number
-  /** Descriptions of what is wrong. */
-  readonly faults: readonly string[]
-}
-
-export function sumOf(outcomes: readonly Outcome[]): Outcome {
-  const sum = (count: (outcome: Outcome) => number): number => outcomes.reduce((all, result) => all + count(result), 0)
-  return {
-    changes: sum(({ changes }) => changes),
-    lost: sum(({ lost }) => lost),
-    outOfOrder: sum(({ outOfOrder }) => outOfOrder),
-    repeated: sum(({ repeated }) => repeated),
-    faults: outcomes.flatMap(({ faults }) => faults),
-  }
+interface Totals {
+  changes: number
+  repeated: number
 }
 
 /** Padding for the records of one topic, so that its files exceed 5 MB and need multipart uploads. */
@@ -40,15 +32,16 @@ const START_MS = 120_000
 /** How long the pipelines may take to catch up after the last change. */
 const FINISH_MS = 240_000
 const POLL_INTERVAL_MS = 100
-/** The maximum number of problems of each kind to report. */
-const SHOWN = 5
 
 let count = 0
 
 /** A table's change topic, and the sinks that must receive its changes. */
 interface Pipeline {
   readonly table: ChangingTable
-  readonly reading: TopicReader
+  readonly topic: string
+  readonly consumer: Consumer<string, string>
+  /** The changes that have been read from the topic. */
+  readonly changes: readonly SeenChange[]
   /**
    * The table that the JDBC sink writes. Null if the pipeline reads the audit table (`table.journal`), which is not
    * copied.
@@ -61,8 +54,7 @@ interface Pipeline {
  * log-based CDC sources, which start with a snapshot, and sources that poll with queries.
  */
 export class Pipelines {
-  private readonly fixture: Fixture
-  private readonly options: PipelineOptions
+  private readonly deps: PipelineDeps
   /** Distinguishes these tables and connectors from others. */
   private readonly number = ++count
   private readonly connectors: string[] = []
@@ -72,24 +64,24 @@ export class Pipelines {
   private changing: readonly Promise<void>[] = []
   private all: readonly Pipeline[] = []
 
-  constructor(fixture: Fixture, options: PipelineOptions) {
-    this.fixture = fixture
-    this.options = options
-    this.tables = fixture.databases.map((database) => new ChangingTable(database, this.number))
+  private constructor(deps: PipelineDeps) {
+    this.deps = deps
+    this.tables = deps.databases.map((database) => new ChangingTable(database, this.number))
+    deps.stage.cleanup.defer(() => this.stop())
   }
 
   /** Creates the tables and connectors, and starts changing the tables. */
-  async begin(): Promise<void> {
-    await Promise.all(this.tables.map((table) => table.create()))
-    this.change()
-    await this.connect()
+  static async begin(deps: PipelineDeps): Promise<Pipelines> {
+    const pipelines = new Pipelines(deps)
+    await Promise.all(pipelines.tables.map((table) => table.create()))
+    pipelines.change()
+    await pipelines.connect()
+    return pipelines
   }
 
-  /** Changes the tables until `stop`. */
-  change(): void {
-    if (this.ending !== null) return
-    const { signal } = (this.ending = new AbortController())
-    this.changing = this.tables.map((table) => table.change(this.options, signal))
+  /** The number of changes that have been read. */
+  get read(): number {
+    return sum(this.all.map(({ changes }) => changes.length))
   }
 
   /** Whether a snapshot is running in any database. */
@@ -98,12 +90,13 @@ export class Pipelines {
     return found.includes(true)
   }
 
-  /** Resolves when all snapshots are complete and changes are streaming. */
-  async streaming(): Promise<void> {
-    const counts = new Map(this.all.map(({ reading }) => [reading, reading.changes.length]))
-    const isStreaming = ({ reading: { changes }, reading }: Pipeline): boolean =>
-      changes.length > (counts.get(reading) ?? 0) && changes.at(-1)?.isSnapshot === false
-    await waitFor('changes are read', START_MS, () => (this.all.every(isStreaming) ? true : null))
+  /** Changes the tables, and resolves when all snapshots are complete and changes are streaming. */
+  async stream(): Promise<void> {
+    this.change()
+    const before = this.all.map(({ changes }) => changes.length)
+    const isStreaming = ({ changes }: Pipeline, at: number): boolean =>
+      changes.length > (before[at] ?? 0) && changes.at(-1)?.isSnapshot === false
+    await until('changes are read', START_MS, () => this.all.every(isStreaming))
   }
 
   /** Stops changing the tables. */
@@ -117,11 +110,17 @@ export class Pipelines {
    * Stops the changes and waits until they have reached the topics, files and target tables. Then compares the results
    * and cleans up.
    */
-  async finish(): Promise<Outcome> {
+  async finish(totals: Totals): Promise<void> {
     await this.stop()
-    const outcomes = await Promise.all(this.all.map((pipeline) => this.compare(pipeline)))
+    await Promise.all(this.all.map((pipeline) => this.compare(pipeline, totals)))
     await this.clean()
-    return sumOf(outcomes)
+  }
+
+  /** Changes the tables until `stop`. */
+  private change(): void {
+    if (this.ending !== null) return
+    const { signal } = (this.ending = new AbortController())
+    this.changing = this.tables.map((table) => table.change(this.deps, signal))
   }
 
   private get prefix(): string {
@@ -129,23 +128,26 @@ export class Pipelines {
   }
 
   private get copiesDatabase(): Database {
-    return this.fixture.databases[0] as Database
+    return this.deps.databases[0] as Database
   }
 
   /** Creates the topics, the sinks and the sources. */
   private async connect(): Promise<void> {
-    const { fixture, prefix, tables } = this
+    const { deps, prefix, tables } = this
     const events = tables.map((table) => `${prefix}.${table.database.topicOf(table.name)}`)
     const journals = tables.map(({ journal }) => `${prefix}.${journal}`)
     const topics = [...events, ...journals]
     const settings = { replicationFactor: 3, configs: { 'min.insync.replicas': '2' } }
-    await fixture.client.admin.createTopics([
+    await deps.client.admin.createTopics([
       ...events.map((name) => ({ name, partitions: PARTITIONS, ...settings })),
       ...journals.map((name) => ({ name, partitions: 1, ...settings })),
     ])
     this.all = topics.map((topic, at) => {
       const table = tables[at % tables.length] as ChangingTable
-      return { table, reading: new TopicReader(fixture.client, topic), copy: at < events.length ? copyOf(table) : null }
+      const consumer = deps.client.consumer({ assign: [{ topic }], key: text, value: text })
+      const changes: SeenChange[] = []
+      deps.stage.follow(consumer, ({ value }) => value !== null && changes.push(parseChange(value)))
+      return { table, topic, consumer, changes, copy: at < events.length ? copyOf(table) : null }
     })
     await this.createCopies()
     await Promise.all([
@@ -161,13 +163,13 @@ export class Pipelines {
   private async configure(name: string, config: Readonly<Record<string, string>>): Promise<void> {
     const connector = `${this.prefix}-${name}`
     this.connectors.push(connector)
-    await this.fixture.ask('PUT', `/connectors/${connector}/config`, config)
+    await this.deps.worker.ask('PUT', `/connectors/${connector}/config`, config)
   }
 
   private filesSink(topics: readonly string[], large: string): Readonly<Record<string, string>> {
     return {
       'connector.class': 's3-sink',
-      ...this.fixture.bucket.settings,
+      ...this.deps.bucket.settings,
       topics: topics.join(),
       'topics.dir': this.prefix,
       'format.class': 'JsonFormat',
@@ -222,39 +224,31 @@ export class Pipelines {
   }
 
   /** Waits until the topic and the sinks have all changes, and compares them. */
-  private async compare({ table, reading, copy }: Pipeline): Promise<Outcome> {
-    const { isExact } = this.options
-    const all = await table.committed()
-    const committed = copy === null ? all.journal : all.table
-    const late: string[] = []
-    const until = async (what: string, isTrue: () => Promise<boolean> | boolean): Promise<void> => {
-      const poll = async (): Promise<true | null> => ((await isTrue()) ? true : null)
-      await waitFor(what, FINISH_MS, poll).catch((error: Error) => late.push(`${reading.topic}: ${error.message}`))
-    }
-    let judged = -1
-    await until('the topic has all changes', async () => {
-      await sleep(POLL_INTERVAL_MS)
-      if (reading.changes.length === judged) return false
-      judged = reading.changes.length
-      return judge(committed, reading.changes).lost.length === 0
+  private async compare({ table, topic, changes, copy }: Pipeline, totals: Totals): Promise<void> {
+    const { stage, bucket, isExact } = this.deps
+    const committed = (await table.committed())[copy === null ? 'journal' : 'table']
+    const catchUp = (what: string, isDone: () => unknown): Promise<void> =>
+      stage.attempt('late', until(`${what} of ${topic}`, FINISH_MS, isDone, POLL_INTERVAL_MS))
+    const report = (invariant: string, found: readonly string[], where: string): void =>
+      stage.report({ [invariant]: found.map((problem) => `${where} of ${topic}: ${problem}`) })
+    await catchUp('the records', () => judge(committed, changes).lost.length === 0)
+    let seen: Record<'records' | 'files', readonly SeenChange[]> = { records: [], files: [] }
+    await catchUp('the files', async () => {
+      seen = { files: await bucket.readChanges(`${this.prefix}/${topic}`), records: [...changes] }
+      return seen.files.length === seen.records.length
     })
-    let files: readonly SeenChange[] = []
-    let changes: readonly SeenChange[] = []
-    await until('the files have all changes', async () => {
-      await sleep(POLL_INTERVAL_MS)
-      files = await this.fixture.bucket.readChanges(`${this.prefix}/${reading.topic}`)
-      changes = [...reading.changes]
-      return files.length === changes.length
+    const [inFiles = 0, repeated = 0] = (['files', 'records'] as const).map((where) => {
+      const verdict = judge(committed, seen[where])
+      for (const kind of ['lost', 'outOfOrder', 'invented'] as const) report(kind, verdict[kind], `the ${where}`)
+      return verdict.repeated
     })
-    const verdicts = { topic: judge(committed, changes), files: judge(committed, files) }
-    let differences: readonly string[] = []
-    if (copy !== null)
-      await until('the copy is equal', async () => {
-        await sleep(POLL_INTERVAL_MS)
-        differences = await this.differences(table, copy)
-        return differences.length === 0
-      })
-    return outcomeOf({ committed, verdicts, differences, late, topic: reading.topic, isExact })
+    stage.expect(!isExact || repeated === 0, 'doubled', `${topic} has ${repeated} duplicates despite transactions`)
+    stage.expect(inFiles === repeated, 'doubled', `${topic} has ${repeated} duplicates, but its files have ${inFiles}`)
+    totals.changes += committed.length
+    totals.repeated += repeated
+    if (copy === null) return
+    await catchUp('the copy', async () => (await this.differences(table, copy)).length === 0)
+    report('wrong-copy', await this.differences(table, copy), 'the copy')
   }
 
   /** Describes the rows that differ between the table and its copy. */
@@ -267,13 +261,13 @@ export class Pipelines {
   }
 
   private async clean(): Promise<void> {
-    const { fixture } = this
-    await Promise.all(this.connectors.map((name) => fixture.ask('DELETE', `/connectors/${name}`)))
-    await Promise.all(this.all.map(({ reading }) => reading.close()))
+    const { deps } = this
+    await Promise.all(this.connectors.map((name) => deps.worker.ask('DELETE', `/connectors/${name}`)))
+    await Promise.all(this.all.map(async ({ consumer }) => consumer.close()))
     await Promise.all(this.tables.map((table) => dropSlot(table)))
     await Promise.all(this.tables.map((table) => table.drop()))
-    await fixture.client.admin.deleteTopics(this.all.map(({ reading }) => reading.topic))
-    await fixture.bucket.remove(this.prefix)
+    await deps.client.admin.deleteTopics(this.all.map(({ topic }) => topic))
+    await deps.bucket.remove(this.prefix)
   }
 }
 
@@ -286,40 +280,4 @@ async function dropSlot({ database, name }: ChangingTable): Promise<void> {
   if (database.name !== 'postgres') return
   const text = `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = '${name}'`
   await waitFor(`the slot ${name} can be dropped`, START_MS, () => withConnection(database, (sql) => sql.query(text)))
-}
-
-interface Evidence {
-  readonly committed: readonly CommittedChange[]
-  readonly verdicts: Readonly<Record<'topic' | 'files', Verdict>>
-  /** The differences between the table and its copy. */
-  readonly differences: readonly string[]
-  /** The conditions that timed out. */
-  readonly late: readonly string[]
-  readonly topic: string
-  readonly isExact: boolean
-}
-
-function outcomeOf({ committed, verdicts, differences, late, topic, isExact }: Evidence): Outcome {
-  const found = (kind: 'lost' | 'outOfOrder' | 'invented'): readonly string[] =>
-    Object.entries(verdicts).flatMap(([where, verdict]) => verdict[kind].map((problem) => `${where}: ${problem}`))
-  const described = {
-    lost: found('lost'),
-    'out of order': found('outOfOrder'),
-    'never committed': found('invented'),
-    copy: differences,
-  }
-  const { repeated } = verdicts.topic
-  const faults = Object.entries(described).flatMap(([kind, list]) =>
-    list.length === 0 ? [] : [`${topic}: ${list.length} ${kind}: ${list.slice(0, SHOWN).join('; ')}`],
-  )
-  if (isExact && repeated > 0) faults.push(`${topic}: ${repeated} duplicate changes despite transactions`)
-  if (verdicts.files.repeated !== repeated)
-    faults.push(`${topic}: ${verdicts.files.repeated} duplicate changes in the files, and ${repeated} in the topic`)
-  return {
-    changes: committed.length,
-    lost: found('lost').length + differences.length,
-    outOfOrder: found('outOfOrder').length,
-    repeated,
-    faults: [...faults, ...late],
-  }
 }

@@ -1,4 +1,3 @@
-import { type Client, type Consumer, text } from '@millrace/client'
 import type { SeenChange } from './judge.ts'
 
 interface RowOfTable {
@@ -21,29 +20,4 @@ export function parseChange(json: string): SeenChange {
   if (after) return { id: after.id, version: after.version, isSnapshot: op === 'r' }
   if (before) return { id: before.id, version: before.version + 1, isSnapshot: false }
   throw new Error(`a record without a row: ${json.slice(0, 200)}`)
-}
-
-/** Continuously reads the changes in a topic, starting at the beginning. */
-export class TopicReader {
-  readonly topic: string
-  readonly changes: SeenChange[] = []
-  private readonly consumer: Consumer<string, string>
-  private readonly reading: Promise<void>
-
-  constructor(client: Client, topic: string) {
-    this.topic = topic
-    this.consumer = client.consumer({ assign: [{ topic }], key: text, value: text })
-    this.reading = this.read()
-    // Avoid an unhandled rejection. `close` rethrows the error.
-    this.reading.catch(() => undefined)
-  }
-
-  async close(): Promise<void> {
-    this.consumer.close()
-    await this.reading
-  }
-
-  private async read(): Promise<void> {
-    for await (const { value } of this.consumer) if (value !== null) this.changes.push(parseChange(value))
-  }
 }

@@ -1,103 +1,70 @@
-import { type Client, createClient, json } from '@millrace/client'
-import { waitFor } from '../../harness/cluster/cluster-view.ts'
+import { type Client, json, type Producer } from '@millrace/client'
 import { percentile } from '../../harness/report/statistics.ts'
+import { Arrivals, Load } from '../../harness/trial/load.ts'
+import type { Stage } from '../../harness/trial/stage.ts'
 
 export const SERVICE_TOPICS = ['orders', 'invoices'].map((name) => ({ name, partitions: 3 }))
-const ORDER_INTERVAL_MS = 50
+const RATE = 20
 const CATCH_UP_MS = 90_000
 const value = json<number>()
-const INVOICES = [0, 1, 2].map((partition) => ({ topic: 'invoices', partition, from: 'earliest' as const }))
-
-export interface Verdict {
-  readonly orders: number
-  readonly lost: number
-  readonly duplicated: number
-  /** The errors that reached the application. */
-  readonly errors: readonly string[]
-}
 
 /** A well-behaved application: it writes orders, and turns each into one invoice in a transaction. */
 export class Service {
-  private readonly bootstrap: string[]
-  /** The orders by number, with the time from each to its committed invoice. */
-  private readonly orders: { readonly sentMs: number; latencyMs: number }[] = []
-  private readonly errors = new Set<string>()
-  private readonly auditor: Client
-  private client: Client | null = null
-  private timer: NodeJS.Timeout | undefined
+  private readonly stage: Stage
+  private readonly invoices = new Arrivals()
+  private instance: { readonly client: Client; readonly producer: Producer<string, number> } | null = null
+  /** Each operation lasts from an order to its committed invoice. */
+  private load: Load | null = null
+  orders = 0
 
-  constructor(bootstrap: string[]) {
-    this.bootstrap = bootstrap
-    this.auditor = createClient({ bootstrap, clientId: 'auditor' })
+  constructor(stage: Stage) {
+    this.stage = stage
+    const auditor = stage.connect({ clientId: 'auditor' }).consumer({ assign: [{ topic: 'invoices' }], value })
+    stage.follow(auditor, (invoice) => this.invoices.arrive(invoice.value ?? -1))
   }
 
-  /** Stops the running instance, if there is one, and starts another with new producers and a new group member. */
+  /** Replaces the running instance, if there is one, with another that has new producers and a new group member. */
   async restart(transactionalId: string): Promise<void> {
-    if (this.client === null) this.measure().catch(this.fail)
-    await this.stop()
-    const client = (this.client = createClient({ bootstrap: this.bootstrap, clientId: 'billing' }))
-    client
+    const { stage, instance: old } = this
+    const client = stage.connect({ clientId: 'billing' })
+    this.instance = { client, producer: client.producer({ value }) }
+    if (old !== null) await stage.attempt('service-failed', old.client.close())
+    const billing = client
       .consumer({ group: 'billing', topics: ['orders'], value })
       .runInTransactions(client.producer({ transactionalId, value }), (orders, transaction) =>
         transaction.sendAll(orders.map((order) => ({ topic: 'invoices', value: order.value }))),
       )
-      .catch(this.fail)
-    const producer = client.producer({ value })
-    const order = (): void => {
-      const number = this.orders.push({ sentMs: performance.now(), latencyMs: Infinity }) - 1
-      producer.send({ topic: 'orders', key: String(number), value: number }).catch(this.fail)
-    }
-    order()
-    this.timer = setInterval(order, ORDER_INTERVAL_MS)
+    void stage.attempt('service-failed', billing)
+    this.load ??= new Load(stage, { rate: RATE }, () => {
+      const number = this.orders++
+      const sending = this.instance?.producer.send({ topic: 'orders', key: String(number), value: number })
+      return Promise.all([this.invoices.expect(number), sending])
+    })
   }
 
-  /** Waits until all orders so far have their invoices. A timeout counts as an error of the service. */
+  /** Waits until all orders so far have their invoices. */
   async catchUp(): Promise<void> {
-    const sent = [...this.orders]
-    const isDone = (): true | null => sent.every(({ latencyMs }) => latencyMs < Infinity) || null
-    await waitFor('the invoices', CATCH_UP_MS, isDone).catch(this.fail)
+    this.stage.expect((await this.load?.settle(CATCH_UP_MS)) === true, 'service-failed', 'the invoices are late')
   }
 
-  /** The 99th percentile of the latency of the orders that were sent between two readings of `performance.now`. */
-  p99Ms(fromMs: number, toMs: number): number {
-    const sent = this.orders.filter(({ sentMs }) => sentMs >= fromMs && sentMs < toMs)
-    return Math.round(
-      percentile(
-        sent.map(({ latencyMs }) => latencyMs),
-        99,
-      ) || 0,
-    )
-  }
-
-  /** Stops the service, and compares the stored invoices with the orders. */
-  async judge(): Promise<Verdict> {
-    clearInterval(this.timer)
-    await this.catchUp()
-    await this.stop()
-    const signal = AbortSignal.timeout(CATCH_UP_MS)
-    const consumer = this.auditor.consumer({ assign: INVOICES, until: 'end', value, signal })
-    const invoices: unknown[] = []
-    for await (const invoice of consumer) invoices.push(invoice.value)
-    const [orders, distinct] = [this.orders.length, new Set(invoices).size]
-    return { orders, lost: orders - distinct, duplicated: invoices.length - distinct, errors: [...this.errors] }
-  }
-
-  async close(): Promise<void> {
-    clearInterval(this.timer)
-    await Promise.allSettled([this.client, this.auditor].map(async (client) => client?.close({ timeoutMs: 0 })))
+  p99Ms(fromUs: number, toUs = Infinity): number {
+    return percentile(this.load?.latenciesMs(fromUs, toUs) ?? [], 99) || 0
   }
 
   async stop(): Promise<void> {
-    clearInterval(this.timer)
-    await this.client?.close().catch(this.fail)
+    const { stage, load, instance } = this
+    await load?.stop()
+    stage.report({ 'service-failed': load?.failures ?? [] })
+    if (instance !== null) await stage.attempt('service-failed', instance.client.close())
+    this.load = this.instance = null
   }
 
-  private async measure(): Promise<void> {
-    for await (const invoice of this.auditor.consumer({ assign: INVOICES, value })) {
-      const order = this.orders[invoice.value ?? -1]
-      if (order?.latencyMs === Infinity) order.latencyMs = performance.now() - order.sentMs
-    }
+  /** Stops the service, and compares the stored invoices with the orders. */
+  async check(): Promise<void> {
+    await this.stop()
+    const invoices = (await this.stage.read('invoices')).map((invoice) => invoice.value)
+    const distinct = new Set(invoices).size
+    this.stage.expect(distinct === this.orders, 'lost', `${this.orders - distinct} orders have no invoice`)
+    this.stage.expect(distinct === invoices.length, 'doubled', `${invoices.length - distinct} invoices are duplicates`)
   }
-
-  private readonly fail = (error: unknown): void => void this.errors.add(String(error))
 }

@@ -1,5 +1,5 @@
+import { type Application, setFault, type Site } from './applications.ts'
 import type { NodeFault } from './node-faults.ts'
-import type { Application, Stage } from './stage.ts'
 
 export interface Incident {
   readonly name: string
@@ -7,7 +7,7 @@ export interface Incident {
   readonly subject: string
   /** Matches the message with which `doctor` names the cause and the subject. */
   readonly expected: RegExp
-  set(stage: Stage, state: 'on' | 'off'): unknown
+  set(site: Site, state: 'on' | 'off'): unknown
 }
 
 /**
@@ -20,7 +20,7 @@ export function listIncidents(broker: number, application: Application): readonl
     name,
     subject: `broker ${broker}`,
     expected: new RegExp(expected),
-    set: (stage, state) => stage.setFault(broker, state === 'on' ? fault : 'none'),
+    set: (site, state) => setFault(site, broker, state === 'on' ? fault : 'none'),
   })
   return [
     ofBroker('slow-disk', 'disk', `^Writes to broker ${broker} .* for its disk|^Broker ${broker} has a slow disk`),
@@ -39,13 +39,13 @@ export function listIncidents(broker: number, application: Application): readonl
       name: 'rejected-writes',
       subject: `client ${producer}`,
       expected: new RegExp(`of client ${producer} for ${topic} with MESSAGE_TOO_LARGE`),
-      set: (stage, state) => (stage.oversized = state === 'on' ? application : null),
+      set: (site, state) => (site.oversized = state === 'on' ? application : null),
     },
     {
       name: 'downstream-outage',
       subject: `group ${group}`,
       expected: new RegExp(`${group} has .* waiting for a retry`),
-      set: (stage, state) => (stage.failing = state === 'on' ? application : null),
+      set: (site, state) => (site.failing = state === 'on' ? application : null),
     },
   ]
 }

@@ -7,8 +7,24 @@
 // - handled too late: an order was started after the group had committed it.
 //
 // So an order may be repeated only while it is uncommitted, and only after its partition is reassigned.
-import type { SeenCommit } from '../../harness/cluster/members/commit-monitor.ts'
-import type { Handling, Order } from './handlings.ts'
+import type { SeenCommit } from './commit-monitor.ts'
+
+/** A test order. Each customer's orders are numbered from 0, and the customer is the record key. */
+export interface Order {
+  readonly customer: string
+  readonly number: number
+}
+
+/** An order that a worker has handled. Times are wall clock times in milliseconds. */
+export interface Handling extends Order {
+  readonly partition: number
+  readonly offset: number
+  readonly appendedMs: number
+  readonly startedMs: number
+  readonly endedMs: number
+  /** Names the worker's process, and the number of assignments that it had received so far. */
+  readonly assignment: string
+}
 
 export interface History {
   /** The orders that the cluster acknowledged. */
@@ -40,7 +56,8 @@ interface First {
   endedMs: number
 }
 
-export function checkOrders({ acknowledged, handlings, commits }: History): Verdict {
+/** An order may still be started for `graceMs` after its commit. */
+export function checkOrders({ acknowledged, handlings, commits }: History, graceMs = 0): Verdict {
   const all = handlings.flat()
   const byOrder = firsts(all, nameOf)
   return {
@@ -52,7 +69,7 @@ export function checkOrders({ acknowledged, handlings, commits }: History): Verd
     committedEarly: committedEarly(firsts(all, positionKey), commits),
     outOfOrder: [...begunTooEarly(all, byOrder), ...handlings.flatMap(unordered)],
     handledTooLate: all
-      .filter((handling) => isCommitted(handling, commits.get(handling.partition) ?? []))
+      .filter((handling) => isCommitted(handling, commits.get(handling.partition) ?? [], graceMs))
       .map(describe),
   }
 }
@@ -75,17 +92,13 @@ function longestPause(handlings: readonly Handling[]): number {
 }
 
 function firsts(handlings: readonly Handling[], keyOf: (handling: Handling) => string): Map<string, First> {
-  const found = new Map<string, First>()
-  for (const handling of handlings) {
-    const key = keyOf(handling)
-    const first = found.get(key)
-    if (first === undefined) found.set(key, { startedMs: handling.startedMs, endedMs: handling.endedMs })
-    else {
-      first.startedMs = Math.min(first.startedMs, handling.startedMs)
-      first.endedMs = Math.min(first.endedMs, handling.endedMs)
-    }
-  }
-  return found
+  const earliest = (attempts: readonly Handling[], time: keyof First): number =>
+    Math.min(...attempts.map((attempt) => attempt[time]))
+  const entries = Array.from(Map.groupBy(handlings, keyOf), ([key, attempts]): [string, First] => [
+    key,
+    { startedMs: earliest(attempts, 'startedMs'), endedMs: earliest(attempts, 'endedMs') },
+  ])
+  return new Map(entries)
 }
 
 /** Finds the orders that were committed before they had been handled. */
@@ -134,7 +147,7 @@ function unordered(handlings: readonly Handling[]): string[] {
 }
 
 /** Whether the group had committed the order before its handler started. */
-function isCommitted({ offset, startedMs }: Handling, commits: readonly SeenCommit[]): boolean {
-  const before = commits.findLast(({ atMs }) => atMs < startedMs)
+function isCommitted({ offset, startedMs }: Handling, commits: readonly SeenCommit[], graceMs: number): boolean {
+  const before = commits.findLast(({ atMs }) => atMs < startedMs - graceMs)
   return before !== undefined && offset < before.offset
 }

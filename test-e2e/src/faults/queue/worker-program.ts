@@ -1,28 +1,36 @@
 // Runs some workers of the queue in a separate process, which the test kills.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createClient } from '@millrace/client'
-import { openJournal } from './journal.ts'
+import { openJournal, pauseOnRequest } from '../../harness/trial/inside-worker.ts'
 
 export interface WorkerOptions {
   readonly bootstrap: readonly string[]
   readonly group: string
   readonly topic: string
-  readonly file: string
   /** The numbers of the workers in this process. */
   readonly workers: readonly number[]
   readonly lockMs: number
+}
+
+/** An event for a job: its handler started or finished, or the broker confirmed its acknowledgement. */
+export interface Entry {
+  readonly event: 'begun' | 'done' | 'confirmed'
+  readonly worker: number
+  /** The record's position, as `partition@offset`. */
+  readonly position: string
+  /** The number of the job; absent in a confirmation. */
+  readonly job?: number
+  /** The time on the monotonic clock, which all processes on a machine share. */
+  readonly atUs: number
 }
 
 const QUICK_MS = 5
 /** One in this many jobs is slow enough that its lock must be renewed. */
 const SLOW_EVERY = 5_000
 
-const { bootstrap, group, topic, file, workers, lockMs } = JSON.parse(process.argv[2] ?? '{}') as WorkerOptions
-const note = openJournal(file)
-
-// On request, the process pauses itself with SIGSTOP. A signal from outside could arrive after the client has checked a
-// job's lock but before the handler starts, so the handler would start with an expired lock.
-process.on('message', () => process.send?.({ pauses: true }, () => process.kill(process.pid, 'SIGSTOP')))
+const { bootstrap, group, topic, workers, lockMs } = JSON.parse(process.argv[2] ?? '{}') as WorkerOptions
+const append = openJournal<Entry>()
+const note = (entry: Omit<Entry, 'atUs'>): void => append({ ...entry, atUs: Number(process.hrtime.bigint() / 1_000n) })
 
 async function work(worker: number): Promise<void> {
   const queue = createClient({ bootstrap: [...bootstrap] }).queue({
@@ -40,6 +48,7 @@ async function work(worker: number): Promise<void> {
   })
 }
 
+pauseOnRequest()
 await Promise.race(workers.map(work))
 // A worker should never stop, so even a clean end counts as a failure.
 process.exit(1)

@@ -1,15 +1,18 @@
-import { setTimeout as sleep } from 'node:timers/promises'
-import type { ProcessNode } from '@millrace/chaos'
-import { type Client, createClient, type TopicMetadata } from '@millrace/client'
+import { formatAddress, sizeText, sum } from '@millrace/base'
+import { type Mix, ownCluster, type ProcessNode } from '@millrace/chaos'
+import { type Client, json, type TopicMetadata, type TopicPartition } from '@millrace/client'
+import { until } from '../../harness/cluster/cluster-view.ts'
 import { hasProc, residentBytes } from '../../harness/cluster/proc.ts'
-import { Load, type Verdict } from './load.ts'
-import type { Costs } from './probe.ts'
-import { RACKS, type RackCluster } from './rack-cluster.ts'
+import { highest } from '../../harness/report/statistics.ts'
+import { Load, nowUs } from '../../harness/trial/load.ts'
+import type { Scenario } from '../../harness/trial/scenario.ts'
+import { custom } from '../../harness/trial/schedules.ts'
+import type { Row, Stage } from '../../harness/trial/stage.ts'
+import { activeController, controllerCosts, prepareRacks, rackOf, RACKS } from './rack-cluster.ts'
 
 const TOPIC_PARTITIONS = 100
 const STEADY_MS = 1_000
 const CONCURRENT_TOPICS = 10
-const PROGRESS_MS = 10_000
 const CALL = { timeoutMs: 120_000 }
 /**
  * The new broker must receive at least this fraction of the per-broker average of replicas and leaders. The margin
@@ -17,7 +20,7 @@ const CALL = { timeoutMs: 120_000 }
  */
 const FAIR = 0.94
 
-type Partition = TopicMetadata['partitions'][number]
+type Partition = TopicMetadata['partitions'][number] & TopicPartition
 
 /** A record of the audit log topic `__changes`. */
 interface Audited {
@@ -31,7 +34,9 @@ interface Audited {
   }[]
 }
 
-export interface ScenarioOptions {
+export interface RacksOptions {
+  readonly brokers: number
+  readonly settings: readonly string[]
   readonly partitions: number
   /** How many of the partitions get records. */
   readonly written: number
@@ -39,229 +44,166 @@ export interface ScenarioOptions {
   readonly killsActive: boolean
   /** The time limit for each event. */
   readonly timeoutMs: number
-  say(text: string): void
-}
-
-/** The measurements for one event, such as a rack failure, from its start until the cluster has settled. */
-export interface Event {
-  readonly name: string
-  readonly tookMs: number
-  readonly slowestWriteMs: number
-  readonly livingFenced: readonly number[]
-  readonly costs: Costs & { readonly controller: number }
-  /** The memory of all nodes, or null if the operating system does not report it. */
-  readonly clusterBytes: number | null
-}
-
-/** The replicas and leaderships that the new broker received, and its fair share of each. */
-export interface Share {
-  readonly broker: number
-  readonly replicas: number
-  readonly fairReplicas: number
-  readonly leaders: number
-  readonly fairLeaders: number
-  /** The number of replicas for which the audit log says why they moved to this broker. */
-  readonly explained: number
-  /** The partitions with two replicas in one rack. */
-  readonly crowded: number
-}
-
-export interface Outcome {
-  readonly events: readonly Event[]
-  readonly share: Share
-  readonly records: Verdict
 }
 
 /** A rack fails and returns, and then a broker joins. */
-export class RackScenario {
-  private readonly cluster: RackCluster
-  private readonly options: ScenarioOptions
-  private readonly client: Client
-  private readonly events: Event[] = []
-  private load: Load | null = null
+export function racks(options: RacksOptions): Scenario {
+  return async (stage) => {
+    const cluster = (stage.cluster = await prepareRacks(options.brokers + 1, options.settings))
+    const brokers = cluster.nodes.slice(RACKS.length)
+    const joiner = brokers.at(-1) as ProcessNode
+    await Promise.all(cluster.nodes.slice(0, -1).map((node) => node.start()))
+    const bootstrap = brokers.slice(0, -1).map(formatAddress)
+    const client = stage.connect({ bootstrap })
+    await client.admin.waitForBrokers(bootstrap.length, CALL)
+    const events: Row[] = []
+    let load: Load | null = null
+    await controllerCosts(cluster)
+    let sinceUs = nowUs()
 
-  /** The initial brokers must already be running. */
-  constructor(cluster: RackCluster, options: ScenarioOptions) {
-    this.cluster = cluster
-    this.options = options
-    this.client = createClient({ bootstrap: cluster.bootstrap })
-  }
+    const allAre = (isFine: (partition: Partition) => boolean) => async (): Promise<true> => {
+      const all = await listPartitions(client)
+      const missing = Math.max(0, options.partitions - all.length) + all.filter((state) => !isFine(state)).length
+      if (missing > 0) throw new Error(`${missing} partitions are not there yet`)
+      return true
+    }
+    const isInSync = allAre(({ replicas, isr }) => isr.length === replicas.length)
 
-  async run(): Promise<Outcome> {
-    const { cluster, client, options } = this
-    await client.admin.waitForBrokers(cluster.bootstrap.length, CALL)
-    await cluster.costs()
-    await this.event('the topics are created: all replicas in sync', [], () => this.create())
-    const load = (this.load = new Load(client, this.writtenPartitions(), options.rate))
-    // Wait until writes are fast. New replicas count as in sync before their logs exist, and writes block until the
-    // logs are created.
-    await this.event('the load starts: the brokers have created their logs', [], () =>
-      this.until(1_000, async () => {
-        const slowestMs = Math.round(await load.slowest())
-        return load.isWarm && slowestMs < STEADY_MS ? null : `the slowest write took ${slowestMs} ms`
-      }),
-    )
-    const rack = this.doomedRack()
-    const ids = rack.map(({ id }) => id)
-    await this.event(
-      `rack ${cluster.rackOf(ids[0] as number)} is killed: every partition has a leader`,
-      ids,
-      async () => {
-        await Promise.all(rack.map((node) => node.kill('SIGKILL')))
-        await this.untilAll('without a leader', 100, ({ leader }) => (leader ?? -1) >= 0 && !ids.includes(leader))
-      },
-    )
-    await this.event('the rack returns: all replicas in sync', ids, async () => {
-      for (const node of rack) node.launch()
-      await this.untilAll('not in sync', 1_000, isInSync)
-    })
-    const joiner = cluster.brokers.at(-1) as ProcessNode
-    await this.event(`broker ${joiner.id} joins: the cluster is balanced`, [], () => this.join(joiner))
-    const records = await load.verify()
-    return { events: this.events, share: await this.shareOf(joiner.id), records }
-  }
+    /** Waits until the cluster has settled, and measures the time since the previous event. */
+    async function settle(event: string, isSettled: () => unknown, killed: readonly number[] = []): Promise<void> {
+      stage.say(`waiting until ${event}`)
+      await until(event, options.timeoutMs, isSettled, killed.length > 0 ? 100 : 1_000)
+      const tookMs = Math.round((nowUs() - sinceUs) / 1_000)
+      await load?.settle()
+      const { fenced, ...costs } = await controllerCosts(cluster)
+      // Each killed broker should be fenced once, so any other fencing must have hit a running broker.
+      stage.report({
+        'living-broker-fenced': fenced.filter((id, at) => !killed.includes(id) || fenced.indexOf(id) < at),
+      })
+      const clusterBytes = hasProc ? sum(cluster.nodes.map((node) => (node.running ? residentBytes(node.pid) : 0))) : 0
+      const slowestWriteMs = highest(load?.latenciesMs(sinceUs) ?? [])
+      const figures = Object.entries({ tookMs, slowestWriteMs, ...costs, clusterBytes })
+      events.push({
+        event,
+        ...Object.fromEntries(
+          figures.map(([name, value]) => [name, /bytes$/i.test(name) ? sizeText(value) : Math.round(value)]),
+        ),
+      })
+      sinceUs = nowUs()
+    }
 
-  async close(): Promise<void> {
-    this.load?.stop()
-    await this.client.close({ timeoutMs: 0 })
-  }
-
-  private async event(name: string, killed: readonly number[], act: () => Promise<void>): Promise<void> {
-    const { cluster, options } = this
-    const startMs = performance.now()
-    await act()
-    const tookMs = performance.now() - startMs
-    const slowestWriteMs = (await this.load?.slowest()) ?? 0
-    const costs = await cluster.costs()
-    const running = cluster.nodes.filter((node) => node.running)
-    const clusterBytes = hasProc ? running.reduce((sum, { pid }) => sum + residentBytes(pid), 0) : null
-    // Each killed broker should be fenced once, so any other fencing must have hit a running broker.
-    const livingFenced = costs.fenced.filter((id, at) => !killed.includes(id) || costs.fenced.indexOf(id) < at)
-    this.events.push({ name, tookMs, slowestWriteMs, livingFenced, costs, clusterBytes })
-    options.say(`${name} after ${(tookMs / 1000).toFixed(1)} s`)
-  }
-
-  private async create(): Promise<void> {
-    const { partitions } = this.options
-    const topics = Array.from({ length: Math.ceil(partitions / TOPIC_PARTITIONS) }, (_, at) => ({
-      name: `topic-${at}`,
-      partitions: Math.min(TOPIC_PARTITIONS, partitions - at * TOPIC_PARTITIONS),
-      replicationFactor: RACKS.length,
+    await createTopics(client, options.partitions)
+    await settle('the new topics are in sync', isInSync)
+    const written = spread(options)
+    const producer = client.producer({ deliveryTimeoutMs: 300_000, value: json<number>() })
+    const offsets = new Map<number, number>()
+    const writes = (load = new Load(stage, options, async (value) => {
+      const { offset } = await producer.send({ ...(written[value % written.length] as TopicPartition), value })
+      offsets.set(value, offset)
     }))
-    for (let at = 0; at < topics.length; at += CONCURRENT_TOPICS)
-      await this.client.admin.createTopics(topics.slice(at, at + CONCURRENT_TOPICS), CALL)
-    await this.untilAll('not in sync', 1_000, isInSync)
-  }
-
-  private writtenPartitions(): readonly { readonly topic: string; readonly partition: number }[] {
-    const { partitions, written } = this.options
-    const count = Math.min(partitions, written)
-    return Array.from({ length: count }, (_, at) => {
-      const index = Math.floor((at * partitions) / count)
-      return { topic: `topic-${Math.floor(index / TOPIC_PARTITIONS)}`, partition: index % TOPIC_PARTITIONS }
+    // New replicas count as in sync before their logs exist, and writes block until the logs are created.
+    await settle('the brokers have created their logs', async () => {
+      const fromUs = nowUs() - 1_000 * STEADY_MS
+      return (
+        (await writes.settle()) &&
+        writes.sent.length >= written.length &&
+        highest(writes.latenciesMs(fromUs)) < STEADY_MS
+      )
     })
-  }
 
-  /** Returns the running brokers and the controller of the rack to be killed. */
-  private doomedRack(): readonly ProcessNode[] {
-    const { cluster, options } = this
-    const active = cluster.rackOf(cluster.activeController().id)
-    const rack = RACKS.find((candidate) => (candidate === active) === options.killsActive)
-    return cluster.nodes.filter(({ id, running }) => running && cluster.rackOf(id) === rack)
-  }
+    async function* schedule(): AsyncGenerator<Mix> {
+      const doomed = RACKS.find((name) => (name === rackOf(activeController(cluster).id)) === options.killsActive)
+      const rack = cluster.nodes.filter(({ id, running }) => running && rackOf(id) === doomed)
+      const ids = rack.map(({ id }) => id)
+      await controllerCosts(cluster)
+      sinceUs = nowUs()
+      yield custom(`kill rack ${doomed}`, async () => (await Promise.all(rack.map((node) => node.kill()))).length > 0)
+      await settle(
+        'all partitions have leaders',
+        allAre(({ leader }) => leader >= 0 && !ids.includes(leader)),
+        ids,
+      )
+      for (const node of rack) node.launch()
+      await settle('the rack is in sync again', isInSync, ids)
+      await joiner.start()
+      await settle(`broker ${joiner.id} has its share`, async () => {
+        const status = (await client.admin.brokerConfigs(joiner.id, CALL)).find(
+          ({ name }) => name === 'auto.balance.status',
+        )
+        const hasMoved = (await listPartitions(client)).some(({ replicas }) => replicas.includes(joiner.id))
+        return hasMoved && status?.value === 'balanced'
+      })
+    }
 
-  private async join(joiner: ProcessNode): Promise<void> {
-    joiner.launch()
-    await joiner.listening(CALL.timeoutMs)
-    let hasMoved = false
-    await this.until(1_000, async () => {
-      const settings = await this.client.admin.brokerConfigs(joiner.id, CALL)
-      const status = settings.find(({ name }) => name === 'auto.balance.status')?.value ?? 'off'
-      hasMoved ||= (await this.partitions()).some(({ replicas }) => replicas.includes(joiner.id))
-      return hasMoved && status === 'balanced' ? null : `the balancer is ${status}`
-    })
-  }
-
-  private async shareOf(broker: number): Promise<Share> {
-    const { cluster } = this
-    const partitions = await this.partitions()
-    const peers = cluster.brokers.filter(({ id }) => cluster.rackOf(id) === cluster.rackOf(broker))
-    const explained = await this.explainedMoves(broker)
-    const own = partitions.filter(({ replicas }) => replicas.includes(broker))
     return {
-      broker,
-      replicas: own.length,
-      // Each rack has one replica of each partition.
-      fairReplicas: Math.floor(partitions.length / peers.length),
-      leaders: partitions.filter(({ leader }) => leader === broker).length,
-      fairLeaders: Math.floor(partitions.length / cluster.brokers.length),
-      explained: own.filter(({ topic, partition }) => explained.has(`${topic}/${partition}`)).length,
-      crowded: partitions.filter(
-        ({ replicas }) => new Set(replicas.map((id) => cluster.rackOf(id))).size < replicas.length,
-      ).length,
-    }
-  }
-
-  /** The partitions for which the audit log says why they moved to this broker. */
-  private async explainedMoves(broker: number): Promise<ReadonlySet<string>> {
-    const explained = new Set<string>()
-    const assign = [{ topic: '__changes', partition: 0, from: 'earliest' as const }]
-    for await (const { value } of this.client.consumer({ assign, until: 'end' }))
-      for (const { name, partitions = [] } of (JSON.parse(Buffer.from(value ?? []).toString()) as Audited).changes)
-        for (const { partition, to, reason } of partitions)
-          if (reason !== undefined && to.includes(broker)) explained.add(`${name}/${partition}`)
-    return explained
-  }
-
-  private async partitions(): Promise<readonly (Partition & { readonly topic: string })[]> {
-    const topics = await this.client.admin.listTopics(CALL)
-    return topics.flatMap(({ name, partitions }) => partitions.map((state) => ({ ...state, topic: name })))
-  }
-
-  private untilAll(otherwise: string, pauseMs: number, isFine: (partition: Partition) => boolean): Promise<void> {
-    return this.until(pauseMs, async () => {
-      const all = await this.partitions()
-      const missing = Math.max(0, this.options.partitions - all.length) + all.filter((state) => !isFine(state)).length
-      return missing === 0 ? null : `${missing} partitions are ${otherwise}`
-    })
-  }
-
-  /**
-   * Polls `missing` until it returns null. Any text that it returns describes the remaining work, and is printed as
-   * progress.
-   */
-  private async until(pauseMs: number, missing: () => Promise<string | null>): Promise<void> {
-    const { timeoutMs } = this.options
-    const startMs = performance.now()
-    for (let shownMs = 0; ; await sleep(pauseMs)) {
-      const text = await missing().catch(String)
-      if (text === null) return
-      const waitedMs = performance.now() - startMs
-      if (waitedMs > timeoutMs) throw new Error(`timed out after ${timeoutMs} ms: ${text}`)
-      if (waitedMs - shownMs < PROGRESS_MS) continue
-      shownMs = waitedMs
-      this.options.say(`  ${Math.round(waitedMs / 1000)} s: ${text}`)
+      // The schedule itself starts the nodes, and watches all topics.
+      environment: await ownCluster({ bootstrap }),
+      topicPrefix: 'topic-0',
+      progress: () => writes.acknowledged.length,
+      schedule: schedule(),
+      async check() {
+        stage.table('events', events)
+        await writes.stop()
+        const found = await stage.read(written, { bootstrap })
+        const misplaced = found.filter(({ value, offset }) => (offsets.get(Number(value)) ?? offset) !== offset)
+        stage.report({ ...writes.compare(found.map(({ value }) => Number(value))), 'write-failed': writes.failures })
+        stage.report({ misplaced: misplaced.map(({ value }) => value) })
+        return { acknowledged: writes.acknowledged.length, ...(await checkShare(stage, client, brokers)) }
+      },
     }
   }
 }
 
-function isInSync({ replicas, isr }: Partition): boolean {
-  return isr.length === replicas.length
+async function createTopics({ admin }: Client, partitions: number): Promise<void> {
+  const topics = Array.from({ length: Math.ceil(partitions / TOPIC_PARTITIONS) }, (_, at) => ({
+    name: `topic-${at}`,
+    partitions: Math.min(TOPIC_PARTITIONS, partitions - at * TOPIC_PARTITIONS),
+    replicationFactor: RACKS.length,
+  }))
+  for (let at = 0; at < topics.length; at += CONCURRENT_TOPICS)
+    await admin.createTopics(topics.slice(at, at + CONCURRENT_TOPICS), CALL)
 }
 
-/** Describes the expectations that the run did not meet. */
-export function findProblems({ events, share, records }: Outcome): readonly string[] {
-  const fenced = events.flatMap(({ livingFenced }) => livingFenced)
-  const checks: readonly (readonly [isMet: boolean, problem: string])[] = [
-    [records.acknowledged > 0, 'no record was acknowledged'],
-    [records.lost === 0, `${records.lost} acknowledged records were lost`],
-    [records.duplicates === 0, `${records.duplicates} records were written twice`],
-    [records.failed === 0, `${records.failed} records could not be written`],
-    [fenced.length === 0, `living brokers were fenced: ${fenced.join(', ')}`],
-    [share.replicas >= FAIR * share.fairReplicas - 1, 'the new broker has too few replicas'],
-    [share.leaders >= FAIR * share.fairLeaders - 2, 'the new broker leads too few partitions'],
-    [share.explained === share.replicas, `${share.replicas - share.explained} moves are missing in __changes`],
-    [share.crowded === 0, `${share.crowded} partitions have two replicas in one rack`],
-  ]
-  return checks.filter(([isMet]) => !isMet).map(([, problem]) => problem)
+/** Returns the partitions that get records. */
+function spread({ partitions, written }: RacksOptions): TopicPartition[] {
+  const count = Math.min(partitions, written)
+  return Array.from({ length: count }, (_, at) => {
+    const index = Math.floor((at * partitions) / count)
+    return { topic: `topic-${Math.floor(index / TOPIC_PARTITIONS)}`, partition: index % TOPIC_PARTITIONS }
+  })
+}
+
+async function listPartitions({ admin }: Client): Promise<Partition[]> {
+  const topics = await admin.listTopics(CALL)
+  return topics.flatMap(({ name, partitions }) => partitions.map((state) => ({ ...state, topic: name })))
+}
+
+/** Checks that the last broker has its share, that `__changes` gives a reason for each move, and that racks differ. */
+async function checkShare(stage: Stage, client: Client, brokers: readonly ProcessNode[]): Promise<Row> {
+  const joiner = brokers.at(-1)?.id ?? -1
+  const explained = new Set<string>()
+  for await (const { value } of client.consumer({
+    assign: [{ topic: '__changes' }],
+    until: 'end',
+    value: json<Audited>(),
+  }))
+    for (const { name, partitions = [] } of value?.changes ?? [])
+      for (const { partition, to, reason } of partitions)
+        if (reason !== undefined && to.includes(joiner)) explained.add(`${name}/${partition}`)
+  const partitions = await listPartitions(client)
+  const nameOf = ({ topic, partition }: Partition): string => `${topic}/${partition}`
+  const own = partitions.filter(({ replicas }) => replicas.includes(joiner))
+  // Each rack has one replica of each partition.
+  const fairReplicas = Math.floor(partitions.length / brokers.filter(({ id }) => rackOf(id) === rackOf(joiner)).length)
+  const fairLeaders = Math.floor(partitions.length / brokers.length)
+  const leaders = own.filter(({ leader }) => leader === joiner).length
+  stage.expect(own.length >= FAIR * fairReplicas - 1, 'unbalanced', 'the new broker has too few replicas')
+  stage.expect(leaders >= FAIR * fairLeaders - 2, 'unbalanced', 'the new broker leads too few partitions')
+  stage.report({
+    'move-without-reason': own.map(nameOf).filter((name) => !explained.has(name)),
+    'two-replicas-in-a-rack': partitions
+      .filter(({ replicas }) => new Set(replicas.map(rackOf)).size < replicas.length)
+      .map(nameOf),
+  })
+  return { replicas: own.length, fairReplicas, leaders, fairLeaders }
 }

@@ -1,3 +1,4 @@
+import { queryOnce } from '../../harness/databases/connection.ts'
 import { ARCHIVE } from './application.ts'
 import { CONVERTER, targetConnection, topicOf } from './connectors.ts'
 import type { Side, TextRow, World } from './dialect.ts'
@@ -114,12 +115,7 @@ export class OtherCopies {
   }
 
   private async query(side: Side, text: string): Promise<readonly TextRow[]> {
-    const sql = await this.options.world.connect(side)
-    try {
-      return await sql.query<TextRow>(text)
-    } finally {
-      await sql.close()
-    }
+    return (await queryOnce(await this.options.world.connect(side), text)) as TextRow[]
   }
 
   private async search(method: string, path: string, body?: object): Promise<unknown> {

@@ -1,9 +1,9 @@
 // Schema registries of one cluster, each in a process of its own.
-import { join } from 'node:path'
 import { freePorts } from '../../../../packages/node/testing/src/ports.ts'
-import { waitFor } from '../../harness/cluster/cluster-view.ts'
+import { until, waitFor } from '../../harness/cluster/cluster-view.ts'
 import { CLI } from '../../harness/cluster/node-program.ts'
-import { SupervisedProcess } from '../../harness/cluster/supervised-process.ts'
+import type { Stage } from '../../harness/trial/stage.ts'
+import { nodeCommand } from '../../harness/trial/worker-process.ts'
 
 const READY_MS = 90_000
 /**
@@ -19,27 +19,18 @@ export interface Answer {
   readonly isRepeated: boolean
 }
 
-export interface RegistryProcess {
-  readonly url: string
-  readonly process: SupervisedProcess
+/** Starts a registry as a worker of the stage. Resolves with its URL when it is ready. */
+export async function startRegistry(stage: Stage): Promise<string> {
+  const [port] = await freePorts(1)
+  const bootstrap = stage.cluster?.bootstrap.join() ?? ''
+  await stage.startWorker(nodeCommand(CLI, 'registry', '--bootstrap', bootstrap, '--listener', `127.0.0.1:${port}`))
+  return ready(`http://127.0.0.1:${port}`)
 }
 
-export async function createRegistries(
-  count: number,
-  { bootstrap, directory }: { readonly bootstrap: readonly string[]; readonly directory: string },
-): Promise<readonly RegistryProcess[]> {
-  return (await freePorts(count)).map((port) => {
-    const args = [CLI, 'registry', '--bootstrap', bootstrap.join(), '--listener', `127.0.0.1:${port}`]
-    return {
-      url: `http://127.0.0.1:${port}`,
-      process: new SupervisedProcess(args, join(directory, `registry-${port}.log`)),
-    }
-  })
-}
-
-/** Resolves when the registry has read the schemas. */
-export async function ready({ url }: RegistryProcess): Promise<void> {
-  await waitFor(`the registry ${url}`, READY_MS, async () => (await fetch(`${url}/subjects`)).ok || null)
+/** Resolves with the URL when the registry has read the schemas. */
+export async function ready(url: string): Promise<string> {
+  await until(`the registry ${url}`, READY_MS, async () => (await fetch(`${url}/subjects`)).ok)
+  return url
 }
 
 export async function request(url: string, method: string, body?: object): Promise<Omit<Answer, 'isRepeated'>> {
@@ -62,8 +53,8 @@ export class AnyRegistry {
   private readonly urls: readonly string[]
   private readonly chance: () => number
 
-  constructor(registries: readonly RegistryProcess[], chance: () => number) {
-    this.urls = registries.map(({ url }) => url)
+  constructor(urls: readonly string[], chance: () => number) {
+    this.urls = urls
     this.chance = chance
   }
 

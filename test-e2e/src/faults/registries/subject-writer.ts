@@ -7,7 +7,6 @@ import {
   partSchema,
   referenceName,
 } from './drawn-schemas.ts'
-import type { KnownIds } from './known-ids.ts'
 import type { Answer, AnyRegistry } from './registries.ts'
 
 const LEVELS = ['BACKWARD', 'FORWARD', 'FULL', 'BACKWARD_TRANSITIVE', 'FORWARD_TRANSITIVE', 'FULL_TRANSITIVE', 'NONE']
@@ -20,7 +19,10 @@ export interface KnownVersion {
 
 export interface SubjectOptions {
   readonly registry: AnyRegistry
-  readonly ids: KnownIds
+  /** Receives descriptions of incorrect responses. */
+  readonly faults: string[]
+  /** Called with each ID that a registry has returned. */
+  onId(subject: string, id: number, sent: SentSchema): void
   readonly chance: () => number
   readonly type: SchemaType
   /** A number that no other schema has yet. */
@@ -33,8 +35,6 @@ export class SubjectModel {
   readonly versions = new Map<number, KnownVersion>()
   /** The subject's compatibility level, or null if it uses the default. */
   level: string | null = null
-  /** Descriptions of incorrect responses. */
-  readonly faults: string[] = []
   private readonly options: SubjectOptions
   /** A schema that all of this subject's schemas reference, or null. It is registered under a separate subject. */
   private part: { readonly number: number; readonly reference: Reference; readonly model: SubjectModel } | null = null
@@ -83,11 +83,11 @@ export class SubjectModel {
   }
 
   async register(sent: SentSchema): Promise<void> {
-    const { registry, ids } = this.options
+    const { registry, onId } = this.options
     const answer = await registry.ask('POST', `/subjects/${this.subject}/versions`, sent)
     const { id } = answer.body as { readonly id?: number }
     if (id === undefined) return this.fault(`registering ${sent.schema}`, answer)
-    ids.add(this.subject, id, sent)
+    onId(this.subject, id, sent)
     // Any other registry must see the new schema immediately.
     const seen = await registry.ask('POST', `/subjects/${this.subject}`, sent)
     const { id: seenId, version = 0 } = seen.body as { readonly id?: number; readonly version?: number }
@@ -151,7 +151,9 @@ export class SubjectModel {
   }
 
   private fault(what: string, { status, body, isRepeated }: Answer): void {
-    this.faults.push(`${this.subject}: ${what}: ${status} ${JSON.stringify(body)}${isRepeated ? ' (repeated)' : ''}`)
+    this.options.faults.push(
+      `${this.subject}: ${what}: ${status} ${JSON.stringify(body)}${isRepeated ? ' (repeated)' : ''}`,
+    )
   }
 
   private numbers(isDeleted: boolean): readonly number[] {

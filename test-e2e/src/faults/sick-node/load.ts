@@ -2,11 +2,14 @@ import { spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { createInterface } from 'node:readline'
-import type { Write } from '@millrace/chaos'
-import { type Client, createClient } from '@millrace/client'
+import { text } from '@millrace/client'
 import { JAVA_OPTIONS } from '../../../conformance/clients/java-clients.ts'
 import { cached, step } from '../../../conformance/core/install.ts'
+import { until } from '../../harness/cluster/cluster-view.ts'
+import { Arrivals, Load, nowUs } from '../../harness/trial/load.ts'
+import type { Stage } from '../../harness/trial/stage.ts'
 import { javaClientJars, python } from '../service-bugs/clients.ts'
+import { computeFigures, type Figures, type Measured } from './figures.ts'
 
 export const TOPIC = 'load'
 const VALUE = 'x'.repeat(200)
@@ -36,130 +39,61 @@ async function java(): Promise<readonly string[]> {
   return ['java', ...JAVA_OPTIONS, '-cp', `${classes}${delimiter}${jars}`, 'Send']
 }
 
-export interface Sent extends Write {
-  readonly partition: number
-}
-
 export interface LoadOptions {
   readonly clients: ReadonlyMap<string, readonly string[] | null>
   /** The records per second of each client. */
   readonly rate: number
+  readonly partitions: number
 }
 
-type Records = Map<string, Sent>
-type Send = (partition: number, key: string) => void
-
-export const nowUs = (): number => performance.now() * 1_000
-
-function settle(records: Records, key: string, outcome: Write['outcome']): void {
-  const sent = records.get(key)
-  if (sent?.outcome === 'info') records.set(key, { ...sent, endedUs: nowUs(), outcome })
+/** Starts the producers. Under `end-to-end`, the records of Millrace's count until its consumer has them. */
+export function startClients(stage: Stage, { clients, rate, partitions }: LoadOptions): Measured {
+  const consumedUs = new Map<string | null, number>()
+  const loads = Array.from(clients, ([name, command]) => {
+    const send = command === null ? ownClient(stage, consumedUs) : otherClient(stage, command)
+    return [name, new Load(stage, { rate }, (number) => send(number % partitions, `${name}-${number}`))] as const
+  })
+  return {
+    loads: loads.map(([, load]) => load),
+    async figures(fault) {
+      const stored = new Set((await stage.read(TOPIC)).map(({ key }) => key))
+      const figures: Record<string, Figures> = {}
+      for (const [name, { sent, acknowledged }] of loads) {
+        const lost = acknowledged.filter((number) => !stored.has(`${name}-${number}`)).length
+        figures[name] = { ...computeFigures(sent, fault, partitions), lost }
+        if (name !== 'millrace') continue
+        // Records that are still missing count as failed.
+        await until('the consumer', 150_000, () => consumedUs.size >= acknowledged.length).catch(() => {})
+        const consumed = sent.map(({ invokedUs }, number) => {
+          const endedUs = consumedUs.get(`${name}-${number}`) ?? Infinity
+          return { invokedUs, endedUs, outcome: endedUs < Infinity ? 'ok' : 'fail' } as const
+        })
+        figures['end-to-end'] = { ...computeFigures(consumed, fault, partitions), lost: 0 }
+      }
+      return figures
+    },
+  }
 }
 
-/** An open load: a record's latency counts from the time at which it was due. */
-export class Load {
-  /** The records of each client by key, and under `end-to-end` those of Millrace's client until they were consumed. */
-  readonly records = new Map<string, Records>()
-  private readonly bootstrap: string[]
-  private readonly partitions: number
-  private readonly clients: Client[] = []
-  private readonly closing = new AbortController()
-  private timer: NodeJS.Timeout | undefined
+type Send = (partition: number, key: string) => Promise<unknown>
 
-  constructor(bootstrap: readonly string[], partitions: number) {
-    this.bootstrap = [...bootstrap]
-    this.partitions = partitions
-  }
+function ownClient(stage: Stage, consumedUs: Map<string | null, number>): Send {
+  stage.follow(stage.connect().consumer({ assign: [{ topic: TOPIC }], key: text }), ({ key }) => {
+    if (key?.startsWith('millrace-') === true) consumedUs.set(key, nowUs())
+  })
+  const producer = stage.connect().producer()
+  return (partition, key) => producer.send({ topic: TOPIC, partition, key, value: VALUE })
+}
 
-  start({ clients, rate }: LoadOptions): void {
-    const senders = [...clients].map(([name, command]) => {
-      const records: Records = new Map()
-      this.records.set(name, records)
-      return { name, records, send: command === null ? this.ownClient(records) : this.otherClient(command, records) }
-    })
-    let [count, invokedUs] = [0, nowUs()]
-    const sendDue = (): void => {
-      for (; invokedUs <= nowUs(); invokedUs += 1_000_000 / rate, count++)
-        for (const { name, records, send } of senders) {
-          const [partition, key] = [count % this.partitions, `${name}-${count}`]
-          records.set(key, { partition, invokedUs, endedUs: Infinity, outcome: 'info' })
-          send(partition, key)
-        }
-      this.timer = setTimeout(sendDue, Math.max(0, invokedUs - nowUs()) / 1_000 + 1)
-    }
-    sendDue()
-  }
-
-  /** Whether all records that were due before this time have an outcome. */
-  isSettled(beforeUs: number): boolean {
-    return [...this.records.values()].every((records) =>
-      [...records.values()].every((sent) => sent.outcome !== 'info' || sent.invokedUs >= beforeUs),
-    )
-  }
-
-  stop(): void {
-    clearTimeout(this.timer)
-  }
-
-  /** Reads the keys of the whole topic with a new client. */
-  async storedKeys(): Promise<ReadonlySet<string>> {
-    const keys = new Set<string>()
-    await this.consume({ until: 'end' }, (key) => keys.add(key))
-    return keys
-  }
-
-  async close(): Promise<void> {
-    this.stop()
-    this.closing.abort()
-    await Promise.allSettled(this.clients.map((client) => client.close({ timeoutMs: 0 })))
-  }
-
-  private ownClient(records: Records): Send {
-    const consumed: Records = new Map()
-    this.records.set('end-to-end', consumed)
-    this.consume({}, (key) => settle(consumed, key, 'ok')).catch(this.warn)
-    const producer = this.connect().producer()
-    return (partition, key) => {
-      consumed.set(key, records.get(key) as Sent)
-      producer.send({ topic: TOPIC, partition, key, value: VALUE }).then(
-        () => settle(records, key, 'ok'),
-        () => [records, consumed].forEach((all) => settle(all, key, 'fail')),
-      )
-    }
-  }
-
-  private otherClient([program = '', ...args]: readonly string[], records: Records): Send {
-    const { signal } = this.closing
-    const child = spawn(program, [...args, `bootstrap.servers=${this.bootstrap.join()}`, TOPIC], {
-      stdio: ['pipe', 'pipe', 'ignore'],
-      signal,
-    })
-    child.on('error', this.warn).on('exit', (code) => this.warn(`${program} exited with ${code}`))
-    child.stdin.on('error', this.warn)
-    createInterface(child.stdout).on('line', (line) => {
-      const [key = '', outcome] = line.split(' ')
-      settle(records, key, outcome === 'ok' ? 'ok' : 'fail')
-    })
-    return (partition, key) => void child.stdin.write(`${partition} ${key} ${VALUE}\n`)
-  }
-
-  private async consume(options: { readonly until?: 'end' }, onKey: (key: string) => void): Promise<void> {
-    const assign = Array.from({ length: this.partitions }, (_, partition) => ({
-      topic: TOPIC,
-      partition,
-      from: 'earliest' as const,
-    }))
-    for await (const { key } of this.connect().consumer({ assign, ...options }))
-      onKey(Buffer.from(key ?? []).toString())
-  }
-
-  private connect(): Client {
-    const client = createClient({ bootstrap: this.bootstrap })
-    this.clients.push(client)
-    return client
-  }
-
-  private readonly warn = (error: unknown): void => {
-    if (!this.closing.signal.aborted) process.stderr.write(`A client failed: ${String(error)}\n`)
-  }
+function otherClient(stage: Stage, [program = '', ...args]: readonly string[]): Send {
+  const settings = `bootstrap.servers=${stage.cluster?.bootstrap.join()}`
+  const child = stage.cleanup.use(spawn(program, [...args, settings, TOPIC], { stdio: ['pipe', 'pipe', 'ignore'] }))
+  child.on('exit', (code) => stage.expect(child.killed, 'client-exited', `${program} exited with ${code}`))
+  child.stdin.on('error', () => {})
+  const arrivals = new Arrivals<string>()
+  createInterface(child.stdout).on('line', (line) => {
+    const [key = '', outcome] = line.split(' ')
+    arrivals.arrive(key, outcome === 'ok' ? undefined : outcome)
+  })
+  return (partition, key) => (child.stdin.write(`${partition} ${key} ${VALUE}\n`), arrivals.expect(key))
 }

@@ -1,26 +1,15 @@
 // Makes one of three real nodes slow or unreliable, and measures how soon clients stop noticing. Takes five minutes per
 // fault. Needs root on Linux, FUSE, python3, kcat and Apache Kafka's jars.
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { heapFlags } from '@millrace/cli'
 import { benchmark } from '../../harness/report/benchmark.ts'
-import { CLIENTS, type LoadOptions } from './load.ts'
-import {
-  type Combination,
-  CONDITIONS,
-  HARMLESS,
-  OUTAGES,
-  recordResult,
-  type Result,
-  resultText,
-  SICKNESSES,
-  VICTIMS,
-} from './report.ts'
-import { Trial } from './trial.ts'
+import { formatOutcome, runInterruptibly } from '../../harness/trial/fault-program.ts'
+import { CLIENTS } from './load.ts'
+import { type Combination, CONDITIONS, HARMLESS, OUTAGES, recordResult, SICKNESSES, VICTIMS } from './report.ts'
+import { sickNode } from './scenario.ts'
 
 const GROUPS: Readonly<Record<string, object>> = { sick: SICKNESSES, outages: OUTAGES, harmless: HARMLESS }
-const WARM_UP_MS = 10_000
 
 const USAGE = `npm run e2e -- sick-node [options]
 
@@ -66,61 +55,43 @@ function chosen<Name extends string>(option: 'faults' | 'victim' | 'clients', kn
   return names as Name[]
 }
 
-function nameOf({ fault, victim }: Combination): string {
-  return `${fault}-${victim}`
-}
+const { set: settings, keep } = options.values
+if (keep !== undefined) process.env['MILLRACE_KEEP'] = keep
+const left = chosen('faults', CONDITIONS).flatMap((fault) =>
+  chosen('victim', VICTIMS).map((victim) => ({ fault, victim })),
+)
+const clients = new Map<string, readonly string[] | null>()
+for (const name of chosen('clients', CLIENTS)) clients.set(name, await CLIENTS[name]())
+const common = { clients, rate: options.whole('rate', 1), loadShare, forMs: seconds * 1_000, settings }
+const missed: string[] = []
 
 /** No cluster starts or stops while another is measured, because that takes much more CPU time than the load. */
-async function runTogether(combinations: readonly Combination[], load: LoadOptions): Promise<readonly Result[]> {
-  const { set, keep } = options.values
-  const trials: Trial[] = []
-  try {
-    for (const combination of combinations) {
-      options.say(`starting ${nameOf(combination)}`)
-      const trial = await Trial.prepare(
-        { ...combination, loadShare },
-        set,
-        keep === undefined ? keep : join(keep, nameOf(combination)),
-      )
-      trials.push(trial)
-      await trial.start(load)
+async function runTogether(combinations: readonly Combination[]): Promise<void> {
+  const arrivals = combinations.map(() => ({
+    before: Promise.withResolvers<void>(),
+    after: Promise.withResolvers<void>(),
+  }))
+  const runs = combinations.map(async (combination, at) => {
+    const name = `${combination.fault}-${combination.victim}`
+    const meet = async (moment: 'before' | 'after'): Promise<void> => {
+      arrivals[at]?.[moment].resolve()
+      await Promise.all(arrivals.map((other) => other[moment].promise))
     }
-    await sleep(WARM_UP_MS)
-    options.say(`measuring for ${seconds} s`)
-    await Promise.all(trials.map((trial) => trial.suffer(seconds * 1_000)))
-    return await Promise.all(trials.map((trial) => trial.result()))
-  } finally {
-    for (const trial of trials) await trial.close({ keep: keep !== undefined })
-  }
+    const directory = keep === undefined ? keep : join(keep, name)
+    const scenario = sickNode({
+      ...common,
+      ...combination,
+      directory,
+      meet,
+      onResult: (result) => recordResult(add, result),
+    })
+    const outcome = await runInterruptibly(scenario, 1).finally(() => Promise.all([meet('before'), meet('after')]))
+    options.say(`${name}\n${formatOutcome(outcome)}`)
+    if (outcome.verdict !== 'passed') missed.push(name)
+  })
+  await Promise.all(runs)
 }
 
-function isGood({ fault, node, demoted, clients }: Result): boolean {
-  if (Object.values(clients).some(({ lost }) => lost > 0)) return false
-  if (fault in HARMLESS) return demoted.length === 0
-  // Either end of a cut link may be demoted.
-  if (fault === 'cut-partly') return true
-  if (demoted.some((entry) => entry.node !== node)) return false
-  if (fault === 'vanished-node') return (clients['millrace']?.pauseMs ?? 0) <= 4_000
-  const required = fault === 'flapping-link' || loadShare > 0 ? 97 : 99
-  return ['millrace', 'end-to-end', 'bulk'].every((name) => (clients[name]?.timelyPercent ?? 100) >= required)
-}
-
-async function main(): Promise<boolean> {
-  const left = chosen('faults', CONDITIONS).flatMap((fault) =>
-    chosen('victim', VICTIMS).map((victim) => ({ fault, victim })),
-  )
-  const clients = new Map<string, readonly string[] | null>()
-  for (const name of chosen('clients', CLIENTS)) clients.set(name, await CLIENTS[name]())
-  const load = { clients, rate: options.whole('rate', 1) }
-  const missed: string[] = []
-  while (left.length > 0)
-    for (const result of await runTogether(left.splice(0, options.whole('parallel', 1)), load)) {
-      options.say(resultText(result))
-      recordResult(add, result)
-      if (!isGood(result)) missed.push(nameOf(result))
-    }
-  if (missed.length > 0) options.say(`\nmissed a requirement: ${missed.join(', ')}`)
-  return missed.length === 0
-}
-
-await options.finish(await main())
+while (left.length > 0) await runTogether(left.splice(0, options.whole('parallel', 1)))
+if (missed.length > 0) options.say(`did not pass: ${missed.join(', ')}`)
+await options.finish(missed.length === 0)

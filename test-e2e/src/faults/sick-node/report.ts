@@ -1,6 +1,6 @@
-// Formats the results, for the terminal and for the manual.
+// The conditions, and their rows in the manual.
 import type { Recorder } from '../../harness/report/benchmark.ts'
-import { markdownTable } from '../../harness/report/markdown-table.ts'
+import type { Figures } from './figures.ts'
 
 export const SICKNESSES = {
   'slow-disk': 'Its disk takes 300 ms',
@@ -35,47 +35,13 @@ export interface Combination {
   readonly loadShare?: number
 }
 
-export interface Figures {
-  /** The share of records that took at most 250 ms, from 15 s after the fault began. */
-  readonly timelyPercent: number
-  /** The longest slow period, or null if it lasted as long as the fault. */
-  readonly healMs: number | null
-  readonly pauseMs: number
-  readonly failed: number
-  /** The acknowledged records that the topic does not contain. */
-  readonly lost: number
-}
-
 export interface Result extends Combination {
   readonly seconds: number
-  /** The ID of the victim. */
-  readonly node: number
   /** Each demotion, with its time since the fault began. */
   readonly demoted: readonly { readonly node: number; readonly cause: string; readonly afterMs: number }[]
   readonly clients: Readonly<Record<string, Figures>>
   /** The bulk producer's records per second, and the time that the victim took to catch up at that rate, if it did. */
   readonly bulk: { readonly rate: number; readonly catchUpMs: number | null } | null
-}
-
-function time(ms: number | null | undefined): string {
-  if (ms === undefined) return '–'
-  return ms === null ? 'never' : `${(ms / 1_000).toFixed(1)} s`
-}
-
-function percent(value: number | undefined): string {
-  return value === undefined ? '–' : `${value} %`
-}
-
-export function resultText({ fault, victim, node, seconds, demoted, clients, bulk }: Result): string {
-  const load = bulk === null ? '' : `; ${bulk.rate} records/s; time to catch up: ${time(bulk.catchUpMs)}`
-  const who = demoted.map((entry) => `node ${entry.node} (${entry.cause}) after ${time(entry.afterMs)}`).join(', ')
-  const head = ['Client    ', 'Within 250 ms', 'Time to heal', 'Longest pause', 'Failed', 'Lost']
-  const rows = Object.entries(clients).map(([name, { timelyPercent, healMs, pauseMs, failed, lost }]) =>
-    [name, percent(timelyPercent), time(healMs), time(pauseMs), failed, lost].map((cell, at) =>
-      String(cell).padEnd(head[at]?.length ?? 0),
-    ),
-  )
-  return `\n${fault} for ${seconds} s on node ${node} (${victim}); demoted: ${who || 'nobody'}${load}\n${markdownTable(head, rows)}`
 }
 
 /** Records a row of the manual's table. The times are those of Millrace's producer. */

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import { type Kind, KINDS, type CycleContext, PREFIX } from './cycles.ts'
 import type { SoakCluster } from './soak-cluster.ts'
 
@@ -13,7 +14,7 @@ const GIVE_UP_MS = 300_000
 export interface Tally {
   cycles: number
   retries: number
-  lastError: string | null
+  lastError: string
 }
 
 /**
@@ -22,7 +23,7 @@ export interface Tally {
  */
 export class Churn {
   readonly tallies: Readonly<Record<string, Tally>> = Object.fromEntries(
-    Object.keys(KINDS).map((kind) => [kind, { cycles: 0, retries: 0, lastError: null }]),
+    Object.keys(KINDS).map((kind) => [kind, { cycles: 0, retries: 0, lastError: '' }]),
   )
   private readonly cluster: SoakCluster
   private readonly maxCores: number
@@ -70,12 +71,11 @@ export class Churn {
 }
 
 async function retry(runCycle: Kind['runCycle'], cycle: CycleContext, tally: Tally): Promise<void> {
-  for (const endMs = performance.now() + GIVE_UP_MS; ; await sleep(RETRY_MS))
-    try {
-      return await runCycle(cycle)
-    } catch (error) {
+  const attempt = (): Promise<void> =>
+    runCycle(cycle).catch((error: unknown) => {
       tally.retries++
       tally.lastError = String(error)
-      if (performance.now() > endMs) throw new Error(`${cycle.name} has failed for ${GIVE_UP_MS} ms`, { cause: error })
-    }
+      throw error
+    })
+  await waitFor(cycle.name, GIVE_UP_MS, attempt, RETRY_MS)
 }

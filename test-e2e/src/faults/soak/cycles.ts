@@ -10,7 +10,7 @@ import {
   FindCoordinatorApi,
   JoinGroupApi,
 } from '@millrace/protocol'
-import { Wire } from '../../harness/cluster/clients/wire.ts'
+import { withWire } from '../../harness/cluster/cluster-view.ts'
 import { OPERATOR, type SoakCluster, STEADY_TOPIC, TIMEOUT_MS } from './soak-cluster.ts'
 
 /** The name prefix of all short-lived resources. */
@@ -76,7 +76,7 @@ async function group({ operator, cluster, name, turn }: CycleContext, protocol: 
 
 /** Joins a group with either protocol, and then sends no more heartbeats. */
 async function vanishedMember({ cluster, name: groupId, turn }: CycleContext): Promise<void> {
-  const { port } = await onWire(cluster.nodeAt(turn).process.port, async (wire) =>
+  const { port } = await withWire(cluster.nodeAt(turn).process.port, async (wire) =>
     expectSuccess(await wire.ask(FindCoordinatorApi, 2, { key: groupId, keyType: 0, coordinatorKeys: [] })),
   )
   const common = { groupId, rebalanceTimeoutMs: SESSION_MS }
@@ -84,7 +84,7 @@ async function vanishedMember({ cluster, name: groupId, turn }: CycleContext): P
   const classic = { ...common, sessionTimeoutMs: SESSION_MS, protocolType: 'soak', protocols, reason: null }
   const subscription = { subscribedTopicNames: [STEADY_TOPIC], subscribedTopicRegex: null, topicPartitions: [] }
   const consumer = { ...common, ...subscription, instanceId: null, rackId: null, reason: null, serverAssignor: null }
-  await onWire(port, async (wire) =>
+  await withWire(port, async (wire) =>
     turn % 2 === 0
       ? expectSuccess(await wire.ask(JoinGroupApi, 3, { ...classic, memberId: '', groupInstanceId: null }))
       : expectSuccess(
@@ -169,7 +169,7 @@ function connection({ cluster, name, turn }: CycleContext): Promise<void> {
     forgottenTopicsData: [],
     rackId: '',
   })
-  return onWire(cluster.nodeAt(turn >> 2).process.port, async (wire) => {
+  return withWire(cluster.nodeAt(turn >> 2).process.port, async (wire) => {
     await wire.metadata([name])
     wire.write(Buffer.concat(fetch).subarray(0, turn % 5 === 0 ? -1 : undefined))
   })
@@ -188,15 +188,6 @@ async function consoleVisit({ cluster, name, turn }: CycleContext): Promise<void
     await cluster.http(node, 'console', { path: '/logout', method: 'POST', headers, body })
   }
   await cluster.http(node, 'http', { path: '/metrics' })
-}
-
-async function onWire<T>(port: number, use: (wire: Wire) => Promise<T>): Promise<T> {
-  const wire = await Wire.open(port)
-  try {
-    return await use(wire)
-  } finally {
-    wire.close()
-  }
 }
 
 function expectSuccess<T extends { readonly errorCode: number }>(answer: T): T {

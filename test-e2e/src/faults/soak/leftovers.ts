@@ -9,20 +9,26 @@ const POLL_INTERVAL_MS = 15_000
 const OF_CLIENTS = /^millrace_traffic_client/
 const LISTENING = '0A'
 
-/** Waits until everything has expired. Returns whatever remains after `timeoutMs`, by kind. */
-export async function leftovers(cluster: SoakCluster, timeoutMs: number): Promise<Record<string, readonly string[]>> {
+/** Waits until everything has expired. Returns whatever remains after `timeoutMs`, by kind, except what is `known`. */
+export async function leftovers(
+  cluster: SoakCluster,
+  timeoutMs: number,
+  known: readonly string[],
+): Promise<Record<string, readonly string[]>> {
   for (const endMs = performance.now() + timeoutMs; ; await sleep(POLL_INTERVAL_MS)) {
     // Inspect the nodes first, because the requests below open connections that would look like leftovers.
-    const ofNodes = onNodes(cluster)
+    const ofNodes = onNodes(cluster, known)
     const answers = await inAnswers(cluster).catch((error: unknown) => ({ 'failed questions': [String(error)] }))
     const left = Object.entries({ ...ofNodes, ...answers }).filter(([, names]) => names.length > 0)
     if (left.length === 0 || performance.now() > endMs) return Object.fromEntries(left)
   }
 }
 
-function onNodes({ nodes }: SoakCluster): Record<string, readonly string[]> {
+export function onNodes({ nodes }: SoakCluster, known: readonly string[] = []): Record<string, readonly string[]> {
   const each = (find: (node: SoakNode) => readonly string[]): string[] =>
-    nodes.flatMap((node) => find(node).map((name) => `node ${node.process.id}: ${name}`))
+    nodes
+      .flatMap((node) => find(node).map((name) => `node ${node.process.id}: ${name}`))
+      .filter((name) => !known.includes(name))
   return {
     directories: each(({ process }) => readdirSync(process.data).filter((name) => name.includes(PREFIX))),
     'open files': each((node) => openFiles(node).filter((path) => path.includes(PREFIX) || path.endsWith('(deleted)'))),
@@ -68,6 +74,8 @@ function acceptedSockets(node: SoakNode): string[] {
     .flatMap((line) => {
       const [, local = '', , state, , , , , , inode] = line.trim().split(/\s+/)
       const port = Number.parseInt(local.split(':')[1] ?? '', 16)
-      return ports.includes(port) && state !== LISTENING && open.has(`socket:[${inode}]`) ? `port ${port}` : []
+      return ports.includes(port) && state !== LISTENING && open.has(`socket:[${inode}]`)
+        ? `socket ${inode} on port ${port}`
+        : []
     })
 }

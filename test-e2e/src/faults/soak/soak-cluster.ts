@@ -1,11 +1,13 @@
 import { appendFileSync, readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Cluster, NodeProgram, ProcessNode } from '@millrace/chaos'
+import type { ProcessNode } from '@millrace/chaos'
 import { type Client, type ClientOptions, createClient } from '@millrace/client'
 import { freePorts } from '../../../../packages/node/testing/src/ports.ts'
-import { MAIN, MILLRACE } from '../../harness/cluster/node-program.ts'
+import { MAIN, millraceFrom } from '../../harness/cluster/node-program.ts'
 import { cpuMs, descriptors } from '../../harness/cluster/proc.ts'
 import { FEW_INTERNAL_PARTITIONS, prepareCluster } from '../../harness/cluster/local-cluster.ts'
+import { addSaslListener } from '../../harness/cluster/secure-listeners.ts'
+import type { Stage } from '../../harness/trial/stage.ts'
 import type { Memory, ProbeRequest } from './probe.ts'
 
 /** The only topic that is never deleted. */
@@ -41,12 +43,8 @@ const SHORT_RETENTION = [
 /** Long timeouts, so that a busy machine is not mistaken for a failed node. */
 const LONG_TIMEOUTS = ['broker.session.timeout.ms=60000', 'controller.quorum.election.timeout.ms=5000']
 
-const PROBE = ['--expose-gc', '--import', join(import.meta.dirname, 'probe.ts')]
 /** Runs the nodes from source, because the probe cannot override limits inside a bundle. */
-const PROBED: NodeProgram = {
-  ...MILLRACE,
-  command: (configFile) => [process.execPath, ...PROBE, MAIN, 'server', '--config', configFile],
-}
+const PROBED = millraceFrom(MAIN, '--expose-gc', '--import', join(import.meta.dirname, 'probe.ts'))
 
 export interface SoakNode {
   readonly process: ProcessNode
@@ -66,31 +64,17 @@ export interface Usage extends Memory {
 /** Real nodes with authentication, ACLs, a console and a schema registry, configured to expire unused state quickly. */
 export class SoakCluster {
   readonly nodes: readonly SoakNode[]
-  private readonly processes: Cluster
 
-  private constructor(processes: Cluster, nodes: readonly SoakNode[]) {
-    this.processes = processes
+  private constructor(nodes: readonly SoakNode[]) {
     this.nodes = nodes
   }
 
-  static async start(count = 3): Promise<SoakCluster> {
-    const lines = [
-      ...FEW_INTERNAL_PARTITIONS,
-      ...SHORT_RETENTION,
-      ...LONG_TIMEOUTS,
-      `default.replication.factor=${count}`,
-    ]
-    const processes = await prepareCluster(count, lines, PROBED)
-    const cluster = new SoakCluster(processes, await Promise.all(processes.nodes.map(addServices)))
-    try {
-      await processes.startAll()
-      await using client = cluster.client()
-      await client.admin.createTopic({ name: STEADY_TOPIC, partitions: 3 })
-    } catch (error) {
-      await processes.close()
-      throw error
-    }
-    return cluster
+  static async start(stage: Stage, count: number): Promise<SoakCluster> {
+    const lines = [...FEW_INTERNAL_PARTITIONS, ...SHORT_RETENTION, ...LONG_TIMEOUTS]
+    const processes = await prepareCluster(count, [...lines, `default.replication.factor=${count}`], PROBED)
+    const nodes = await Promise.all(processes.nodes.map(addServices))
+    await (await stage.open(processes)).client.admin.createTopic({ name: STEADY_TOPIC, partitions: 3 })
+    return new SoakCluster(nodes)
   }
 
   /** Picks a node round-robin. */
@@ -129,26 +113,15 @@ export class SoakCluster {
 
   /** The CPU time of the nodes and of this process. Throws if a node has exited. */
   cpuMs(): number {
-    const ended = this.processes.nodes.find(({ running }) => !running)
-    if (ended !== undefined) throw new Error(`node ${ended.id} has ended:\n${ended.errors()}${ended.output().at(-1)}`)
-    return this.processes.nodes.reduce((sum, { pid }) => sum + cpuMs(pid), cpuMs(process.pid))
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.processes.close()
+    return this.nodes.reduce((sum, node) => sum + cpuMs(node.process.pid), cpuMs(process.pid))
   }
 }
 
 async function addServices(node: ProcessNode): Promise<SoakNode> {
-  const [saslPort = 0, consolePort = 0, registryPort = 0] = await freePorts(3)
-  const forClients = `PLAINTEXT://127.0.0.1:${node.port},LOGIN://127.0.0.1:${saslPort}`
+  const [consolePort = 0, registryPort = 0] = await freePorts(2)
+  const { port: saslPort } = await addSaslListener(node, { tls: false, users: { [OPERATOR.user]: OPERATOR.password } })
   const lines = [
-    `listeners=${forClients},CONTROLLER://127.0.0.1:${node.peerPort}`,
-    `advertised.listeners=${forClients}`,
-    'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,LOGIN:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT',
-    'inter.broker.listener.name=PLAINTEXT',
     'sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256',
-    `listener.name.login.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_${OPERATOR.user}="${OPERATOR.password}";`,
     'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
     `super.users=User:ANONYMOUS;User:${OPERATOR.user}`,
     `console.listener=127.0.0.1:${consolePort}`,

@@ -33,14 +33,11 @@ delete:
     checkout: { kind: producer, topics: [orders] }
 `
 
-const { values, say } = program(USAGE, { against: 'millrace' })
+const { one, say } = program(USAGE, { against: 'millrace' })
 const directory = mkdtempSync(join(tmpdir(), 'millrace-cluster-file-'))
-const cleanups: (() => unknown)[] = [() => rmSync(directory, { recursive: true })]
+const cleanup = new AsyncDisposableStack()
+cleanup.defer(() => rmSync(directory, { recursive: true }))
 const SECRETS = { env: new Proxy({}, { get: () => 'a password' }) }
-
-async function close(): Promise<void> {
-  while (cleanups.length > 0) await cleanups.pop()?.()
-}
 
 function load(text: string): ReturnType<typeof loadClusterFile> {
   writeFileSync(join(directory, 'cluster.yaml'), text)
@@ -49,14 +46,14 @@ function load(text: string): ReturnType<typeof loadClusterFile> {
 
 async function startMillrace(): Promise<readonly [PlanOptions, PlanOptions]> {
   const database = await startDatabase()
-  cleanups.push(() => database.close())
+  cleanup.defer(() => database.close())
   const deployment = await Deployment.open(database.url)
-  cleanups.push(() => deployment.close())
+  cleanup.defer(() => deployment.close())
   await until('the first orders', () => deployment.shop.placed() > 10)
   deepStrictEqual((await deployment.shop.verdict()).problems, [])
   await deployment.shop.stop()
   const empty = await createTestCluster({ nodes: 3, acls: [], registry: true, tieredStorage: true })
-  cleanups.push(() => empty.close())
+  cleanup.defer(() => empty.close())
   const connection = await connectionOptions(join(deployment.directory, 'admin.properties'))
   return [
     { connection, registry: deployment.registryUrl },
@@ -71,7 +68,7 @@ async function startKafka(): Promise<readonly [PlanOptions, PlanOptions]> {
       'super.users=User:ANONYMOUS',
     ]
     const cluster = await startCluster(1, settings, apacheKafka())
-    cleanups.push(() => cluster.close())
+    cleanup.defer(() => cluster.close())
     return { connection: { bootstrap: cluster.bootstrap } }
   }
   const source = await start()
@@ -80,8 +77,7 @@ async function startKafka(): Promise<readonly [PlanOptions, PlanOptions]> {
 }
 
 async function main(): Promise<void> {
-  if (!['millrace', 'kafka'].includes(values.against)) throw new Error('--against must be millrace or kafka')
-  const [source, empty] = await (values.against === 'kafka' ? startKafka() : startMillrace())
+  const [source, empty] = await (one('against', ['millrace', 'kafka']) === 'kafka' ? startKafka() : startMillrace())
   await using client = createClient(source.connection)
   await client.admin.quotas.alter([{ entity: { user: 'billing' }, quotas: { producer_byte_rate: '10MB' } }])
   await client.admin.createTopics(
@@ -109,10 +105,6 @@ async function main(): Promise<void> {
     say([`${action} ${kind} ${name}`, ...risks.map(({ message }) => message)].join(': '))
 }
 
-cleanAtSignal(close)
-try {
-  await main()
-} finally {
-  await close()
-}
+cleanAtSignal(() => cleanup.disposeAsync())
+await main().finally(() => cleanup.disposeAsync())
 process.exit()

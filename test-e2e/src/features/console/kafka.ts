@@ -1,9 +1,6 @@
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { type Client, createClient } from '@millrace/client'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
-import { ConsoleProcess } from './console-process.ts'
+import { startConsole } from './start-console.ts'
 import { makeNewGroups } from './new-groups.ts'
 import { pagesOf } from './pages.ts'
 import { PageClient } from './page-client.ts'
@@ -56,25 +53,19 @@ const CHECKS: readonly Check[] = [
  * worked.
  */
 export async function useBesideKafka(bootstrap: readonly string[], say: (text: string) => void): Promise<boolean> {
-  const directory = mkdtempSync(join(tmpdir(), 'millrace-console-'))
-  const console = await ConsoleProcess.start(bootstrap, directory)
+  await using console = await startConsole(bootstrap)
   const name = `console-check-${Date.now().toString(36)}`
   const failures: string[] = []
-  try {
-    await using client = createClient({ bootstrap })
-    const context = { pageClient: new PageClient(console.url), client, bootstrap, topic: name, group: `${name}-reader` }
-    for (const [what, run] of CHECKS)
-      await run(context).then(
-        (exception) => say(exception === undefined ? `works: ${what}` : `not tried: ${what}: ${exception}`),
-        (error: Error) => {
-          failures.push(what)
-          say(`FAILS: ${what}: ${error.message}`)
-        },
-      )
-  } finally {
-    await console.kill()
-    rmSync(directory, { recursive: true, force: true })
-  }
+  await using client = createClient({ bootstrap })
+  const context = { pageClient: new PageClient(console.url), client, bootstrap, topic: name, group: `${name}-reader` }
+  for (const [what, run] of CHECKS)
+    await run(context).then(
+      (exception) => say(exception === undefined ? `works: ${what}` : `not tried: ${what}: ${exception}`),
+      (error: Error) => {
+        failures.push(what)
+        say(`FAILS: ${what}: ${error.message}`)
+      },
+    )
   return failures.length === 0
 }
 

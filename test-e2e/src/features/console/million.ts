@@ -2,8 +2,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Cluster } from '@millrace/chaos'
 import { createClient } from '@millrace/client'
 import { median } from '../../harness/report/statistics.ts'
-import { startCluster } from '../../harness/cluster/local-cluster.ts'
-import { ConsoleProcess } from './console-process.ts'
+import { closeCluster, startCluster } from '../../harness/cluster/local-cluster.ts'
+import { startConsole } from './start-console.ts'
 import { PageClient } from './page-client.ts'
 
 const TOPIC = 'orders'
@@ -28,7 +28,7 @@ export async function searchMillion(records: number, say: (text: string) => void
   let isGood = false
   try {
     await write(cluster, records)
-    const console = await ConsoleProcess.start(cluster.bootstrap, cluster.directory)
+    await using console = await startConsole(cluster.bootstrap)
     const pageClient = new PageClient(console.url)
     say(`${records} records in one partition`)
     for (const offset of [records - 1, 0]) {
@@ -36,11 +36,10 @@ export async function searchMillion(records: number, say: (text: string) => void
       const others = `${median(othersMs).toFixed(0)} ms, at most ${Math.max(...othersMs).toFixed(0)} ms`
       say(`offset ${offset}: found after ${(foundMs / 1000).toFixed(1)} s; other pages meanwhile took ${others}`)
     }
-    await console.kill()
     isGood = true
     return true
   } finally {
-    await cluster.close({ keep: !isGood })
+    await closeCluster(cluster, !isGood)
   }
 }
 

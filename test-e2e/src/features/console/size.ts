@@ -6,7 +6,7 @@ import { freePorts } from '@millrace/testing'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import { median } from '../../harness/report/statistics.ts'
 import { cpuMs, residentBytes } from '../../harness/cluster/proc.ts'
-import { prepareCluster } from '../../harness/cluster/local-cluster.ts'
+import { closeCluster, prepareCluster } from '../../harness/cluster/local-cluster.ts'
 import { markdownTable } from '../../harness/report/markdown-table.ts'
 import { pagesOf } from './pages.ts'
 import { PageClient } from './page-client.ts'
@@ -64,7 +64,7 @@ export async function measureSize(size: Size, say: (text: string) => void): Prom
     say(`${isGood ? 'Every' : 'Not every'} response took less than ${MAX_MS} ms.`)
     return isGood
   } finally {
-    await cluster.close({ keep: !isGood })
+    await closeCluster(cluster, !isGood)
   }
 }
 

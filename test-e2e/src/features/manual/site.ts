@@ -8,7 +8,7 @@ import type { Cluster, NodeProgram, ProcessNode } from '@millrace/chaos'
 import { type Client, type ClientOptions, connectionOptions, createClient } from '@millrace/client'
 import { ClusterView, waitFor } from '../../harness/cluster/cluster-view.ts'
 import { pathWithMillrace } from '../../harness/cluster/node-program.ts'
-import { prepareCluster } from '../../harness/cluster/local-cluster.ts'
+import { closeCluster, prepareCluster } from '../../harness/cluster/local-cluster.ts'
 import { commandOf, type Page } from './page.ts'
 import { secureNodes, type Security } from './secured-nodes.ts'
 
@@ -310,6 +310,6 @@ export class Site {
   async close(keep?: boolean): Promise<void> {
     // Limit the wait, because after a failure the client may have no cluster to send a leave request to.
     await this.client.close({ timeoutMs: 5_000 })
-    await this.cluster.close({ keep: keep === true })
+    await closeCluster(this.cluster, keep)
   }
 }

@@ -2,11 +2,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Cluster, NodeProgram } from '@millrace/chaos'
 import { MILLRACE } from '../../harness/cluster/node-program.ts'
-import { prepareCluster } from '../../harness/cluster/local-cluster.ts'
-import { cleanAtSignal } from '../../harness/program.ts'
-
-/** A long startup timeout, because Java starts slowly on a busy machine. */
-export const START_MS = 300_000
+import { startCluster } from '../../harness/cluster/local-cluster.ts'
 
 export interface Clusters extends AsyncDisposable {
   readonly source: Cluster
@@ -38,27 +34,10 @@ export async function startClusters({
   lines = [],
 }: ClustersOptions): Promise<Clusters> {
   const replication = sourceNodes < 3 ? ONE_BROKER : ['min.insync.replicas=2']
-  const source = await prepareCluster(sourceNodes, [...replication, ...lines], program)
+  await using started = new AsyncDisposableStack()
+  const source = started.use(await startCluster(sourceNodes, [...replication, ...lines], program))
   const from = join(source.directory, 'source.properties')
   writeFileSync(from, `bootstrap.servers=${source.bootstrap.join()}\n`)
-  const stopping = [source]
-  const stop = async (): Promise<void> => void (await Promise.all(stopping.map((cluster) => cluster.close())))
-  cleanAtSignal(stop)
-  try {
-    await start(source)
-    // Prepare the target only after the source has started, so that their ports cannot collide.
-    const target = await prepareCluster(targetNodes, [`migration.source.config=${from}`])
-    stopping.push(target)
-    await start(target)
-    return { source, target, from, [Symbol.asyncDispose]: stop }
-  } catch (error) {
-    await stop()
-    throw error
-  }
-}
-
-async function start(cluster: Cluster): Promise<void> {
-  for (const node of cluster.nodes) node.launch()
-  await Promise.all(cluster.nodes.map((node) => node.listening(START_MS)))
-  await cluster.startAll()
+  const target = started.use(await startCluster(targetNodes, [`migration.source.config=${from}`]))
+  return Object.assign(started.move(), { source, target, from })
 }

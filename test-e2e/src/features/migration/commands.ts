@@ -5,7 +5,6 @@ import type { Draw } from '@millrace/base'
 import type { Cluster } from '@millrace/chaos'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import { CLI } from '../../harness/cluster/node-program.ts'
-import { START_MS } from './clusters.ts'
 
 const POLL_INTERVAL_MS = 500
 const LONGEST_MS = 900_000
@@ -94,8 +93,7 @@ export class Commands {
       await node.kill('SIGKILL')
       killed++
       await sleep(draw.between(100, 2_000))
-      node.launch()
-      await node.listening(START_MS)
+      await node.start()
       // Wait longer after each kill, so that the step eventually succeeds. Promoting a mirror topic needs stable
       // leaders for several seconds, or longer on a slow machine.
       for (let looks = killed * draw.between(20, 60); looks > 0 && this.isKilling; looks--)

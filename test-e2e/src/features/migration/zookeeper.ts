@@ -1,13 +1,11 @@
 import { execFile, execFileSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import type { NodeProgram } from '@millrace/chaos'
-import { KillableProcess } from '@millrace/chaos/process'
 import { freePorts } from '../../../../packages/node/testing/src/ports.ts'
 import { SHORT_JVM } from '../../harness/cluster/node-program.ts'
-import { START_MS } from './clusters.ts'
+import { ScratchServer } from '../../harness/scratch-server.ts'
 
 const DOWNLOAD = join(import.meta.dirname, '../../../../scripts/setup/kafka-broker')
 const LOG4J = `log4j.rootLogger=WARN, out
@@ -17,19 +15,17 @@ log4j.appender.out.layout.ConversionPattern=%d %p %m (%c)%n
 `
 
 /** A ZooKeeper server, with the brokers and tools of the Apache Kafka version that ships it. */
-export class ZooKeeper extends KillableProcess implements AsyncDisposable {
-  private readonly directory = mkdtempSync(join(tmpdir(), 'millrace-zookeeper-'))
+export class ZooKeeper extends ScratchServer {
   private readonly java: readonly ['java', ...string[]]
   private readonly address: string
 
-  /**
-   * Starts ZooKeeper, downloading the jars on first use. Does not wait until ZooKeeper is listening, because the
-   * brokers do that themselves.
-   */
+  /** Starts ZooKeeper, downloading the jars on first use. */
   static async start(version: string): Promise<ZooKeeper> {
     const libs = execFileSync('bash', [DOWNLOAD, version], { encoding: 'utf8' }).trim()
     const [port = 0] = await freePorts(1)
-    return new ZooKeeper(libs, port)
+    const zooKeeper = new ZooKeeper(libs, port)
+    const main = ['org.apache.zookeeper.server.ZooKeeperServerMain', 'zoo.cfg']
+    return zooKeeper.start({ command: [...zooKeeper.java, ...main], ready: port })
   }
 
   private constructor(libs: string, port: number) {
@@ -42,14 +38,12 @@ export class ZooKeeper extends KillableProcess implements AsyncDisposable {
       config,
       `dataDir=${this.directory}\nclientPortAddress=127.0.0.1\nclientPort=${port}\nadmin.enableServer=false\n`,
     )
-    const main = 'org.apache.zookeeper.server.ZooKeeperServerMain'
-    const child = this.spawnWithFiles([...this.java, main, config], join(this.directory, 'zookeeper.log'))
-    process.once('exit', () => child.kill('SIGKILL'))
   }
 
   get broker(): NodeProgram {
     return {
-      lines: () => [`zookeeper.connect=${this.address}`, `zookeeper.connection.timeout.ms=${START_MS}`],
+      startTimeoutMs: 300_000,
+      lines: () => [`zookeeper.connect=${this.address}`, `zookeeper.connection.timeout.ms=300000`],
       prepare: (configFile) => writeFileSync(configFile, withoutKraft(readFileSync(configFile, 'utf8'))),
       command: (configFile) => [...this.java, 'kafka.Kafka', configFile],
     }
@@ -62,11 +56,6 @@ export class ZooKeeper extends KillableProcess implements AsyncDisposable {
     const file = join(this.directory, 'users.txt')
     writeFileSync(file, stdout)
     return file
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.kill()
-    if (process.env['MILLRACE_KEEP'] === undefined) rmSync(this.directory, { recursive: true, force: true })
   }
 }
 

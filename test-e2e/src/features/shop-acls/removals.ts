@@ -10,6 +10,7 @@ import { startCluster } from '../../../../examples/shop/src/run/cluster.ts'
 import { query, startDatabase } from '../../../../examples/shop/src/run/database.ts'
 import { Shop } from '../../../../examples/shop/src/shop.ts'
 import type { Verdict } from '../../../../examples/shop/src/verdict/judge.ts'
+import { until } from '../../harness/cluster/cluster-view.ts'
 
 type Acl = Required<NewAcl>
 
@@ -85,7 +86,7 @@ export function namesAcl(output: string, acl: Acl): boolean {
 export class AclTrial {
   readonly directory = mkdtempSync(join(tmpdir(), 'millrace-shop-acls-'))
   readonly #options: RemovalOptions
-  readonly #started: { close(): Promise<void> }[] = []
+  readonly #started = new AsyncDisposableStack()
   readonly #outcomes: Outcome[] = []
 
   constructor(options: RemovalOptions) {
@@ -126,7 +127,7 @@ export class AclTrial {
 
   /** Ends all processes. The directory with their logs remains. */
   async stop(): Promise<void> {
-    for (const part of this.#started.splice(0)) await part.close()
+    await this.#started.disposeAsync()
   }
 
   async close(): Promise<void> {
@@ -135,8 +136,7 @@ export class AclTrial {
   }
 
   #own<Part extends { close(): Promise<void> }>(part: Part): Part {
-    this.#started.unshift(part)
-    return part
+    return this.#started.adopt(part, () => part.close())
   }
 
   /**
@@ -170,7 +170,7 @@ export class AclTrial {
    */
   async #sendBackWithout(shop: Shop, { admin, deadLetters }: Client, removal: Removal): Promise<void> {
     const hasWaiting = async (): Promise<boolean> => (await deadLetters.list('emails.dead')).waiting > 0
-    if (!(await until(hasWaiting, RECOVERY_TIMEOUT_MS))) throw new Error('No e-mail became a dead letter.')
+    await until('a dead letter', RECOVERY_TIMEOUT_MS, hasWaiting, 250)
     await remove(admin, removal.acl)
     let output = ''
     const print = (error: unknown): void => void (output += `${(error as Error).message}\n`)
@@ -187,7 +187,10 @@ export class AclTrial {
 
   async #grantWhenNamed(admin: Admin, removal: Removal, output: () => string): Promise<void> {
     const since = Date.now()
-    const isNamed = await until(() => namesAcl(output(), removal.acl), this.#options.timeoutMs)
+    const isNamed = await until('the ACL', this.#options.timeoutMs, () => namesAcl(output(), removal.acl), 250).then(
+      () => true,
+      () => false,
+    )
     const outcome = { ...removal, namedAfterMs: isNamed ? Date.now() - since : null, output: output() }
     this.#outcomes.push(outcome)
     this.#options.onOutcome?.(outcome)
@@ -216,15 +219,5 @@ async function untilFlowing(shop: Shop): Promise<void> {
     const emails = new Set(shop.ledger.emails())
     return (row?.orders ?? 0) >= target && later().some(({ id }) => emails.has(id))
   }
-  if (!(await until(isFlowing, RECOVERY_TIMEOUT_MS)))
-    throw new Error('The shop does not work although it has all of its ACLs.')
-}
-
-async function until(condition: () => boolean | Promise<boolean>, timeoutMs: number): Promise<boolean> {
-  const deadline = Date.now() + timeoutMs
-  while (!(await condition())) {
-    if (Date.now() > deadline) return false
-    await sleep(250)
-  }
-  return true
+  await until('the shop to work with all of its ACLs', RECOVERY_TIMEOUT_MS, isFlowing, 250)
 }

@@ -2,10 +2,10 @@
 // after repairing them. Measures the command's time and memory use. Needs the test servers.
 import { countText } from '@millrace/base'
 import { KillableWorker } from '../../harness/cluster/killable-worker.ts'
-import { startCluster } from '../../harness/cluster/local-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, prepareCluster } from '../../harness/cluster/local-cluster.ts'
 import { DATABASES } from '../../harness/databases/connection.ts'
-import { FEW_PARTITIONS } from '../../harness/databases/small-cluster.ts'
-import { cleanAtSignal, program } from '../../harness/program.ts'
+import { program } from '../../harness/program.ts'
+import { Stage } from '../../harness/trial/stage.ts'
 import { type Run, Fixture } from './scene.ts'
 import { verifyUnderWrites } from './scenario.ts'
 
@@ -15,10 +15,9 @@ A worker reads a table into a topic, as JSON without schemas, while up to ten tr
 and a changed row in the topic, with --repair, and once more. Above 100,000 rows the second and third run are one. With --sink a JDBC sink copies the topic, and is verified, too. Processor time and memory are those of the
 worker, whose connectors go on meanwhile.`
 
-const { values, say, whole } = program(USAGE, { rows: '100000', database: 'postgres', sink: false })
+const { values, say, whole, one } = program(USAGE, { rows: '100000', database: 'postgres', sink: false })
 const rows = whole('rows', 100)
-const database = DATABASES.find((name) => name === values.database)
-if (database === undefined) throw new Error(`--database ${values.database}: use one of ${DATABASES.join(', ')}`)
+const database = one('database', DATABASES)
 
 function sayRow([first = '', ...rest]: readonly string[]): void {
   say([first.padEnd(24), ...rest.map((text) => text.padStart(14))].join(''))
@@ -29,21 +28,12 @@ function printStep(step: string, { code, seconds, cpuSeconds, bytesBefore, peakB
   sayRow([step, String(code), `${seconds.toFixed(1)} s`, `${cpuSeconds.toFixed(1)} s`, ...memory])
 }
 
-const stack = new AsyncDisposableStack()
-cleanAtSignal(() => stack.disposeAsync())
-try {
-  const lines = Object.entries(FEW_PARTITIONS).map((entry) => entry.join('='))
-  const cluster = stack.adopt(await startCluster(1, lines), (resource) => resource.close())
-  const worker = stack.adopt(await KillableWorker.create(cluster.directory), (resource) =>
-    resource.process.kill('SIGKILL'),
-  )
-  await worker.configure({ bootstrap: cluster.bootstrap, isExact: false, sessionMs: 60_000 })
-  const fixture = stack.use(await Fixture.start(database, worker, cluster.bootstrap))
-  say(`${countText(rows)} rows in ${database}`)
-  sayRow(['', 'exit code', 'time', 'processor', 'memory before', 'peak memory'])
-  await verifyUnderWrites(fixture, { rows, withSink: values.sink, onStep: printStep })
-  say('No false alarm. The three differences were found and repaired.')
-} finally {
-  await stack.disposeAsync()
-}
-process.exit()
+await using stage = new Stage()
+const { cluster } = await stage.open(prepareCluster(1, FEW_INTERNAL_PARTITIONS))
+await using worker = await KillableWorker.create(cluster.directory)
+await worker.configure({ bootstrap: cluster.bootstrap, isExact: false, sessionMs: 60_000 })
+await using fixture = await Fixture.start(database, worker, cluster.bootstrap)
+say(`${countText(rows)} rows in ${database}`)
+sayRow(['', 'exit code', 'time', 'processor', 'memory before', 'peak memory'])
+await verifyUnderWrites(fixture, { rows, withSink: values.sink, onStep: printStep })
+say('No false alarm. The three differences were found and repaired.')

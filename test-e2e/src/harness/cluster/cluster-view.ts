@@ -34,9 +34,14 @@ export async function waitFor<T>(
   }
 }
 
+/** Calls `isReached` until it returns true. */
+export async function until(what: string, timeoutMs: number, isReached: () => unknown, pauseMs = 25): Promise<void> {
+  await waitFor(what, timeoutMs, async () => (await isReached()) === true || null, pauseMs)
+}
+
 /** Runs `use` with a connection to a node, and closes it afterwards. */
-export async function withWire<T>(port: number, use: (wire: Wire) => Promise<T>): Promise<T> {
-  const wire = await Wire.open(port)
+export async function withWire<T>(port: number, use: (wire: Wire) => Promise<T>, host?: string): Promise<T> {
+  const wire = await Wire.open(port, host)
   try {
     return await use(wire)
   } finally {
@@ -59,7 +64,7 @@ export class ClusterView {
     for (const node of this.cluster.nodes) {
       if (!node.running || this.silent.has(node.id)) continue
       try {
-        return await withWire(node.port, use)
+        return await withWire(node.port, use, node.host)
       } catch (error) {
         last = error
       }

@@ -9,8 +9,8 @@ import { END_WITH_PARENT, MAIN } from './node-program.ts'
 const ID = 10
 const MAX_REPLICAS = 3
 /** How long requests are retried while the worker is down or paused. */
-const RESPONSE_MS = 90_000
-const REQUEST_MS = 30_000
+const RESPONSE_MS = 120_000
+const REQUEST_MS = 60_000
 
 export interface WorkerOptions {
   readonly bootstrap: readonly string[]
@@ -89,14 +89,21 @@ export class KillableWorker {
 
   /** Sends a REST request to the worker, retrying while the worker or the cluster is not ready. */
   ask(method: string, path: string, body?: object): Promise<unknown> {
-    return waitFor(`${method} ${path}`, RESPONSE_MS, async () => {
-      const headers = { 'content-type': 'application/json' }
-      const signal = AbortSignal.timeout(REQUEST_MS)
-      const content = body === undefined ? {} : { body: JSON.stringify(body), headers }
-      const answer = await fetch(`http://127.0.0.1:${this.process.port}${path}`, { method, signal, ...content })
-      const text = await answer.text()
-      if (!answer.ok && answer.status !== 404) throw new Error(`${answer.status} ${text}`)
-      return text === '' ? {} : (JSON.parse(text) as object)
-    })
+    return waitFor(`${method} ${path}`, RESPONSE_MS, () => this.request(method, path, body))
+  }
+
+  /** Sends a REST request once. Rejects if the response is an error other than 404. */
+  async request(method: string, path: string, body?: object): Promise<unknown> {
+    const content =
+      body === undefined ? {} : { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } }
+    const signal = AbortSignal.timeout(REQUEST_MS)
+    const answer = await fetch(`http://127.0.0.1:${this.process.port}${path}`, { method, signal, ...content })
+    const text = await answer.text()
+    if (!answer.ok && answer.status !== 404) throw new Error(`${method} ${path}: ${answer.status} ${text}`)
+    return text === '' ? {} : (JSON.parse(text) as object)
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.process.kill()
   }
 }

@@ -25,3 +25,10 @@ export async function startCluster(nodes = 3, lines: readonly string[] = [], pro
   })
   return cluster
 }
+
+/** Closes a cluster. Says where its files are if they are kept, as they always are with the variable MILLRACE_KEEP. */
+export async function closeCluster(cluster: Cluster, keep = false): Promise<void> {
+  await cluster.close({ keep })
+  if (keep || process.env['MILLRACE_KEEP'] !== undefined)
+    process.stderr.write(`The files and logs are in ${cluster.directory}\n`)
+}

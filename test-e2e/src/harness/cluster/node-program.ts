@@ -58,6 +58,8 @@ export function apacheKafka({ isShort = isTest, libs = process.env['KAFKA_LIBS']
   if (libs === '') throw new Error('the jars of Apache Kafka are missing: run `npm run setup -- kafka`')
   const classes = ['-cp', `${libs}/*`]
   return {
+    // Java starts slowly on a busy machine.
+    startTimeoutMs: 300_000,
     lines: () => ['inter.broker.listener.name=PLAINTEXT'],
     prepare: (configFile) => {
       writeFileSync(`${configFile}.log4j2.yaml`, LOG4J)

@@ -12,7 +12,8 @@ export interface SaslListener {
 }
 
 export interface SecureOptions {
-  readonly ca: TestCa
+  /** Needed for TLS. */
+  readonly ca?: TestCa
   /** Whether the SASL listener uses TLS. */
   readonly tls: boolean
   /** Whether nodes connect to each other with TLS. */
@@ -27,7 +28,7 @@ export async function addSaslListener(
   { ca, tls, peers = false, users = USERS }: SecureOptions,
 ): Promise<SaslListener> {
   const [port] = (await freePorts(1)) as [number]
-  const certificate = tls || peers ? ca.issue(`/OU=nodes/CN=node-${node.id}`) : null
+  const certificate = (tls || peers ? ca?.issue(`/OU=nodes/CN=node-${node.id}`) : null) ?? null
   const passwords = Object.entries(users).map(([name, password]) => ` user_${name}="${password}"`)
   const lines = [
     `listeners=PLAINTEXT://127.0.0.1:${node.port},LOGIN://127.0.0.1:${port},CONTROLLER://127.0.0.1:${node.peerPort}`,
@@ -37,7 +38,7 @@ export async function addSaslListener(
     'sasl.enabled.mechanisms=PLAIN',
     `listener.name.login.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required${passwords.join('')};`,
     ...(certificate === null ? [] : ['ssl.keystore.type=PEM', `ssl.keystore.location=${certificate.path}`]),
-    ...(peers ? peerLines(ca) : []),
+    ...(peers && ca ? peerLines(ca) : []),
   ]
   appendFileSync(node.configFile, `${lines.join('\n')}\n`)
   return { port, certificate }

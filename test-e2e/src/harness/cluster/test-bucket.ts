@@ -39,7 +39,7 @@ export class TestBucket {
     return bucket
   }
 
-  /** The node program for a `ProcessCluster` that keeps its tiered storage in this bucket. */
+  /** The node program for a cluster that keeps its tiered storage in this bucket. */
   get program(): NodeProgram {
     return {
       ...MILLRACE,

@@ -2,7 +2,7 @@ import type { Cluster } from '@millrace/chaos'
 import { type Client, createClient, type LogDirReplica } from '@millrace/client'
 import { parseSamples } from '@millrace/diagnostics'
 import { waitFor } from './cluster-view.ts'
-import { FEW_INTERNAL_PARTITIONS, startCluster } from './local-cluster.ts'
+import { closeCluster, FEW_INTERNAL_PARTITIONS, startCluster } from './local-cluster.ts'
 import { TestBucket } from './test-bucket.ts'
 
 /** Short intervals. With the defaults, a run would end before any local segment is deleted. */
@@ -64,7 +64,7 @@ export class TieredCluster {
     try {
       await this.client.close()
     } finally {
-      await this.cluster.close({ keep: this.hasFailed })
+      await closeCluster(this.cluster, this.hasFailed)
       await this.bucket[Symbol.asyncDispose]()
     }
   }

@@ -1,15 +1,13 @@
 // Databases in versions that `@millrace/test-servers` does not have. micromamba installs them from conda-forge, once
 // for each machine.
-import { type ChildProcess, execFile, execFileSync, spawn, spawnSync } from 'node:child_process'
-import { once } from 'node:events'
-import { chmodSync, closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir, userInfo } from 'node:os'
+import { execFile, execFileSync, spawnSync } from 'node:child_process'
+import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
+import { userInfo } from 'node:os'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { isListening } from '@millrace/chaos/process'
 import { TEST_CACHE, type TestServer } from '@millrace/test-servers'
 import { freePorts } from '@millrace/testing'
+import { ScratchServer } from '../scratch-server.ts'
 
 export type InstalledName = 'postgresql=12.3' | 'postgresql=14' | 'postgresql=18' | 'mysql-server=8'
 
@@ -21,7 +19,6 @@ if (!CAN_INSTALL)
   )
 
 const run = promisify(execFile)
-const START_MS = 120_000
 const LOGIN = { HOST: '127.0.0.1', USER: 'test', PASSWORD: 'test', DATABASE: 'test' }
 
 /** Installs the server if it is missing. Concurrent tests share one installation. */
@@ -97,48 +94,15 @@ async function prepareMysql({ home, directory, port }: Installation): Promise<re
 /** Starts the server with an empty data directory on a free local port. */
 export async function startInstalled(name: InstalledName): Promise<Pick<TestServer, 'settings'> & AsyncDisposable> {
   const home = await ensureInstalled(name)
-  const directory = mkdtempSync(join(tmpdir(), `millrace-${name.split('=')[0]}-`))
-  chmodSync(directory, 0o777)
+  const server = new ScratchServer()
   const [port = 0] = await freePorts(1)
-  const isPostgres = name.startsWith('postgresql')
-  const [program = '', ...args] = await (isPostgres ? preparePostgres : prepareMysql)({ home, directory, port })
-  const log = openSync(join(directory, 'log'), 'a')
-  const child = spawn(program, args, { stdio: ['ignore', log, log] })
-  closeSync(log)
-  const dispose = async (): Promise<void> => {
-    await stopProcess(child)
-    rmSync(directory, { recursive: true, force: true })
-  }
-  try {
-    await waitUntilReady(child, isPostgres ? () => acceptsSessions(home, port) : () => isListening(port))
-  } catch (error) {
-    const output = readFileSync(join(directory, 'log'), 'utf8')
-    await dispose()
-    throw new Error(`${name} does not start: ${output.slice(-2_000)}`, { cause: error })
-  }
-  return { settings: { ...LOGIN, PORT: String(port) }, [Symbol.asyncDispose]: dispose }
-}
-
-async function stopProcess(child: ChildProcess): Promise<void> {
-  if (child.exitCode !== null || child.signalCode !== null) return
-  const gone = once(child, 'exit')
-  // Stop MySQL with SIGTERM, and PostgreSQL with SIGINT (fast shutdown). SIGKILL would leave PostgreSQL's child
-  // processes running for a while.
-  child.kill(child.spawnargs.some((arg) => arg.endsWith('mysqld')) ? 'SIGTERM' : 'SIGINT')
-  await gone
-}
-
-/** Rejects if the server exits, or is not ready in time. */
-export async function waitUntilReady(child: ChildProcess, isReady: () => Promise<boolean>): Promise<void> {
-  for (const end = Date.now() + START_MS; Date.now() < end && child.exitCode === null; await sleep(100))
-    if (await isReady()) return
-  throw new Error('it is not ready')
-}
-
-/** Whether PostgreSQL accepts sessions, which it does only some time after it starts listening. */
-function acceptsSessions(home: string, port: number): Promise<boolean> {
-  return run(join(home, 'bin/pg_isready'), ['--host=127.0.0.1', `--port=${port}`]).then(
-    () => true,
-    () => false,
-  )
+  const installation = { home, port, directory: server.directory }
+  chmodSync(server.directory, 0o777)
+  // PostgreSQL accepts sessions only some time after it listens. SIGINT is its fast shutdown; SIGKILL would leave its
+  // child processes running for a while.
+  const ready = () => run(join(home, 'bin/pg_isready'), ['--host=127.0.0.1', `--port=${port}`]).then(Boolean)
+  if (name.startsWith('postgresql'))
+    await server.start({ command: await preparePostgres(installation), ready, endSignal: 'SIGINT' })
+  else await server.start({ command: await prepareMysql(installation), ready: port, endSignal: 'SIGTERM' })
+  return Object.assign(server, { settings: { ...LOGIN, PORT: String(port) } })
 }

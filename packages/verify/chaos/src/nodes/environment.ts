@@ -93,6 +93,10 @@ async function createMachines(kind: Kind, settings: NodeSettings, options: Envir
   return kind === 'namespaces' ? createNamespaces(nodes, settings) : createContainers(nodes, settings, image)
 }
 
+function keepsFiles(): boolean {
+  return process.env['MILLRACE_KEEP'] !== undefined
+}
+
 interface ClusterFiles {
   readonly directory: string
   readonly removeFiles: () => void
@@ -115,7 +119,7 @@ export class Cluster implements Environment, AsyncDisposable {
     this.removeFiles = removeFiles
     this.closed = onExit(() => {
       machines.remove()
-      removeFiles()
+      if (!keepsFiles()) removeFiles()
     })
   }
 
@@ -148,7 +152,7 @@ export class Cluster implements Environment, AsyncDisposable {
   async close({ keep = false }: { readonly keep?: boolean } = {}): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.kill()))
     this.machines.remove()
-    if (!keep && process.env['MILLRACE_KEEP'] === undefined) this.removeFiles()
+    if (!keep && !keepsFiles()) this.removeFiles()
     this.closed()
   }
 

@@ -18,6 +18,8 @@ export interface NodeProgram {
   command(configFile: string): readonly string[]
   /** The environment variables. Default: those of this process. */
   readonly env?: NodeJS.ProcessEnv
+  /** How long a start may take. Default: two minutes. */
+  readonly startTimeoutMs?: number
 }
 
 /** A line of Millrace's log. */
@@ -80,7 +82,7 @@ export class ServerProcess extends KillableProcess {
     child.once('error', (error) => appendFileSync(this.errorFile, `${error.message}\n`))
   }
 
-  async listening(timeoutMs: number = START_TIMEOUT_MS): Promise<void> {
+  async listening(timeoutMs: number = this.program.startTimeoutMs ?? START_TIMEOUT_MS): Promise<void> {
     if (await this.waitUntil(() => this.accepts(), timeoutMs)) return
     throw this.failure(
       this.running ? `did not accept clients within ${timeoutMs / 1000} s` : 'exited before it accepted clients',
