@@ -84,7 +84,7 @@ export function floods(options: FloodOptions): Scenario {
       await until('doctor', MAX_NAMING_MS, areNamed, DOCTOR_INTERVAL_MS).catch(() => {})
     }
 
-    /** Measures the service alone, beside floods that are admitted, beside floods that are refused, and in a failover. */
+    /** Measures the service alone, beside admitted floods, beside refused floods, and in a failover. */
     async function* measure(): AsyncGenerator<Mix> {
       const halfMs = options.seconds === null ? null : options.seconds * 500
       const warmUs = await pass(halfMs === null ? PHASE_MS : halfMs / 5)

@@ -103,7 +103,7 @@ export function randomApplications(options: ApplicationsOptions): Scenario {
         for (const { journal } of runs) journal.write(`-- ${name}: one begins`)
         if (kind === 'crashes of the database') await crashDatabase(runs)
         else {
-          // The sinks are usually idle, so in two of three cases they are stalled, to make the signal arrive in a write.
+          // The sinks are usually idle, so two in three signals follow a stall, to arrive during a write.
           const releases = draw(3) === 0 ? [] : await Promise.all(runs.map((run) => run.stallSink()))
           if (releases.length > 0) await sleep(STALL_MS * scale)
           const signal =
