@@ -20,6 +20,142 @@ tests:
       - { expr: *firing, eval_time: 20h, exp_samples: [{ labels: '{alertname="MillraceNodeDown", instance="n1"}', value: 1 }] }
       - { expr: *firing, eval_time: 49h, exp_samples: [{ labels: '{alertname="MillraceNodeDown", instance="n1"}', value: 1 }] }
       - { expr: *firing, eval_time: 3010m }
+  - name: a restart is reported for a quarter of an hour, also after a long stop; a first start and other programs are not
+    interval: 1m
+    input_series:
+      - { series: 'process_start_time_seconds{job="a", instance="n1"}', values: 0x9 _x30 2400x30 }
+      - { series: 'millrace_directory_info{job="a", instance="n1", directory="/d", directory_id="x"}', values: 1x9 _x30 1x30 }
+      - { series: 'process_start_time_seconds{job="a", instance="new"}', values: _x40 2400x30 }
+      - { series: 'millrace_directory_info{job="a", instance="new", directory="/d", directory_id="y"}', values: _x40 1x30 }
+      - { series: 'process_start_time_seconds{job="a", instance="postgres"}', values: 0x39 2400x30 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 5m }
+      - expr: *firing
+        eval_time: 41m
+        exp_samples:
+          - { labels: '{alertname="MillraceNodeRestarted", instance="n1"}', value: 1 }
+      - { expr: *firing, eval_time: 56m }
+  - name: three restarts in half an hour are critical
+    interval: 1m
+    input_series:
+      - { series: 'process_start_time_seconds{job="a", instance="n1"}', values: 0x4 300x4 600x4 900x40 }
+      - { series: 'millrace_directory_info{job="a", instance="n1", directory="/d", directory_id="x"}', values: 1x55 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 12m
+        exp_samples:
+          - { labels: '{alertname="MillraceNodeRestarted", instance="n1"}', value: 1 }
+      - expr: *firing
+        eval_time: 16m
+        exp_samples:
+          - { labels: '{alertname="MillraceNodeRestarted", instance="n1"}', value: 1 }
+          - { labels: '{alertname="MillraceNodeKeepsRestarting", instance="n1"}', value: 1 }
+      - { expr: *firing, eval_time: 50m }
+  - name: a wiped volume is reported for an hour, also after a long stop; a new node and one that returns with its data are not
+    interval: 1m
+    input_series:
+      - { series: 'millrace_directory_info{job="a", instance="n1", directory="/d", directory_id="old"}', values: 1x9 stale }
+      - { series: 'millrace_directory_info{job="a", instance="n1", directory="/d", directory_id="fresh"}', values: _x200 1x100 }
+      - { series: 'millrace_directory_info{job="a", instance="n2", directory="/d", directory_id="kept"}', values: 1x9 _x190 1x100 }
+      - { series: 'millrace_directory_info{job="a", instance="n4", directory="/d", directory_id="first"}', values: _x200 1x100 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 199m }
+      - expr: *firing
+        eval_time: 201m
+        exp_samples:
+          - { labels: '{alertname="MillraceVolumeWiped", instance="n1"}', value: 1 }
+      - expr: *firing
+        eval_time: 255m
+        exp_samples:
+          - { labels: '{alertname="MillraceVolumeWiped", instance="n1"}', value: 1 }
+      - { expr: *firing, eval_time: 262m }
+  - name: a changed cluster ID is reported once, for an hour; a new cluster is not
+    interval: 1m
+    input_series:
+      - { series: 'millrace_cluster_info{job="a", instance="n1", cluster_name="old"}', values: 1x9 stale }
+      - { series: 'millrace_cluster_info{job="a", instance="n2", cluster_name="old"}', values: 1x9 stale }
+      - { series: 'millrace_cluster_info{job="a", instance="n1", cluster_name="new"}', values: _x100 1x100 }
+      - { series: 'millrace_cluster_info{job="a", instance="n2", cluster_name="new"}', values: _x100 1x100 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 5m }
+      - expr: *firing
+        eval_time: 101m
+        exp_samples:
+          - { labels: '{alertname="MillraceClusterIdChanged"}', value: 1 }
+      - { expr: *firing, eval_time: 162m }
+  - name: a write outage of 40 seconds is reported after its end, if too few replicas are in sync
+    interval: 10s
+    input_series:
+      - { series: 'millrace_broker_serving{job="a", instance="n1"}', values: 1x130 }
+      - { series: 'millrace_broker_under_min_isr_partitions{job="a", instance="n1"}', values: 0x11 2x3 0x120 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m }
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="MillraceWriteOutage"}', value: 1 }
+      - { expr: *firing, eval_time: 19m }
+  - name: a write outage of 40 seconds is reported after its end, if partitions have no leader
+    interval: 10s
+    input_series:
+      - { series: 'millrace_broker_serving{job="a", instance="n1"}', values: 1x130 }
+      - { series: 'millrace_cluster_leaderless_partitions{job="a", instance="n1"}', values: 0x11 2x3 0x120 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m }
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="MillraceWriteOutage"}', value: 1 }
+      - { expr: *firing, eval_time: 19m }
+  - name: a write outage of 40 seconds is reported after its end, if no broker serves clients
+    interval: 10s
+    input_series:
+      - { series: 'millrace_broker_serving{job="a", instance="n1"}', values: 1x11 0x3 1x120 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m }
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="MillraceWriteOutage"}', value: 1 }
+      - { expr: *firing, eval_time: 19m }
+  - name: a write outage of 40 seconds is reported after its end, if all nodes are down
+    interval: 10s
+    input_series:
+      - { series: 'millrace_broker_serving{job="a", instance="n1"}', values: 1x11 stale _x3 1x120 }
+      - { series: 'up{job="a", instance="n1"}', values: 1x11 0x3 1x120 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m }
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="MillraceWriteOutage"}', value: 1 }
+      - { expr: *firing, eval_time: 19m }
+  - name: a write outage of 40 seconds is reported after its end, if a broker is down and no controller replaces it
+    interval: 10s
+    input_series:
+      - { series: 'millrace_broker_serving{job="a", instance="n1"}', values: 1x11 stale _x3 1x120 }
+      - { series: 'up{job="a", instance="n1"}', values: 1x11 0x3 1x120 }
+      - { series: 'millrace_broker_serving{job="a", instance="n3"}', values: 1x130 }
+      - { series: 'up{job="a", instance="n3"}', values: 1x130 }
+      - { series: 'millrace_controller_active{job="a", instance="n3"}', values: 1x11 0x3 1x120 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m }
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="MillraceWriteOutage"}', value: 1 }
+      - { expr: *firing, eval_time: 19m }
+  - name: a rolling restart with a short election is no write outage
+    interval: 10s
+    input_series:
+      - { series: 'millrace_broker_serving{job="a", instance="n1"}', values: 1x11 stale _x3 0x3 1x30 }
+      - { series: 'up{job="a", instance="n1"}', values: 1x11 0x3 1x30 }
+      - { series: 'millrace_broker_serving{job="a", instance="n3"}', values: 1x50 }
+      - { series: 'up{job="a", instance="n3"}', values: 1x50 }
+      - { series: 'millrace_controller_active{job="a", instance="n3"}', values: 1x11 0 1x40 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 3m }
+      - { expr: *firing, eval_time: 6m }
   - name: a certificate expires within 30 days, and within 3 (the time of tests begins at 0)
     interval: 1m
     input_series:

@@ -7,6 +7,7 @@ services:
     network_mode: host
     restart: unless-stopped
     stop_grace_period: 40s
+    logging: { driver: json-file, options: { max-size: 20m, max-file: "5" } }
     read_only: true
     tmpfs: ["/tmp"]
     cap_drop: ["ALL"]

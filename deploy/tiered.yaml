@@ -19,6 +19,8 @@ services:
     image: versity/versitygw:v1.8.0
     command: ["--health", "/_health", "--keep-alive", "--quiet", "posix", "/buckets"]
     restart: unless-stopped
+    mem_limit: 1g
+    logging: { driver: json-file, options: { max-size: 20m, max-file: "5" } }
     environment:
       ROOT_ACCESS_KEY: millrace
       ROOT_SECRET_KEY: ${S3_SECRET_KEY:-millrace-secret}
