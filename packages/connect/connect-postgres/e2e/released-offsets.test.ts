@@ -1,6 +1,6 @@
 // Tests the offsets, slots and publications that earlier releases leave behind. The fields are hard-coded here, so that
-// they do not change with the connector.
-import type { SourceMap, SourceRecord, SourceRun } from '@millrace/connect'
+// they do not change with the connector. An outbox table has no form of its own, because only a transform knows it.
+import type { SourceMap, SourcePosition, SourceRecord, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import type { Client } from 'pg'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -28,10 +28,33 @@ const RELEASES: Readonly<Record<string, Release>> = {
     return {}
   },
   '3521d7e3': async (sql, slot) => ({ table_keys: `{"${await createOwnPublications(sql, slot)}":["id"]}` }),
-  '3bae461c and a2b24852': async (sql, slot) => {
+  '3bae461c, a2b24852 and 2b69e8157': async (sql, slot) => tableFields(await createOwnPublications(sql, slot)),
+  '86cf13b44': async (sql, slot) => ({
+    ...tableFields(await createOwnPublications(sql, slot)),
+    table_files: '{"files":{},"truncated":[]}',
+    table_horizon: await horizon(sql),
+  }),
+  '651ab63d3': async (sql, slot) => {
     const id = await createOwnPublications(sql, slot)
-    return { table_keys: `{"${id}":["id"]}`, table_ids: `{"public.items":[${id}]}` }
+    const { rows } = await sql.query<{ oid: number }>(`SELECT oid FROM pg_class WHERE relname IN ('items', 'signals')
+      UNION SELECT oid FROM pg_publication_rel ORDER BY 1`)
+    return {
+      ...tableFields(id),
+      // 5f4 is the hash of the column name `id`.
+      table_files: `{"files":{},"columns":{"${id}":"5f4"},"truncated":[]}`,
+      table_catalog: JSON.stringify({ steps: rows.map(({ oid }, at) => oid - (rows[at - 1]?.oid ?? 0)) }),
+      table_horizon: await horizon(sql),
+    }
   },
+}
+
+function tableFields(id: number): SourceMap {
+  return { table_keys: `{"${id}":["id"]}`, table_ids: `{"public.items":[${id}]}` }
+}
+
+async function horizon(sql: Client): Promise<number> {
+  const { rows } = await sql.query<{ id: number }>('SELECT pg_snapshot_xmin(pg_current_snapshot())::text::float AS id')
+  return rows[0]?.id ?? 0
 }
 
 /** Creates the publications that the connector manages, and returns the OID of `items`. */
@@ -58,6 +81,14 @@ interface Stop {
   /** Returns the fields of the release's last offset. `start` is the slot's starting LSN. */
   readonly offset: (start: number, log: readonly Logged[]) => SourceMap
   readonly records: string
+  /** The releases that store this form. By default, all do. */
+  readonly only?: RegExp
+  /** Changes the fields that are specific to the release. */
+  readonly own?: (fields: SourceMap) => SourceMap
+  /** The table states that the release has stored beside the position. */
+  readonly states?: readonly SourcePosition[]
+  /** A text that the task's status must have afterwards. */
+  readonly status?: string
 }
 
 const between = (lsn: number): SourceMap => ({ lsn_proc: lsn, lsn_commit: lsn, lsn })
@@ -65,6 +96,19 @@ const behindFirstRow = (committed: number, log: readonly Logged[]): SourceMap =>
   const { lsn, txId } = log.find(({ kind }) => kind === 'I') as Logged
   return { lsn_proc: lsn, lsn_commit: committed, lsn, txId, lsn_events_processed: 1 }
 }
+
+const inSnapshot = (lsn: number): SourceMap => ({
+  lsn,
+  snapshot: 'INITIAL',
+  last_snapshot_record: false,
+  snapshot_completed: false,
+})
+/** The horizon is stored once streaming has started. */
+const beforeStreaming = ({ table_horizon: _, ...fields }: SourceMap): SourceMap => fields
+
+const READING = { sourcePartition: { server: 't', read_table: 'public.items' }, sourceOffset: { reading: true } }
+const COLLECTIONS =
+  '[{"incremental_snapshot_collections_id":"public.items","incremental_snapshot_collections_additional_condition":null,"incremental_snapshot_collections_surrogate_key":null,"incremental_snapshot_collections_correlation_id":"1"}]'
 
 const STOPS: Readonly<Record<string, Stop>> = {
   'between two transactions': { statements: ['INSERT INTO items VALUES (4)'], offset: between, records: 'c4' },
@@ -80,15 +124,70 @@ const STOPS: Readonly<Record<string, Stop>> = {
   },
   'in a snapshot': {
     statements: ['DELETE FROM items WHERE id = 1'],
-    offset: (lsn) => ({ lsn, snapshot: 'INITIAL', last_snapshot_record: false, snapshot_completed: false }),
+    offset: inSnapshot,
+    only: /^(?!86cf13b44|651ab63d3)/,
     records: 'd1 tombstone r2 r3',
+  },
+  'in a snapshot, whose offset has no files yet': {
+    statements: ['DELETE FROM items WHERE id = 1'],
+    offset: inSnapshot,
+    only: /86cf13b44/,
+    own: ({ table_files: _, ...fields }) => beforeStreaming(fields),
+    records: 'd1 tombstone r2 r3',
+  },
+  'in a snapshot, with the state of its table': {
+    statements: ['DELETE FROM items WHERE id = 1'],
+    offset: inSnapshot,
+    only: /651ab63d3/,
+    own: beforeStreaming,
+    states: [READING],
+    records: 'd1 tombstone r2 r3',
+  },
+  'in a snapshot after a gap in the WAL': {
+    statements: [],
+    offset: (lsn) => ({ ...inSnapshot(lsn), snapshot_after_gap: true }),
+    only: /86cf13b44|651ab63d3/,
+    own: beforeStreaming,
+    records: 't r1 r2 r3',
+  },
+  'in the read of an added table': {
+    statements: [],
+    offset: between,
+    only: /2b69e8157|86cf13b44/,
+    own: (fields) => ({ ...fields, table_ids: '{"public.items":[0]}' }),
+    records: 't r1 r2 r3',
+  },
+  'in the read of an added table, with its state': {
+    statements: [],
+    offset: between,
+    only: /651ab63d3/,
+    own: (fields) => ({ ...fields, table_ids: String(fields['table_ids']).replace('[', '[0,0,') }),
+    states: [READING],
+    records: 't r1 r2 r3',
+  },
+  'with a table that is marked as stale': {
+    statements: ['INSERT INTO items VALUES (4)'],
+    offset: between,
+    only: /86cf13b44|651ab63d3/,
+    states: [
+      {
+        sourcePartition: { server: 't', stale_table: 'public.items' },
+        sourceOffset: { id: 'c561a2f6-ef72-4e67-8827-b605de8fe501', reasons: 'altered' },
+      },
+    ],
+    records: 'c4',
+    status: 'the topic of public.items may lack changes that ALTER TABLE made',
+  },
+  'before the first chunk of an incremental snapshot': {
+    statements: [],
+    offset: (lsn) => ({ ...between(lsn), incremental_snapshot_collections: COLLECTIONS }),
+    records: 'r1 r2 r3',
   },
   'in an incremental snapshot': {
     statements: [],
     offset: (lsn) => ({
       ...between(lsn),
-      incremental_snapshot_collections:
-        '[{"incremental_snapshot_collections_id":"public.items","incremental_snapshot_collections_additional_condition":null,"incremental_snapshot_collections_surrogate_key":null,"incremental_snapshot_collections_correlation_id":"1"}]',
+      incremental_snapshot_collections: COLLECTIONS,
       incremental_snapshot_after: '["1"]',
       incremental_snapshot_until: '["3"]',
     }),
@@ -113,8 +212,9 @@ async function take(run: SourceRun, count: number): Promise<string> {
     .join(' ')
 }
 
-describe.skipIf(!HAS_SERVERS).each(Object.entries(RELEASES))('an offset of %s continues', (_, release) => {
-  it.each(Object.entries(STOPS))('%s', async (__, { statements, offset, records }) => {
+describe.skipIf(!HAS_SERVERS).each(Object.entries(RELEASES))('an offset of %s continues', (name, release) => {
+  it.each(Object.entries(STOPS).filter(([, { only }]) => only?.test(name) ?? true))('%s', async (_, stop) => {
+    const { statements, offset, records, states = [], status = '' } = stop
     await using database = await createDatabase(server, TABLES)
     const { sql, properties, read } = database
     const slot = properties['slot.name'] ?? ''
@@ -136,11 +236,12 @@ describe.skipIf(!HAS_SERVERS).each(Object.entries(RELEASES))('an offset of %s co
       ts_usec: 1_797_927_022_351_000,
       system_id: system,
       timeline: 1,
-      ...own,
+      ...(stop.own?.(own) ?? own),
     }
-    await using run = await read(SETTINGS, { offsets: [{ sourcePartition: { server: 't' }, sourceOffset }] })
+    await using run = await read(SETTINGS, { offsets: [{ sourcePartition: { server: 't' }, sourceOffset }, ...states] })
     expect(await take(run, records.split(' ').length)).toBe(records)
     await sql.query('INSERT INTO items VALUES (9)')
     expect(await take(run, 1)).toBe('c9')
+    expect(run.reports.statuses[0]).toContain(status)
   })
 })
