@@ -1,4 +1,4 @@
-# Three nodes with TLS, authentication and ACLs. Run this first: millrace security init deploy/secure --containers
+# Three nodes with TLS, authentication and ACLs. Run this first: millrace security init deploy/secure --containers --registry
 # The ports and variables are those of compose.yaml. Metrics, consoles and schema registries use HTTPS, with the same users.
 # From the host: 127.0.0.1:9092, 9093, 9094, with --command-config deploy/secure/admin.properties. From other containers: n1:9092, n2:9092, n3:9092.
 # MILLRACE_PORT_1 to MILLRACE_PORT_3, and MILLRACE_HTTP_1 to 3, change the host ports. Update bootstrap.servers in admin.properties to match.

@@ -24,7 +24,7 @@ services:
       start_period: 30s
     environment:
       MILLRACE_PROCESS_ROLES: broker
-      MILLRACE_CONTROLLER_QUORUM_VOTERS: 1@n1:9093,2@n2:9093,3@n3:9093
+      MILLRACE_PEER_LISTENER_NAME: NODES
       MILLRACE_ADVERTISED_LISTENERS: "${MILLRACE_PORT_4:+CLIENTS://n4:9092,HOST://127.0.0.1:$MILLRACE_PORT_4,NODES://n4:9093}"
     secrets: [{ source: n4, target: node }]
 

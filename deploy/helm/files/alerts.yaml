@@ -17,6 +17,50 @@ groups:
           summary: "{{ $labels.instance }} is down"
           description: "Prometheus cannot scrape it."
           runbook_url: docs/operate/runbooks.md#millracenodedown
+      - alert: MillraceNodeRestarted
+        # The first start of a node has no earlier start time.
+        expr: >-
+          time() - process_start_time_seconds < 900
+          and process_start_time_seconds > min_over_time(process_start_time_seconds[7d])
+          and on (job, instance) millrace_directory_info
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has restarted"
+          description: "It started {{ $value | humanizeDuration }} ago."
+          runbook_url: docs/operate/runbooks.md#millracenoderestarted
+      - alert: MillraceNodeKeepsRestarting
+        expr: >-
+          changes(process_start_time_seconds[30m]) >= 3
+          and on (job, instance) last_over_time(millrace_directory_info[30m])
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} keeps restarting"
+          description: "{{ $value }} restarts in half an hour."
+          runbook_url: docs/operate/runbooks.md#millracenodekeepsrestarting
+      - alert: MillraceVolumeWiped
+        # A directory gets a new ID when it is formatted. Fires for an hour if the same path had another ID in the last week.
+        expr: >-
+          (max by (job, instance, directory, directory_id) (millrace_directory_info)
+          unless on (job, instance, directory_id) last_over_time(millrace_directory_info[7d] offset 1h))
+          and on (job, instance, directory) count by (job, instance, directory) (
+          max by (job, instance, directory, directory_id) (last_over_time(millrace_directory_info[7d]))) > 1
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has lost the data in {{ $labels.directory }}"
+          description: "The directory was empty when the node started. Only records that other nodes have are copied back."
+          runbook_url: docs/operate/runbooks.md#millracevolumewiped
+      - alert: MillraceClusterIdChanged
+        # Fires for an hour if a node belonged to another cluster in the last week.
+        expr: >-
+          count by (job, cluster_name) (
+          (millrace_cluster_info unless on (job, instance, cluster_name) last_over_time(millrace_cluster_info[7d] offset 1h))
+          and on (job, instance) count by (job, instance) (
+          max by (job, instance, cluster_name) (last_over_time(millrace_cluster_info[7d]))) > 1)
+        labels: { severity: critical }
+        annotations:
+          summary: "The cluster ID of {{ $labels.job }} has changed to {{ $labels.cluster_name }}"
+          description: "{{ $value }} nodes belong to a new cluster. Unless it was restored or recovered, it has none of the old data."
+          runbook_url: docs/operate/runbooks.md#millraceclusteridchanged
       - alert: MillraceCertificateEnds
         expr: millrace_certificate_end_timestamp_seconds - time() < 30 * 86400
         for: 10m
@@ -171,6 +215,24 @@ groups:
           runbook_url: docs/operate/runbooks.md#millracegroupretrieswaiting
   - name: millrace-requests
     rules:
+      - alert: MillraceWriteOutage
+        # Adds up the time in which partitions could not be written, so that it also reports an outage that is already over.
+        # Without a controller, a dead broker stays leader and in sync, so the first two metrics remain 0.
+        expr: >-
+          10 * count_over_time((
+          max by (job) (millrace_broker_under_min_isr_partitions) > 0
+          or max by (job) (millrace_cluster_leaderless_partitions) > 0
+          or max by (job) (millrace_broker_serving) == 0
+          or max by (job) (up) == 0
+          or max by (job) (millrace_controller_active) == 0
+          and on (job) (up == 0 and on (job, instance) last_over_time(millrace_broker_serving[1d]))
+          )[15m:10s]) >= 30
+          and on (job) last_over_time(millrace_broker_serving[1d])
+        labels: { severity: critical }
+        annotations:
+          summary: "Partitions of {{ $labels.job }} cannot be written, or recently could not"
+          description: "Writes with acks=all were unavailable for {{ $value | humanizeDuration }} of the last 15 minutes."
+          runbook_url: docs/operate/runbooks.md#millracewriteoutage
       - alert: MillraceWritesSlow
         expr: histogram_quantile(0.99, rate(millrace_request_duration_seconds_bucket{api="Produce"}[5m])) > 0.5
         for: 10m

@@ -1,5 +1,6 @@
 // Tests how `cluster restart` fails and resumes, on real processes.
 import { expect, it, onTestFinished } from 'vitest'
+import { type Address, formatAddress } from '@millrace/base'
 import { Site } from '../../src/features/manual/site.ts'
 
 it('stops at a node that does not restart or return, and resumes there', async () => {
@@ -30,4 +31,26 @@ it('stops at a node that does not restart or return, and resumes there', async (
   expect(asked.splice(0)).toEqual([second, third, leaderId])
   await expect(site.runRestart(restart(), '--to-version 99')).rejects.toThrow('not 99')
   expect(asked).toHaveLength(1)
+})
+
+it('checks all nodes before it stops one, and resumes if its only bootstrap server is down', async () => {
+  const site = await Site.open({ later: 0, cut: false })
+  onTestFinished(() => site.close())
+  const { brokers } = await site.client.admin.describeCluster()
+  const bootstrap = `-b ${formatAddress(brokers.find(({ id }) => id === 1) as Address)}`
+  const asked: number[] = []
+  const restart = (broken?: number) => async (id: number) => {
+    asked.push(id)
+    if (site.node(id).running) await site.stop(id)
+    if (id !== broken) site.node(id).start()
+  }
+
+  await expect(site.runRestart(restart(), `${bootstrap} --check 'test {id} != 3'`)).rejects.toThrow(
+    'No node was stopped',
+  )
+  expect(asked).toEqual([])
+  await expect(site.runRestart(restart(1), `${bootstrap} --timeout 20s`)).rejects.toThrow('restart of node 1 failed')
+  asked.length = 0
+  expect(await site.runRestart(restart(), `${bootstrap} --check true`)).toContain('Restarted')
+  expect(asked[0]).toBe(1)
 })

@@ -70,6 +70,11 @@ function addRestart(cluster: Command): void {
     .description('perform a rolling restart or upgrade; run it again to resume')
     .option('--command <command>', 'shell command that restarts one node, with {id} or {host} in it')
     .option('--compose <file>', 'build this Compose file and recreate its services n1, n2, … (repeatable)', collect)
+    .option(
+      '--check <command>',
+      'shell command that checks the new settings of one node; runs for all before any stops',
+    )
+    .option('--no-check', 'with --compose: do not check the settings first')
     .option('--to-version <version>', 'skip nodes that run this version, and fail if a node returns with another')
     .addOption(durationOption('--timeout', 'limit for each command and each wait', timeouts))
     .option('--allow-downtime', downtime)

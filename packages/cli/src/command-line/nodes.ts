@@ -19,12 +19,14 @@ export function addServer(program: Command): void {
       parseSize,
     )
     .option('--pretty', 'log as text instead of JSON')
+    .addOption(new Option('--check', 'check the settings and exit; the node may be running').env('MILLRACE_CHECK_ONLY'))
     .addOption(new Option('--temporary <directory>', 'for the nodes of millrace dev').hideHelp())
-    .action(async (options) =>
-      options.nodes === undefined
+    .action(async (options) => {
+      if (options.check === true) return (await import('../commands/nodes/server-check.ts')).checkServer(options)
+      return options.nodes === undefined
         ? (await import('../commands/nodes/server.ts')).server(options)
-        : (await import('../nodes/server-nodes.ts')).serverNodes({ ...options, nodes: options.nodes }),
-    )
+        : (await import('../nodes/server-nodes.ts')).serverNodes({ ...options, nodes: options.nodes })
+    })
 }
 
 export function addDev(program: Command): void {

@@ -11,6 +11,8 @@ const STDERR = 2
 export interface RestartCommands {
   /** The command that runs once, before any node stops. */
   readonly prepare: string | null
+  /** The command that checks the new settings of one machine. It runs for all machines before any stops. */
+  readonly check: string | null
   /** The command that restarts one machine, with `{id}` or `{host}` in it. */
   readonly template: string
 }
@@ -18,10 +20,13 @@ export interface RestartCommands {
 export interface CommandOptions {
   readonly command?: string
   readonly compose?: readonly string[]
+  /** The command of `--check`, or false for `--no-check`. */
+  readonly check?: string | false
 }
 
-export function restartCommands({ command, compose }: CommandOptions): RestartCommands {
-  if (command !== undefined && compose === undefined) return { prepare: null, template: command }
+export function restartCommands({ command, compose, check }: CommandOptions): RestartCommands {
+  const checkOr = (fallback: string | null): string | null => (check === false ? null : (check ?? fallback))
+  if (command !== undefined && compose === undefined) return { prepare: null, check: checkOr(null), template: command }
   if (command !== undefined || compose === undefined)
     throw new UsageError(
       'Give either --command or --compose.',
@@ -29,7 +34,9 @@ export function restartCommands({ command, compose }: CommandOptions): RestartCo
     )
   const program = `docker compose ${compose.map((file) => `-f ${commandText(file)}`).join(' ')}`
   const template = `${program} up -d --no-deps --no-build --force-recreate n{id}`
-  return { prepare: `${program} build`, template }
+  // A variable reaches the server whatever the service's command is. A flag would replace that command.
+  const run = `${program} run --rm --no-deps -T -e MILLRACE_CHECK_ONLY=true n{id}`
+  return { prepare: `${program} build`, check: checkOr(run), template }
 }
 
 export function commandFor(template: string, { id, host }: Machine): string {
@@ -48,8 +55,10 @@ export function checkDistinct(template: string, machines: readonly Machine[]): v
     )
 }
 
+const RESUME = 'No further node was stopped. Resolve the problem, and run the restart again to resume.'
+
 /** Runs a command in the shell. Its output goes to standard error, so that it does not mix with `--json`. */
-export async function runCommand(command: string, timeoutMs: number): Promise<void> {
+export async function runCommand(command: string, timeoutMs: number, fix = RESUME): Promise<void> {
   const stdio = ['ignore', STDERR, STDERR] as const
   const child = spawn(command, { shell: true, stdio: [...stdio], timeout: timeoutMs, killSignal: 'SIGKILL' })
   const [code, signal] = (await once(child, 'exit')) as [number | null, string | null]
@@ -57,7 +66,5 @@ export async function runCommand(command: string, timeoutMs: number): Promise<vo
   const outcome = child.killed
     ? `did not finish within ${durationText(timeoutMs)}`
     : `failed with ${signal ?? `exit code ${code}`}`
-  throw new MillraceError('REQUEST_REFUSED', `The command "${command}" ${outcome}.`, {
-    fix: 'No further node was stopped. Resolve the problem, and run the restart again to resume.',
-  })
+  throw new MillraceError('REQUEST_REFUSED', `The command "${command}" ${outcome}.`, { fix })
 }

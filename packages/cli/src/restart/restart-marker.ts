@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { mkdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { note } from '../output.ts'
@@ -8,7 +8,7 @@ import { note } from '../output.ts'
 const MAX_AGE_MS = 24 * 3_600_000
 
 /**
- * An empty file whose modification time is the beginning of an unfinished rolling restart. Nothing else is stored,
+ * A file whose modification time is the beginning of an unfinished rolling restart. The progress is not stored,
  * because the nodes' uptimes tell which of them have restarted since.
  */
 export class RestartMarker {
@@ -30,10 +30,15 @@ export class RestartMarker {
     }
   }
 
-  write(): void {
+  /** Returns what the unfinished restart has written, or an empty string if there is none. */
+  text(): string {
+    return this.read() === null ? '' : readFileSync(this.path, 'utf8')
+  }
+
+  write(text = ''): void {
     try {
       mkdirSync(dirname(this.path), { recursive: true })
-      writeFileSync(this.path, '')
+      writeFileSync(this.path, text)
     } catch (error) {
       note(`If this restart is interrupted, it cannot be resumed: ${(error as Error).message}`)
     }

@@ -140,6 +140,25 @@ describe('millrace doctor', () => {
     ])
     cluster.kill(2)
     await cluster.advance('10s')
-    expect(await controllers()).toEqual([expect.stringContaining('No controller is active')])
+    expect(await controllers()).toEqual([expect.stringContaining('no active controller')])
+  })
+
+  it('and other commands name the missing controller if the last node has restarted without a quorum', async () => {
+    await using cluster = await createTestCluster({ nodes: 3 })
+    for (const id of [1, 2, 3]) cluster.kill(id)
+    void cluster.start(2).catch(() => undefined)
+    const [doctor, list] = await Promise.all([
+      run(['doctor', '--json', ...connectTo(cluster)]),
+      run(['topic', 'list', ...connectTo(cluster)]),
+    ])
+    expect(jsonLines(doctor)).toMatchObject([{ check: 'controllers', severity: 'problem' }])
+    for (const [code, text] of [
+      [doctor.code, doctor.stdout],
+      [list.code, list.stderr],
+    ]) {
+      expect(code).toBe(1)
+      expect(text).toMatch(/no active controller.*millrace cluster recover/s)
+      expect(text).not.toMatch(/tls|sasl/i)
+    }
   })
 })

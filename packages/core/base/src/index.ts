@@ -92,3 +92,4 @@ export {
   undeleteCount,
 } from './restores.ts'
 export { HEALTH } from './health-thresholds.ts'
+export { NO_CONTROLLER_FIX } from './quorum-advice.ts'

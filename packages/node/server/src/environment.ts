@@ -8,11 +8,11 @@ import type { Property } from './properties.ts'
  * named `millrace` or `kafka`.
  */
 const NO_SETTING = [
-  /^MILLRACE_(BOOTSTRAP|COMMAND_CONFIG|CONNECT_URL|DEV_HOST|REGISTRY|CLIENT_.+|QUIET|STACK)$/,
+  /^MILLRACE_(BOOTSTRAP|CHECK_ONLY|COMMAND_CONFIG|CONNECT_URL|DEV_HOST|REGISTRY|CLIENT_.+|QUIET|STACK)$/,
   // Compose files use these variables to select the image, and `env_file` also passes them to the container.
   /^MILLRACE_(HOME|VERSION|TAG|IMAGE(_.+)?)$/,
   // Variables used by this repository's Compose files and tests.
-  /^MILLRACE_((PORT|HTTP)_\d|SECURE|DEPTH|SEED|KEEP|REWRITE|PLANTED_BUG|TEST_.+)$/,
+  /^MILLRACE_((PORT|HTTP|CONSOLE_PORT|REGISTRY_PORT)_\d|MEMORY|SETTINGS|SECURE|DEPTH|SEED|KEEP|REWRITE|PLANTED_BUG|TEST_.+)$/,
   /^KAFKA_(HOME|LIBS|VERSION|BOOTSTRAP_SERVERS?|JMX_.*|(TOOLS_)?LOG4J_.*|(.*_)?OPTS)$/,
   /_SERVICE_(HOST|PORT(_.*)?)$/,
   /_PORT(_\d+_(TCP|UDP|SCTP)(_.*)?)?$/,

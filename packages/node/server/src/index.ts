@@ -1,3 +1,4 @@
+export { checkNode } from './check-node.ts'
 export { NodeLog } from './debug/node-log.ts'
 export { directoryNameError, openDirectories } from './directories.ts'
 export { environmentSettings, variableToSetting, settingToVariable } from './environment.ts'

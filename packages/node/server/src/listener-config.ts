@@ -1,7 +1,14 @@
 import type { Address } from '@millrace/base'
 import { BROKER_KEYS, isSecurityKey, listenerKey, parseList, withoutListener } from '@millrace/settings'
 import type { BrokerListenerConfig, SecurityProtocol } from '@millrace/broker'
-import { isAllInterfaces, parseListeners, type ParsedListener, parseProtocolMap } from './listeners.ts'
+import {
+  isAllInterfaces,
+  isSamePort,
+  parseHttpListener,
+  parseListeners,
+  type ParsedListener,
+  parseProtocolMap,
+} from './listeners.ts'
 import type { Property } from './properties.ts'
 import type { Report } from './security/listener-settings.ts'
 import { type NodeSecurity, readSecurity, usesTls } from './security/node-security.ts'
@@ -39,6 +46,7 @@ const PROTOCOLS: readonly string[] = [
   'SASL_PLAINTEXT',
   'SASL_SSL',
 ] satisfies readonly SecurityProtocol[]
+const HTTP_LISTENERS = ['http.listener', 'schema.registry.listener', 'console.listener']
 /** A config provider placeholder, which Kafka would substitute. */
 const REFERENCE = /\$\{[^}]*:[^}]*\}/
 
@@ -153,13 +161,19 @@ class ListenerReader {
       )
       return null
     }
-    if (named === undefined) return defaultPeerListener(found.own[0])
+    if (named === undefined)
+      return defaultPeerListener(found.own[0], [...found.own.map(({ bind }) => bind), ...this.services()])
     const other = found.advertised.find(({ name }) => name === named.name)
     const host = other?.host ?? named.host
     return {
       bind: { host: named.host === '' ? '0.0.0.0' : named.host, port: named.port },
       advertised: { host: isAllInterfaces(host) ? this.hostname : host, port: other?.port ?? named.port },
     }
+  }
+
+  /** Returns the addresses of the node's HTTP servers. */
+  private services(): readonly Address[] {
+    return HTTP_LISTENERS.flatMap((key) => parseHttpListener(this.text(key)) ?? [])
   }
 
   private security(
@@ -214,11 +228,12 @@ interface FoundListeners {
 }
 
 /**
- * Returns the default inter-node listener, at the first listener's port plus 10,000. Broker-only nodes need it, because
- * their Kafka configuration has no controller listener.
+ * Returns the default inter-node listener, at the first listener's port plus 10,000, or the next port that the node does
+ * not use itself. Broker-only nodes need it, because their Kafka configuration has no controller listener.
  */
-function defaultPeerListener(first: BrokerListenerConfig | undefined): BoundAddress | null {
+function defaultPeerListener(first: BrokerListenerConfig | undefined, used: readonly Address[]): BoundAddress | null {
   if (first === undefined) return null
-  const port = (first.bind.port + 10_000) % 65_536
+  let port = (first.bind.port + 10_000) % 65_536
+  while (used.some((address) => isSamePort(address, { host: first.bind.host, port }))) port++
   return { bind: { host: first.bind.host, port }, advertised: { host: first.advertised.host, port } }
 }

@@ -84,3 +84,9 @@ function isReachable({ host, port }: Address): boolean {
 export function isAllInterfaces(host: string): boolean {
   return ['', '0.0.0.0', '::'].includes(canonicalAddress(host))
 }
+
+/** Whether one process cannot listen at both addresses. Port 0 stands for any free port. */
+export function isSamePort(a: Address, b: Address): boolean {
+  const hosts = [a.host, b.host].map(canonicalAddress)
+  return a.port === b.port && a.port !== 0 && (hosts[0] === hosts[1] || hosts.some(isAllInterfaces))
+}

@@ -28,7 +28,7 @@ import { DirectoryMarks } from './directory-marks.ts'
 import { HttpAccess, HttpAuthenticator, httpProtection } from './http/access.ts'
 import { type HttpResponse, route } from './http/routes.ts'
 import { HttpEndpoint } from './http/endpoint.ts'
-import { Health } from './http/health.ts'
+import { Health, waitsForController } from './http/health.ts'
 import { NodeHttp } from './http/node-http.ts'
 import { clusterModule } from './lazy-modules.ts'
 import { fromCallback } from './from-callback.ts'
@@ -160,7 +160,7 @@ class RunningNode implements Node {
       )
     }
     await this.services.load()
-    const gate = gateStreams(world)
+    const gate = gateStreams(world, () => this.broker !== null && waitsForController(this.broker.status()))
     if (config.broker)
       this.broker = createBroker({ ...this.worldFor('broker'), streams: gate.streams }, this.brokerConfig())
     this.peerListener = await this.bind('listeners', config.peer.bind, (done) =>
@@ -317,9 +317,9 @@ class RunningNode implements Node {
   }
 
   private serveHttp(path: string): Promise<HttpResponse> {
-    const { broker, controller, kafkaServer: kafka, services, world } = this
+    const { broker, controller, kafkaServer: kafka, services, world, directories } = this
     const certificates = () => world.tls?.certificates() ?? []
-    const roles = { nodeId: this.config.nodeId, broker, controller, kafka, services, certificates }
+    const roles = { nodeId: this.config.nodeId, broker, controller, kafka, services, certificates, directories }
     return route(roles, this.health, path)
   }
 

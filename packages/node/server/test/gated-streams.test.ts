@@ -1,12 +1,14 @@
+import { CLIENT_SOFTWARE, ErrorCode, VERSION } from '@millrace/base'
+import { ApiVersionsApi, decodeResponse, encodeRequest } from '@millrace/protocol'
 import { testWorld } from '@millrace/sim-world'
 import { describe, expect, it } from 'vitest'
 import { gateStreams } from '../src/gated-streams.ts'
 
 const ADDRESS = { host: 'node', port: 9092 }
 
-function start() {
+function start({ lacksController = true } = {}) {
   const world = testWorld()
-  const gate = gateStreams(world)
+  const gate = gateStreams(world, () => lacksController)
   const received: string[] = []
   const handler = {
     opened: () => undefined,
@@ -42,10 +44,41 @@ describe('a connection to a broker that is starting', () => {
   it('is closed after a second, so that the client goes to another broker', () => {
     const { streams, time } = start()
     const client = streams.open()
-    time.pass(999)
+    time.pass(1_099)
     expect(client.closedByServer).toBe(false)
     time.pass(1)
     expect(client.closedByServer).toBe(true)
+  })
+
+  /** Returns the error codes with which a broker that does not start answers an ApiVersions request. */
+  function refusals(clientSoftwareName: string, clientSoftwareVersion: string, lacksController = true): number[] {
+    const { streams, time, received, gate } = start({ lacksController })
+    const client = streams.open()
+    client.send(Buffer.concat(encodeRequest(ApiVersionsApi, 3, 7, 'c', { clientSoftwareName, clientSoftwareVersion })))
+    time.pass(1_000)
+    // The broker must not get a connection that has already been refused.
+    gate.open()
+    time.turn(() => client.deliver())
+    expect([client.closedByServer, received]).toEqual([true, []])
+    return client.takeFrames().map((frame) => decodeResponse(ApiVersionsApi, 3, frame).value.errorCode)
+  }
+
+  it("is told why it is closed, if it is from Millrace's client", () => {
+    expect(refusals(CLIENT_SOFTWARE, VERSION)).toEqual([ErrorCode.NOT_CONTROLLER])
+    expect(refusals(CLIENT_SOFTWARE, '0.10.0', false)).toEqual([ErrorCode.BROKER_NOT_AVAILABLE])
+  })
+
+  it('gets no error if its client would not try another broker after one', () => {
+    expect(refusals('librdkafka', '2.8.0')).toEqual([])
+    expect(refusals(CLIENT_SOFTWARE, '0.4.0')).toEqual([])
+  })
+
+  it.each(['', 'GET / HTTP/1.1', '\0\0\0\u0020\0\u0012\0\u0003'])('is closed without a response to %j', (text) => {
+    const { streams, time } = start()
+    const client = streams.open()
+    time.pass(1_000)
+    client.send(Buffer.from(text))
+    expect([client.closedByServer, client.receivedBytes]).toEqual([true, 0])
   })
 
   it('needs no timer any more when the client has closed it', () => {

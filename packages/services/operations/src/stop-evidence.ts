@@ -7,6 +7,7 @@ import {
   standbyLookup,
   type StopEvidence,
   toChunks,
+  NO_CONTROLLER_FIX,
 } from '@millrace/base'
 import {
   type Admin,
@@ -47,7 +48,7 @@ export interface ReadEvidence extends StopEvidence {
 
 /** The error of a request that needs the active controller, and got no response from one. */
 export class NoControllerError extends TimeoutError {
-  override readonly fix: string = 'Start the controllers that are down. For details: millrace doctor'
+  override readonly fix: string = NO_CONTROLLER_FIX
 }
 
 /** A timeout points to the controllers only if a broker has responded to another request. */

@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url'
 export type Page =
   | 'scale'
   | 'balance'
+  | 'compose'
   | 'controllers'
   | 'cores'
   | 'debug'

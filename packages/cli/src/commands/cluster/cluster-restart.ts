@@ -1,5 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { durationText, METADATA_LEVEL_FEATURE, MillraceError, pluralize, VERSION } from '@millrace/base'
+import {
+  durationText,
+  formatAddress,
+  METADATA_LEVEL_FEATURE,
+  MillraceError,
+  pluralize,
+  VERSION,
+  NO_CONTROLLER_FIX,
+} from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { MIGRATION_STEP, OLDEST_LEVEL } from '@millrace/metadata'
 import {
@@ -13,6 +21,13 @@ import {
 } from '@millrace/operations'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { displayName, note, print, printJson } from '../../output.ts'
+import {
+  composeServices,
+  type ComposeServices,
+  KnownBrokers,
+  requireServices,
+  withPublishedPorts,
+} from '../../restart/entry-points.ts'
 import { type MachineState, readMachine, runsVersion } from '../../restart/machine-state.ts'
 import { awaitStop, type Machine, refusalAdvice, selectMachines } from '../../restart/machines.ts'
 import {
@@ -37,37 +52,59 @@ interface RestartOptions extends ClusterOptions, CommandOptions {
 }
 
 const POLL_MS = 500
+const CHECK_FAILED =
+  'No node was stopped. Correct the settings, and run the restart again. To roll back to a version without "server --check", add --no-check.'
 
 /** Restarts these nodes, by default all, one machine at a time. */
 export async function restartCluster(ids: readonly number[], options: RestartOptions): Promise<void> {
   const commands = restartCommands(options)
-  await withClient(options, (client) => new ClusterRestart(client, commands, options).run(ids), {
-    outlivesReader: true,
-  })
+  const services = options.compose === undefined ? null : await composeServices(options.compose)
+  const connection = services === null ? options : withPublishedPorts(options, services)
+  const brokers = new KnownBrokers(connection, commands.template)
+  const bootstrap = await brokers.fallback()
+  if (bootstrap !== null) note(`The bootstrap servers are down. Using the other brokers: ${displayName(bootstrap)}`)
+  await withClient(
+    bootstrap === null ? connection : { ...connection, bootstrap },
+    (client) => new ClusterRestart(client, { commands, services, brokers }, options).run(ids),
+    { outlivesReader: true },
+  )
+}
+
+interface RestartTarget {
+  readonly commands: RestartCommands
+  /** The services of the Compose files, or null without `--compose`. */
+  readonly services: ComposeServices | null
+  readonly brokers: KnownBrokers
 }
 
 class ClusterRestart {
   private readonly client: Client
-  private readonly commands: RestartCommands
+  private readonly target: RestartTarget
   private readonly options: RestartOptions
   private begun = 0
 
-  constructor(client: Client, commands: RestartCommands, options: RestartOptions) {
+  constructor(client: Client, target: RestartTarget, options: RestartOptions) {
     this.client = client
-    this.commands = commands
+    this.target = target
     this.options = options
   }
 
   async run(ids: readonly number[]): Promise<void> {
     const { admin } = this.client
-    const { dryRun = false, resume, toVersion: version = null, timeout } = this.options
-    const { prepare, template } = this.commands
+    const { dryRun = false, resume, toVersion: version = null } = this.options
+    const { commands, services, brokers } = this.target
+    const { template } = commands
     await this.rejectMixedVersions()
     const { clusterId, nodes } = await readNodes(admin).catch((error: unknown) => {
-      throw this.refusal(refusalWithoutController(error, ids))
+      throw this.refusal(refusalWithoutController(error, ids), NO_CONTROLLER_FIX)
     })
     const machines = selectMachines(nodes, ids.length > 0 ? ids : nodes.map(({ id }) => id))
     checkDistinct(template, machines)
+    if (services !== null)
+      requireServices(
+        services,
+        machines.map(({ id }) => id),
+      )
     await this.rejectDowntime(machines)
     const states = new Map<Machine, MachineState>()
     for (const machine of machines) states.set(machine, await readMachine(admin, machine))
@@ -75,7 +112,7 @@ class ClusterRestart {
     const sinceMs = resume ? marker.read() : null
     if (sinceMs !== null && version === null)
       note(`Resuming the restart that began ${durationText(Date.now() - sinceMs)} ago. To start over, add --no-resume.`)
-    if (!dryRun && prepare !== null) await runCommand(prepare, timeout)
+    if (!dryRun) await this.prepare(machines)
     if (!dryRun && sinceMs === null) marker.write()
     const steps = {
       activeController: async () => (await readNodes(admin)).quorum?.activeId ?? null,
@@ -90,8 +127,27 @@ class ClusterRestart {
       this.report({ event: 'skipped', nodes: skipped }, `Skipped ${nodesText(skipped)}: ${reason}.`)
     if (dryRun) return
     marker.remove()
+    brokers.forget()
     const restarted = machines.flatMap((machine) => machine.ids).filter((id) => !skipped.includes(id))
     this.report({ event: 'done', nodes: restarted }, `Restarted ${pluralize(restarted.length, 'node')}.`)
+  }
+
+  /** Builds the new nodes and checks their settings, while all old ones still run. */
+  private async prepare(machines: readonly Machine[]): Promise<void> {
+    const { commands, brokers } = this.target
+    const { timeout } = this.options
+    if (commands.prepare !== null) await runCommand(commands.prepare, timeout)
+    if (commands.check !== null)
+      for (const machine of machines) {
+        const command = commandFor(commands.check, machine)
+        this.report(
+          { event: 'checking', nodes: machine.ids, command },
+          `Checking the settings of ${nodesText(machine.ids)}.`,
+        )
+        await runCommand(command, timeout, CHECK_FAILED)
+      }
+    const cluster = await this.client.admin.describeCluster({ includeFenced: true })
+    brokers.remember(cluster.clusterId, cluster.brokers.map(formatAddress))
   }
 
   /** Throws before any machine has stopped if one of them could never stop without an outage. */
@@ -164,13 +220,13 @@ class ClusterRestart {
     }
   }
 
-  private refusal(check: StopCheck): MillraceError {
+  private refusal(check: StopCheck, fix = refusalAdvice(check)): MillraceError {
     if (this.options.json === true) printJson({ event: 'refused', ...check })
     const lines = [
       `Cannot stop ${check.nodes.length > 0 ? nodesText(check.nodes) : 'any node'}.`,
       ...stopEffects(check).map((effect) => displayName(effect)),
     ]
-    return new MillraceError('REQUEST_REFUSED', lines.join('\n  '), { fix: refusalAdvice(check) })
+    return new MillraceError('REQUEST_REFUSED', lines.join('\n  '), { fix })
   }
 
   private failure({ ids: nodes }: Machine, problem: string): MillraceError {

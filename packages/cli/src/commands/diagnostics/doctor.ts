@@ -22,6 +22,7 @@ import {
   checkValidation,
   checkVersions,
   checkGuards,
+  diagnoseRefusal,
   messageAndCommand,
   type NodeReport,
   type ValidationReport,
@@ -62,7 +63,7 @@ export async function runChecks(
   const connection = await connectionSettings(options)
   const certificates = await certificatesAt(connection.bootstrap, connection)
   if (certificates.some(({ severity }) => severity === 'problem')) return certificates
-  return withClient(options, (client) => examine(client, connection, details))
+  return withClient(options, (client) => examine(client, connection, details)).catch(diagnoseRefusal)
 }
 
 async function certificatesAt(

@@ -65,6 +65,7 @@ export const METRICS = {
   },
   replicas: gauge('millrace_broker_replicas', ['state'], 'Number of replicas of this broker by state.'),
   leaders: gauge('millrace_broker_leaders', [], 'Number of partitions that this broker leads.'),
+  serving: gauge('millrace_broker_serving', [], 'Whether this broker serves clients: 1 or 0.'),
   isolated: gauge(
     'millrace_broker_isolated',
     [],
@@ -306,9 +307,10 @@ function topicSums({ partitions }: GroupLag): ReadonlyMap<string, number> {
   return sums
 }
 
-function addBroker(into: Exposition, { partitions, counters, isolation, clock, share }: BrokerStatus): void {
+function addBroker(into: Exposition, { partitions, counters, isolation, clock, share, serving }: BrokerStatus): void {
   const { leaders, underReplicated, underMinIsr, ...phases } = partitions
   for (const [state, count] of Object.entries(phases)) into.add(METRICS.replicas, [state], count)
+  into.add(METRICS.serving, [], Number(serving))
   into.add(METRICS.leaders, [], leaders)
   into.add(METRICS.clockOffset, [], clock.offsetMs / 1000)
   into.add(METRICS.clockUncertainty, [], clock.uncertaintyMs / 1000)

@@ -1,4 +1,4 @@
-import type { StandbyLookup } from '@millrace/base'
+import { type StandbyLookup, NO_CONTROLLER_FIX } from '@millrace/base'
 import type { BrokerStatus } from '@millrace/broker'
 import type { Controller } from '@millrace/controller'
 import {
@@ -52,8 +52,7 @@ export interface Readiness {
 
 const NO_CONTROLLER: HealthReason = {
   reason: 'no-controller',
-  message:
-    'The cluster has no active controller. An election takes about a second; if this persists, start a majority of the nodes in controller.quorum.voters.',
+  message: `The cluster has no active controller, and an election takes only about a second. ${NO_CONTROLLER_FIX}`,
 }
 
 const ISOLATED: HealthReason = {
@@ -219,13 +218,18 @@ function copyingRecords(replicas: number): HealthReason {
   return { reason: 'catching-up', message }
 }
 
+/** Whether a broker cannot finish its start, because it knows of no active controller. */
+export function waitsForController({ phase, controllerId }: Pick<BrokerStatus, 'phase' | 'controllerId'>): boolean {
+  return phase === 'starting' && controllerId === -1
+}
+
 /** Why the node does not serve clients; null if it does. */
 function notServing({ phase, controllerId, fenced, serving, isolation }: BrokerStatus): HealthReason | null {
   if (phase === 'new' || phase === 'opening')
     return { reason: 'opening-logs', message: 'The node is opening and checking its logs.' }
   if (phase === 'draining' || phase === 'stopped')
     return { reason: 'stopping', message: 'The node is transferring leadership and shutting down.' }
-  if (phase === 'starting' && controllerId === -1) return NO_CONTROLLER
+  if (waitsForController({ phase, controllerId })) return NO_CONTROLLER
   if (phase === 'starting')
     return { reason: 'starting', message: 'The node is joining the cluster and creating its replicas.' }
   if (isolation === 'certain') return ISOLATED

@@ -16,6 +16,7 @@ import { type Broker, findHttpEndpoint } from '@millrace/broker'
 import type { Controller } from '@millrace/controller'
 import type { GroupView } from '@millrace/groups'
 import type { KafkaServer } from '@millrace/kafka-api'
+import type { DirectoryMarks } from '../directory-marks.ts'
 import { MISSING_AUTHORIZER, missesAuthorizer } from '../security/missing-authorizer.ts'
 import { addBrokerMetrics } from './broker-metrics.ts'
 import { addControllerMetrics } from './controller-metrics.ts'
@@ -43,6 +44,7 @@ export interface Roles {
   }
   /** Returns the certificates of the node's TLS listeners. */
   readonly certificates: () => readonly ListenerCertificate[]
+  readonly directories: Pick<DirectoryMarks, 'all' | 'clusterId'>
 }
 
 export interface HttpResponse {
@@ -111,7 +113,22 @@ const CERTIFICATE_END = gauge(
   'Expiry time of the certificate of a listener, in seconds since the Unix epoch.',
 )
 
-async function collectMetrics({ broker, controller, kafka, services, certificates }: Roles): Promise<Iterable<string>> {
+const CLUSTER_INFO = gauge('millrace_cluster_info', ['cluster_name'], 'Always 1, once the node belongs to a cluster.')
+const DIRECTORY_INFO = gauge(
+  'millrace_directory_info',
+  ['directory', 'directory_id'],
+  'Always 1. A directory gets a new ID when the node finds it empty.',
+)
+
+/** Adds the IDs that are stored in the node's directories. */
+function addIdentity(into: Exposition, { all, clusterId }: Roles['directories']): void {
+  if (clusterId !== null) into.add(CLUSTER_INFO, [clusterId], 1)
+  for (const { path, directoryId, failure } of all)
+    if (failure === null) into.add(DIRECTORY_INFO, [path, directoryId], 1)
+}
+
+async function collectMetrics(roles: Roles): Promise<Iterable<string>> {
+  const { broker, controller, kafka, services, certificates } = roles
   const into = new Exposition()
   if (broker !== null) await addBrokerMetrics(into, broker, kafka?.traffic.rejections.beforeAppend ?? 0)
   if (kafka !== null) {
@@ -124,6 +141,7 @@ async function collectMetrics({ broker, controller, kafka, services, certificate
   for (const { listener, endMs } of certificates()) into.add(CERTIFICATE_END, [listener], endMs / 1000)
   await addProcessMetrics(into)
   addBuildInfo(into)
+  addIdentity(into, roles.directories)
   return into.texts()
 }
 

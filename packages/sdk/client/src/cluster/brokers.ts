@@ -6,6 +6,7 @@ import type { ConnectionPool } from './connection-pool.ts'
 import type { Connection, ConnectionOptions } from './connection.ts'
 import { firstResponse } from './first-response.ts'
 import { IdleNames } from './idle-names.ts'
+import { isStartingBroker } from './socket-errors.ts'
 
 /** A request that any broker can handle, and that may be sent to several. */
 export interface AnyRequest<R> {
@@ -155,8 +156,10 @@ export class Brokers {
         (error instanceof KafkaError && (accepted === undefined || accepted === formatAddress(address))),
       // If all addresses fail but the cluster was reachable before, prefer to report a retriable error. Otherwise a
       // non-retriable error from one misconfigured address would turn a temporary outage into a fatal failure.
-      choose: (errors) =>
-        (this.running.size > 0 ? errors.findLast(isRetriable) : undefined) ?? (errors.at(-1) as Error),
+      choose: (errors) => {
+        const error = (this.running.size > 0 ? errors.findLast(isRetriable) : undefined) ?? (errors.at(-1) as Error)
+        return (isRetriable(error) ? errors.findLast(isStartingBroker) : undefined) ?? error
+      },
     })
   }
 

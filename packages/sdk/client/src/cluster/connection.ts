@@ -6,7 +6,7 @@ import {
   encodeRequest,
   responseCorrelationId,
 } from '@millrace/protocol'
-import { ClosedError, ConnectionError, KafkaError, ProtocolError, TimeoutError } from '../errors.ts'
+import { ClosedError, ConnectionError, ProtocolError, TimeoutError } from '../errors.ts'
 import { authenticate } from '../security/authentication.ts'
 import { principal } from '../security/principal.ts'
 import type { Authenticator } from '../security/sasl.ts'
@@ -18,7 +18,7 @@ import { markDenials } from './denials.ts'
 import { FrameAssembler } from './frame-assembler.ts'
 import type { InFlightRequest, OutgoingRequest } from './outgoing-request.ts'
 import { ResponseDecoder } from './response-decoder.ts'
-import { closedEarly, socketError, withOrigin } from './socket-errors.ts'
+import { closedEarly, socketError, withOrigin, versionsError } from './socket-errors.ts'
 import { Throttle } from './throttle.ts'
 
 export interface ConnectionOptions {
@@ -259,8 +259,7 @@ export class Connection {
     let response = (await this.sendAs(api, api.versions[1], SOFTWARE, limit)) as ApiVersionsResponse
     if (response.errorCode === ErrorCode.UNSUPPORTED_VERSION)
       response = (await this.sendAs(api, 0, SOFTWARE, limit)) as ApiVersionsResponse
-    if (response.errorCode !== ErrorCode.NONE)
-      throw new KafkaError(response.errorCode as ErrorCode, `versions of ${this.name}`)
+    if (response.errorCode !== ErrorCode.NONE) throw versionsError(this.name, response.errorCode as ErrorCode)
     this.versions = new ApiVersions(this.name, response)
   }
 

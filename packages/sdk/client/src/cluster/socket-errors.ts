@@ -1,4 +1,5 @@
-import { ConnectionError, TimeoutError } from '../errors.ts'
+import { ErrorCode, NO_CONTROLLER_FIX } from '@millrace/base'
+import { ConnectionError, KafkaError, TimeoutError } from '../errors.ts'
 import { explainTlsError, type TlsSides } from '../security/certificate-error.ts'
 
 /** Translates a socket error. */
@@ -39,4 +40,24 @@ export function closedEarly(broker: string): ConnectionError {
       fix: 'Check that the client matches the listener: tls if it uses TLS, and sasl if it requires authentication (security.protocol in a properties file). Otherwise see the broker log.',
     },
   )
+}
+
+/**
+ * Returns the error for an error code in an ApiVersions response. A Millrace broker that is starting says there why it
+ * closes the connection. That is a `ConnectionError`, so that the client tries other brokers.
+ */
+export function versionsError(broker: string, code: ErrorCode): Error {
+  const cause = new KafkaError(code, `versions of ${broker}`)
+  const refusal = (why: string, fix: string): Error =>
+    Object.assign(new ConnectionError(`the broker at ${broker} ${why}`, { cause }), { fix })
+  if (code === ErrorCode.NOT_CONTROLLER)
+    return refusal('cannot start, because the cluster has no active controller', NO_CONTROLLER_FIX)
+  if (code === ErrorCode.BROKER_NOT_AVAILABLE)
+    return refusal('is still starting', 'Wait until it is ready. Its /readyz and its log show what it is doing.')
+  return cause
+}
+
+/** Whether a broker has said why it is not serving, which tells more than an address where nothing responds. */
+export function isStartingBroker(error: Error): boolean {
+  return error instanceof ConnectionError && error.cause instanceof KafkaError
 }

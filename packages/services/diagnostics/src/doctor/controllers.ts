@@ -1,7 +1,25 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, NO_CONTROLLER_FIX } from '@millrace/base'
 import { type Admin, KafkaError, TimeoutError } from '@millrace/client'
 import { isUnresponsive, quorumMembers, type QuorumStatus, readQuorumStatus, toleranceText } from '@millrace/operations'
 import { type CheckResult, orOk } from './check-result.ts'
+
+const NO_CONTROLLER: CheckResult = {
+  check: 'controllers',
+  severity: 'problem',
+  message: 'The cluster has no active controller, so nothing can be changed, and partitions get no new leaders.',
+  fix: NO_CONTROLLER_FIX,
+}
+
+/** Explains a failure to connect, if a broker has said that it cannot start without a controller. Throws any other. */
+export function diagnoseRefusal(error: unknown): readonly CheckResult[] {
+  if (!hasCause(error, isNotController)) throw error
+  return [
+    {
+      ...NO_CONTROLLER,
+      message: `${NO_CONTROLLER.message} Nothing else was checked, because the broker cannot start without one.`,
+    },
+  ]
+}
 
 /** Reports a cluster without an active controller, and voters that do not respond. */
 export async function checkControllers(admin: Admin): Promise<readonly CheckResult[]> {
@@ -11,14 +29,7 @@ export async function checkControllers(admin: Admin): Promise<readonly CheckResu
     return orOk('controllers', [], 'There are no voters to check: the brokers report no quorum, as in ZooKeeper mode.')
   } catch (error) {
     if (!isWithoutController(error)) throw error
-    return [
-      {
-        check: 'controllers',
-        severity: 'problem',
-        message: 'No controller is active, so nothing can be changed, and partitions get no new leaders.',
-        fix: 'Start more than half of the nodes in controller.quorum.voters, and check their logs.',
-      },
-    ]
+    return [NO_CONTROLLER]
   }
 }
 
@@ -75,7 +86,13 @@ function evenVotersFix({ voters }: QuorumStatus, observers: readonly number[]): 
  * requests, so it must be waiting for a controller.
  */
 function isWithoutController(error: unknown): boolean {
-  if (error instanceof TimeoutError || (error instanceof KafkaError && error.code === ErrorCode.NOT_CONTROLLER))
-    return true
-  return error instanceof Error && error.cause !== undefined && isWithoutController(error.cause)
+  return hasCause(error, (cause) => cause instanceof TimeoutError || isNotController(cause))
+}
+
+function isNotController(error: Error): boolean {
+  return error instanceof KafkaError && error.code === ErrorCode.NOT_CONTROLLER
+}
+
+function hasCause(error: unknown, matches: (cause: Error) => boolean): boolean {
+  return error instanceof Error && (matches(error) || hasCause(error.cause, matches))
 }
