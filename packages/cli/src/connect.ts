@@ -1,4 +1,4 @@
-import { MillraceError } from '@millrace/base'
+import { MillraceError, NO_CONTROLLER_FIX } from '@millrace/base'
 import {
   BatchError,
   type Client,
@@ -21,6 +21,7 @@ export interface ClusterOptions extends ConnectionOptions {
  */
 const RETRY_TIMEOUT_MS = 5_000
 const CLOSE_TIMEOUT_MS = 5_000
+const PROBE_TIMEOUT_MS = 1_000
 
 /**
  * Runs `use` with a client, and closes the client afterwards. If the cluster is unreachable, the error includes a hint
@@ -38,6 +39,15 @@ export async function withClient<T>(
     return await use(client, connection)
   } catch (thrown) {
     const error = withoutCount(thrown)
+    if (await isForLackOfController(error, client))
+      throw new MillraceError(
+        'UNREACHABLE',
+        `The cluster has no active controller: ${displayName((error as Error).message)}`,
+        {
+          cause: error,
+          fix: NO_CONTROLLER_FIX,
+        },
+      )
     throw isUnreachable(error)
       ? new MillraceError('UNREACHABLE', displayName((error as Error).message), {
           cause: error,
@@ -46,6 +56,22 @@ export async function withClient<T>(
       : error
   } finally {
     await client.close({ timeoutMs: CLOSE_TIMEOUT_MS })
+  }
+}
+
+/**
+ * Whether a call has timed out in a cluster whose brokers respond, but whose controllers do not. Such a broker holds or
+ * closes connections, which by itself looks like overload or a mismatch of security settings.
+ */
+async function isForLackOfController(error: unknown, { admin }: Client): Promise<boolean> {
+  if (!(error instanceof TimeoutError) || error.fix === NO_CONTROLLER_FIX) return false
+  const { NoControllerError, readNodes } = await import('@millrace/operations')
+  try {
+    await admin.describeCluster({ timeoutMs: PROBE_TIMEOUT_MS })
+    await readNodes(admin)
+    return false
+  } catch (failure) {
+    return failure instanceof NoControllerError
   }
 }
 

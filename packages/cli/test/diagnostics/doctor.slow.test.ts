@@ -141,6 +141,11 @@ describe('millrace doctor', () => {
     cluster.kill(2)
     await cluster.advance('10s')
     expect(await controllers()).toEqual([expect.stringContaining('no active controller')])
+    const [first] = jsonLines(await run(['doctor', '--json', ...login, '-b', cluster.bootstrap[0] as string]))
+    expect(first).toMatchObject({ check: 'controllers', fix: expect.stringContaining('millrace cluster recover') })
+    const { stderr } = await run(['topic', 'create', 'orders', ...connectTo(cluster)])
+    expect(stderr).toMatch(/^The cluster has no active controller.*millrace cluster recover/s)
+    expect(stderr).not.toMatch(/tls|sasl/i)
   })
 
   it('and other commands name the missing controller if the last node has restarted without a quorum', async () => {

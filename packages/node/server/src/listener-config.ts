@@ -228,8 +228,8 @@ interface FoundListeners {
 }
 
 /**
- * Returns the default inter-node listener, at the first listener's port plus 10,000, or the next port that the node does
- * not use itself. Broker-only nodes need it, because their Kafka configuration has no controller listener.
+ * Returns the default inter-node listener, at the first listener's port plus 10,000, or the next port that the node
+ * does not use itself. Broker-only nodes need it, because their Kafka configuration has no controller listener.
  */
 function defaultPeerListener(first: BrokerListenerConfig | undefined, used: readonly Address[]): BoundAddress | null {
   if (first === undefined) return null

@@ -1,4 +1,4 @@
-import { formatAddress } from '@millrace/base'
+import { formatAddress, NO_CONTROLLER_FIX } from '@millrace/base'
 import { type BrokerDescription, type Client, type ConnectionOptions, findAuthorizationError } from '@millrace/client'
 import {
   checkAddresses,
@@ -117,7 +117,19 @@ async function examine(
     ['clocks', async () => checkClocks(await reports)],
     ['permissions', () => checkPermissions(client.admin)],
   ]
-  return [...addresses, ...(await Promise.all(checks.map(([check, run]) => run().catch(notChecked(check))))).flat()]
+  const found = await Promise.all(checks.map(([check, run]) => run().catch(notChecked(check))))
+  return withCauseFirst([...addresses, ...found.flat()])
+}
+
+/** Puts a missing controller first. Nobody fences dead brokers then, so their addresses are not to blame. */
+function withCauseFirst(findings: readonly CheckResult[]): readonly CheckResult[] {
+  const cause = findings.find(({ fix }) => fix === NO_CONTROLLER_FIX)
+  if (cause === undefined) return findings
+  const asEffect = (finding: CheckResult): CheckResult =>
+    finding.check === 'addresses' && finding.severity === 'problem'
+      ? { ...finding, fix: 'Start the broker if it is down. Without a controller, a dead broker stays listed.' }
+      : finding
+  return [cause, ...findings.filter((finding) => finding !== cause).map(asEffect)]
 }
 
 async function fetchSettings({ admin }: Client, brokers: readonly BrokerDescription[]) {

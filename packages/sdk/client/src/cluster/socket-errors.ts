@@ -37,7 +37,7 @@ export function closedEarly(broker: string): ConnectionError {
   return Object.assign(
     new ConnectionError(`the connection to ${broker} was closed by the broker during the handshake`),
     {
-      fix: 'Check that the client matches the listener: tls if it uses TLS, and sasl if it requires authentication (security.protocol in a properties file). Otherwise see the broker log.',
+      fix: 'Check that the client matches the listener: tls if it uses TLS, and sasl if it requires authentication (security.protocol in a properties file). If it matches, the broker may have no active controller: see its /readyz and its log.',
     },
   )
 }
