@@ -140,11 +140,17 @@ describe('millrace doctor', () => {
     ])
     cluster.kill(2)
     await cluster.advance('10s')
-    expect(await controllers()).toEqual([expect.stringContaining('no active controller')])
-    const [first] = jsonLines(await run(['doctor', '--json', ...login, '-b', cluster.bootstrap[0] as string]))
-    expect(first).toMatchObject({ check: 'controllers', fix: expect.stringContaining('millrace cluster recover') })
-    const { stderr } = await run(['topic', 'create', 'orders', ...connectTo(cluster)])
-    expect(stderr).toMatch(/^The cluster has no active controller.*millrace cluster recover/s)
+    const [doctor, { stderr }] = await Promise.all([
+      run(['doctor', '--json', ...login, '-b', cluster.bootstrap[0] as string]),
+      run(['topic', 'create', 'orders', ...connectTo(cluster)]),
+    ])
+    const found = jsonLines(doctor)
+    expect(found.filter(({ check }) => check === 'controllers')).toEqual([found[0]])
+    expect(found[0]).toMatchObject({
+      message: expect.stringContaining('no active controller'),
+      fix: expect.stringContaining('millrace cluster recover'),
+    })
+    expect(stderr).toMatch(/no active controller.*millrace cluster recover/s)
     expect(stderr).not.toMatch(/tls|sasl/i)
   })
 

@@ -1,4 +1,4 @@
-import { ErrorCode, errorName, isRetriable, missingTopicFix } from '@millrace/base'
+import { ErrorCode, errorName, isRetriable, missingTopicFix, NO_CONTROLLER_FIX } from '@millrace/base'
 import { isRetriableCode, type Reaction, reactionTo } from './error-reactions.ts'
 import type { SentRecord } from './records/record.ts'
 
@@ -228,6 +228,7 @@ const FIXES: Readonly<Partial<Record<number, string>>> = {
   [ErrorCode.UNSUPPORTED_COMPRESSION_TYPE]: 'Use another codec, such as lz4: this broker does not support this one.',
   [ErrorCode.UNSUPPORTED_VERSION]:
     'Use brokers of Apache Kafka 2.8 or newer, or of the same version as this client. A managed service may not offer this feature, or only in another tier.',
+  [ErrorCode.NOT_CONTROLLER]: `An election takes only about a second. If this persists: ${NO_CONTROLLER_FIX}`,
   [ErrorCode.SASL_AUTHENTICATION_FAILED]:
     'Check the user name and the password, or the token, and that the user has credentials for this mechanism: millrace user list.',
   [ErrorCode.UNSUPPORTED_SASL_MECHANISM]:
