@@ -1,15 +1,19 @@
-import { spawn } from 'node:child_process'
+import { execFile } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { promisify } from 'node:util'
 import type { Cluster } from '@millrace/chaos'
 import { type Client, createClient } from '@millrace/client'
+import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import { apacheKafka } from '../../harness/cluster/node-program.ts'
 import { cpuMs } from '../../harness/cluster/proc.ts'
-import { produce } from './load.ts'
+import { percentile } from '../../harness/report/statistics.ts'
+import { ScratchServer } from '../../harness/scratch-server.ts'
 import { startClusters } from './clusters.ts'
 
 const TOPIC = 'orders'
+const JARS = `${process.env['KAFKA_LIBS'] ?? ''}/*`
 const BYTES = 1_000
 const POLL_INTERVAL_MS = 50
 const LONGEST_MS = 900_000
@@ -47,7 +51,9 @@ export async function compareSpeed(
   await using own = createClient({ bootstrap: target.bootstrap })
   await theirs.admin.createTopic({ name: TOPIC, partitions: 6, replicationFactor: 1 })
   await own.admin.createTopic({ name: 'busy', partitions: 6 })
-  await produce({ bootstrap: source.bootstrap }, { topic: TOPIC, records, recordBytes: BYTES, rate: null })
+  const fill = `--topic ${TOPIC} --num-records ${records} --record-size ${BYTES} --throughput -1 --command-property acks=all`
+  const tool = ['org.apache.kafka.tools.ProducerPerformance', '--bootstrap-server', source.bootstrap.join()]
+  await promisify(execFile)('java', ['-Xmx512m', '-cp', JARS, ...tool, ...fill.split(' ')])
   // Discard the first measurement, which warms up the nodes.
   await waitsDuring(own, () => sleep(QUIET_MS))
   const beforeMs = cpuOf(target)
@@ -65,15 +71,9 @@ export async function compareSpeed(
   await own.admin.configs.alter([{ type: 'broker', changes }])
   say(`Millrace with ${LIMIT_MB} MB/s for each broker: ${await copy('limited')}`)
   await own.admin.deleteTopics(['fast', 'limited'])
-  const mirrorMaker = startMirrorMaker(source, target)
-  process.once('exit', () => mirrorMaker.kill('SIGKILL'))
-  try {
-    const others = (): number => cpuMs(mirrorMaker.pid as number)
-    const parts = { ...common, topic: `source.${TOPIC}`, others }
-    say(`MirrorMaker 2: ${copiedText(await measured(parts, async () => undefined))}`)
-  } finally {
-    mirrorMaker.kill('SIGKILL')
-  }
+  await using mirrorMaker = await startMirrorMaker(source, target)
+  const parts = { ...common, topic: `source.${TOPIC}`, others: () => cpuMs(mirrorMaker.pid) }
+  say(`MirrorMaker 2: ${copiedText(await measured(parts, async () => undefined))}`)
   return true
 }
 
@@ -113,13 +113,13 @@ async function measured(
   begin: () => Promise<unknown>,
 ): Promise<Copied> {
   const cpu = (): number => cpuOf(target) + others()
-  const copied = async (min: number): Promise<number> => {
-    for (const endMs = performance.now() + LONGEST_MS; performance.now() < endMs; await sleep(POLL_INTERVAL_MS)) {
-      const count = await copiedOf(own, topic)
-      if (count >= min) return count
-    }
-    throw new Error(`${topic} was not copied in time`)
-  }
+  const copied = (min: number): Promise<number> =>
+    waitFor(
+      `the copy of ${topic}`,
+      LONGEST_MS,
+      () => copiedOf(own, topic).then((count) => (count >= min ? count : null)),
+      POLL_INTERVAL_MS,
+    )
   const beganMs = performance.now()
   await begin()
   const early = await copied(1)
@@ -149,12 +149,11 @@ async function waitsDuring(client: Client, work: () => Promise<unknown>): Promis
     sent.push(producer.send({ topic: 'busy', value: 'x'.repeat(100) }).then(() => performance.now() - sentMs))
   }, SEND_MS)
   await work().finally(() => clearInterval(timer))
-  const waits = (await Promise.all(sent)).toSorted((one, other) => one - other)
-  const at = (share: number): number => waits[Math.floor(waits.length * share)] ?? Number.NaN
-  return { medianMs: at(0.5), worstMs: at(0.99) }
+  const waits = await Promise.all(sent)
+  return { medianMs: percentile(waits, 50), worstMs: percentile(waits, 99) }
 }
 
-function startMirrorMaker(source: Cluster, target: Cluster): ReturnType<typeof spawn> {
+function startMirrorMaker(source: Cluster, target: Cluster): Promise<ScratchServer> {
   const file = join(source.directory, 'mirror-maker.properties')
   const lines = [
     'clusters=source,target',
@@ -170,8 +169,6 @@ function startMirrorMaker(source: Cluster, target: Cluster): ReturnType<typeof s
     'target.producer.acks=all',
   ]
   writeFileSync(file, lines.join('\n'))
-  const libs = `${process.env['KAFKA_LIBS'] ?? ''}/*`
-  return spawn('java', ['-Xmx1g', '-cp', libs, 'org.apache.kafka.connect.mirror.MirrorMaker', file], {
-    stdio: 'ignore',
-  })
+  const command = ['java', '-Xmx1g', '-cp', JARS, 'org.apache.kafka.connect.mirror.MirrorMaker', file]
+  return new ScratchServer().start({ command, ready: async () => true })
 }

@@ -1,13 +1,16 @@
 // Grows the inputs of an aggregate, a window and a table join from 3 to 8 partitions under traffic, and kills a worker
 // meanwhile. Checks that all results are exact, and prints how long they paused.
 // Takes a minute, and some more for a million keys.
-import { type ChildProcess, spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createClient, json, partitionOfKey, text } from '@millrace/client'
+import type { Mix } from '@millrace/chaos'
+import { json, partitionOfKey, text } from '@millrace/client'
+import { FEW_INTERNAL_PARTITIONS, prepareCluster } from '../../harness/cluster/local-cluster.ts'
 import { apacheKafka } from '../../harness/cluster/node-program.ts'
-import { FEW_INTERNAL_PARTITIONS, startCluster } from '../../harness/cluster/local-cluster.ts'
-import { cleanAtSignal, program } from '../../harness/program.ts'
+import { faultProgram } from '../../harness/trial/fault-program.ts'
+import { Load } from '../../harness/trial/load.ts'
+import { custom } from '../../harness/trial/schedules.ts'
+import { nodeCommand } from '../../harness/trial/worker-process.ts'
 
 const USAGE = `npm run e2e -- streams-partitions [options]
 
@@ -25,29 +28,20 @@ const [BEFORE, AFTER] = [3, 8]
 const WINDOW_MS = 2_000
 /** The traffic goes to so few keys that each has records just before and just after a change. */
 const BUSY_KEYS = 500
-const TICK = { ms: 50, records: 50 }
+const TICK = { rate: 20, records: 50 }
 /** For how long the producer of the odd keys keeps using the old partition count. */
 const STALE_MS = 2_000
 /** How long the results may stand still before the run fails. */
 const PATIENCE_MS = 90_000
 
-const options = program(USAGE, { keys: '10000', kafka: false })
-const keys = options.whole('keys', BUSY_KEYS)
-const cluster = await startCluster(1, ONE_NODE, options.values.kafka ? apacheKafka() : undefined)
-const client = createClient({ bootstrap: cluster.bootstrap })
-const producer = client.producer({ value: json() })
-const workers: ChildProcess[] = []
+const cli = faultProgram(USAGE, { keys: '10000', kafka: false })
+const keys = cli.whole('keys', BUSY_KEYS)
 const grownAt = new Map<string, number>()
 const events = new Uint32Array(keys)
 const prices = new Map<number, number>()
 /** The results that are due and the latest ones that have arrived, by key, or by key and window. */
 const [expected, actual] = [new Map<string, string>(), new Map<string, string>()]
 const progress = { at: Date.now(), longestWaitMs: 0, reached: Array.from({ length: BEFORE }, () => 0) }
-
-function startWorker(): void {
-  const args = [cluster.bootstrap.join(), join(cluster.directory, 'state'), String(WINDOW_MS)]
-  workers.push(spawn(process.execPath, [join(import.meta.dirname, 'worker.ts'), ...args], { stdio: 'inherit' }))
-}
 
 /** Returns the next record of a key, and notes the results that it must have. */
 function nextRecord(topic: string, id: number) {
@@ -63,92 +57,82 @@ function nextRecord(topic: string, id: number) {
   return { topic, key, value, timestamp, partition: partitionOfKey(Buffer.from(key), hasNoticed ? AFTER : BEFORE) }
 }
 
-async function sendTraffic(signal: AbortSignal): Promise<void> {
-  for (let sent = 0; !signal.aborted; await sleep(TICK.ms)) {
-    const ids = Array.from({ length: TICK.records }, () => (sent++ * 7) % BUSY_KEYS)
-    await producer.sendAll(ids.flatMap((id) => [nextRecord('events', id), nextRecord('prices', id)]))
-  }
-}
-
-async function readResults(): Promise<void> {
-  const assign = [{ topic: 'results' }, { topic: 'window-results' }]
-  for await (const records of client.consumer({ assign, key: text, value: json<number[]>() }).batches())
-    for (const { topic, key, value, timestamp } of records) {
-      if (topic === 'results') actual.set(`${key}`, String(value))
-      else actual.set(`${key} ${value?.[0]}`, String(value?.[1]))
-      progress.at = Date.now()
-      progress.longestWaitMs = Math.max(progress.longestWaitMs, progress.at - timestamp)
-      progress.reached[partitionOfKey(Buffer.from(`${key}`), BEFORE)] = timestamp
-    }
-}
-
 /** Resolves with false if no result arrives for too long. */
 async function until(isDone: () => boolean): Promise<boolean> {
   while (!isDone() && Date.now() - progress.at < PATIENCE_MS) await sleep(200)
   return isDone()
 }
 
-/** Makes a change, and prints the longest time from a record to its result until all tasks are past the change. */
-async function measure(what: string, change: () => Promise<void>): Promise<void> {
+/** Makes a change, and returns the longest time from a record to its result until all tasks are past the change. */
+async function measure(change: () => Promise<unknown>): Promise<number> {
   progress.longestWaitMs = 0
   await change()
   const end = Date.now() + 2 * STALE_MS
   await until(() => progress.reached.every((time) => time > end))
-  options.say(`${what}: results waited for at most ${(progress.longestWaitMs / 1000).toFixed(1)} s`)
+  return progress.longestWaitMs
 }
 
-async function grow(topic: string): Promise<void> {
-  await client.admin.createPartitions(topic, AFTER)
-  grownAt.set(topic, Date.now())
-}
-
-async function run(): Promise<boolean> {
+await cli.finish(async (stage) => {
+  const { cluster, client } = await stage.open(
+    prepareCluster(1, ONE_NODE, cli.values.kafka ? apacheKafka() : undefined),
+  )
+  const { admin } = client
+  const producer = client.producer({ value: json() })
+  const sendEvents = (length: number, idAt: (at: number) => number): Promise<unknown> =>
+    producer.sendAll(Array.from({ length }, (_, at) => nextRecord('events', idAt(at))))
   const inputs = ['events', 'prices'].map((name) => ({ name, partitions: BEFORE }))
-  await client.admin.createTopics([...inputs, { name: 'results' }, { name: 'window-results' }])
+  await admin.createTopics([...inputs, { name: 'results' }, { name: 'window-results' }])
   for (let first = 0; first < keys; first += 10_000)
-    await producer.sendAll(
-      Array.from({ length: Math.min(10_000, keys - first) }, (_, at) => nextRecord('events', first + at)),
-    )
-  startWorker()
-  startWorker()
-  void readResults()
+    await sendEvents(Math.min(10_000, keys - first), (at) => first + at)
+  const args = [cluster.bootstrap.join(), join(cluster.directory, 'state'), String(WINDOW_MS)]
+  const command = nodeCommand(join(import.meta.dirname, 'worker.ts'), ...args)
+  const [victim] = [await stage.startWorker(command), await stage.startWorker(command)]
+  const assign = [{ topic: 'results' }, { topic: 'window-results' }]
+  stage.follow(client.consumer({ assign, key: text, value: json<number[]>() }), ({ topic, key, value, timestamp }) => {
+    if (topic === 'results') actual.set(`${key}`, String(value))
+    else actual.set(`${key} ${value?.[0]}`, String(value?.[1]))
+    progress.at = Date.now()
+    progress.longestWaitMs = Math.max(progress.longestWaitMs, progress.at - timestamp)
+    progress.reached[partitionOfKey(Buffer.from(`${key}`), BEFORE)] = timestamp
+  })
   progress.at = Date.now()
   if (!(await until(() => actual.size >= expected.size))) throw new Error('the first results have not arrived')
   for (let partition = 0; partition < BEFORE; partition++)
-    await client.admin.deleteRecords('events', partition, (await client.admin.offsets('events', partition)).latest)
-  options.say(`${keys} keys have state, and their records are deleted`)
-
-  const ending = new AbortController()
-  const traffic = sendTraffic(ending.signal)
-  await measure('warming up', async () => {})
-  await measure('without a change', async () => {})
-  await measure(`events grows to ${AFTER} partitions`, () => grow('events'))
-  await measure(`prices grows to ${AFTER} partitions, and a worker is killed`, async () => {
-    await grow('prices')
-    await sleep(300)
-    workers[0]?.kill('SIGKILL')
+    await admin.deleteRecords('events', partition, (await admin.offsets('events', partition)).latest)
+  const traffic = new Load(stage, TICK, (tick) => {
+    const ids = Array.from({ length: TICK.records }, (_, at) => ((tick * TICK.records + at) * 7) % BUSY_KEYS)
+    return producer.sendAll(ids.flatMap((id) => [nextRecord('events', id), nextRecord('prices', id)]))
   })
-  ending.abort()
-  await traffic
-  // The state of every hundredth key must still be where its new record goes.
-  await producer.sendAll(Array.from({ length: Math.floor(keys / 100) }, (_, at) => nextRecord('events', at * 100)))
-  const differences = (): string[] => [...expected.keys()].filter((id) => actual.get(id) !== expected.get(id))
-  const areEqual = (await until(() => differences().length === 0)) && actual.size === expected.size
-  for (const id of differences().slice(0, 10)) options.say(`${id} has ${actual.get(id)} instead of ${expected.get(id)}`)
-  options.say(areEqual ? `all ${expected.size} results are exact` : `${differences().length} results are wrong`)
-  return areEqual
-}
-
-function stop(): Promise<void> {
-  for (const worker of workers) worker.kill('SIGKILL')
-  return cluster.close()
-}
-
-cleanAtSignal(stop)
-let isExact = false
-try {
-  isExact = await run()
-} finally {
-  await stop()
-}
-process.exit(isExact ? 0 : 1)
+  const grow = (topic: string) => admin.createPartitions(topic, AFTER).then(() => grownAt.set(topic, Date.now()))
+  const waits: Record<string, number> = {}
+  async function* schedule(): AsyncGenerator<Mix> {
+    waits['warming up'] = await measure(async () => {})
+    waits['without a change'] = await measure(async () => {})
+    waits['events grows'] = await measure(() => grow('events'))
+    yield custom('prices grows, and a worker is killed', async () => {
+      waits['prices grows, with a kill'] = await measure(() =>
+        grow('prices').then(() => sleep(300).then(() => victim.kill())),
+      )
+      return !victim.running
+    })
+  }
+  return {
+    progress: () => actual.size,
+    schedule: schedule(),
+    async check() {
+      await traffic.stop()
+      // The state of every hundredth key must still be where its new record goes.
+      await sendEvents(Math.floor(keys / 100), (at) => at * 100)
+      const findWrong = (): string[] => [...expected.keys()].filter((id) => actual.get(id) !== expected.get(id))
+      await until(() => findWrong().length === 0)
+      const wrong = findWrong().map((id) => `${id} has ${actual.get(id)} instead of ${expected.get(id)}`)
+      stage.report({
+        wrong,
+        surplus: [...actual.keys()].filter((id) => !expected.has(id)),
+        'write-failed': traffic.failures,
+      })
+      stage.table('longest wait for a result, in ms', [waits])
+      return { results: expected.size }
+    },
+  }
+})

@@ -2,10 +2,10 @@
 // that need the tools are skipped.
 import { type ChildProcessWithoutNullStreams, execFileSync, spawn, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { once } from 'node:events'
 import { existsSync, readFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { createDirectory } from '../../../../../packages/cli/test/bundle.ts'
+import { runProgram } from '../../../../conformance/core/install.ts'
 import { SHORT_JVM } from '../node-program.ts'
 
 const TOOLS = 'org.apache.kafka.tools'
@@ -76,18 +76,9 @@ async function compileServer(): Promise<string | null> {
   return directory
 }
 
-async function runAlone(name: KafkaTool, args: readonly string[], input: string): Promise<ToolRun> {
-  const child = spawn('java', [...OPTIONS, '-cp', JARS, CLASSES[name], ...args], {
-    timeout: LIMIT_MS,
-    killSignal: 'SIGKILL',
-  })
-  let out = ''
-  let err = ''
-  child.stdout.on('data', (chunk: Buffer) => (out += chunk.toString()))
-  child.stderr.on('data', (chunk: Buffer) => (err += chunk.toString()))
-  child.stdin.on('error', () => {})
-  child.stdin.end(input)
-  const [status] = (await once(child, 'close')) as [number | null]
+async function runAlone(name: KafkaTool, words: readonly string[], input: string): Promise<ToolRun> {
+  const args = [...OPTIONS, '-cp', JARS, CLASSES[name], ...words]
+  const { status, out, err } = await runProgram('java', args, { timeoutMs: LIMIT_MS, input })
   return { status, out, err }
 }
 
