@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { coordinatorsReady } from '../../src/compat/compare/coordinators.ts'
+import { readySystem } from '../../src/compat/compare/systems.ts'
 import { judge } from '../../src/compat/compare/difference.ts'
 import { play } from '../../src/compat/compare/play.ts'
 import { Prefixes } from '../../src/compat/compare/prefixes.ts'
@@ -21,7 +21,7 @@ let port: number
 beforeAll(async () => {
   cluster = await createTestCluster({ properties: PROPERTIES })
   port = Number(cluster.bootstrap[0]?.split(':')[1])
-  await coordinatorsReady(port)
+  await readySystem([port])
 })
 afterAll(() => cluster[Symbol.asyncDispose]())
 

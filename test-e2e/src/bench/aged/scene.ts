@@ -1,10 +1,11 @@
 // The fixture for the benchmark's steps: the node, the expected log contents, and raw requests that are not retried.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { errorName, LONG_MAX, ZERO_UUID } from '@millrace/base'
+import { errorName, ZERO_UUID } from '@millrace/base'
 import type { ProcessNode } from '@millrace/chaos'
 import { type Client, createClient } from '@millrace/client'
 import { type Api, FetchApi, ListOffsetsApi, ProduceApi } from '@millrace/protocol'
 import { type BatchRecord, isControl, producerId, readRecords, splitBatches } from '@millrace/records'
+import { fetchRequest } from '../../harness/cluster/clients/wire.ts'
 import { withWire } from '../../harness/cluster/cluster-view.ts'
 import { type Contents, MIB } from './contents.ts'
 
@@ -91,21 +92,10 @@ export class Fixture implements AsyncDisposable {
 
   /** Sends one Fetch with a consumer's default size limits. */
   async fetch(topic: string, fetchOffset: number, { partition = 0, isolation }: Reading = {}): Promise<Fetched> {
-    const ofFollowers = { lastFetchedEpoch: -1, logStartOffset: -1, replicaDirectoryId: ZERO_UUID }
-    const wanted = { partition, fetchOffset, currentLeaderEpoch: -1, partitionMaxBytes: MIB, highWatermark: LONG_MAX }
     const { responses } = await this.ask(FetchApi, 11, {
-      clusterId: null,
-      replicaId: -1,
-      replicaState: { replicaId: -1, replicaEpoch: -1 },
+      ...fetchRequest([topic], { partition, fetchOffset, maxBytes: MIB }),
       maxWaitMs: LONG_TIMEOUT.timeoutMs,
-      minBytes: 1,
-      maxBytes: MIB,
       isolationLevel: isolation === undefined ? 0 : 1,
-      sessionId: 0,
-      sessionEpoch: -1,
-      topics: [{ topic, topicId: ZERO_UUID, partitions: [{ ...wanted, ...ofFollowers }] }],
-      forgottenTopicsData: [],
-      rackId: '',
     })
     const found = expectSuccess(`Fetch of ${topic}`, responses[0]?.partitions[0])
     const records = [...splitBatches(found.records ?? new Uint8Array())]

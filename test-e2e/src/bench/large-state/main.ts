@@ -1,14 +1,12 @@
 // Shows that the memory of a streams worker does not grow with its state. Each key has a value and a timer.
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import { rmSync } from 'node:fs'
-import { mkdtemp } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, createClient, json } from '@millrace/client'
 import { count, streams } from '@millrace/streams'
-import { startNode } from '../../harness/cluster/dev-process.ts'
+import { batches } from '../../harness/batches.ts'
+import { startCluster } from '../../harness/cluster/local-cluster.ts'
 import { benchmark } from '../../harness/report/benchmark.ts'
 
 const USAGE = `npm run bench -- large-state [--keys 10000000] [--heap 256] [--step 1000]
@@ -83,32 +81,25 @@ async function write(
   recordAt: (index: number) => readonly [number, number],
 ): Promise<void> {
   await using producer = client.producer()
-  for (let from = 0; from < records; from += BATCH) {
-    const batch = Array.from({ length: Math.min(BATCH, records - from) }, (_, index) => recordAt(from + index))
-    await producer.sendAll(batch.map(([key, time]) => ({ topic: 'events', key: `${key}`, value: `${time}` })))
-  }
+  for (const batch of batches(records, BATCH))
+    await producer.sendAll(
+      batch.map(recordAt).map(([key, time]) => ({ topic: 'events', key: `${key}`, value: `${time}` })),
+    )
 }
 
 async function measure(): Promise<void> {
-  const directory = await mkdtemp(join(tmpdir(), 'millrace-large-state-'))
-  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1))
-  process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
-  const node = await startNode(join(directory, 'broker'))
-  try {
-    const locations = { bootstrap: node.bootstrap, stateDir: join(directory, 'state') }
-    await using client = createClient({ bootstrap: [node.bootstrap] })
-    await client.admin.createTopic({ name: 'events', partitions: 1 })
-    const start = Date.now() - 3 * TTL_MS
-    await write(client, KEYS, (key) => [key, start + key * STEP_MS])
-    await runPhase({ ...locations, name: 'Create the keys', records: KEYS, expired: 0 })
-    const updates = Math.ceil(KEYS / 100)
-    await write(client, updates, (index) => [100 * index, start + KEYS * STEP_MS])
-    await runPhase({ ...locations, name: 'Restart and update 1% of them', records: updates, expired: 0 })
-    await write(client, 1, () => [KEYS, Date.now()])
-    await runPhase({ ...locations, name: 'Restart and fire all timers', records: 1, expired: KEYS })
-  } finally {
-    await node.stop()
-  }
+  await using cluster = await startCluster(1, ['transaction.state.log.replication.factor=1'])
+  const locations = { bootstrap: cluster.bootstrap.join(), stateDir: join(cluster.directory, 'state') }
+  await using client = createClient({ bootstrap: cluster.bootstrap })
+  await client.admin.createTopic({ name: 'events', partitions: 1 })
+  const start = Date.now() - 3 * TTL_MS
+  await write(client, KEYS, (key) => [key, start + key * STEP_MS])
+  await runPhase({ ...locations, name: 'Create the keys', records: KEYS, expired: 0 })
+  const updates = Math.ceil(KEYS / 100)
+  await write(client, updates, (index) => [100 * index, start + KEYS * STEP_MS])
+  await runPhase({ ...locations, name: 'Restart and update 1% of them', records: updates, expired: 0 })
+  await write(client, 1, () => [KEYS, Date.now()])
+  await runPhase({ ...locations, name: 'Restart and fire all timers', records: 1, expired: KEYS })
 }
 
 if (process.send !== undefined) process.send(await work(((await once(process, 'message')) as [Order])[0]))

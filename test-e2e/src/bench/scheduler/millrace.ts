@@ -1,7 +1,7 @@
 import { scheduleTopic } from '@millrace/base'
 import type { Cluster, ProcessNode } from '@millrace/chaos'
 import { type Client, createClient, type Producer, text } from '@millrace/client'
-import { waitFor } from '../../harness/cluster/cluster-view.ts'
+import { readMetric, waitFor } from '../../harness/cluster/cluster-view.ts'
 import { residentBytes } from '../../harness/cluster/proc.ts'
 import { FEW_INTERNAL_PARTITIONS, startCluster } from '../../harness/cluster/local-cluster.ts'
 
@@ -40,7 +40,7 @@ export class MillraceSystem implements AsyncDisposable {
   }
 
   async memoryBytes(): Promise<number> {
-    return this.metric(await this.leader(), 'millrace_scheduler_index_bytes')
+    return readMetric(await this.leader(), 'millrace_scheduler_index_bytes')
   }
 
   async residentBytes(): Promise<number> {
@@ -50,7 +50,7 @@ export class MillraceSystem implements AsyncDisposable {
   /** Resolves when at least `count` delayed records are waiting on the leader. */
   async indexed(count: number): Promise<void> {
     const isComplete = async (): Promise<true | null> =>
-      (await this.metric(await this.leader(), 'millrace_scheduler_waiting_records')) >= count || null
+      (await readMetric(await this.leader(), 'millrace_scheduler_waiting_records')) >= count || null
     await waitFor(`${count} waiting records`, TIMEOUT_MS, isComplete, 200)
   }
 
@@ -79,15 +79,5 @@ export class MillraceSystem implements AsyncDisposable {
   private async leader(): Promise<ProcessNode> {
     const { partitions } = await this.client.metadata(scheduleTopic(TOPIC), { refresh: true })
     return this.cluster.node(partitions[0]?.leader ?? -1)
-  }
-
-  private async metric({ httpPort }: ProcessNode, name: string): Promise<number> {
-    const lines = (await (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text()).split('\n')
-    return Number(
-      lines
-        .find((line) => line.startsWith(name))
-        ?.split(' ')
-        .at(-1),
-    )
   }
 }

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, createClient } from '@millrace/client'
+import { readMetric } from '../../harness/cluster/cluster-view.ts'
 import { segmentFiles } from '../../harness/cluster/disk/log-files.ts'
 import { prepareCluster } from '../../harness/cluster/local-cluster.ts'
 import { LAST_RELEASE, millraceProgram } from '../../harness/cluster/released-program.ts'
@@ -86,10 +87,7 @@ async function smallP99(client: Client): Promise<number> {
   return percentile(await Promise.all(latencies), 99)
 }
 
-async function scrubbedBytes(): Promise<number> {
-  const metrics = await (await fetch(`http://127.0.0.1:${node.httpPort}/metrics`)).text()
-  return Number(/^millrace_broker_scrubbed_bytes_total (.*)$/m.exec(metrics)?.[1])
-}
+const scrubbedBytes = (): Promise<number> => readMetric(node, 'millrace_broker_scrubbed_bytes_total')
 
 async function measure(client: Client, row: string, intervalMs: number): Promise<void> {
   await client.admin.configs.alter([

@@ -1,14 +1,12 @@
 // Measures how long a streams worker takes to restore its state after losing its disk, with and without a snapshot.
 import { randomBytes } from 'node:crypto'
-import { rmSync } from 'node:fs'
-import { mkdtemp, readdir, rm, stat } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { readdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, createClient } from '@millrace/client'
 import { type App, bytes, type RunOptions, type Stream, streams, type Worker } from '@millrace/streams'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
-import { startNode } from '../../harness/cluster/dev-process.ts'
+import { startCluster } from '../../harness/cluster/local-cluster.ts'
 import { benchmark } from '../../harness/report/benchmark.ts'
 
 const bench = benchmark('npm run bench -- state-restore [--megabytes 100]', { megabytes: '100' })
@@ -144,13 +142,6 @@ async function measure(directory: string, bootstrap: string): Promise<void> {
   add('The whole changelog', 'Time', whole, 's')
 }
 
-const directory = await mkdtemp(join(tmpdir(), 'millrace-restore-'))
-const node = await startNode(join(directory, 'broker'))
-for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1))
-process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
-try {
-  await measure(directory, node.bootstrap)
-} finally {
-  await node.stop()
-}
+await using cluster = await startCluster(1, ['transaction.state.log.replication.factor=1'])
+await measure(cluster.directory, cluster.bootstrap.join())
 await bench.finish()

@@ -6,7 +6,9 @@ import { recordingText } from './recording.ts'
 import { type Found, type KindResult, type Report, reportJson, reportText } from './report.ts'
 import { drawSequence, type Kind, KINDS } from './sequence.ts'
 import { readySystem, startSystem, type System } from './systems.ts'
+import { inParallel, range } from '../../harness/batches.ts'
 import { program } from '../../harness/program.ts'
+import { progress } from '../../harness/report/benchmark.ts'
 
 const USAGE = `npm run e2e -- compare [--sequences 1000] [--seed 1] [--kind ${KINDS.join('|')}] [--json]
 
@@ -23,7 +25,7 @@ prints the seed and the shortest sequence of requests that shows it. Needs Linux
   --record FILE     asks only Apache Kafka, and writes its responses for the quick test in test-e2e/test/compat/compare.test.ts
   --json            prints the report as JSON`
 
-const { values } = program(USAGE, {
+const { values, whole, some } = program(USAGE, {
   sequences: '100',
   seed: '1',
   kind: null,
@@ -35,52 +37,24 @@ const { values } = program(USAGE, {
   json: false,
 })
 
-type Count = 'sequences' | 'seed' | 'length' | 'parallel' | 'brokers' | 'kafka-port'
-
-function numberOf(name: Count): number {
-  const value = Number(values[name])
-  if (Number.isInteger(value) && value > 0) return value
-  throw new Error(`--${name} must be a positive integer, not "${values[name]}"`)
-}
-
-function kindsOf(): readonly Kind[] {
-  const kinds = values.kind === undefined ? KINDS : KINDS.filter((kind) => kind === values.kind)
-  if (kinds.length > 0) return kinds
-  throw new Error(`--kind must be one of ${KINDS.join(', ')}, not "${values.kind}"`)
-}
-
-const began = performance.now()
-const drawing = { length: numberOf('length'), failsOver: numberOf('brokers') > 1 }
-
-function seconds(): number {
-  return (performance.now() - began) / 1000
-}
-
-function progress(text: string): void {
-  process.stderr.write(`${seconds().toFixed(0)} s: ${text}\n`)
-}
+const drawing = { length: whole('length', 1), failsOver: whole('brokers', 1) > 1 }
 
 function startKafka(): Promise<System> {
   return values['kafka-port'] === undefined
-    ? startSystem('kafka', numberOf('brokers'))
-    : readySystem([numberOf('kafka-port')])
+    ? startSystem('kafka', whole('brokers', 1))
+    : readySystem([whole('kafka-port', 1)])
 }
 
 /** Plays the sequences of all seeds, some at the same time. */
 async function forEachSeed(play: (kind: Kind, seed: number) => Promise<void>): Promise<void> {
-  const [sequences, first, kinds] = [numberOf('sequences'), numberOf('seed'), kindsOf()]
+  const [sequences, first, kinds] = [whole('sequences', 1), whole('seed', 1), some('kind', KINDS)]
   // Run failover sequences one at a time, because moving a coordinator would affect the other sequences too.
-  const parallel = drawing.failsOver ? 1 : values.parallel === undefined ? 8 : numberOf('parallel')
-  let next = 0
+  const parallel = drawing.failsOver ? 1 : values.parallel === undefined ? 8 : whole('parallel', 1)
   let done = 0
-  const worker = async (): Promise<void> => {
-    while (next < sequences) {
-      const seed = first + next++
-      await play(kinds[seed % kinds.length] as Kind, seed)
-      if (++done % 50 === 0) progress(`${done} of ${sequences} sequences`)
-    }
-  }
-  await Promise.all(Array.from({ length: parallel }, worker))
+  await inParallel(range(sequences, first), parallel, async (seed) => {
+    await play(kinds[seed % kinds.length] as Kind, seed)
+    if (++done % 50 === 0) progress(`${done} of ${sequences} sequences`)
+  })
 }
 
 async function compareAll(comparer: Comparer): Promise<Report> {
@@ -96,7 +70,7 @@ async function compareAll(comparer: Comparer): Promise<Report> {
     for (const { sentence } of meant) allowed[sentence] = (allowed[sentence] ?? 0) + 1
     if (difference !== null) await explain(comparer, found, { kind, seeds: [seed], difference })
   })
-  return { seconds: seconds(), kinds, differences: [...found.values()], allowed }
+  return { seconds: performance.now() / 1000, kinds, differences: [...found.values()], allowed }
 }
 
 /** Records a difference. The first time that it occurs, also shrinks the request sequence that reproduces it. */
@@ -129,18 +103,14 @@ async function record(file: string): Promise<boolean> {
 }
 
 async function compare(): Promise<boolean> {
-  const started = await Promise.allSettled([startKafka(), startSystem('millrace', numberOf('brokers'))])
-  const systems = started.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []))
-  try {
-    for (const result of started) if (result.status === 'rejected') throw result.reason
-    const [kafka, millrace] = systems as [System, System]
-    progress('both systems are ready')
-    const report = await compareAll(new Comparer(kafka, millrace))
-    process.stdout.write(`${values.json ? reportJson(report) : reportText(report)}\n`)
-    return report.differences.length === 0
-  } finally {
-    await Promise.all(systems.map((running) => running.stop()))
-  }
+  await using systems = new AsyncDisposableStack()
+  const own = async (starting: Promise<System>): Promise<System> =>
+    systems.adopt(await starting, (system) => system.stop())
+  const [kafka, millrace] = await Promise.all([own(startKafka()), own(startSystem('millrace', whole('brokers', 1)))])
+  progress('both systems are ready')
+  const report = await compareAll(new Comparer(kafka, millrace))
+  process.stdout.write(`${values.json ? reportJson(report) : reportText(report)}\n`)
+  return report.differences.length === 0
 }
 
 process.exitCode = (await (values.record === undefined ? compare() : record(values.record))) ? 0 : 1

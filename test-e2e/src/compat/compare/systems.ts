@@ -1,6 +1,7 @@
+import { FindCoordinatorApi } from '@millrace/protocol'
+import { until, withWire } from '../../harness/cluster/cluster-view.ts'
 import { apacheKafka, MILLRACE } from '../../harness/cluster/node-program.ts'
 import { startCluster } from '../../harness/cluster/local-cluster.ts'
-import { coordinatorsReady } from './coordinators.ts'
 import { PROPERTIES } from './settings.ts'
 
 /** A running cluster. */
@@ -28,11 +29,12 @@ export async function startSystem(program: 'kafka' | 'millrace', brokers: number
  * been started with the settings that the comparison needs.
  */
 export async function readySystem(ports: readonly number[], stop = async (): Promise<void> => {}): Promise<System> {
-  try {
-    await coordinatorsReady(ports[0] as number)
-  } catch (error) {
-    await stop()
-    throw error
-  }
+  // The first FindCoordinator request for groups, and for transactions, creates their internal topic.
+  for (const keyType of [0, 1])
+    await until(`a coordinator at port ${ports[0]}`, 60_000, async () => {
+      const request = { key: '', keyType, coordinatorKeys: ['any'] }
+      const { coordinators } = await withWire(ports[0] as number, (wire) => wire.ask(FindCoordinatorApi, 4, request))
+      return coordinators[0]?.errorCode === 0
+    })
   return { ports, stop }
 }

@@ -8,10 +8,11 @@ import { join } from 'node:path'
 import { isMainThread, parentPort, threadId, Worker, workerData } from 'node:worker_threads'
 import { compare, type Recording, RULES } from '../../../../packages/sdk/streams/test/kafka-streams/comparison.ts'
 import { program } from '../../harness/program.ts'
+import { inParallel } from '../../harness/batches.ts'
 
 const USAGE = `npm run e2e -- streams-results [--records 100000] [--seed N] [--topology "left join"]
 Needs Java 17 and Maven, which downloads Kafka Streams once.`
-const { values } = program(USAGE, {
+const { whole, some } = program(USAGE, {
   records: '100000',
   seed: String(Date.now() % 100_000),
   topology: null,
@@ -103,18 +104,13 @@ async function inThread(job: Job): Promise<boolean> {
 }
 
 async function main(): Promise<boolean> {
-  const { seed, records, topology } = values
-  if (!/^[1-9]\d*$/.test(records) || !/^\d+$/.test(seed)) throw new Error(`--records and --seed must be integers`)
-  if (topology !== undefined && RULES[topology] === undefined)
-    throw new Error(`--topology ${topology}: use one of ${Object.keys(RULES).join(', ')}`)
+  const [seed, records] = [`${whole('seed', 0)}`, `${whole('records', 1)}`]
   process.stdout.write(`${records} records for each topology, seed ${seed}\n`)
   libraries()
-  const left = (topology === undefined ? Object.keys(RULES) : [topology]).values()
   let good = true
-  const compareNext = async (): Promise<void> => {
-    for (const name of left) good = (await inThread({ topology: name, seed, records })) && good
-  }
-  await Promise.all(Array.from({ length: availableParallelism() }, compareNext))
+  await inParallel(some('topology', Object.keys(RULES)), availableParallelism(), async (topology) => {
+    good = (await inThread({ topology, seed, records })) && good
+  })
   return good
 }
 

@@ -1,3 +1,4 @@
+import { range } from '../../harness/batches.ts'
 import { type Column, type Dialect, type Draw, type Migration, pick, type Table } from './dialect.ts'
 import type { Journal } from './journal.ts'
 import { Migrations } from './migrations.ts'
@@ -109,7 +110,7 @@ export class Application {
     }
     for (const name of [ARCHIVE, ...MIGRATED]) {
       const rows = scale * pick(draw, name === ARCHIVE ? [400, 2_000] : [0, 50, 400, 1_000])
-      if (rows > 0) await this.insert(actor, this.table(name), range(0, rows))
+      if (rows > 0) await this.insert(actor, this.table(name), range(rows))
     }
   }
 
@@ -148,7 +149,7 @@ export class Application {
 
   /** Commits three rows, of which the middle row exceeds the topic's size limit. */
   async writeOversized(): Promise<void> {
-    const rows = range(++this.serial * 200_000, 3).map(
+    const rows = range(3, ++this.serial * 200_000).map(
       (id, at) => `(${id}, 1, repeat('much', ${at === 1 ? 300_000 : 1}))`,
     )
     await this.sessions.commitAll()
@@ -286,7 +287,7 @@ export class Application {
     const isHuge = this.hasHugeTransaction && connectors.isStreaming
     if (isHuge) this.hasHugeTransaction = false
     const [count, repeats] = isHuge ? [90, 100_000] : [2_000 * scale, 1]
-    const rows = range(++this.serial * 200_000, count).map((id) => `(${id}, 1, repeat('much', ${repeats}))`)
+    const rows = range(count, ++this.serial * 200_000).map((id) => `(${id}, 1, repeat('much', ${repeats}))`)
     await this.sessions.begin(actor)
     if (!(await this.sessions.run(actor, `INSERT INTO ${table.name} VALUES ${rows.join(', ')}`))) return
     await this.commit(actor)
@@ -314,8 +315,4 @@ export class Application {
     }
     await sessions.run(actor, pick(draw, statements))
   }
-}
-
-function range(first: number, count: number): readonly number[] {
-  return Array.from({ length: count }, (_, at) => first + at)
 }

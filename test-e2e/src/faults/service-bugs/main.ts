@@ -3,6 +3,7 @@
 import { readdirSync } from 'node:fs'
 import { checkService, formatServiceReport } from '@millrace/testing'
 import { exitWith, program } from '../../harness/program.ts'
+import { inParallel, range } from '../../harness/batches.ts'
 import { CLIENTS, ORDERS } from './clients.ts'
 
 const USAGE = `npm run e2e -- service-bugs [--runs 1] [--only bugs|correct|CLIENT|NAME]... [--jobs 4] [--quick] [--verbose] [--json]
@@ -83,22 +84,16 @@ async function main(): Promise<boolean> {
   const commands = new Map<string, readonly string[]>()
   for (const client of new Set(chosen.map((service) => service.client))) commands.set(client, await CLIENTS[client]())
   const rows = chosen.map((service) => ({ ...service, runs, correct: 0, meanSeconds: 0 }))
-  const queue = Array.from({ length: runs }, () => rows)
-    .flat()
-    .values()
-  const work = async (): Promise<void> => {
-    for (const row of queue) {
+  await inParallel(
+    range(runs).flatMap(() => rows),
+    whole('jobs', 1),
+    async (row) => {
       const startMs = performance.now()
-      if (
-        await isJudgedCorrectly(row, commands.get(row.client) ?? []).catch((error: Error) =>
-          say(`${row.name}: ${error.message}`),
-        )
-      )
-        row.correct++
+      const judging = isJudgedCorrectly(row, commands.get(row.client) ?? [])
+      if (await judging.catch((error: Error) => say(`${row.name}: ${error.message}`))) row.correct++
       row.meanSeconds += (performance.now() - startMs) / 1_000 / runs
-    }
-  }
-  await Promise.all(Array.from({ length: whole('jobs', 1) }, work))
+    },
+  )
   say('')
   for (const { name, client, foundBy, correct, meanSeconds } of rows)
     say(

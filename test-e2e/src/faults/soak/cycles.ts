@@ -1,7 +1,7 @@
 // The create-and-delete cycles of the soak test. A failed cycle is retried under the same name, so each step must
 // tolerate leftovers from an earlier attempt.
 import { randomUUID } from 'node:crypto'
-import { ErrorCode, LONG_MAX, ZERO_UUID } from '@millrace/base'
+import { ErrorCode } from '@millrace/base'
 import { type Client, KafkaError } from '@millrace/client'
 import {
   ConsumerGroupHeartbeatApi,
@@ -10,6 +10,7 @@ import {
   FindCoordinatorApi,
   JoinGroupApi,
 } from '@millrace/protocol'
+import { fetchRequest } from '../../harness/cluster/clients/wire.ts'
 import { withWire } from '../../harness/cluster/cluster-view.ts'
 import { OPERATOR, type SoakCluster, STEADY_TOPIC, TIMEOUT_MS } from './soak-cluster.ts'
 
@@ -147,28 +148,9 @@ async function user({ operator: { admin }, cluster, name }: CycleContext): Promi
 
 /** Requests an unknown topic and opens a fetch session, then disconnects mid-request or while the fetch is waiting. */
 function connection({ cluster, name, turn }: CycleContext): Promise<void> {
-  const start = {
-    partition: turn % 3,
-    currentLeaderEpoch: -1,
-    fetchOffset: 0,
-    lastFetchedEpoch: -1,
-    logStartOffset: -1,
-  }
-  const partitions = [{ ...start, partitionMaxBytes: 1024, replicaDirectoryId: ZERO_UUID, highWatermark: LONG_MAX }]
-  const fetch = encodeRequest(FetchApi, 11, 0, name, {
-    clusterId: null,
-    replicaId: -1,
-    replicaState: { replicaId: -1, replicaEpoch: -1 },
-    maxWaitMs: 5_000,
-    minBytes: 1 << 20,
-    maxBytes: 1 << 20,
-    isolationLevel: 0,
-    sessionId: 0,
-    sessionEpoch: 0,
-    topics: [STEADY_TOPIC, name].map((topicName) => ({ topic: topicName, topicId: ZERO_UUID, partitions })),
-    forgottenTopicsData: [],
-    rackId: '',
-  })
+  const request = fetchRequest([STEADY_TOPIC, name], { partition: turn % 3, fetchOffset: 0, maxBytes: 1024 })
+  const waiting = { maxWaitMs: 5_000, minBytes: 1 << 20, maxBytes: 1 << 20 }
+  const fetch = encodeRequest(FetchApi, 11, 0, name, { ...request, ...waiting, sessionEpoch: 0 })
   return withWire(cluster.nodeAt(turn >> 2).process.port, async (wire) => {
     await wire.metadata([name])
     wire.write(Buffer.concat(fetch).subarray(0, turn % 5 === 0 ? -1 : undefined))

@@ -1,6 +1,7 @@
 import type { Client } from '@millrace/client'
 import { json } from '@millrace/client'
 import { seededRandom } from '../../harness/cluster/chance.ts'
+import { batches } from '../../harness/batches.ts'
 
 export interface Order {
   readonly id: number
@@ -33,8 +34,7 @@ export async function writeShopInput(
   const late = (): number => (chance() < 0.25 ? Math.floor(chance() * LATEST_MS) : 0)
   await client.admin.createTopics(['orders', 'payments'].map((name) => ({ name, partitions: PARTITIONS })))
   const producer = client.producer({ value: json<Order | Payment>() })
-  for (let first = 0; first < orders; first += BATCH) {
-    const ids = Array.from({ length: Math.min(BATCH, orders - first) }, (_, at) => first + at)
+  for (const ids of batches(orders, BATCH))
     await producer.sendAll(
       ids.flatMap((id) => {
         const key = `customer-${Math.floor(chance() * CUSTOMERS)}`
@@ -45,7 +45,6 @@ export async function writeShopInput(
         ]
       }),
     )
-  }
   await producer.close()
   return orders
 }

@@ -3,6 +3,7 @@ import type { Cluster } from '@millrace/chaos'
 import { createClient } from '@millrace/client'
 import { median } from '../../harness/report/statistics.ts'
 import { closeCluster, startCluster } from '../../harness/cluster/local-cluster.ts'
+import { batches } from '../../harness/batches.ts'
 import { startConsole } from './start-console.ts'
 import { PageClient } from './page-client.ts'
 
@@ -47,13 +48,15 @@ async function write({ bootstrap }: Cluster, records: number): Promise<void> {
   await using client = createClient({ bootstrap })
   await client.admin.createTopic({ name: TOPIC, partitions: 1 })
   await using producer = client.producer()
-  for (let from = 0; from < records; from += CONCURRENCY)
+  const orderOf = (at: number) => ({
+    order: `o-${at}`,
+    status: 'new',
+    total: at % CONCURRENCY,
+    items: [{ sku: 'A-1', count: 2 }],
+  })
+  for (const batch of batches(records, CONCURRENCY))
     await producer.sendAll(
-      Array.from({ length: Math.min(CONCURRENCY, records - from) }, (_, at) => ({
-        topic: TOPIC,
-        key: `c-${(from + at) % 5_000}`,
-        value: JSON.stringify({ order: `o-${from + at}`, status: 'new', total: at, items: [{ sku: 'A-1', count: 2 }] }),
-      })),
+      batch.map((at) => ({ topic: TOPIC, key: `c-${at % 5_000}`, value: JSON.stringify(orderOf(at)) })),
     )
 }
 

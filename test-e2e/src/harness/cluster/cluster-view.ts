@@ -1,5 +1,6 @@
 // Asks the nodes of a cluster for its state.
-import type { Cluster } from '@millrace/chaos'
+import type { Cluster, ProcessNode } from '@millrace/chaos'
+import { parseSamples } from '@millrace/diagnostics'
 import { IncrementalAlterConfigsApi, CreateTopicsApi } from '@millrace/protocol'
 import { pauseAfter } from './pacing.ts'
 import { Wire } from './clients/wire.ts'
@@ -47,6 +48,18 @@ export async function withWire<T>(port: number, use: (wire: Wire) => Promise<T>,
   } finally {
     wire.close()
   }
+}
+
+/** Sums a node's samples of a metric, or those with the value `label`. Throws if the node lacks the metric. */
+export async function readMetric(
+  { id, host, httpPort }: ProcessNode,
+  name: string,
+  label: string | null = null,
+): Promise<number> {
+  const response = await fetch(`http://${host}:${httpPort}/metrics`, { signal: AbortSignal.timeout(30_000) })
+  const samples = [...parseSamples(await response.text(), name)]
+  if (samples.length === 0) throw new Error(`node ${id} has no metric ${name}`)
+  return samples.reduce((sum, { labels, value }) => sum + (label === null || labels.includes(label) ? value : 0), 0)
 }
 
 export class ClusterView {

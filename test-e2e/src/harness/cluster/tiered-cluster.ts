@@ -1,8 +1,8 @@
 import type { Cluster } from '@millrace/chaos'
 import { type Client, createClient, type LogDirReplica } from '@millrace/client'
-import { parseSamples } from '@millrace/diagnostics'
-import { waitFor } from './cluster-view.ts'
+import { readMetric, waitFor } from './cluster-view.ts'
 import { closeCluster, FEW_INTERNAL_PARTITIONS, startCluster } from './local-cluster.ts'
+import { sum } from '../report/statistics.ts'
 import { TestBucket } from './test-bucket.ts'
 
 /** Short intervals. With the defaults, a run would end before any local segment is deleted. */
@@ -32,19 +32,9 @@ export class TieredCluster {
     return new TieredCluster(bucket, await startCluster(3, [...PROMPT, ...REPLICATED, ...lines], bucket.program))
   }
 
-  /**
-   * Sums a tiered storage metric over `nodes`. If `label` is given, only samples with that label value are included.
-   * Throws if a node lacks the metric.
-   */
+  /** Sums a tiered storage metric over `nodes`. */
   async metric(name: string, label: string | null = null, nodes = this.cluster.nodes): Promise<number> {
-    let sum = 0
-    for (const { id, httpPort } of nodes) {
-      const response = await fetch(`http://127.0.0.1:${httpPort}/metrics`, { signal: AbortSignal.timeout(30_000) })
-      const samples = [...parseSamples(await response.text(), `millrace_tiered_${name}`)]
-      if (samples.length === 0) throw new Error(`node ${id} has no tiering metric ${name}`)
-      for (const { labels, value } of samples) if (label === null || labels.includes(label)) sum += value
-    }
-    return sum
+    return sum(await Promise.all(nodes.map((node) => readMetric(node, `millrace_tiered_${name}`, label))))
   }
 
   /** Waits until all sealed segments of a topic are uploaded, and no replica is larger than `maxLocalBytes`. */

@@ -8,6 +8,7 @@ import {
   encodeRequest,
   decodeResponse,
   FetchApi,
+  type FetchRequest,
   ListOffsetsApi,
   MetadataApi,
   type MetadataResponse,
@@ -48,6 +49,34 @@ interface Waiting {
 }
 
 const DEFAULT_TIMEOUT_MS = 30_000
+
+/** Returns a consumer's request for one partition of each topic, without a session and without waiting. */
+export function fetchRequest(
+  topics: readonly string[],
+  { maxBytes, ...position }: { partition: number; fetchOffset: number; maxBytes: number },
+): FetchRequest {
+  const ofFollowers = {
+    lastFetchedEpoch: -1,
+    logStartOffset: -1,
+    replicaDirectoryId: ZERO_UUID,
+    highWatermark: LONG_MAX,
+  }
+  const partitions = [{ ...position, ...ofFollowers, currentLeaderEpoch: -1, partitionMaxBytes: maxBytes }]
+  return {
+    clusterId: null,
+    replicaId: -1,
+    replicaState: { replicaId: -1, replicaEpoch: -1 },
+    maxWaitMs: 0,
+    minBytes: 1,
+    maxBytes,
+    isolationLevel: 0,
+    sessionId: 0,
+    sessionEpoch: -1,
+    topics: topics.map((topic) => ({ topic, topicId: ZERO_UUID, partitions })),
+    forgottenTopicsData: [],
+    rackId: '',
+  }
+}
 
 /** A connection to a node. Its responses are matched by correlation id. */
 export class Wire {
@@ -155,36 +184,12 @@ export class Wire {
     offset: number,
     options: { partition?: number; waitMs?: number } = {},
   ): Promise<FetchResult> {
-    const partition = {
+    const request = fetchRequest([topic], {
       partition: options.partition ?? 0,
-      currentLeaderEpoch: -1,
       fetchOffset: offset,
-      lastFetchedEpoch: -1,
-      logStartOffset: -1,
-      partitionMaxBytes: 50_000_000,
-      replicaDirectoryId: ZERO_UUID,
-      highWatermark: LONG_MAX,
-    }
-    const answer = await this.ask(FetchApi, 11, {
-      clusterId: null,
-      replicaId: -1,
-      replicaState: { replicaId: -1, replicaEpoch: -1 },
-      maxWaitMs: options.waitMs ?? 100,
-      minBytes: 1,
       maxBytes: 50_000_000,
-      isolationLevel: 0,
-      sessionId: 0,
-      sessionEpoch: -1,
-      topics: [
-        {
-          topic,
-          topicId: ZERO_UUID,
-          partitions: [partition],
-        },
-      ],
-      forgottenTopicsData: [],
-      rackId: '',
     })
+    const answer = await this.ask(FetchApi, 11, { ...request, maxWaitMs: options.waitMs ?? 100 })
     const found = answer.responses[0]?.partitions[0]
     const values: string[] = []
     for (const batch of splitBatches(found?.records ?? new Uint8Array()))
