@@ -9,13 +9,9 @@ export interface BenchNode {
   readonly stop: () => Promise<void>
 }
 
-/**
- * Runs a node in its own process, so that it does not share a thread with the measured client. Without a directory its
- * data is in memory.
- */
-export async function startNode(directory?: string): Promise<BenchNode> {
-  const data = directory === undefined ? [] : ['--data', directory]
-  return await startDev(['--port', String(await freePort()), ...data, ...ONLY_NODES])
+/** Runs a node with its data in memory. Its own process keeps it off the thread of the measured client. */
+export async function startNode(): Promise<BenchNode> {
+  return await startDev(['--port', String(await freePort()), ...ONLY_NODES])
 }
 
 /** Runs `millrace dev` with these arguments and additional environment variables, and resolves when it is ready. */

@@ -13,8 +13,10 @@ export const FEW_INTERNAL_PARTITIONS = [
 ]
 
 /** Writes the properties files, with `lines` added, but does not start the nodes. */
-export function prepareCluster(nodes = 3, lines: readonly string[] = [], program = MILLRACE): Promise<Cluster> {
-  return createEnvironment({ kind: 'processes', nodes, overrides: lines, program })
+export async function prepareCluster(nodes = 3, lines: readonly string[] = [], program = MILLRACE): Promise<Cluster> {
+  const cluster = await createEnvironment({ kind: 'processes', nodes, overrides: lines, program })
+  if (process.env['MILLRACE_KEEP'] !== undefined) sayWhere(cluster)
+  return cluster
 }
 
 export async function startCluster(nodes = 3, lines: readonly string[] = [], program?: NodeProgram): Promise<Cluster> {
@@ -26,9 +28,12 @@ export async function startCluster(nodes = 3, lines: readonly string[] = [], pro
   return cluster
 }
 
-/** Closes a cluster. Says where its files are if they are kept, as they always are with the variable MILLRACE_KEEP. */
+/** Closes a cluster, and says where its files are if they are kept. */
 export async function closeCluster(cluster: Cluster, keep = false): Promise<void> {
   await cluster.close({ keep })
-  if (keep || process.env['MILLRACE_KEEP'] !== undefined)
-    process.stderr.write(`The files and logs are in ${cluster.directory}\n`)
+  if (keep) sayWhere(cluster)
+}
+
+function sayWhere({ directory }: Cluster): void {
+  process.stderr.write(`The files and logs of the cluster are in ${directory}\n`)
 }
