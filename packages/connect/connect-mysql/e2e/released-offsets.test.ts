@@ -165,7 +165,7 @@ describe.skipIf(!HAS_SERVERS)('mariadb', () => {
         expect(await changes(3, before, later)).toEqual([['t'], ['c', row], ['r', row]])
       })
 
-      if (hasMarks === true) {
+      describe.each(hasMarks === true ? ['with its marks'] : [])('%s', () => {
         it('within a snapshot after a gap in the binlog', async () => {
           const offset = { ...start, snapshot: 'INITIAL', snapshot_after_gap: true }
           expect(await changes(3, offset)).toEqual([['t'], ['r', { id: 1, a: 'x' }], ['r', { id: 2, a: 'y' }]])

@@ -104,7 +104,9 @@ const inSnapshot = (lsn: number): SourceMap => ({
   snapshot_completed: false,
 })
 /** The horizon is stored once streaming has started. */
-const beforeStreaming = ({ table_horizon: _, ...fields }: SourceMap): SourceMap => fields
+const beforeStreaming = (fields: SourceMap): SourceMap => without(fields, 'table_horizon')
+const without = (fields: SourceMap, ...names: string[]): SourceMap =>
+  Object.fromEntries(Object.entries(fields).filter(([name]) => !names.includes(name)))
 
 const READING = { sourcePartition: { server: 't', read_table: 'public.items' }, sourceOffset: { reading: true } }
 const COLLECTIONS =
@@ -132,7 +134,7 @@ const STOPS: Readonly<Record<string, Stop>> = {
     statements: ['DELETE FROM items WHERE id = 1'],
     offset: inSnapshot,
     only: /86cf13b44/,
-    own: ({ table_files: _, ...fields }) => beforeStreaming(fields),
+    own: (fields) => without(fields, 'table_horizon', 'table_files'),
     records: 'd1 tombstone r2 r3',
   },
   'in a snapshot, with the state of its table': {
