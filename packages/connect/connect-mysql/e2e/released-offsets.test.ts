@@ -200,7 +200,7 @@ describe.skipIf(!HAS_SERVERS)('mariadb', () => {
             ['c', { id: 5, a: 'z' }],
           ])
         })
-      }
+      })
 
       it('after DROP TABLE', async () => {
         const since = await sql('DROP TABLE t')
