@@ -4,9 +4,11 @@ import { resolve } from 'node:path'
 import { propertyText } from '@millrace/base'
 import { type ChaosOptions, KEEP_EVERYTHING } from '@millrace/chaos'
 import { environmentSettings, parseProperties, type Property, readSettings } from '@millrace/server'
-import { isMeantForSecurity } from '@millrace/settings'
+import { BROKER_KEYS, isMeantForSecurity } from '@millrace/settings'
 import { UsageError } from './failure.ts'
 import { printError } from './output.ts'
+import { pairList } from './pairs.ts'
+import { SECRET } from './secrets.ts'
 import { parseSettings } from './setting-units.ts'
 
 export interface ChaosSettingOptions {
@@ -28,32 +30,39 @@ controller.quorum.voters=1@localhost:9093
 listeners=PLAINTEXT://localhost:9092,CONTROLLER://localhost:9093
 controller.listener.names=CONTROLLER
 log.dirs=/data`
+const FLAG = '--node-config'
 const MODULE = /\.[cm]?[jt]s$/
 
 /** Returns the lines that the nodes get in server.properties, from environment variables and `--node-config`. */
 export function nodeOverrides(options: ChaosSettingOptions): readonly string[] {
-  const settings = givenNodeSettings(options)
+  const given = givenNodeSettings(options)
   if (options.bootstrap !== undefined) {
     if (options.nodeConfig !== undefined)
       throw new UsageError(
         '--node-config cannot change a cluster that is already running.',
         'Omit it, or omit --bootstrap.',
       )
-    for (const { origin } of settings) printError(`Ignored ${origin}: your cluster runs with its own settings.\n`)
+    for (const { origin } of given) printError(`Ignored ${origin}: your cluster runs with its own settings.\n`)
     return []
   }
   for (const text of environmentSettings(process.env).ignored) printError(`Ignored ${text}\n`)
-  const reserved = settings.find(({ key }) => RESERVED.test(key) || isMeantForSecurity(key))
-  if (reserved !== undefined)
-    throw new UsageError(
-      `${reserved.origin}: ${reserved.key} cannot be set, because millrace chaos places and connects the nodes itself.`,
-      'Remove it, or start the cluster yourself and test it with --bootstrap.',
-    )
-  const { problems } = readSettings([...parseProperties(SOME_NODE), ...settings], 'localhost')
-  const problem = problems.find(({ key }) => settings.some((setting) => setting.key === key))
-  if (problem !== undefined)
-    throw new UsageError(`${problem.origin ?? problem.key}: ${problem.message}`, 'Correct it, or remove it.')
-  return settings.map(({ key, value }) => `${key}=${propertyText(value)}`)
+  const { problems } = readSettings([...parseProperties(SOME_NODE), ...given.filter(isSettable)], 'localhost')
+  return given.flatMap((setting) => {
+    const { key, value, origin } = setting
+    const problem = isSettable(setting)
+      ? problems.find((found) => found.key === key)?.message
+      : `${key} cannot be set, because millrace chaos places and connects the nodes itself`
+    if (problem === undefined) return [`${key}=${propertyText(value)}`]
+    // A variable may be meant for another program, or for another node on this machine.
+    if (origin === FLAG || (isSettable(setting) && BROKER_KEYS.has(key)))
+      throw new UsageError(`${origin}: ${problem}`, 'Correct it, or remove it.')
+    printError(`Ignored ${origin}: ${problem}\n`)
+    return []
+  })
+}
+
+function isSettable({ key }: Property): boolean {
+  return !RESERVED.test(key) && !isMeantForSecurity(key)
 }
 
 function givenNodeSettings({ nodeConfig }: ChaosSettingOptions): readonly Property[] {
@@ -61,7 +70,7 @@ function givenNodeSettings({ nodeConfig }: ChaosSettingOptions): readonly Proper
     key,
     value,
     line: 0,
-    origin: '--node-config',
+    origin: FLAG,
   }))
   return [
     ...new Map(
@@ -98,7 +107,7 @@ export function toProgram({ workload, commandConfig }: ChaosSettingOptions): Cha
   return { command: workload, env }
 }
 
-/** Returns the options that repeat these choices. Environment variables are left out, because they may hold secrets. */
+/** Returns the options that repeat these choices. Secrets and environment variables are left out. */
 export function repeatOptions({
   nodeConfig = [],
   topicConfig = [],
@@ -106,7 +115,7 @@ export function repeatOptions({
   workload,
 }: ChaosSettingOptions): readonly string[] {
   return [
-    ...nodeConfig.flatMap((pair) => ['--node-config', pair]),
+    ...pairList(nodeConfig).flatMap(([key, value]) => (SECRET.test(key) ? [] : [FLAG, `${key}=${value}`])),
     ...topicConfig.flatMap((pair) => ['--topic-config', pair]),
     ...(replicationFactor === undefined ? [] : ['--replication-factor', String(replicationFactor)]),
     ...(workload === undefined ? [] : ['--workload', workload]),

@@ -1,4 +1,4 @@
-const SECRET = /(?:password|passphrase|secret|secret\.key|access\.key|keystore\.key|jaas\.config|token)$/i
+export const SECRET = /(?:password|passphrase|secret|secret\.key|access\.key|keystore\.key|jaas\.config|token)$/i
 /** Matches a value that exposes no secret: an empty string or a `${...}` reference. */
 const REFERENCE = /^(?:\$\{[^}]*\})?$/
 

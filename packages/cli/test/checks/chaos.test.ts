@@ -31,6 +31,19 @@ describe('millrace chaos', () => {
     expect(readdirSync(directory)).toEqual([])
   })
 
+  it('refuses a variable with a bad value, and names the variables that it ignores', async () => {
+    vi.stubEnv('MILLRACE_CI_SKIP', 'wine')
+    vi.stubEnv('MILLRACE_DEFAULT_REPLICATION_FACTOR', '3')
+    vi.stubEnv('MILLRACE_LOG_DIRS', '/data')
+    vi.stubEnv('MILLRACE_MIN_INSYNC_REPLICAS', 'many')
+    const { code, stderr } = await run(['chaos', '--out', join(directory, 'never')])
+    vi.unstubAllEnvs()
+    expect(stderr).toMatch(
+      /^Ignored MILLRACE_CI_SKIP: .*\nIgnored MILLRACE_LOG_DIRS: .*\nMILLRACE_MIN_INSYNC_REPLICAS: /,
+    )
+    expect(code).toBe(2)
+  })
+
   it('takes the settings of the connection from the same variable as other commands', async () => {
     vi.stubEnv('MILLRACE_COMMAND_CONFIG', join(directory, 'missing.properties'))
     const { code, stderr } = await run(['chaos', '-b', '127.0.0.1:1', '--out', join(directory, 'never')])

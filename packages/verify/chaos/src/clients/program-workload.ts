@@ -2,8 +2,7 @@ import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { finalPositions, type Operation, valueText, Violation } from '@millrace/history-checker'
 import { ProcessGroup } from '@millrace/testing/internal'
-import { RECOVERY_MS } from '../run/trial.ts'
-import type { Judgement, Recovery } from '../types.ts'
+import type { Judgement } from '../types.ts'
 import { type ClientContext, pauseUntil } from './client-context.ts'
 import { type FinalRead, readProgramTopic } from './final-read.ts'
 import { ProgramLines } from './program-lines.ts'
@@ -44,7 +43,6 @@ export class ProgramWorkload extends RecordedWorkload {
   private process: ProcessGroup | null = null
   private watch: NodeJS.Timeout | undefined
   private log = ''
-  private hasRecovered = false
 
   constructor(program: Program, options: WorkloadOptions) {
     super(options)
@@ -70,18 +68,11 @@ export class ProgramWorkload extends RecordedWorkload {
     }, 100)
   }
 
-  protected async stopClients(recovery: Recovery | null): Promise<void> {
-    const { process: running, failed } = this
-    if (recovery !== null && running !== null) {
-      const isLater = ({ kind, outcome, endedUs }: Operation): boolean =>
-        kind === 'send' && outcome === 'ok' && endedUs > recovery.healedUs
-      const hasRecovered = (): boolean => (this.hasRecovered = this.recorder.history.findLast(isLater) !== undefined)
-      await pauseUntil(() => hasRecovered() || failed.aborted, recovery.isWhole && this.progress > 0 ? RECOVERY_MS : 0)
-      clearInterval(this.watch)
-      running.signal('SIGTERM')
-      await pauseUntil(() => running.ending !== null, STOP_MS)
-    }
+  protected async stopClients(): Promise<void> {
+    const { process: running } = this
     clearInterval(this.watch)
+    running?.signal('SIGTERM')
+    await pauseUntil(() => running?.ending !== null, STOP_MS)
     running?.kill()
   }
 
@@ -92,15 +83,13 @@ export class ProgramWorkload extends RecordedWorkload {
   protected judge({ unread }: FinalRead): Judgement {
     const { history } = this.recorder
     const found = finalPositions(history)
-    const reasons: string[] = []
-    if (!this.failed.aborted) {
-      const unknown = [...found.keys()].filter((value) => !this.lines.sends.has(value))
-      if (unknown.length > 0)
-        reasons.push(
-          `No "send" line announced ${unknown.length} of the records in the topic, such as ${valueText((unknown[0] as string).slice(0, 80))}. Print and flush that line before each send.`,
-        )
-      if (!this.hasRecovered) reasons.push('The workload reported no acknowledgment after the faults were healed.')
-    }
+    const unknown = this.failed.aborted ? [] : [...found.keys()].filter((value) => !this.lines.sends.has(value))
+    const reasons = unknown
+      .slice(0, 1)
+      .map(
+        (value) =>
+          `No "send" line announced ${unknown.length} of the records in the topic, such as ${valueText(value.slice(0, 80))}. Print and flush that line before each send.`,
+      )
     return { violations: unread.size === 0 ? checkReads(history, found, this.failed.aborted) : [], reasons }
   }
 

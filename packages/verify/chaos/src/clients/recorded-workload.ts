@@ -1,10 +1,10 @@
 import { Draw } from '@millrace/base'
 import { type Client, createClient } from '@millrace/client'
-import { countRecords, type Totals, Violation } from '@millrace/history-checker'
+import { countRecords, isAcknowledged, type Totals, Violation } from '@millrace/history-checker'
 import { SeededRandom } from '@millrace/runtime'
 import { RECOVERED, RECOVERY_MS } from '../run/trial.ts'
 import type { Judgement, Recovery, Workload, WorkloadContext } from '../types.ts'
-import { CLOSE, type ClientContext } from './client-context.ts'
+import { CLOSE, type ClientContext, pauseUntil } from './client-context.ts'
 import type { FinalRead } from './final-read.ts'
 import { type ClientError, Recorder } from './recorder.ts'
 import { createTopics, deleteAll, Names, type TopicSettings } from './topics.ts'
@@ -51,7 +51,11 @@ export abstract class RecordedWorkload implements Workload {
   }
 
   async check(recovery: Recovery): Promise<Judgement> {
-    await this.stopClients(recovery)
+    const hasRecovered = (): boolean =>
+      this.recorder.history.findLast((send) => isAcknowledged(send) && send.endedUs > recovery.healedUs) !== undefined
+    if (recovery.isWhole && this.progress > 0)
+      await pauseUntil(() => hasRecovered() || this.failed.aborted, RECOVERY_MS)
+    await this.stopClients()
     const leftMs = RECOVERY_MS - Math.round((this.cluster.nowUs() - recovery.healedUs) / 1_000)
     const signal = AbortSignal.any([AbortSignal.timeout(Math.max(leftMs, MIN_READ_MS)), this.recorder.denied])
     const read = await this.readAll(this.context('final', signal))
@@ -65,6 +69,8 @@ export abstract class RecordedWorkload implements Workload {
     const violations = [...examples, ...judged.violations.filter(({ invariant }) => !shown.has(invariant))]
     const reasons = [...(judged.reasons ?? [])]
     if (totals.acknowledged === 0) reasons.push('No write was acknowledged.')
+    else if (!hasRecovered() && !this.failed.aborted)
+      reasons.push('No write was acknowledged after the faults were healed.')
     if (read.problem !== null) reasons.push(`The final read is incomplete: ${read.problem}.`)
     // If the cluster reports no problem, the cause may be this machine or its network.
     if (read.problem !== null && !recovery.isWhole)
@@ -73,15 +79,16 @@ export abstract class RecordedWorkload implements Workload {
   }
 
   async close(): Promise<void> {
-    await this.stopClients(null)
+    await this.stopClients()
     if (this.options.deletesAll === true && this.cluster !== undefined)
       await this.once((client) => deleteAll(client, this.names))
   }
 
+  abstract readonly failed: AbortSignal
   protected abstract readonly topics: readonly string[]
   protected abstract startClients(): Promise<void>
-  /** Resolves when the operations in flight have ended. `recovery` is null if the run is only cleaning up. */
-  protected abstract stopClients(recovery: Recovery | null): Promise<void>
+  /** Resolves when the operations in flight have ended. It may be called twice. */
+  protected abstract stopClients(): Promise<void>
   protected abstract readAll(context: ClientContext): Promise<FinalRead>
   protected abstract judge(read: FinalRead): Judgement
 

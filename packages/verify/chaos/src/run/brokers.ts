@@ -3,7 +3,8 @@ import { formatAddress } from '@millrace/base'
 import { type Client, type ConfigEntry, type ConnectionOptions, createClient } from '@millrace/client'
 import type { FaultRecord, Settings, System } from '../types.ts'
 
-const CALL = { timeoutMs: 5_000 }
+/** A broker that does not respond for this long has an outage. */
+const OUTAGE_MS = 5_000
 const PATIENT = { timeoutMs: 30_000 }
 const WATCH_INTERVAL_MS = 500
 /** The settings that decide whether records survive. They are reported even if they have their default values. */
@@ -22,14 +23,14 @@ export class Brokers implements AsyncDisposable {
       ...connection,
       bootstrap,
       clientId: 'chaos-observer',
-      requestTimeoutMs: CALL.timeoutMs,
+      requestTimeoutMs: OUTAGE_MS,
       retryTimeoutMs: 0,
     })
   }
 
   async discover(): Promise<void> {
     const ids = (await this.client.admin.describeCluster(PATIENT)).brokers.map(({ id }) => id)
-    const silences = await Promise.all(ids.map((id) => this.silence(id, CALL.timeoutMs)))
+    const silences = await Promise.all(ids.map((id) => this.silence(id, PATIENT.timeoutMs)))
     this.ids = ids.filter((_, at) => silences[at] === null)
   }
 

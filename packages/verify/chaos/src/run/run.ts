@@ -1,4 +1,4 @@
-import { checkHistory, type Operation } from '@millrace/history-checker'
+import { checkHistory, isAcknowledged, type Operation } from '@millrace/history-checker'
 import { type Program, ProgramWorkload } from '../clients/program-workload.ts'
 import type { WorkloadOptions } from '../clients/recorded-workload.ts'
 import { ClientWorkload } from '../clients/workload.ts'
@@ -73,8 +73,14 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
     ...(program === undefined ? checkProgress(injected) : []),
     ...checkRecovery(injected, availability, maxRecoveryMs),
   ]
+  const lastFault = faults.findLast(({ observed }) => observed !== null)
+  const isAtRisk =
+    lastFault === undefined || history.some((send) => isAcknowledged(send) && send.endedUs < lastFault.endedUs)
+  const reasons = isAtRisk
+    ? trial.reasons
+    : [...trial.reasons, 'No write was acknowledged before the last fault ended.']
   return {
-    ...conclude({ violations, faults, reasons: trial.reasons }),
+    ...conclude({ violations, faults, reasons }),
     seed,
     environment: environment.name,
     version,
