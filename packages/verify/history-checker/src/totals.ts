@@ -6,13 +6,13 @@ import { Violation } from './violation.ts'
 /** What happened to the records that were sent with acks=all. Records are identified by value, never by offset. */
 export interface Totals {
   readonly acknowledged: number
-  /** The acknowledged records that are not in the final read, although it reached the end of their partition. */
+  /** The acknowledged records that are not in the final read. */
   readonly lost: number
   /** The records that are in the final read more than once. */
   readonly doubled: number
   /** The acknowledged records whose first copy follows a later acknowledged record of the same client. */
   readonly reordered: number
-  /** The acknowledged records that are not in the final read, which did not reach the end of their partition. */
+  /** Those of the `lost` records that may still exist, because their partition could not be read to its end. */
   readonly unread: number
 }
 
@@ -45,7 +45,9 @@ export function countRecords(
   const acknowledged = sent.filter(({ send }) => isAcknowledged(send))
   const missing = acknowledged.filter(({ value }) => !found.has(value))
   // A send without a partition may have gone to any.
-  const lost = missing.filter(({ send }) => (send.partition < 0 ? unread.size === 0 : !unread.has(logName(send))))
+  const { gone = [], hidden = [] } = Object.groupBy(missing, ({ send }) =>
+    (send.partition < 0 ? unread.size > 0 : unread.has(logName(send))) ? 'hidden' : 'gone',
+  )
   const doubled = sent.filter((record) => positionsOf(record).length > 1)
   const reordered = findReordered(acknowledged, found)
   const where = (record: Sent): string =>
@@ -56,13 +58,14 @@ export function countRecords(
   return {
     totals: {
       acknowledged: acknowledged.length,
-      lost: lost.length,
+      lost: missing.length,
       doubled: doubled.length,
       reordered: reordered.length,
-      unread: missing.length - lost.length,
+      unread: hidden.length,
     },
     examples: [
-      ...toExamples('lost-write', lost, () => 'was acknowledged, but it is not in the final read'),
+      ...toExamples('lost-write', gone, () => 'was acknowledged, but it is not in the final read'),
+      ...toExamples('unreadable', hidden, () => 'was acknowledged, but its partition could not be read'),
       ...toExamples('duplicate', doubled, (record) => `was sent once, but it is at ${where(record)}`),
       ...toExamples(
         'reordered',

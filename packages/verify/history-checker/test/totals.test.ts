@@ -34,7 +34,7 @@ function naiveTotals(history: readonly Operation[], unread: ReadonlySet<string>)
   const missing = acknowledged.filter(({ at }) => at < 0)
   return {
     acknowledged: acknowledged.length,
-    lost: missing.filter((record) => !unread.has(logName(record))).length,
+    lost: missing.length,
     unread: missing.filter((record) => unread.has(logName(record))).length,
     doubled: sent.filter(({ value, at }) => final.lastIndexOf(value) !== at).length,
     reordered: acknowledged.filter(({ client, partition, at }, index) =>

@@ -233,7 +233,7 @@ function printReport(report: ChaosReport, files: ReportFiles): void {
 /** Prints all examples of the totals, and the first violation of each other check. */
 function printViolations({ violations }: ChaosReport): void {
   for (const [invariant, all] of Map.groupBy(violations, (violation) => violation.invariant)) {
-    const shown = ['lost-write', 'duplicate', 'reordered'].includes(invariant) ? all : all.slice(0, 1)
+    const shown = ['lost-write', 'unreadable', 'duplicate', 'reordered'].includes(invariant) ? all : all.slice(0, 1)
     for (const { message, fault } of shown)
       print(`${message}\n${fault === undefined ? '' : `  preceded by ${fault}\n`}`)
     print(shown.length < all.length ? `  The report has ${all.length - shown.length} more of this kind.\n\n` : '\n')

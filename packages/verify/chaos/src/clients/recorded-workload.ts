@@ -66,13 +66,14 @@ export abstract class RecordedWorkload implements Workload {
     const shown = new Set(
       examples.flatMap(({ invariant }) => (invariant === 'lost-write' ? [invariant, 'unseen'] : [invariant])),
     )
-    const violations = [...examples, ...judged.violations.filter(({ invariant }) => !shown.has(invariant))]
+    // If the cluster reports no problem, the cause of an incomplete read may be this machine or its network.
+    const proven = examples.filter(({ invariant }) => invariant !== 'unreadable' || !recovery.isWhole)
+    const violations = [...proven, ...judged.violations.filter(({ invariant }) => !shown.has(invariant))]
     const reasons = [...(judged.reasons ?? [])]
     if (totals.acknowledged === 0) reasons.push('No write was acknowledged.')
     else if (!hasRecovered() && !this.failed.aborted)
       reasons.push('No write was acknowledged after the faults were healed.')
     if (read.problem !== null) reasons.push(`The final read is incomplete: ${read.problem}.`)
-    // If the cluster reports no problem, the cause may be this machine or its network.
     if (read.problem !== null && !recovery.isWhole)
       violations.push(new Violation('unreadable', `${RECOVERED} ${read.problem}`))
     return { violations, reasons }

@@ -22,7 +22,7 @@ export function describeVerdict(report: ChaosReport): string {
   if (verdict === 'inconclusive') return 'Inconclusive: this run does not show that the cluster is safe'
   if (verdict === 'passed') return `Passed: no violation ${scope}`
   if (totals === undefined) return `Failed: ${pluralize(violations.length, 'violation')} ${scope}`
-  const isIntact = totals.lost + totals.doubled + totals.reordered + totals.unread === 0
+  const isIntact = totals.lost + totals.doubled + totals.reordered === 0
   return `Failed: ${describeTotals(totals)}${isIntact ? `, but ${pluralize(violations.length, 'other violation')}` : ''}`
 }
 
@@ -33,8 +33,8 @@ export function describeTotals({
   reordered,
   unread,
 }: NonNullable<ChaosReport['totals']>): string {
-  const counts = `${countText(lost)} lost, ${countText(doubled)} doubled and ${countText(reordered)} reordered`
-  const unknown = unread === 0 ? '' : `, and ${countText(unread)} could not be read`
+  const counts = `${countText(lost)} lost${unread === 0 ? '' : ' or unreadable'}, ${countText(doubled)} doubled and ${countText(reordered)} reordered`
+  const unknown = unread === 0 ? '' : `; ${countText(unread)} are in partitions that could not be read`
   return `${counts} of ${pluralize(acknowledged, 'acknowledged record')}${unknown}`
 }
 

@@ -25,7 +25,7 @@ export function conclude(run: {
 }
 
 /** The violations whose first operation is the last sign of a record, so that their cause comes after it. */
-const LOSSES: ReadonlySet<string> = new Set(['lost-write', 'unseen', 'vanished', 'committed-lost'])
+const LOSSES: ReadonlySet<string> = new Set(['lost-write', 'unreadable', 'unseen', 'vanished', 'committed-lost'])
 
 /** Adds the observed fault that preceded a violation. `faults` is sorted by start time. */
 export function withFault(violation: Violation, faults: readonly FaultRecord[]): ChaosReport['violations'][number] {
@@ -33,7 +33,10 @@ export function withFault(violation: Violation, faults: readonly FaultRecord[]):
   const observed = faults.filter((fault) => fault.observed !== null)
   const times = operations.map(({ invokedUs, endedUs }) => (Number.isFinite(endedUs) ? endedUs : invokedUs))
   const seenUs = operations.length === 0 ? Infinity : Math.max(...times)
-  const next = LOSSES.has(invariant) ? observed.find(({ endedUs }) => endedUs >= (times[0] ?? 0)) : undefined
+  const next =
+    LOSSES.has(invariant) && operations.length > 0
+      ? observed.find(({ endedUs }) => endedUs >= (times[0] ?? 0))
+      : undefined
   const fault = next ?? observed.findLast(({ startedUs }) => startedUs <= seenUs)
   // Without an operation, the time of a violation is unknown, unless the run ended with it.
   if (fault === undefined || (operations.length === 0 && invariant !== 'not-whole'))
