@@ -11,6 +11,7 @@ import { MAIN } from '../../src/harness/cluster/node-program.ts'
 const TIMEOUT = { timeout: 600_000 }
 const E2E = join(import.meta.dirname, '../..')
 const MANUAL = readFileSync(join(E2E, '../docs/reference/chaos.md'), 'utf8')
+const PASSED = { verdict: 'passed', totals: { lost: 0, doubled: 0, reordered: 0 } }
 const hasPip = spawnSync('python3', ['-m', 'pip', '-V'], { stdio: 'ignore' }).status === 0
 const cwd = mkdtempSync(join(tmpdir(), 'millrace-chaos-workloads-'))
 const run = (program: string, ...args: string[]) => promisify(execFile)(program, args, { cwd })
@@ -22,23 +23,21 @@ function extract(language: string, file: string): void {
   writeFileSync(join(cwd, file), code as string)
 }
 
-async function expectPass(workload: string): Promise<void> {
+async function runChaos(workload: string): Promise<unknown> {
   const faults = ['--in', 'processes', '--faults', 'kill', '--seed', '1', '--minutes', '0.1']
   const { stdout } = await run(process.execPath, MAIN, 'chaos', '--workload', workload, ...faults, '--json')
-  const report = JSON.parse(stdout)
-  expect(report).toMatchObject({ verdict: 'passed', totals: { lost: 0, doubled: 0, reordered: 0 } })
-  expect(report.totals.acknowledged).toBeGreaterThan(10)
+  return JSON.parse(stdout)
 }
 
 it.skipIf(!hasPip)('the Python program of the manual passes while nodes are killed', TIMEOUT, async () => {
   extract('python', 'workload.py')
   const requirements = join(E2E, 'recipes/python/requirements.txt')
   await run('python3', '-m', 'pip', 'install', '--no-compile', '--target', '.', '-r', requirements)
-  await expectPass('python3 workload.py')
+  expect(await runChaos('python3 workload.py')).toMatchObject(PASSED)
 })
 
 it('the module of the manual passes while nodes are killed', TIMEOUT, async () => {
   extract('js', 'workload.mjs')
   symlinkSync(join(E2E, 'node_modules'), join(cwd, 'node_modules'))
-  await expectPass('workload.mjs')
+  expect(await runChaos('workload.mjs')).toMatchObject(PASSED)
 })

@@ -62,9 +62,9 @@ export class Brokers implements AsyncDisposable {
       while (!signal.aborted) {
         const [startedUs, progress] = [run.nowUs(), run.progress()]
         const observed = await this.outage(id)
-        do await sleep(WATCH_INTERVAL_MS)
-        while (observed !== null && !signal.aborted && (await this.outage(id)) !== null)
+        await sleep(WATCH_INTERVAL_MS)
         if (observed === null) continue
+        while (!signal.aborted && (await this.outage(id)) !== null) await sleep(WATCH_INTERVAL_MS)
         const period = { startedUs, endedUs: run.nowUs(), succeeded: run.progress() - progress }
         records.push({ kind: 'outage', detail: `broker ${id}`, ...period, majority: false, observed })
       }
