@@ -70,6 +70,7 @@ export * from './text/time-input.ts'
 export * from './text/times.ts'
 export * from './world/coordinator-machine.ts'
 export { Draw } from './world/draw.ts'
+export { fromCallback } from './world/from-callback.ts'
 export * from './world/raft-entry.ts'
 export * from './world/rate-limited-log.ts'
 export * from './world/steps.ts'
@@ -80,6 +81,7 @@ export type * from './world/object-store.ts'
 export * from './world/object-calls.ts'
 export {
   OVERDUE_MS,
+  RECOVERY_FILE,
   RESTORE_COUNT_SETTING,
   RESTORE_GAP,
   RESTORE_OFFSET_GAP,

@@ -76,3 +76,6 @@ export const OVERDUE_MS = 86_400_000
 
 /** The cluster-wide setting in which a restore records how many clusters have owned the bucket before this one. */
 export const RESTORE_COUNT_SETTING = 'restore.count'
+
+/** The file beside the metadata log that holds the decisions of a recovery until all of them are carried out. */
+export const RECOVERY_FILE = 'recovery.json'

@@ -1,11 +1,12 @@
 import {
-  diskErrorAdvice,
   type DirEntry,
   type Disk,
+  diskErrorAdvice,
   type Done,
+  freeSpaceForStartup,
+  fromCallback,
   IoError,
   type IoErrorCode,
-  freeSpaceForStartup,
   MillraceError,
   parentPath,
   randomUuid,
@@ -24,7 +25,6 @@ import {
   readMeta,
   writeMeta,
 } from './meta-properties.ts'
-import { fromCallback } from './from-callback.ts'
 
 /** The name of the subdirectory that holds the metadata log. */
 export const METADATA_LOG = '__cluster_metadata'

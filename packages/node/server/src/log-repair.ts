@@ -1,7 +1,6 @@
-import { MillraceError, parentPath } from '@millrace/base'
+import { fromCallback, MillraceError, parentPath } from '@millrace/base'
 import { type RepairOutcome, repairLog, type RepairRequest } from '@millrace/storage'
 import type { LockDirectory } from './directories.ts'
-import { fromCallback } from './from-callback.ts'
 
 export type LogRepair = Exclude<RepairOutcome, { readonly kind: 'open' }>
 

@@ -1,6 +1,13 @@
-import { isUuid, MillraceError, readSmallFile, replaceSmallFile, type Disk, type Uuid } from '@millrace/base'
+import {
+  type Disk,
+  fromCallback,
+  isUuid,
+  MillraceError,
+  readSmallFile,
+  replaceSmallFile,
+  type Uuid,
+} from '@millrace/base'
 import { directoryPath } from '@millrace/settings'
-import { fromCallback } from './from-callback.ts'
 import { parseProperties } from './properties.ts'
 
 /** The file that marks a directory as a log directory, and stores the cluster, node and directory IDs. */

@@ -1,9 +1,8 @@
-import type { DirEntry, Disk, MillraceError, World } from '@millrace/base'
+import { type DirEntry, type Disk, fromCallback, type MillraceError, type World } from '@millrace/base'
 import { readControllers } from '@millrace/broker'
 import { type QuorumConfig, readIdentity } from '@millrace/controller'
 import { brokerConfigValue, parseBoolean, type Properties } from '@millrace/settings'
 import { type FormattedDirectory, METADATA_LOG } from './directories.ts'
-import { fromCallback } from './from-callback.ts'
 import { foreignDirectoryError, readMeta } from './meta-properties.ts'
 import type { NodeConfig } from './node-config.ts'
 

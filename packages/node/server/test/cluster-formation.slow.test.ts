@@ -1,11 +1,10 @@
-import { type Disk, type File, IoError } from '@millrace/base'
+import { type Disk, type File, fromCallback, IoError } from '@millrace/base'
 import { MemoryDisk, MemoryLogger, MemoryRaftStores, memoryWorld, SystemClock } from '@millrace/runtime'
 import { describe, expect, it } from 'vitest'
 import { writeClusterId } from '../src/directories.ts'
 import { type Node, openDirectories, readNodeConfig, startNode } from '../src/index.ts'
 import { readMeta } from '../src/meta-properties.ts'
 import type { NodeConfig } from '../src/node-config.ts'
-import { fromCallback } from '../src/from-callback.ts'
 
 const SETTINGS = [
   'process.roles=broker,controller',

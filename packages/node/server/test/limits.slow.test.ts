@@ -1,10 +1,9 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
-import type { Address } from '@millrace/base'
+import { type Address, fromCallback } from '@millrace/base'
 import { memoryWorld } from '@millrace/runtime'
 import { afterEach, describe, expect, test } from 'vitest'
 import { HttpEndpoint } from '../src/http/endpoint.ts'
-import { fromCallback } from '../src/from-callback.ts'
 
 describe('the HTTP endpoint', () => {
   const sockets: Socket[] = []

@@ -1,6 +1,5 @@
 import type { Server } from 'node:http'
-import type { Address, ByteStream, ByteStreams, Done, Listener } from '@millrace/base'
-import { fromCallback } from '../from-callback.ts'
+import { type Address, type ByteStream, type ByteStreams, type Done, fromCallback, type Listener } from '@millrace/base'
 import type { HttpConnections } from './connections.ts'
 import { StreamSocket } from './stream-socket.ts'
 

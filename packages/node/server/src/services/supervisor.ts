@@ -5,6 +5,7 @@ import {
   type ByteStream,
   type ByteStreams,
   formatAddress,
+  fromCallback,
   getOrInsert,
   type Listener,
   MillraceError,
@@ -12,7 +13,6 @@ import {
   type Timer,
   type World,
 } from '@millrace/base'
-import { fromCallback } from '../from-callback.ts'
 import { Channel, type ChannelMessage, deserializeError, type Remote } from './channel.ts'
 import type { LogMethods, NodeMethods, RunnerMethods } from './protocol.ts'
 import { Restarter } from './restarter.ts'

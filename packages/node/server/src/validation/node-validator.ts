@@ -1,6 +1,7 @@
 import {
   errorMessage,
   type Exposition,
+  fromCallback,
   getOrInsert,
   type InvalidRecordsReport,
   type MetricFamily,
@@ -11,7 +12,6 @@ import type { BatchSender, SchemaBatch, SchemaFinding, SchemaValidator, SchemaVe
 import { BATCH_HEADER_BYTES, codec, recordsSection } from '@millrace/records'
 import type { SchemaValidation } from '@millrace/settings'
 import type { NodeCluster } from '../cluster/node-cluster.ts'
-import { fromCallback } from '../from-callback.ts'
 import type { HealthReason } from '../http/health.ts'
 import { validationModule } from '../lazy-modules.ts'
 import type { ServiceSupervisor } from '../services/supervisor.ts'

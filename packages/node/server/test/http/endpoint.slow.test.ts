@@ -1,13 +1,12 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { networkInterfaces } from 'node:os'
-import type { Address, World } from '@millrace/base'
+import { type Address, fromCallback, type World } from '@millrace/base'
 import { memoryWorld } from '@millrace/runtime'
 import { afterEach, expect, test } from 'vitest'
 import type { HttpCaller } from '../../src/http/access.ts'
 import type { HttpResponse } from '../../src/http/routes.ts'
 import { HttpEndpoint } from '../../src/http/endpoint.ts'
-import { fromCallback } from '../../src/from-callback.ts'
 
 /** Response data that overflows the socket buffers on both ends. */
 const LONG = 'x'.repeat(1024 * 1024)
