@@ -54,10 +54,12 @@ export { brokerTierLocation } from './tiering/tier-location.ts'
 export { isTiered } from './tiering/tiered-topics.ts'
 export { mayUpload } from './tiering/tier-commits.ts'
 export { restoredClusterRecords, restoreBlocker } from './tiering/restore.ts'
+export { recoveredMetadata, type RecoveredTopic } from './recovered-metadata.ts'
 export { logStartRecord } from './partitions/log-starts.ts'
 export {
   clusterSource,
   clusterSourceRecord,
+  formerClusterIds,
   readHolds,
   holdsRecord,
   isBeingCopied,
@@ -69,6 +71,7 @@ export {
   topicSource,
   topicSourceRecord,
   restoreAttempt,
+  recoveringNode,
   type RestoredTopic,
   type RestoreStep,
 } from './tiering/restore-state.ts'

@@ -1,4 +1,4 @@
-import { type Declared, int, long, text, type ValueRule } from './value-rules.ts'
+import { type Declared, int, list, long, text, type ValueRule } from './value-rules.ts'
 
 const NO_LIMIT = '9223372036854775807'
 
@@ -99,7 +99,13 @@ export const TIERING_KEYS: Readonly<Record<string, Declared>> = {
   'restore.count': [
     int({ min: 0 }),
     '0',
-    'The number of cluster restores from this bucket, up to the one that created this cluster. The schema registry skips a range of IDs for each. Set by "millrace restore".',
+    'The number of cluster restores from this bucket, up to the one that created this cluster. The schema registry skips a range of IDs for each. Set by "millrace restore", and raised by "millrace cluster recover".',
+    'dynamic',
+  ],
+  'restore.former.cluster.ids': [
+    list,
+    '',
+    'The IDs that this cluster had before it was recovered from one node. A controller with one of these IDs stops when it reaches this cluster. Set by "millrace cluster recover".',
     'dynamic',
   ],
 }

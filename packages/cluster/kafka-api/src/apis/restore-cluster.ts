@@ -132,7 +132,7 @@ export const restoreCluster: Handler<RestoreClusterRequest, RestoreClusterRespon
  * latest restore attempt.
  */
 export function waitsForRestore({ api, clientId }: Exchange, { broker, listener }: HandlerDeps): boolean {
-  const attempt = broker.image.tierOwner === null ? null : restoreAttempt(broker.image)
+  const attempt = restoreAttempt(broker.image)
   if (attempt === null || SERVED_DURING_RESTORE.has(api.key)) return false
   return listener.name !== NODE_LISTENER || clientId !== attempt
 }

@@ -14,6 +14,7 @@ import type { ResponseOf, RequestOf, Decision, Outcome, RegisterBroker } from '.
 import { PartitionDecider, isActive } from '../partitions/partition-decider.ts'
 import { needsIsrReplacement } from './demotions.ts'
 import { awaitsLastLeader, hasUncheckedLeaderships } from './planned-stops.ts'
+import { recoveringNode } from '../tiering/restore-state.ts'
 
 /** The listener name under which a broker registers its inter-node address. */
 export const PEER_LISTENER = 'PEER'
@@ -209,7 +210,10 @@ export function* heartbeat(
       ? [{ name: 'brokerAwaitsIsrReplacement', value: { brokerId: broker.id } }]
       : []
   const isPostponed = waits || (isActive(broker) && (yield* hasUncheckedLeaderships(context, request)))
-  const wantFence = request.wantFence || (broker.fenced && (yield* awaitsLastLeader(context, request)))
+  // Until a recovery ends, the survivor has to lead all partitions.
+  const awaitsRecovery = (recoveringNode(context.state) ?? broker.id) !== broker.id
+  const wantFence =
+    request.wantFence || awaitsRecovery || (broker.fenced && (yield* awaitsLastLeader(context, request)))
   const next = stateAfter(broker, { ...request, wantFence, wantShutdown: request.wantShutdown && !isPostponed })
   const { fenced, shuttingDown, fullDirectories } = next
   const hasNewFullDirectory = fullDirectories.some((directory) => !broker.fullDirectories.includes(directory))

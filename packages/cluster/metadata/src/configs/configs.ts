@@ -38,6 +38,7 @@ import type { ResponseOf, RequestOf, ConfigOperation, ConfigTarget, Outcome } fr
 import type { ImageState } from '../image/state.ts'
 import { configKind } from '../image/snapshot.ts'
 import { checkTiering, defaultPolicyProblem } from '../tiering/tiered-topics.ts'
+import { FORMER_CLUSTERS } from '../tiering/restore-state.ts'
 
 const MIN_ISR = 'min.insync.replicas'
 const DEFAULT_POLICY = 'log.cleanup.policy'
@@ -107,7 +108,7 @@ export function alterConfigs(
  */
 function keptSettings(resource: ConfigResource, stored: Properties): Iterable<string> {
   if (resource.kind !== 'topic')
-    return isClusterWide(resource) ? [MIN_ISR, 'producer.id.first', RESTORE_COUNT_SETTING] : []
+    return isClusterWide(resource) ? [MIN_ISR, 'producer.id.first', RESTORE_COUNT_SETTING, FORMER_CLUSTERS] : []
   const areInherited = authorizingTopic(resource.name) !== resource.name
   return areInherited ? stored.keys() : [...MIRROR_SETTINGS, DELETE_PROTECTION, PENDING_FACTOR]
 }

@@ -1,5 +1,5 @@
 import { type Uuid, restoreCount, deletedWith, ownerOf } from '@millrace/base'
-import { mirrorSource } from '@millrace/settings'
+import { mirrorSource, parseList } from '@millrace/settings'
 import type { ClusterImage } from '../image/image.ts'
 import { type MetadataRecord, rowRecord } from '../records/records.ts'
 import { ONLY_ROW } from '../records/table-records.ts'
@@ -65,6 +65,27 @@ export function clusterSource(image: Tables): ClusterSource | null {
 /** Sets or removes what {@link clusterSource} returns. */
 export function clusterSourceRecord(source: ClusterSource | null): MetadataRecord {
   return rowRecord('restoreSource', ONLY_ROW, source)
+}
+
+/** A recovery from one node is a restore whose source is that node's logs, instead of a restore point. */
+const SURVIVOR = 'survivor/'
+
+/** Returns the survivor of a recovery that has yet to remove the clients of the former cluster, or null. */
+export function recoveringNode(image: Tables): number | null {
+  const point = clusterSource(image)?.point
+  return point?.startsWith(SURVIVOR) === true ? Number(point.slice(SURVIVOR.length)) : null
+}
+
+/** Sets what {@link recoveringNode} returns. The step that ends a restore removes it. */
+export function recoveringNodeRecord(nodeId: number): MetadataRecord {
+  return clusterSourceRecord({ point: SURVIVOR + nodeId, isLoaded: true })
+}
+
+/** The cluster-wide setting that lists the IDs which this cluster had before its recoveries. */
+export const FORMER_CLUSTERS = 'restore.former.cluster.ids'
+
+export function formerClusterIds(image: Pick<ClusterImage, 'configs'>): readonly string[] {
+  return parseList(image.configs({ kind: 'broker', name: '' }).get(FORMER_CLUSTERS) ?? '')
 }
 
 /** The restore point and topic from which a restored topic gets its records. */

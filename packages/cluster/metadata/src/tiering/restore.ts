@@ -27,7 +27,7 @@ const CLUSTER_WIDE = { kind: 'broker', name: '' } as const
  * The number of producer IDs that a restore skips, so that no ID is reused. It is more than the lost cluster can have
  * allocated since its oldest retained snapshot or restore point.
  */
-const PRODUCER_ID_GAP = 1_000_000_000
+export const PRODUCER_ID_GAP = 1_000_000_000
 
 /** Decides one step of a restore. Each step can be repeated. */
 export function restoreMetadata(context: MachineContext, request: RequestOf<'restoreMetadata'>): Decision<Outcome> {
