@@ -4,6 +4,7 @@ import { hasFastFencing, type Properties } from '@millrace/settings'
 import {
   applyCost,
   type ClusterImage,
+  formerClusterIds,
   hasSplitDecisions,
   type ImageChanges,
   metadataLevel,
@@ -15,6 +16,7 @@ import { ActiveController } from './active-controller.ts'
 import { CommittedMetadata } from './committed-metadata.ts'
 import type { LastTerm, LivenessConfig } from './liveness.ts'
 import { findOlderNodes, mixedVersionsError, registeredNodes } from './older-nodes.ts'
+import { REPLACED } from './quorum/peer-link.ts'
 import { createQuorum } from './quorum/quorum.ts'
 import type { Leadership, Quorum, QuorumConfig, QuorumListener, QuorumStatus, VoterAddress } from './quorum/types.ts'
 import { flatAddresses } from './quorum/voters-codec.ts'
@@ -145,6 +147,7 @@ class ControllerNode implements Controller, QuorumListener {
   }
 
   accept(hello: Hello, lane: Lane, stream: PeerStream): Accepted | Refusal {
+    if (formerClusterIds(this.state.image).includes(hello.clusterId)) return { refused: REPLACED }
     if (hello.purpose === 'raft' || hello.purpose === 'snapshot') return this.quorum.accept(hello, lane, stream)
     if (hello.purpose !== 'broker')
       return { refused: `the controller does not accept connections for ${hello.purpose}` }

@@ -13,6 +13,7 @@ export interface AbsentNodesHooks {
   /** Returns the disconnected controllers and their addresses. Empty if this node has not joined a cluster. */
   absent(): readonly { readonly id: number; readonly addresses: readonly Address[] }[]
   hello(): Hello
+  replaced(id: number): void
 }
 
 /**
@@ -73,7 +74,7 @@ export class AbsentNodes {
       // connection.
       else
         probeNode(this.#world, address, this.#hooks.hello(), (responder) =>
-          rest(typeof responder === 'string' ? 0 : PAUSE),
+          responder === 'replaced' ? this.#hooks.replaced(id) : rest(typeof responder === 'string' ? 0 : PAUSE),
         )
     })
   }

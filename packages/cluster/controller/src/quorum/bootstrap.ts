@@ -112,6 +112,12 @@ export class Bootstrap {
     this.#deps.enter(formation, bootstrap ? 'joins-as-voter' : 'joins-as-learner')
   }
 
+  /** Called when another controller has connected. */
+  connected({ clusterId, nodeId }: Hello): void {
+    if (clusterId === '') return this.createIfAllWait()
+    this.#evidence ??= `node ${nodeId} belongs to cluster ${clusterId}, which this node joins once it has an active controller`
+  }
+
   /** Records that a node of an existing cluster regards this node as one of its controllers. */
   recordContact({ clusterId, nodeId, controllers, purpose }: Hello): void {
     const { config, connections, world } = this.#deps

@@ -45,6 +45,7 @@ export class Connections {
     this.#absentNodes = new AbsentNodes(world, {
       absent: () => (hooks.hello().clusterId === '' ? [] : this.#absent),
       hello: () => hooks.hello(),
+      replaced: (id) => hooks.replaced(id),
     })
     this.#nodeIds = new NodeIds(world, () => hooks.hello())
     this.#search = new ControllerSearch(world, config.bootstrap ?? [], {
@@ -230,6 +231,7 @@ export class Connections {
         this.#hooks.up(link)
       },
       frame: (link, frame) => this.#hooks.frame(link, frame),
+      replaced: (peer) => this.#hooks.replaced(peer),
       down: (peer) => {
         this.#hooks.down(peer)
         this.#absentNodes.watch()

@@ -355,7 +355,7 @@ function chain<F>(done: Outcome<F>): <T>(next: (value: T) => void) => Outcome<T>
  * Whether the log continues the snapshot: it either starts right after the snapshot's last entry, or contains that
  * entry.
  */
-function continuesSnapshot({ state, terms }: LogContents, snapshot: SnapshotHeader): boolean {
+export function continuesSnapshot({ state, terms }: LogContents, snapshot: SnapshotHeader): boolean {
   if (state.lastIndex < snapshot.index) return false
   if (state.firstIndex === snapshot.index + 1) return true
   return terms.findLast(({ index }) => index <= snapshot.index)?.term === snapshot.term

@@ -76,6 +76,7 @@ export class Member {
       initialVoters: deps.initialVoters,
       logBecameCurrent: () => {
         connections.follow()
+        for (const link of connections.all) if (link.hello?.blank === true) this.#sendFormation(link)
         this.#warnIfUnlisted()
       },
       votersChanged: () => {
@@ -149,8 +150,7 @@ export class Member {
 
   peerConnected(link: PeerLink): void {
     this.contactedBy(link.hello as Hello)
-    // Always send the cluster ID and initial voters. The peer may have no data yet, and may have connected before this
-    // node joined.
+    // The peer may have no data yet, and may have connected before this node joined.
     this.#sendFormation(link)
     this.driver.membersChanged()
     this.#startFirstElection()
@@ -175,12 +175,19 @@ export class Member {
     for (const link of this.#deps.connections.all) this.#sendFormation(link)
   }
 
+  /**
+   * An empty node joins the cluster when it gets this message. Unless it is an initial voter, it cannot help to elect a
+   * leader, so it gets the message only once there is one. Until then it stays free to join a recovered cluster.
+   */
   #sendFormation(link: PeerLink): void {
     const { identity, connections } = this.#deps
+    const voters = identity.formation?.voters ?? []
+    const isNewcomer = link.hello?.blank === true && !includesVoter(voters, link.peer as VoterId)
+    if (isNewcomer && this.driver.view.leader === null) return
     link.send({
       kind: 'formation',
       clusterId: identity.clusterId,
-      voters: identity.formation?.voters ?? [],
+      voters,
       addresses: this.driver.controllers.length > 0 ? flatAddresses(connections.controllers) : [],
       isStatic: false,
     })

@@ -21,6 +21,8 @@ export interface PeerLinkHooks {
   frame(link: PeerLink, frame: RaftFrame): void
   /** Called when the connection to this peer closes. */
   down(peer: VoterId): void
+  /** Called when node `id` responds that its cluster was recovered from a node of ours. */
+  replaced(id: number): void
 }
 
 /**
@@ -30,6 +32,8 @@ export interface PeerLinkHooks {
 export const NOT_OPEN_YET = 'the quorum is not open yet'
 /** The rejection reason of a node that is stopping. Other nodes match this exact text, so it must not change. */
 export const STOPPING = 'the controller is stopping'
+/** The rejection reason of a recovered cluster for a node of the former one. It must not change either. */
+export const REPLACED = 'the cluster of that node was recovered from a single node, and has a new ID'
 
 const FIRST_DELAY_US = 50_000
 const MAX_DELAY_US = 1_000_000
@@ -203,6 +207,7 @@ export class PeerLink {
   }
 
   #closed(stream: PeerStream, why: string, detail: string): void {
+    if (why === 'refused' && detail === REPLACED) return this.#hooks.replaced(this.id)
     if (why === 'refused' && detail !== NOT_OPEN_YET) this.#warnOnce(`it rejected the connection: ${detail}`)
     if (stream !== this.#stream) return
     this.#drop('')

@@ -1,6 +1,6 @@
 import type { Address, World } from '@millrace/base'
 import { Hello } from '@millrace/rpc'
-import { decodeHello, NOT_OPEN_YET, STOPPING } from './peer-link.ts'
+import { decodeHello, NOT_OPEN_YET, REPLACED, STOPPING } from './peer-link.ts'
 
 const RESPONSE_TIMEOUT_US = 2_000_000
 
@@ -10,9 +10,16 @@ const RESPONSE_TIMEOUT_US = 2_000_000
  * - a hello, if a controller responded
  * - `unclear`, if the node is starting or stopping
  * - `silent`, if it accepts connections but does not respond, as during a process pause
+ * - `replaced`, if its cluster was recovered from a node of ours
  * - null otherwise
  */
-export type ProbeResult = Hello | 'unclear' | 'silent' | null
+export type ProbeResult = Hello | 'unclear' | 'silent' | 'replaced' | null
+
+const REFUSALS = new Map<string, ProbeResult>([
+  [NOT_OPEN_YET, 'unclear'],
+  [STOPPING, 'unclear'],
+  [REPLACED, 'replaced'],
+])
 
 /** Whether the response came from a controller that belongs to a cluster. */
 export function isMember(responder: ProbeResult): responder is Hello {
@@ -44,8 +51,7 @@ export function probeNode(
     },
     frame: ignore,
     drained: ignore,
-    closed: (why, detail) =>
-      finish(why === 'refused' && (detail === NOT_OPEN_YET || detail === STOPPING) ? 'unclear' : null),
+    closed: (why, detail) => finish(why === 'refused' ? (REFUSALS.get(detail) ?? null) : null),
   })
   const timeout = world.timers.after(timeoutUs, () => {
     if (responded) return

@@ -18,6 +18,7 @@ import { clusterMismatch, rejectionReason, type Host } from './admission.ts'
 import { Connections } from './connections.ts'
 import { type JoinMode, Bootstrap } from './bootstrap.ts'
 import { FIRST_STORE, type Formation, type Identity } from './identity.ts'
+import { replacedError } from './lost-logs.ts'
 import { Member } from './member.ts'
 import { MemberStore } from './member-store.ts'
 import { NOT_OPEN_YET, STOPPING, type PeerLink } from './peer-link.ts'
@@ -102,6 +103,7 @@ class QuorumNode implements Quorum {
       up: (link) => this.#up(link),
       frame: (link, frame) => this.#frame(link.peer as VoterId, frame),
       down: (peer) => this.#down(peer),
+      replaced: (id) => this.#fail(replacedError(id)),
     })
   }
 
@@ -339,7 +341,7 @@ class QuorumNode implements Quorum {
   #up(link: PeerLink): void {
     const peer = link.peer as VoterId
     this.#world.log.info({ peer: peer.id, directoryId: peer.directoryId }, 'connected to another controller')
-    if (this.#member === null) this.#bootstrap?.createIfAllWait()
+    if (this.#member === null) this.#bootstrap?.connected(link.hello as Hello)
     else this.#member.peerConnected(link)
   }
 

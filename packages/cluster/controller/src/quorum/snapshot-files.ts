@@ -1,4 +1,5 @@
 import {
+  fromCallback,
   runInTurns,
   LIMITS,
   MillraceError,
@@ -106,6 +107,13 @@ export class SnapshotFiles {
   /** Adopts a fetched snapshot that is already under its final name, and removes all other snapshots. */
   adopted(point: SnapshotId): void {
     this.#hold(point, 1)
+  }
+
+  /** Renames the snapshots before this index, so that they are kept but never loaded. */
+  async setAside(belowIndex: number, suffix: string): Promise<void> {
+    const entries = await fromCallback<readonly DirEntry[]>((done) => this.#disk.list(this.#directory, done))
+    for (const point of entries.flatMap(parseSnapshotName).filter(({ index }) => index < belowIndex))
+      await fromCallback<void>((done) => this.#disk.rename(this.pathOf(point), `${this.pathOf(point)}.${suffix}`, done))
   }
 
   #hold(point: SnapshotId, keep: number): void {

@@ -32,6 +32,7 @@ test('a stopped node opens no connection when a controller responds to an earlie
     up: () => undefined,
     frame: () => undefined,
     down: () => undefined,
+    replaced: () => undefined,
   })
   connections.start()
   expect(opened).toHaveLength(1)
