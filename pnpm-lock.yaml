@@ -853,6 +853,9 @@ importers:
       '@millrace/codec':
         specifier: workspace:*
         version: link:../../core/codec
+      '@millrace/controller':
+        specifier: workspace:*
+        version: link:../../cluster/controller
       '@millrace/groups':
         specifier: workspace:*
         version: link:../../cluster/groups
@@ -874,6 +877,9 @@ importers:
       '@millrace/settings':
         specifier: workspace:*
         version: link:../../core/settings
+      '@millrace/storage':
+        specifier: workspace:*
+        version: link:../../cluster/storage
       '@millrace/tiering':
         specifier: workspace:*
         version: link:../../cluster/tiering

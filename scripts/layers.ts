@@ -64,7 +64,7 @@ const MAY_IMPORT: Record<string, readonly string[]> = {
   controller: ['base', 'settings', 'codec', 'protocol', 'rpc', 'security', 'raft', 'metadata'],
   broker: [...CORE, 'metadata', 'replication', 'groups', 'transactions', 'share', 'storage', 'tiering'],
   'kafka-api': [...CORE, 'metadata', 'groups', 'storage', 'transactions', 'broker'],
-  restore: [...CORE, 'metadata', 'groups', 'tiering', 'broker', 'kafka-api', 'client'],
+  restore: [...CORE, 'metadata', 'storage', 'controller', 'groups', 'tiering', 'broker', 'kafka-api', 'client'],
   server: [
     ...NODE,
     'restore',

@@ -28,6 +28,7 @@ export { type AbortedTransaction, decodeTransactionRecord, TransactionStatus } f
 export type { BrokerTiering } from './tiering/broker-tiering.ts'
 export { ProducerBudget } from './producers/producer-budget.ts'
 export { ReplicaProducers } from './replicas/replica-producers.ts'
+export { computeAlignment, firstFreeOffset } from './replicas/tier-alignment.ts'
 export { CREATION_WAIT_US } from './replicas/served-replicas.ts'
 export { StateLedgers } from './state-ledgers.ts'
 export { SCHEDULER_BYTES, topicBytes } from './topic-memory.ts'

@@ -18,7 +18,7 @@ export const httpServicesModule = new LazyModule(() => import('./services/http-s
 export const mirrorModule = new LazyModule(() => import('@millrace/migration'))
 export const schedulerModule = new LazyModule(() => import('@millrace/scheduler'))
 export const validationModule = new LazyModule(() => import('./validation/validation-process.ts'))
-/** Cluster snapshots and restores. */
+/** Cluster snapshots, restores and recoveries. */
 export const tieringModule = new LazyModule(() => import('@millrace/restore'))
 
 /** Loads the lazy modules up front, because simulated nodes cannot wait for real file I/O. */

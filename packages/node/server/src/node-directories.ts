@@ -6,6 +6,12 @@ import type { NodeConfig } from './node-config.ts'
 /** The timeout for each startup step that makes a few disk calls. */
 const SECONDS = 20
 
+export interface NodeDirectories {
+  readonly directories: readonly FormattedDirectory[]
+  /** The directory that holds the metadata log. */
+  readonly metadataDir: string
+}
+
 /**
  * Opens a node's directories, and finds the directory that holds the metadata log. A directory whose disk hangs is
  * treated as offline.
@@ -14,7 +20,7 @@ export async function openNodeDirectories(
   world: World,
   config: NodeConfig,
   lock?: LockDirectory,
-): Promise<{ readonly directories: readonly FormattedDirectory[]; readonly metadataDir: string }> {
+): Promise<NodeDirectories> {
   const limit: WithTimeout = (path, work) => withDiskTimeout(world.timers, path, work)
   const metadataDir = config.controller
     ? await limit(config.metadataDir, findMetadataLog(world, config))

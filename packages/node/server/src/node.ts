@@ -2,6 +2,7 @@ import {
   type Accepted,
   type Address,
   type Done,
+  fromCallback,
   type Lane,
   type Listener,
   MillraceError,
@@ -31,12 +32,12 @@ import { HttpEndpoint } from './http/endpoint.ts'
 import { Health, waitsForController } from './http/health.ts'
 import { NodeHttp } from './http/node-http.ts'
 import { clusterModule } from './lazy-modules.ts'
-import { fromCallback } from './from-callback.ts'
 import { type GatedStreams, gateStreams } from './gated-streams.ts'
 import { type ClusterEvidence, findClusterEvidence } from './metadata-log.ts'
 import { refuseMixedVersions } from './mixed-versions.ts'
 import { openNodeDirectories } from './node-directories.ts'
 import type { NodeConfig } from './node-config.ts'
+import { completeRecovery } from './recovery.ts'
 import { ServiceHost } from './service-host.ts'
 import type { ServiceSupervisor } from './services/supervisor.ts'
 import { missesAuthorizer, reportMissingAuthorizer } from './security/missing-authorizer.ts'
@@ -93,7 +94,8 @@ export interface StartOptions {
 export async function startNode(world: World, config: NodeConfig, options: StartOptions = {}): Promise<Node> {
   const log = options.log ?? new NodeLog({ output: world.log, clock: world.clock, config })
   const own = await withPeerSecurity({ ...world, log: log.logger('root') }, config.security)
-  const { directories, metadataDir } = await openNodeDirectories(own, config, options.lock)
+  const opened = await openNodeDirectories(own, config, options.lock)
+  const { directories, metadataDir } = await completeRecovery(own, config, opened)
   await refuseMixedVersions(own, { ...config, metadataDir }, directories)
   const node = new RunningNode(own, { ...config, metadataDir }, { directories, log })
   await node.start(options)

@@ -1,8 +1,9 @@
 import type { Exposition } from '@millrace/base'
 import type { Broker } from '@millrace/broker'
 import type { Client } from '@millrace/client'
+import { recoveringNode } from '@millrace/metadata'
 import type { NodeCopies } from '@millrace/migration'
-import type { NodeTiering, TieringNode } from '@millrace/restore'
+import type { NodeTiering, Reopening, TieringNode } from '@millrace/restore'
 import { hash } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import type { HealthReason } from './http/health.ts'
@@ -34,6 +35,7 @@ export class ServiceHost {
   private http: HttpServiceHost | null = null
   private listening: Promise<void> | null = null
   private tiering: NodeTiering | null = null
+  private reopening: Pick<Reopening, 'problem' | 'stop'> | null = null
   private mirrors: NodeMigration | null = null
   private identity: SourceIdentity | null = null
   private isStopped = false
@@ -94,7 +96,14 @@ export class ServiceHost {
     })
     this.mirrors.start()
     this.tiering?.start()
+    const { image, config } = broker.context
+    if (recoveringNode(image) === config.nodeId) void this.reopen({ broker, openCluster })
     this.scheduler = new NodeScheduler({ world, broker, openCluster })
+  }
+
+  /** Why a recovered cluster still refuses clients, or null if this node is not ending a recovery. */
+  get recoveryProblem(): string | null {
+    return this.reopening?.problem ?? null
   }
 
   get problems(): readonly HealthReason[] {
@@ -118,12 +127,19 @@ export class ServiceHost {
       this.mirrors?.stop(),
       this.identity?.stop(),
       this.tiering?.stop(),
+      this.reopening?.stop(),
       this.scheduler?.stop(),
     ])
   }
 
   private get hasHttpServices(): boolean {
     return this.config.registry !== null || this.config.console !== null
+  }
+
+  private async reopen(node: Omit<TieringNode, 'tiering'>): Promise<void> {
+    this.reopening = { problem: 'The node is ending a recovery.', stop: () => Promise.resolve() }
+    const { Reopening } = await tieringModule.get()
+    if (!this.isStopped) await (this.reopening = new Reopening(node, node.broker.tiering)).run()
   }
 
   private async listen(deps: HttpServiceHostDeps): Promise<void> {

@@ -13,14 +13,17 @@ import type { ReplicaSlot } from './replica-slots.ts'
 export type Alignment = 'aligned' | 'behind' | 'diverged'
 
 /** The lowest offset that a leader may give to a new record. */
-function firstFreeOffset({ startOffset, endOffset }: TierHead): number {
+export function firstFreeOffset({ startOffset, endOffset }: TierHead): number {
   return Math.max(startOffset, endOffset)
 }
 
 /**
  * Compares a log with the remote tier. If both have the same leader epoch at an offset, they are identical below it.
  */
-function computeAlignment(log: Pick<PartitionLog, 'logStart' | 'endOffset' | 'epochEnd'>, head: TierHead): Alignment {
+export function computeAlignment(
+  log: Pick<PartitionLog, 'logStart' | 'endOffset' | 'epochEnd'>,
+  head: TierHead,
+): Alignment {
   const overlapEnd = Math.min(log.endOffset, head.endOffset)
   if (log.logStart < overlapEnd) {
     const own = log.epochEnd(head.lastEpoch)

@@ -113,7 +113,7 @@ export class Takeover {
   /**
    * Waits until the leases of all other clusters have expired. Returns false as soon as one of them writes a heartbeat.
    */
-  private async isSilent(): Promise<boolean> {
+  async isSilent(): Promise<boolean> {
     const { bucket, clock, progress } = this.deps
     for (let isFirst = true; ; isFirst = false) {
       const requestedUs = clock.monotonicUs()

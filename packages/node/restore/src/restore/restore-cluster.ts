@@ -20,8 +20,8 @@ import {
 } from '@millrace/metadata'
 import { lacksAuthorizer } from '@millrace/security'
 import type { ClusterRestoreRequest } from '@millrace/protocol'
-import { mirrorSource } from '@millrace/settings'
 import { type Bucket, mapConcurrently, NOTHING_SAVED, ownerName, type RestorePoint, Takeover } from '@millrace/tiering'
+import { abortHanging } from './restore-fencing.ts'
 import { checkOneHistory, type RestorePlan } from './restore-plan.ts'
 import { planRestore } from './restore-point-plan.ts'
 import { damagedPoint, refusal } from './restore-points.ts'
@@ -180,23 +180,14 @@ export class ClusterRestore {
     const skipped = await runTask(context, point, { ...task, kind: 'load' })
     await this.send({ records: [clusterSourceRecord({ point: point.key, isLoaded: true })] })
     await runTask(context, point, { ...task, kind: 'fence' })
-    if (allowMissing) await this.abortHanging(client, plan)
+    if (allowMissing) {
+      context.progress('aborting the transactions that have lost their markers')
+      await abortHanging(client, broker.image)
+    }
     this.context.progress('reading the restored groups')
     const { offsets, schemas, groupsMs } = await readState({ broker, bucket, client }, NOTHING_SAVED)
     if (groupsMs === 0) throw new MillraceError('UNREACHABLE', 'Some group coordinators are not available.')
     return { ...plan, damage: [...plan.damage, ...skipped], snapshot: { ...plan.snapshot, offsets, schemas } }
-  }
-
-  /**
-   * Aborts transactions whose commit or abort marker was lost with a missing object, because they would block consumers
-   * forever. Mirror topics are skipped, since they get their markers from the source cluster.
-   */
-  private async abortHanging({ admin: { transactions } }: Client, { topics }: RestorePlan): Promise<void> {
-    this.context.progress('aborting the transactions that have lost their markers')
-    const all = topics
-      .filter(({ settings }) => mirrorSource(settings) === null)
-      .flatMap(({ topic, partitions }) => partitions.map((_, partition) => ({ topic, partition })))
-    for (const chunk of toChunks(all, RECORDS_PER_STEP)) await transactions.abort(await transactions.openIn(chunk))
   }
 
   private async restoreSchemas(client: Client, { snapshot: { schemas, image } }: RestorePlan): Promise<void> {

@@ -1,8 +1,12 @@
-import { ErrorCode, OFFSETS_TOPIC, type Reply } from '@millrace/base'
-import type { BrokerContext } from '@millrace/broker'
+import { ErrorCode, OFFSETS_TOPIC, type Reply, toChunks } from '@millrace/base'
+import type { BrokerContext, Replica } from '@millrace/broker'
+import type { Client } from '@millrace/client'
 import type { GroupRequest, GroupView } from '@millrace/groups'
-import { firstProducerId } from '@millrace/settings'
+import { type ClusterImage, isLoading } from '@millrace/metadata'
+import { firstProducerId, mirrorSource } from '@millrace/settings'
 import { mapConcurrently } from '@millrace/tiering'
+
+const PARTITIONS_PER_CALL = 500
 
 interface Outcome {
   readonly error: ErrorCode
@@ -22,6 +26,22 @@ export async function fenceClients(broker: BrokerContext, topic: string): Promis
   const removals = topic === OFFSETS_TOPIC ? memberRemovals(broker) : producerRemovals(broker)
   if (removals?.length === 0) return null
   return (await mapConcurrently(removals ?? [], (remove) => remove())).filter(Boolean).length
+}
+
+/** Whether the coordinator has loaded this partition, and all its writes are committed. */
+export function isSettled(replica: Replica): boolean {
+  return !replica.copied.isLoading && replica.latestOffset(-1, 0).offset === replica.copied.endOffset
+}
+
+/**
+ * Aborts transactions whose commit or abort marker was lost, because they would block consumers forever. Mirror topics
+ * are skipped, since they get their markers from the source cluster.
+ */
+export async function abortHanging({ admin: { transactions } }: Client, image: ClusterImage): Promise<void> {
+  const all = [...image.topics.values()]
+    .filter(({ name }) => mirrorSource(image.configs({ kind: 'topic', name })) === null && !isLoading(image, name))
+    .flatMap(({ name: topic, partitions }) => partitions.map(({ partition }) => ({ topic, partition })))
+  for (const chunk of toChunks(all, PARTITIONS_PER_CALL)) await transactions.abort(await transactions.openIn(chunk))
 }
 
 /** Returns the requests that remove group members, or null while the coordinator is loading. */

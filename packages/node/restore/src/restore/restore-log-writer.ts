@@ -14,7 +14,7 @@ import { baseOffset, encodeGap, isGap, leaderEpoch, nextOffset, restOfGap } from
 import type { Bucket } from '@millrace/tiering'
 
 const BYTES_PER_APPEND = 2 ** 20
-const MAX_GAP_OFFSETS = 2 ** 30
+export const MAX_GAP_OFFSETS = 2 ** 30
 /** The retry delay while the disk is busy. The wait is usually for one log sync, which takes a few milliseconds. */
 const BUSY_DISK_MS = 2
 

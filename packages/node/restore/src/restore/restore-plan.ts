@@ -1,5 +1,12 @@
 import { pluralize, isoTime, MillraceError, SCHEMAS_TOPIC, type Uuid } from '@millrace/base'
-import { automaticFactor, createImage, isTiered, targetReplicas, type TopicImage } from '@millrace/metadata'
+import {
+  automaticFactor,
+  type ClusterImage,
+  createImage,
+  isTiered,
+  targetReplicas,
+  type TopicImage,
+} from '@millrace/metadata'
 import { mergeLayers, mirrorSource, type Properties } from '@millrace/settings'
 import {
   adopt,
@@ -70,13 +77,13 @@ export interface RestorePlan {
   readonly notes: readonly string[]
 }
 
-type FoundTopic = Omit<PlannedTopic, 'settings' | 'replicationFactor'>
+export type FoundTopic = Omit<PlannedTopic, 'settings' | 'replicationFactor'>
 
 /**
  * Fallback settings for a topic whose real settings are unknown, because they were set after the snapshot was taken.
  * Retention is unlimited, because a guessed limit could delete records.
  */
-const KEEP_EVERYTHING = {
+export const KEEP_EVERYTHING = {
   'remote.storage.enable': 'true',
   'cleanup.policy': 'delete',
   'retention.ms': '-1',
@@ -94,9 +101,7 @@ export async function planFromSnapshot(bucket: Bucket, target: RestoreTarget): P
   // Ignore snapshots that this cluster wrote during an interrupted restore. Only the lost cluster's snapshots show
   // which data is damaged, and which group offsets lie beyond the end of the restored logs.
   const snapshots = (await bucket.snapshots()).filter(({ owner }) => owner.token !== token)
-  const prefixes = (await bucket.list({ prefix: TOPICS_PREFIX, delimited: true })).commonPrefixes.flatMap(
-    (prefix) => parseTopicPrefix(prefix) ?? [],
-  )
+  const prefixes = await listTopics(bucket)
   if (snapshots.length === 0 && prefixes.length === 0)
     throw new MillraceError('REQUEST_REFUSED', `${bucket.url} has no snapshot and no topics of another cluster.`, {
       fix: 'Use the remote.log.storage.url of the lost cluster, including its prefix.',
@@ -104,7 +109,11 @@ export async function planFromSnapshot(bucket: Bucket, target: RestoreTarget): P
   const newest = await bucket.newestSnapshot(snapshots)
   const snapshot = newest.snapshot ?? { ...NOTHING_SAVED, image: createImage() }
   const notes: string[] = []
-  const found = chooseCurrent(await findTopics(bucket, { snapshot, prefixes, target }), snapshot, notes)
+  const found = chooseCurrent(
+    await findTopics(bucket, { image: snapshot.image, prefixes, progress: target.progress }),
+    snapshot,
+    notes,
+  )
   const defaults = lostDefaults(snapshot, target)
   const topics = found.map((topic) => planTopic(topic, { snapshot, target, defaults, notes }))
   const damage = [
@@ -142,13 +151,13 @@ export async function checkOneHistory(bucket: Bucket): Promise<void> {
 }
 
 /** Returns the topics in the snapshot, followed by those known only from their prefix in the bucket. */
-async function findTopics(
+export async function findTopics(
   bucket: Bucket,
   {
-    snapshot: { image },
+    image,
     prefixes,
-    target,
-  }: { snapshot: ClusterSnapshot; prefixes: readonly TieredTopic[]; target: RestoreTarget },
+    progress,
+  }: Pick<RestoreTarget, 'progress'> & { image: ClusterImage; prefixes: readonly TieredTopic[] },
 ): Promise<readonly FoundTopic[]> {
   const stored = new Set(prefixes.map(({ topicId }) => topicId))
   const recorded = [image.topics, image.deletedTieredTopics, image.purgedTieredTopics]
@@ -174,7 +183,7 @@ async function findTopics(
       head: image.tierHead(topicPartition.topicId, topicPartition.partition),
     }
     const adoption = hasPrefix ? await adopt(bucket, known) : withoutObjects(known)
-    target.progress(`reading manifests: ${++done} of ${pluralize(all.length, 'partition')}`)
+    progress(`reading manifests: ${++done} of ${pluralize(all.length, 'partition')}`)
     return adoption
   })
   let from = 0
@@ -190,6 +199,12 @@ async function findTopics(
     const name = partitions.find((adoption) => adoption.topic !== null)?.topic ?? topic
     return { topicId, topic: name, partitions, abandonedPartitions }
   })
+}
+
+/** The topics that have tiered objects. */
+export async function listTopics(bucket: Bucket): Promise<readonly TieredTopic[]> {
+  const { commonPrefixes } = await bucket.list({ prefix: TOPICS_PREFIX, delimited: true })
+  return commonPrefixes.flatMap((prefix) => parseTopicPrefix(prefix) ?? [])
 }
 
 /** The partitions of a topic that have tiered objects. */

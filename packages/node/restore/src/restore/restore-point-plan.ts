@@ -15,11 +15,9 @@ import {
   type ListedPoint,
   mapConcurrently,
   NOTHING_SAVED,
-  parseTopicPrefix,
   RESTORE_GAP,
   type RestorePoint,
   type SavedLog,
-  TOPICS_PREFIX,
   withoutObjects,
 } from '@millrace/tiering'
 import { type Properties } from '@millrace/settings'
@@ -27,6 +25,7 @@ import { getsGap } from './restore-log-writer.ts'
 import {
   checkOneHistory,
   listPartitions,
+  listTopics,
   lostDefaults,
   planFromSnapshot,
   type PlannedPartition,
@@ -211,8 +210,7 @@ export async function planTopics(
   const { image } = point
   const logs = await bucket.runInTurns(groupInSteps(point.logs, partitionIdKey))
   // List the bucket, because topics may have uploaded objects after the restore point.
-  const { commonPrefixes } = await bucket.list({ prefix: TOPICS_PREFIX, delimited: true })
-  const uploadedTopics = new Set(commonPrefixes.flatMap((prefix) => parseTopicPrefix(prefix)?.topicId ?? []))
+  const uploadedTopics = new Set((await listTopics(bucket)).map(({ topicId }) => topicId))
   const topics: PlannedTopic[] = []
   let count = 0
   for (const { id: topicId, name: topic, partitions: saved } of wanted.toSorted((one, other) =>

@@ -15,7 +15,7 @@ import {
 } from '@millrace/metadata'
 import { RestoreMetadataApi } from '@millrace/protocol'
 import { RESTORE_GAP } from '@millrace/tiering'
-import type { PlannedTopic, RestorePlan } from './restore-plan.ts'
+import type { FoundTopic, PlannedTopic, RestorePlan } from './restore-plan.ts'
 
 const PARTITIONS_PER_STEP = 500
 const TIMEOUT_MS = 30_000
@@ -80,15 +80,23 @@ export function* topicSteps(plan: RestorePlan): Iterable<readonly RestoredTopic[
 }
 
 /** Builds the metadata of a restored topic. All partitions start at the topic's highest old leader epoch plus `gap`. */
-export function restoredTopic(
-  { topic: name, topicId, replicationFactor, settings, partitions, abandonedPartitions = [] }: PlannedTopic,
+export function restoredTopic(planned: PlannedTopic, lost: ClusterImage, gap: number): RestoredTopic {
+  const { topic: name, topicId, replicationFactor, settings, partitions } = planned
+  const leaderEpoch = partitions.reduce((highest, partition) => Math.max(highest, partition.leaderEpoch), 0) + gap
+  const records = [
+    ...Array.from(settings, ([key, value]) => configRecord({ kind: 'topic', name }, key, value)),
+    ...tierRecords(planned, lost, leaderEpoch),
+  ]
+  return { topicId, name, partitions: partitions.length, replicationFactor, leaderEpoch, records }
+}
+
+/** Builds the records with the log starts and remote tiers of a topic that resumes in this leader epoch. */
+export function tierRecords(
+  { topicId, partitions, abandonedPartitions = [] }: FoundTopic,
   lost: ClusterImage,
-  gap: number,
-): RestoredTopic {
-  const leaderEpoch = partitions.reduce((highest, planned) => Math.max(highest, planned.leaderEpoch), 0) + gap
-  const records: MetadataRecord[] = Array.from(settings, ([key, value]) =>
-    configRecord({ kind: 'topic', name }, key, value),
-  )
+  leaderEpoch: number,
+): readonly MetadataRecord[] {
+  const records: MetadataRecord[] = []
   for (const [partition, { head, unlisted, log, emptyAt = 0 }] of partitions.entries()) {
     const offset = log?.startOffset ?? emptyAt
     if (head !== null) records.push({ name: 'tierHead', value: { ...head, topicId, partition } })
@@ -105,7 +113,7 @@ export function restoredTopic(
   // makes it a large number. If the partition is added again, its versions continue from there.
   for (const partition of abandonedPartitions)
     records.push({ name: 'tierHead', value: { ...NO_TIER_HEAD, topicId, partition, version: leaderEpoch } })
-  return { topicId, name, partitions: partitions.length, replicationFactor, leaderEpoch, records }
+  return records
 }
 
 /**

@@ -16,7 +16,7 @@ import {
   type SavedLog,
 } from '@millrace/tiering'
 import { committedOnly, findUncommitted } from './restore-committed.ts'
-import { fenceClients } from './restore-fencing.ts'
+import { fenceClients, isSettled } from './restore-fencing.ts'
 import { LogWriter, offsetGap } from './restore-log-writer.ts'
 import { describeDamage, tieredPartition } from './restore-points.ts'
 import type { TieringNode } from '../backup/snapshots.ts'
@@ -187,10 +187,7 @@ export class RestoreWorker {
   private async fence(led: readonly LeaderLog[]): Promise<void> {
     const done: number[] = []
     for (const [topic, logs] of Map.groupBy(led, ({ replica }) => replica.topic)) {
-      // A partition is settled once the coordinator has loaded it and all its writes are committed.
-      const settled = logs.filter(
-        ({ replica }) => !replica.copied.isLoading && replica.latestOffset(-1, 0).offset === replica.copied.endOffset,
-      )
+      const settled = logs.filter(({ replica }) => isSettled(replica))
       const removed = await fenceClients(this.broker, topic)
       if (removed === null) done.push(...settled.map(({ index }) => index))
       else this.status.steps += removed

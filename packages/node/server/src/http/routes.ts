@@ -37,6 +37,7 @@ export interface Roles {
   readonly kafka: KafkaServer | null
   readonly services: {
     readonly problems: readonly HealthReason[]
+    readonly recoveryProblem: string | null
     readonly migration: NodeCopies | null
     readonly scheduler: { retries(): readonly object[] } | null
     readonly validator: { report(): InvalidRecordsReport } | null
@@ -98,10 +99,13 @@ async function checkReadiness({ nodeId, broker, controller, services }: Roles, h
     ...(broker === null || !isWritable ? [] : partitionStopBlockers(nodeId, broker.context.image, standbysOf)),
     ...(controller === null ? [] : quorumStopBlockers(nodeId, controller.status)),
   ]
-  const isRefusing = broker !== null && missesAuthorizer(broker.context)
+  const refusals: readonly HealthReason[] = [
+    ...(broker !== null && missesAuthorizer(broker.context) ? [NO_AUTHORIZER] : []),
+    ...(services.recoveryProblem === null ? [] : [{ reason: 'starting', message: services.recoveryProblem } as const]),
+  ]
   return {
     ...readiness,
-    ...(isRefusing && { ready: false, reasons: [NO_AUTHORIZER, ...readiness.reasons] }),
+    ...(refusals.length > 0 && { ready: false, reasons: [...refusals, ...readiness.reasons] }),
     warnings: [...readiness.warnings, ...ofController, ...serviceProblems],
     ...(stopBlockers.length > 0 && { stopBlockers }),
   }

@@ -1,0 +1,223 @@
+import { type Address, RESTORE_GAP, RESTORE_OFFSET_GAP, restoreCount, type Uuid } from '@millrace/base'
+import { computeAlignment, firstFreeOffset } from '@millrace/broker'
+import {
+  type ClusterImage,
+  configRecord,
+  isLoading,
+  isTiered,
+  type MetadataRecord,
+  NO_TIER_HEAD,
+  type PartitionImage,
+  partitionIdKey,
+  type RecoveredTopic,
+  targetReplicas,
+  topicIncarnation,
+} from '@millrace/metadata'
+import type { Properties } from '@millrace/settings'
+import { type Adoption, withoutObjects } from '@millrace/tiering'
+import { getsGap } from '../restore/restore-log-writer.ts'
+import { type FoundTopic, KEEP_EVERYTHING } from '../restore/restore-plan.ts'
+import { tierRecords } from '../restore/restore-steps.ts'
+import type { LogChange, SurvivorDisks, SurvivorLog } from './survivor-logs.ts'
+import type { KnownTopic } from './survivor-metadata.ts'
+
+/** A stopped node that is both a broker and a controller. Its directories are locked. */
+export interface Survivor extends SurvivorDisks {
+  readonly nodeId: number
+  readonly clusterId: Uuid
+  readonly properties: Properties
+  /** The address at which other nodes reach it. */
+  readonly address: Address
+  /** The nodes in `controller.quorum.voters`. */
+  readonly voters: readonly { readonly id: number; readonly address: Address }[]
+  /** The directory of the metadata log, and the ID of the directory that contains it. */
+  readonly metadata: { readonly path: string; readonly directoryId: Uuid }
+  /** Writes the new cluster ID into the node's directories. It must be safe to call again. */
+  setClusterId(clusterId: Uuid): Promise<void>
+}
+
+export interface RecoveredPartition {
+  readonly topic: string
+  readonly partition: number
+  /** `in-sync` means that the survivor has every record that was acknowledged with acks=all until `inSyncAt`. */
+  readonly state: 'in-sync' | 'behind' | 'no-copy'
+  /** The offset after the last record that is kept. */
+  readonly endOffset: number
+}
+
+/** What a recovery keeps, and what it cannot know. */
+export interface RecoveryPlan {
+  readonly nodeId: number
+  /** The ID of the cluster before the recovery. */
+  readonly clusterId: Uuid
+  /** The other brokers and controllers of that cluster. */
+  readonly lostNodes: readonly number[]
+  /** The last time at which the survivor is known to have reached a controller, or null if none is known. */
+  readonly inSyncAt: number | null
+  readonly partitions: readonly RecoveredPartition[]
+  /** The data that is known to be lost. A recovery that has any needs `allowMissing`. */
+  readonly damage: readonly string[]
+  readonly notes: readonly string[]
+}
+
+export interface Planning {
+  readonly survivor: Pick<Survivor, 'nodeId' | 'logDirs'>
+  readonly image: ClusterImage
+  readonly logs: readonly SurvivorLog[]
+  /** What the bucket has of each topic. Empty without a bucket. */
+  readonly uploads: ReadonlyMap<Uuid, FoundTopic>
+  /** How many ranges of offsets and leader epochs to skip. */
+  readonly gaps: number
+}
+
+export interface PlannedRecovery extends Pick<RecoveryPlan, 'partitions' | 'damage' | 'notes'> {
+  readonly topics: readonly RecoveredTopic[]
+  readonly changes: readonly LogChange[]
+}
+
+const DEFAULT_REPLICAS = 3
+/** The settings of a topic that the metadata does not know. A guessed limit could delete records. */
+const UNLIMITED = { 'cleanup.policy': 'delete', 'retention.ms': '-1', 'retention.bytes': '-1' }
+
+/** Decides the log, replicas and leader epoch of every partition. It changes nothing. */
+export function planRecovery(topics: readonly KnownTopic[], planning: Planning): PlannedRecovery {
+  const planner = new RecoveryPlanner(planning)
+  for (const topic of topics.toSorted((one, other) => (one.topic < other.topic ? -1 : 1))) planner.add(topic)
+  return planner
+}
+
+class RecoveryPlanner implements PlannedRecovery {
+  readonly topics: RecoveredTopic[] = []
+  readonly changes: LogChange[] = []
+  readonly partitions: RecoveredPartition[] = []
+  readonly damage: string[] = []
+  readonly notes: string[] = []
+  private readonly planning: Planning
+  private readonly logs: ReadonlyMap<string, readonly SurvivorLog[]>
+
+  constructor(planning: Planning) {
+    this.planning = planning
+    this.logs = Map.groupBy(planning.logs, ({ log }) => partitionIdKey(log))
+  }
+
+  add(known: KnownTopic): void {
+    const { image, uploads, gaps } = this.planning
+    const { topicId, topic } = known
+    const uploaded = uploads.get(topicId)
+    const length = Math.max(known.partitions, uploaded?.partitions.length ?? 0)
+    const found = Array.from({ length }, (_, partition) => {
+      const stored = image.partition(topicId, partition)
+      const own = this.chooseLog({ topicId, topic, partition }, stored)
+      const head = image.tierHead(topicId, partition)
+      const unchanged = { ...withoutObjects({ ...known, partition, leaderEpoch: 0, head: null }), head }
+      const adoption = uploaded?.partitions[partition] ?? unchanged
+      const epoch = Math.max(adoption.leaderEpoch, stored?.leaderEpoch ?? 0, own?.log.lastEpoch ?? 0)
+      return { partition, stored, own, adoption, epoch }
+    })
+    const leaderEpoch = found.reduce((highest, { epoch }) => Math.max(highest, epoch), 0) + gaps * RESTORE_GAP
+    const partitions = found.map((entry) => ({
+      replicas: this.replicasOf(entry.stored),
+      directoryId: this.addPartition({ ...known, ...entry, leaderEpoch }),
+    }))
+    const tiers = { ...uploaded, topicId, topic, partitions: found.map(({ adoption }) => adoption) }
+    const records = [...this.settingRecords(tiers), ...tierRecords(tiers, image, leaderEpoch)]
+    this.topics.push({ topicId, name: topic, leaderEpoch, partitions, records })
+  }
+
+  /** Prefers an intact log, then the longest, and then the assigned one. A move between disks can leave two. */
+  private chooseLog(
+    partition: { readonly topicId: Uuid; readonly topic: string; readonly partition: number },
+    stored: PartitionImage | null,
+  ): SurvivorLog | undefined {
+    const incarnation = topicIncarnation(this.planning.image, partition.topicId)
+    return (this.logs.get(partitionIdKey(partition)) ?? [])
+      .filter(({ log }) => log.topic === partition.topic && log.incarnation >= incarnation)
+      .toSorted(
+        (a, b) =>
+          Number(a.log.quarantined === null) - Number(b.log.quarantined === null) ||
+          a.log.endOffset - b.log.endOffset ||
+          Number(this.isAssigned(a, stored)) - Number(this.isAssigned(b, stored)),
+      )
+      .at(-1)
+  }
+
+  private isAssigned({ directory }: SurvivorLog, stored: PartitionImage | null): boolean {
+    return stored?.directories[stored.replicas.indexOf(this.planning.survivor.nodeId)] === directory.directoryId
+  }
+
+  /** A reassignment takes effect at once, because only the survivor has records. */
+  private replicasOf(stored: PartitionImage | null): readonly number[] {
+    const { image, survivor } = this.planning
+    const wanted = stored === null ? [...image.brokers.keys()].slice(0, DEFAULT_REPLICAS) : targetReplicas(stored)
+    return wanted.includes(survivor.nodeId) ? wanted : [survivor.nodeId, ...wanted.slice(1)]
+  }
+
+  /** Plans the partition's log, and returns the ID of its directory. */
+  private addPartition(
+    found: KnownTopic & Pick<LogChange, 'partition' | 'leaderEpoch'> & PartitionFacts,
+  ): LogChange['directoryId'] {
+    const { image, survivor, gaps } = this.planning
+    const { topic, topicId, partition, leaderEpoch, own, adoption } = found
+    const name = `${topic}-${partition}`
+    const head = adoption.head ?? NO_TIER_HEAD
+    const limits = { ...head, startOffset: Math.max(head.startOffset, image.deletedEnd(topicId, partition)) }
+    const log = own?.log.quarantined === null ? own.log : null
+    const kept = log !== null && computeAlignment(log, limits) === 'aligned' ? log : null
+    if (log === null) this.damage.push(`${name}: ${describeMissing(own)}`)
+    else if (kept === null) this.notes.push(`${name} continues after the records that were uploaded or deleted.`)
+    for (const text of adoption.damage) this.damage.push(`${name}: ${text}`)
+    // The restore of a single topic continues at the end of its logs.
+    const hasGap = getsGap(image, topic) && !isLoading(image, topic)
+    // Without a log or a remote tier, only the earlier gaps tell how far the offsets had come.
+    const earlierGaps = hasGap && head.manifest === null ? restoreCount(image.topics.get(topicId)) : 0
+    const endOffset = kept?.endOffset ?? Math.max(firstFreeOffset(limits), earlierGaps * RESTORE_OFFSET_GAP)
+    const state = log === null ? 'no-copy' : kept !== null && this.isInSync(found) ? 'in-sync' : 'behind'
+    this.partitions.push({ topic, partition, state, endOffset })
+    const { directoryId } =
+      own?.directory ?? (survivor.logDirs[partition % survivor.logDirs.length] as SurvivorDisks['logDirs'][number])
+    this.changes.push({
+      topic,
+      topicId,
+      incarnation: topicIncarnation(image, topicId),
+      partition,
+      directoryId,
+      restartAt: kept === null ? endOffset : null,
+      endOffset: endOffset + (hasGap ? gaps * RESTORE_OFFSET_GAP : 0),
+      leaderEpoch,
+    })
+    return directoryId
+  }
+
+  /** In page-cache mode, an in-sync replica may have lost records in a power failure. */
+  private isInSync({ stored, own }: PartitionFacts): boolean {
+    const { image, survivor } = this.planning
+    if (stored === null || own === undefined || own.isDamaged || !this.isAssigned(own, stored)) return false
+    const isComplete = stored.isr.includes(survivor.nodeId) || stored.elr.includes(survivor.nodeId)
+    return isComplete && stored.staleLeaderEpoch === 0 && image.brokers.get(survivor.nodeId)?.flushMode === 'fsync'
+  }
+
+  private settingRecords({ topicId, topic, partitions }: FoundTopic): readonly MetadataRecord[] {
+    const { image } = this.planning
+    const isKnown = image.topics.has(topicId)
+    const isNewlyTiered = !isTiered(image, topic) && partitions.some(({ head }) => (head?.manifest ?? null) !== null)
+    if (isKnown && isNewlyTiered)
+      this.notes.push(`${topic} has begun to use tiered storage. Its retention is unlimited: set it again.`)
+    const settings = isNewlyTiered ? KEEP_EVERYTHING : isKnown ? {} : UNLIMITED
+    return Object.entries<string>(settings).map(([key, value]) =>
+      configRecord({ kind: 'topic', name: topic }, key, value),
+    )
+  }
+}
+
+/** What the metadata, the disk and the bucket have of a partition. */
+interface PartitionFacts {
+  readonly stored: PartitionImage | null
+  readonly own: SurvivorLog | undefined
+  readonly adoption: Adoption
+}
+
+function describeMissing(own: SurvivorLog | undefined): string {
+  return own === undefined
+    ? 'this node has no copy'
+    : `its log is damaged (${own.log.quarantined}); "millrace log repair" keeps the readable records`
+}
