@@ -20,6 +20,7 @@ const RUNS: readonly (Omit<ManyOptions, 'seconds'> & { readonly first: number })
   { scenario: 'queues', first: 1, count: 24 },
   { scenario: 'tiered', first: 1, count: 20 },
   { scenario: 'restores', first: 1, count: 12 },
+  { scenario: 'recovery', first: 1, count: 30 },
   { scenario: 'undeletes', first: 1, count: 10 },
   { scenario: 'disks', first: 1, count: 17 },
   { scenario: 'busy-disks', first: 1, count: 10 },

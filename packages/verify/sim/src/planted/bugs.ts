@@ -15,6 +15,7 @@ import { QUEUE_BUGS } from './queue-bugs.ts'
 import { RAFT_BUGS } from './raft-bugs.ts'
 import { REPLICATION_BUGS } from './replication-bugs.ts'
 import { RESILIENCE_BUGS } from './resilience-bugs.ts'
+import { RECOVERY_BUGS } from './recovery-bugs.ts'
 import { RESTORE_BUGS } from './restore-bugs.ts'
 import { SCHEDULE_BUGS } from './schedule-bugs.ts'
 import { SERVICE_BUGS } from './service-bugs.ts'
@@ -42,6 +43,7 @@ export const BUG_GROUPS: ReadonlyMap<string, readonly PlantedBug[]> = new Map([
   ['queues', QUEUE_BUGS],
   ['tiered', TIERED_BUGS],
   ['restores', RESTORE_BUGS],
+  ['recovery', RECOVERY_BUGS],
   ['undeletes', UNDELETE_BUGS],
   ['schedules', SCHEDULE_BUGS],
   ['services', SERVICE_BUGS],

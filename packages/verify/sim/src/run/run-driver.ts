@@ -1,6 +1,6 @@
 import { Violation } from '@millrace/history-checker'
 import { drive, type Incarnation, IncarnationEnded, type SimSchedule } from '@millrace/sim-world'
-import { errorStack } from './cluster/exits.ts'
+import { asViolation, errorStack } from './cluster/exits.ts'
 import type { ViolationReport } from './report.ts'
 
 const S = 1_000_000
@@ -36,11 +36,23 @@ export class RunDriver {
   }
 
   /**
-   * Fails the run on an unhandled rejection, which would terminate a real process. Ignores `IncarnationEnded`, which
-   * comes from a process that has already stopped.
+   * Runs the phases of a run, and records the violation that ends them. An unhandled rejection is a violation too,
+   * because it would terminate a real process. `IncarnationEnded` is not: its process has already stopped.
    */
-  rejected(reason: unknown): void {
-    if (!(reason instanceof IncarnationEnded)) this.fail(new Violation('unhandled-rejection', errorStack(reason)))
+  async supervise(phases: () => Promise<void>): Promise<void> {
+    const rejected = (reason: unknown): void => {
+      if (!(reason instanceof IncarnationEnded)) this.fail(new Violation('unhandled-rejection', errorStack(reason)))
+    }
+    process.on('unhandledRejection', rejected)
+    try {
+      await phases()
+    } catch (error) {
+      this.fail(asViolation(error))
+    } finally {
+      // Node reports unhandled rejections in a later turn of the event loop.
+      await new Promise((resolve) => setImmediate(resolve))
+      process.off('unhandledRejection', rejected)
+    }
   }
 
   /** Schedules a callback that runs regardless of any machine's faults. */

@@ -44,6 +44,10 @@ export function runSeed(seed: number, scenario?: ScenarioName): Promise<RunRepor
 export async function runPlan(plan: Plan, options: RunOptions = {}): Promise<RunReport> {
   using _ = overrideLimits(tableValues(plan.limits))
   if (plan.comparison !== undefined) return await compare(plan, plan.comparison, options)
+  if (plan.recovery !== undefined) {
+    const [{ runRecovery }] = await Promise.all([import('./scenarios/recovery-run.ts'), preloadModules()])
+    return await runRecovery(plan, plan.recovery, options.traceLines ?? 0)
+  }
   const simulation = await simulationOf(plan)
   return await simulation.run(options.traceLines ?? 0)
 }

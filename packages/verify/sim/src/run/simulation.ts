@@ -35,7 +35,7 @@ import { compactedQueueTopics } from './scenarios/queues-plan.ts'
 import { Recovery } from './faults/damage-recovery.ts'
 import { checkResponses } from './checks/responses.ts'
 import { countOperations, type RunReport } from './report.ts'
-import { asViolation, forbiddenExit, errorStack, describeExit } from './cluster/exits.ts'
+import { forbiddenExit, errorStack, describeExit } from './cluster/exits.ts'
 import { type NodeExit, type NodeWatcher, SimNode } from './cluster/sim-node.ts'
 import { DuplicateNodes } from './faults/duplicate-nodes.ts'
 import { RecoveryPhase, TRANSACTIONS_END_US } from './checks/recovery-phase.ts'
@@ -152,17 +152,7 @@ export class Simulation implements NodeWatcher {
   async run(traceLines: number): Promise<RunReport> {
     using _ = this.limits.watch()
     const started = performance.now()
-    const rejected = (reason: unknown): void => this.driver.rejected(reason)
-    process.on('unhandledRejection', rejected)
-    try {
-      await releasingSignals(() => withGuard(() => this.phases()))
-    } catch (error) {
-      this.driver.fail(asViolation(error))
-    } finally {
-      // Node reports unhandled rejections in a later turn of the event loop.
-      await new Promise((resolve) => setImmediate(resolve))
-      process.off('unhandledRejection', rejected)
-    }
+    await this.driver.supervise(() => releasingSignals(() => withGuard(() => this.phases())))
     return this.report(performance.now() - started, traceLines)
   }
 

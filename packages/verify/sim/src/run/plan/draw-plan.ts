@@ -45,6 +45,7 @@ const SHAPES_BY_SCENARIO: Partial<Record<ScenarioName | 'random', typeof SHAPES>
   tiered: { one: 10, three: 80, five: 4, split: 6 },
   'tier-handovers': ONLY_THREE,
   restores: { one: 10, three: 84, five: 0, split: 6 },
+  recovery: { one: 0, three: 90, five: 10, split: 0 },
   undeletes: { one: 10, three: 84, five: 0, split: 6 },
   clocks: { one: 20, three: 65, five: 5, split: 10 },
   kafkajs: { one: 60, three: 40, five: 0, split: 0 },

@@ -43,6 +43,22 @@ export type SmallLimits = LimitValues & {
   readonly stackFrames?: number
 }
 
+/** Why the survivor may lack what the other nodes have. With `metadata`, only its metadata log falls behind. */
+type Staleness = 'none' | 'isolated' | 'killed' | 'power-cut' | 'metadata'
+
+/** The loss of most nodes, and the recovery from one. */
+export interface RecoveryPlan {
+  readonly survivor: number
+  readonly staleness: Staleness
+  /** How long the other nodes continue without the survivor. */
+  readonly staleUs: number
+  readonly hasBucket: boolean
+  /** The lost nodes that are started with empty disks before the recovery. The others return with their data. */
+  readonly wiped: readonly number[]
+  /** How many power cuts interrupt the command. */
+  readonly interruptions: number
+}
+
 /** How a cluster is lost and restored. */
 export interface RestoresPlan {
   readonly bucket: BucketFaults
@@ -225,6 +241,7 @@ export interface Plan {
   readonly tiered?: TieredPlan
   /** The loss of the cluster, and its restore from the bucket. */
   readonly restores?: RestoresPlan
+  readonly recovery?: RecoveryPlan
   /** Accidental topic deletions and their undeletes. */
   readonly undeletes?: UndeletesPlan
   /** Programs that schedule records. */

@@ -16,6 +16,7 @@ import { withDrawnNames } from '../faults/file-names.ts'
 import type { Plan, TopicPlan } from './plan.ts'
 import { withQueueRaces, withQueues } from '../scenarios/queues-plan.ts'
 import { withConsumers, withMigration, withPrograms } from '../scenarios/real-clients.ts'
+import { withRecovery } from '../scenarios/recovery-plan.ts'
 import { withRestores, withSlowBackups } from '../scenarios/restore-plans.ts'
 import { withRestorePoints, withUndeletes } from '../scenarios/restore-points-plan.ts'
 import type { ScenarioName } from '../scenarios/scenarios.ts'
@@ -64,6 +65,7 @@ const SCENARIO_VARIATIONS: Partial<Record<ScenarioName, Variation>> = {
   tiered: withTiers,
   'tier-handovers': withTierHandovers,
   restores: withRestorePoints,
+  recovery: withRecovery,
   undeletes: withUndeletes,
   clocks: withWrongClocks,
   schedules: withSchedules,

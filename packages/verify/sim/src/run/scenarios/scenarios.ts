@@ -340,6 +340,7 @@ const SCENARIOS = {
   tiered: none,
   'tier-handovers': none,
   restores: none,
+  recovery: none,
   undeletes: none,
   clocks: none,
   schedules: none,

@@ -85,6 +85,7 @@ export function describePlan(plan: Plan): string {
     ...(plan.tiered === undefined ? [] : [describeTiered(plan.tiered)]),
     ...(plan.isMoving === true ? [`migration: ${drawMigrationPlan(plan.seed).trap}`] : []),
     ...(plan.undeletes === undefined ? [] : [`undeletes ${JSON.stringify(plan.undeletes)}`]),
+    ...(plan.recovery === undefined ? [] : [`recovery ${JSON.stringify(plan.recovery)}`]),
     ...(plan.restores === undefined ? [] : [`restores ${JSON.stringify(plan.restores)}`]),
     ...(plan.services === undefined ? [] : [`services ${JSON.stringify(plan.services)}`]),
     ...(plan.schedules === undefined ? [] : [`schedules ${JSON.stringify(plan.schedules)}`, describeClocks(plan)]),
