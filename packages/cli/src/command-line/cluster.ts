@@ -1,4 +1,4 @@
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import { parseRate } from '../byte-sizes.ts'
 import {
   collect,
@@ -83,6 +83,21 @@ function addRestart(cluster: Command): void {
     .action(async (ids, options) =>
       (await import('../commands/cluster/cluster-restart.ts')).restartCluster(ids, options),
     )
+  withConfirmation(cluster.command('recover'), 'show the plan, without changing anything')
+    .description('recover the cluster from one node, after a majority of the controllers has lost its disks')
+    .option('-c, --config <file>', 'properties file of the surviving node, which must be stopped')
+    .addOption(
+      new Option('--compose <file>', 'Compose file with the services n1, n2, … (repeatable)')
+        .argParser(collect)
+        .conflicts(['config', 'statefulset']),
+    )
+    .addOption(new Option('--statefulset <name>', 'StatefulSet of the Helm chart, for kubectl').conflicts('config'))
+    .option('-n, --namespace <name>', 'namespace of the StatefulSet')
+    .option('--node <id>', 'node id of the survivor, with --compose or --statefulset', unsigned)
+    .option('--override <key=value>', 'override a setting in the file or the environment; may be repeated', collect)
+    .option('--allow-missing', 'start the partitions empty of which the node has no intact copy')
+    .option('--json', 'print JSON')
+    .action(async (options) => (await import('../commands/cluster/cluster-recover.ts')).recoverCluster(options))
 }
 
 function withMoves(command: Command): Command {
