@@ -58,7 +58,7 @@ const REPLACED: ReadonlySet<RecordName> = new Set<RecordName>([
  * replicas, without directories, so empty nodes with their IDs copy the logs as they would after a wiped disk.
  */
 export function recoveredMetadata(lost: FollowedImage, cluster: RecoveredCluster): Uint8Array {
-  const kept = decodeBatch(lost.snapshot()).filter(({ name }) => !REPLACED.has(name))
+  const kept = decodeBatch(lost.snapshot()).filter((record) => !REPLACED.has(record.name) && !closesTopic(record))
   return encodeBatch([
     ...kept.filter(({ name }) => name === 'finalizedLevel'),
     { name: 'cluster', value: { clusterId: cluster.clusterId } },
@@ -71,6 +71,11 @@ export function recoveredMetadata(lost: FollowedImage, cluster: RecoveredCluster
     restoreAttemptRecord(cluster.attempt),
     recoveringNodeRecord(cluster.survivor),
   ])
+}
+
+/** Whether the record belongs to a deletion that has not completed. Nothing would complete it. */
+function closesTopic({ name, value }: MetadataRecord): boolean {
+  return name === 'topicDeletion' && value.row?.point === null
 }
 
 function brokerRecord(broker: BrokerImage, { survivor, directories }: RecoveredCluster): MetadataRecord {

@@ -205,7 +205,8 @@ class RecoveryRun {
       let isOver = false
       const ended = command.outcome.finally(() => (isOver = true))
       // Most power cuts should hit the few milliseconds in which the command writes.
-      if (draw.chance(80)) while (!isOver && !hasFile('recovery.json')) await this.pass(2_000)
+      const isDue = (): boolean => isOver || hasFile('recovery.json')
+      if (draw.chance(80)) while (!isDue()) await this.pass(2_000)
       await this.pass(draw.between(0, 40_000))
       if (isOver) return void (await ended)
       await this.act('power cut during the recovery', [survivor], () => command.cutPower())

@@ -69,7 +69,10 @@ export class RecoveryClients {
 
   /** Resolves when the writers have stopped. The group runs until the process is killed. */
   async run(): Promise<void> {
-    void this.repeat(() => this.consume(), true)
+    void this.repeat(
+      () => this.consume(),
+      () => true,
+    )
     await Promise.all([this.repeat(() => this.write()), this.repeat(() => this.transfer())])
   }
 
@@ -85,8 +88,8 @@ export class RecoveryClients {
     })
   }
 
-  private async repeat(application: () => Promise<void>, isEndless = false): Promise<void> {
-    while (this.isWriting || isEndless) {
+  private async repeat(application: () => Promise<void>, continues = () => this.isWriting): Promise<void> {
+    while (continues()) {
       await application().catch((error: unknown) => this.trace(`restarts after ${String(error)}`))
       await this.process.sleep(RETRY_MS)
     }
