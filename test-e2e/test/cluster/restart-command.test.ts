@@ -42,7 +42,7 @@ it('checks all nodes before it stops one, and resumes if its only bootstrap serv
   const restart = (broken?: number) => async (id: number) => {
     asked.push(id)
     if (site.node(id).running) await site.stop(id)
-    if (id !== broken) site.node(id).start()
+    if (id !== broken) site.node(id).launch()
   }
 
   await expect(site.runRestart(restart(), `${bootstrap} --check 'test {id} != 3'`)).rejects.toThrow(

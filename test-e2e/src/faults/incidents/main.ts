@@ -78,7 +78,8 @@ async function* stageIncidents(stage: Stage, site: Site, rows: Row[]): AsyncGene
     if (incident === incidents.at(-1)) return
     await sleep(SPAN_MS - POLL_MS)
     const left = await watch(site, DEADLINE_MS, ({ length }) => length === 0)
-    if (left.length > 0) return stage.report({ 'still-reported': left })
+    stage.report({ 'still-reported': left })
+    if (left.length > 0) return
   }
 }
 

@@ -10,7 +10,7 @@ const SLOW_MS = 100
 const SLOW_EVERY = 100
 
 const options = JSON.parse(process.argv[2] ?? '{}') as MemberOptions
-const note = openJournal<Handling | MemberEvent>()
+const note: (entry: Handling | MemberEvent) => void = openJournal()
 let assignments = 0
 
 pauseOnRequest()

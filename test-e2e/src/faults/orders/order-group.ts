@@ -34,11 +34,11 @@ export interface Member extends Pick<MemberOptions, 'client' | 'clientId'> {
 
 /** Returns the orders that a member has handled, in order of completion. */
 export function handlingsOf({ process }: Member): Handling[] {
-  return process.journal<Handling | MemberEvent>().filter((entry) => 'offset' in entry)
+  return (process.journal() as (Handling | MemberEvent)[]).filter((entry) => 'offset' in entry)
 }
 
 export function eventsOf({ process }: Member): MemberEvent[] {
-  return process.journal<Handling | MemberEvent>().filter((entry) => 'event' in entry)
+  return (process.journal() as (Handling | MemberEvent)[]).filter((entry) => 'event' in entry)
 }
 
 /** Returns the order with this number. Customers place orders round-robin. */
@@ -96,7 +96,8 @@ export class OrderGroup {
   async settled(): Promise<void> {
     const sinceMs = this.options.count === undefined ? Date.now() : 0
     await until('a stable group', SETTLE_MS, async () => {
-      const [{ state = 'absent', members = [] } = {}] = await this.client.admin.groups.describe([GROUP])
+      const [group] = await this.client.admin.groups.describe([GROUP])
+      const [state, members] = [group?.state, group?.members ?? []]
       const owned = members.flatMap(({ assignment }) => assignment).length
       if (state !== 'Stable' || members.length !== this.running.length || owned !== this.options.partitions)
         throw new Error(`${state} with ${members.length} of ${this.running.length} members, ${owned} partitions`)

@@ -40,7 +40,7 @@ const processes = Math.min(workers.length, cli.whole('processes', 1))
  * worker was killed first.
  */
 function checkJobs(stage: Stage, load: Load): Row {
-  const entries = stage.workers.flatMap((worker) => worker.journal<Entry>()).toSorted((a, b) => a.atUs - b.atUs)
+  const entries = stage.workers.flatMap((worker) => worker.journal() as Entry[]).toSorted((a, b) => a.atUs - b.atUs)
   const done = entries.filter(({ event }) => event === 'done')
   const { lost, doubled } = load.compare(done.map(({ job = -1 }) => job))
   const confirmed = new Map<string, Entry>()

@@ -29,7 +29,7 @@ const QUICK_MS = 5
 const SLOW_EVERY = 5_000
 
 const { bootstrap, group, topic, workers, lockMs } = JSON.parse(process.argv[2] ?? '{}') as WorkerOptions
-const append = openJournal<Entry>()
+const append: (entry: Entry) => void = openJournal()
 const note = (entry: Omit<Entry, 'atUs'>): void => append({ ...entry, atUs: Number(process.hrtime.bigint() / 1_000n) })
 
 async function work(worker: number): Promise<void> {

@@ -147,7 +147,7 @@ export function randomApplications(options: ApplicationsOptions): Scenario {
       // The start of the servers counts as the first operation.
       progress: () => [...counts.values()].reduce((all, count) => all + count, 1),
       schedule: schedule(),
-      check: async () => Object.fromEntries([...counts].toSorted()),
+      check: async () => Object.fromEntries([...counts].toSorted(([a], [b]) => a.localeCompare(b))),
     }
   }
 }

@@ -85,7 +85,7 @@ async function runTogether(combinations: readonly Combination[]): Promise<void> 
       meet,
       onResult: (result) => recordResult(add, result),
     })
-    const outcome = await runInterruptibly(scenario, 1).finally(() => Promise.all([meet('before'), meet('after')]))
+    const outcome = await runInterruptibly(scenario, 1).finally(() => void Promise.all([meet('before'), meet('after')]))
     options.say(`${name}\n${formatOutcome(outcome)}`)
     if (outcome.verdict !== 'passed') missed.push(name)
   })

@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Mix } from '@millrace/chaos'
 import { type Client, text } from '@millrace/client'
-import { until } from '../../harness/cluster/cluster-view.ts'
+import { until, waitFor } from '../../harness/cluster/cluster-view.ts'
 import { prepareCluster } from '../../harness/cluster/local-cluster.ts'
 import type { Scenario } from '../../harness/trial/scenario.ts'
 import { step } from '../../harness/trial/schedules.ts'
@@ -100,18 +100,13 @@ async function startApplication(stage: Stage, name: string, orders: number): Pro
 
 /** Resolves when the application has committed this many input records. Rejects if it stalls. */
 async function awaitCommits({ admin }: Client, name: string, goal: number): Promise<void> {
-  for (let done = 0; done < goal;)
-    await until(
-      `${name}, with ${done} records committed`,
-      STANDSTILL_MS,
-      async () => {
-        const input = (await admin.groups.offsets(name)).filter(
-          ({ topic }) => topic === 'orders' || topic === 'payments',
-        )
-        const before = done
-        done = input.reduce((sum, { offset }) => sum + offset, 0)
-        return done !== before
-      },
-      50,
-    )
+  for (let done = 0; done < goal;) {
+    const before = done
+    const readNews = async (): Promise<number | null> => {
+      const input = (await admin.groups.offsets(name)).filter(({ topic }) => topic === 'orders' || topic === 'payments')
+      const now = input.reduce((sum, { offset }) => sum + offset, 0)
+      return now === before ? null : now
+    }
+    done = await waitFor(`${name}, with ${before} records committed`, STANDSTILL_MS, readNews, 50)
+  }
 }

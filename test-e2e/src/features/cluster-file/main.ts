@@ -77,6 +77,7 @@ async function startKafka(): Promise<readonly [PlanOptions, PlanOptions]> {
 }
 
 async function main(): Promise<void> {
+  await using _ = cleanup
   const [source, empty] = await (one('against', ['millrace', 'kafka']) === 'kafka' ? startKafka() : startMillrace())
   await using client = createClient(source.connection)
   await client.admin.quotas.alter([{ entity: { user: 'billing' }, quotas: { producer_byte_rate: '10MB' } }])
@@ -106,5 +107,5 @@ async function main(): Promise<void> {
 }
 
 cleanAtSignal(() => cleanup.disposeAsync())
-await main().finally(() => cleanup.disposeAsync())
+await main()
 process.exit()

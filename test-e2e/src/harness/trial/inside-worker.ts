@@ -2,7 +2,7 @@
 import { openSync, writeSync } from 'node:fs'
 
 /** Returns a function that appends a flat object to the journal. It writes at once, so that entries survive a kill. */
-export function openJournal<Entry>(): (entry: Entry) => void {
+export function openJournal(): (entry: object) => void {
   const file = openSync(process.env['JOURNAL'] ?? '', 'a')
   // Start a new line, because a kill may have left a partial one.
   writeSync(file, '\n')

@@ -20,7 +20,11 @@ export function whileKilled(nodes: readonly ProcessNode[], during: () => Promise
   return custom(`kill: node ${nodes.map(({ id }) => id).join(', ')}`, async () => {
     const wereRunning = nodes.every(({ running }) => running)
     await Promise.all(nodes.map((node) => node.kill()))
-    await during().finally(() => Promise.all(nodes.map((node) => node.start())))
+    try {
+      await during()
+    } finally {
+      await Promise.all(nodes.map((node) => node.start()))
+    }
     return wereRunning
   })
 }

@@ -106,7 +106,11 @@ export class Stage implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.cleanup.disposeAsync().finally(() => this.cluster && closeCluster(this.cluster, this.keepsFiles))
+    try {
+      await this.cleanup.disposeAsync()
+    } finally {
+      if (this.cluster !== null) await closeCluster(this.cluster, this.keepsFiles)
+    }
   }
 }
 

@@ -76,7 +76,7 @@ export class WorkerProcess extends KillableProcess implements AsyncDisposable {
   }
 
   /** Returns all entries that the program has written with `openJournal`, across restarts. */
-  journal<Entry>(): readonly Entry[] {
+  journal(): readonly unknown[] {
     if (!existsSync(this.journalFile)) return []
     const file = openSync(this.journalFile, 'r')
     const bytes = Buffer.alloc(fstatSync(file).size - this.journalBytes)
@@ -86,7 +86,7 @@ export class WorkerProcess extends KillableProcess implements AsyncDisposable {
     this.journalBytes += end
     for (const line of bytes.toString('utf8', 0, end).split('\n'))
       if (line.endsWith('}')) this.entries.push(JSON.parse(line))
-    return this.entries as Entry[]
+    return this.entries
   }
 
   [Symbol.asyncDispose](): Promise<void> {
