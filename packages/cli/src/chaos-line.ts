@@ -1,9 +1,16 @@
 import { countText, stopwatchText } from '@millrace/base'
 import type { ChaosProgress } from '@millrace/chaos'
 import { commandProcess } from './command-process.ts'
+import { ExitCodeError } from './failure.ts'
 
 /** An unstable service gives different results even without faults, so its check shows nothing either way. */
 export const VERDICT_EXIT_CODES = { passed: 0, failed: 1, inconclusive: 3, unstable: 3 } as const
+
+/** Ends a check with an error. That must neither look like the verdict `failed`, nor hide one that was reached. */
+export function failCheck(error: unknown): never {
+  const { failed, inconclusive } = VERDICT_EXIT_CODES
+  throw new ExitCodeError(commandProcess().exitCode === failed ? failed : inconclusive, error)
+}
 
 /** The maximum interval between status lines when the output is not a terminal. */
 const QUIET_MS = 10_000

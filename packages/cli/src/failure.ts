@@ -11,6 +11,16 @@ export class UsageError extends MillraceError {
   }
 }
 
+/** Wraps an error that needs another exit code, because 1 is a result of its command. */
+export class ExitCodeError extends Error {
+  readonly exitCode: number
+
+  constructor(exitCode: number, cause: unknown) {
+    super(`exit code ${exitCode}`, { cause })
+    this.exitCode = exitCode
+  }
+}
+
 /** Wraps the error of a command that failed partway. `done` is a sentence that describes the completed work. */
 export function partlyDone(done: string, error: unknown): MillraceError {
   const { message, fix } = error as { message?: string; fix?: string | null }
@@ -18,11 +28,12 @@ export function partlyDone(done: string, error: unknown): MillraceError {
   return new MillraceError('REQUEST_REFUSED', problem, { cause: error, ...(typeof fix === 'string' ? { fix } : {}) })
 }
 
-/** Prints an error and exits, with exit code 2 for wrong arguments and 1 for all others. */
+/** Prints an error and exits, with exit code 2 for wrong arguments, and by default 1 for all others. */
 export function failWith(error: unknown): never {
   if (error instanceof CommanderError) commandProcess().exit(error.exitCode === 0 ? 0 : 2)
-  report(error)
-  return commandProcess().exit(error instanceof UsageError ? 2 : 1)
+  const { cause, exitCode } = error instanceof ExitCodeError ? error : { cause: error, exitCode: 1 }
+  report(cause)
+  return commandProcess().exit(cause instanceof UsageError ? 2 : exitCode)
 }
 
 const CLIENT_ERROR_NAME = /^(?:Kafka|Batch|SendAll|Connection|Timeout|Protocol)Error$/

@@ -3,7 +3,7 @@ import { join, resolve } from 'node:path'
 import { commandText, durationText, MillraceError, parseDuration } from '@millrace/base'
 import { renderServicePage } from '@millrace/chaos'
 import { checkService, formatServiceReport, type ServiceCheckOptions, type ServiceReport } from '@millrace/testing'
-import { VERDICT_EXIT_CODES } from '../../chaos-line.ts'
+import { failCheck, VERDICT_EXIT_CODES } from '../../chaos-line.ts'
 import { commandProcess } from '../../command-process.ts'
 import { UsageError } from '../../failure.ts'
 import { print, printError, printJson, watchReader } from '../../output.ts'
@@ -29,11 +29,16 @@ interface ServiceCommandOptions
 }
 
 /** Checks the user's service. The exit code is that of the verdict. */
-export async function chaosService(command: readonly string[], options: ServiceCommandOptions): Promise<void> {
+export function chaosService(command: readonly string[], options: ServiceCommandOptions): Promise<void> {
+  return checkAndReport(command, options).catch(failCheck)
+}
+
+async function checkAndReport(command: readonly string[], options: ServiceCommandOptions): Promise<void> {
   const checkOptions = toCheckOptions(command, options)
   watchReader({ outlivesReader: true })
   const report = await runUntilSignal(checkOptions)
   if (report === null) return printError('The check was interrupted, and the service was stopped.\n')
+  commandProcess().exitCode = VERDICT_EXIT_CODES[report.verdict]
   const repeat = (scenario: string): string => repeatCommand(command, { ...options, scenario: [scenario] })
   const directory = resolve(options.out ?? `chaos-${new Date().toISOString().slice(0, 19).replaceAll(':', '-')}`)
   const files = { page: join(directory, 'report.html'), json: join(directory, 'report.json') }
@@ -49,7 +54,6 @@ export async function chaosService(command: readonly string[], options: ServiceC
   writeFileSync(files.json, `${JSON.stringify({ ...report, runs }, null, 2)}\n`)
   writeFileSync(files.page, renderServicePage(report, repeat))
   if (options.json !== true) print(`Report: ${files.page}\n`)
-  commandProcess().exitCode = VERDICT_EXIT_CODES[report.verdict]
 }
 
 async function runUntilSignal(options: ServiceCheckOptions): Promise<ServiceReport | null> {
