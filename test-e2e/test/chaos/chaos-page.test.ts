@@ -28,6 +28,9 @@ function reportOf(lost: number): ChaosReport {
     }
   })
   return {
+    verdict: 'failed',
+    reasons: [],
+    schedule: { minutes: 1, nodes: 3, kinds: ['kill'] },
     seed: 42,
     environment: 'processes',
     version: '0.1.0',

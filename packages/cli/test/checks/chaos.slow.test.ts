@@ -70,8 +70,7 @@ describe('millrace chaos', () => {
       const isCluster = missing.resourceType === 'cluster'
       const resource = isCluster ? '--cluster' : `--${missing.resourceType} \\S+`
       expect(stderr).toMatch(new RegExp(`millrace acl add --user chaos ${resource} --allow ${missing.operation}`))
-      // Without these ACLs the run goes on, and is inconclusive because it has no faults.
-      expect(code).toBe(['delete', 'describe-configs'].includes(missing.operation) || isCluster ? 3 : 1)
+      expect(code).toBe(3)
     },
   )
 })

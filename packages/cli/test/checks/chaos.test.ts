@@ -49,6 +49,7 @@ describe('millrace chaos', () => {
     const { code, stderr } = await run(['chaos', '-b', '127.0.0.1:1', '--out', join(directory, 'never')])
     vi.unstubAllEnvs()
     expect(stderr).toContain('missing.properties cannot be read')
-    expect(code).toBe(1)
+    // The exit code 1 would say that the cluster has failed the test.
+    expect(code).toBe(3)
   })
 })

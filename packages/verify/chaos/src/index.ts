@@ -5,7 +5,7 @@ export { type Cluster, createEnvironment, type EnvironmentOptions } from './node
 export { whyNoNamespaces } from './nodes/namespaces.ts'
 export type { ProcessNode } from './nodes/process-node.ts'
 export { type LogLine, type NodeProgram, ServerProcess } from './nodes/server-process.ts'
-export { conclusionOf, describeSystem, describeTotals, describeVerdict } from './page/findings.ts'
+export { describeSystem, describeTotals, describeVerdict } from './page/findings.ts'
 export { historyLines } from './page/history-lines.ts'
 export { renderPage } from './page/render-page.ts'
 export { renderServicePage } from './page/service-page.ts'

@@ -185,6 +185,8 @@ export interface Conclusion {
 /** The result of `runTrial`. */
 export interface Trial extends Conclusion, Required<Judgement> {
   readonly faults: readonly FaultRecord[]
+  /** The last command that failed to inject or heal a fault, or null. */
+  readonly failedCommand: string | null
   readonly system: System
   /** When the faults began, when they had ended, and when the workload was checked. */
   readonly startedUs: number
@@ -214,7 +216,7 @@ export interface FaultRecord extends Period {
   readonly kind: FaultKind | 'custom' | 'outage'
   /** A description of the affected nodes, links or files. */
   readonly detail: string
-  /** The effect that was observed. A fault without one does not count. Absent in reports of earlier versions. */
+  /** The effect that was observed. A fault without one does not count. */
   readonly observed?: string | null
   /** Whether a majority of the nodes were up and connected, so that clients must make progress. */
   readonly majority: boolean
@@ -231,10 +233,11 @@ export interface FaultSchedule {
 }
 
 /** The results of a chaos run. They are saved as JSON, and rendered as an HTML page. */
-export interface ChaosReport extends Partial<Conclusion> {
-  /** Absent in reports of earlier versions, like the verdict and the totals. */
+export interface ChaosReport extends Conclusion {
   readonly system?: System
+  /** The records outside and inside transactions. Absent if they could not be counted. */
   readonly totals?: Totals
+  readonly transactionTotals?: Totals
   /** The options of `millrace chaos` that chose the workload and the settings. */
   readonly options?: readonly string[]
   readonly seed: number
@@ -246,9 +249,8 @@ export interface ChaosReport extends Partial<Conclusion> {
   readonly healedUs: number
   readonly readUs: number
   readonly faults: readonly FaultRecord[]
-  /** The inputs of the fault schedule other than the seed. Absent in reports of earlier versions. */
-  readonly schedule?: FaultSchedule
-  /** Absent in reports of earlier versions. */
+  /** The inputs of the fault schedule other than the seed. */
+  readonly schedule: FaultSchedule
   readonly availability?: Availability
   /** Kinds of faults that this environment cannot inject, with the reason. */
   readonly skipped: readonly { readonly kind: FaultKind; readonly reason: string }[]

@@ -1,5 +1,6 @@
 import { appendTo, getOrInsert } from '@millrace/base'
 import { isAcknowledged } from './history-index.ts'
+import type { Ledger } from './ledger.ts'
 import { logName, type Operation } from './operation.ts'
 import { Violation } from './violation.ts'
 
@@ -74,6 +75,27 @@ export function countRecords(
       ),
     ],
   }
+}
+
+/** Counts the records of transactions, of which those of committed transactions are acknowledged. */
+export function countTransactionalRecords({ transactions, finalLogs }: Ledger): Totals {
+  const base = { invokedUs: 0, endedUs: 0, outcome: 'ok', acks: -1 } as const
+  // A copy has the value of its original, and several transactions may write it. The first commit counts.
+  const sends = new Map<string, Operation>()
+  for (const { transactionalId: client, outcome, writes } of transactions)
+    for (const { topic, partition, value, offset } of writes) {
+      const key = `${topic} ${value}`
+      if (sends.get(key)?.outcome === 'ok') continue
+      // The map must keep the order of the commits.
+      sends.delete(key)
+      const send = { ...base, client, topic, partition, values: [{ value: key, offset }] }
+      sends.set(key, { ...send, kind: 'send', outcome: outcome === 'committed' ? 'ok' : 'info' })
+    }
+  const polls = finalLogs.map(({ topic, partition, values }): Operation => {
+    const keys = values.map(({ value, offset }) => ({ value: `${topic} ${value}`, offset }))
+    return { ...base, client: 'final', kind: 'poll', final: true, topic, partition, values: keys }
+  })
+  return countRecords([...sends.values(), ...polls]).totals
 }
 
 /** Maps each value of the final read to its positions, in the order in which they were read. */

@@ -1,11 +1,10 @@
-import { createWriteStream, mkdirSync } from 'node:fs'
+import { createWriteStream, mkdirSync, type WriteStream } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { durationText, nearestName, stopwatchText, VERSION } from '@millrace/base'
 import {
   type Availability,
   type ChaosOptions,
   type ChaosReport,
-  conclusionOf,
   createEnvironment,
   describeSystem,
   describeTotals,
@@ -22,7 +21,7 @@ import {
   unexplainedPeriods,
   writeReport,
 } from '@millrace/chaos'
-import { ChaosLine, VERDICT_EXIT_CODES } from '../../chaos-line.ts'
+import { ChaosLine, failCheck, VERDICT_EXIT_CODES } from '../../chaos-line.ts'
 import {
   type ChaosSettingOptions,
   nodeOverrides,
@@ -70,7 +69,11 @@ const OWN_FAULTS =
   'Inject faults into your cluster now, and heal them before this run ends. The run is inconclusive unless a broker goes down or is cut off.\n'
 
 /** Runs a chaos test on a new cluster, or on the user's existing cluster. The exit code is that of the verdict. */
-export async function chaos(given: ChaosCommandOptions): Promise<void> {
+export function chaos(given: ChaosCommandOptions): Promise<void> {
+  return runAndReport(given).catch(failCheck)
+}
+
+async function runAndReport(given: ChaosCommandOptions): Promise<void> {
   const isExisting = given.bootstrap !== undefined || given.commandConfig !== undefined
   const options = isExisting ? { ...given, bootstrap: (await connectionSettings(given)).bootstrap.join() } : given
   checkCombination(options)
@@ -97,10 +100,10 @@ export async function chaos(given: ChaosCommandOptions): Promise<void> {
     const running = { ...chosen, environment, kinds: isWatched ? [] : kinds, directory, signal: stopping.signal }
     const report = { ...(await run({ ...options, seed }, running)), options: repeatOptions(options) }
     keep = report.violations.length > 0
+    commandProcess().exitCode = VERDICT_EXIT_CODES[report.verdict]
     const files = await writeReport(report, directory)
     if (options.json === true) printJson(toJson(report, files))
     else printReport(report, files)
-    commandProcess().exitCode = VERDICT_EXIT_CODES[conclusionOf(report).verdict]
   } finally {
     await environment.close({ keep })
   }
@@ -115,8 +118,12 @@ async function run(
   { directory, program, clients, ...running }: RunContext,
 ): Promise<ChaosReport> {
   const line = new ChaosLine()
-  const log = createWriteStream(join(directory, 'clients.log'))
-  const programLog = program && createWriteStream(join(directory, 'workload.log'))
+  const openLog = (name: string): WriteStream =>
+    createWriteStream(join(directory, name)).on('error', ({ message }) =>
+      printError(`${name} is incomplete: ${message}\n`),
+    )
+  const log = openLog('clients.log')
+  const programLog = program && openLog('workload.log')
   const onLog = (text: string): void => {
     if (programLog && programLog.bytesWritten + programLog.writableLength < MAX_LOG_BYTES) programLog.write(text)
   }
@@ -214,8 +221,8 @@ function splitList(text = ''): readonly string[] {
 }
 
 function printReport(report: ChaosReport, files: ReportFiles): void {
-  const { violations, availability, totals, system } = report
-  const { verdict, reasons } = conclusionOf(report)
+  const { violations, availability, system, verdict, reasons } = report
+  const totals = describeTotals(report)
   const printField = (label: string, text: string): void => print(`${label.padEnd(12)}${text}\n`)
   print(`${[`${describeVerdict(report)}.`, ...reasons].join('\n')}\n\n`)
   printViolations(report)
@@ -224,7 +231,7 @@ function printReport(report: ChaosReport, files: ReportFiles): void {
   printFaults(report)
   if (availability !== undefined) printAvailability(availability, report)
   print('\n')
-  if (totals !== undefined) printField('records', describeTotals(totals))
+  if (totals !== null) printField('records', totals)
   printField('violations', violations.length === 0 ? 'none' : String(violations.length))
   printField('verdict', verdict)
   printField('report', files.page)

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { finalPositions, type Operation, valueText, Violation } from '@millrace/history-checker'
+import { finalPositions, isAcknowledged, type Operation, valueText, Violation } from '@millrace/history-checker'
 import { ProcessGroup } from '@millrace/testing/internal'
 import type { Judgement } from '../types.ts'
 import { type ClientContext, pauseUntil } from './client-context.ts'
@@ -37,6 +37,7 @@ process.stdout.write('', () => process.exit())`
  */
 export class ProgramWorkload extends RecordedWorkload {
   protected readonly topics = [WRITES_TOPIC]
+  protected readonly work = [{ missing: 'No write was acknowledged', matches: isAcknowledged }]
   private readonly program: Program
   private readonly lines = new ProgramLines(this.recorder)
   private readonly failure = new AbortController()

@@ -1,6 +1,13 @@
+import { randomBytes } from 'node:crypto'
 import { Draw } from '@millrace/base'
 import { type Client, createClient } from '@millrace/client'
-import { countRecords, isAcknowledged, type Totals, Violation } from '@millrace/history-checker'
+import {
+  countRecords,
+  countTransactionalRecords,
+  type Operation,
+  type Totals,
+  Violation,
+} from '@millrace/history-checker'
 import { SeededRandom } from '@millrace/runtime'
 import { RECOVERED, RECOVERY_MS } from '../run/trial.ts'
 import type { Judgement, Recovery, Workload, WorkloadContext } from '../types.ts'
@@ -12,18 +19,21 @@ import { createTopics, deleteAll, Names, type TopicSettings } from './topics.ts'
 export interface WorkloadOptions extends TopicSettings {
   /** The prefix of all topic names, group names and transactional IDs. Default `chaos-`. */
   readonly prefix?: string
-  /** Whether `close` deletes the topics and groups. */
+  /** Whether `close` deletes the topics and groups. The prefix then gets a random part, to spare other runs. */
   readonly deletesAll?: boolean
   /** Called with the errors that clients get. The clients continue. */
   readonly onClientError?: (error: ClientError) => void
 }
 
 const REQUEST_MS = 5_000
-/**
- * The minimum time allowed for the final read. It is granted even if the cluster did not recover in time, so that the
- * report can show which records are lost.
- */
+/** The time for the final read of a cluster that has not recovered, so that the report can show what is lost. */
 const MIN_READ_MS = 20_000
+
+/** A kind of work that must succeed again after the faults. `missing` says that it has not. */
+export interface Work {
+  readonly missing: string
+  readonly matches: (operation: Operation) => boolean
+}
 
 /** A workload that keeps a history of its operations, and is judged by comparing it with a final read. */
 export abstract class RecordedWorkload implements Workload {
@@ -31,13 +41,16 @@ export abstract class RecordedWorkload implements Workload {
   readonly names: Names
   /** The result of comparing the history with the final read. Null until `check` has done that. */
   totals: Totals | null = null
+  /** The same for the records of transactions. Null if they were not all read. */
+  transactionTotals: Totals | null = null
   protected cluster!: WorkloadContext
   private readonly options: WorkloadOptions
 
   constructor(options: WorkloadOptions) {
     this.options = options
     this.recorder = new Recorder(() => this.cluster.nowUs(), options.onClientError)
-    this.names = new Names(options.prefix ?? 'chaos-')
+    const { prefix = 'chaos-', deletesAll = false } = options
+    this.names = new Names(deletesAll ? `${prefix}${randomBytes(4).toString('hex')}-` : prefix)
   }
 
   get progress(): number {
@@ -51,16 +64,20 @@ export abstract class RecordedWorkload implements Workload {
   }
 
   async check(recovery: Recovery): Promise<Judgement> {
-    const hasRecovered = (): boolean =>
-      this.recorder.history.findLast((send) => isAcknowledged(send) && send.endedUs > recovery.healedUs) !== undefined
+    const { history, ledger } = this.recorder
+    const isLate = ({ outcome, endedUs }: Operation): boolean => outcome === 'ok' && endedUs > recovery.healedUs
+    const findStuck = (): Work | undefined =>
+      this.work.find(({ matches }) => history.findLast((entry) => isLate(entry) && matches(entry)) === undefined)
     if (recovery.isWhole && this.progress > 0)
-      await pauseUntil(() => hasRecovered() || this.failed.aborted, RECOVERY_MS)
+      await pauseUntil(() => findStuck() === undefined || this.failed.aborted, RECOVERY_MS)
     await this.stopClients()
-    const leftMs = RECOVERY_MS - Math.round((this.cluster.nowUs() - recovery.healedUs) / 1_000)
-    const signal = AbortSignal.any([AbortSignal.timeout(Math.max(leftMs, MIN_READ_MS)), this.recorder.denied])
+    // A longer run has more to read.
+    const readMs = recovery.isWhole ? RECOVERY_MS + Math.round(recovery.healedUs / 10_000) : MIN_READ_MS
+    const signal = AbortSignal.any([AbortSignal.timeout(readMs), this.recorder.denied])
     const read = await this.readAll(this.context('final', signal))
-    const { totals, examples } = countRecords(this.recorder.history, read.unread)
+    const { totals, examples } = countRecords(history, read.unread)
     this.totals = totals
+    if (ledger.finalLogs.length > 0) this.transactionTotals = countTransactionalRecords(ledger)
     const judged = this.judge(read)
     // The examples stand for the records that the other checks report under these names.
     const shown = new Set(
@@ -70,9 +87,9 @@ export abstract class RecordedWorkload implements Workload {
     const proven = examples.filter(({ invariant }) => invariant !== 'unreadable' || !recovery.isWhole)
     const violations = [...proven, ...judged.violations.filter(({ invariant }) => !shown.has(invariant))]
     const reasons = [...(judged.reasons ?? [])]
+    const stuck = this.failed.aborted ? undefined : findStuck()
     if (totals.acknowledged === 0) reasons.push('No write was acknowledged.')
-    else if (!hasRecovered() && !this.failed.aborted)
-      reasons.push('No write was acknowledged after the faults were healed.')
+    else if (stuck !== undefined) reasons.push(`${stuck.missing} after the faults were healed.`)
     if (read.problem !== null) reasons.push(`The final read is incomplete: ${read.problem}.`)
     if (read.problem !== null && !recovery.isWhole)
       violations.push(new Violation('unreadable', `${RECOVERED} ${read.problem}`))
@@ -87,6 +104,7 @@ export abstract class RecordedWorkload implements Workload {
 
   abstract readonly failed: AbortSignal
   protected abstract readonly topics: readonly string[]
+  protected abstract readonly work: readonly Work[]
   protected abstract startClients(): Promise<void>
   /** Resolves when the operations in flight have ended. It may be called twice. */
   protected abstract stopClients(): Promise<void>

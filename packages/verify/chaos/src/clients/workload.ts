@@ -1,4 +1,11 @@
-import { checkHistory, checkLedger, COPIES_TOPIC, TRANSFERS_TOPIC } from '@millrace/history-checker'
+import {
+  checkHistory,
+  checkLedger,
+  COPIES_TOPIC,
+  isAcknowledged,
+  logName,
+  TRANSFERS_TOPIC,
+} from '@millrace/history-checker'
 import type { Judgement } from '../types.ts'
 import { type ClientContext, pauseUntil } from './client-context.ts'
 import { CommitLog } from './commit-log.ts'
@@ -7,8 +14,8 @@ import { copy } from './copier.ts'
 import { type FinalRead, readEverything } from './final-read.ts'
 import { join } from './member.ts'
 import { followLedger, followWrites } from './reader.ts'
-import { RecordedWorkload } from './recorded-workload.ts'
-import { QUICK_TOPIC, WRITES_TOPIC } from './topics.ts'
+import { RecordedWorkload, type Work } from './recorded-workload.ts'
+import { allPartitions, QUICK_TOPIC, WRITES_TOPIC } from './topics.ts'
 import { transfer } from './transfers.ts'
 import { write } from './writer.ts'
 
@@ -16,11 +23,23 @@ const GROUPS = ['readers', 'classic'] as const
 /** Faults begin when the clients have completed this many operations. */
 const FIRST_OPERATIONS = 100
 const START_MS = 60_000
+const WORK: readonly Work[] = [
+  ...allPartitions(WRITES_TOPIC).map((log): Work => ({
+    missing: `No write to ${logName(log)} was acknowledged`,
+    matches: (send) => isAcknowledged(send) && send.partition === log.partition,
+  })),
+  { missing: 'No transaction was committed', matches: ({ kind }) => kind === 'transaction' },
+  ...GROUPS.map((name): Work => ({
+    missing: `No offset of group ${name} was committed`,
+    matches: ({ kind, group }) => kind === 'commit' && group === name,
+  })),
+]
 
 /** Producers, consumers, group members and transactions, which record every response. */
 export class ClientWorkload extends RecordedWorkload {
   readonly failed = this.recorder.denied
   protected readonly topics = [WRITES_TOPIC, QUICK_TOPIC, TRANSFERS_TOPIC, COPIES_TOPIC]
+  protected readonly work = WORK
   private readonly stopping = new AbortController()
   private readonly commits = new CommitLog()
   private clients: readonly Promise<void>[] = []

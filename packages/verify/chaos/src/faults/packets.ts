@@ -5,8 +5,7 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { text } from 'node:stream/consumers'
-import { MillraceError } from '@millrace/base'
-import { tryRunSync } from '../nodes/commands.ts'
+import { CommandError, tryRunSync } from '../nodes/commands.ts'
 import type { LinkState } from '../nodes/machines.ts'
 
 /** What happens to the packets of one network namespace. */
@@ -114,7 +113,7 @@ async function hold(
   child.stdout.on('data', (chunk: Buffer) => (output += chunk.toString()))
   child.stdin.on('error', () => {})
   await Promise.race([once(child.stdout, 'data'), closed])
-  if (output === '') throw new MillraceError('IO_FAILED', `The network cannot be changed: ${(await errors).trim()}`)
+  if (output === '') throw new CommandError('IO_FAILED', `The network cannot be changed: ${(await errors).trim()}`)
   return async () => {
     child.stdin.end()
     await closed

@@ -1,6 +1,9 @@
 import { MillraceError } from '@millrace/base'
 import { execFile, spawnSync } from 'node:child_process'
 
+/** A tool that the harness runs has failed. This says nothing about the cluster. */
+export class CommandError extends MillraceError {}
+
 /** Runs a command asynchronously. Resolves with its output, or rejects with its error output. */
 export function run(command: readonly string[], input = ''): Promise<string> {
   const [program = '', ...args] = command
@@ -31,6 +34,6 @@ export class SerialQueue {
   }
 }
 
-function failed(command: readonly string[], reason: string): MillraceError {
-  return new MillraceError('IO_FAILED', `${command.join(' ')} failed: ${reason}`)
+function failed(command: readonly string[], reason: string): CommandError {
+  return new CommandError('IO_FAILED', `${command.join(' ')} failed: ${reason}`)
 }

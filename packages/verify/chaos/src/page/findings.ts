@@ -1,38 +1,32 @@
 // The sentences that the terminal and the HTML page share.
 import { countText, pluralize } from '@millrace/base'
-import type { ChaosReport, Conclusion, Settings, System } from '../types.ts'
+import type { Totals } from '@millrace/history-checker'
+import type { ChaosReport, Settings, System } from '../types.ts'
 
 /** The settings that tell nodes apart, or connect them. They are only in the JSON report. */
 const WIRING =
   /listener|^(?:node|broker)\.id$|^process\.roles$|^controller\.quorum\.(?:voters|bootstrap\.servers)$|log\.dirs?$|^millrace\.version$/
-const EARLIER = 'This report is from an earlier version, which did not record whether its faults took effect.'
-
-/** Returns the verdict of a report, which earlier versions did not record. */
-export function conclusionOf({ verdict, reasons = [], violations }: ChaosReport): Conclusion {
-  if (verdict !== undefined) return { verdict, reasons }
-  return violations.length > 0 ? { verdict: 'failed', reasons } : { verdict: 'inconclusive', reasons: [EARLIER] }
-}
 
 /** Summarises in one sentence what the run found. */
 export function describeVerdict(report: ChaosReport): string {
-  const { violations, history, faults, totals } = report
-  const { verdict } = conclusionOf(report)
+  const { violations, history, faults, verdict, totals, transactionTotals } = report
   const observed = faults.filter((fault) => fault.observed !== null).length
   const scope = `in ${pluralize(history.length, 'operation')} under ${pluralize(observed, 'fault')}`
   if (verdict === 'inconclusive') return 'Inconclusive: this run does not show that the cluster is safe'
   if (verdict === 'passed') return `Passed: no violation ${scope}`
-  if (totals === undefined) return `Failed: ${pluralize(violations.length, 'violation')} ${scope}`
-  const isIntact = totals.lost + totals.doubled + totals.reordered === 0
-  return `Failed: ${describeTotals(totals)}${isIntact ? `, but ${pluralize(violations.length, 'other violation')}` : ''}`
+  const counts = describeTotals(report)
+  if (counts === null) return `Failed: ${pluralize(violations.length, 'violation')} ${scope}`
+  const isIntact = [totals, transactionTotals].every((each) => !each || each.lost + each.doubled + each.reordered === 0)
+  return `Failed: ${counts}${isIntact ? `, but ${pluralize(violations.length, 'other violation')}` : ''}`
 }
 
-export function describeTotals({
-  acknowledged,
-  lost,
-  doubled,
-  reordered,
-  unread,
-}: NonNullable<ChaosReport['totals']>): string {
+/** Describes what happened to the records, or returns null if they were not counted. */
+export function describeTotals({ totals, transactionTotals }: ChaosReport): string | null {
+  if (totals === undefined) return null
+  return `${totalsText(totals)}${transactionTotals === undefined ? '' : `; in transactions, ${totalsText(transactionTotals)}`}`
+}
+
+function totalsText({ acknowledged, lost, doubled, reordered, unread }: Totals): string {
   const counts = `${countText(lost)} lost${unread === 0 ? '' : ' or unreadable'}, ${countText(doubled)} doubled and ${countText(reordered)} reordered`
   const unknown = unread === 0 ? '' : `; ${countText(unread)} are in partitions that could not be read`
   return `${counts} of ${pluralize(acknowledged, 'acknowledged record')}${unknown}`

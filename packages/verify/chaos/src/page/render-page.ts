@@ -10,7 +10,7 @@ import {
   scriptData,
   stopwatchText,
 } from '@millrace/base'
-import { conclusionOf, describeSystem, describeTotals, describeVerdict } from './findings.ts'
+import { describeSystem, describeTotals, describeVerdict } from './findings.ts'
 import { Operations } from './operations.ts'
 import { type PageData, buildPageData } from './page-data.ts'
 import { STYLE } from './style.ts'
@@ -61,14 +61,14 @@ addEventListener('beforeprint', () => timeline.draw())
 const COLORS = { passed: 'good', failed: 'bad', inconclusive: 'unsure' }
 
 function renderHeader(report: ChaosReport, { gaps }: PageData): Markup {
-  const { seed, environment, version, startedMs, readUs, totals } = report
-  const { verdict, reasons } = conclusionOf(report)
+  const { seed, environment, version, startedMs, readUs, verdict, reasons } = report
+  const totals = describeTotals(report)
   const longest = gaps.reduce((max, { from, to }) => Math.max(max, to - from), 0)
   const started = new Date(startedMs).toISOString().slice(0, 16).replace('T', ' ')
   return html`<header>
     <h1 class="${COLORS[verdict]}">${describeVerdict(report)}.</h1>
     ${reasons.map((reason) => html`<p>${reason}</p>`)}
-    ${totals === undefined || verdict === 'failed' ? '' : html`<p>${describeTotals(totals)}.</p>`}
+    ${totals === null || verdict === 'failed' ? '' : html`<p>${totals}.</p>`}
     <p class="soft">
       Run by Millrace ${version} ${environment === 'own' ? 'on an existing cluster' : `in ${environment}`}, ${started}
       UTC, for ${stopwatchText(readUs / 1_000)}.
@@ -82,14 +82,12 @@ function renderHeader(report: ChaosReport, { gaps }: PageData): Markup {
  * Returns the command that repeats a run with the same faults. The result can still differ, because the effect of a
  * fault depends on timing.
  */
-function replayCommand({ seed, environment, healedUs, schedule, faults, options = [] }: ChaosReport): string {
-  const lasted = healedUs / (60 * S)
-  const { minutes = lasted < 1 ? lasted.toFixed(1) : Math.floor(lasted), nodes = 0 } = schedule ?? {}
-  const kinds = schedule?.kinds ?? [...new Set(faults.map(({ kind }) => kind))]
+function replayCommand({ seed, environment, schedule, options = [] }: ChaosReport): string {
+  const { minutes, nodes, kinds } = schedule
   const own = `--bootstrap HOST:PORT${nodes === 0 ? '' : ' --containers NAMES'}`
-  const where = environment === 'own' ? own : `--in ${environment}${nodes === 0 ? '' : ` --nodes ${nodes}`}`
+  const where = environment === 'own' ? own : `--in ${environment} --nodes ${nodes}`
   // Omit --faults for a user's cluster without containers, where the user injected the faults.
-  const which = kinds.length === 0 || (environment === 'own' && nodes === 0) ? '' : ` --faults ${kinds.join()}`
+  const which = kinds.length === 0 || nodes === 0 ? '' : ` --faults ${kinds.join()}`
   return `millrace chaos --seed ${seed} --minutes ${minutes} ${where}${which}${options.map((word) => ` ${commandText(word)}`).join('')}`
 }
 

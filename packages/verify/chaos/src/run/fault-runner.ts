@@ -20,7 +20,7 @@ export interface FaultRunnerDeps {
    * Called when a fault could not be injected or healed as planned, for example because a node failed to restart while
    * other faults were active.
    */
-  readonly onProblem: (message: string, fault: PlannedFault) => void
+  readonly onProblem: (message: string, fault: PlannedFault, error: Error) => void
   /** Aborted when the faults have to end. */
   readonly signal: AbortSignal
   readonly random: Random
@@ -115,7 +115,7 @@ export class FaultRunner {
     this.active.add(active)
     this.noteMajority()
     await this.effect(active).catch((error: Error) =>
-      onProblem(`${fault.kind}, ${active.detail}: ${error.message}`, fault),
+      onProblem(`${fault.kind}, ${active.detail}: ${error.message}`, fault, error),
     )
     // Packets are counted when their rules are removed.
     if (active.hits > 0) await this.observe(active)

@@ -1,7 +1,7 @@
 import { MillraceError } from '@millrace/base'
 import type { ConnectionOptions } from '@millrace/client'
 import { ContainerNetwork } from '../faults/container-network.ts'
-import { run, tryRunSync } from '../nodes/commands.ts'
+import { CommandError, run, tryRunSync } from '../nodes/commands.ts'
 import { onExit } from '../nodes/exit.ts'
 import { withoutDelays, withoutDrops } from '../nodes/machines.ts'
 import type { ChaosNode, Environment } from '../types.ts'
@@ -36,7 +36,10 @@ export async function ownCluster({
   containers = [],
   connection = {},
 }: OwnClusterOptions): Promise<Environment> {
-  for (const name of containers) await checkRunning(name)
+  let cannotStop: string | undefined
+  for (const name of containers)
+    if ((await inspectRunning(name)).isRemovedOnExit)
+      cannotStop = `the container ${name} was started with --rm, so stopping it would delete it`
   const cluster = { name: 'own', bootstrap, connection } as const
   const watched = { ...cluster, nodes: [], whyUnsupported: () => NOT_OWN, links: async () => {}, close: async () => {} }
   if (containers.length === 0) return watched
@@ -52,6 +55,7 @@ export async function ownCluster({
   }
   const network = new ContainerNetwork(names)
   const impossible = await network.impossible()
+  if (cannotStop !== undefined) impossible.kill = impossible['rolling-restart'] = cannotStop
   return {
     ...cluster,
     nodes: [...names].map(([id, name]) => new ContainerNode(id, name, () => network.reapply())),
@@ -61,9 +65,10 @@ export async function ownCluster({
   }
 }
 
-async function checkRunning(name: string): Promise<void> {
-  const state = (await docker('inspect', '--format', '{{.State.Status}}', name)).trim()
-  if (state === 'running') return
+async function inspectRunning(name: string): Promise<{ readonly isRemovedOnExit: boolean }> {
+  const output = await docker('inspect', '--format', '{{.State.Status}} {{.HostConfig.AutoRemove}}', name)
+  const [state, autoRemove] = output.trim().split(' ')
+  if (state === 'running') return { isRemovedOnExit: autoRemove === 'true' }
   throw new MillraceError('REQUEST_REFUSED', `The container ${name} is not running: it is ${state}.`, {
     fix: 'Start all containers of the cluster first.',
   })
@@ -158,7 +163,7 @@ class ContainerNode implements ChaosNode {
 
 function docker(...args: readonly string[]): Promise<string> {
   return run(['docker', ...args]).catch((error: Error) => {
-    throw new MillraceError('REQUEST_REFUSED', error.message, {
+    throw new CommandError('REQUEST_REFUSED', error.message, {
       cause: error,
       fix: 'Check the names with "docker ps", and that you have permission to use Docker.',
     })

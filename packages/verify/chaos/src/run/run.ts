@@ -79,13 +79,15 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
   const reasons = isAtRisk
     ? trial.reasons
     : [...trial.reasons, 'No write was acknowledged before the last fault ended.']
+  const conclusion = conclude({ violations, faults, reasons, failedCommand: trial.failedCommand })
   return {
-    ...conclude({ violations, faults, reasons }),
+    ...conclusion,
     seed,
     environment: environment.name,
     version,
     system,
     ...(workload.totals !== null && { totals: workload.totals }),
+    ...(workload.transactionTotals !== null && { transactionTotals: workload.transactionTotals }),
     startedMs,
     healedUs,
     readUs,
@@ -97,7 +99,7 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
       return reason === null ? [] : [{ kind, reason }]
     }),
     history,
-    violations: violations.map((violation) => withFault(violation, faults)),
+    violations: conclusion.violations.map((violation) => withFault(violation, faults)),
   }
 }
 

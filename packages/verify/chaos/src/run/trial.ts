@@ -3,6 +3,7 @@ import { MillraceError, stopwatchText } from '@millrace/base'
 import { Violation } from '@millrace/history-checker'
 import { SeededRandom } from '@millrace/runtime'
 import type { ClientError } from '../clients/recorder.ts'
+import { CommandError } from '../nodes/commands.ts'
 import type { Environment, FaultRecord, Judgement, System, Trial, Workload } from '../types.ts'
 import { Brokers } from './brokers.ts'
 import { FaultRunner } from './fault-runner.ts'
@@ -70,6 +71,7 @@ class TrialRun {
   private readonly violations: Violation[] = []
   /** Why the run cannot pass, even without a violation. */
   private readonly reasons: string[] = []
+  private failedCommand: Trial['failedCommand'] = null
   /** The number of `bit-rot` faults whose repair has been verified. */
   private verifiedRots = 0
   private phase: ChaosProgress['phase'] = 'starting'
@@ -94,8 +96,9 @@ class TrialRun {
       nowUs: this.nowUs,
       progress: () => workload.progress,
       inSync: (until) => this.health.waitUntilHealthy(until),
-      onProblem: (message, { kind }) => {
+      onProblem: (message, { kind }, error) => {
         this.report('faults', { message })
+        if (error instanceof CommandError) this.failedCommand = message
         // A node may fail to restart during other faults, and `heal` tries again. Nothing repeats a custom fault.
         if (kind === 'custom') this.reasons.push(`A fault did not run to its end: ${message}`)
       },
@@ -127,9 +130,10 @@ class TrialRun {
     if (workload.failed?.aborted === true) this.reasons.push((workload.failed.reason as Error).message)
     if (workload.progress === 0) this.reasons.push('No operation of the workload succeeded.')
     const violations = [...judgement.violations, ...this.violations]
+    const { failedCommand } = this
     return {
-      ...conclude({ violations, faults, reasons: [...this.reasons, ...(judgement.reasons ?? [])] }),
-      violations,
+      ...conclude({ violations, faults, failedCommand, reasons: [...this.reasons, ...(judgement.reasons ?? [])] }),
+      failedCommand,
       figures: judgement.figures ?? {},
       faults,
       system,
@@ -199,8 +203,9 @@ class TrialRun {
     await environment.links({})
     const stopped = environment.nodes.filter(({ running }) => !running)
     const starts = await Promise.allSettled(stopped.map((node) => node.start()))
-    const failures = starts.flatMap((result) => (result.status === 'rejected' ? [String(result.reason)] : []))
-    const missing = failures[0] ?? (await this.waitUntilWhole(late))
+    const failure: unknown = starts.find((result) => result.status === 'rejected')?.reason
+    if (failure instanceof CommandError) this.failedCommand = failure.message
+    const missing = failure instanceof Error ? failure.message : await this.waitUntilWhole(late)
     if (missing !== null)
       this.violations.push(new Violation('not-whole', `${RECOVERED} the cluster has not recovered: ${missing}`))
     return missing === null

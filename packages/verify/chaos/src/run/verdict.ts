@@ -1,6 +1,6 @@
 import { durationText, stopwatchText } from '@millrace/base'
 import { Violation } from '@millrace/history-checker'
-import type { Availability, ChaosReport, Conclusion, FaultRecord } from '../types.ts'
+import type { Availability, ChaosReport, Conclusion, FaultRecord, Trial } from '../types.ts'
 import { lengthMs, overlaps, unexplainedPeriods } from './availability.ts'
 
 /** The minimum number of operations that must succeed during a fault while a majority is available. */
@@ -13,15 +13,26 @@ export const FAIR_US = 15_000_000
 
 const NO_FAULT = 'No fault was observed, so nothing was tested.'
 
-/** A violation always fails a run. A run passes only if a fault was observed, and no doubt is left. */
-export function conclude(run: {
-  readonly violations: readonly unknown[]
-  readonly faults: readonly FaultRecord[]
-  readonly reasons: readonly string[]
-}): Conclusion {
-  const isTested = run.faults.some(({ observed }) => typeof observed === 'string')
-  const reasons = [...new Set([...run.reasons, ...(isTested ? [] : [NO_FAULT])])]
-  return { verdict: run.violations.length > 0 ? 'failed' : reasons.length > 0 ? 'inconclusive' : 'passed', reasons }
+/** The violations that show only that the cluster was not available. */
+const OUTAGES: ReadonlySet<string> = new Set(['not-whole', 'unreadable', 'no-progress', 'slow-recovery'])
+
+/**
+ * A violation fails a run, except for an outage that the harness may have caused by a failed command. A run passes only
+ * if a fault was observed, and no doubt is left.
+ */
+export function conclude(
+  run: Pick<Trial, 'violations' | 'faults' | 'reasons' | 'failedCommand'>,
+): Conclusion & Pick<Trial, 'violations'> {
+  const { failedCommand } = run
+  const { violations = [], excused = [] } = Object.groupBy(run.violations, ({ invariant }) =>
+    failedCommand !== null && OUTAGES.has(invariant) ? 'excused' : 'violations',
+  )
+  const reasons = new Set(run.reasons)
+  if (excused.length > 0) reasons.add(`A command of the harness failed: ${failedCommand}`)
+  for (const { message } of excused.slice(0, 1)) reasons.add(`That may have caused ${message}`)
+  if (!run.faults.some(({ observed }) => typeof observed === 'string')) reasons.add(NO_FAULT)
+  const verdict = violations.length > 0 ? 'failed' : reasons.size > 0 ? 'inconclusive' : 'passed'
+  return { verdict, reasons: [...reasons], violations }
 }
 
 /** The violations whose first operation is the last sign of a record, so that their cause comes after it. */

@@ -22,7 +22,7 @@ test('the clients of a healthy cluster see no contradiction, and find everything
   const committed = (topic: string): number =>
     workload.recorder.history.filter((entry) => entry.topic === topic && entry.outcome === 'ok').length
   await expect.poll(() => committed('__transfers') > 50 && committed('__copies') > 0).toBe(true)
-  expect((await workload.check({ isWhole: true, healedUs: 0 })).violations).toEqual([])
+  expect(await workload.check({ isWhole: true, healedUs: 0 })).toEqual({ violations: [], reasons: [] })
   expect(troubles).toEqual([])
   expect(kindsOf(workload.recorder.history)).toEqual([
     'claim',
@@ -34,5 +34,7 @@ test('the clients of a healthy cluster see no contradiction, and find everything
     'transaction',
   ])
   expect(workload.totals).toMatchObject({ lost: 0, doubled: 0, reordered: 0, unread: 0 })
+  expect(workload.transactionTotals).toMatchObject({ lost: 0, doubled: 0, reordered: 0, unread: 0 })
+  expect(workload.transactionTotals?.acknowledged).toBeGreaterThan(100)
   await workload.close()
 })

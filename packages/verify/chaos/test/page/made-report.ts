@@ -22,6 +22,9 @@ export function madeReport({ seed, seconds, operationsPerSecond, loses }: MadeRe
   const succeeded = ({ startedUs, endedUs }: FaultRecord): number =>
     history.filter((entry) => entry.outcome === 'ok' && entry.endedUs > startedUs && entry.endedUs < endedUs).length
   return {
+    verdict: loses ? 'failed' : 'passed',
+    reasons: [],
+    schedule: { minutes: seconds / 60, nodes: 3, kinds: FAULTS },
     seed,
     environment: 'namespaces',
     version: '0.1.0',

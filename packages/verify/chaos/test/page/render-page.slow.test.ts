@@ -21,6 +21,9 @@ function reportWith(text: string): ChaosReport {
     values: [{ value: text, offset: 0 }],
   }
   return {
+    verdict: 'failed',
+    reasons: [],
+    schedule: { minutes: 1, nodes: 3, kinds: ['kill'] },
     seed: 1,
     environment: 'own',
     version: text,
@@ -64,9 +67,7 @@ describe('the page of a chaos run', () => {
     )
     expect(verdict({ ...good, verdict: 'passed' })).toBe('Passed: no violation in 1 operation under 1 fault.')
     expect(verdict({ ...good, verdict: 'inconclusive' })).toMatch(/^Inconclusive/)
-    // Earlier versions recorded neither a verdict nor the effects of faults.
     expect(verdict(bad)).toBe('Failed: 1 violation in 1 operation under 1 fault.')
-    expect(verdict(good)).toMatch(/^Inconclusive/)
   })
 
   it('has the command for the same faults', () => {
@@ -75,7 +76,6 @@ describe('the page of a chaos run', () => {
     expect(renderPage({ ...report, schedule })).toContain(
       'millrace chaos --seed 1 --minutes 2 --in processes --nodes 5 --faults kill,pause<',
     )
-    expect(renderPage(report)).toContain('--in processes --faults kill<')
     expect(renderPage({ ...reportWith('x'), schedule: { ...schedule, nodes: 0, kinds: [] } })).toContain(
       '--minutes 2 --bootstrap HOST:PORT<',
     )

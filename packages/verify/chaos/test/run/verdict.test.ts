@@ -59,8 +59,10 @@ test.each([
   ['inconclusive', { faults: [] }],
   ['inconclusive', { faults: [fault({ observed: null })] }],
   ['inconclusive', { reasons: ['The run was interrupted.'] }],
-  ['failed', { violations: [{}], faults: [], reasons: ['The run was interrupted.'] }],
+  ['failed', { violations: [new Violation('lost-write', 'a')], faults: [], reasons: ['The run was interrupted.'] }],
+  ['failed', { violations: [new Violation('no-progress', 'a')] }],
+  ['inconclusive', { violations: [new Violation('no-progress', 'a')], failedCommand: 'docker unpause m1 failed' }],
 ])('the verdict is %s for %j', (verdict, run) => {
   const faults = [fault({ observed: null }), fault({ observed: 'broker 1 was unreachable' })]
-  expect(conclude({ violations: [], reasons: [], faults, ...run }).verdict).toBe(verdict)
+  expect(conclude({ violations: [], reasons: [], failedCommand: null, faults, ...run }).verdict).toBe(verdict)
 })
