@@ -5,8 +5,9 @@ import { text } from 'node:stream/consumers'
 import { MillraceError } from '@millrace/base'
 import { UsageError } from '../failure.ts'
 
-/** The place of a stopped node. */
+/** The container of a node. */
 export interface SurvivorHost {
+  stop(): Promise<void>
   /** Runs the command with the node's settings and these flags, and returns its output. */
   run(flags: readonly string[]): Promise<string>
   /** Starts the node again if it was running. After a recovery, it starts all nodes. */
@@ -30,8 +31,8 @@ const SERVER = ['server', '--config', '/etc/millrace/server.properties']
 const IDLE = ['sh', '-c', 'trap exit TERM; sleep infinity & wait']
 const POD_TIMEOUT = '--timeout=10m'
 
-/** Stops the service `nID` of a Compose project. */
-export async function stopService(files: readonly string[], nodeId: number): Promise<SurvivorHost> {
+/** The service `nID` of a Compose project. */
+export async function composeHost(files: readonly string[], nodeId: number): Promise<SurvivorHost> {
   const compose = (...args: readonly string[]): Promise<string> =>
     output('docker', ['compose', ...files.flatMap((file) => ['-f', file]), ...args])
   const name = `n${nodeId}`
@@ -43,8 +44,8 @@ export async function stopService(files: readonly string[], nodeId: number): Pro
     )
   const command = recoverCommand(services[name].command ?? SERVER)
   const wasRunning = (await compose('ps', '--quiet', name)).trim() !== ''
-  await compose('stop', name)
   return {
+    stop: async () => void (await compose('stop', name)),
     run: (flags) => compose('run', '--rm', '--no-deps', '--no-TTY', name, ...command, ...flags),
     async release(isRecovered) {
       if (isRecovered) await compose('up', '--detach', '--no-build')
@@ -54,10 +55,10 @@ export async function stopService(files: readonly string[], nodeId: number): Pro
 }
 
 /**
- * Replaces the pod of a node of the Helm chart with one that has the same volume and settings, but runs no node. The
+ * A pod of the Helm chart. Stopping replaces it with one that has the same volume and settings, but runs no node. The
  * other pods keep running, so the recovery sees whether they still have data.
  */
-export async function stopPod(name: string, nodeId: number, namespace?: string): Promise<SurvivorHost> {
+export async function podHost(name: string, nodeId: number, namespace?: string): Promise<SurvivorHost> {
   const kubectl = (...args: readonly string[]): Promise<string> =>
     output('kubectl', [...(namespace === undefined ? [] : [`--namespace=${namespace}`]), ...args])
   const [set, pod] = [`statefulset/${name}`, `pod/${name}-${nodeId - 1}`]
@@ -72,23 +73,19 @@ export async function stopPod(name: string, nodeId: number, namespace?: string):
     ]
     return kubectl('patch', set, '--type=json', `--patch=${JSON.stringify(changes)}`)
   }
-  const release = async (): Promise<void> => {
-    await setPods('RollingUpdate', ['millrace'])
-    await kubectl('delete', pod, '--ignore-not-found')
-  }
-  try {
-    await setPods('OnDelete', IDLE)
-    await kubectl('delete', pod, '--ignore-not-found')
-    await kubectl('wait', pod, '--for=create', POD_TIMEOUT)
-    await setPods('OnDelete', ['millrace'])
-    await kubectl('wait', pod, '--for=jsonpath={.status.phase}=Running', POD_TIMEOUT)
-  } catch (error) {
-    await release()
-    throw error
-  }
   return {
+    async stop() {
+      await setPods('OnDelete', IDLE)
+      await kubectl('delete', pod, '--ignore-not-found')
+      await kubectl('wait', pod, '--for=create', POD_TIMEOUT)
+      await setPods('OnDelete', ['millrace'])
+      await kubectl('wait', pod, '--for=jsonpath={.status.phase}=Running', POD_TIMEOUT)
+    },
     run: (flags) => kubectl('exec', pod, '--container=millrace', '--', 'millrace', ...command, ...flags),
-    release,
+    async release() {
+      await setPods('RollingUpdate', ['millrace'])
+      await kubectl('delete', pod, '--ignore-not-found')
+    },
   }
 }
 

@@ -57,6 +57,7 @@ export { restoredClusterRecords, restoreBlocker } from './tiering/restore.ts'
 export { recoveredMetadata, type RecoveredTopic } from './recovered-metadata.ts'
 export { logStartRecord } from './partitions/log-starts.ts'
 export {
+  clusterRestoreCount,
   clusterSource,
   clusterSourceRecord,
   formerClusterIds,

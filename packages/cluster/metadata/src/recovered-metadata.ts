@@ -5,6 +5,7 @@ import { producerIdFloor } from './producer-id-floor.ts'
 import { decodeBatch, encodeBatch, type MetadataRecord, type RecordName } from './records/records.ts'
 import { PRODUCER_ID_GAP } from './tiering/restore.ts'
 import {
+  clusterRestoreCount,
   FORMER_CLUSTERS,
   formerClusterIds,
   recoveringNodeRecord,
@@ -58,7 +59,13 @@ const REPLACED: ReadonlySet<RecordName> = new Set<RecordName>([
  * replicas, without directories, so empty nodes with their IDs copy the logs as they would after a wiped disk.
  */
 export function recoveredMetadata(lost: FollowedImage, cluster: RecoveredCluster): Uint8Array {
-  const kept = decodeBatch(lost.snapshot()).filter((record) => !REPLACED.has(record.name) && !closesTopic(record))
+  const topics = new Set(cluster.topics.map(({ topicId }) => topicId))
+  const kept = decodeBatch(lost.snapshot()).filter(
+    (record) =>
+      !REPLACED.has(record.name) &&
+      !closesTopic(record) &&
+      (record.name !== 'tierHead' || topics.has(record.value.topicId)),
+  )
   return encodeBatch([
     ...kept.filter(({ name }) => name === 'finalizedLevel'),
     { name: 'cluster', value: { clusterId: cluster.clusterId } },
@@ -109,10 +116,9 @@ function ownerRecords({ tierLocation: location }: ClusterImage, cluster: Recover
 }
 
 function settingRecords(lost: ClusterImage, { gaps, nowMs }: RecoveredCluster): MetadataRecord[] {
-  const restores = Number(lost.configs(CLUSTER_WIDE).get(RESTORE_COUNT_SETTING) ?? 0)
   return Object.entries({
     'producer.id.first': producerIdFloor(lost, nowMs) + gaps * PRODUCER_ID_GAP,
-    [RESTORE_COUNT_SETTING]: restores + gaps,
-    [FORMER_CLUSTERS]: [...formerClusterIds(lost), lost.clusterId].join(),
+    [RESTORE_COUNT_SETTING]: clusterRestoreCount(lost) + gaps,
+    [FORMER_CLUSTERS]: [...formerClusterIds(lost), lost.clusterId, lost.tierOwner].filter((id) => id !== null).join(),
   }).map(([name, value]) => configRecord(CLUSTER_WIDE, name, String(value)))
 }

@@ -105,7 +105,7 @@ export const TIERING_KEYS: Readonly<Record<string, Declared>> = {
   'restore.former.cluster.ids': [
     list,
     '',
-    'The IDs that this cluster had before it was recovered from one node. A controller with one of these IDs stops when it reaches this cluster. Set by "millrace cluster recover".',
+    'The IDs that this cluster had, also as the owner of its bucket, before it was recovered from one node. A controller with one of these IDs stops when it reaches this cluster. Set by "millrace cluster recover".',
     'dynamic',
   ],
 }

@@ -1,12 +1,14 @@
 import { lockDirectory, processLogger, productionWorld } from '@millrace/runtime'
 import { recoverNode, type RecoveryPlan } from '@millrace/server'
+import { commandProcess } from '../../command-process.ts'
 import { confirm, type ConfirmOptions } from '../../confirm.ts'
 import { UsageError } from '../../failure.ts'
 import { invalidSettings, nodeSettings, type SettingsOptions } from '../../node-settings.ts'
 import { raiseOpenFiles } from '../../open-files.ts'
 import { note, print, printJson, watchReader } from '../../output.ts'
 import { printPlan } from '../../recover/plan-text.ts'
-import { stopPod, stopService, type SurvivorHost } from '../../recover/survivor-host.ts'
+import { composeHost, podHost, type SurvivorHost } from '../../recover/survivor-host.ts'
+import { onShutdownSignal, signalExitCode } from '../../signals.ts'
 import { StatusLine } from '../../status-line.ts'
 
 interface Options extends SettingsOptions, ConfirmOptions {
@@ -73,8 +75,8 @@ async function recoverHere(options: Options): Promise<Outcome> {
 async function recoverContainer(node: number, options: Options): Promise<Outcome> {
   const { compose, statefulset = '', namespace, allowMissing = false, override = [] } = options
   const host: SurvivorHost = await (compose === undefined
-    ? stopPod(statefulset, node, namespace)
-    : stopService(compose, node))
+    ? podHost(statefulset, node, namespace)
+    : composeHost(compose, node))
   const common = [
     '--json',
     ...(allowMissing ? ['--allow-missing'] : []),
@@ -82,13 +84,17 @@ async function recoverContainer(node: number, options: Options): Promise<Outcome
   ]
   const run = async (flag: string): Promise<Outcome> => JSON.parse(await host.run([...common, flag])) as Outcome
   let outcome: Outcome | null = null
+  let released: Promise<void> | undefined
+  const release = (): Promise<void> => (released ??= host.release(typeof outcome?.newClusterId === 'string'))
+  onShutdownSignal((signal) => void release().finally(() => commandProcess().exit(signalExitCode(signal))))
   try {
+    await host.stop()
     outcome = await run('--dry-run')
     if (outcome.plan !== null) await present(outcome.plan, options)
     if (options.dryRun !== true) outcome = await run('--yes')
     return outcome
   } finally {
-    await host.release(typeof outcome?.newClusterId === 'string')
+    await release()
   }
 }
 

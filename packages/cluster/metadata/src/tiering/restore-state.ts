@@ -1,4 +1,4 @@
-import { type Uuid, restoreCount, deletedWith, ownerOf } from '@millrace/base'
+import { type Uuid, RESTORE_COUNT_SETTING, restoreCount, deletedWith, ownerOf } from '@millrace/base'
 import { mirrorSource, parseList } from '@millrace/settings'
 import type { ClusterImage } from '../image/image.ts'
 import { type MetadataRecord, rowRecord } from '../records/records.ts'
@@ -81,7 +81,12 @@ export function recoveringNodeRecord(nodeId: number): MetadataRecord {
   return clusterSourceRecord({ point: SURVIVOR + nodeId, isLoaded: true })
 }
 
-/** The cluster-wide setting that lists the IDs which this cluster had before its recoveries. */
+/** How many restores and recoveries have led to this cluster. */
+export function clusterRestoreCount(image: Pick<ClusterImage, 'configs'>): number {
+  return Number(image.configs({ kind: 'broker', name: '' }).get(RESTORE_COUNT_SETTING) ?? 0)
+}
+
+/** The cluster-wide setting that lists the cluster IDs and bucket tokens from before the cluster's recoveries. */
 export const FORMER_CLUSTERS = 'restore.former.cluster.ids'
 
 export function formerClusterIds(image: Pick<ClusterImage, 'configs'>): readonly string[] {

@@ -10,6 +10,7 @@ import type { Decision, Outcome, RequestOf } from '../requests.ts'
 import {
   clusterSource,
   clusterSourceRecord,
+  FORMER_CLUSTERS,
   staleSourceRecords,
   restoreAttempt,
   restoreAttemptRecord,
@@ -68,10 +69,10 @@ export function* restoredClusterRecords(
   for (const [name, level] of lost.features)
     if (FEATURES.some((feature) => feature.name === name)) yield { name: 'featureLevel', value: { name, level } }
   const groups = Array.from(lost.configured('group').keys(), (name): ConfigResource => ({ kind: 'group', name }))
-  // Do not copy the cluster name, so that nobody mistakes a restored copy for the original cluster.
+  // Do not copy the cluster's name and former IDs, so that nobody mistakes a restored copy for the original cluster.
   for (const resource of [CLUSTER_WIDE, ...groups])
     for (const [name, value] of lost.configs(resource))
-      if (name !== 'cluster.name') yield configRecord(resource, name, value)
+      if (name !== 'cluster.name' && name !== FORMER_CLUSTERS) yield configRecord(resource, name, value)
   for (const [user, row] of lost.table('removedUser')) yield rowRecord('removedUser', user, row)
   // Without a snapshot, the highest used producer ID is unknown. The Unix time in milliseconds (over 10^12) is large
   // enough to serve as an upper bound.

@@ -1,18 +1,29 @@
 // The part of a recovery that runs while the survivor is stopped. `Reopening` does the rest once it has started.
-import { fromCallback, pluralize, randomUuid, readSmallFile, RECOVERY_FILE, replaceSmallFile } from '@millrace/base'
+import {
+  fromCallback,
+  isoTime,
+  pluralize,
+  randomUuid,
+  readSmallFile,
+  RECOVERY_FILE,
+  replaceSmallFile,
+  type Uuid,
+} from '@millrace/base'
 import { findRunningMember, type ForcedQuorum, forceQuorum, readQuorum, type StoredQuorum } from '@millrace/controller'
 import {
+  brokerTierLocation,
   type ClusterImage,
   type FollowedImage,
   recoveredMetadata,
   recoveringNode,
   restoreAttempt,
 } from '@millrace/metadata'
+import type { RestorePoint } from '@millrace/tiering'
 import { refusal } from '../restore/restore-points.ts'
 import { RecoveryBucket } from './recovery-bucket.ts'
 import { type PlannedRecovery, planRecovery, type RecoveryPlan, type Survivor } from './recovery-plan.ts'
 import { changeLogs, type LogChange, type SurvivorLog, withLogs } from './survivor-logs.ts'
-import { findAllTopics, replayAll } from './survivor-metadata.ts'
+import { deletedTopics, findAllTopics, replayAll } from './survivor-metadata.ts'
 
 export interface RecoveryOptions {
   /** Whether to accept the plan's `damage`. */
@@ -117,18 +128,29 @@ async function decide(survivor: Survivor, stored: Stored, options: RecoveryOptio
   }
 }
 
-async function plan(
-  survivor: Survivor,
-  { quorum, image, bucket, logs }: Stored,
-  gaps: number,
-): Promise<PlannedRecovery> {
+async function plan(survivor: Survivor, stored: Stored, gaps: number): Promise<PlannedRecovery> {
+  const { quorum, image, bucket, logs } = stored
   const notes: string[] = []
   const found = logs.map(({ log }) => log)
-  const known = findAllTopics({ image, quorum, properties: survivor.properties }, found, notes)
-  const uploads = (await bucket?.findUploads(image, known, notes)) ?? new Map()
-  const { topics, changes, partitions, ...more } = planRecovery(known, { survivor, image, logs, uploads, gaps })
-  const damage = quorum.damage === null ? more.damage : [quorum.damage, ...more.damage]
+  const deleted = deletedTopics(image, quorum)
+  const known = findAllTopics({ image, deleted, properties: survivor.properties }, found, notes)
+  const uploads = (await bucket?.findUploads(image, known, notes)) ?? null
+  const point = (await bucket?.newestPoint(notes)) ?? null
+  const { topics, changes, partitions, ...more } = planRecovery(known, { survivor, image, logs, uploads, point, gaps })
+  const damage = [
+    ...(quorum.damage === null ? [] : [quorum.damage]),
+    ...(bucket === null && image.tierClaim !== null && brokerTierLocation(image, survivor.nodeId) !== ''
+      ? [`the cluster has the bucket ${image.tierLocation}, but remote.log.storage.url is not set`]
+      : []),
+    ...(point === null ? [] : topicsOnlyIn(point, new Set([...deleted, ...known.map(({ topicId }) => topicId)]))),
+    ...more.damage,
+  ]
   return { topics, changes, partitions, damage, notes: [...notes, ...more.notes] }
+}
+
+function topicsOnlyIn({ image, takenMs }: RestorePoint, known: ReadonlySet<Uuid>): readonly string[] {
+  const unknown = [...image.topics.values()].filter(({ id }) => !known.has(id))
+  return unknown.map(({ name }) => `${name}: only the restore point of ${isoTime(takenMs)} has this topic`)
 }
 
 function describe({ nodeId, clusterId }: Survivor, { quorum, image }: Stored, planned: PlannedRecovery): RecoveryPlan {

@@ -1,14 +1,23 @@
 import { type Uuid, withDeadlines } from '@millrace/base'
 import type { ClusterImage } from '@millrace/metadata'
 import { brokerConfigValue, parseInteger } from '@millrace/settings'
-import { Bucket, type Owner, Takeover, topicPrefix } from '@millrace/tiering'
+import {
+  Bucket,
+  damageIn,
+  listPoints,
+  openPoint,
+  type Owner,
+  type RestorePoint,
+  Takeover,
+  topicPrefix,
+} from '@millrace/tiering'
 import { findTopics, type FoundTopic, listTopics } from '../restore/restore-plan.ts'
 import { refusal } from '../restore/restore-points.ts'
 import type { Survivor } from './recovery-plan.ts'
 import type { KnownTopic } from './survivor-metadata.ts'
 
 const URL_SETTING = 'remote.log.storage.url'
-const WITHOUT_BUCKET = `To recover without the records in the bucket, set ${URL_SETTING} to an empty value.`
+const WITHOUT_BUCKET = `To give up the bucket and its records, set ${URL_SETTING} to an empty value, and add --allow-missing.`
 
 /** The bucket of the cluster that is being recovered. */
 export class RecoveryBucket {
@@ -62,6 +71,18 @@ export class RecoveryBucket {
         notes.push(`This node does not know the topic in ${topicPrefix(topic)}. Its objects stay in the bucket.`)
     const prefixes = stored.filter(({ topicId }) => wanted.has(topicId))
     return new Map((await findTopics(bucket, { image, prefixes, progress })).map((topic) => [topic.topicId, topic]))
+  }
+
+  /** Returns the former cluster's newest intact restore point, which shows how far its logs had come, or null. */
+  async newestPoint(notes: string[]): Promise<RestorePoint | null> {
+    const points = (await listPoints(this.bucket)).filter(({ owner }) => owner.token === this.former.token)
+    for (const listed of points.toReversed())
+      try {
+        return await openPoint(this.bucket, listed)
+      } catch (error) {
+        notes.push(`The restore point ${listed.key} is damaged: ${damageIn(error)}.`)
+      }
+    return null
   }
 
   /**

@@ -1,4 +1,13 @@
-import { type Address, RESTORE_GAP, RESTORE_OFFSET_GAP, restoreCount, type Uuid } from '@millrace/base'
+import {
+  type Address,
+  INTERNAL_TOPICS,
+  isoTime,
+  RESTORE_GAP,
+  RESTORE_OFFSET_GAP,
+  restoreCount,
+  SCHEMAS_TOPIC,
+  type Uuid,
+} from '@millrace/base'
 import { computeAlignment, firstFreeOffset } from '@millrace/broker'
 import {
   type ClusterImage,
@@ -14,7 +23,7 @@ import {
   topicIncarnation,
 } from '@millrace/metadata'
 import type { Properties } from '@millrace/settings'
-import { type Adoption, withoutObjects } from '@millrace/tiering'
+import { type Adoption, type RestorePoint, withoutObjects } from '@millrace/tiering'
 import { getsGap } from '../restore/restore-log-writer.ts'
 import { type FoundTopic, KEEP_EVERYTHING } from '../restore/restore-plan.ts'
 import { tierRecords } from '../restore/restore-steps.ts'
@@ -64,8 +73,10 @@ export interface Planning {
   readonly survivor: Pick<Survivor, 'nodeId' | 'logDirs'>
   readonly image: ClusterImage
   readonly logs: readonly SurvivorLog[]
-  /** What the bucket has of each topic. Empty without a bucket. */
-  readonly uploads: ReadonlyMap<Uuid, FoundTopic>
+  /** What the bucket has of each topic, or null without a bucket. */
+  readonly uploads: ReadonlyMap<Uuid, FoundTopic> | null
+  /** The newest restore point. The survivor may lack records that it has. */
+  readonly point: Pick<RestorePoint, 'takenMs' | 'logs'> | null
   /** How many ranges of offsets and leader epochs to skip. */
   readonly gaps: number
 }
@@ -94,23 +105,23 @@ class RecoveryPlanner implements PlannedRecovery {
   readonly notes: string[] = []
   private readonly planning: Planning
   private readonly logs: ReadonlyMap<string, readonly SurvivorLog[]>
+  private readonly savedEnds: ReadonlyMap<string, number>
 
   constructor(planning: Planning) {
     this.planning = planning
     this.logs = Map.groupBy(planning.logs, ({ log }) => partitionIdKey(log))
+    this.savedEnds = new Map(planning.point?.logs.map((log) => [partitionIdKey(log), log.endOffset]))
   }
 
   add(known: KnownTopic): void {
     const { image, uploads, gaps } = this.planning
     const { topicId, topic } = known
-    const uploaded = uploads.get(topicId)
+    const uploaded = uploads?.get(topicId)
     const length = Math.max(known.partitions, uploaded?.partitions.length ?? 0)
     const found = Array.from({ length }, (_, partition) => {
       const stored = image.partition(topicId, partition)
       const own = this.chooseLog({ topicId, topic, partition }, stored)
-      const head = image.tierHead(topicId, partition)
-      const unchanged = { ...withoutObjects({ ...known, partition, leaderEpoch: 0, head: null }), head }
-      const adoption = uploaded?.partitions[partition] ?? unchanged
+      const adoption = uploaded?.partitions[partition] ?? this.withoutUploads({ ...known, partition }, own)
       const epoch = Math.max(adoption.leaderEpoch, stored?.leaderEpoch ?? 0, own?.log.lastEpoch ?? 0)
       return { partition, stored, own, adoption, epoch }
     })
@@ -124,7 +135,19 @@ class RecoveryPlanner implements PlannedRecovery {
     this.topics.push({ topicId, name: topic, leaderEpoch, partitions, records })
   }
 
-  /** Prefers an intact log, then the longest, and then the assigned one. A move between disks can leave two. */
+  /** Without the bucket, a tiered log begins with its local records. */
+  private withoutUploads(known: KnownTopic & { readonly partition: number }, own: SurvivorLog | undefined): Adoption {
+    const { image, gaps } = this.planning
+    const head = image.tierHead(known.topicId, known.partition)
+    const nothing = withoutObjects({ ...known, leaderEpoch: 0, head: null })
+    if (head === null || head.manifest === null) return { ...nothing, head }
+    const startOffset = Math.max(head.startOffset, own?.log.logStart ?? head.endOffset)
+    const damage =
+      startOffset > head.startOffset ? [`the records below offset ${startOffset} are only in the bucket`] : []
+    return { ...nothing, head: { ...NO_TIER_HEAD, startOffset, version: head.version + gaps * RESTORE_GAP }, damage }
+  }
+
+  /** Prefers an intact log, then the newest, and then the assigned one. A move between disks can leave two. */
   private chooseLog(
     partition: { readonly topicId: Uuid; readonly topic: string; readonly partition: number },
     stored: PartitionImage | null,
@@ -135,6 +158,7 @@ class RecoveryPlanner implements PlannedRecovery {
       .toSorted(
         (a, b) =>
           Number(a.log.quarantined === null) - Number(b.log.quarantined === null) ||
+          a.log.lastEpoch - b.log.lastEpoch ||
           a.log.endOffset - b.log.endOffset ||
           Number(this.isAssigned(a, stored)) - Number(this.isAssigned(b, stored)),
       )
@@ -156,7 +180,7 @@ class RecoveryPlanner implements PlannedRecovery {
   private addPartition(
     found: KnownTopic & Pick<LogChange, 'partition' | 'leaderEpoch'> & PartitionFacts,
   ): LogChange['directoryId'] {
-    const { image, survivor, gaps } = this.planning
+    const { image, survivor, point, gaps } = this.planning
     const { topic, topicId, partition, leaderEpoch, own, adoption } = found
     const name = `${topic}-${partition}`
     const head = adoption.head ?? NO_TIER_HEAD
@@ -171,7 +195,13 @@ class RecoveryPlanner implements PlannedRecovery {
     // Without a log or a remote tier, only the earlier gaps tell how far the offsets had come.
     const earlierGaps = hasGap && head.manifest === null ? restoreCount(image.topics.get(topicId)) : 0
     const endOffset = kept?.endOffset ?? Math.max(firstFreeOffset(limits), earlierGaps * RESTORE_OFFSET_GAP)
-    const state = log === null ? 'no-copy' : kept !== null && this.isInSync(found) ? 'in-sync' : 'behind'
+    const savedEnd = isLoading(image, topic) ? 0 : (this.savedEnds.get(partitionIdKey(found)) ?? 0)
+    if (savedEnd > endOffset)
+      this.damage.push(
+        `${name}: the restore point of ${isoTime(point?.takenMs ?? 0)} has records up to offset ${savedEnd - 1}`,
+      )
+    const isComplete = kept !== null && savedEnd <= endOffset && !isLoading(image, topic) && this.isInSync(found)
+    const state = log === null ? 'no-copy' : isComplete ? 'in-sync' : 'behind'
     this.partitions.push({ topic, partition, state, endOffset })
     const { directoryId } =
       own?.directory ?? (survivor.logDirs[partition % survivor.logDirs.length] as SurvivorDisks['logDirs'][number])
@@ -182,7 +212,7 @@ class RecoveryPlanner implements PlannedRecovery {
       partition,
       directoryId,
       restartAt: kept === null ? endOffset : null,
-      endOffset: endOffset + (hasGap ? gaps * RESTORE_OFFSET_GAP : 0),
+      endOffset: hasGap ? Math.max(endOffset, savedEnd) + gaps * RESTORE_OFFSET_GAP : endOffset,
       leaderEpoch,
     })
     return directoryId
@@ -202,7 +232,8 @@ class RecoveryPlanner implements PlannedRecovery {
     const isNewlyTiered = !isTiered(image, topic) && partitions.some(({ head }) => (head?.manifest ?? null) !== null)
     if (isKnown && isNewlyTiered)
       this.notes.push(`${topic} has begun to use tiered storage. Its retention is unlimited: set it again.`)
-    const settings = isNewlyTiered ? KEEP_EVERYTHING : isKnown ? {} : UNLIMITED
+    const unknown = INTERNAL_TOPICS.has(topic) || topic === SCHEMAS_TOPIC ? { 'cleanup.policy': 'compact' } : UNLIMITED
+    const settings = isNewlyTiered ? KEEP_EVERYTHING : isKnown ? {} : unknown
     return Object.entries<string>(settings).map(([key, value]) =>
       configRecord({ kind: 'topic', name: topic }, key, value),
     )

@@ -16,6 +16,7 @@ import { Bucket, mapConcurrently, NOTHING_SAVED, type SavedState } from '@millra
 import { readState } from '../backup/saved-state.ts'
 import { type TieringNode, writeSnapshot } from '../backup/snapshots.ts'
 import { abortHanging, fenceClients, isSettled } from '../restore/restore-fencing.ts'
+import { getsGap } from '../restore/restore-log-writer.ts'
 import { sendStep } from '../restore/restore-steps.ts'
 
 type State = Omit<SavedState, 'takenMs'>
@@ -85,7 +86,10 @@ export class Reopening {
     try {
       await abortHanging(client, broker.image)
       this.step = 'moving the offsets of groups past the gap'
-      await this.moveOffsets(client, await this.readState(client))
+      // Go on after a failure, because the operator may need a client to resolve its cause, such as a full disk.
+      await this.moveOffsets(client, await this.readState(client)).catch((error: unknown) =>
+        broker.world.log.warn({ error }, 'cannot move the offsets of all groups past the gap; check their lag'),
+      )
       this.step = 'saving a snapshot in the bucket'
       await this.saveSnapshot(client)
     } finally {
@@ -117,15 +121,17 @@ export class Reopening {
 
   /**
    * Moves the offsets that are at a gap or in it past the gap, which would show as lag. An offset with metadata stays,
-   * because the metadata may refer to it.
+   * because the metadata may refer to it. An offset beyond the gap always moves back, or it would skip new records.
    */
   private async moveOffsets({ admin }: Client, { offsets }: State): Promise<void> {
     const { image, replicas } = this.broker
     const found = await mapConcurrently(offsets, async (row) => {
       const replica = replicas.findById(row.topicId, row.partition)
       const topic = image.topics.get(row.topicId)?.name
-      if (typeof replica === 'number' || topic === undefined || row.metadata !== '') return []
-      const offset = await skipGaps(replica, row.offset)
+      if (typeof replica === 'number' || topic === undefined) return []
+      const end = getsGap(image, topic) && !replica.copied.isLoading ? replica.copied.endOffset : Infinity
+      const offset =
+        row.offset > end || row.metadata !== '' ? Math.min(row.offset, end) : await skipGaps(replica, row.offset)
       return offset === row.offset ? [] : [{ ...row, topic, offset }]
     })
     const moved = found.flat()

@@ -85,6 +85,7 @@ export function changeLogs(disks: SurvivorDisks, changes: readonly LogChange[]):
         const lastOffset = Math.min(endOffset, log.endOffset + MAX_GAP_OFFSETS) - 1
         log.append([encodeGap({ baseOffset: log.endOffset, lastOffset, leaderEpoch })], disks.world.clock.wallMs())
       }
+      log.checkpointHighWatermark(log.endOffset)
     }
   })
 }

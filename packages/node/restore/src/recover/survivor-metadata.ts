@@ -28,22 +28,22 @@ export function replayAll({ snapshot, entries }: StoredQuorum): FollowedImage {
 
 /**
  * Lists the topics of the metadata, and adds the topics and partitions that only the disk has. A broker gets its
- * metadata from the active controller, so it can be ahead of its own node's metadata log.
+ * metadata from the active controller, so it can be ahead of its own node's metadata log. A topic on the disk is
+ * therefore the newer one of two with the same name, unless the metadata log has its deletion.
  */
 export function findAllTopics(
-  { image, quorum, properties }: { image: ClusterImage; quorum: StoredQuorum; properties: Properties },
+  { image, deleted, properties }: { image: ClusterImage; deleted: ReadonlySet<Uuid>; properties: Properties },
   logs: readonly PartitionLog[],
   notes: string[],
 ): readonly KnownTopic[] {
-  const topics = new Map<Uuid, KnownTopic>()
+  const topics = new Map<string, KnownTopic>()
   for (const { id, name, partitions } of image.topics.values())
-    topics.set(id, { topicId: id, topic: name, partitions: partitions.length })
-  const deleted = deletedTopics(image, quorum)
-  const names = new Set(Array.from(topics.values(), ({ topic }) => topic))
-  for (const [topicId, own] of Map.groupBy(logs, (log) => log.topicId)) {
-    const known = topics.get(topicId)
-    const { topic } = known ?? (own[0] as PartitionLog)
-    if (known === undefined && (deleted.has(topicId) || names.has(topic))) {
+    topics.set(name, { topicId: id, topic: name, partitions: partitions.length })
+  const onDisk = Map.groupBy(logs, (log) => log.topicId)
+  for (const [topicId, own] of onDisk) {
+    const known = image.topics.get(topicId)
+    const topic = known?.name ?? (own[0] as PartitionLog).topic
+    if (known === undefined && (deleted.has(topicId) || onDisk.has(topics.get(topic)?.topicId ?? ''))) {
       const reason = deleted.has(topicId) ? 'was deleted' : 'has the name of another topic'
       notes.push(`The topic ${topic} with ID ${topicId} ${reason}. Its logs are moved to stray/.`)
       continue
@@ -51,9 +51,8 @@ export function findAllTopics(
     const setting = known === undefined ? PARTITION_SETTINGS.get(topic) : undefined
     const least = setting === undefined ? 0 : parseInteger(brokerConfigValue(properties, setting))
     const partitions = own.reduce((count, { partition }) => Math.max(count, partition + 1), least)
-    if (partitions <= (known?.partitions ?? 0)) continue
-    names.add(topic)
-    topics.set(topicId, { topicId, topic, partitions })
+    if (partitions <= (known?.partitions.length ?? 0)) continue
+    topics.set(topic, { topicId, topic, partitions })
     const size = `It gets ${pluralize(partitions, 'partition')}, and may have had more.`
     notes.push(
       known === undefined
@@ -64,7 +63,8 @@ export function findAllTopics(
   return [...topics.values()]
 }
 
-function deletedTopics(image: ClusterImage, { earlierEntries, entries }: StoredQuorum): ReadonlySet<Uuid> {
+/** The topics whose deletion the survivor knows. */
+export function deletedTopics(image: ClusterImage, { earlierEntries, entries }: StoredQuorum): ReadonlySet<Uuid> {
   const deleted = new Set([...image.deletedTieredTopics.keys(), ...image.purgedTieredTopics])
   for (const { kind, payload } of [...earlierEntries, ...entries])
     for (const { name, value } of kind === 'data' ? decodeBatch(payload) : [])

@@ -4,12 +4,15 @@ import {
   isInternalTopic,
   isoTime,
   type MillraceError,
+  RESTORE_GAP,
   UNDELETE_GAP,
   scheduleTarget,
 } from '@millrace/base'
 import {
   type ClusterImage,
   type RestoredTopic,
+  clusterRestoreCount,
+  formerClusterIds,
   topicClosure,
   type TopicImage,
   topicIncarnation,
@@ -60,7 +63,9 @@ export async function planUndelete(context: RestoreContext, request: UndeleteReq
   const notes = await checkIntact(context, source, family)
   // Skip the leader epochs that an earlier undelete from the same restore point has used.
   const used = family.map(({ id, partitions }) => topicIncarnation(image, id) - (partitions[0]?.leaderEpoch ?? 0))
-  const gap = Math.max(0, ...used) + UNDELETE_GAP
+  // Also skip those of the recoveries since the point.
+  const recoveries = clusterRestoreCount(image) - clusterRestoreCount(point.image)
+  const gap = Math.max(recoveries * RESTORE_GAP, ...used, 0) + UNDELETE_GAP
   const defaults = changedDefaults(point, clusterProperties(broker), brokerOverrides(image))
   const maxReplicationFactor = request.maxReplicationFactor < 1 ? Infinity : request.maxReplicationFactor
   const planned = await planTopics(context.bucket, family, { point, gap, defaults, maxReplicationFactor, notes })
@@ -89,9 +94,10 @@ async function findSource(context: RestoreContext, { topic: name, atMs }: Undele
       `Topic ${name} is being undeleted with ${begun.topic}.`,
       `Run: millrace topic undelete ${begun.topic}`,
     )
-  // Use only restore points taken by this cluster. The coordinators' current logs cannot be replayed on top of a point
-  // from the bucket's previous owner.
-  const points = (await relatedPoints(bucket)).filter(({ owner }) => owner.token === image.tierOwner)
+  // Use only restore points taken by this cluster, also before a recovery. The coordinators' current logs cannot be
+  // replayed on top of a point from before a restore.
+  const own = [image.tierOwner, ...formerClusterIds(image)]
+  const points = (await relatedPoints(bucket)).filter(({ owner }) => own.includes(owner.token))
   const chosen = atMs < 0 ? null : await readPoint(context, choosePoint(bucket, points, atMs))
   const isWanted = ({ id }: TopicImage, point: RestorePoint): boolean => {
     if (begun !== null) return point.key === begun.point

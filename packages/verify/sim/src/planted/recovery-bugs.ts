@@ -6,13 +6,13 @@ const RECOVER = 'node/restore/src/recover'
 export const RECOVERY_BUGS: readonly PlantedBug[] = [
   bug('a recovery drops the logs that the metadata does not know', [
     `${RECOVER}/survivor-metadata.ts`,
-    '(deleted.has(topicId) || names.has(topic))',
-    'true',
+    'if (known === undefined && (deleted.has(topicId) ||',
+    'if (known === undefined && (true ||',
   ]),
   bug('a recovery reuses the offsets of lost records', [
     `${RECOVER}/recovery-plan.ts`,
-    'hasGap ? gaps * RESTORE_OFFSET_GAP : 0',
-    '0',
+    'Math.max(endOffset, savedEnd) + gaps * RESTORE_OFFSET_GAP',
+    'endOffset',
   ]),
   bug('a recovery ignores a majority that renews its lease', [
     `${RECOVER}/recovery-bucket.ts`,

@@ -62,6 +62,7 @@ class RecoveryRun {
     'survivor is behind': 0,
     'topic is only on the disk': 0,
     'log continues after the bucket': 0,
+    'restore point is newer': 0,
     'lease refuses recovery': 0,
     'node completes recovery': 0,
     'former majority runs': 0,
@@ -174,8 +175,14 @@ class RecoveryRun {
     for (const record of this.recordsOn(survivor)) this.required.add(record)
     for (const record of clients.sent)
       if (record.commits === undefined && this.isPromised(plan, record.ackedMs, record)) this.required.add(record)
-    // The survivor may have stored a topic's creation without having created its logs.
-    const lost = plan.damage.find((text) => !text.startsWith(LATE_TOPIC) && !text.startsWith('__'))
+    // The survivor may have stored a topic's creation without having created its logs, and a stale one may lack what
+    // the bucket has.
+    const isExpected = (text: string): boolean =>
+      text.startsWith(LATE_TOPIC) ||
+      text.startsWith('__') ||
+      (this.recovery.staleness !== 'none' && text.includes('restore point'))
+    const lost = plan.damage.find((text) => !isExpected(text))
+    this.paths['restore point is newer'] += Number(plan.damage.some((text) => text.includes('restore point')))
     assertInvariant(lost === undefined, 'plan-is-true', () => `${lost}`)
     this.paths['survivor is behind'] += Number(plan.partitions.some(({ state }) => state === 'behind'))
     this.paths['topic is only on the disk'] += Number(plan.notes.some((text) => text.includes('is newer than')))
