@@ -117,7 +117,7 @@ describe.skipIf(!hasEngine)('two lost volumes', () => {
       expect(lost).toEqual([])
       const [committed] = await client.admin.groups.offsets('readers')
       expect([acknowledged.offset, acknowledged.offset + 1]).toContain(committed?.offset)
-      if (cluster.isSecure) expect(await client.admin.acls.list()).toEqual(acls)
+      expect(cluster.isSecure ? await client.admin.acls.list() : []).toEqual(acls)
       await client.producer().send({ topic: 'ledger', value: 'next' })
     },
   )

@@ -88,7 +88,7 @@ export async function finishRecovery(survivor: Omit<Survivor, 'clusterId'>): Pro
   const { world, metadata: directory } = survivor
   const path = `${directory.path}/${RECOVERY_FILE}`
   const file = await fromCallback<Uint8Array | null>((done) => readSmallFile(world.disk, path, done, Infinity))
-  const { quorum, changes, metadata } = JSON.parse(new TextDecoder().decode(file as Uint8Array)) as Decisions
+  const { quorum, changes, metadata } = JSON.parse(String(Buffer.from(file ?? []))) as Decisions
   await changeLogs(survivor, changes)
   await forceQuorum(world, directory.path, quorum, Buffer.from(metadata, 'base64'))
   await survivor.setClusterId(quorum.clusterId)

@@ -157,7 +157,8 @@ export class Brokers {
       // If all addresses fail but the cluster was reachable before, prefer to report a retriable error. Otherwise a
       // non-retriable error from one misconfigured address would turn a temporary outage into a fatal failure.
       choose: (errors) => {
-        const error = (this.running.size > 0 ? errors.findLast(isRetriable) : undefined) ?? (errors.at(-1) as Error)
+        const last = errors.at(-1) as Error
+        const error = (this.running.size > 0 ? errors.findLast(isRetriable) : undefined) ?? last
         return (isRetriable(error) ? errors.findLast(isStartingBroker) : undefined) ?? error
       },
     })

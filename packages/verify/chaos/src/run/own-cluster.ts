@@ -83,9 +83,10 @@ async function identify(name: string, brokers: Brokers): Promise<number | string
   let silent = brokers.ids
   for (const [attempt, timeoutMs] of IDENTIFY_MS.entries()) {
     await container.pause()
-    const silences = await Promise.all(silent.map((id) => brokers.silence(id, timeoutMs))).finally(() =>
-      container.resume(),
-    )
+    const asked = Promise.all(silent.map((id) => brokers.silence(id, timeoutMs)))
+    await Promise.allSettled([asked])
+    await container.resume()
+    const silences = await asked
     silent = silent.filter((_, at) => silences[at] !== null)
     const [id, other] = silent
     if (id === undefined) return 'all of them responded while it was paused'
