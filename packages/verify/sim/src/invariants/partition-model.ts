@@ -290,8 +290,12 @@ export class PartitionModel {
     return checkLeader
   }
 
-  /** After an accepted loss, marks the records below the new leader's high watermark as committed again. */
-  private adopt({ mirror, highWatermark }: ReplicaWatch, epoch: number): void {
+  /**
+   * After an accepted loss, marks the records below the new leader's high watermark as committed again. That high
+   * watermark may be lower than the one it had as a follower, because a leader's covers only what is on its disk.
+   */
+  private adopt({ mirror, replica }: ReplicaWatch, epoch: number): void {
+    const { highWatermark } = replica.machine
     for (let at = mirror.list.above(this.committed.end); at < mirror.list.length; at++) {
       if ((mirror.list.nexts[at] as number) > highWatermark) return
       this.commit(mirror.list, at, epoch)
