@@ -8,7 +8,7 @@ import {
   type MetadataRecord,
   type RequestKind,
 } from '@millrace/metadata'
-import { BrokerFrame, type ControllerAddress, ControllerFrame, Hello } from '@millrace/rpc'
+import { BrokerFrame, type ControllerAddress, ControllerFrame, Hello, REPLACED } from '@millrace/rpc'
 import { ClockReadings } from '../../controller/src/clock-readings.ts'
 import { UNCHANGED } from '../../metadata/test/unchanged.ts'
 
@@ -62,6 +62,7 @@ export class FakeController {
   /** If true, the leader epoch is not bumped for a quarantined follower, as in earlier releases. */
   keepsAcks = false
   /** Refuses registrations with this error. */
+  isRecovered = false
   refuse: { error: number; message: string; retriable: boolean } | null = null
   /** If set, registrations are redirected to this controller. */
   notLeader: { leaderId: number; term: number } | null = null
@@ -88,6 +89,7 @@ export class FakeController {
       (hello, lane, stream) => {
         const from = Hello.decode(hello)
         if (lane !== 'control' || from.purpose !== 'broker') return { refused: 'not for a controller' }
+        if (this.isRecovered) return { refused: REPLACED }
         const session: Session = { stream, brokerId: from.nodeId, brokerEpoch: -1, sent: -1 }
         return {
           hello: Hello.encode({ ...from, nodeId: 100, clusterId: CLUSTER }),

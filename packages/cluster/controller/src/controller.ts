@@ -11,12 +11,11 @@ import {
   OLDEST_LEVEL,
 } from '@millrace/metadata'
 import type { RaftView } from '@millrace/raft'
-import { ControllerFrame, Hello, PROTOCOL_VERSION } from '@millrace/rpc'
+import { ControllerFrame, Hello, PROTOCOL_VERSION, REPLACED } from '@millrace/rpc'
 import { ActiveController } from './active-controller.ts'
 import { CommittedMetadata } from './committed-metadata.ts'
 import type { LastTerm, LivenessConfig } from './liveness.ts'
 import { findOlderNodes, mixedVersionsError, registeredNodes } from './older-nodes.ts'
-import { REPLACED } from './quorum/peer-link.ts'
 import { createQuorum } from './quorum/quorum.ts'
 import type { Leadership, Quorum, QuorumConfig, QuorumListener, QuorumStatus, VoterAddress } from './quorum/types.ts'
 import { flatAddresses } from './quorum/voters-codec.ts'

@@ -19,6 +19,7 @@ export {
 export { createControllerMachine } from './machine.ts'
 export type { ControllerMachine } from './machine.ts'
 export { hasSplitDecisions, type SplitDecision } from './split-decision.ts'
+export { outdatedDirectories } from './brokers/directory-generations.ts'
 export { isOffline } from './brokers/offline-directories.ts'
 export { isElectedUncleanly } from './partitions/replicas.ts'
 export { isReassigning, neededInSync, originalReplicas, targetReplicas } from './placement/reassignment.ts'

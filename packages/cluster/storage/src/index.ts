@@ -37,3 +37,5 @@ export type {
   ScrubOptions,
 } from './integrity/types.ts'
 export { findDonation } from './integrity/patch.ts'
+export type { LostOffsets } from './directory/repair-notes.ts'
+export { dirName } from './disk/file-names.ts'

@@ -33,7 +33,11 @@ function imageWith(isr: number[], ...more: MetadataRecord[]) {
 
 function logOf(changes: object = {}): SurvivorLog {
   const log = { topic: 'orders', topicId, partition: 0, incarnation: 0, logStart: 0, endOffset: 10, lastEpoch: 4 }
-  return { directory: { directoryId }, log: { ...log, quarantined: null, ...changes }, isDamaged: false } as SurvivorLog
+  return {
+    directory: { path: '/data', directoryId },
+    log: { ...log, quarantined: null, ...changes },
+    isDamaged: false,
+  } as SurvivorLog
 }
 
 function plan(changes: Partial<Planning> = {}, deleted: string[] = []) {
@@ -42,6 +46,7 @@ function plan(changes: Partial<Planning> = {}, deleted: string[] = []) {
     survivor,
     image: imageWith([1, 3]),
     logs: [logOf()],
+    findings: { outdated: [], unreadable: new Map() },
     uploads: null,
     point: null,
     gaps: 1,
@@ -113,5 +118,21 @@ describe('the plan of a recovery', () => {
     const logs = [logOf({ topicId: otherId })]
     expect(plan({ logs })).toMatchObject({ topics: [{ topicId: otherId }], partitions: [{ endOffset: 10 }] })
     expect(plan({ logs }, [otherId])).toMatchObject({ topics: [{ topicId }], partitions: [{ state: 'no-copy' }] })
+  })
+})
+
+describe('damage that opening a log does not reveal', () => {
+  it('reports unreadable batches, and repairs the log instead of dropping it', () => {
+    const unreadable = new Map([['/data/orders-0', [{ from: 3, to: 5 }]]])
+    const { damage, partitions, changes } = plan({ findings: { outdated: [], unreadable } })
+    expect(damage).toEqual(['orders-0: the offsets 3 to 4 are unreadable'])
+    expect(partitions).toMatchObject([{ state: 'behind', endOffset: 10 }])
+    expect(changes).toMatchObject([{ repair: '/data/orders-0', restartAt: null }])
+  })
+
+  it('does not call an older copy of a directory in sync', () => {
+    const { damage, partitions } = plan({ findings: { outdated: [directoryId], unreadable: new Map() } })
+    expect(damage).toEqual(['the log directory /data was restored from an older copy'])
+    expect(partitions).toMatchObject([{ state: 'behind' }])
   })
 })

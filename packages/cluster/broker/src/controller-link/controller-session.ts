@@ -9,7 +9,7 @@ import {
   type Timer,
   type World,
 } from '@millrace/base'
-import { BrokerFrame, ControllerFrame, Hello, RpcDecodeError } from '@millrace/rpc'
+import { BrokerFrame, ControllerFrame, Hello, REPLACED, RpcDecodeError } from '@millrace/rpc'
 import { Backoff } from '../backoff.ts'
 import { ControllerSearch } from './controller-search.ts'
 import { HeartbeatConfirmations } from './heartbeat-confirmations.ts'
@@ -217,6 +217,7 @@ export class ControllerSession {
         this.drop()
         if (broke) this.handler.connectionLost(this.target)
         this.retry()
+        if (why === 'refused' && detail === REPLACED) this.handler.replaced()
       },
     }
   }

@@ -7,6 +7,7 @@ import {
   type ClockReading,
   type Heartbeat,
   type Register,
+  replacedError,
 } from '@millrace/rpc'
 import { brokerConfigValue, storageLocation } from '@millrace/settings'
 import type { TrustedClock } from '../clock/trusted-clock.ts'
@@ -304,6 +305,10 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
     this.world.log.error({ error: errorName(error), retriable }, `registration refused: ${message}`)
     if (error === ErrorCode.INCONSISTENT_CLUSTER_ID) this.divergence.refused()
     else if (!retriable) this.events?.registrationFailed(refusedError(error, message))
+  }
+
+  replaced(): void {
+    this.world.fatal('store-failed', replacedError('a controller'))
   }
 
   active(): void {

@@ -18,6 +18,8 @@ export interface ControllerSessionHandler {
   /** Called when the controller accepts the registration. Returns a reason to reject this controller, or null. */
   registered(registered: ControllerFrameOf<'registered'>): string | null
   registrationRefused(refused: ControllerFrameOf<'registrationRefused'>): void
+  /** Called when a controller reports that it was recovered from a node of this broker's cluster. */
+  replaced(): void
   /** Called when the session becomes active and frames can be sent. */
   active(): void
   /** Called when the session ends. Unanswered requests are lost. */

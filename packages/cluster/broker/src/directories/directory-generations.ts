@@ -1,4 +1,4 @@
-import type { Timer, Uuid, World } from '@millrace/base'
+import type { Disk, Timer, Uuid, World } from '@millrace/base'
 import type { DirectoryGeneration } from '@millrace/rpc'
 import type { LogDirectory } from './log-directory.ts'
 import { readNumber, writeNumber } from './number-file.ts'
@@ -15,6 +15,19 @@ export interface DirectoryGenerationsDeps {
   appended(): number
   /** Called when the new generations are on disk and should be reported to the controller. */
   advanced(): void
+}
+
+/** Reads the generations of a stopped broker's directories. */
+export async function readGenerations(
+  disk: Disk,
+  directories: readonly { readonly path: string; readonly directoryId: Uuid }[],
+): Promise<readonly DirectoryGeneration[]> {
+  const found: DirectoryGeneration[] = []
+  for (const { path, directoryId } of directories) {
+    const generation = await new Promise<number | null>((resolve) => readNumber(disk, `${path}/${NAME}`, resolve))
+    if (generation !== null) found.push({ directoryId, generation })
+  }
+  return found
 }
 
 /**

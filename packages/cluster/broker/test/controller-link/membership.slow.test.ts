@@ -326,6 +326,16 @@ describe('a broker and its controller', () => {
     expect(controller.received.findLast((frame) => frame.kind === 'register')?.appliedTerm).toBe(controller.term)
   })
 
+  it('stop a running broker whose cluster was recovered from another node', async () => {
+    const network = new DirectNetwork()
+    const controller = new FakeController({ name: 'c0', network })
+    const { membership, events } = member(network, ['c0'])
+    await eventually(() => expect(membership.fenced).toBe(false))
+    controller.isRecovered = true
+    controller.dropAll()
+    await eventually(() => expect(events[0]).toMatch('The cluster of this node was replaced'))
+  })
+
   it('register again if the controller has another epoch for the broker', async () => {
     const network = new DirectNetwork()
     const controller = new FakeController({ name: 'c0', network })

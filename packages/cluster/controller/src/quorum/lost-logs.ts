@@ -28,13 +28,6 @@ export function divergedError(directory: string): MillraceError {
   return new MillraceError('STORE_DAMAGED', message, { fix })
 }
 
-export function replacedError(peer: number): MillraceError {
-  const message = `The cluster of this node was replaced: node ${peer} belongs to a cluster that was recovered from one of its nodes. This node has stopped, and its data is unchanged.`
-  const fix =
-    'Move its directories away, and start it with empty ones. They may have records that the recovered cluster lacks.'
-  return new MillraceError('DIRECTORY_FOREIGN', message, { fix })
-}
-
 /** Writes the file that keeps the node from starting again with this log. */
 export function markDiverged(disk: Disk, directory: string, done: (error: MillraceError) => void): void {
   const error = divergedError(directory)

@@ -9,7 +9,7 @@ import {
   type VoterId,
   type World,
 } from '@millrace/base'
-import { Hello, RaftFrame, RpcDecodeError } from '@millrace/rpc'
+import { Hello, RaftFrame, REPLACED, RpcDecodeError } from '@millrace/rpc'
 
 /** What a link needs from its node. */
 export interface PeerLinkHooks {
@@ -32,8 +32,6 @@ export interface PeerLinkHooks {
 export const NOT_OPEN_YET = 'the quorum is not open yet'
 /** The rejection reason of a node that is stopping. Other nodes match this exact text, so it must not change. */
 export const STOPPING = 'the controller is stopping'
-/** The rejection reason of a recovered cluster for a node of the former one. It must not change either. */
-export const REPLACED = 'the cluster of that node was recovered from a single node, and has a new ID'
 
 const FIRST_DELAY_US = 50_000
 const MAX_DELAY_US = 1_000_000

@@ -1,6 +1,6 @@
 import type { Address, World } from '@millrace/base'
-import { Hello } from '@millrace/rpc'
-import { decodeHello, NOT_OPEN_YET, REPLACED, STOPPING } from './peer-link.ts'
+import { Hello, REPLACED } from '@millrace/rpc'
+import { decodeHello, NOT_OPEN_YET, STOPPING } from './peer-link.ts'
 
 const RESPONSE_TIMEOUT_US = 2_000_000
 

@@ -13,12 +13,11 @@ import {
   type World,
 } from '@millrace/base'
 import type { LogPosition, RaftView, VoterAddress } from '@millrace/raft'
-import { Hello, PROTOCOL_VERSION, type RaftFrame } from '@millrace/rpc'
+import { Hello, PROTOCOL_VERSION, type RaftFrame, replacedError } from '@millrace/rpc'
 import { clusterMismatch, rejectionReason, type Host } from './admission.ts'
 import { Connections } from './connections.ts'
 import { type JoinMode, Bootstrap } from './bootstrap.ts'
 import { FIRST_STORE, type Formation, type Identity } from './identity.ts'
-import { replacedError } from './lost-logs.ts'
 import { Member } from './member.ts'
 import { MemberStore } from './member-store.ts'
 import { NOT_OPEN_YET, STOPPING, type PeerLink } from './peer-link.ts'
@@ -103,7 +102,7 @@ class QuorumNode implements Quorum {
       up: (link) => this.#up(link),
       frame: (link, frame) => this.#frame(link.peer as VoterId, frame),
       down: (peer) => this.#down(peer),
-      replaced: (id) => this.#fail(replacedError(id)),
+      replaced: (id) => this.#fail(replacedError(`node ${id}`)),
     })
   }
 

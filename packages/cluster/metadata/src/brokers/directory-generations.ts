@@ -9,7 +9,10 @@ type Registering = Pick<RegisterBroker, 'directories' | 'generations'>
  * broker last reported for it, and stays outdated across restarts until it gets a new generation. A missing generation
  * proves nothing, because it may never have been written or may be unreadable.
  */
-export function outdatedDirectories({ generations }: Registering, old: BrokerImage | undefined): readonly Uuid[] {
+export function outdatedDirectories(
+  { generations }: Pick<Registering, 'generations'>,
+  old: BrokerImage | undefined,
+): readonly Uuid[] {
   if (old === undefined) return []
   return generations
     .filter(({ directoryId, generation }) => {

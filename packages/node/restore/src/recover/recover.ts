@@ -2,6 +2,7 @@
 import {
   fromCallback,
   isoTime,
+  listText,
   pluralize,
   randomUuid,
   readSmallFile,
@@ -9,7 +10,15 @@ import {
   replaceSmallFile,
   type Uuid,
 } from '@millrace/base'
-import { findRunningMember, type ForcedQuorum, forceQuorum, readQuorum, type StoredQuorum } from '@millrace/controller'
+import {
+  findOlderNodes,
+  findRunningMember,
+  type ForcedQuorum,
+  forceQuorum,
+  readQuorum,
+  registeredNodes,
+  type StoredQuorum,
+} from '@millrace/controller'
 import {
   brokerTierLocation,
   type ClusterImage,
@@ -22,6 +31,7 @@ import type { RestorePoint } from '@millrace/tiering'
 import { refusal } from '../restore/restore-points.ts'
 import { RecoveryBucket } from './recovery-bucket.ts'
 import { type PlannedRecovery, planRecovery, type RecoveryPlan, type Survivor } from './recovery-plan.ts'
+import { checkDisks, type DiskFindings } from './survivor-checks.ts'
 import { changeLogs, type LogChange, type SurvivorLog, withLogs } from './survivor-logs.ts'
 import { deletedTopics, findAllTopics, replayAll } from './survivor-metadata.ts'
 
@@ -51,6 +61,7 @@ interface Stored {
   readonly image: FollowedImage
   readonly bucket: RecoveryBucket | null
   readonly logs: readonly SurvivorLog[]
+  readonly findings: DiskFindings
 }
 
 const SHOWN_DAMAGE = 10
@@ -66,12 +77,15 @@ export async function recoverSurvivor(survivor: Survivor, options: RecoveryOptio
   const quorum = await readQuorum(world, metadata.path, survivor.clusterId)
   const image = replayAll(quorum)
   checkRecoverable(survivor, quorum, image, options)
-  await checkAlone(survivor, quorum)
+  await checkAlone(survivor, quorum, image)
   const store = RecoveryBucket.connect(survivor)
   try {
     const bucket = store && (await RecoveryBucket.of(survivor, store, { image, progress }))
-    progress('opening the logs')
-    const decisions = await withLogs(survivor, (logs) => decide(survivor, { quorum, image, bucket, logs }, options))
+    progress('checking the logs')
+    const findings = await checkDisks(survivor, image.brokers.get(survivor.nodeId), progress)
+    const decisions = await withLogs(survivor, (logs) =>
+      decide(survivor, { quorum, image, bucket, logs, findings }, options),
+    )
     if (decisions === null) return null
     await fromCallback(
       replaceSmallFile(world.disk, metadata.path, RECOVERY_FILE, Buffer.from(JSON.stringify(decisions))),
@@ -107,7 +121,7 @@ async function decide(survivor: Survivor, stored: Stored, options: RecoveryOptio
   const [clusterId, tierOwner, attempt] = [randomUuid(world.random), randomUuid(world.random), randomUuid(world.random)]
   const gaps = (await bucket?.takeOver(tierOwner, attempt)) ?? 1
   // Look again, because a node may have started while the operator decided, or the takeover waited.
-  await checkAlone(survivor, quorum)
+  await checkAlone(survivor, quorum, image)
   if (bucket !== null) checkDamage((planned = await plan(survivor, stored, gaps)), options)
   const metadata = recoveredMetadata(image, {
     survivor: nodeId,
@@ -129,14 +143,22 @@ async function decide(survivor: Survivor, stored: Stored, options: RecoveryOptio
 }
 
 async function plan(survivor: Survivor, stored: Stored, gaps: number): Promise<PlannedRecovery> {
-  const { quorum, image, bucket, logs } = stored
+  const { quorum, image, bucket, logs, findings } = stored
   const notes: string[] = []
   const found = logs.map(({ log }) => log)
   const deleted = deletedTopics(image, quorum)
   const known = findAllTopics({ image, deleted, properties: survivor.properties }, found, notes)
   const uploads = (await bucket?.findUploads(image, known, notes)) ?? null
   const point = (await bucket?.newestPoint(notes)) ?? null
-  const { topics, changes, partitions, ...more } = planRecovery(known, { survivor, image, logs, uploads, point, gaps })
+  const { topics, changes, partitions, ...more } = planRecovery(known, {
+    survivor,
+    image,
+    logs,
+    findings,
+    uploads,
+    point,
+    gaps,
+  })
   const damage = [
     ...(quorum.damage === null ? [] : [quorum.damage]),
     ...(bucket === null && image.tierClaim !== null && brokerTierLocation(image, survivor.nodeId) !== ''
@@ -182,7 +204,8 @@ function checkRecoverable(
     throw refusal(`Node ${nodeId} is the only voter of its cluster, so it needs no recovery.`, 'Start it.')
 }
 
-async function checkAlone({ world, nodeId, clusterId, voters }: Survivor, quorum: StoredQuorum): Promise<void> {
+async function checkAlone(survivor: Survivor, quorum: StoredQuorum, image: ClusterImage): Promise<void> {
+  const { world, nodeId, clusterId, voters } = survivor
   const others = [...quorum.addresses, ...voters].filter(({ id }) => id !== nodeId).map(({ address }) => address)
   const running = await findRunningMember(world, others, { clusterId, nodeId })
   if (running !== null)
@@ -190,6 +213,13 @@ async function checkAlone({ world, nodeId, clusterId, voters }: Survivor, quorum
       running,
       'If a majority of the voters has its data, start them instead. Otherwise stop every node that has data, and recover from the one whose plan is best.',
     )
+  // Brokers accept writes without a controller for as long as their ISR is intact.
+  const search = { clusterId, nodeId, oldestVersion: Infinity }
+  const brokers = await new Promise<readonly string[]>((resolve) =>
+    findOlderNodes(world, registeredNodes(image, []), search, resolve),
+  )
+  if (brokers.length > 0)
+    throw refusal(`A broker of this cluster is running at ${listText(brokers)}.`, 'Stop every node that has data.')
 }
 
 function checkDamage({ damage }: PlannedRecovery, { allowMissing }: RecoveryOptions): void {

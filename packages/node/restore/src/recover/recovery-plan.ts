@@ -27,7 +27,8 @@ import { type Adoption, type RestorePoint, withoutObjects } from '@millrace/tier
 import { getsGap } from '../restore/restore-log-writer.ts'
 import { type FoundTopic, KEEP_EVERYTHING } from '../restore/restore-plan.ts'
 import { tierRecords } from '../restore/restore-steps.ts'
-import type { LogChange, SurvivorDisks, SurvivorLog } from './survivor-logs.ts'
+import type { DiskFindings } from './survivor-checks.ts'
+import { type LogChange, logPath, type SurvivorDisks, type SurvivorLog } from './survivor-logs.ts'
 import type { KnownTopic } from './survivor-metadata.ts'
 
 /** A stopped node that is both a broker and a controller. Its directories are locked. */
@@ -73,6 +74,7 @@ export interface Planning {
   readonly survivor: Pick<Survivor, 'nodeId' | 'logDirs'>
   readonly image: ClusterImage
   readonly logs: readonly SurvivorLog[]
+  readonly findings: DiskFindings
   /** What the bucket has of each topic, or null without a bucket. */
   readonly uploads: ReadonlyMap<Uuid, FoundTopic> | null
   /** The newest restore point. The survivor may lack records that it has. */
@@ -111,6 +113,9 @@ class RecoveryPlanner implements PlannedRecovery {
     this.planning = planning
     this.logs = Map.groupBy(planning.logs, ({ log }) => partitionIdKey(log))
     this.savedEnds = new Map(planning.point?.logs.map((log) => [partitionIdKey(log), log.endOffset]))
+    for (const { path, directoryId } of planning.survivor.logDirs)
+      if (planning.findings.outdated.includes(directoryId))
+        this.damage.push(`the log directory ${path} was restored from an older copy`)
   }
 
   add(known: KnownTopic): void {
@@ -190,6 +195,7 @@ class RecoveryPlanner implements PlannedRecovery {
     if (log === null) this.damage.push(`${name}: ${describeMissing(own)}`)
     else if (kept === null) this.notes.push(`${name} continues after the records that were uploaded or deleted.`)
     for (const text of adoption.damage) this.damage.push(`${name}: ${text}`)
+    const repair = own === undefined || kept === null ? null : this.planRepair(name, own)
     // The restore of a single topic continues at the end of its logs.
     const hasGap = getsGap(image, topic) && !isLoading(image, topic)
     // Without a log or a remote tier, only the earlier gaps tell how far the offsets had come.
@@ -200,7 +206,8 @@ class RecoveryPlanner implements PlannedRecovery {
       this.damage.push(
         `${name}: the restore point of ${isoTime(point?.takenMs ?? 0)} has records up to offset ${savedEnd - 1}`,
       )
-    const isComplete = kept !== null && savedEnd <= endOffset && !isLoading(image, topic) && this.isInSync(found)
+    const isComplete =
+      kept !== null && repair === null && savedEnd <= endOffset && !isLoading(image, topic) && this.isInSync(found)
     const state = log === null ? 'no-copy' : isComplete ? 'in-sync' : 'behind'
     this.partitions.push({ topic, partition, state, endOffset })
     const { directoryId } =
@@ -212,16 +219,28 @@ class RecoveryPlanner implements PlannedRecovery {
       partition,
       directoryId,
       restartAt: kept === null ? endOffset : null,
-      endOffset: hasGap ? Math.max(endOffset, savedEnd) + gaps * RESTORE_OFFSET_GAP : endOffset,
+      repair,
+      endOffset: hasGap
+        ? Math.max(endOffset, savedEnd, own?.log.endOffset ?? 0) + gaps * RESTORE_OFFSET_GAP
+        : endOffset,
       leaderEpoch,
     })
     return directoryId
   }
 
+  /** Returns the path of the log if it has unreadable batches. */
+  private planRepair(name: string, { directory, log }: SurvivorLog): string | null {
+    const path = logPath(directory, log)
+    const lost = this.planning.findings.unreadable.get(path) ?? []
+    for (const { from, to } of lost) this.damage.push(`${name}: the offsets ${from} to ${to - 1} are unreadable`)
+    return lost.length > 0 ? path : null
+  }
+
   /** In page-cache mode, an in-sync replica may have lost records in a power failure. */
   private isInSync({ stored, own }: PartitionFacts): boolean {
-    const { image, survivor } = this.planning
+    const { image, survivor, findings } = this.planning
     if (stored === null || own === undefined || own.isDamaged || !this.isAssigned(own, stored)) return false
+    if (findings.outdated.includes(own.directory.directoryId)) return false
     const isComplete = stored.isr.includes(survivor.nodeId) || stored.elr.includes(survivor.nodeId)
     return isComplete && stored.staleLeaderEpoch === 0 && image.brokers.get(survivor.nodeId)?.flushMode === 'fsync'
   }

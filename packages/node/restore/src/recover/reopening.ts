@@ -3,6 +3,8 @@ import {
   fromCallback,
   MillraceError,
   OFFSETS_TOPIC,
+  RESTORE_GAP,
+  restoreCount,
   runStepsAsync,
   type Timer,
   toChunks,
@@ -11,7 +13,7 @@ import {
 import type { BrokerContext, BrokerTiering, Replica, ReplicaSlice } from '@millrace/broker'
 import type { Client } from '@millrace/client'
 import { recoveringNode, restoreAttempt } from '@millrace/metadata'
-import { isGap } from '@millrace/records'
+import { isGap, leaderEpoch } from '@millrace/records'
 import { Bucket, mapConcurrently, NOTHING_SAVED, type SavedState } from '@millrace/tiering'
 import { readState } from '../backup/saved-state.ts'
 import { type TieringNode, writeSnapshot } from '../backup/snapshots.ts'
@@ -128,10 +130,13 @@ export class Reopening {
     const found = await mapConcurrently(offsets, async (row) => {
       const replica = replicas.findById(row.topicId, row.partition)
       const topic = image.topics.get(row.topicId)?.name
-      if (typeof replica === 'number' || topic === undefined) return []
-      const end = getsGap(image, topic) && !replica.copied.isLoading ? replica.copied.endOffset : Infinity
+      if (typeof replica === 'number' || topic === undefined || !getsGap(image, topic)) return []
+      const end = replica.copied.isLoading ? Infinity : replica.copied.endOffset
+      const firstEpoch = restoreCount(image.topics.get(row.topicId)) * RESTORE_GAP
       const offset =
-        row.offset > end || row.metadata !== '' ? Math.min(row.offset, end) : await skipGaps(replica, row.offset)
+        row.offset > end || row.metadata !== ''
+          ? Math.min(row.offset, end)
+          : await skipGaps(replica, row.offset, firstEpoch)
       return offset === row.offset ? [] : [{ ...row, topic, offset }]
     })
     const moved = found.flat()
@@ -157,8 +162,11 @@ export class Reopening {
   }
 }
 
-/** Returns the offset that follows the gap batches at `offset` in the local log. */
-async function skipGaps(replica: Replica, offset: number): Promise<number> {
+/**
+ * Returns the offset that follows the gap batches at `offset` in the local log, if they reach a gap of `firstEpoch` or
+ * later. Compaction leaves gaps too, and moving a share group past those would reset its delivery state.
+ */
+async function skipGaps(replica: Replica, offset: number, firstEpoch: number): Promise<number> {
   const limits = { maxBytes: 1, currentLeaderEpoch: -1, isolation: 0 } as const
   const { error, highWatermark } = replica.fetchState(offset, { ...limits, offsetsOnly: true })
   const isLocal = offset >= replica.tierOffset('earliestLocal', -1).offset
@@ -167,5 +175,9 @@ async function skipGaps(replica: Replica, offset: number): Promise<number> {
     const cached = replica.read(offset, limits, done)
     if (cached !== null) done(null, cached)
   })
-  return parts[0] !== undefined && isGap(parts[0], 0) ? skipGaps(replica, nextOffset) : offset
+  const [batch] = parts
+  if (batch === undefined || !isGap(batch, 0)) return offset
+  const isOwn = leaderEpoch(batch, 0) >= firstEpoch
+  const after = await skipGaps(replica, nextOffset, firstEpoch)
+  return isOwn || after > nextOffset ? after : offset
 }

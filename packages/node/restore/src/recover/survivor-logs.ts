@@ -3,11 +3,14 @@ import { ReplicaProducers } from '@millrace/broker'
 import { encodeGap } from '@millrace/records'
 import {
   DEFAULT_LOG_CONFIG,
+  dirName,
   type FlushMode,
   type LogDirectory,
   type OpenedLogs,
   openLogDirectory,
   type PartitionLog,
+  repairLog,
+  type RepairOutcome,
 } from '@millrace/storage'
 import { MAX_GAP_OFFSETS } from '../restore/restore-log-writer.ts'
 
@@ -34,12 +37,18 @@ export interface LogChange {
   readonly directoryId: Uuid
   /** The offset at which a new log begins, or null to keep the present one. */
   readonly restartAt: number | null
+  /** The path of the log if it has unreadable batches, which become gaps. */
+  readonly repair: string | null
   /** Where the log ends with its gap. */
   readonly endOffset: number
   readonly leaderEpoch: number
 }
 
 const NO_EVENTS = { durable: (): void => {}, failed: (): void => {} }
+
+export function logPath({ path }: Pick<LogDirectory, 'path'>, { topic, partition }: PartitionLog): string {
+  return `${path}/${dirName(topic, partition)}`
+}
 
 /** Opens the logs as a starting broker would, calls `work`, and closes them cleanly. */
 export async function withLogs<T>(
@@ -69,8 +78,13 @@ export async function withLogs<T>(
 }
 
 /** Creates the missing logs and appends the gaps. It can be repeated after an interruption. */
-export function changeLogs(disks: SurvivorDisks, changes: readonly LogChange[]): Promise<void> {
-  return withLogs(disks, async (logs, directories) => {
+export async function changeLogs(disks: SurvivorDisks, changes: readonly LogChange[]): Promise<void> {
+  const damaged = changes.flatMap(({ repair }) => repair ?? [])
+  // An interruption leaves the directories open, and `repairLog` needs them closed.
+  if (damaged.length > 0) await withLogs(disks, () => Promise.resolve())
+  for (const dir of damaged)
+    await fromCallback<RepairOutcome>((done) => repairLog({ disk: disks.world.disk, dir, dryRun: false }, done))
+  await withLogs(disks, async (logs, directories) => {
     const byName = Map.groupBy(logs, ({ log }) => `${log.topic}-${log.partition}`)
     for (const change of changes) {
       const directory = directories.find(({ directoryId }) => directoryId === change.directoryId)
