@@ -1,5 +1,7 @@
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { MillraceError } from '@millrace/base'
+import type { Client } from '@millrace/client'
 import { finalPositions, isAcknowledged, type Operation, valueText, Violation } from '@millrace/history-checker'
 import { ProcessGroup } from '@millrace/testing/internal'
 import type { Judgement } from '../types.ts'
@@ -19,6 +21,9 @@ export type Program = ({ readonly command: string } | { readonly module: string 
 
 /** How long a program may take to exit after SIGTERM. */
 const STOP_MS = 30_000
+/** How long a program may take to report its first acknowledgement, and how long that record may take to appear. */
+const START_MS = 120_000
+const APPEAR_MS = 30_000
 const LOG_TAIL = 500
 
 /** Runs a module as a program, so that neither its crashes nor its timers affect the harness. */
@@ -67,6 +72,9 @@ export class ProgramWorkload extends RecordedWorkload {
       if (running.ending !== null)
         this.failure.abort(new Error(`The workload ${running.ending} before the run ended. ${this.log}`.trim()))
     }, 100)
+    const hasWritten = (): boolean => this.recorder.history.some(isAcknowledged)
+    await pauseUntil(() => hasWritten() || this.cluster.signal.aborted, START_MS)
+    if (hasWritten()) await this.once((client) => this.findRecord(client))
   }
 
   protected async stopClients(): Promise<void> {
@@ -92,6 +100,19 @@ export class ProgramWorkload extends RecordedWorkload {
           `No "send" line announced ${unknown.length} of the records in the topic, such as ${valueText(value.slice(0, 80))}. Print and flush that line before each send.`,
       )
     return { violations: unread.size === 0 ? checkReads(history, found, this.failed.aborted) : [], reasons }
+  }
+
+  /** Verifies before any fault that the program writes what it reports. Otherwise all its records would look lost. */
+  private async findRecord(client: Client): Promise<void> {
+    const topic = this.names.real(WRITES_TOPIC)
+    const signal = AbortSignal.timeout(APPEAR_MS)
+    const consumer = client.consumer({ assign: [{ topic, from: 'earliest' }], signal })
+    for await (const { value } of consumer) if (this.lines.sends.has(Buffer.from(value ?? []).toString())) return
+    throw new MillraceError(
+      'CONFIG_INVALID',
+      `The workload has reported acknowledged records, but before any fault the topic ${topic} has none of them.`,
+      { fix: 'Write to KAFKA_TOPIC at KAFKA_BROKERS, and report the whole value of each record.' },
+    )
   }
 
   private parse(text: string): void {

@@ -126,7 +126,7 @@ export abstract class RecordedWorkload implements Workload {
     return createClient({ ...connection, bootstrap, clientId: name, requestTimeoutMs: REQUEST_MS, logger })
   }
 
-  private async once(use: (client: Client) => Promise<void>): Promise<void> {
+  protected async once(use: (client: Client) => Promise<void>): Promise<void> {
     const client = this.connect('chaos')
     try {
       await use(client)
