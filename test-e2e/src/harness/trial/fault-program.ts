@@ -37,7 +37,9 @@ export function faultProgram<const D extends Defaults>(
       verdicts.add(outcome.verdict)
       const text = isJson ? JSON.stringify(outcome) : formatOutcome(outcome)
       await new Promise((written) => process.stdout.write(`${text}\n`, written))
-      if (interruption.signal.aborted) break
+      if (!interruption.signal.aborted) continue
+      verdicts.add('inconclusive')
+      break
     }
     const worst = (['failed', 'inconclusive', 'passed'] as const).find((verdict) => verdicts.has(verdict))
     process.exit(EXIT_CODES[worst ?? 'inconclusive'])
