@@ -34,9 +34,9 @@ it('a run fails with each finding: a violation, a stalled schedule, and a crashe
   expect(verdict).toBe('failed')
   expect(violations).toEqual([
     'stalled: Error: no progress',
-    'crashed: 1 in all: node 1',
     'lost: 2 in all: 7; 8',
     expect.stringMatching(/^worker-crashed: /),
+    'crashed: node 1 exited by itself',
   ])
 })
 

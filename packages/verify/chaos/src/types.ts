@@ -78,6 +78,8 @@ export interface ChaosNode extends FaultTarget {
   /** Whether the node's process has read the time since its clock was last moved. */
   hasReadShift?(): boolean
   isDiskFull?(): boolean
+  /** Whether the process has exited by itself since its last `start`. Default: whether it is not `running`. */
+  hasCrashed?(): Promise<boolean>
 }
 
 /** The machines that the cluster runs on: containers, network namespaces, or plain processes. */

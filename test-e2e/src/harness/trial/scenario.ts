@@ -53,7 +53,7 @@ function runPlan(stage: Stage, plan: Plan): Promise<Trial> {
     environment,
     seed,
     signal,
-    schedule: guard(stage, plan, environment),
+    schedule: guard(stage, plan),
     workload: {
       workers: plan.workers ?? stage.workers,
       get progress() {
@@ -73,25 +73,16 @@ function runPlan(stage: Stage, plan: Plan): Promise<Trial> {
   })
 }
 
-/** Looks for crashed nodes between the faults, because the next fault or the final healing would restart them. */
-async function* guard(stage: Stage, plan: Plan, environment: Environment): AsyncGenerator<Mix> {
+/** Awaits `beforeFault` before each step, and turns an error of the schedule into a violation. */
+async function* guard(stage: Stage, plan: Plan): AsyncGenerator<Mix> {
   try {
     for await (const mix of plan.schedule) {
       await plan.beforeFault?.()
-      if (!checkRunning(stage, environment)) return
       yield mix
     }
   } catch (error) {
     stage.expect(stage.signal.aborted, 'stalled', String(error))
-  } finally {
-    checkRunning(stage, environment)
   }
-}
-
-function checkRunning(stage: Stage, { nodes }: Environment): boolean {
-  const crashed = nodes.filter(({ running }) => !running).map(({ id }) => `node ${id}`)
-  if (!stage.violations.some(({ invariant }) => invariant === 'crashed')) stage.report({ crashed })
-  return crashed.length === 0
 }
 
 /** A check that breaks off leaves the run inconclusive, unless it has already found a violation. */
@@ -102,6 +93,8 @@ async function judge(stage: Stage, plan: Plan): Promise<Pick<Trial, 'violations'
   )
   const crashed = stage.workers.filter(({ crashes, mayCrash }) => crashes > 0 && !mayCrash)
   stage.report({ 'worker-crashed': crashed.map(({ crashes, logFile }) => `${crashes} times, see ${logFile}`) })
-  if (stage.cluster !== null && !stage.signal.aborted) checkRunning(stage, stage.cluster)
+  // The runner looks for crashes only in the environment that it was given.
+  const unwatched = plan.environment === undefined || stage.signal.aborted ? [] : (stage.cluster?.nodes ?? [])
+  stage.report({ crashed: unwatched.filter(({ running }) => !running).map(({ id }) => `node ${id}`) })
   return { violations: stage.violations, figures, reasons }
 }

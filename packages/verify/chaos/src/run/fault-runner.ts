@@ -71,6 +71,8 @@ const HARMLESS: ReadonlySet<PlannedFault['kind']> = new Set(['clock-jump', 'bit-
 /** Injects the faults of a schedule, and keeps a record of them. */
 export class FaultRunner {
   readonly records: FaultRecord[] = []
+  /** The nodes that have exited by themselves. No fault begins after that, because it would hide the cause. */
+  readonly crashed = new Set<number>()
   private readonly deps: FaultRunnerDeps
   private readonly active = new Set<ActiveFault>()
 
@@ -88,12 +90,27 @@ export class FaultRunner {
    * `lengthMs` has passed, or soon after the signal is aborted.
    */
   async run({ faults, lengthMs }: Pick<Mix, 'faults' | 'lengthMs'>): Promise<void> {
-    const { signal } = this.deps
     const all = faults.map(async (fault) => {
       await this.wait(fault.fromMs)
-      if (!signal.aborted) await this.inject(fault)
+      if (await this.mayContinue()) await this.inject(fault)
     })
     await Promise.all([...all, this.wait(lengthMs)])
+  }
+
+  /** Looks for nodes that have exited by themselves. This must precede anything that could start them again. */
+  async noteCrashes(): Promise<void> {
+    const note = async (node: ChaosNode): Promise<void> => {
+      // A custom fault may stop any node.
+      if ([...this.active].some(({ fault, down }) => fault.kind === 'custom' || down.includes(node.id))) return
+      if (await (node.hasCrashed?.() ?? !node.running)) this.crashed.add(node.id)
+    }
+    await Promise.all(this.deps.environment.nodes.map(note))
+  }
+
+  private async mayContinue(): Promise<boolean> {
+    const { signal } = this.deps
+    if (!signal.aborted) await this.noteCrashes()
+    return !signal.aborted && this.crashed.size === 0
   }
 
   private async inject(fault: PlannedFault): Promise<void> {
@@ -244,7 +261,7 @@ export class FaultRunner {
   private async restart(active: ActiveFault): Promise<void> {
     const { signal, inSync } = this.deps
     for (const id of active.fault.nodes) {
-      if (signal.aborted) return
+      if (!(await this.mayContinue())) return
       active.down = [id]
       this.noteMajority()
       await this.node(id).stop()

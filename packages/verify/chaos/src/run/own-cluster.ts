@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import { MillraceError } from '@millrace/base'
 import type { ConnectionOptions } from '@millrace/client'
 import { ContainerNetwork } from '../faults/container-network.ts'
@@ -17,6 +18,9 @@ const FOR_CONTAINERS: ReadonlySet<string> = new Set([
 ])
 /** How long a container is paused to find its broker. Later attempts give slow brokers more time to respond. */
 const IDENTIFY_MS = [500, 1_000, 3_000]
+/** How long a broker may take to respond after its container has started. It then counts as up all the same. */
+const START_MS = 120_000
+const PROBE_MS = 1_000
 
 export interface OwnClusterOptions {
   /** `host:port` of one or more brokers. */
@@ -56,9 +60,16 @@ export async function ownCluster({
   const network = new ContainerNetwork(names)
   const impossible = await network.impossible()
   if (cannotStop !== undefined) impossible.kill = impossible['rolling-restart'] = cannotStop
+  const onStart = async (node: ContainerNode): Promise<void> => {
+    await network.reapply()
+    await using observer = new Brokers(bootstrap, connection)
+    await waitForBroker(node, observer)
+  }
+  const nodes = [...names].map(([id, name]) => new ContainerNode(id, name, onStart))
+  await Promise.all(nodes.map((node) => node.noteProcess()))
   return {
     ...cluster,
-    nodes: [...names].map(([id, name]) => new ContainerNode(id, name, () => network.reapply())),
+    nodes,
     whyUnsupported: (kind) => (FOR_CONTAINERS.has(kind) ? (impossible[kind] ?? null) : NOT_OWN),
     links: (state) => network.links(state),
     close: () => network.links({}),
@@ -97,16 +108,27 @@ async function identify(name: string, brokers: Brokers): Promise<number | string
   return `the brokers ${silent.join(', ')} all stopped responding while it was paused`
 }
 
+/** A broker may start long after its container. Until then, it must not count towards a majority. */
+async function waitForBroker(node: ContainerNode, brokers: Brokers): Promise<void> {
+  const late = AbortSignal.timeout(START_MS)
+  while ((await brokers.silence(node.id, PROBE_MS)) !== null) {
+    if (late.aborted || !node.running || (await node.hasCrashed())) return
+    await sleep(PROBE_MS)
+  }
+}
+
 /** A node in a container that the user created. Neither the container nor its files are ever deleted. */
 class ContainerNode implements ChaosNode {
   readonly id: number
   readonly name: string
   running = true
-  private readonly onStart: () => Promise<void>
+  /** The ID of the container's process, or null while a fault has stopped it. */
+  private pid: string | null = null
+  private readonly onStart: (node: ContainerNode) => Promise<void>
   /** Cancels what is undone if this process exits during a fault. */
   private readonly undoing = new Map<'start' | 'unpause', () => void>()
 
-  constructor(id: number, name: string, onStart: () => Promise<void>) {
+  constructor(id: number, name: string, onStart: (node: ContainerNode) => Promise<void>) {
     this.id = id
     this.name = name
     this.onStart = onStart
@@ -115,16 +137,30 @@ class ContainerNode implements ChaosNode {
   async start(): Promise<void> {
     await this.undo('start')
     this.running = true
-    await this.onStart()
+    await this.noteProcess()
+    await this.onStart(this)
+  }
+
+  async noteProcess(): Promise<void> {
+    this.pid = await this.readPid()
+  }
+
+  /** Compares processes, because a restart policy may already have started the container again. */
+  async hasCrashed(): Promise<boolean> {
+    const { pid } = this
+    // If Docker does not respond, the next call tells.
+    return pid !== null && (await this.readPid().catch(() => pid)) !== pid && this.pid === pid
   }
 
   kill(): Promise<void> {
     this.running = false
+    this.pid = null
     return this.inject(['kill'], 'start')
   }
 
   stop(): Promise<void> {
     this.running = false
+    this.pid = null
     // Raise Docker's ten-second timeout, because a controlled shutdown may take longer.
     return this.inject(['stop', '--time', '40'], 'start')
   }
@@ -145,6 +181,10 @@ class ContainerNode implements ChaosNode {
   readonly damage = unsupported
   readonly rot = unsupported
   readonly shiftClock = unsupported
+
+  private readPid(): Promise<string> {
+    return docker('inspect', '--format', '{{.State.Pid}}', this.name)
+  }
 
   private async inject(args: readonly string[], undo: 'start' | 'unpause'): Promise<void> {
     if (!this.undoing.has(undo))

@@ -121,11 +121,14 @@ class TrialRun {
     const healedUs = this.nowUs()
     if (signal?.aborted === true) this.reasons.push(`The run was interrupted at ${stopwatchText(healedUs / 1_000)}.`)
     this.enter('healing')
+    await this.noteCrashes()
     const isWhole = await this.heal()
     this.enter('checking')
     const judgement = await workload
       .check({ isWhole, healedUs })
       .catch(({ message }: Error): Judgement => ({ violations: [], reasons: [`The check did not finish: ${message}`] }))
+    await this.noteCrashes()
+    for (const id of this.runner.crashed) this.violations.push(new Violation('crashed', `node ${id} exited by itself`))
     const faults = [...this.runner.records, ...(await outages)].toSorted((a, b) => a.startedUs - b.startedUs)
     if (workload.failed?.aborted === true) this.reasons.push((workload.failed.reason as Error).message)
     if (workload.progress === 0) this.reasons.push('No operation of the workload succeeded.')
@@ -181,7 +184,7 @@ class TrialRun {
         if (mix.needsSync)
           missing = await this.waitUntilWhole(AbortSignal.any([signal, AbortSignal.timeout(RECOVERY_MS)]))
         if (missing === null) await this.runner.run(mix)
-        if (missing !== null || signal.aborted) break
+        if (missing !== null || signal.aborted || this.runner.crashed.size > 0) break
       }
     } finally {
       clearTimeout(timer)
@@ -194,6 +197,11 @@ class TrialRun {
         ),
       )
     this.ending.abort()
+  }
+
+  /** The signal that interrupts a run may reach the nodes too, so their exit then proves nothing. */
+  private async noteCrashes(): Promise<void> {
+    if (this.options.signal?.aborted !== true) await this.runner.noteCrashes()
   }
 
   /** Heals all faults. Resolves with whether the cluster has recovered in time. */

@@ -14,7 +14,7 @@ export const FAIR_US = 15_000_000
 const NO_FAULT = 'No fault was observed, so nothing was tested.'
 
 /** The violations that show only that the cluster was not available. */
-const OUTAGES: ReadonlySet<string> = new Set(['not-whole', 'unreadable', 'no-progress', 'slow-recovery'])
+const OUTAGES: ReadonlySet<string> = new Set(['crashed', 'not-whole', 'unreadable', 'no-progress', 'slow-recovery'])
 
 /**
  * A violation fails a run, except for an outage that the harness may have caused by a failed command. A run passes only

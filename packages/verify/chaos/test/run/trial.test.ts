@@ -12,6 +12,8 @@ afterEach(() => vi.restoreAllMocks())
 const failingCommand = () => run([process.execPath, '--eval', 'console.error("no daemon"); process.exit(1)'])
 const crash = () => Promise.reject(new Error('Node 1 exited before it accepted clients.'))
 
+let cluster: readonly ChaosNode[] = []
+
 /** Runs a fault on node 1 of a fake cluster, and then one on node 2. `broken` replaces the methods of node 1. */
 function trial(kind: 'kill' | 'pause', broken: object, losses: readonly Violation[] = []): Promise<Trial> {
   const nodes = [1, 2, 3].map((id) => ({
@@ -23,6 +25,7 @@ function trial(kind: 'kill' | 'pause', broken: object, losses: readonly Violatio
     resume: () => nodes[id - 1]!.start(),
     ...(id === 1 && broken),
   })) as unknown as (ChaosNode & { running: boolean })[]
+  cluster = nodes
   vi.spyOn(Brokers.prototype, 'discover').mockResolvedValue()
   vi.spyOn(Brokers.prototype, 'describe').mockResolvedValue({ clusterId: 'fake', brokers: [], topics: [] })
   vi.spyOn(Health.prototype, 'waitUntilHealthy').mockImplementation(async () =>
@@ -73,4 +76,24 @@ test('a node that crashes at its start fails the run', async () => {
 
 test('a failed command does not spoil a run whose cluster has recovered', async () => {
   expect((await trial('pause', { pause: failingCommand })).verdict).toBe('passed')
+})
+
+test.each([
+  ['the final healing', 1],
+  ['the next fault', 2],
+])('a node that exits by itself fails the run, although %s would restart it', async (_, id) => {
+  const pause = async (): Promise<void> => cluster[id - 1]!.kill()
+  const { verdict, violations } = await trial('pause', { pause, resume: async () => {} })
+  expect([verdict, violations.map(({ message }) => message)]).toEqual([
+    'failed',
+    [`crashed: node ${id} exited by itself`],
+  ])
+})
+
+test('a node that its supervisor has restarted fails the run', async () => {
+  expect((await trial('pause', { hasCrashed: async () => true })).verdict).toBe('failed')
+})
+
+test('a node that a fault has killed has not crashed', async () => {
+  expect((await trial('kill', {})).verdict).toBe('passed')
 })
