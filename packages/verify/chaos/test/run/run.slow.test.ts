@@ -21,5 +21,8 @@ test('a run fails if it ends early because the cluster has not recovered, even i
     yield { lengthMs: 0, needsSync: true, faults: [] }
   }
   const { violations } = await runChaos({ environment, minutes: 5, seed: 1, version: 'test', mixes: crash() })
-  expect(violations).toMatchObject([{ message: expect.stringMatching(/ended early.*2 of 3 brokers are running/) }])
+  expect(violations).toMatchObject([
+    { message: expect.stringMatching(/ended early.*2 of 3 brokers are running/) },
+    { invariant: 'crashed' },
+  ])
 })
