@@ -198,6 +198,10 @@ export class StubBroker {
     if (!retriable) throw new Error(`the controller refused broker ${this.id}: ${message}`)
   }
 
+  replaced(): void {
+    throw new Error(`the cluster of broker ${this.id} was replaced`)
+  }
+
   active(): void {
     this.#expandIsrs()
   }
