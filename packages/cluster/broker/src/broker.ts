@@ -268,6 +268,7 @@ class BrokerNode implements Broker, BrokerInspection {
       image,
       integrity,
       logDirMoves: this.diskMoves,
+      checkpoint: (done) => this.disks.directories.checkpoint(done),
       replicas,
       controller: membership,
       groups,

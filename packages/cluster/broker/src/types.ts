@@ -465,6 +465,8 @@ export interface BrokerContext {
   /** The lag of the demoted brokers in the partitions that this broker leads. */
   demotedFollowers(): readonly DemotedFollower[]
   readonly logDirMoves: LogDirMoves
+  /** Writes the high watermarks to disk now, instead of at the next interval. */
+  checkpoint(done: () => void): void
   readonly controller: ControllerLink
   readonly groups: Groups
   readonly transactions: Transactions

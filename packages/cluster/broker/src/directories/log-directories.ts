@@ -332,10 +332,12 @@ export class LogDirectories {
     )
   }
 
-  checkpoint(): void {
+  checkpoint(done?: () => void): void {
+    let left = this.usable.length
     for (const directory of this.usable)
       directory.logs.checkpoint((error) => {
         if (error !== null && !isResourceShortage(error)) this.fail(directory, error)
+        if (--left === 0) done?.()
       })
   }
 

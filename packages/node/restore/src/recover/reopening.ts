@@ -97,6 +97,9 @@ export class Reopening {
     } finally {
       await client.close({ timeoutMs: 0 })
     }
+    // From the end on, one replica commits nothing. After a restart alone, the survivor could not pass these writes.
+    this.step = 'writing its high watermarks'
+    await new Promise<void>((resolve) => broker.checkpoint(resolve))
     this.step = 'waiting for the controller'
     await sendStep(broker.controller, { attempt, step: 'end', records: [], topics: [] })
   }
