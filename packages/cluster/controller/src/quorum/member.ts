@@ -55,6 +55,8 @@ export class Member {
   readonly #soleVoter: SoleVoter
   #isEnding = false
   #leaderlessLog: Timer | null = null
+  /** The links to empty nodes that have not been told about the cluster yet. */
+  readonly #withheld = new WeakSet<PeerLink>()
   #firstElectionStarted = false
   #hasCheckedSettings = false
 
@@ -183,7 +185,8 @@ export class Member {
     const { identity, connections } = this.#deps
     const voters = identity.formation?.voters ?? []
     const isNewcomer = link.hello?.blank === true && !includesVoter(voters, link.peer as VoterId)
-    if (isNewcomer && this.driver.view.leader === null) return
+    if (isNewcomer && this.driver.view.leader === null) return void this.#withheld.add(link)
+    this.#withheld.delete(link)
     link.send({
       kind: 'formation',
       clusterId: identity.clusterId,
@@ -206,6 +209,8 @@ export class Member {
     const link = this.#deps.connections.of(from.id)
     if (link?.hello?.blank !== true) return
     link.noLongerBlank()
+    // The peer may take this node for empty too, and would then never replicate to it.
+    if (this.#withheld.has(link)) this.#sendFormation(link)
     this.driver.membersChanged()
   }
 
