@@ -147,7 +147,10 @@ class RecoveryRun {
     await this.act('the majority is lost', others, (node) => node.end({ how: this.draw.pick(['killed', 'power-cut']) }))
     this.deps.network.healAll()
     const empty = others.filter(({ id }) => wiped.includes(id))
-    // A node that still believes in a leader lets an empty node join, which would then have to be stopped.
+    // A node that still believes in a leader lets an empty node join, which would then have to be stopped. It believes
+    // that for as long as its metadata log hangs.
+    if (staleness === 'metadata')
+      await this.act('stops the survivor', [survivor], (node) => node.end({ how: 'killed' }))
     if (empty.length > 0) await this.pass(3 * S)
     await this.act('starts with an empty disk', empty, (node) => this.replaceDisk(node))
     await this.pass(this.draw.between(0, S))
