@@ -257,6 +257,8 @@ class RecoveryRun {
       () => `the committed ${JSON.stringify(undone)} is not readable`,
     )
     if (this.recovery.wiped.length === 0) {
+      // The applications need time to find the new cluster.
+      await this.pass(5 * S)
       const early = clients.sent.find(({ ackedMs = 0 }) => ackedMs > lostMs)
       assertInvariant(early === undefined, 'one-copy-is-not-enough', () => `${JSON.stringify(early)} was acknowledged`)
     }
