@@ -175,7 +175,10 @@ class RecoveryRun {
     await this.settle('recovery-ends', site.recover(survivor, { ...ACCEPT, dryRun: true, confirm }).outcome)
     const plan = plans[0] as PrintedPlan
     this.deps.trace.add('recover', JSON.stringify(plan))
-    for (const record of this.recordsOn(survivor)) this.required.add(record)
+    // A later leader may have uploaded other records at the offsets of unacknowledged ones, which go to `stray/`.
+    const isSuperseded = ({ topic, partition, ackedMs }: Sent): boolean =>
+      ackedMs === undefined && plan.notes.some((text) => text.startsWith(`${topic}-${partition} continues after`))
+    for (const record of this.recordsOn(survivor)) if (!isSuperseded(record)) this.required.add(record)
     for (const record of clients.sent)
       if (record.commits === undefined && this.isPromised(plan, record.ackedMs, record)) this.required.add(record)
     // The survivor may have stored a topic's creation without having created its logs, and a stale one may lack what
