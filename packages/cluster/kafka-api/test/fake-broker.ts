@@ -93,6 +93,7 @@ export class FakeBroker implements BrokerContext {
       repaired: [],
     }),
   }
+  checkpoint = (done: () => void): void => done()
   readonly demotedFollowers = (): [] => []
   readonly load = { lag: { shareOf: () => 0 }, counters: { stalls: 0, stalledUs: 0 }, disks: [] }
   readonly remoteSizes = (): null => null
