@@ -1483,6 +1483,9 @@ importers:
       '@millrace/testing':
         specifier: workspace:*
         version: link:../../node/testing
+      p-queue:
+        specifier: ^9.3.5
+        version: 9.3.5
 
   packages/verify/history-checker:
     dependencies:

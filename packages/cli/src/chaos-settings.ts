@@ -18,6 +18,7 @@ export interface ChaosSettingOptions {
   readonly topicConfig?: readonly string[]
   readonly replicationFactor?: number
   readonly workload?: string
+  readonly expectDown?: string
 }
 
 /** The settings with which the harness places and connects its nodes. Another log directory could hold real data. */
@@ -113,11 +114,13 @@ export function repeatOptions({
   topicConfig = [],
   replicationFactor,
   workload,
+  expectDown,
 }: ChaosSettingOptions): readonly string[] {
   return [
     ...pairList(nodeConfig).flatMap(([key, value]) => (SECRET.test(key) ? [] : [FLAG, `${key}=${value}`])),
     ...topicConfig.flatMap((pair) => ['--topic-config', pair]),
     ...(replicationFactor === undefined ? [] : ['--replication-factor', String(replicationFactor)]),
     ...(workload === undefined ? [] : ['--workload', workload]),
+    ...(expectDown === undefined ? [] : ['--expect-down', expectDown]),
   ]
 }

@@ -289,6 +289,7 @@ export function addChaos(program: Command): void {
         'MILLRACE_COMMAND_CONFIG',
       ),
     )
+    .option('--expect-down <ids>', 'brokers of the existing cluster that you will stop or cut off, such as 1,2')
     .option('--containers <names>', 'containers of the existing cluster to kill, pause, restart and disconnect')
     .option('--json', 'print the result as one line of JSON')
     .action(async (options, command: Command) => {

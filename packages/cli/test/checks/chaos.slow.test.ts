@@ -43,6 +43,13 @@ describe('millrace chaos', () => {
     expect(await cluster.client.admin.groups.list()).toEqual([])
   })
 
+  it('refuses to expect the outage of a broker that does not exist', async () => {
+    await using cluster = await createTestCluster()
+    const { code, stderr } = await runProcess(['chaos', '-b', cluster.bootstrap.join(), '--expect-down', '1,7'])
+    expect(stderr).toContain('"7" is not a running broker')
+    expect(code).toBe(2)
+  })
+
   it('fails if the writes of an existing cluster stay slower than the goal', async () => {
     await using cluster = await createTestCluster({ nodes: 3 })
     const login = await cluster.addApplication({ kind: 'chaos' })

@@ -6,7 +6,6 @@ export { whyNoNamespaces } from './nodes/namespaces.ts'
 export type { ProcessNode } from './nodes/process-node.ts'
 export { type LogLine, type NodeProgram, ServerProcess } from './nodes/server-process.ts'
 export { describeSystem, describeTotals, describeVerdict } from './page/findings.ts'
-export { historyLines } from './page/history-lines.ts'
 export { renderPage } from './page/render-page.ts'
 export { renderServicePage } from './page/service-page.ts'
 export {
@@ -18,8 +17,6 @@ export {
   unexplainedPeriods,
   type Write,
 } from './run/availability.ts'
-export { FaultRunner } from './run/fault-runner.ts'
-export { Health } from './run/health.ts'
 export { ownCluster, type OwnClusterOptions } from './run/own-cluster.ts'
 export { type ReportFiles, writeReport } from './run/report-files.ts'
 export { type ChaosOptions, runChaos } from './run/run.ts'

@@ -40,6 +40,23 @@ export interface Link {
   readonly to: number
 }
 
+/** What faults do to the network between nodes. Only `unplugged` and `delayTo` also affect clients. */
+export interface NetworkState {
+  readonly cut?: readonly Link[]
+  /** The nodes that lose all packets, in both directions. */
+  readonly unplugged?: readonly number[]
+  readonly delayMs?: number
+  /** The node whose incoming packets are delayed. By default, all packets between nodes are. */
+  readonly delayTo?: number
+  /** The packet loss, in percent. */
+  readonly loss?: number
+  /**
+   * Called when these faults are replaced, with the packets that they have hit. The keys are like `1>2` for a cut link,
+   * `unplugged 3`, `loss` and `delay`.
+   */
+  readonly onPackets?: (key: string, count: number) => void
+}
+
 /** A process that faults can kill and pause. */
 export interface FaultTarget {
   readonly running: boolean
@@ -86,8 +103,6 @@ export interface ChaosNode extends FaultTarget {
 export interface Environment {
   readonly name: 'containers' | 'namespaces' | 'processes' | 'own'
   readonly nodes: readonly ChaosNode[]
-  /** How many brokers must be running. Default: all nodes. */
-  readonly brokers?: number
   /** Why faults would not test this cluster. If this is set, the run injects none and cannot pass. */
   readonly doubt?: string
   /** Where clients connect. */
@@ -96,25 +111,8 @@ export interface Environment {
   readonly connection?: Partial<ConnectionOptions>
   /** Why this environment cannot inject a kind of fault; null if it can. */
   whyUnsupported(kind: FaultKind): string | null
-  /**
-   * Replaces the current network faults between nodes: cuts, delay and loss. Unlisted links are restored. Only
-   * `unplugged` and `delayTo` also affect clients.
-   */
-  links(state: {
-    readonly cut?: readonly Link[]
-    /** The nodes that lose all packets, in both directions. */
-    readonly unplugged?: readonly number[]
-    readonly delayMs?: number
-    /** The node whose incoming packets are delayed. By default, all packets between nodes are. */
-    readonly delayTo?: number
-    /** The packet loss, in percent. */
-    readonly loss?: number
-    /**
-     * Called when these faults are replaced, with the packets that they have hit. The keys are like `1>2` for a cut
-     * link, `unplugged 3`, `loss` and `delay`.
-     */
-    readonly onPackets?: (key: string, count: number) => void
-  }): Promise<void>
+  /** Replaces the current network faults. Unlisted links are restored. */
+  links(state: NetworkState): Promise<void>
   /** Stops everything and deletes the files, unless `keep` is set. */
   close(options?: { readonly keep?: boolean }): Promise<void>
 }
@@ -136,6 +134,19 @@ export interface Judgement {
   readonly figures?: Readonly<Record<string, number | string>>
   /** What the workload could not verify. With any reason, the run cannot pass. */
   readonly reasons?: readonly string[]
+  readonly records?: RecordFacts
+}
+
+/** What is known about the records of a workload that keeps a history. */
+export interface RecordFacts extends Pick<ChaosReport, 'totals' | 'transactionTotals'> {
+  /** When each acks=all record was acknowledged, in ascending order. */
+  readonly acknowledgedUs: Float64Array
+  /** Whether the workload is known to write fast enough that a lack of records is the fault of the cluster. */
+  readonly isPaced: boolean
+  /** Whether each kind of work has succeeded since the faults were healed. `missing` says that it has not. */
+  readonly work: readonly { readonly missing: string; readonly hasResumed: boolean }[]
+  /** The first thing that the final read could not read, or null if that read is complete. */
+  readonly readProblem: string | null
 }
 
 export interface Recovery {
@@ -185,15 +196,8 @@ export interface Conclusion {
 }
 
 /** The result of `runTrial`. */
-export interface Trial extends Conclusion, Required<Judgement> {
+export interface Trial extends Conclusion, Required<Pick<Judgement, 'violations' | 'figures'>> {
   readonly faults: readonly FaultRecord[]
-  /** The last command that failed to inject or heal a fault, or null. */
-  readonly failedCommand: string | null
-  readonly system: System
-  /** When the faults began, when they had ended, and when the workload was checked. */
-  readonly startedUs: number
-  readonly healedUs: number
-  readonly readUs: number
 }
 
 /** A part of a run, in microseconds since its start. */
@@ -214,14 +218,15 @@ export interface Availability {
 
 /** A fault that was active during a run. */
 export interface FaultRecord extends Period {
-  /** An `outage` is a fault that the run has seen, but not injected. */
+  /** An `outage` was seen, but not injected. Its `cause` is the user only if the user has announced it. */
   readonly kind: FaultKind | 'custom' | 'outage'
+  readonly cause?: 'user' | 'unknown'
   /** A description of the affected nodes, links or files. */
   readonly detail: string
   /** The effect that was observed. A fault without one does not count. */
   readonly observed?: string | null
-  /** Whether a majority of the nodes were up and connected, so that clients must make progress. */
-  readonly majority: boolean
+  /** Whether a majority of the nodes were up and connected, so that writes must go on. Null if unknown. */
+  readonly majority: boolean | null
   /** The number of operations that succeeded during the fault. */
   readonly succeeded: number
   /** The longest slow period during the fault. It is added when the run has ended. */
@@ -238,8 +243,8 @@ export interface FaultSchedule {
 export interface ChaosReport extends Conclusion {
   readonly system?: System
   /** The records outside and inside transactions. Absent if they could not be counted. */
-  readonly totals?: Totals
-  readonly transactionTotals?: Totals
+  readonly totals?: Totals | undefined
+  readonly transactionTotals?: Totals | undefined
   /** The options of `millrace chaos` that chose the workload and the settings. */
   readonly options?: readonly string[]
   readonly seed: number

@@ -67,6 +67,8 @@ const CHART_COLUMNS = 60
 const CHART_BARS = '▁▂▃▄▅▆▇█'
 const OWN_FAULTS =
   'Inject faults into your cluster now, and heal them before this run ends. The run is inconclusive unless a broker goes down or is cut off.\n'
+const UNANNOUNCED =
+  'Without --expect-down, this run can fail but not pass, because your faults cannot be told from crashes.\n'
 
 /** Runs a chaos test on a new cluster, or on the user's existing cluster. The exit code is that of the verdict. */
 export function chaos(given: ChaosCommandOptions): Promise<void> {
@@ -94,7 +96,7 @@ async function runAndReport(given: ChaosCommandOptions): Promise<void> {
     printError(`seed ${seed}, ${environment.name}, files in ${directory}\n`)
     const isWatched = environment.nodes.length === 0
     if (environment.doubt !== undefined) printError(`${environment.doubt} No fault is injected.\n`)
-    else if (isWatched) printError(OWN_FAULTS)
+    else if (isWatched) printError(OWN_FAULTS + (options.expectDown === undefined ? UNANNOUNCED : ''))
     else if (options.faults === undefined)
       printError('The faults of a sick node run only with --faults sick or --faults all.\n')
     const running = { ...chosen, environment, kinds: isWatched ? [] : kinds, directory, signal: stopping.signal }
@@ -114,7 +116,7 @@ interface RunContext extends Pick<ChaosOptions, 'environment' | 'kinds' | 'signa
 }
 
 async function run(
-  { minutes, seed, bootstrap, latencyGoal, maxRecovery }: ChaosCommandOptions & { readonly seed: number },
+  { minutes, seed, bootstrap, latencyGoal, maxRecovery, expectDown }: ChaosCommandOptions & { readonly seed: number },
   { directory, program, clients, ...running }: RunContext,
 ): Promise<ChaosReport> {
   const line = new ChaosLine()
@@ -135,6 +137,7 @@ async function run(
       seed,
       latencyGoalMs: latencyGoal,
       maxRecoveryMs: maxRecovery,
+      expectedDown: splitList(expectDown).map(Number),
       version: VERSION,
       onProgress: line.show,
       program: program && { ...program, onLog },
@@ -167,11 +170,18 @@ async function environmentOf(options: ChaosCommandOptions, directory: string): P
   if (bootstrap === undefined)
     return createEnvironment({ nodes, directory, overrides, hasSlowDevices, ...(kind !== undefined && { kind }) })
   const connection = await connectionSettings(options)
-  await withClient(options, (client) => client.admin.describeCluster(), { outlivesReader: true })
+  const { brokers } = await withClient(options, (client) => client.admin.describeCluster(), { outlivesReader: true })
+  const ids = brokers.map(({ id }) => String(id))
+  const unknown = splitList(options.expectDown).find((id) => !ids.includes(id))
+  if (unknown !== undefined)
+    throw new UsageError(`--expect-down: "${unknown}" is not a running broker.`, `The brokers are ${ids.join(', ')}.`)
   return ownCluster({ bootstrap: connection.bootstrap, containers: splitList(containers), connection })
 }
 
-function checkCombination({ nodes = NODES, bootstrap, containers, faults, in: kind }: ChaosCommandOptions): void {
+function checkCombination(options: ChaosCommandOptions): void {
+  const { nodes = NODES, bootstrap, containers, faults, expectDown, in: kind } = options
+  if (expectDown !== undefined && (bootstrap === undefined || containers !== undefined))
+    throw new UsageError('--expect-down is for faults that you inject.', 'Use it with -b and without --containers.')
   if (nodes < NODES) throw new UsageError(`${nodes} nodes cannot tolerate a node failure.`, 'Use --nodes 3 or more.')
   if (bootstrap === undefined && containers !== undefined)
     throw new UsageError('--containers needs the address of the cluster.', 'Add -b host:port.')

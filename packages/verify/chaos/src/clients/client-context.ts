@@ -13,15 +13,15 @@ export interface ClientContext {
   readonly draw: Draw
   /** Aborted when no new operations may start. */
   readonly signal: AbortSignal
-  /** Returns a record's value as the history has it. Default: `decodeValue`. */
-  readonly decode?: (value: Uint8Array | null) => string
-  /** Connects to the cluster as a new client. The caller closes it. */
+  /** Returns a record's value as the history has it. */
+  readonly decode: (value: Uint8Array | null) => string
+  /** Connects to the cluster as a new client. The caller disposes of it. */
   readonly connect: () => Client
 }
 
 const RETRY_MS = 200
-/** How long a client may take to stop, for example to leave its group. */
-export const CLOSE = { timeoutMs: 5_000 }
+/** The mean time until a consumer starts over as a new client. */
+const LIFETIME_MS = 60_000
 
 /** Repeats a step until the clients stop. An error never stops a client: it backs off and retries. */
 export async function untilStopped(context: ClientContext, step: () => Promise<unknown>): Promise<void> {
@@ -36,13 +36,27 @@ export async function untilStopped(context: ClientContext, step: () => Promise<u
     }
 }
 
+/**
+ * Like `untilStopped`, but each step gets a new client, and a signal that ends its life. After an error, a client knows
+ * neither the outcome of its transaction nor the committed offsets.
+ */
+export function withNewClients(
+  context: ClientContext,
+  step: (client: Client, ending: AbortSignal) => Promise<void>,
+): Promise<void> {
+  return untilStopped(context, async () => {
+    await using client = context.connect()
+    await step(client, AbortSignal.any([context.signal, AbortSignal.timeout(context.draw.around(LIFETIME_MS))]))
+  })
+}
+
 /** Resolves once the condition holds, or after this time. */
-export async function pauseUntil(condition: () => boolean, timeoutMs: number): Promise<void> {
+export async function pauseUntil(condition: () => boolean, timeoutMs = Infinity): Promise<void> {
   const deadline = performance.now() + timeoutMs
   while (!condition() && performance.now() < deadline) await sleep(100)
 }
 
-/** Resolves after this time, or at once when the clients stop. */
+/** Resolves after this time, or at once when the signal is aborted. */
 export async function pause({ signal }: Pick<ClientContext, 'signal'>, ms: number): Promise<void> {
   await sleep(ms, undefined, { signal }).catch(() => undefined)
 }

@@ -1,30 +1,22 @@
 import type { Client } from '@millrace/client'
-import { CLOSE, pause, type ClientContext, untilStopped } from './client-context.ts'
+import { pause, type ClientContext, untilStopped } from './client-context.ts'
 import { allPartitions, WRITES_TOPIC } from './topics.ts'
 
 const PAUSE_MS = 1_000
 
 /** Polls the committed offsets of a group, which must never decrease. */
 export async function watchCommitted(context: ClientContext, group: string): Promise<void> {
-  const client = context.connect()
+  await using client = context.connect()
   await untilStopped(context, async () => {
     await readCommittedOffsets(context, { client, group, final: false })
     await pause(context, PAUSE_MS)
   })
-  await client.close(CLOSE)
 }
 
-export interface OffsetQuery {
-  readonly client: Client
-  readonly group: string
-  /** Whether this is the final read, by a new client. */
-  readonly final: boolean
-}
-
-/** Adds the committed offset of each partition to the history; -1 if there is none. */
+/** Adds the committed offset of each partition to the history; -1 if there is none. `final` marks the final read. */
 export async function readCommittedOffsets(
   { recorder, names, name }: ClientContext,
-  { client, group, final }: OffsetQuery,
+  { client, group, final }: { readonly client: Client; readonly group: string; readonly final: boolean },
 ): Promise<void> {
   const invokedUs = recorder.nowUs()
   const found = await client.admin.groups.offsets(names.real(group))

@@ -4,15 +4,24 @@ import { readCommittedOffsets } from './committed-offsets.ts'
 import { COPIERS } from './copier.ts'
 import { ReadRanges } from './read-ranges.ts'
 import { type FollowOptions, recordPolls, resumeOptions, take } from './reader.ts'
-import { CLOSE, pause, type ClientContext } from './client-context.ts'
-import { allPartitions, QUICK_TOPIC, WRITES_TOPIC } from './topics.ts'
+import { pause, type ClientContext } from './client-context.ts'
+import { allPartitions } from './topics.ts'
 import type { NamedValue } from './values.ts'
 
 const RETRY_MS = 250
+const LEDGER_TOPICS: readonly string[] = [TRANSFERS_TOPIC, COPIES_TOPIC]
 const OPEN_STATES = ['Ongoing', 'PrepareCommit', 'PrepareAbort']
 
 /** How long a partition may look shorter than it was, or seem not to exist, before that is believed. */
 const STALE_US = 10_000_000
+
+/** What the final read covers. */
+export interface Coverage {
+  readonly topics: readonly string[]
+  readonly groups: readonly string[]
+  /** Whether to skip aborted records. In the topics of the ledger they are always skipped. */
+  readonly committedOnly: boolean
+}
 
 export interface FinalRead {
   /** The partitions that were not read to their end. */
@@ -27,41 +36,21 @@ export interface FinalRead {
  */
 class StillOpen extends Error {}
 
-/**
- * Reads the topics and groups of the built-in clients from the start. Retries until the context's signal is aborted.
- * Partial results stay in the history.
- */
-export function readEverything(context: ClientContext, groups: readonly string[]): Promise<FinalRead> {
-  return readTopics(context, { topics: [WRITES_TOPIC, QUICK_TOPIC], committedOnly: false }, (client) => [
-    readLedger(context, client),
-    ...groups.map((group) =>
-      retry(context, `the offsets of group ${group}`, () =>
-        readCommittedOffsets(context, { client, group, final: true }),
-      ),
-    ),
-  ])
-}
-
-/** Reads the topic of a user's program, whose values are plain text, and which may have used transactions. */
-export function readProgramTopic(context: ClientContext): Promise<FinalRead> {
-  const decode = (value: Uint8Array | null): string => Buffer.from(value ?? []).toString()
-  return readTopics({ ...context, decode }, { topics: [WRITES_TOPIC], committedOnly: true }, () => [])
-}
-
-async function readTopics(
-  context: ClientContext,
-  { topics, committedOnly }: { readonly topics: readonly string[]; readonly committedOnly: boolean },
-  readMore: (client: Client) => readonly Promise<void>[],
-): Promise<FinalRead> {
-  const client = context.connect()
+/** Reads from the start, and retries until the context's signal is aborted. Partial results stay in the history. */
+export async function readEverything(context: ClientContext, coverage: Coverage): Promise<FinalRead> {
+  const { topics, groups, committedOnly } = coverage
+  await using client = context.connect()
   const ranges = recordPolls(context.recorder, context.name, { final: true })
-  const partitions = allPartitions(...topics)
-  const reads = partitions.map((partition) =>
-    readPartition(context, client, { partitions: [partition], ranges, committedOnly }),
-  )
-  const results = await Promise.allSettled([...reads, ...readMore(client)])
+  const partitions = allPartitions(...topics.filter((topic) => !LEDGER_TOPICS.includes(topic)))
+  const readOffsets = (group: string): Promise<void> => readCommittedOffsets(context, { client, group, final: true })
+  const results = await Promise.allSettled([
+    ...partitions.map((partition) =>
+      readPartition(context, client, { partitions: [partition], ranges, committedOnly }),
+    ),
+    ...(topics.includes(TRANSFERS_TOPIC) ? [readLedger(context, client)] : []),
+    ...groups.map((group) => retry(context, `the offsets of group ${group}`, () => readOffsets(group))),
+  ])
   ranges.end()
-  await client.close(CLOSE)
   return {
     unread: new Set(partitions.filter((_, at) => results[at]?.status === 'rejected').map(logName)),
     problem: (results.find((result) => result.status === 'rejected')?.reason as Error | undefined)?.message ?? null,
@@ -130,7 +119,7 @@ async function readLedger(context: ClientContext, client: Client): Promise<void>
     const own = open.find(({ transactionalId }) => transactionalId.startsWith(names.prefix))
     if (own !== undefined) throw new StillOpen(`${own.transactionalId} is in state ${own.state}`)
   })
-  const partitions = allPartitions(TRANSFERS_TOPIC, COPIES_TOPIC)
+  const partitions = allPartitions(...LEDGER_TOPICS)
   const logs = await Promise.all(
     partitions.map((topicPartition) =>
       retry(context, logName(topicPartition), () => readCommittedLog(context, client, topicPartition)),

@@ -1,14 +1,13 @@
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { MillraceError } from '@millrace/base'
-import type { Client } from '@millrace/client'
 import { finalPositions, isAcknowledged, type Operation, valueText, Violation } from '@millrace/history-checker'
 import { ProcessGroup } from '@millrace/testing/internal'
-import type { Judgement } from '../types.ts'
-import { type ClientContext, pauseUntil } from './client-context.ts'
-import { type FinalRead, readProgramTopic } from './final-read.ts'
+import type { Judgement, WorkloadContext } from '../types.ts'
+import { pauseUntil } from './client-context.ts'
+import type { FinalRead } from './final-read.ts'
 import { ProgramLines } from './program-lines.ts'
-import { RecordedWorkload, type WorkloadOptions } from './recorded-workload.ts'
+import { type Profile, RecordedWorkload, type WorkloadOptions } from './recorded-workload.ts'
 import { WRITES_TOPIC } from './topics.ts'
 
 /** A user's workload: a shell command, or the path of a JavaScript or TypeScript module. */
@@ -21,10 +20,19 @@ export type Program = ({ readonly command: string } | { readonly module: string 
 
 /** How long a program may take to exit after SIGTERM. */
 const STOP_MS = 30_000
-/** How long a program may take to report its first acknowledgement, and how long that record may take to appear. */
-const START_MS = 120_000
+/** How long its first acknowledged record may take to appear. */
 const APPEAR_MS = 30_000
 const LOG_TAIL = 500
+
+/** A program writes plain text at its own pace, and may use transactions. */
+const PROFILE: Profile = {
+  topics: [WRITES_TOPIC],
+  groups: [],
+  committedOnly: true,
+  decode: (value) => Buffer.from(value ?? []).toString(),
+  isPaced: false,
+  work: [['No write was acknowledged', isAcknowledged]],
+}
 
 /** Runs a module as a program, so that neither its crashes nor its timers affect the harness. */
 const MODULE_RUNNER = `globalThis.console = new console.Console(process.stderr)
@@ -41,13 +49,12 @@ process.stdout.write('', () => process.exit())`
  * lines may arrive late.
  */
 export class ProgramWorkload extends RecordedWorkload {
-  protected readonly topics = [WRITES_TOPIC]
-  protected readonly work = [{ missing: 'No write was acknowledged', matches: isAcknowledged }]
+  protected readonly profile = PROFILE
   private readonly program: Program
   private readonly lines = new ProgramLines(this.recorder)
   private readonly failure = new AbortController()
+  readonly failed = this.failure.signal
   private process: ProcessGroup | null = null
-  private watch: NodeJS.Timeout | undefined
   private log = ''
 
   constructor(program: Program, options: WorkloadOptions) {
@@ -55,11 +62,22 @@ export class ProgramWorkload extends RecordedWorkload {
     this.program = program
   }
 
-  get failed(): AbortSignal {
-    return this.failure.signal
+  /** Verifies before any fault that the program writes what it reports. Otherwise all its records would look lost. */
+  override async start(cluster: WorkloadContext): Promise<void> {
+    await super.start(cluster)
+    if (this.acknowledgedUs.length === 0) return
+    await using client = this.connect('chaos')
+    const topic = this.names.real(WRITES_TOPIC)
+    const consumer = client.consumer({ assign: [{ topic, from: 'earliest' }], signal: AbortSignal.timeout(APPEAR_MS) })
+    for await (const { value } of consumer) if (this.lines.sends.has(PROFILE.decode(value))) return
+    throw new MillraceError(
+      'CONFIG_INVALID',
+      `The workload has reported acknowledged records, but before any fault the topic ${topic} has none of them.`,
+      { fix: 'Write to KAFKA_TOPIC at KAFKA_BROKERS, and report the whole value of each record.' },
+    )
   }
 
-  protected async startClients(): Promise<void> {
+  protected startClients(): void {
     const brokers = this.cluster.bootstrap.join()
     const env = { KAFKA_BROKERS: brokers, KAFKA_BOOTSTRAP_SERVERS: brokers, KAFKA_TOPIC: this.names.real(WRITES_TOPIC) }
     const running = new ProcessGroup(toCommand(this.program), {
@@ -68,51 +86,29 @@ export class ProgramWorkload extends RecordedWorkload {
       onOutput: (text, stream) => (stream === 'stdout' ? this.parse(text) : this.keepLog(text)),
     })
     this.process = running
-    this.watch = setInterval(() => {
-      if (running.ending !== null)
+    const { signal } = this.stopping
+    void pauseUntil(() => signal.aborted || running.ending !== null).then(() => {
+      if (!signal.aborted)
         this.failure.abort(new Error(`The workload ${running.ending} before the run ended. ${this.log}`.trim()))
-    }, 100)
-    const hasWritten = (): boolean => this.recorder.history.some(isAcknowledged)
-    await pauseUntil(() => hasWritten() || this.cluster.signal.aborted, START_MS)
-    if (hasWritten()) await this.once((client) => this.findRecord(client))
+    })
   }
 
   protected async stopClients(): Promise<void> {
     const { process: running } = this
-    clearInterval(this.watch)
+    this.stopping.abort()
     running?.signal('SIGTERM')
     await pauseUntil(() => running?.ending !== null, STOP_MS)
     running?.kill()
-  }
-
-  protected readAll(context: ClientContext): Promise<FinalRead> {
-    return readProgramTopic(context)
   }
 
   protected judge({ unread }: FinalRead): Judgement {
     const { history } = this.recorder
     const found = finalPositions(history)
     const unknown = this.failed.aborted ? [] : [...found.keys()].filter((value) => !this.lines.sends.has(value))
-    const reasons = unknown
-      .slice(0, 1)
-      .map(
-        (value) =>
-          `No "send" line announced ${unknown.length} of the records in the topic, such as ${valueText(value.slice(0, 80))}. Print and flush that line before each send.`,
-      )
+    const example = valueText(unknown[0]?.slice(0, 80) ?? '')
+    const reason = `No "send" line announced ${unknown.length} of the records in the topic, such as ${example}. Print and flush that line before each send.`
+    const reasons = unknown.length === 0 ? [] : [reason]
     return { violations: unread.size === 0 ? checkReads(history, found, this.failed.aborted) : [], reasons }
-  }
-
-  /** Verifies before any fault that the program writes what it reports. Otherwise all its records would look lost. */
-  private async findRecord(client: Client): Promise<void> {
-    const topic = this.names.real(WRITES_TOPIC)
-    const signal = AbortSignal.timeout(APPEAR_MS)
-    const consumer = client.consumer({ assign: [{ topic, from: 'earliest' }], signal })
-    for await (const { value } of consumer) if (this.lines.sends.has(Buffer.from(value ?? []).toString())) return
-    throw new MillraceError(
-      'CONFIG_INVALID',
-      `The workload has reported acknowledged records, but before any fault the topic ${topic} has none of them.`,
-      { fix: 'Write to KAFKA_TOPIC at KAFKA_BROKERS, and report the whole value of each record.' },
-    )
   }
 
   private parse(text: string): void {
@@ -156,31 +152,20 @@ function checkReads(
     const { from = Infinity, to = -1 } = ranges.get(position.log) ?? {}
     ranges.set(position.log, { from: Math.min(from, position.offset), to: Math.max(to, position.offset) })
   }
-  const vanished = [...read].filter(([value]) => !found.has(value))
+  const vanished = [...read.keys()].filter((value) => !found.has(value))
+  const isInside = ({ log, offset }: { readonly log: string; readonly offset: number }): boolean =>
+    offset > (ranges.get(log)?.from ?? Infinity) && offset < (ranges.get(log)?.to ?? -1)
   // A program that died may not have reported all that it has read.
-  const skipped = [...(hasDied ? [] : found)].filter(
-    ([value, positions]) =>
-      !read.has(value) &&
-      positions.some(
-        ({ log, offset }) => offset > (ranges.get(log)?.from ?? Infinity) && offset < (ranges.get(log)?.to ?? -1),
-      ),
-  )
-  const others = ({ length }: readonly unknown[]): string =>
-    length > 1 ? `, and so were ${length - 1} other records` : ''
+  const skipped = hasDied
+    ? []
+    : [...found.keys()].filter((value) => !read.has(value) && found.get(value)?.some(isInside))
+  const report = (invariant: string, [value, ...others]: readonly string[], what: string): Violation[] => {
+    if (value === undefined) return []
+    const [poll, more] = [read.get(value), others.length === 0 ? '' : `, and so were ${others.length} other records`]
+    return [new Violation(invariant, `${valueText(value)} ${what}${more}`, poll === undefined ? [] : [poll])]
+  }
   return [
-    ...vanished
-      .slice(-1)
-      .map(
-        ([value, poll]) =>
-          new Violation('vanished', `${valueText(value)} was read but is not in the final read${others(vanished)}`, [
-            poll,
-          ]),
-      ),
-    ...skipped
-      .slice(0, 1)
-      .map(
-        ([value]) =>
-          new Violation('poll-skip', `${valueText(value)} was skipped by the workload's consumers${others(skipped)}`),
-      ),
+    ...report('vanished', vanished.toReversed(), 'was read but is not in the final read'),
+    ...report('poll-skip', skipped, "was skipped by the workload's consumers"),
   ]
 }

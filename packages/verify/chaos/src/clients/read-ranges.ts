@@ -31,12 +31,10 @@ export class ReadRanges {
     return this.positions.get(logName(topicPartition)) ?? null
   }
 
-  /** Records that the client's position has jumped to the offset `to`. Null means that the new position is unknown. */
-  moved(topicPartition: TopicPartition, to: number | null = null): void {
-    const name = logName(topicPartition)
-    this.close(name)
-    if (to === null) this.positions.delete(name)
-    else this.positions.set(name, to)
+  /** Records that the client's position has jumped to an unknown offset. */
+  forget(topicPartition: TopicPartition): void {
+    this.close(logName(topicPartition))
+    this.positions.delete(logName(topicPartition))
   }
 
   /** Adds a batch, which must not be empty. */

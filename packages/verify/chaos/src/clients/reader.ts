@@ -2,12 +2,8 @@ import type { ConsumedRecord } from '@millrace/client'
 import { COPIES_TOPIC, type Operation, type TopicPartition, TRANSFERS_TOPIC } from '@millrace/history-checker'
 import { ReadRanges } from './read-ranges.ts'
 import type { Recorder } from './recorder.ts'
-import { CLOSE, type ClientContext, untilStopped } from './client-context.ts'
+import { type ClientContext, withNewClients } from './client-context.ts'
 import { allPartitions, QUICK_TOPIC, WRITES_TOPIC } from './topics.ts'
-import { decodeValue, type NamedValue } from './values.ts'
-
-/** The mean time until a reader connects as a new client. */
-const LIFETIME_MS = 60_000
 
 /** Continuously reads the non-transactional topics. */
 export async function followWrites(context: ClientContext): Promise<void> {
@@ -20,7 +16,6 @@ export async function followLedger(context: ClientContext): Promise<void> {
   const { recorder, name: client } = context
   const ranges = new ReadRanges(recorder.nowUs, ({ topic, partition, from, next, values }) => {
     recorder.ledger.reads.push({ client, topic, partition, from: from ?? 0, next, values })
-    recorder.succeeded()
   })
   await follow(context, { ranges, partitions: allPartitions(TRANSFERS_TOPIC, COPIES_TOPIC), committedOnly: true })
 }
@@ -33,16 +28,9 @@ export interface FollowOptions {
 
 /** Reads new records. Periodically restarts as a new client from its last position. */
 async function follow(context: ClientContext, following: FollowOptions): Promise<void> {
-  const { draw, signal } = context
-  await untilStopped(context, async () => {
-    const client = context.connect()
-    const ending = AbortSignal.any([signal, AbortSignal.timeout(draw.around(LIFETIME_MS))])
-    const consumer = client.consumer({ ...resumeOptions(context, following), signal: ending })
-    try {
-      for await (const batch of consumer.batches()) take(context, following.ranges, batch)
-    } finally {
-      await client.close(CLOSE)
-    }
+  await withNewClients(context, async (client, signal) => {
+    const consumer = client.consumer({ ...resumeOptions(context, following), signal })
+    for await (const batch of consumer.batches()) take(context, following.ranges, batch)
   })
   following.ranges.end()
 }
@@ -59,12 +47,12 @@ export function resumeOptions({ names }: ClientContext, { partitions, ranges, co
 
 /** Adds a batch to what the client has read. */
 export function take(
-  { names, recorder, decode = decodeValue }: ClientContext,
+  { names, recorder, decode }: ClientContext,
   ranges: ReadRanges,
   batch: readonly ConsumedRecord[],
 ): void {
   const { topic, partition } = batch[0] as ConsumedRecord
-  const values: NamedValue[] = batch.map(({ value, offset }) => recorder.values.found(decode(value), offset))
+  const values = batch.map(({ value, offset }) => recorder.values.found(decode(value), offset))
   ranges.add({ topic: names.plain(topic), partition }, values)
 }
 

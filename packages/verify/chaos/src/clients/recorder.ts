@@ -56,17 +56,12 @@ export class Recorder {
   end(operation: Operation, outcome: Operation['outcome']): void {
     operation.endedUs = this.nowUs()
     operation.outcome = outcome
-    if (outcome === 'ok') this.succeeded()
+    if (outcome === 'ok') this.successes++
   }
 
   /** Adds an operation that has succeeded. */
   add(operation: Omit<Operation, 'outcome'>): void {
     this.history.push({ ...operation, outcome: 'ok' })
-    this.succeeded()
-  }
-
-  /** Counts a success that is not in the history of operations. */
-  succeeded(): void {
     this.successes++
   }
 

@@ -1,35 +1,26 @@
 import type { Producer, Transaction } from '@millrace/client'
-import {
-  type LedgerTransaction,
-  type TransactionalWrite,
-  type TransactionOutcome,
-  TRANSFERS_TOPIC,
-} from '@millrace/history-checker'
-import { CLOSE, pause, type ClientContext, untilStopped } from './client-context.ts'
+import { type TransactionalWrite, type TransactionOutcome, TRANSFERS_TOPIC } from '@millrace/history-checker'
+import { pause, type ClientContext, untilStopped } from './client-context.ts'
 import { allPartitions } from './topics.ts'
 import { encodeValue } from './values.ts'
 
 const PAUSE_MS = 200
 const ABORT_PERCENT = 15
 /** The transaction timeout, after which the cluster aborts the transaction of a dead producer. */
-export const TRANSACTION_MS = 10_000
+const TRANSACTION_MS = 10_000
 
 /** Thrown inside a transaction to abort it. */
 class Aborted extends Error {}
 
 /** Writes transfers between accounts. Each transfer is one transaction whose amounts add up to 0. */
 export async function transfer(context: ClientContext): Promise<void> {
-  const client = context.connect()
+  await using client = context.connect()
   const producer = client.producer(transactional(context))
   let count = 0
   await untilStopped(context, async () => {
-    const transaction = begin(context, count++)
-    await runInLedger(context, { producer, transaction, topic: TRANSFERS_TOPIC }, (open) =>
-      send(context, open, { transaction, writes: draw(context, transaction.name) }),
-    )
+    await transact(context, { producer, number: count++, topic: TRANSFERS_TOPIC }, (name) => draw(context, name))
     await pause(context, context.draw.around(PAUSE_MS))
   })
-  await client.close(CLOSE)
 }
 
 /**
@@ -45,33 +36,33 @@ export function transactional({ names, name }: ClientContext) {
   }
 }
 
-/**
- * Records the start of the client's next transaction in the ledger, the run's list of transactions and their outcomes.
- */
-export function begin({ recorder, name }: ClientContext, count: number): LedgerTransaction {
-  return recorder.ledger.begin(name, `${name}:${count}`, recorder.nowUs())
-}
-
 interface Running {
   readonly producer: Producer
-  readonly transaction: LedgerTransaction
+  /** The number of earlier transactions of this client. */
+  readonly number: number
   /** The topic that the transaction writes to. */
   readonly topic: string
 }
 
 /**
- * Runs a transaction and records its outcome in the ledger. Some transactions are aborted on purpose, which is not an
- * error. Any other failure rejects.
+ * Runs a transaction that sends what `prepare` returns, and records its offsets and outcome in the ledger. Some
+ * transactions are aborted on purpose, which is not an error. Any other failure rejects.
  */
-export async function runInLedger(
-  { recorder, draw, name: client }: ClientContext,
-  { producer, transaction, topic }: Running,
-  work: (open: Transaction) => Promise<void>,
+export async function transact(
+  { recorder, names, draw, name: client }: ClientContext,
+  { producer, number, topic }: Running,
+  prepare: (name: string, open: Transaction) => readonly TransactionalWrite[],
 ): Promise<void> {
+  const transaction = recorder.ledger.begin(client, `${client}:${number}`, recorder.nowUs())
   const operation = recorder.begin({ client, kind: 'transaction', topic, partition: -1, values: [] })
   try {
     await producer.transaction(async (open) => {
-      await work(open)
+      const writes = prepare(transaction.name, open)
+      transaction.writes.push(...writes)
+      const sent = await open.sendAll(
+        writes.map(({ partition, value }) => ({ topic: names.real(topic), partition, value: encodeValue(value) })),
+      )
+      writes.forEach((write, at) => (write.offset = sent[at]?.offset ?? -1))
       if (draw.chance(ABORT_PERCENT)) throw new Aborted()
     })
     transaction.outcome = 'committed'
@@ -86,27 +77,6 @@ export async function runInLedger(
 /** A failed transaction counts as aborted, unless the error says that it may have committed. */
 function toOutcome(error: unknown): TransactionOutcome {
   return (error as { readonly maybeCommitted?: boolean }).maybeCommitted === true ? 'unknown' : 'aborted'
-}
-
-interface Written {
-  readonly transaction: LedgerTransaction
-  readonly writes: readonly TransactionalWrite[]
-}
-
-/** Sends values in a transaction, and records their offsets. */
-export async function send(
-  { names }: ClientContext,
-  open: Transaction,
-  { transaction, writes }: Written,
-): Promise<void> {
-  transaction.writes.push(...writes)
-  const records = writes.map(({ topic, partition, value }) => ({
-    topic: names.real(topic),
-    partition,
-    value: encodeValue(value),
-  }))
-  const sent = await open.sendAll(records)
-  writes.forEach((write, at) => (write.offset = sent[at]?.offset ?? -1))
 }
 
 /** Generates a transfer from some random accounts to another account. */

@@ -7,44 +7,47 @@ import {
   TRANSFERS_TOPIC,
 } from '@millrace/history-checker'
 import type { Judgement } from '../types.ts'
-import { type ClientContext, pauseUntil } from './client-context.ts'
+import type { ClientContext } from './client-context.ts'
 import { CommitLog } from './commit-log.ts'
 import { watchCommitted } from './committed-offsets.ts'
 import { copy } from './copier.ts'
-import { type FinalRead, readEverything } from './final-read.ts'
+import type { FinalRead } from './final-read.ts'
 import { join } from './member.ts'
 import { followLedger, followWrites } from './reader.ts'
-import { RecordedWorkload, type Work } from './recorded-workload.ts'
+import { type Profile, RecordedWorkload, type Work } from './recorded-workload.ts'
 import { allPartitions, QUICK_TOPIC, WRITES_TOPIC } from './topics.ts'
 import { transfer } from './transfers.ts'
+import { decodeValue } from './values.ts'
 import { write } from './writer.ts'
 
 const GROUPS = ['readers', 'classic'] as const
-/** Faults begin when the clients have completed this many operations. */
-const FIRST_OPERATIONS = 100
-const START_MS = 60_000
-const WORK: readonly Work[] = [
-  ...allPartitions(WRITES_TOPIC).map((log): Work => ({
-    missing: `No write to ${logName(log)} was acknowledged`,
-    matches: (send) => isAcknowledged(send) && send.partition === log.partition,
-  })),
-  { missing: 'No transaction was committed', matches: ({ kind }) => kind === 'transaction' },
-  ...GROUPS.map((name): Work => ({
-    missing: `No offset of group ${name} was committed`,
-    matches: ({ kind, group }) => kind === 'commit' && group === name,
-  })),
-]
+const PROFILE: Profile = {
+  topics: [WRITES_TOPIC, QUICK_TOPIC, TRANSFERS_TOPIC, COPIES_TOPIC],
+  groups: GROUPS,
+  committedOnly: false,
+  decode: decodeValue,
+  isPaced: true,
+  work: [
+    ...allPartitions(WRITES_TOPIC).map((log): Work => [
+      `No write to ${logName(log)} was acknowledged`,
+      (send) => isAcknowledged(send) && send.partition === log.partition,
+    ]),
+    ['No transaction was committed', ({ kind }) => kind === 'transaction'],
+    ...GROUPS.map((name): Work => [
+      `No offset of group ${name} was committed`,
+      ({ kind, group }) => kind === 'commit' && group === name,
+    ]),
+  ],
+}
 
 /** Producers, consumers, group members and transactions, which record every response. */
 export class ClientWorkload extends RecordedWorkload {
   readonly failed = this.recorder.denied
-  protected readonly topics = [WRITES_TOPIC, QUICK_TOPIC, TRANSFERS_TOPIC, COPIES_TOPIC]
-  protected readonly work = WORK
-  private readonly stopping = new AbortController()
+  protected readonly profile = PROFILE
   private readonly commits = new CommitLog()
   private clients: readonly Promise<void>[] = []
 
-  protected async startClients(): Promise<void> {
+  protected startClients(): void {
     const { commits } = this
     const member = (group: (typeof GROUPS)[number]) => (context: ClientContext) =>
       join(context, { group, protocol: group === 'classic' ? 'classic' : 'auto', commits })
@@ -62,17 +65,12 @@ export class ClientWorkload extends RecordedWorkload {
       ...['c1', 'c2'].map((name) => this.run(name, copy)),
       this.run('l1', followLedger),
     ]
-    await pauseUntil(() => this.progress >= FIRST_OPERATIONS || this.cluster.signal.aborted, START_MS)
   }
 
   protected async stopClients(): Promise<void> {
     this.stopping.abort()
     await Promise.all(this.clients)
     this.commits[Symbol.dispose]()
-  }
-
-  protected readAll(context: ClientContext): Promise<FinalRead> {
-    return readEverything(context, GROUPS)
   }
 
   protected judge({ unread }: FinalRead): Judgement {

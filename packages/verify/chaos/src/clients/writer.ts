@@ -1,6 +1,6 @@
 import { type Producer, SendAllError, type SendError } from '@millrace/client'
 import { logName, type Operation, type TopicPartition } from '@millrace/history-checker'
-import { CLOSE, pause, type ClientContext, untilStopped } from './client-context.ts'
+import { pause, type ClientContext, untilStopped } from './client-context.ts'
 import { allPartitions } from './topics.ts'
 import { encodeValue, LARGE_PADDING, MAX_PADDING } from './values.ts'
 
@@ -27,7 +27,7 @@ export interface WriterOptions {
 
 /** Writes batches with a separate loop for each partition, so that a leaderless partition does not stall the others. */
 export async function write(context: ClientContext, { topic, acks, isLarge = false }: WriterOptions): Promise<void> {
-  const client = context.connect()
+  await using client = context.connect()
   const producer = client.producer({ acks, lingerMs: 0, deliveryTimeoutMs: DELIVERY_MS, requestTimeoutMs: REQUEST_MS })
   await Promise.all(
     allPartitions(topic).map((topicPartition) =>
@@ -37,7 +37,6 @@ export async function write(context: ClientContext, { topic, acks, isLarge = fal
       }),
     ),
   )
-  await client.close(CLOSE)
 }
 
 interface Batch extends TopicPartition {

@@ -1,8 +1,11 @@
 // Network faults between containers. The tools of this machine enter each container's network namespace, so the
 // container needs neither tools nor capabilities.
 import { readFileSync } from 'node:fs'
-import { run, SerialQueue, tryRunSync } from '../nodes/commands.ts'
-import { type LinkState, type Machines, withoutDelays, withoutDrops } from '../nodes/machines.ts'
+import PQueue from 'p-queue'
+import { run, tryRunSync } from '../nodes/commands.ts'
+import { DELAYS, type Machines, NETWORK, without } from '../nodes/machines.ts'
+import { packetKeys } from '../run/links.ts'
+import type { NetworkState } from '../types.ts'
 import { PacketFaults, type PacketPlan, whyNoDelays } from './packets.ts'
 
 interface Container {
@@ -20,8 +23,8 @@ export class ContainerNetwork {
   private readonly names: ReadonlyMap<number, string>
   private readonly faults = new PacketFaults()
   /** Serializes changes, because faults may begin and end concurrently. */
-  private readonly changes = new SerialQueue()
-  private state: LinkState = {}
+  private readonly changes = new PQueue({ concurrency: 1 })
+  private state: NetworkState = {}
 
   /** `names` has the container of each node. */
   constructor(names: ReadonlyMap<number, string>) {
@@ -30,13 +33,10 @@ export class ContainerNetwork {
 
   /** Finds the network faults that cannot be injected into these running containers. */
   async impossible(): Promise<Machines['impossible']> {
-    const reason = whyNoRules(await this.inspect())
-    if (reason !== null) return { ...withoutDrops(reason), ...withoutDelays(reason) }
-    const noDelays = whyNoDelays()
-    return noDelays === null ? {} : withoutDelays(noDelays)
+    return { ...without(DELAYS, whyNoDelays()), ...without(NETWORK, whyNoRules(await this.inspect())) }
   }
 
-  links(state: LinkState): Promise<void> {
+  links(state: NetworkState): Promise<void> {
     this.state = state
     return this.reapply()
   }
@@ -44,10 +44,8 @@ export class ContainerNetwork {
   /** Applies the faults again. A container that has restarted has a new namespace, and perhaps a new address. */
   reapply(): Promise<void> {
     const { state } = this
-    return this.changes.run(async () => {
-      const { cut = [], unplugged = [], delayMs = 0, loss = 0 } = state
-      const isHealthy = cut.length + unplugged.length + delayMs + loss === 0
-      const running = isHealthy ? [] : (await this.inspect()).filter(isIsolatedHere)
+    return this.changes.add(async () => {
+      const running = packetKeys(state).length === 0 ? [] : (await this.inspect()).filter(isIsolatedHere)
       await this.faults.replace(
         running.map((container) => plan(container, running, state)),
         state,
@@ -65,7 +63,7 @@ export class ContainerNetwork {
 }
 
 /** Packets are dropped where they arrive, so that each direction of a link can fail separately. */
-function plan({ id, pid }: Container, all: readonly Container[], state: LinkState): PacketPlan {
+function plan({ id, pid }: Container, all: readonly Container[], state: NetworkState): PacketPlan {
   const { cut = [], unplugged = [], delayTo, loss = 0 } = state
   const peers = all.flatMap((peer) =>
     peer.id === id ? [] : peer.addresses.map((address) => ({ from: peer.id, address })),

@@ -1,7 +1,8 @@
 import { assert } from '@millrace/base'
 import { closeSync, existsSync, ftruncateSync, openSync, readdirSync, readFileSync, rmSync, statfsSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { SerialQueue, run, tryRunSync } from '../nodes/commands.ts'
+import PQueue from 'p-queue'
+import { run, tryRunSync } from '../nodes/commands.ts'
 import { mountSlowDevice, SLOW_DEVICE } from './slow-device.ts'
 import { Throttle, whyNoThrottle } from './throttle.ts'
 
@@ -23,7 +24,7 @@ export class ImageDisk {
   private readonly image: string
   private readonly directory: string
   /** Serializes changes, because faults may begin and end concurrently. */
-  private readonly changes = new SerialQueue()
+  private readonly changes = new PQueue({ concurrency: 1 })
   private mounted = false
   /** A function that ends the current hang, or null if the disk is not hanging. */
   private release: (() => unknown) | null = null
@@ -54,7 +55,7 @@ export class ImageDisk {
 
   /** Fills the disk, or frees the space again. */
   fill(full: boolean): Promise<void> {
-    return this.changes.run(async () => {
+    return this.changes.add(async () => {
       // Without the mount, this would fill the host's own disk.
       assert(this.mounted, `${this.directory} is not mounted`)
       const ballast = join(this.directory, 'ballast')
@@ -72,7 +73,7 @@ export class ImageDisk {
    * the page cache keeps working. Otherwise freezes the file system, which also blocks writes to the page cache.
    */
   hang(pid: number): Promise<void> {
-    return this.changes.run(async () => {
+    return this.changes.add(async () => {
       // Without the mount, this would hang the host's own disk.
       assert(this.mounted, `${this.directory} is not mounted`)
       if (this.release !== null) return
@@ -101,7 +102,7 @@ export class ImageDisk {
    * replays its journal.
    */
   cutPower(kill: () => Promise<void>): Promise<void> {
-    return this.changes.run(async () => {
+    return this.changes.add(async () => {
       await run(['python3', '-c', SHUT_DOWN, this.directory])
       await kill()
       await run(['umount', this.directory])

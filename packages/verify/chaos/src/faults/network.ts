@@ -4,9 +4,10 @@
 import { MillraceError } from '@millrace/base'
 import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync } from 'node:fs'
-import { SerialQueue, run, tryRunSync } from '../nodes/commands.ts'
-import type { LinkState } from '../nodes/machines.ts'
+import PQueue from 'p-queue'
+import { run, tryRunSync } from '../nodes/commands.ts'
 import { freeSubnet } from '../nodes/subnet.ts'
+import type { NetworkState } from '../types.ts'
 import { PacketFaults, type PacketPlan } from './packets.ts'
 
 const NAMESPACES = '/var/run/netns'
@@ -25,7 +26,7 @@ export class Network {
   readonly name: string
   private readonly subnet: string
   /** Serializes changes, because faults may begin and end concurrently. */
-  private readonly changes = new SerialQueue()
+  private readonly changes = new PQueue({ concurrency: 1 })
   private readonly faults = new PacketFaults()
 
   private constructor(name: string, subnet: string) {
@@ -54,11 +55,11 @@ export class Network {
     return enter(`${this.name}-n${id}`)
   }
 
-  links(state: LinkState): Promise<void> {
-    return this.changes.run(() => this.faults.replace([this.plan(state)], state))
+  links(state: NetworkState): Promise<void> {
+    return this.changes.add(() => this.faults.replace([this.plan(state)], state))
   }
 
-  private plan({ cut = [], unplugged = [], delayTo, loss = 0 }: LinkState): PacketPlan {
+  private plan({ cut = [], unplugged = [], delayTo, loss = 0 }: NetworkState): PacketPlan {
     const nodes = `${this.subnet}.0/25`
     const lossy = `-i node+ ! -o host -m statistic --mode random --probability ${loss / 100}`
     return {

@@ -6,7 +6,7 @@ import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { text } from 'node:stream/consumers'
 import { CommandError, tryRunSync } from '../nodes/commands.ts'
-import type { LinkState } from '../nodes/machines.ts'
+import type { NetworkState } from '../types.ts'
 
 /** What happens to the packets of one network namespace. */
 export interface PacketPlan {
@@ -48,10 +48,13 @@ while True:
         count += packet[0] >> 4 == 4  # The kernel sends IPv6 packets of its own on every new device.
 `
 
+export function whyNoPython(): string | null {
+  return tryRunSync(['python3', '--version']) ? null : 'it needs python3'
+}
+
 /** Returns the reason why this machine cannot delay packets, or null if it can. */
 export function whyNoDelays(): string | null {
-  if (!tryRunSync(['python3', '--version'])) return 'it needs python3'
-  return existsSync('/dev/net/tun') ? null : 'it needs /dev/net/tun'
+  return whyNoPython() ?? (existsSync('/dev/net/tun') ? null : 'it needs /dev/net/tun')
 }
 
 /** The network faults that are in effect. Rules of other origin are left alone. */
@@ -60,7 +63,7 @@ export class PacketFaults {
   private readonly delays: Release[] = []
 
   /** Replaces all faults. Calls must not overlap. */
-  async replace(plans: readonly PacketPlan[], state: LinkState): Promise<void> {
+  async replace(plans: readonly PacketPlan[], state: NetworkState): Promise<void> {
     // The new rules come first, so that a link that stays cut never lets a packet through.
     const old = this.drops.splice(0)
     try {
@@ -73,38 +76,33 @@ export class PacketFaults {
   }
 }
 
-function drop({ enter, chain, drop: rules }: PacketPlan, { onPackets }: LinkState): Promise<Release> {
+function drop({ enter, chain, drop: rules }: PacketPlan, { onPackets }: NetworkState): Promise<Release> {
   const own = `millrace-chaos-${randomBytes(4).toString('hex')}`
   const appended = rules.map(([, match]) => `-A ${own} ${match} -j DROP`)
   const table = ['*filter', `:${own} - [0:0]`, ...appended, `-I ${chain} -j ${own}`, 'COMMIT'].join('\n')
   const script = `echo "$1" | iptables-restore --wait --noflush || exit
     echo ready; read line; iptables --wait -L ${own} -vxn
     printf '%s\\n' '*filter' '-D ${chain} -j ${own}' '-F ${own}' '-X ${own}' COMMIT | iptables-restore --wait --noflush`
-  return hold({ enter, script, args: [table] }, (counts) =>
-    rules.forEach(([key], at) => onPackets?.(key, counts[at] ?? 0)),
-  )
+  return hold(enter, [script, table], (counts) => rules.forEach(([key], at) => onPackets?.(key, counts[at] ?? 0)))
 }
 
-function delay({ enter, delay: selectors }: PacketPlan, { delayMs, onPackets }: LinkState): Promise<Release> {
+function delay({ enter, delay: selectors }: PacketPlan, { delayMs, onPackets }: NetworkState): Promise<Release> {
   const rules = [
     'pref 10 iif late lookup main',
     ...selectors.map((selector) => `pref 11 ${selector} lookup ${DELAY_TABLE}`),
   ]
   const change = (verb: string): string => rules.map((rule) => `ip rule ${verb} ${rule}`).join('; ')
   const script = `${change('add')}; python3 -c "$1" ${delayMs}; ${change('del')}`
-  return hold({ enter, script, args: [DELAY] }, ([count = 0]) => onPackets?.('delay', count))
+  return hold(enter, [script, DELAY], ([count = 0]) => onPackets?.('delay', count))
 }
 
 /** Runs a shell script until it is released. `onCounts` then gets the numbers at the start of its output lines. */
 async function hold(
-  {
-    enter,
-    script,
-    args,
-  }: { readonly enter: readonly string[]; readonly script: string; readonly args: readonly string[] },
+  enter: readonly string[],
+  [script, argument]: readonly [string, string],
   onCounts: (counts: readonly number[]) => void,
 ): Promise<Release> {
-  const [program = '', ...rest] = [...enter, 'sh', '-c', `trap '' HUP INT TERM PIPE; ${script}`, 'sh', ...args]
+  const [program = '', ...rest] = [...enter, 'sh', '-c', `trap '' HUP INT TERM PIPE; ${script}`, 'sh', argument]
   // The child gets its own process group, so that Ctrl-C does not reach it.
   const child = spawn(program, rest, { detached: true })
   const errors = text(child.stderr)

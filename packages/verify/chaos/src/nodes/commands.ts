@@ -7,9 +7,10 @@ export class CommandError extends MillraceError {}
 /** Runs a command asynchronously. Resolves with its output, or rejects with its error output. */
 export function run(command: readonly string[], input = ''): Promise<string> {
   const [program = '', ...args] = command
+  const failed = (reason: string): Error => new CommandError('IO_FAILED', `${command.join(' ')} failed: ${reason}`)
   return new Promise((resolve, reject) => {
     const child = execFile(program, args, { encoding: 'utf8', maxBuffer: 64 << 20 }, (error, out, errors) =>
-      error === null ? resolve(out) : reject(failed(command, errors.trim() || error.message)),
+      error === null ? resolve(out) : reject(failed(errors.trim() || error.message)),
     )
     // Ignore write errors: a program may close its stdin early. The exit code shows whether it failed.
     child.stdin?.on('error', () => {})
@@ -21,19 +22,4 @@ export function run(command: readonly string[], input = ''): Promise<string> {
 export function tryRunSync(command: readonly string[]): boolean {
   const [program = '', ...args] = command
   return spawnSync(program, args, { stdio: 'ignore' }).status === 0
-}
-
-/** Runs tasks one at a time, and continues after a failure. */
-export class SerialQueue {
-  private last: Promise<void> = Promise.resolve()
-
-  run(task: () => Promise<void>): Promise<void> {
-    const ended = this.last.then(task)
-    this.last = ended.catch(() => {})
-    return ended
-  }
-}
-
-function failed(command: readonly string[], reason: string): CommandError {
-  return new CommandError('IO_FAILED', `${command.join(' ')} failed: ${reason}`)
 }

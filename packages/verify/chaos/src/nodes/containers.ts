@@ -4,12 +4,11 @@ import { MillraceError } from '@millrace/base'
 import { freePorts } from '@millrace/testing'
 import { spawnSync } from 'node:child_process'
 import { hostname } from 'node:os'
-import { join } from 'node:path'
-import { NodeClock } from '../faults/clock.ts'
+import { basename } from 'node:path'
 import { ContainerNetwork } from '../faults/container-network.ts'
-import { SlowSyncs } from '../faults/slow-syncs.ts'
+import type { Preload } from '../faults/preloads.ts'
 import { run, tryRunSync } from './commands.ts'
-import type { Machines } from './machines.ts'
+import { type Machines, without } from './machines.ts'
 import { type ClusterSettings, type NodeSettings, ProcessNode } from './process-node.ts'
 import type { NodeAddress } from './properties.ts'
 import { isLeftover, newRunName } from './run-name.ts'
@@ -20,16 +19,14 @@ const CONFIG = '/etc/millrace'
 const LABEL = `millrace.chaos=${hostname()}`
 
 const IN_VOLUME = 'the files are in a volume of the container engine'
-const IMPOSSIBLE: Machines['impossible'] = {
-  'full-disk': IN_VOLUME,
-  'hanging-disk': IN_VOLUME,
-  'power-cut': IN_VOLUME,
-  'damaged-files': IN_VOLUME,
-  'bit-rot': IN_VOLUME,
-}
+const IMPOSSIBLE = without(['full-disk', 'hanging-disk', 'power-cut', 'damaged-files', 'bit-rot'], IN_VOLUME)
 
 function docker(...args: readonly string[]): Promise<string> {
   return run(['docker', ...args])
+}
+
+function named(name: string): readonly string[] {
+  return ['--name', name, '--label', LABEL, '--no-healthcheck']
 }
 
 class ContainerNode extends ProcessNode {
@@ -46,17 +43,10 @@ class ContainerNode extends ProcessNode {
   async create(): Promise<void> {
     await docker('volume', 'create', '--label', LABEL, this.name)
     const attachArgs = ['--network', `container:${this.name}-network`, '--volume', `${this.name}:${DATA}`]
-    const options = [
-      '--name',
-      this.name,
-      '--label',
-      LABEL,
-      '--no-healthcheck',
-      '--env',
-      `NODE_OPTIONS=${this.nodeOptions()}`,
-    ]
-    await docker('create', ...options, ...attachArgs, this.image)
-    for (const file of ['server.properties', ...NodeClock.FILES, ...SlowSyncs.FILES]) await this.copy(file)
+    const env = ['--env', `NODE_OPTIONS=${this.nodeOptions()}`]
+    await docker('create', ...named(this.name), ...env, ...attachArgs, this.image)
+    const preloads = [this.clock, this.syncs].flatMap(({ module, file }) => [module, file])
+    for (const file of [this.configFile, ...preloads]) await this.copy(file)
   }
 
   override async wipe(): Promise<void> {
@@ -68,14 +58,9 @@ class ContainerNode extends ProcessNode {
     return Promise.reject(new MillraceError('CONFIG_INVALID', `Files cannot be damaged: ${IN_VOLUME}.`))
   }
 
-  override async shiftClock(byMs: number): Promise<void> {
-    await super.shiftClock(byMs)
-    await this.copy(NodeClock.FILES[1])
-  }
-
-  override async delayDisk(delayMs: number): Promise<void> {
-    await super.delayDisk(delayMs)
-    await this.copy(SlowSyncs.FILES[1])
+  protected override async adjust(preload: Preload, ms: number): Promise<void> {
+    await super.adjust(preload, ms)
+    await this.copy(preload.file)
   }
 
   protected override command(): readonly string[] {
@@ -102,7 +87,7 @@ class ContainerNode extends ProcessNode {
   }
 
   private async copy(file: string): Promise<void> {
-    await docker('cp', join(this.files.directory, file), `${this.name}:${CONFIG}/${file}`)
+    await docker('cp', file, `${this.name}:${CONFIG}/${basename(file)}`)
   }
 }
 
@@ -137,7 +122,7 @@ export async function createContainers(count: number, settings: NodeSettings, im
     for (const node of nodes) await node.create()
     const network = new ContainerNetwork(new Map(nodes.map(({ id }) => [id, `${names.run}-n${id}-network`])))
     const impossible = { ...IMPOSSIBLE, ...(await network.impossible()) }
-    return { nodes, addresses, remove, impossible, links: (state) => network.links(state) }
+    return { nodes, remove, impossible, links: (state) => network.links(state) }
   } catch (error) {
     remove()
     throw error
@@ -148,9 +133,8 @@ export async function createContainers(count: number, settings: NodeSettings, im
 async function createOwner(id: number, { run, image }: Names, ports: readonly number[]): Promise<string> {
   const name = `${run}-n${id}-network`
   const published = ports.flatMap((port) => ['--publish', `127.0.0.1:${port}:${port}`])
-  const options = ['--name', name, '--label', LABEL, '--no-healthcheck', '--network', `${run}-network`]
   const sleeping = ['--entrypoint', 'sleep', image, 'infinity']
-  await docker('run', '--detach', ...options, ...published, ...sleeping)
+  await docker('run', '--detach', ...named(name), '--network', `${run}-network`, ...published, ...sleeping)
   return (await docker('inspect', '--format', '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}', name)).trim()
 }
 

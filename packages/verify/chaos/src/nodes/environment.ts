@@ -3,41 +3,25 @@ import { createClient } from '@millrace/client'
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import type { Environment, FaultKind } from '../types.ts'
+import type { Environment, FaultKind, NetworkState } from '../types.ts'
 import { createContainers, whyNoContainers } from './containers.ts'
 import { onExit } from './exit.ts'
-import type { LinkState, Machines } from './machines.ts'
+import type { Machines } from './machines.ts'
 import { createNamespaces, whyNoNamespaces } from './namespaces.ts'
 import type { NodeSettings, ProcessNode } from './process-node.ts'
 import { createProcesses } from './processes.ts'
 import { nodeFiles } from './properties.ts'
-import type { NodeProgram } from './server-process.ts'
 
 type Kind = Exclude<Environment['name'], 'own'>
 
-export interface EnvironmentOptions {
+/** By default, the nodes run the current program in a new temporary directory. */
+export interface EnvironmentOptions extends Partial<NodeSettings> {
   /** How the nodes are run. Default: the kind that supports the most faults on this machine. */
   readonly kind?: Kind
   /** The number of nodes. Each is controller and broker. */
   readonly nodes: number
-  /** Where the nodes keep their files, in subdirectories `n1`, `n2` and so on. Default: a new temporary directory. */
-  readonly directory?: string
-  /**
-   * Whether `delayDisk` slows the block device, where that is possible. This makes all disk I/O cost more CPU time.
-   * Otherwise it delays the syncs inside the node's process.
-   */
-  readonly hasSlowDevices?: boolean
   /** The container image. Default `millrace:local`. */
   readonly image?: string
-  /** Lines for server.properties of every node. */
-  readonly overrides?: readonly string[]
-  /**
-   * The command line that runs Millrace, to which `server --config FILE` is added. Default: the current program. A
-   * `NodeProgram` runs unchanged, so it does not get `nodeOptions`, and its clock and syncs cannot be disturbed.
-   */
-  readonly program?: readonly string[] | NodeProgram
-  /** Node.js options for the nodes, such as `--max-old-space-size=512`. */
-  readonly nodeOptions?: readonly string[]
 }
 
 /**
@@ -54,10 +38,9 @@ export async function createEnvironment(options: EnvironmentOptions): Promise<Cl
     overrides: options.overrides ?? [],
     hasSlowDevices: options.hasSlowDevices ?? false,
   }
+  const owned = options.directory === undefined ? [directory] : nodeDirectories(directory, options.nodes)
   const removeFiles = (): void => {
-    const isOwn = options.directory === undefined
-    const directories = isOwn ? [directory] : ids(options.nodes).map((id) => nodeFiles(directory, id).directory)
-    for (const path of directories) rmSync(path, { recursive: true, force: true, maxRetries: 10 })
+    for (const path of owned) rmSync(path, { recursive: true, force: true, maxRetries: 10 })
   }
   try {
     return new Cluster(kind, await createMachines(kind, settings, options), { directory, removeFiles })
@@ -67,16 +50,14 @@ export async function createEnvironment(options: EnvironmentOptions): Promise<Cl
   }
 }
 
-function ids(count: number): readonly number[] {
-  return Array.from({ length: count }, (_, at) => at + 1)
+function nodeDirectories(directory: string, count: number): readonly string[] {
+  return Array.from({ length: count }, (_, at) => nodeFiles(directory, at + 1).directory)
 }
 
 function createDirectory({ directory, nodes }: EnvironmentOptions): string {
   if (directory === undefined) return mkdtempSync(join(tmpdir(), 'millrace-chaos-'))
   const path = resolve(directory)
-  const used = ids(nodes)
-    .map((id) => nodeFiles(path, id).directory)
-    .find((node) => existsSync(node))
+  const used = nodeDirectories(path, nodes).find((node) => existsSync(node))
   if (used !== undefined)
     throw new MillraceError('CONFIG_INVALID', `${used} contains the files of an earlier run.`, {
       fix: 'Delete it, or choose another directory.',
@@ -144,7 +125,7 @@ export class Cluster implements Environment, AsyncDisposable {
     return this.machines.impossible[kind] ?? null
   }
 
-  links(state: LinkState): Promise<void> {
+  links(state: NetworkState): Promise<void> {
     return this.machines.links(state)
   }
 

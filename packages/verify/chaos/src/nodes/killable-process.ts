@@ -101,15 +101,9 @@ export class KillableProcess {
 }
 
 /** Whether a port accepts a TCP connection within a second. */
-export function isListening(port: number, host = '127.0.0.1'): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect({ host, port, timeout: 1_000 })
-    const end = (accepted: boolean): void => {
-      socket.destroy()
-      resolve(accepted)
-    }
-    socket.once('connect', () => end(true))
-    socket.once('timeout', () => end(false))
-    socket.once('error', () => end(false))
-  })
+export async function isListening(port: number, host = '127.0.0.1'): Promise<boolean> {
+  const socket = connect({ host, port })
+  const isAccepted = await once(socket, 'connect', { signal: AbortSignal.timeout(1_000) }).then(Boolean, () => false)
+  socket.destroy()
+  return isAccepted
 }

@@ -1,11 +1,10 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { FaultKind } from '../types.ts'
 import { tryRunSync } from './commands.ts'
 import { ImageDisk, unmountImages } from '../faults/disk.ts'
-import { type Machines, withoutDelays } from './machines.ts'
+import { DELAYS, type Machines, without } from './machines.ts'
 import { Network, removeNamespaces } from '../faults/network.ts'
-import { whyNoDelays } from '../faults/packets.ts'
+import { whyNoDelays, whyNoPython } from '../faults/packets.ts'
 import { removeThrottles } from '../faults/throttle.ts'
 import { type ClusterSettings, type NodeSettings, ProcessNode } from './process-node.ts'
 import type { NodeAddress } from './properties.ts'
@@ -90,9 +89,10 @@ export async function createNamespaces(count: number, settings: NodeSettings): P
     const network = await Network.create(run, count)
     const addresses = Array.from({ length: count }, (_, at) => addressOf(network, at + 1))
     const nodes = addresses.map((_, at) => new NamespaceNode(at + 1, { ...settings, addresses }, network))
-    const canBeSlow = settings.hasSlowDevices === true && existsSync('/dev/fuse') && hasPython()
+    const canBeSlow = settings.hasSlowDevices && existsSync('/dev/fuse') && whyNoPython() === null
     for (const { disk } of nodes) await disk.create({ canBeSlow })
-    return { nodes, addresses, impossible: impossible(), links: (state) => network.links(state), remove }
+    const impossible = { ...without(['power-cut'], whyNoPython()), ...without(DELAYS, whyNoDelays()) }
+    return { nodes, impossible, links: (state) => network.links(state), remove }
   } catch (error) {
     remove()
     throw error
@@ -101,13 +101,4 @@ export async function createNamespaces(count: number, settings: NodeSettings): P
 
 function addressOf(network: Network, id: number): NodeAddress {
   return { host: network.address(id), port: 9092, peerPort: 9093, httpPort: 8080 }
-}
-
-function impossible(): Partial<Record<FaultKind, string>> {
-  const noDelays = whyNoDelays()
-  return { ...(!hasPython() && { 'power-cut': 'it needs python3' }), ...(noDelays !== null && withoutDelays(noDelays)) }
-}
-
-function hasPython(): boolean {
-  return tryRunSync(['python3', '--version'])
 }

@@ -1,31 +1,38 @@
 import { assert, MillraceError } from '@millrace/base'
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { ChaosNode } from '../types.ts'
-import { NodeClock } from '../faults/clock.ts'
 import { damageFiles, rotSegments } from '../faults/damage.ts'
-import { SlowSyncs } from '../faults/slow-syncs.ts'
-import { nodeFiles, type NodeAddress, type NodeFiles, formatProperties } from './properties.ts'
+import { CLOCK, Preload, SYNCS } from '../faults/preloads.ts'
+import { nodeFiles, type NodeAddress, type NodeFiles, wiring } from './properties.ts'
 import { type NodeProgram, ServerProcess } from './server-process.ts'
 
 /** The settings shared by all nodes of an environment. */
 export interface NodeSettings {
+  /** Where the nodes keep their files, in subdirectories `n1`, `n2` and so on. */
   readonly directory: string
-  /** The command line of Millrace, or another program. */
+  /**
+   * The command line that runs Millrace, to which `server --config FILE` is added. A `NodeProgram` runs unchanged, so it
+   * does not get `nodeOptions`, and its clock and syncs cannot be disturbed.
+   */
   readonly program: readonly string[] | NodeProgram
-  /** The entries of the nodes' NODE_OPTIONS. */
+  /** Node.js options for the nodes, such as `--max-old-space-size=512`. */
   readonly nodeOptions: readonly string[]
-  /** Lines for server.properties. */
+  /** Lines for server.properties of every node. */
   readonly overrides: readonly string[]
-  /** Whether nodes with their own disks get block devices that can be slowed. */
-  readonly hasSlowDevices?: boolean
-  /** The path under which a node sees its own directory, if that differs from the path on the host. */
-  readonly seenDirectory?: string
+  /**
+   * Whether `delayDisk` slows the block device, where that is possible. This makes all disk I/O cost more CPU time.
+   * Otherwise it delays the syncs inside the node's process.
+   */
+  readonly hasSlowDevices: boolean
 }
 
 export interface ClusterSettings extends NodeSettings {
   /** The node addresses, starting with node 1. */
   readonly addresses: readonly NodeAddress[]
+  /** The path under which a node sees its own directory, if that differs from the path on the host. */
+  readonly seenDirectory?: string
 }
 
 /** A node that is a process of this machine, with its files in a directory. */
@@ -37,8 +44,8 @@ export class ProcessNode extends ServerProcess implements ChaosNode {
   protected readonly files: NodeFiles
   protected readonly address: NodeAddress
   private readonly settings: ClusterSettings
-  private readonly clock: NodeClock
-  private readonly syncs: SlowSyncs
+  protected readonly clock: Preload
+  protected readonly syncs: Preload
 
   constructor(id: number, settings: ClusterSettings) {
     const files = nodeFiles(settings.directory, id)
@@ -51,12 +58,12 @@ export class ProcessNode extends ServerProcess implements ChaosNode {
     this.httpPort = address.httpPort
     this.data = files.data
     mkdirSync(files.disk)
-    this.clock = new NodeClock(files.directory, settings.seenDirectory)
-    this.syncs = new SlowSyncs(files.directory, settings.seenDirectory)
+    this.clock = new Preload(CLOCK, files.directory, settings.seenDirectory)
+    this.syncs = new Preload(SYNCS, files.directory, settings.seenDirectory)
     if (this.hasPreloads) this.program = { ...this.program, env: { ...cleanEnv(), NODE_OPTIONS: this.nodeOptions() } }
     const own = this.program.lines?.({ ...address, host: address.peerHost ?? address.host }) ?? []
-    const overrides = [...own, ...settings.overrides]
-    writeFileSync(this.configFile, formatProperties(id, { ...settings, overrides }, files.data))
+    const lines = [...wiring(id, settings.addresses, files.data), ...own, ...settings.overrides]
+    writeFileSync(this.configFile, `${lines.join('\n')}\n`)
     this.program.prepare?.(this.configFile)
   }
 
@@ -72,9 +79,8 @@ export class ProcessNode extends ServerProcess implements ChaosNode {
     return Promise.reject(impossible('it has no disk of its own'))
   }
 
-  async delayDisk(delayMs: number): Promise<void> {
-    assert(this.hasPreloads, `the syncs of node ${this.id} cannot be delayed, because it runs another program`)
-    this.syncs.set(delayMs)
+  delayDisk(delayMs: number): Promise<void> {
+    return this.adjust(this.syncs, delayMs)
   }
 
   async wipe(): Promise<void> {
@@ -92,13 +98,20 @@ export class ProcessNode extends ServerProcess implements ChaosNode {
     return damageFiles(this.files.data, random)
   }
 
-  shiftClock(byMs: number): Promise<void> {
-    assert(this.hasPreloads, `the clock of node ${this.id} cannot be shifted, because it runs another program`)
-    return this.clock.shift(byMs)
+  /** Resolves once the node has had time to pick up the change. */
+  async shiftClock(byMs: number): Promise<void> {
+    await this.adjust(this.clock, this.clock.ms + byMs)
+    await sleep(CLOCK.intervalMs)
   }
 
   hasReadShift(): boolean {
-    return this.clock.isReportedIn(readFileSync(this.errorFile, 'utf8'))
+    const reported = this.errors().match(/(?<=^The clock is shifted by )\S+/gm)
+    return reported?.at(-1) === String(this.clock.ms)
+  }
+
+  protected async adjust(preload: Preload, ms: number): Promise<void> {
+    assert(this.hasPreloads, `node ${this.id} runs another program, so its clock and syncs cannot be disturbed`)
+    preload.set(ms)
   }
 
   protected nodeOptions(): string {

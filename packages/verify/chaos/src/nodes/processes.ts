@@ -1,20 +1,18 @@
+import { MillraceError } from '@millrace/base'
 import { currentSystem } from '@millrace/runtime'
 import { freePorts } from '@millrace/testing'
-import { fixedLinks, type Machines, withoutDelays, withoutDrops } from './machines.ts'
+import { packetKeys } from '../run/links.ts'
+import { type Machines, NETWORK, without } from './machines.ts'
 import { type NodeSettings, ProcessNode } from './process-node.ts'
 import type { NodeAddress } from './properties.ts'
 
 const LINKS =
   'the nodes are processes on 127.0.0.1, so network faults cannot be injected; root on Linux can use namespaces'
 const DISK = 'the nodes share the disk of this machine; root on Linux can use namespaces'
-const PAUSE = 'Windows cannot pause a process'
 const IMPOSSIBLE: Machines['impossible'] = {
-  ...withoutDrops(LINKS),
-  ...withoutDelays(LINKS),
-  'full-disk': DISK,
-  'hanging-disk': DISK,
-  'power-cut': DISK,
-  ...(currentSystem().hasSignals ? {} : { pause: PAUSE, 'repeated-pauses': PAUSE }),
+  ...without(NETWORK, LINKS),
+  ...without(['full-disk', 'hanging-disk', 'power-cut'], DISK),
+  ...without(['pause', 'repeated-pauses'], currentSystem().hasSignals ? null : 'Windows cannot pause a process'),
 }
 
 /** Creates nodes as plain local processes with separate ports, without starting them. Works on every platform. */
@@ -28,5 +26,9 @@ export async function createProcesses(count: number, settings: NodeSettings): Pr
   const remove = (): void => {
     for (const node of nodes) node.killNow()
   }
-  return { nodes, addresses, impossible: IMPOSSIBLE, links: fixedLinks(LINKS), remove }
+  const links: Machines['links'] = async (state) => {
+    if (packetKeys(state).length > 0)
+      throw new MillraceError('CONFIG_INVALID', `The network cannot be changed: ${LINKS}.`)
+  }
+  return { nodes, impossible: IMPOSSIBLE, links, remove }
 }

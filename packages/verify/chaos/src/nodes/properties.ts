@@ -12,18 +12,11 @@ export interface NodeAddress {
   readonly httpPort: number
 }
 
-/** The cluster-wide inputs of `formatProperties`. */
-interface Cluster {
-  /** The node addresses, starting with node 1. */
-  readonly addresses: readonly NodeAddress[]
-  readonly overrides: readonly string[]
-}
-
-/** The content of server.properties for node `id`, which is controller and broker. */
-export function formatProperties(id: number, { addresses, overrides }: Cluster, data: string): string {
+/** The lines of server.properties that place and connect node `id`, which is controller and broker. */
+export function wiring(id: number, addresses: readonly NodeAddress[], data: string): readonly string[] {
   const { host, peerHost = host, port, peerPort } = addresses[id - 1] as NodeAddress
   const voters = addresses.map((node, at) => `${at + 1}@${node.peerHost ?? node.host}:${node.peerPort}`)
-  const lines = [
+  return [
     'process.roles=broker,controller',
     `node.id=${id}`,
     `controller.quorum.voters=${voters.join(',')}`,
@@ -33,9 +26,7 @@ export function formatProperties(id: number, { addresses, overrides }: Cluster, 
     'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT',
     // Use forward slashes, because backslashes would need escaping in a properties file.
     `log.dirs=${data.replaceAll('\\', '/')}`,
-    ...overrides,
   ]
-  return `${lines.join('\n')}\n`
 }
 
 /** The files of a node in the directory of the environment. */

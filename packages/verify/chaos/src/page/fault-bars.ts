@@ -30,7 +30,15 @@ export function buildBars(faults: readonly FaultRecord[]): readonly Bar[] {
       const free = ends.findIndex((end) => end <= startedUs)
       const at = free < 0 ? ends.length : free
       ends[at] = endedUs
-      bars.push({ row: row + at, ...name, kind, detail, majority, from: startedUs / S, to: endedUs / S })
+      bars.push({
+        row: row + at,
+        ...name,
+        kind,
+        detail,
+        majority: majority !== false,
+        from: startedUs / S,
+        to: endedUs / S,
+      })
     }
     row += ends.length
   }
@@ -39,7 +47,7 @@ export function buildBars(faults: readonly FaultRecord[]): readonly Bar[] {
 
 /** Returns the row labels for a fault: `node 2` for each affected node, or `links` for a network fault. */
 function parseTargets(detail: string): readonly string[] {
-  const nodes = /^nodes? (\d+(?:, \d+)*)/.exec(detail)?.[1]
+  const nodes = /^(?:nodes?|broker) (\d+(?:, \d+)*)/.exec(detail)?.[1]
   return nodes === undefined ? ['links'] : nodes.split(', ').map((id) => `node ${id}`)
 }
 

@@ -10,7 +10,7 @@ const WIRING =
 /** Summarises in one sentence what the run found. */
 export function describeVerdict(report: ChaosReport): string {
   const { violations, history, faults, verdict, totals, transactionTotals } = report
-  const observed = faults.filter((fault) => fault.observed !== null).length
+  const observed = faults.filter((fault) => fault.observed !== null && fault.cause !== 'unknown').length
   const scope = `in ${pluralize(history.length, 'operation')} under ${pluralize(observed, 'fault')}`
   if (verdict === 'inconclusive') return 'Inconclusive: this run does not show that the cluster is safe'
   if (verdict === 'passed') return `Passed: no violation ${scope}`

@@ -1,4 +1,5 @@
 import type { Operation, OperationKind } from '@millrace/history-checker'
+import { acknowledgementTimes, gapsIn } from '../run/availability.ts'
 import type { Availability, ChaosReport } from '../types.ts'
 import { type Bar, buildBars } from './fault-bars.ts'
 import { type Excerpt, buildExcerpt } from './excerpt.ts'
@@ -85,15 +86,10 @@ function endTime({ readUs, healedUs, faults, history }: ChaosReport): number {
 }
 
 /** Finds unusually long intervals without an acknowledged write, between the first and the last write. */
-export function findGaps(history: readonly Operation[]): readonly Gap[] {
+function findGaps(history: readonly Operation[]): readonly Gap[] {
   const writes = history.filter(({ kind }) => kind === 'send')
-  const [first] = writes
-  if (first === undefined) return []
-  const ends = Float64Array.from(writes.filter(({ outcome }) => outcome === 'ok').map(({ endedUs }) => endedUs)).sort()
-  const last = writes.reduce((latest, { invokedUs }) => Math.max(latest, invokedUs), 0)
-  const times = [first.invokedUs, ...ends, Math.max(last, ends.at(-1) ?? 0)]
-  return times.flatMap((to, at) => {
-    const from = times[at - 1] ?? to
-    return to - from < MIN_GAP_US ? [] : [{ from: from / S, to: to / S }]
-  })
+  const times = acknowledgementTimes(writes)
+  const lastUs = writes.reduce((latest, { invokedUs }) => Math.max(latest, invokedUs), times.at(-1) ?? 0)
+  const gaps = gapsIn(times, { startedUs: writes[0]?.invokedUs ?? 0, endedUs: lastUs }, MIN_GAP_US)
+  return gaps.map(({ startedUs, endedUs }) => ({ from: startedUs / S, to: endedUs / S }))
 }

@@ -1,64 +1,33 @@
 import { lengthMs, unexplainedPeriods } from '../run/availability.ts'
 import type { ChaosReport, FaultRecord, Period } from '../types.ts'
-import {
-  commandText,
-  pluralize,
-  countText,
-  durationText,
-  html,
-  Markup,
-  scriptData,
-  stopwatchText,
-} from '@millrace/base'
+import { commandText, countText, durationText, html, type Markup, pluralize, stopwatchText } from '@millrace/base'
 import { describeSystem, describeTotals, describeVerdict } from './findings.ts'
+import { renderDocument, renderTimeline, renderTitles, renderVerdict } from './layout.ts'
 import { Operations } from './operations.ts'
 import { type PageData, buildPageData } from './page-data.ts'
-import { STYLE } from './style.ts'
-import { Timeline } from './timeline.ts'
 
 const S = 1_000_000
+const CAPTION = `Above: the faults, red where no majority of the nodes was left. Middle: the slowest and, in blue, the
+median acks=all write, shaded while writes missed the dashed goal. Below: operations, shaded where no write succeeded for
+two seconds or more.`
 
 /**
  * Renders a report as a self-contained HTML page. To stay small, the page includes only the operations around
- * violations and a sample of the rest. The caller should save the full history beside the page as `history.jsonl`,
- * using {@link historyLines}.
+ * violations and a sample of the rest. The caller should save the full history beside the page as `history.jsonl`.
  */
 export function renderPage(report: ChaosReport): string {
   const data = buildPageData(report)
-  return `<!doctype html>\n${
-    html`<html lang="en">
-      <head>
-        <meta charset="utf-8" />
-        <meta name="viewport" content="width=device-width" />
-        <title>Chaos run ${report.seed}: ${describeVerdict(report)}</title>
-        <style>
-          ${new Markup(STYLE)}
-        </style>
-      </head>
-      <body>
-        ${renderHeader(report, data)} ${renderViolations(report)} ${renderSystem(report)} ${renderTimeline(data)}
-        ${renderOperations(report)} ${renderFaults(report)}
-        <script type="application/json" id="data">
-          ${scriptData(data)}
-        </script>
-        <script>
-          ${new Markup(SCRIPT)}
-        </script>
-      </body>
-    </html> `.text
-  }`
+  const colors = data.succeeded.map(({ kind }, at): [string, string] => [kind, `kind-${at}`])
+  colors.push(['failed', 'bad'], ['no response', 'unsure'])
+  const timeline = renderTimeline('Latency and operations per second', colors, CAPTION)
+  const findings = [renderHeader(report, data), renderViolations(report), renderSystem(report)]
+  return renderDocument({
+    title: `Chaos run ${report.seed}: ${describeVerdict(report)}`,
+    body: [findings, timeline, renderOperations(report), renderFaults(report)],
+    data,
+    script: `new (${String(Operations)})(document, data, timeline)`,
+  })
 }
-
-/** The page's script, which runs in the browser. */
-const SCRIPT = `
-const data = JSON.parse(document.getElementById('data').textContent)
-const timeline = new (${String(Timeline)})(document, data)
-new (${String(Operations)})(document, data, timeline)
-addEventListener('resize', () => timeline.draw())
-addEventListener('beforeprint', () => timeline.draw())
-`
-
-const COLORS = { passed: 'good', failed: 'bad', inconclusive: 'unsure' }
 
 function renderHeader(report: ChaosReport, { gaps }: PageData): Markup {
   const { seed, environment, version, startedMs, readUs, verdict, reasons } = report
@@ -66,8 +35,7 @@ function renderHeader(report: ChaosReport, { gaps }: PageData): Markup {
   const longest = gaps.reduce((max, { from, to }) => Math.max(max, to - from), 0)
   const started = new Date(startedMs).toISOString().slice(0, 16).replace('T', ' ')
   return html`<header>
-    <h1 class="${COLORS[verdict]}">${describeVerdict(report)}.</h1>
-    ${reasons.map((reason) => html`<p>${reason}</p>`)}
+    ${renderVerdict(verdict, `${describeVerdict(report)}.`)} ${reasons.map((reason) => html`<p>${reason}</p>`)}
     ${totals === null || verdict === 'failed' ? '' : html`<p>${totals}.</p>`}
     <p class="soft">
       Run by Millrace ${version} ${environment === 'own' ? 'on an existing cluster' : `in ${environment}`}, ${started}
@@ -119,25 +87,6 @@ function renderSystem({ system }: ChaosReport): Markup {
   </section>`
 }
 
-function renderTimeline({ succeeded }: PageData): Markup {
-  const key = (color: string, name: string): Markup =>
-    html`<span class="key" style="--dot: var(--${color})">${name}</span>`
-  return html`<section id="run">
-    <div class="head">
-      <h2>Latency and operations per second</h2>
-      ${succeeded.map(({ kind }, at) => key(`kind-${at}`, kind))} ${key('bad', 'failed')}
-      ${key('unsure', 'no response')}
-      <button id="whole" hidden>Whole run</button>
-    </div>
-    <div id="timeline"><noscript>The timeline needs JavaScript.</noscript></div>
-    <p class="soft">
-      Above: the faults, red where no majority of the nodes was left. Middle: the slowest and, in blue, the median
-      acks=all write, shaded while writes missed the dashed goal. Below: operations, shaded where no write succeeded for
-      two seconds or more. Drag across a range to zoom in.
-    </p>
-  </section>`
-}
-
 function renderOperations({ history }: ChaosReport): Markup {
   const filter = (id: string, name: string): Markup =>
     html`<label class="soft"
@@ -156,13 +105,7 @@ function renderOperations({ history }: ChaosReport): Markup {
       <table class="mono">
         <thead>
           <tr>
-            <th>Second</th>
-            <th>Took</th>
-            <th>Client</th>
-            <th>Kind</th>
-            <th>Partition</th>
-            <th>Outcome</th>
-            <th>Details</th>
+            ${renderTitles(['Second', 'Took', 'Client', 'Kind', 'Partition', 'Outcome', 'Details'])}
           </tr>
         </thead>
         <tbody id="rows"></tbody>
@@ -178,14 +121,9 @@ function renderFaults({ faults, skipped, availability }: ChaosReport): Markup {
       <table>
         <thead>
           <tr>
-            <th>Fault</th>
-            <th>Where</th>
-            <th>Observed effect</th>
-            <th class="number">From</th>
-            <th class="number">Lasted</th>
+            ${renderTitles(['Fault', 'Where', 'Observed effect'])} ${renderTitles(['From', 'Lasted'], 'number')}
             <th>Majority left</th>
-            <th class="number">Operations that succeeded</th>
-            <th class="number">Time to recover</th>
+            ${renderTitles(['Operations that succeeded', 'Time to recover'], 'number')}
           </tr>
         </thead>
         <tbody>
@@ -199,15 +137,15 @@ function renderFaults({ faults, skipped, availability }: ChaosReport): Markup {
 }
 
 function faultRow(fault: FaultRecord): Markup {
-  const { kind, detail, observed = 'not recorded', startedUs, endedUs, majority, succeeded, recoveryMs } = fault
+  const { kind, detail, cause, observed, startedUs, endedUs, majority, succeeded, recoveryMs } = fault
   return html`<tr>
-    <td>${kind}</td>
+    <td>${kind}${cause === undefined ? '' : cause === 'user' ? ' that you announced' : ' of unknown cause'}</td>
     <td>${detail}</td>
     <td>${observed ?? 'none, so it does not count'}</td>
     <td class="number">${stopwatchText(startedUs / 1_000)}</td>
     <td class="number">${((endedUs - startedUs) / S).toFixed(1)} s</td>
-    <td>${kind === 'outage' ? 'unknown' : majority ? 'yes' : 'no'}</td>
-    <td class="number ${majority && succeeded === 0 ? 'none' : ''}">${countText(succeeded)}</td>
+    <td>${majority === null ? 'unknown' : majority ? 'yes' : 'no'}</td>
+    <td class="number ${majority === true && succeeded === 0 ? 'none' : ''}">${countText(succeeded)}</td>
     <td class="number">${recoveryMs === undefined ? '' : durationText(recoveryMs)}</td>
   </tr>`
 }

@@ -1,7 +1,7 @@
-import { html, Markup, scriptData } from '@millrace/base'
+import { html, type Markup } from '@millrace/base'
 import type { ServiceEvent, ServiceReport, ServiceRunResult } from '@millrace/testing'
-import { STYLE } from './style.ts'
-import { Timeline, type TimelineData } from './timeline.ts'
+import { renderDocument, renderTimeline, renderTitles, renderVerdict } from './layout.ts'
+import type { TimelineData } from './timeline.ts'
 
 const KINDS = {
   output: 'writes',
@@ -24,43 +24,16 @@ summary { cursor: pointer; padding: 4px 0 }
  */
 export function renderServicePage(report: ServiceReport, repeat: (scenario: string) => string): string {
   const { verdict, summary, guarantee, notes, runs } = report
-  const script = `const timeline = new (${String(Timeline)})(document, JSON.parse(document.getElementById('data').textContent))
-addEventListener('resize', () => timeline.draw())`
-  const page = html`<html lang="en">
-    <head>
-      <meta charset="utf-8" />
-      <meta name="viewport" content="width=device-width" />
-      <title>${summary}</title>
-      <style>
-        ${new Markup(STYLE + OWN_STYLE)}
-      </style>
-    </head>
-    <body>
-      <h1 class="${verdict === 'passed' ? 'good' : verdict === 'failed' ? 'bad' : 'unsure'}">${summary}</h1>
-      <p class="soft">The guarantee is ${guarantee}. ${notes.join(' ')}</p>
-      ${runs.map((run) => renderFinding(run, verdict === 'unstable' ? null : repeat(run.name)))}
-      <section>
-        <div class="head">
-          <h2>Requests per second</h2>
-          ${Object.values(KINDS).map((name, at) => html`<span class="key" style="--dot: var(--kind-${at})">${name}</span>`)}
-          <button id="whole" hidden>Whole run</button>
-        </div>
-        <div id="timeline"><noscript>The timeline needs JavaScript.</noscript></div>
-        <p class="soft">Above: the runs, red where the service failed. Drag across a range to zoom in.</p>
-      </section>
-      <section>
-        <h2>Runs</h2>
-        ${runs.map(renderRun)}
-      </section>
-      <script type="application/json" id="data">
-        ${scriptData(timelineData(runs))}
-      </script>
-      <script>
-        ${new Markup(script)}
-      </script>
-    </body>
-  </html>`
-  return `<!doctype html>\n${page.text}`
+  const colors = Object.values(KINDS).map((name, at) => [name, `kind-${at}`] as const)
+  const body = html`${renderVerdict(verdict, summary)}
+    <p class="soft">The guarantee is ${guarantee}. ${notes.join(' ')}</p>
+    ${runs.map((run) => renderFinding(run, verdict === 'unstable' ? null : repeat(run.name)))}
+    ${renderTimeline('Requests per second', colors, 'Above: the runs, red where the service failed.')}
+    <section>
+      <h2>Runs</h2>
+      ${runs.map(renderRun)}
+    </section>`
+  return renderDocument({ title: summary, body, data: timelineData(runs), style: OWN_STYLE })
 }
 
 function renderFinding({ name, description, finding }: ServiceRunResult, command: string | null): Markup {
@@ -103,7 +76,7 @@ function renderTable(titles: readonly string[], rows: readonly Markup[]): Markup
   if (rows.length === 0) return html``
   return html`<table class="mono">
     <tr>
-      ${titles.map((title) => html`<th>${title}</th>`)}
+      ${renderTitles(titles)}
     </tr>
     ${rows}
   </table>`

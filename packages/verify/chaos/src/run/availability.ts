@@ -1,4 +1,5 @@
 // Measures availability from the latency of writes alone, so that it works for any cluster.
+import { firstIndex } from '@millrace/base'
 import type { Operation } from '@millrace/history-checker'
 import type { Availability, FaultRecord, Period } from '../types.ts'
 
@@ -68,6 +69,29 @@ export function measureAvailability(writes: readonly Write[], watched: Period, g
     maxMs: sorted.map((latencies) => latencies.at(-1) ?? null),
     slowPeriods: slowPeriods(writes, watched, goalMs),
   }
+}
+
+/** Returns when each record of these sends was acknowledged, in ascending order. */
+export function acknowledgementTimes(sends: readonly Operation[]): Float64Array {
+  const acknowledged = sends.filter(({ outcome }) => outcome === 'ok')
+  return Float64Array.from(acknowledged.flatMap(({ values, endedUs }) => values.map(() => endedUs))).sort()
+}
+
+/** Returns those of the ascending times that are in a period. */
+export function timesIn(times: Float64Array, { startedUs, endedUs }: Period): Float64Array {
+  const indexOf = (us: number): number => firstIndex(times.length, (at) => (times[at] as number) >= us)
+  return times.subarray(indexOf(startedUs), indexOf(endedUs))
+}
+
+/** Splits a period at the ascending times, and returns the parts that last at least `minUs`. */
+export function gapsIn(times: Float64Array, period: Period, minUs = 0): readonly Period[] {
+  const gaps: Period[] = []
+  let { startedUs } = period
+  for (const endedUs of [...timesIn(times, period), period.endedUs]) {
+    if (endedUs - startedUs >= minUs) gaps.push({ startedUs, endedUs })
+    startedUs = endedUs
+  }
+  return gaps
 }
 
 export function overlaps(one: Period, other: Period): boolean {

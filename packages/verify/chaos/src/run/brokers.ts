@@ -1,12 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { formatAddress } from '@millrace/base'
 import { type Client, type ConfigEntry, type ConnectionOptions, createClient } from '@millrace/client'
-import type { FaultRecord, Settings, System } from '../types.ts'
+import type { Settings, System } from '../types.ts'
 
 /** A broker that does not respond for this long has an outage. */
 const OUTAGE_MS = 5_000
 const PATIENT = { timeoutMs: 30_000 }
-const WATCH_INTERVAL_MS = 500
+/** How long a probe waits for a broker that is expected to be down. */
+export const PROBE_MS = 500
 /** The settings that decide whether records survive. They are reported even if they have their default values. */
 const DURABILITY =
   /^(?:default\.replication\.factor|min\.insync\.replicas|unclean\.leader\.election\.enable|flush\.mode)$/
@@ -55,24 +56,6 @@ export class Brokers implements AsyncDisposable {
       : null
   }
 
-  /** Records the outages of all brokers until the signal is aborted. These are the faults that an operator injects. */
-  async outages(signal: AbortSignal, run: { nowUs(): number; progress(): number }): Promise<readonly FaultRecord[]> {
-    const records: FaultRecord[] = []
-    const watch = async (id: number): Promise<void> => {
-      while (!signal.aborted) {
-        const [startedUs, progress] = [run.nowUs(), run.progress()]
-        const observed = await this.outage(id)
-        await sleep(WATCH_INTERVAL_MS)
-        if (observed === null) continue
-        while (!signal.aborted && (await this.outage(id)) !== null) await sleep(WATCH_INTERVAL_MS)
-        const period = { startedUs, endedUs: run.nowUs(), succeeded: run.progress() - progress }
-        records.push({ kind: 'outage', detail: `broker ${id}`, ...period, majority: false, observed })
-      }
-    }
-    await Promise.all(this.ids.map(watch))
-    return records
-  }
-
   /** Reads what is being tested. Settings that cannot be read are null, and their error is passed to `onError`. */
   async describe(topicPrefix: string, onError: (error: Error) => void): Promise<System> {
     const { admin } = this.client
@@ -103,13 +86,13 @@ export class Brokers implements AsyncDisposable {
   }
 
   /** Resolves with the evidence that a broker is down or cut off now, or with null. */
-  private async outage(id: number): Promise<string | null> {
+  async outage(id: number): Promise<string | null> {
     const { admin } = this.client
     try {
       await admin.features.apiVersions(id)
     } catch {
       // The connection was refused or closed, or the request timed out. A single failure may be the client's own.
-      return this.silence(id, WATCH_INTERVAL_MS)
+      return this.silence(id, PROBE_MS)
     }
     const cluster = await admin.describeCluster().catch(() => null)
     return cluster?.brokers.every((broker) => broker.id !== id) === true ? `the cluster fenced broker ${id}` : null

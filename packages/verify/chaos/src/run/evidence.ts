@@ -1,19 +1,17 @@
 // Defines for each kind of fault which effect must be observed for it to count.
 import type { ChaosNode, FaultKind } from '../types.ts'
-import type { Brokers } from './brokers.ts'
+import { type Brokers, PROBE_MS } from './brokers.ts'
 
 /** What can be observed about a fault that is in effect. */
 export interface Traces {
   readonly nodes: readonly ChaosNode[]
-  readonly brokers: Pick<Brokers, 'ids' | 'silence' | 'symptom'>
+  readonly brokers: Pick<Brokers, 'ids' | 'silence' | 'symptom' | 'outage'>
   /** The number of packets that the fault has dropped or delayed, or of files that it has changed. */
   readonly hits: number
 }
 
 /** Resolves with the effect that was observed, or with null. */
 type Observer = (traces: Traces) => Promise<string | null>
-
-const PROBE_MS = 500
 
 /** Observes the effect on every node of the fault. */
 function onAllNodes(observe: (node: ChaosNode, traces: Traces) => Promise<string | null>): Observer {

@@ -1,19 +1,16 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import { assert, type Random } from '@millrace/base'
-import type { ChaosNode, Environment, FaultRecord, FaultTarget } from '../types.ts'
+import { pause } from '../clients/client-context.ts'
+import type { ChaosNode, Environment, FaultRecord, Link, NetworkState, Period, Workload } from '../types.ts'
 import { EVIDENCE, type Traces } from './evidence.ts'
-import { hasMajority, mergeStates, type NetworkState, packetKeys } from './links.ts'
+import { hasMajority, mergeStates, packetKeys } from './links.ts'
 import type { Mix, PlannedFault } from './schedule.ts'
 
 export interface FaultRunnerDeps {
   readonly environment: Environment
-  /** Observes the effects of faults. Without it, no fault counts. */
-  readonly brokers?: Traces['brokers']
-  readonly workers?: () => readonly FaultTarget[]
+  readonly workload: Pick<Workload, 'progress' | 'workers'>
+  readonly brokers: Traces['brokers']
   /** Microseconds since the start of the run. */
   readonly nowUs: () => number
-  /** The number of operations that have succeeded so far. */
-  readonly progress: () => number
   /** Resolves when all replicas are in sync, or when the signal is aborted. */
   readonly inSync: (signal: AbortSignal) => Promise<unknown>
   /**
@@ -28,8 +25,6 @@ export interface FaultRunnerDeps {
 
 interface ActiveFault {
   readonly fault: PlannedFault
-  readonly startedUs: number
-  readonly progress: number
   detail: string
   observed: string | null
   /** The number of packets or files that the fault has hit. */
@@ -42,27 +37,33 @@ interface ActiveFault {
   majority: boolean
 }
 
-/** What a fault does to a node, and how it ends. */
-interface Effect {
-  readonly begin: (node: ChaosNode) => Promise<void>
-  readonly end: (node: ChaosNode) => Promise<void>
-  /** Makes the effect repeat for as long as the fault lasts. */
-  readonly cycle?: { readonly onMs: number; readonly offMs: number }
-}
+/** Begins or ends what a fault does to a node. */
+type Effect = (node: ChaosNode, isOn: boolean, fault: PlannedFault) => Promise<void>
 
 /** The delay of a slow disk, and of a slow node's link. */
 const SLOW_MS = 300
-const STALLS = { onMs: 3_000, offMs: 2_000 }
-const PAUSES = { onMs: 1_500, offMs: 1_500 }
-const FLAPS = { onMs: 4_000, offMs: 4_000 }
+const STALL_MS = 3_000
+const paused: Effect = (node, isOn) => (isOn ? node.pause() : node.resume())
+
+/** The faults that leave the process of a node alive. Those that are not listed here or in `networkOf` end it. */
+const EFFECTS: Partial<Record<PlannedFault['kind'], Effect>> = {
+  pause: paused,
+  'repeated-pauses': paused,
+  'vanished-node': paused,
+  'slow-disk': (node, isOn) => node.delayDisk(isOn ? SLOW_MS : 0),
+  'stalling-disk': (node, isOn) => node.delayDisk(isOn ? STALL_MS : 0),
+  'full-disk': (node, isOn) => node.fillDisk(isOn),
+  'hanging-disk': (node, isOn) => node.hangDisk(isOn),
+  'clock-jump': (node, isOn, { byMs = 0 }) => node.shiftClock(isOn ? byMs : -byMs),
+}
+/** The faults whose effect comes and goes for as long as they last. */
+const CYCLES: Partial<Record<PlannedFault['kind'], { readonly onMs: number; readonly offMs: number }>> = {
+  'stalling-disk': { onMs: STALL_MS, offMs: 2_000 },
+  'repeated-pauses': { onMs: 1_500, offMs: 1_500 },
+  'flapping-link': { onMs: 4_000, offMs: 4_000 },
+}
 
 const OBSERVE_INTERVAL_MS = 500
-
-const PAUSED: Effect = { begin: (node) => node.pause(), end: (node) => node.resume() }
-
-function delayedDisk(delayMs: number): Effect {
-  return { begin: (node) => node.delayDisk(delayMs), end: (node) => node.delayDisk(0) }
-}
 
 const FOR_WORKERS: ReadonlySet<PlannedFault['kind']> = new Set(['kill', 'pause', 'repeated-pauses'])
 /** These faults leave their nodes available. */
@@ -71,8 +72,8 @@ const HARMLESS: ReadonlySet<PlannedFault['kind']> = new Set(['clock-jump', 'bit-
 /** Injects the faults of a schedule, and keeps a record of them. */
 export class FaultRunner {
   readonly records: FaultRecord[] = []
-  /** The nodes that have exited by themselves. No fault begins after that, because it would hide the cause. */
-  readonly crashed = new Set<number>()
+  /** The nodes that may have exited although no fault had stopped them. */
+  readonly exits = new Map<number, 'crashed' | 'unknown'>()
   private readonly deps: FaultRunnerDeps
   private readonly active = new Set<ActiveFault>()
 
@@ -83,6 +84,11 @@ export class FaultRunner {
   /** The faults that are active now. */
   get present(): readonly Pick<FaultRecord, 'kind' | 'detail'>[] {
     return [...this.active].map(({ fault: { kind }, detail }) => ({ kind, detail }))
+  }
+
+  /** No fault begins after an unplanned exit, because it would hide the cause. */
+  get hasEnded(): boolean {
+    return this.deps.signal.aborted || this.exits.size > 0
   }
 
   /**
@@ -98,118 +104,97 @@ export class FaultRunner {
   }
 
   /** Looks for nodes that have exited by themselves. This must precede anything that could start them again. */
-  async noteCrashes(): Promise<void> {
+  async noteExits(exit: 'crashed' | 'unknown' = 'crashed'): Promise<void> {
     const note = async (node: ChaosNode): Promise<void> => {
       // A custom fault may stop any node.
       if ([...this.active].some(({ fault, down }) => fault.kind === 'custom' || down.includes(node.id))) return
-      if (await (node.hasCrashed?.() ?? !node.running)) this.crashed.add(node.id)
+      const hasCrashed = await (node.hasCrashed?.().catch(() => null) ?? !node.running)
+      if (hasCrashed !== false && this.exits.get(node.id) !== 'crashed')
+        this.exits.set(node.id, hasCrashed === null ? 'unknown' : exit)
     }
     await Promise.all(this.deps.environment.nodes.map(note))
   }
 
+  /** Records the outages of all brokers until the faults end. From outside, a crash looks like the user's fault. */
+  async watchOutages(expectedDown: readonly number[]): Promise<void> {
+    const { brokers, signal } = this.deps
+    const watch = async (id: number): Promise<void> => {
+      const cause = expectedDown.includes(id) ? 'user' : 'unknown'
+      while (!signal.aborted) {
+        const end = this.beginRecord()
+        const observed = await brokers.outage(id)
+        do await this.wait(OBSERVE_INTERVAL_MS)
+        while (observed !== null && !signal.aborted && (await brokers.outage(id)) !== null)
+        if (observed !== null) end({ kind: 'outage', cause, detail: `broker ${id}`, observed, majority: null })
+      }
+    }
+    await Promise.all(brokers.ids.map(watch))
+  }
+
+  /** Returns the function that records a fault that begins now, when it has ended. */
+  private beginRecord(): (fault: Omit<FaultRecord, keyof Period | 'succeeded'>) => void {
+    const { nowUs, workload } = this.deps
+    const [startedUs, progress] = [nowUs(), workload.progress]
+    return (fault) =>
+      this.records.push({ ...fault, startedUs, endedUs: nowUs(), succeeded: workload.progress - progress })
+  }
+
   private async mayContinue(): Promise<boolean> {
-    const { signal } = this.deps
-    if (!signal.aborted) await this.noteCrashes()
-    return !signal.aborted && this.crashed.size === 0
+    if (!this.hasEnded) await this.noteExits()
+    return !this.hasEnded
   }
 
   private async inject(fault: PlannedFault): Promise<void> {
-    const { nowUs, progress, onProblem } = this.deps
-    const down = HARMLESS.has(fault.kind) ? [] : fault.nodes
-    const detail = describeTargets(fault)
-    const { network = {} } = fault
-    const active: ActiveFault = {
-      fault,
-      network,
-      startedUs: nowUs(),
-      progress: progress(),
-      detail,
-      down,
-      majority: true,
-      observed: null,
-      hits: 0,
-    }
+    const { onProblem } = this.deps
+    const { kind, nodes, network = {} } = fault
+    const end = this.beginRecord()
+    const targets = { detail: describeTargets(fault), down: HARMLESS.has(kind) ? [] : nodes, network }
+    const active: ActiveFault = { fault, ...targets, majority: true, observed: null, hits: 0 }
     this.active.add(active)
     this.noteMajority()
     await this.effect(active).catch((error: Error) =>
-      onProblem(`${fault.kind}, ${active.detail}: ${error.message}`, fault, error),
+      onProblem(`${kind}, ${active.detail}: ${error.message}`, fault, error),
     )
     // Packets are counted when their rules are removed.
     if (active.hits > 0) await this.observe(active)
     this.active.delete(active)
-    const { kind } = fault
-    const { startedUs, majority, observed } = active
-    const succeeded = progress() - active.progress
-    this.records.push({ kind, detail: active.detail, observed, startedUs, endedUs: nowUs(), majority, succeeded })
+    end({ kind, detail: active.detail, observed: active.observed, majority: active.majority })
   }
 
-  private effect(active: ActiveFault): Promise<void> {
-    const { kind, nodes, byMs = 0 } = active.fault
-    const reconnect = (): Promise<void> => this.setNetwork(active, {})
-    const unplug = (): Promise<void> => this.setNetwork(active, { unplugged: nodes })
-    switch (kind) {
-      case 'custom':
-        return this.custom(active)
-      case 'rolling-restart':
-        return this.restart(active)
-      case 'bit-rot':
-        return this.rot(active)
-      case 'clock-jump':
-        return this.onNodes(active, { begin: (node) => node.shiftClock(byMs), end: (node) => node.shiftClock(-byMs) })
-      case 'pause':
-        return this.onNodes(active, PAUSED)
-      case 'repeated-pauses':
-        return this.onNodes(active, { ...PAUSED, cycle: PAUSES })
-      case 'slow-disk':
-        return this.onNodes(active, delayedDisk(SLOW_MS))
-      case 'stalling-disk':
-        return this.onNodes(active, { ...delayedDisk(STALLS.onMs), cycle: STALLS })
-      case 'slow-node-link':
-        return this.onNodes(active, {
-          begin: ({ id }) => this.setNetwork(active, { delayMs: SLOW_MS, delayTo: id }),
-          end: reconnect,
-        })
-      case 'flapping-link':
-        return this.onNodes(active, { begin: unplug, end: reconnect, cycle: FLAPS })
-      case 'vanished-node':
-        return this.onNodes(active, {
-          begin: (node) => unplug().then(() => node.pause()),
-          end: async (node) => {
-            try {
-              await reconnect()
-            } finally {
-              await node.resume()
-            }
-          },
-        })
-      case 'full-disk':
-        return this.onNodes(active, { begin: (node) => node.fillDisk(true), end: (node) => node.fillDisk(false) })
-      case 'hanging-disk':
-        return this.onNodes(active, { begin: (node) => node.hangDisk(true), end: (node) => node.hangDisk(false) })
-      default:
-        if (active.fault.network !== undefined) return this.disturbLinks(active)
-        return this.onNodes(active, { begin: (node) => this.bringDown(node, active), end: (node) => node.start() })
-    }
-  }
-
-  private async onNodes(active: ActiveFault, { begin, end, cycle }: Effect): Promise<void> {
-    const { fault } = active
-    const workers = (fault.workers ?? []).map((at) => this.worker(at, fault))
-    const nodes = [...fault.nodes.map((id) => this.node(id)), ...workers]
-    const { onMs, offMs } = cycle ?? { onMs: fault.forMs, offMs: 0 }
-    let leftMs = fault.forMs
+  private async effect(active: ActiveFault): Promise<void> {
+    const { kind, forMs } = active.fault
+    if (kind === 'custom') return this.custom(active)
+    if (kind === 'rolling-restart') return this.restart(active)
+    if (kind === 'bit-rot') return this.rot(active)
+    const { onMs, offMs } = CYCLES[kind] ?? { onMs: forMs, offMs: 0 }
+    let leftMs = forMs
     do {
-      try {
-        const wereRunning = workers.length > 0 && workers.every(({ running }) => running)
-        await Promise.all(nodes.map(begin))
-        if (wereRunning) active.observed = 'the signal reached a running worker'
-        await this.observeFor(active, Math.min(onMs, leftMs))
-      } finally {
-        await Promise.all(nodes.map(end))
-      }
+      await this.disturb(active, Math.min(onMs, leftMs))
       if (leftMs > onMs) await this.wait(Math.min(offMs, leftMs - onMs))
       leftMs -= onMs + offMs
     } while (leftMs > 0 && !this.deps.signal.aborted)
+  }
+
+  /** Disturbs the network, nodes and workers for this time. All of it is undone, even after an error. */
+  private async disturb(active: ActiveFault, ms: number): Promise<void> {
+    const { fault } = active
+    const network = networkOf(fault)
+    const workers = (fault.workers ?? []).map((at) => this.worker(at, fault))
+    const targets = [...fault.nodes.map((id) => this.node(id)), ...workers]
+    const stopped: Effect = (node, isOn) => (isOn ? this.bringDown(node, active) : node.start())
+    const effect = EFFECTS[fault.kind] ?? (network === undefined ? stopped : null)
+    const setNodes = (isOn: boolean): Promise<unknown> =>
+      Promise.all(targets.map(async (node) => effect?.(node, isOn, fault)))
+    const setLinks = async (state: NetworkState = {}): Promise<void> => network && this.setNetwork(active, state)
+    const wereRunning = workers.length > 0 && workers.every(({ running }) => running)
+    try {
+      await setLinks(network)
+      await setNodes(true)
+      if (wereRunning) active.observed = 'the signal reached a running worker'
+      await this.observeFor(active, ms)
+    } finally {
+      await setLinks({}).finally(() => setNodes(false))
+    }
   }
 
   /** Waits while a fault is in effect, and looks for its effect meanwhile. */
@@ -224,10 +209,9 @@ export class FaultRunner {
 
   private async observe(active: ActiveFault, ids = active.fault.nodes): Promise<void> {
     const { fault, hits } = active
-    const { brokers } = this.deps
-    if (fault.kind === 'custom' || brokers === undefined) return
+    if (fault.kind === 'custom') return
     const nodes = ids.map((id) => this.node(id))
-    active.observed ??= await EVIDENCE[fault.kind]({ nodes, hits, brokers })
+    active.observed ??= await EVIDENCE[fault.kind]({ nodes, hits, brokers: this.deps.brokers })
   }
 
   private async custom(active: ActiveFault): Promise<void> {
@@ -272,15 +256,6 @@ export class FaultRunner {
     }
   }
 
-  private async disturbLinks(active: ActiveFault): Promise<void> {
-    try {
-      await this.setNetwork(active, active.network)
-      await this.wait(active.fault.forMs)
-    } finally {
-      await this.setNetwork(active, {})
-    }
-  }
-
   /** Changes what one fault does to the network, and applies the combined state of all faults. */
   private setNetwork(active: ActiveFault, network: NetworkState): Promise<void> {
     active.network = network
@@ -288,11 +263,11 @@ export class FaultRunner {
     const onPackets = (key: string, count: number): void => {
       for (const { owner, keys } of owners) if (keys.includes(key)) owner.hits += count
     }
-    return this.deps.environment.links({ ...mergeStates(this.networks), onPackets })
+    return this.deps.environment.links({ ...this.network, onPackets })
   }
 
-  private get networks(): readonly NetworkState[] {
-    return [...this.active].map(({ network }) => network)
+  private get network(): NetworkState {
+    return mergeStates([...this.active].map(({ network }) => network))
   }
 
   /**
@@ -302,7 +277,7 @@ export class FaultRunner {
   private noteMajority(): void {
     const nodes = this.deps.environment.nodes.map(({ id }) => id)
     const down = new Set([...this.active].flatMap((running) => running.down))
-    if (hasMajority(nodes, down, mergeStates(this.networks).cut)) return
+    if (hasMajority(nodes, down, this.network.cut)) return
     for (const running of this.active) running.majority = false
   }
 
@@ -312,14 +287,19 @@ export class FaultRunner {
 
   /** Returns a worker as a node, of which the kinds that are allowed here need only what a worker has. */
   private worker(at: number, { kind }: PlannedFault): ChaosNode {
-    const worker = this.deps.workers?.()[at]
+    const worker = this.deps.workload.workers?.[at]
     assert(worker !== undefined && FOR_WORKERS.has(kind), `${kind} cannot hit worker ${at}`)
     return worker as ChaosNode
   }
 
-  private async wait(ms: number): Promise<void> {
-    await sleep(ms, undefined, { signal: this.deps.signal }).catch(() => undefined)
+  private wait(ms: number): Promise<void> {
+    return pause(this.deps, ms)
   }
+}
+
+function networkOf({ kind, nodes, network }: PlannedFault): NetworkState | undefined {
+  if (kind === 'slow-node-link') return { delayMs: SLOW_MS, delayTo: nodes[0] as number }
+  return kind === 'flapping-link' || kind === 'vanished-node' ? { unplugged: nodes } : network
 }
 
 function describeTargets({ nodes, workers = [], network = {}, byMs, name }: PlannedFault): string {
@@ -334,7 +314,7 @@ function describeTargets({ nodes, workers = [], network = {}, byMs, name }: Plan
   return cut.length === 0 ? hit : linksText(cut)
 }
 
-function linksText(cut: NonNullable<NonNullable<PlannedFault['network']>['cut']>): string {
+function linksText(cut: readonly Link[]): string {
   const isCut = (from: number, to: number): boolean => cut.some((link) => link.from === from && link.to === to)
   return cut
     .filter(({ from, to }) => from < to || !isCut(to, from))

@@ -1,5 +1,5 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, type ConnectionOptions, createClient, findAuthorizationError } from '@millrace/client'
+import { pause } from '../clients/client-context.ts'
 
 const POLL_INTERVAL_MS = 250
 const CALL_MS = 5_000
@@ -16,6 +16,7 @@ export interface HealthOptions {
   readonly connection?: Partial<ConnectionOptions>
   /** The number of brokers that must run. */
   readonly brokers: number
+  /** Only internal topics and topics with this prefix are checked. */
   readonly prefix: string
   /**
    * Whether to promote a demoted broker that is well again. Otherwise it counts as in sync. Waiting for its readmission
@@ -29,24 +30,14 @@ export interface HealthOptions {
 /** Checks a cluster's health from a client's point of view. */
 export class Health implements AsyncDisposable {
   private readonly client: Client
-  private readonly brokers: number
-  private readonly prefix: string
-  private readonly promotes: boolean
-  private onDenied: HealthOptions['onDenied']
+  private readonly options: HealthOptions
+  private wasDenied = false
 
-  /** Only internal topics and topics that start with `prefix` are checked. */
-  constructor({ bootstrap, connection = {}, brokers, prefix, promotes = false, onDenied }: HealthOptions) {
-    this.client = createClient({
-      ...connection,
-      bootstrap,
-      clientId: 'chaos-health',
-      requestTimeoutMs: CALL_MS,
-      retryTimeoutMs: CALL_MS,
-    })
-    this.brokers = brokers
-    this.prefix = prefix
-    this.promotes = promotes
-    this.onDenied = onDenied
+  constructor(options: HealthOptions) {
+    const { bootstrap, connection } = options
+    const timeouts = { requestTimeoutMs: CALL_MS, retryTimeoutMs: CALL_MS }
+    this.client = createClient({ ...connection, bootstrap, clientId: 'chaos-health', ...timeouts })
+    this.options = options
   }
 
   /**
@@ -59,14 +50,14 @@ export class Health implements AsyncDisposable {
       sinceMs = missing === null ? (sinceMs ?? performance.now()) : null
       if (sinceMs !== null && performance.now() - sinceMs >= STEADY_MS) return null
       if (signal.aborted) return missing ?? 'the replicas have not been in sync long enough'
-      await sleep(POLL_INTERVAL_MS, undefined, { signal }).catch(() => undefined)
+      await pause({ signal }, POLL_INTERVAL_MS)
     }
   }
 
   /** Verifies the clients' topics. Resolves with the problem, or null if all replicas are intact and equal. */
   async verify(signal: AbortSignal): Promise<string | null> {
     const { admin } = this.client
-    const topics = (await admin.listTopics({ signal })).filter(({ name }) => name.startsWith(this.prefix))
+    const topics = (await admin.listTopics({ signal })).filter(({ name }) => name.startsWith(this.options.prefix))
     const results = await Promise.all(topics.map(({ name }) => admin.integrity.verify(name, { signal })))
     const bad = results.flat().find(({ status }) => status !== 'intact' && status !== 'repaired')
     return bad === undefined ? null : `partition ${bad.partition} of topic ${bad.topic} is ${bad.status}`
@@ -78,17 +69,16 @@ export class Health implements AsyncDisposable {
 
   private async missing(): Promise<string | null> {
     const { admin } = this.client
+    const { brokers: needed, prefix, promotes = false } = this.options
     const { brokers } = await admin.describeCluster({ timeoutMs: CALL_MS })
-    if (brokers.length < this.brokers) return `${brokers.length} of ${this.brokers} brokers are running`
+    if (brokers.length < needed) return `${brokers.length} of ${needed} brokers are running`
     const recovered = await this.recoveredBrokers()
-    if (this.promotes && recovered.length > 0) {
+    if (promotes && recovered.length > 0) {
       await admin.health.promote(recovered, { timeoutMs: CALL_MS })
       return `broker ${recovered.join(', ')} was still demoted`
     }
     const topics = await admin.listTopics({ timeoutMs: CALL_MS })
-    for (const { name, partitions } of topics.filter(
-      (topic) => topic.name.startsWith(this.prefix) || topic.name.startsWith('__'),
-    ))
+    for (const { name, partitions } of topics.filter(({ name }) => name.startsWith(prefix) || name.startsWith('__')))
       for (const [partition, { leader, replicas, isr }] of partitions.entries()) {
         if (leader < 0) return `partition ${partition} of topic ${name} has no leader`
         if (replicas.some((id) => !isr.includes(id) && !recovered.includes(id)))
@@ -106,9 +96,8 @@ export class Health implements AsyncDisposable {
 
   private readonly reportDenial = (error: unknown): null => {
     const denial = findAuthorizationError(error)
-    if (denial === null) return null
-    this.onDenied?.(denial)
-    this.onDenied = undefined
+    if (denial !== null && !this.wasDenied) this.options.onDenied?.(denial)
+    this.wasDenied ||= denial !== null
     return null
   }
 }

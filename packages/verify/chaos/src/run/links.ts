@@ -1,8 +1,5 @@
 import type { Draw } from '@millrace/base'
-import type { Environment, FaultKind, Link } from '../types.ts'
-
-/** What a fault does to the network. */
-export type NetworkState = Parameters<Environment['links']>[0]
+import type { FaultKind, Link, NetworkState } from '../types.ts'
 
 /** The kinds of faults that interrupt or disturb links. */
 export type NetworkKind = Extract<FaultKind, `cut-${string}` | `${string}-links`>
@@ -42,9 +39,9 @@ export function mergeStates(states: readonly NetworkState[]): NetworkState {
 }
 
 /** Returns the keys under which the packets that a state hits are counted. */
-export function packetKeys({ cut = [], unplugged = [], delayMs, loss }: NetworkState): readonly string[] {
+export function packetKeys({ cut = [], unplugged = [], delayMs = 0, loss = 0 }: NetworkState): readonly string[] {
   const links = [...cut.map(({ from, to }) => `${from}>${to}`), ...unplugged.map((id) => `unplugged ${id}`)]
-  return [...links, ...(delayMs === undefined ? [] : ['delay']), ...(loss === undefined ? [] : ['loss'])]
+  return [...links, ...(delayMs === 0 ? [] : ['delay']), ...(loss === 0 ? [] : ['loss'])]
 }
 
 /** Whether more than half of all nodes are up and reach each other in both directions. */

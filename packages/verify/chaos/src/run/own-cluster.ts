@@ -4,18 +4,12 @@ import type { ConnectionOptions } from '@millrace/client'
 import { ContainerNetwork } from '../faults/container-network.ts'
 import { CommandError, run, tryRunSync } from '../nodes/commands.ts'
 import { onExit } from '../nodes/exit.ts'
-import { withoutDelays, withoutDrops } from '../nodes/machines.ts'
-import type { ChaosNode, Environment } from '../types.ts'
+import { NETWORK, without } from '../nodes/machines.ts'
+import type { ChaosNode, Environment, FaultKind } from '../types.ts'
 import { Brokers } from './brokers.ts'
 
 const NOT_OWN = 'this requires nodes that millrace chaos has started itself'
-const FOR_CONTAINERS: ReadonlySet<string> = new Set([
-  'kill',
-  'pause',
-  'repeated-pauses',
-  'rolling-restart',
-  ...Object.keys({ ...withoutDrops(''), ...withoutDelays('') }),
-])
+const FOR_CONTAINERS: readonly FaultKind[] = ['kill', 'pause', 'repeated-pauses', 'rolling-restart', ...NETWORK]
 /** How long a container is paused to find its broker. Later attempts give slow brokers more time to respond. */
 const IDENTIFY_MS = [500, 1_000, 3_000]
 /** How long a broker may take to respond after its container has started. It then counts as up all the same. */
@@ -40,7 +34,7 @@ export async function ownCluster({
   containers = [],
   connection = {},
 }: OwnClusterOptions): Promise<Environment> {
-  let cannotStop: string | undefined
+  let cannotStop: string | null = null
   for (const name of containers)
     if ((await inspectRunning(name)).isRemovedOnExit)
       cannotStop = `the container ${name} was started with --rm, so stopping it would delete it`
@@ -58,8 +52,7 @@ export async function ownCluster({
     names.set(id, name)
   }
   const network = new ContainerNetwork(names)
-  const impossible = await network.impossible()
-  if (cannotStop !== undefined) impossible.kill = impossible['rolling-restart'] = cannotStop
+  const impossible = { ...(await network.impossible()), ...without(['kill', 'rolling-restart'], cannotStop) }
   const onStart = async (node: ContainerNode): Promise<void> => {
     await network.reapply()
     await using observer = new Brokers(bootstrap, connection)
@@ -70,7 +63,7 @@ export async function ownCluster({
   return {
     ...cluster,
     nodes,
-    whyUnsupported: (kind) => (FOR_CONTAINERS.has(kind) ? (impossible[kind] ?? null) : NOT_OWN),
+    whyUnsupported: (kind) => (FOR_CONTAINERS.includes(kind) ? (impossible[kind] ?? null) : NOT_OWN),
     links: (state) => network.links(state),
     close: () => network.links({}),
   }
@@ -94,10 +87,8 @@ async function identify(name: string, brokers: Brokers): Promise<number | string
   let silent = brokers.ids
   for (const [attempt, timeoutMs] of IDENTIFY_MS.entries()) {
     await container.pause()
-    const asked = Promise.all(silent.map((id) => brokers.silence(id, timeoutMs)))
-    await Promise.allSettled([asked])
+    const silences = await Promise.all(silent.map((id) => brokers.silence(id, timeoutMs)))
     await container.resume()
-    const silences = await asked
     silent = silent.filter((_, at) => silences[at] !== null)
     const [id, other] = silent
     if (id === undefined) return 'all of them responded while it was paused'
@@ -121,7 +112,6 @@ async function waitForBroker(node: ContainerNode, brokers: Brokers): Promise<voi
 class ContainerNode implements ChaosNode {
   readonly id: number
   readonly name: string
-  running = true
   /** The ID of the container's process, or null while a fault has stopped it. */
   private pid: string | null = null
   private readonly onStart: (node: ContainerNode) => Promise<void>
@@ -134,9 +124,12 @@ class ContainerNode implements ChaosNode {
     this.onStart = onStart
   }
 
+  get running(): boolean {
+    return this.pid !== null
+  }
+
   async start(): Promise<void> {
     await this.undo('start')
-    this.running = true
     await this.noteProcess()
     await this.onStart(this)
   }
@@ -148,19 +141,14 @@ class ContainerNode implements ChaosNode {
   /** Compares processes, because a restart policy may already have started the container again. */
   async hasCrashed(): Promise<boolean> {
     const { pid } = this
-    // If Docker does not respond, the next call tells.
-    return pid !== null && (await this.readPid().catch(() => pid)) !== pid && this.pid === pid
+    return pid !== null && (await this.readPid()) !== pid && this.pid === pid
   }
 
   kill(): Promise<void> {
-    this.running = false
-    this.pid = null
     return this.inject(['kill'], 'start')
   }
 
   stop(): Promise<void> {
-    this.running = false
-    this.pid = null
     // Raise Docker's ten-second timeout, because a controlled shutdown may take longer.
     return this.inject(['stop', '--time', '40'], 'start')
   }
@@ -187,11 +175,9 @@ class ContainerNode implements ChaosNode {
   }
 
   private async inject(args: readonly string[], undo: 'start' | 'unpause'): Promise<void> {
-    if (!this.undoing.has(undo))
-      this.undoing.set(
-        undo,
-        onExit(() => tryRunSync(['docker', undo, this.name])),
-      )
+    if (undo === 'start') this.pid = null
+    const undoNow = (): boolean => tryRunSync(['docker', undo, this.name])
+    if (!this.undoing.has(undo)) this.undoing.set(undo, onExit(undoNow))
     await docker(...args, this.name)
   }
 

@@ -2,7 +2,6 @@ import { createWriteStream, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
-import { historyLines } from '../page/history-lines.ts'
 import { renderPage } from '../page/render-page.ts'
 import type { ChaosReport } from '../types.ts'
 
@@ -14,6 +13,11 @@ export interface ReportFiles {
   readonly json: string
   /** The history as JSON, an operation on each line. */
   readonly history: string
+}
+
+/** A long history does not fit into one string. An operation that never completed has `null` as its end. */
+export function* historyLines({ history }: Pick<ChaosReport, 'history'>): Generator<string> {
+  for (const operation of history) yield `${JSON.stringify(operation)}\n`
 }
 
 /** Writes `report.html`, `report.json` and `history.jsonl` into a directory. Resolves with the paths. */

@@ -1,15 +1,18 @@
-import { checkHistory, isAcknowledged, type Operation } from '@millrace/history-checker'
+import { checkHistory, type Operation } from '@millrace/history-checker'
 import { type Program, ProgramWorkload } from '../clients/program-workload.ts'
 import type { WorkloadOptions } from '../clients/recorded-workload.ts'
 import { ClientWorkload } from '../clients/workload.ts'
 import { type ChaosReport, type FaultKind, FAULTS } from '../types.ts'
 import { LATENCY_GOAL_MS, measureAvailability, timeToRecoverMs, writesOf } from './availability.ts'
 import { type Mix, schedule } from './schedule.ts'
-import { runTrial, type TrialOptions } from './trial.ts'
-import { checkProgress, checkRecovery, conclude, withFault } from './verdict.ts'
+import { recordTrial, type TrialOptions } from './trial.ts'
+import { conclude, withFault } from './verdict.ts'
 
 /** The options of `runChaos`. */
-export interface ChaosOptions extends Pick<TrialOptions, 'environment' | 'seed' | 'signal' | 'onProgress'> {
+export interface ChaosOptions extends Pick<
+  TrialOptions,
+  'environment' | 'seed' | 'signal' | 'onProgress' | 'expectedDown'
+> {
   /** How long faults are injected. */
   readonly minutes: number
   /** The kinds of faults to inject. Default: those of `FAULTS` that the environment supports. */
@@ -38,56 +41,50 @@ export interface ChaosOptions extends Pick<TrialOptions, 'environment' | 'seed' 
  * missing.
  */
 export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
-  const { environment, seed, minutes, version, signal, onProgress, kinds: wanted = FAULTS, clients = {} } = options
+  const {
+    environment,
+    seed,
+    minutes,
+    version,
+    program,
+    expectedDown = [],
+    kinds: wanted = FAULTS,
+    clients = {},
+  } = options
   const { latencyGoalMs: goalMs = LATENCY_GOAL_MS, maxRecoveryMs = Infinity } = options
   const startedMs = Date.now()
   const kinds = wanted.filter((kind) => environment.whyUnsupported(kind) === null)
   const mixes = options.mixes ?? schedule({ seed, nodes: environment.nodes.map(({ id }) => id), kinds })
-  const { program } = options
   const workload = program === undefined ? new ClientWorkload(clients) : new ProgramWorkload(program, clients)
   const { history, denied } = workload.recorder
-  const trial = await runTrial({
-    environment,
+  const facts = await recordTrial({
+    ...options,
     workload,
     schedule: options.untilViolation === true ? untilViolation(mixes, history) : mixes,
-    seed,
     durationMs: minutes * 60_000,
     topicPrefix: workload.names.prefix,
-    signal,
-    onProgress,
+    // Without nodes to inject faults into, the faults are those of the user.
+    expectedDown: environment.nodes.length === 0 ? expectedDown : undefined,
     onError: clients.onClientError,
   })
   denied.throwIfAborted()
-  const { startedUs, healedUs, readUs, system } = trial
+  const { startedUs, healedUs, readUs, system, records } = facts
   // The first writes also wait for connections and producer IDs, which is not the effect of a fault.
   const writes = writesOf(history, readUs).filter(({ invokedUs }) => invokedUs >= startedUs)
   const availability = measureAvailability(writes, { startedUs, endedUs: healedUs }, goalMs)
-  const faults = trial.faults.map((fault) => ({
+  const faults = facts.faults.map((fault) => ({
     ...fault,
-    recoveryMs: timeToRecoverMs(writes, fault, { goalMs, faults: trial.faults }),
+    recoveryMs: timeToRecoverMs(writes, fault, { goalMs, faults: facts.faults }),
   }))
-  const injected = faults.filter(({ kind }) => kind !== 'outage')
-  const violations = [
-    ...trial.violations,
-    // The pace of a user's program is unknown.
-    ...(program === undefined ? checkProgress(injected) : []),
-    ...checkRecovery(injected, availability, maxRecoveryMs),
-  ]
-  const lastFault = faults.findLast(({ observed }) => observed !== null)
-  const isAtRisk =
-    lastFault === undefined || history.some((send) => isAcknowledged(send) && send.endedUs < lastFault.endedUs)
-  const reasons = isAtRisk
-    ? trial.reasons
-    : [...trial.reasons, 'No write was acknowledged before the last fault ended.']
-  const conclusion = conclude({ violations, faults, reasons, failedCommand: trial.failedCommand })
+  const conclusion = conclude({ ...facts, faults, latency: { availability, maxRecoveryMs } })
   return {
     ...conclusion,
     seed,
     environment: environment.name,
     version,
     system,
-    ...(workload.totals !== null && { totals: workload.totals }),
-    ...(workload.transactionTotals !== null && { transactionTotals: workload.transactionTotals }),
+    totals: records?.totals,
+    transactionTotals: records?.transactionTotals,
     startedMs,
     healedUs,
     readUs,

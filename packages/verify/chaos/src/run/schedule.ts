@@ -1,7 +1,7 @@
 import { Draw } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
-import { type FaultKind, SICK_FAULTS } from '../types.ts'
-import { drawNetwork, type NetworkKind, type NetworkState, shuffle } from './links.ts'
+import { type FaultKind, type NetworkState, SICK_FAULTS } from '../types.ts'
+import { drawNetwork, type NetworkKind, shuffle } from './links.ts'
 
 /** A fault of the schedule. */
 export interface PlannedFault {

@@ -1,7 +1,6 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import { MillraceError, stopwatchText } from '@millrace/base'
-import { Violation } from '@millrace/history-checker'
 import { SeededRandom } from '@millrace/runtime'
+import { pauseUntil } from '../clients/client-context.ts'
 import type { ClientError } from '../clients/recorder.ts'
 import { CommandError } from '../nodes/commands.ts'
 import type { Environment, FaultRecord, Judgement, System, Trial, Workload } from '../types.ts'
@@ -9,7 +8,7 @@ import { Brokers } from './brokers.ts'
 import { FaultRunner } from './fault-runner.ts'
 import { Health } from './health.ts'
 import type { Mix } from './schedule.ts'
-import { conclude } from './verdict.ts'
+import { conclude, type Facts, RECOVERY_MS } from './verdict.ts'
 
 /** The options of `runTrial`. */
 export interface TrialOptions {
@@ -23,6 +22,8 @@ export interface TrialOptions {
   readonly durationMs?: number
   /** Only topics with this prefix, and internal topics, must recover. Default: all topics. */
   readonly topicPrefix?: string
+  /** Makes the run record the outages of all brokers. The user has announced those of the brokers in this list. */
+  readonly expectedDown?: readonly number[] | undefined
   /** Interrupts the faults. The workload is still checked, but the run can no longer pass. */
   readonly signal?: AbortSignal | undefined
   /** Called every second. */
@@ -41,25 +42,32 @@ export interface ChaosProgress {
   readonly faults: readonly Pick<FaultRecord, 'kind' | 'detail'>[]
 }
 
+export interface Recording extends Facts {
+  readonly system: System
+  /** When the faults began, when they had ended, and when the workload was checked. */
+  readonly startedUs: number
+  readonly healedUs: number
+  readonly readUs: number
+}
+
 const START_MS = 120_000
-/** After all faults are healed, the cluster must recover within this time. */
-export const RECOVERY_MS = 60_000
-export const RECOVERED = `${RECOVERY_MS / 1_000} s after all faults were healed`
 
 /**
  * Starts the nodes and the workload, injects the faults of a schedule, heals them, and has the workload judge the
  * result. Closes the workload. Rejects if the cluster or the workload does not start.
  */
 export async function runTrial(options: TrialOptions): Promise<Trial> {
-  const run = new TrialRun(options)
-  try {
-    return await run.run()
-  } finally {
-    await run.close()
-  }
+  const facts = await recordTrial(options)
+  return { ...conclude(facts), faults: facts.faults, figures: facts.figures ?? {} }
 }
 
-class TrialRun {
+/** Runs a trial, and leaves the verdict to the caller. */
+export async function recordTrial(options: TrialOptions): Promise<Recording> {
+  await using run = new TrialRun(options)
+  return await run.record()
+}
+
+class TrialRun implements AsyncDisposable {
   private readonly options: TrialOptions
   private readonly since = performance.now()
   private readonly health: Health
@@ -67,11 +75,9 @@ class TrialRun {
   private readonly runner: FaultRunner
   /** Aborted when the faults have to end. */
   private readonly ending = new AbortController()
-  private readonly progressTimer: NodeJS.Timeout
-  private readonly violations: Violation[] = []
-  /** Why the run cannot pass, even without a violation. */
-  private readonly reasons: string[] = []
-  private failedCommand: Trial['failedCommand'] = null
+  private readonly progressTimer = setInterval(() => this.enter(this.phase), 1_000)
+  private readonly interruptions: string[] = []
+  private failedCommand: string | null = null
   /** The number of `bit-rot` faults whose repair has been verified. */
   private verifiedRots = 0
   private phase: ChaosProgress['phase'] = 'starting'
@@ -84,69 +90,57 @@ class TrialRun {
     this.health = new Health({
       bootstrap,
       connection,
-      brokers: environment.brokers ?? nodes.length,
+      brokers: nodes.length,
       prefix: topicPrefix,
       promotes: environment.name !== 'own',
       onDenied: (error) => this.report('health', error),
     })
     this.runner = new FaultRunner({
       environment,
+      workload,
       brokers: this.brokers,
-      workers: () => workload.workers ?? [],
       nowUs: this.nowUs,
-      progress: () => workload.progress,
       inSync: (until) => this.health.waitUntilHealthy(until),
       onProblem: (message, { kind }, error) => {
         this.report('faults', { message })
         if (error instanceof CommandError) this.failedCommand = message
         // A node may fail to restart during other faults, and `heal` tries again. Nothing repeats a custom fault.
-        if (kind === 'custom') this.reasons.push(`A fault did not run to its end: ${message}`)
+        if (kind === 'custom') this.interruptions.push(`A fault did not run to its end: ${message}`)
       },
       signal: this.ending.signal,
       random: new SeededRandom(`damage ${seed}`),
     })
-    this.progressTimer = setInterval(() => this.reportProgress(), 1_000)
     for (const source of [signal, workload.failed]) source?.addEventListener('abort', () => this.ending.abort())
     if (signal?.aborted === true) this.ending.abort()
   }
 
-  async run(): Promise<Trial> {
-    const { workload, signal, environment } = this.options
+  async record(): Promise<Recording> {
+    const { options, runner, interruptions, nowUs } = this
+    const { workload, signal, expectedDown } = options
     const system = await this.start()
     this.enter('faults')
-    const startedUs = this.nowUs()
-    const watched = { nowUs: this.nowUs, progress: () => workload.progress }
-    const outages = environment.nodes.length === 0 ? this.brokers.outages(this.ending.signal, watched) : []
-    await this.injectFaults()
-    const healedUs = this.nowUs()
-    if (signal?.aborted === true) this.reasons.push(`The run was interrupted at ${stopwatchText(healedUs / 1_000)}.`)
+    const startedUs = nowUs()
+    const watching = expectedDown && runner.watchOutages(expectedDown)
+    const between = await this.injectFaults()
+    const healedUs = nowUs()
+    if (signal?.aborted === true) interruptions.push(`The run was interrupted at ${stopwatchText(healedUs / 1_000)}.`)
     this.enter('healing')
-    await this.noteCrashes()
-    const isWhole = await this.heal()
+    await this.noteExits()
+    const atEnd = await this.heal()
     this.enter('checking')
     const judgement = await workload
-      .check({ isWhole, healedUs })
+      .check({ isWhole: atEnd === null, healedUs })
       .catch(({ message }: Error): Judgement => ({ violations: [], reasons: [`The check did not finish: ${message}`] }))
-    await this.noteCrashes()
-    for (const id of this.runner.crashed) this.violations.push(new Violation('crashed', `node ${id} exited by itself`))
-    const faults = [...this.runner.records, ...(await outages)].toSorted((a, b) => a.startedUs - b.startedUs)
-    if (workload.failed?.aborted === true) this.reasons.push((workload.failed.reason as Error).message)
-    if (workload.progress === 0) this.reasons.push('No operation of the workload succeeded.')
-    const violations = [...judgement.violations, ...this.violations]
-    const { failedCommand } = this
-    return {
-      ...conclude({ violations, faults, failedCommand, reasons: [...this.reasons, ...(judgement.reasons ?? [])] }),
-      failedCommand,
-      figures: judgement.figures ?? {},
-      faults,
-      system,
-      startedUs,
-      healedUs,
-      readUs: this.nowUs(),
-    }
+    await this.noteExits()
+    if (workload.failed?.aborted === true) interruptions.push((workload.failed.reason as Error).message)
+    await watching
+    const faults = runner.records.toSorted((a, b) => a.startedUs - b.startedUs)
+    const cluster = { system, faults, exits: runner.exits, unrecovered: { between, atEnd } }
+    const run = { interruptions, failedCommand: this.failedCommand, startedUs, healedUs, readUs: nowUs() }
+    return { ...judgement, progress: workload.progress, ...cluster, ...run }
   }
 
-  async close(): Promise<void> {
+  async [Symbol.asyncDispose](): Promise<void> {
     clearInterval(this.progressTimer)
     this.ending.abort()
     await this.options.workload.close().catch((error: Error) => this.report('cleanup', error))
@@ -155,7 +149,7 @@ class TrialRun {
 
   private async start(): Promise<System> {
     const { environment, workload, seed, topicPrefix = '' } = this.options
-    const { nodes, bootstrap, connection = {} } = environment
+    const { nodes, bootstrap, connection = {}, doubt } = environment
     const { signal } = this.ending
     const late = AbortSignal.timeout(START_MS)
     await Promise.all(nodes.filter(({ running }) => !running).map((node) => node.start()))
@@ -166,46 +160,41 @@ class TrialRun {
       })
     await this.brokers.discover()
     await workload.start({ bootstrap, connection, seed, nowUs: this.nowUs, signal })
-    while (workload.progress === 0 && !late.aborted && !signal.aborted) await sleep(100)
-    if (environment.doubt !== undefined) this.reasons.push(environment.doubt)
-    if (workload.progress === 0 || environment.doubt !== undefined) this.ending.abort()
+    await pauseUntil(() => workload.progress > 0 || late.aborted || signal.aborted)
+    if (doubt !== undefined) this.interruptions.push(doubt)
+    if (workload.progress === 0 || doubt !== undefined) this.ending.abort()
     return this.brokers.describe(topicPrefix, (error) => this.report('settings', error))
   }
 
-  private async injectFaults(): Promise<void> {
+  /** Resolves with what was wrong with the cluster if the faults ended early for that reason, and else with null. */
+  private async injectFaults(): Promise<string | null> {
     const { schedule, durationMs } = this.options
     const { signal } = this.ending
     const timer = durationMs === undefined ? undefined : setTimeout(() => this.ending.abort(), durationMs)
-    let missing: string | null = null
     try {
       for await (const mix of signal.aborted ? [] : schedule) {
         // No fault is active between two phases of the schedule, so the cluster must recover here. If it does not, stop
         // injecting faults, because further faults would hide the cause.
-        if (mix.needsSync)
-          missing = await this.waitUntilWhole(AbortSignal.any([signal, AbortSignal.timeout(RECOVERY_MS)]))
-        if (missing === null) await this.runner.run(mix)
-        if (missing !== null || signal.aborted || this.runner.crashed.size > 0) break
+        const late = AbortSignal.any([signal, AbortSignal.timeout(RECOVERY_MS)])
+        const missing = mix.needsSync ? await this.waitUntilWhole(late) : null
+        if (missing !== null) return signal.aborted ? null : missing
+        await this.runner.run(mix)
+        if (this.runner.hasEnded) break
       }
+      return null
     } finally {
       clearTimeout(timer)
+      this.ending.abort()
     }
-    if (missing !== null && !signal.aborted)
-      this.violations.push(
-        new Violation(
-          'not-whole',
-          `The run ended early, because ${RECOVERED} the cluster had not recovered: ${missing}`,
-        ),
-      )
-    this.ending.abort()
   }
 
   /** The signal that interrupts a run may reach the nodes too, so their exit then proves nothing. */
-  private async noteCrashes(): Promise<void> {
-    if (this.options.signal?.aborted !== true) await this.runner.noteCrashes()
+  private noteExits(): Promise<void> {
+    return this.runner.noteExits(this.options.signal?.aborted === true ? 'unknown' : 'crashed')
   }
 
-  /** Heals all faults. Resolves with whether the cluster has recovered in time. */
-  private async heal(): Promise<boolean> {
+  /** Heals all faults. Resolves with null if the cluster has recovered in time, and else with what is still wrong. */
+  private async heal(): Promise<string | null> {
     const { environment } = this.options
     const late = AbortSignal.timeout(RECOVERY_MS)
     await environment.links({})
@@ -213,10 +202,7 @@ class TrialRun {
     const starts = await Promise.allSettled(stopped.map((node) => node.start()))
     const failure: unknown = starts.find((result) => result.status === 'rejected')?.reason
     if (failure instanceof CommandError) this.failedCommand = failure.message
-    const missing = failure instanceof Error ? failure.message : await this.waitUntilWhole(late)
-    if (missing !== null)
-      this.violations.push(new Violation('not-whole', `${RECOVERED} the cluster has not recovered: ${missing}`))
-    return missing === null
+    return failure instanceof Error ? failure.message : this.waitUntilWhole(late)
   }
 
   /** Waits until all replicas are in sync, and have repaired any bit rot. Returns what is still wrong, or null. */
@@ -230,14 +216,9 @@ class TrialRun {
   }
 
   private enter(phase: ChaosProgress['phase']): void {
+    const { workload, onProgress } = this.options
     this.phase = phase
-    this.reportProgress()
-  }
-
-  private reportProgress(): void {
-    const { options, runner, phase } = this
-    const elapsedMs = performance.now() - this.since
-    options.onProgress?.({ phase, elapsedMs, operations: options.workload.progress, faults: runner.present })
+    onProgress?.({ phase, elapsedMs: this.nowUs() / 1_000, operations: workload.progress, faults: this.runner.present })
   }
 
   private report(client: string, { message }: { readonly message: string }): void {

@@ -1,38 +1,130 @@
-import { durationText, stopwatchText } from '@millrace/base'
+// The verdict of a run is a pure function of the facts that the run has recorded. Every rule is in this file.
+import { durationText, pluralize, stopwatchText } from '@millrace/base'
 import { Violation } from '@millrace/history-checker'
-import type { Availability, ChaosReport, Conclusion, FaultRecord, Trial } from '../types.ts'
-import { lengthMs, overlaps, unexplainedPeriods } from './availability.ts'
+import type { Availability, ChaosReport, FaultRecord, Judgement, Trial } from '../types.ts'
+import { lengthMs, overlaps, timesIn, unexplainedPeriods } from './availability.ts'
 
-/** The minimum number of operations that must succeed during a fault while a majority is available. */
-export const MIN_OPERATIONS = 100
-/**
- * Clients are required to make progress during a fault only if it lasts at least this long, because they need a few
- * seconds to find new leaders.
- */
-export const FAIR_US = 15_000_000
+/** What a run has recorded, and what its workload has found. */
+export interface Facts extends Judgement {
+  /** Sorted by start time. */
+  readonly faults: readonly FaultRecord[]
+  /** The nodes that may have exited although no fault had stopped them. */
+  readonly exits: ReadonlyMap<number, 'crashed' | 'unknown'>
+  /** The number of operations that have succeeded. */
+  readonly progress: number
+  /** What kept the run from going as planned. */
+  readonly interruptions: readonly string[]
+  /** The last command that failed to inject or heal a fault, or null. */
+  readonly failedCommand: string | null
+  /** What was still wrong with the cluster between two faults, and after the last one. Null if it had recovered. */
+  readonly unrecovered: { readonly between: string | null; readonly atEnd: string | null }
+  /** The latency of the writes, if a limit applies to it. */
+  readonly latency?: { readonly availability: Availability; readonly maxRecoveryMs: number }
+}
 
-const NO_FAULT = 'No fault was observed, so nothing was tested.'
-
+/** After all faults are healed, the cluster must recover within this time. */
+export const RECOVERY_MS = 60_000
+const RECOVERED = `${RECOVERY_MS / 1_000} s after all faults were healed`
+/** The records of a paced workload that must be acknowledged in a run, and in a long fault that leaves a majority. */
+export const MIN_RECORDS = 100
+/** Only a fault of this length is long, because clients need a few seconds to find new leaders. */
+const LONG_US = 15_000_000
 /** The violations that show only that the cluster was not available. */
 const OUTAGES: ReadonlySet<string> = new Set(['crashed', 'not-whole', 'unreadable', 'no-progress', 'slow-recovery'])
 
 /**
- * A violation fails a run, except for an outage that the harness may have caused by a failed command. A run passes only
- * if a fault was observed, and no doubt is left.
+ * A violation fails a run, except for an outage that the harness may have caused by a failed command. Without a
+ * violation, a run passes only if no doubt is left.
  */
-export function conclude(
-  run: Pick<Trial, 'violations' | 'faults' | 'reasons' | 'failedCommand'>,
-): Conclusion & Pick<Trial, 'violations'> {
-  const { failedCommand } = run
-  const { violations = [], excused = [] } = Object.groupBy(run.violations, ({ invariant }) =>
-    failedCommand !== null && OUTAGES.has(invariant) ? 'excused' : 'violations',
+export function conclude(facts: Facts): Pick<Trial, 'verdict' | 'reasons' | 'violations'> {
+  const { violations = [], excused = [] } = Object.groupBy(findViolations(facts), ({ invariant }) =>
+    facts.failedCommand !== null && OUTAGES.has(invariant) ? 'excused' : 'violations',
   )
-  const reasons = new Set(run.reasons)
-  if (excused.length > 0) reasons.add(`A command of the harness failed: ${failedCommand}`)
-  for (const { message } of excused.slice(0, 1)) reasons.add(`That may have caused ${message}`)
-  if (!run.faults.some(({ observed }) => typeof observed === 'string')) reasons.add(NO_FAULT)
-  const verdict = violations.length > 0 ? 'failed' : reasons.size > 0 ? 'inconclusive' : 'passed'
-  return { verdict, reasons: [...reasons], violations }
+  const reasons = [...new Set(findDoubts(facts, excused[0]))]
+  return {
+    verdict: violations.length > 0 ? 'failed' : reasons.length > 0 ? 'inconclusive' : 'passed',
+    reasons,
+    violations,
+  }
+}
+
+/** Yields what the cluster is known to have done wrong. */
+function* findViolations(facts: Facts): Generator<Violation> {
+  const { violations, records, exits, latency } = facts
+  const { between, atEnd } = facts.unrecovered
+  const readProblem = records?.readProblem ?? null
+  // If the cluster reports no problem, the cause of an incomplete read may be this machine or its network.
+  yield* violations.filter(({ invariant }) => invariant !== 'unreadable' || readProblem === null || atEnd !== null)
+  if (readProblem !== null && atEnd !== null) yield new Violation('unreadable', `${RECOVERED} ${readProblem}`)
+  if (between !== null)
+    yield new Violation(
+      'not-whole',
+      `The run ended early, because ${RECOVERED} the cluster had not recovered: ${between}`,
+    )
+  if (atEnd !== null) yield new Violation('not-whole', `${RECOVERED} the cluster has not recovered: ${atEnd}`)
+  for (const [id, exit] of exits) if (exit === 'crashed') yield new Violation('crashed', `node ${id} exited by itself`)
+  const injected = facts.faults.filter(({ kind }) => kind !== 'outage')
+  if (records?.isPaced === true) yield* checkProgress(injected, records.acknowledgedUs)
+  if (latency !== undefined) yield* checkRecovery(injected, latency.availability, latency.maxRecoveryMs)
+}
+
+/** Yields what a pass requires, but is not known. */
+function* findDoubts(facts: Facts, excused: Violation | undefined): Generator<string> {
+  const { faults, exits, records } = facts
+  yield* [...facts.interruptions, ...(facts.reasons ?? [])]
+  if (excused !== undefined)
+    yield `A command of the harness failed: ${facts.failedCommand}. That may have caused ${excused.message}`
+  for (const [id, exit] of exits) if (exit === 'unknown') yield `It is not known whether node ${id} exited by itself.`
+  for (const { detail } of faults.filter(({ cause }) => cause === 'unknown'))
+    yield `The outage of ${detail} may have been a crash. If you cause it, name the broker with --expect-down.`
+  const observed = faults.filter((fault) => typeof fault.observed === 'string')
+  if (observed.length === 0) yield 'No fault was observed, so nothing was tested.'
+  if (facts.progress === 0) yield 'No operation of the workload succeeded.'
+  if (records === undefined) return
+  const endedUs = observed.length === 0 ? Infinity : Math.max(...observed.map((fault) => fault.endedUs))
+  const atRisk = timesIn(records.acknowledgedUs, { startedUs: 0, endedUs }).length
+  if (atRisk < (records.isPaced ? MIN_RECORDS : 1))
+    yield `Too few records were acknowledged before the last fault ended: ${atRisk}.`
+  const stuck = records.work.find(({ hasResumed }) => !hasResumed)
+  if (stuck !== undefined) yield `${stuck.missing} after the faults were healed.`
+  if (records.readProblem !== null) yield `The final read is incomplete: ${records.readProblem}.`
+}
+
+/** Checks that writes went on during each long fault that leaves a majority. Reads prove nothing about that. */
+function* checkProgress(faults: readonly FaultRecord[], acknowledgedUs: Float64Array): Generator<Violation> {
+  for (const fault of faults) {
+    const { length } = timesIn(acknowledgedUs, fault)
+    if (fault.majority !== true || fault.endedUs - fault.startedUs < LONG_US || length >= MIN_RECORDS) continue
+    const when = `in the ${durationText(lengthMs(fault))} of ${faultText(fault)}`
+    yield new Violation(
+      'no-progress',
+      `a majority was available, but acknowledged only ${pluralize(length, 'record')} ${when}`,
+    )
+  }
+}
+
+/**
+ * Checks that writes were never slow for longer than `maxMs`. No cluster can recover while it has no majority, or while
+ * all of its links are bad, so faults at such times are exempt.
+ */
+export function checkRecovery(faults: readonly FaultRecord[], availability: Availability, maxMs: number): Violation[] {
+  const hopeless = faults.filter(
+    ({ kind, majority }) => majority !== true || kind === 'slow-links' || kind === 'lossy-links',
+  )
+  const periods = [
+    ...faults
+      .filter((fault) => !hopeless.some((other) => overlaps(fault, other)))
+      .map((fault) => ({ ms: fault.recoveryMs ?? 0, when: `during ${faultText(fault)}` })),
+    ...unexplainedPeriods(availability, faults).map((period) => ({
+      ms: lengthMs(period),
+      when: `from ${stopwatchText(period.startedUs / 1_000)}`,
+    })),
+  ]
+  const slow = `writes failed or took more than ${durationText(availability.latencyGoalMs)}`
+  const limit = `the limit is ${durationText(maxMs)}`
+  return periods
+    .filter(({ ms }) => ms > maxMs)
+    .map(({ ms, when }) => new Violation('slow-recovery', `${slow} for ${durationText(ms)} ${when}; ${limit}`))
 }
 
 /** The violations whose first operation is the last sign of a record, so that their cause comes after it. */
@@ -50,57 +142,10 @@ export function withFault(violation: Violation, faults: readonly FaultRecord[]):
       : undefined
   const fault = next ?? observed.findLast(({ startedUs }) => startedUs <= seenUs)
   // Without an operation, the time of a violation is unknown, unless the run ended with it.
-  if (fault === undefined || (operations.length === 0 && invariant !== 'not-whole'))
-    return { invariant, message, operations }
-  return {
-    invariant,
-    message,
-    operations,
-    fault: `${fault.kind} (${fault.detail}) at ${stopwatchText(fault.startedUs / 1_000)}`,
-  }
+  const isKnown = fault !== undefined && (operations.length > 0 || invariant === 'not-whole')
+  return { invariant, message, operations, ...(isKnown && { fault: faultText(fault) }) }
 }
 
-/** Checks that the clients made progress during each fault that leaves a majority. */
-export function checkProgress(faults: readonly FaultRecord[]): Violation[] {
-  return faults
-    .filter(({ majority, startedUs, endedUs }) => majority && endedUs - startedUs >= FAIR_US)
-    .filter(({ succeeded }) => succeeded < MIN_OPERATIONS)
-    .map(({ kind, detail, startedUs, endedUs, succeeded }) => {
-      const [from, to] = [startedUs, endedUs].map((us) => (us / 1_000_000).toFixed(1))
-      const when = `from ${from} to ${to} s`
-      return new Violation(
-        'no-progress',
-        `only ${succeeded} operations succeeded during ${kind} (${detail}), ${when}, although a majority was available`,
-      )
-    })
-}
-
-/**
- * Checks that writes were never slow for longer than `maxMs`. No cluster can recover while it has no majority, or while
- * all of its links are bad, so faults at such times are exempt.
- */
-export function checkRecovery(faults: readonly FaultRecord[], availability: Availability, maxMs: number): Violation[] {
-  const hopeless = faults.filter(({ kind, majority }) => !majority || kind === 'slow-links' || kind === 'lossy-links')
-  const injected = faults
-    .filter((fault) => !hopeless.some((other) => overlaps(fault, other)))
-    .map(({ kind, detail, startedUs, recoveryMs = 0 }) => ({
-      startedUs,
-      recoveryMs,
-      cause: ` during ${kind} (${detail})`,
-    }))
-  const others = unexplainedPeriods(availability, faults).map((period) => ({
-    ...period,
-    recoveryMs: lengthMs(period),
-    cause: '',
-  }))
-  const slow = `writes failed or took more than ${durationText(availability.latencyGoalMs)}`
-  return [...injected, ...others]
-    .filter(({ recoveryMs }) => recoveryMs > maxMs)
-    .map(
-      ({ startedUs, recoveryMs, cause }) =>
-        new Violation(
-          'slow-recovery',
-          `${slow} for ${durationText(recoveryMs)}${cause}, from ${stopwatchText(startedUs / 1_000)}; the limit is ${durationText(maxMs)}`,
-        ),
-    )
+function faultText({ kind, detail, startedUs }: FaultRecord): string {
+  return `${kind} (${detail}) at ${stopwatchText(startedUs / 1_000)}`
 }

@@ -5,7 +5,7 @@ import { ProgramWorkload } from '../../src/clients/program-workload.ts'
 function start(values: readonly string[]): Promise<void> {
   const workload = new ProgramWorkload({ command: `echo '{"send":"a"}'; echo '{"ack":"a"}'; sleep 30` }, {})
   const consumer = () => values.map((value) => ({ value }))
-  const client = { admin: { createTopics: async () => {} }, consumer, close: async () => {} }
+  const client = { admin: { createTopics: async () => {} }, consumer, [Symbol.asyncDispose]: async () => {} }
   Object.assign(workload, { connect: () => client })
   onTestFinished(() => workload.close())
   return workload.start({ bootstrap: [], connection: {}, seed: 1, nowUs: () => 0, signal: workload.failed })

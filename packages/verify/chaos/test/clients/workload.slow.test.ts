@@ -22,7 +22,10 @@ test('the clients of a healthy cluster see no contradiction, and find everything
   const committed = (topic: string): number =>
     workload.recorder.history.filter((entry) => entry.topic === topic && entry.outcome === 'ok').length
   await expect.poll(() => committed('__transfers') > 50 && committed('__copies') > 0).toBe(true)
-  expect(await workload.check({ isWhole: true, healedUs: 0 })).toEqual({ violations: [], reasons: [] })
+  const { violations, records } = await workload.check({ isWhole: true, healedUs: 0 })
+  expect(violations).toEqual([])
+  expect(records?.readProblem).toBeNull()
+  expect(records?.work.filter(({ hasResumed }) => !hasResumed)).toEqual([])
   expect(troubles).toEqual([])
   expect(kindsOf(workload.recorder.history)).toEqual([
     'claim',
@@ -33,8 +36,8 @@ test('the clients of a healthy cluster see no contradiction, and find everything
     'send',
     'transaction',
   ])
-  expect(workload.totals).toMatchObject({ lost: 0, doubled: 0, reordered: 0, unread: 0 })
-  expect(workload.transactionTotals).toMatchObject({ lost: 0, doubled: 0, reordered: 0, unread: 0 })
-  expect(workload.transactionTotals?.acknowledged).toBeGreaterThan(100)
+  expect(records?.totals).toMatchObject({ lost: 0, doubled: 0, reordered: 0, unread: 0 })
+  expect(records?.transactionTotals).toMatchObject({ lost: 0, doubled: 0, reordered: 0, unread: 0 })
+  expect(records?.transactionTotals?.acknowledged).toBeGreaterThan(100)
   await workload.close()
 })

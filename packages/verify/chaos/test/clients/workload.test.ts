@@ -3,17 +3,14 @@ import { expect, test } from 'vitest'
 import { allPartitions, WRITES_TOPIC } from '../../src/clients/topics.ts'
 import { ClientWorkload } from '../../src/clients/workload.ts'
 import { describeVerdict } from '../../src/page/findings.ts'
-import type { ChaosReport, WorkloadContext } from '../../src/types.ts'
+import type { ChaosReport, Judgement, WorkloadContext } from '../../src/types.ts'
 
 const HEALED_US = 100
 
 /** The built-in workload without a cluster. Its history is made by the test. */
 class MadeWorkload extends ClientWorkload {
   protected override cluster = { seed: 1, nowUs: () => 0 } as WorkloadContext
-
-  protected override async readAll() {
-    return { unread: new Set<string>(), problem: null }
-  }
+  protected override readonly readAll = async () => ({ unread: new Set<string>(), problem: null })
 }
 
 /** Judges a history in which each kind of work succeeds, but those that are `stuck` only before the faults are healed. */
@@ -36,16 +33,22 @@ function judge(stuck: Partial<Operation> | null, workload = new MadeWorkload({})
   return workload.check({ isWhole: false, healedUs: HEALED_US })
 }
 
-test('no doubt is left if all kinds of work go on after the faults', async () => {
-  expect(await judge(null)).toEqual({ violations: [], reasons: [] })
+function missingWork({ records }: Judgement): unknown {
+  return records?.work.filter(({ hasResumed }) => !hasResumed).map(({ missing }) => missing)
+}
+
+test('nothing is missing if all kinds of work go on after the faults, and only acks=all records are counted', async () => {
+  const judgement = await judge(null)
+  expect([judgement.violations, missingWork(judgement)]).toEqual([[], []])
+  expect(judgement.records?.acknowledgedUs).toHaveLength(allPartitions(WRITES_TOPIC).length)
 })
 
 test.each([
   [{ kind: 'send', partition: 4 }, 'No write to writes-4 was acknowledged'],
   [{ kind: 'transaction' }, 'No transaction was committed'],
   [{ group: 'classic' }, 'No offset of group classic was committed'],
-] as const)('a run cannot pass if %j never succeeds after the faults', async (stuck, reason) => {
-  expect((await judge(stuck)).reasons).toEqual([`${reason} after the faults were healed.`])
+] as const)('it is recorded if %j never succeeds after the faults', async (stuck, reason) => {
+  expect(missingWork(await judge(stuck))).toEqual([reason])
 })
 
 test('a failure begins with the totals of transactional records too', async () => {
@@ -66,9 +69,8 @@ test('a failure begins with the totals of transactional records too', async () =
     return { topic, partition: 0, values, lastStableOffset: 9, highWatermark: 9 }
   }
   ledger.finalLogs = [logOf(TRANSFERS_TOPIC, 'early', 'late', 'twice'), logOf(COPIES_TOPIC, 'early', 'twice', 'twice')]
-  const { violations } = await judge(null, workload)
-  const { totals, transactionTotals } = workload
-  const report = { verdict: 'failed', violations, history: [], faults: [], totals, transactionTotals }
+  const { violations, records } = await judge(null, workload)
+  const report = { verdict: 'failed', violations, history: [], faults: [], ...records }
   expect(describeVerdict(report as unknown as ChaosReport)).toBe(
     'Failed: 0 lost, 0 doubled and 0 reordered of 6 acknowledged records; in transactions, 1 lost, 1 doubled and 1 reordered of 6 acknowledged records',
   )

@@ -1,8 +1,8 @@
 import type { Operation } from '@millrace/history-checker'
 import { describe, expect, it } from 'vitest'
-import { historyLines } from '../../src/page/history-lines.ts'
 import { type PageData, buildPageData } from '../../src/page/page-data.ts'
 import { renderPage } from '../../src/page/render-page.ts'
+import { historyLines } from '../../src/run/report-files.ts'
 import type { ChaosReport } from '../../src/types.ts'
 import { madeReport } from './made-report.ts'
 

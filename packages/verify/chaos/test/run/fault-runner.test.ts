@@ -58,9 +58,9 @@ class RecordingMachines implements Environment {
 }
 
 /** Brokers of which those with these IDs never respond. */
-function brokersOf(silent: readonly number[]): Required<FaultRunnerDeps>['brokers'] {
+function brokersOf(silent: readonly number[]): FaultRunnerDeps['brokers'] {
   const silence = async (id: number) => (silent.includes(id) ? `broker ${id} did not respond` : null)
-  return { ids: [1, 2, 3], silence, symptom: async () => null }
+  return { ids: [1, 2, 3], silence, symptom: async () => null, outage: silence }
 }
 
 function runnerOf(machines: Environment, more: Partial<FaultRunnerDeps> = {}) {
@@ -69,7 +69,12 @@ function runnerOf(machines: Environment, more: Partial<FaultRunnerDeps> = {}) {
   const runner = new FaultRunner({
     environment: machines,
     nowUs: () => Math.round(performance.now() * 1_000),
-    progress: () => (operations += 10),
+    workload: {
+      workers: machines.nodes,
+      get progress() {
+        return (operations += 10)
+      },
+    },
     inSync: () => Promise.resolve(null),
     onProblem: (message) => problems.push(message),
     signal: new AbortController().signal,
@@ -90,6 +95,18 @@ const fault = (
   fromMs: 0,
   forMs: 20,
   ...more,
+})
+
+test('an outage is the fault of the user only if the user has announced it', async () => {
+  const ending = new AbortController()
+  const { runner } = runnerOf(new RecordingMachines(), { brokers: brokersOf([2, 3]), signal: ending.signal })
+  const watching = runner.watchOutages([1, 2])
+  ending.abort()
+  await watching
+  expect(runner.records).toMatchObject([
+    { kind: 'outage', detail: 'broker 2', cause: 'user', majority: null },
+    { kind: 'outage', detail: 'broker 3', cause: 'unknown', majority: null },
+  ])
 })
 
 describe('a fault', () => {
@@ -135,7 +152,7 @@ describe('a fault', () => {
   ])('counts only if its effect was observed: %j', async (planned, observed) => {
     const machines = new RecordingMachines()
     machines.packets = { '1>2': 7, '2>1': 0 }
-    const { runner } = runnerOf(machines, { brokers: brokersOf([2]), workers: () => machines.nodes })
+    const { runner } = runnerOf(machines, { brokers: brokersOf([2]) })
     await runner.run({ faults: [planned], lengthMs: 0 })
     expect(runner.records).toMatchObject([{ observed }])
   })

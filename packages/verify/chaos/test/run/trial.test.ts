@@ -94,6 +94,11 @@ test('a node that its supervisor has restarted fails the run', async () => {
   expect((await trial('pause', { hasCrashed: async () => true })).verdict).toBe('failed')
 })
 
+test('a run is inconclusive if it cannot find out whether a node has exited', async () => {
+  const { verdict, reasons } = await trial('pause', { hasCrashed: failingCommand })
+  expect([verdict, reasons[0]]).toEqual(['inconclusive', 'It is not known whether node 1 exited by itself.'])
+})
+
 test('a node that a fault has killed has not crashed', async () => {
   expect((await trial('kill', {})).verdict).toBe('passed')
 })

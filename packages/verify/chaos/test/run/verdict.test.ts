@@ -1,8 +1,10 @@
+import { Draw } from '@millrace/base'
+import { SeededRandom } from '@millrace/runtime'
 import { describe, expect, test } from 'vitest'
 import { type Operation, Violation } from '@millrace/history-checker'
 import { summarizeFaults } from '../../src/run/summary.ts'
-import { checkProgress, conclude, withFault } from '../../src/run/verdict.ts'
-import type { FaultRecord } from '../../src/types.ts'
+import { conclude, type Facts, withFault } from '../../src/run/verdict.ts'
+import type { FaultRecord, RecordFacts } from '../../src/types.ts'
 
 const S = 1_000_000
 
@@ -15,19 +17,38 @@ function sent(atUs: number): Operation {
   return { ...operation, invokedUs: atUs, endedUs: atUs + 1, values: [{ value: `w1:${atUs}`, offset: atUs / S }] }
 }
 
+const KILL = fault({ observed: 'broker 1 did not respond' })
+const INTERRUPTED = { interruptions: ['The run was interrupted.'] }
+const UNRECOVERED = { unrecovered: { between: null, atEnd: '2 of 3 brokers are running' } }
+const LOST = { violations: [new Violation('lost-write', 'a')] }
+const UNREADABLE = { violations: [new Violation('unreadable', 'a')] }
+
+function acknowledged(count: number, atUs = 1 * S): Pick<RecordFacts, 'acknowledgedUs'> {
+  return { acknowledgedUs: new Float64Array(count).fill(atUs) }
+}
+
+/** Returns the facts of a run that passes, with some of them replaced. */
+function factsOf(more: Partial<Facts> = {}, records: Partial<RecordFacts> = {}): Facts {
+  const work = [{ missing: 'No write was acknowledged', hasResumed: true }]
+  return {
+    faults: [fault({ observed: null, majority: false }), KILL],
+    violations: [],
+    exits: new Map(),
+    progress: 5_000,
+    interruptions: [],
+    failedCommand: null,
+    unrecovered: { between: null, atEnd: null },
+    records: { ...acknowledged(100), isPaced: true, work, readProblem: null, ...records },
+    ...more,
+  }
+}
+
 describe('clients that stall', () => {
-  test('violate a rule if a majority of the nodes works, and the fault lasts long enough', () => {
-    const faults = [
-      fault({ succeeded: 99, kind: 'pause' }),
-      fault({ succeeded: 100 }),
-      fault({ succeeded: 0, majority: false }),
-      fault({ succeeded: 0, endedUs: 5 * S }),
-    ]
-    expect(checkProgress(faults).map(({ invariant, message }) => [invariant, message])).toEqual([
-      [
-        'no-progress',
-        'no-progress: only 99 operations succeeded during pause (node 1), from 0.0 to 20.0 s, although a majority was available',
-      ],
+  test('violate a rule if a majority works and the fault is long, however many reads succeed', () => {
+    const faults = [KILL, fault({ majority: false }), fault({ endedUs: 5 * S }), fault({ endedUs: 40 * S })]
+    const acknowledgedUs = Float64Array.from({ length: 100 }, (_, at) => (at < 99 ? 1 : 30) * S)
+    expect(conclude(factsOf({ faults }, { acknowledgedUs })).violations.map(({ message }) => message)).toEqual([
+      'no-progress: a majority was available, but acknowledged only 99 records in the 20 s of kill (node 1) at 0:00',
     ])
   })
 
@@ -54,15 +75,77 @@ test('a loss is attributed to the next observed fault after the write, and other
   expect(faultOf('duplicate')).toBe('kill (node 1) at 0:00')
 })
 
-test.each([
-  ['passed', {}],
-  ['inconclusive', { faults: [] }],
-  ['inconclusive', { faults: [fault({ observed: null })] }],
-  ['inconclusive', { reasons: ['The run was interrupted.'] }],
-  ['failed', { violations: [new Violation('lost-write', 'a')], faults: [], reasons: ['The run was interrupted.'] }],
-  ['failed', { violations: [new Violation('no-progress', 'a')] }],
-  ['inconclusive', { violations: [new Violation('no-progress', 'a')], failedCommand: 'docker unpause m1 failed' }],
-])('the verdict is %s for %j', (verdict, run) => {
-  const faults = [fault({ observed: null }), fault({ observed: 'broker 1 was unreachable' })]
-  expect(conclude({ violations: [], reasons: [], failedCommand: null, faults, ...run }).verdict).toBe(verdict)
+const SHORT = { faults: [{ ...KILL, endedUs: 5 * S }] }
+const outage = (cause: 'user' | 'unknown'): FaultRecord => ({ ...KILL, kind: 'outage', cause, majority: null })
+
+test.each<[string, string, Partial<Facts>, Partial<RecordFacts>?]>([
+  ['passed', 'everything is known', {}],
+  ['inconclusive', 'there was no fault', { faults: [] }],
+  ['inconclusive', 'no fault was observed', { faults: [fault({ observed: null })] }],
+  ['inconclusive', 'the run was interrupted', INTERRUPTED],
+  ['failed', 'an interrupted run without faults lost a record', { ...LOST, ...INTERRUPTED, faults: [] }],
+  ['failed', 'the cluster has not recovered', UNRECOVERED],
+  ['inconclusive', 'a failed command may explain that', { ...UNRECOVERED, failedCommand: 'docker start m1' }],
+  ['failed', 'a node crashed', { exits: new Map([[1, 'crashed']]) }],
+  ['passed', 'the user caused an outage', { faults: [outage('user')] }],
+  ['inconclusive', 'an outage may be a crash', { faults: [outage('user'), outage('unknown')] }],
+  ['failed', 'an outage of unknown cause lost a record', { ...LOST, faults: [outage('unknown')] }],
+  ['inconclusive', 'hardly any write was acknowledged', SHORT, acknowledged(99)],
+  ['inconclusive', 'all writes came after the faults', SHORT, acknowledged(500, 6 * S)],
+  ['passed', "the user's program wrote one record", {}, { isPaced: false, ...acknowledged(1) }],
+  ['inconclusive', "the user's program wrote none", {}, { isPaced: false, ...acknowledged(0) }],
+  ['inconclusive', 'some work has not resumed', {}, { work: [{ missing: 'No commit', hasResumed: false }] }],
+  ['inconclusive', 'a recovered cluster could not be read', UNREADABLE, { readProblem: 'timeout' }],
+  ['failed', 'an unrecovered cluster could not be read', { ...UNREADABLE, ...UNRECOVERED }, { readProblem: 'timeout' }],
+])('the verdict is %s if %s', (verdict, _, facts, records) => {
+  expect(conclude(factsOf(facts, records)).verdict).toBe(verdict)
+})
+
+type Change = (facts: Facts, draw: Draw) => Partial<Facts>
+
+function changeRecords(change: (records: RecordFacts, draw: Draw) => Partial<RecordFacts>): Change {
+  return ({ records }, draw) => ({ records: { ...records!, ...change(records!, draw) } })
+}
+
+/** Each of these makes something unknown that was known. */
+const LOSSES_OF_EVIDENCE: readonly Change[] = [
+  ({ faults }, draw) => ({ faults: faults.map((each) => (draw.chance(50) ? { ...each, observed: null } : each)) }),
+  ({ faults }) => ({ faults: faults.map((each) => (each.kind === 'outage' ? { ...each, cause: 'unknown' } : each)) }),
+  ({ exits }, draw) => ({ exits: new Map([...exits, [draw.between(1, 3), 'unknown']]) }),
+  () => ({ failedCommand: 'docker start m1' }),
+  () => ({ progress: 0 }),
+  () => INTERRUPTED,
+  () => ({ violations: [], reasons: ['The check did not finish.'] }),
+  changeRecords(({ acknowledgedUs }, draw) => ({ acknowledgedUs: acknowledgedUs.filter(() => draw.chance(60)) })),
+  changeRecords(({ work }) => ({ work: work.map((each) => ({ ...each, hasResumed: false })) })),
+  changeRecords(() => ({ readProblem: 'writes-0 has no leader' })),
+]
+
+function randomFacts(draw: Draw): Facts {
+  const faults = Array.from({ length: draw.between(0, 3) }, (_, at): FaultRecord => ({
+    ...draw.pick([KILL, KILL, { ...KILL, majority: false }, outage('user')]),
+    startedUs: at * 10 * S,
+    endedUs: (at * 10 + draw.between(1, 30)) * S,
+  }))
+  const times = Float64Array.from({ length: draw.between(0, 600) }, () => draw.between(0, 50 * S))
+  const defects = draw.subset<Partial<Facts>>([LOST, UNREADABLE, UNRECOVERED, { exits: new Map([[1, 'crashed']]) }], 10)
+  return factsOf(Object.assign({ faults }, ...defects), { acknowledgedUs: times.sort(), isPaced: draw.chance(70) })
+}
+
+test('losing evidence never makes a run pass, and a run that does not pass says why', () => {
+  const first = Number(process.env['MILLRACE_SEED'] ?? 1)
+  const verdicts = new Set<string>()
+  for (let seed = first; seed < first + 300; seed++) {
+    const draw = new Draw(new SeededRandom(`verdict ${seed}`))
+    let facts = randomFacts(draw)
+    for (let step = 0, mayPass = true; step < 4; step++) {
+      const { verdict, reasons, violations } = conclude(facts)
+      verdicts.add(verdict)
+      const hasPassed = verdict === 'passed'
+      expect(hasPassed, `seed ${seed}`).toBe(mayPass && reasons.length + violations.length === 0)
+      mayPass = hasPassed
+      facts = { ...facts, ...draw.pick(LOSSES_OF_EVIDENCE)(facts, draw) }
+    }
+  }
+  expect(verdicts.size).toBe(3)
 })
