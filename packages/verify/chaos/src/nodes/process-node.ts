@@ -13,8 +13,8 @@ export interface NodeSettings {
   /** Where the nodes keep their files, in subdirectories `n1`, `n2` and so on. */
   readonly directory: string
   /**
-   * The command line that runs Millrace, to which `server --config FILE` is added. A `NodeProgram` runs unchanged, so it
-   * does not get `nodeOptions`, and its clock and syncs cannot be disturbed.
+   * The command line that runs Millrace, to which `server --config FILE` is added. A `NodeProgram` runs unchanged, so
+   * it does not get `nodeOptions`, and its clock and syncs cannot be disturbed.
    */
   readonly program: readonly string[] | NodeProgram
   /** Node.js options for the nodes, such as `--max-old-space-size=512`. */

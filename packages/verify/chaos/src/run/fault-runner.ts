@@ -123,9 +123,10 @@ export class FaultRunner {
       while (!signal.aborted) {
         const end = this.beginRecord()
         const observed = await brokers.outage(id)
-        do await this.wait(OBSERVE_INTERVAL_MS)
-        while (observed !== null && !signal.aborted && (await brokers.outage(id)) !== null)
-        if (observed !== null) end({ kind: 'outage', cause, detail: `broker ${id}`, observed, majority: null })
+        await this.wait(OBSERVE_INTERVAL_MS)
+        if (observed === null) continue
+        while (!signal.aborted && (await brokers.outage(id)) !== null) await this.wait(OBSERVE_INTERVAL_MS)
+        end({ kind: 'outage', cause, detail: `broker ${id}`, observed, majority: null })
       }
     }
     await Promise.all(brokers.ids.map(watch))
