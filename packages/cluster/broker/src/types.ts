@@ -466,7 +466,7 @@ export interface BrokerContext {
   demotedFollowers(): readonly DemotedFollower[]
   readonly logDirMoves: LogDirMoves
   /** Writes the high watermarks to disk now, instead of at the next interval. */
-  checkpoint(done: () => void): void
+  checkpoint(done: Done<void>): void
   readonly controller: ControllerLink
   readonly groups: Groups
   readonly transactions: Transactions

@@ -15,7 +15,7 @@ import { ControllerFrame, Hello, PROTOCOL_VERSION, REPLACED } from '@millrace/rp
 import { ActiveController } from './active-controller.ts'
 import { CommittedMetadata } from './committed-metadata.ts'
 import type { LastTerm, LivenessConfig } from './liveness.ts'
-import { findOlderNodes, mixedVersionsError, registeredNodes } from './older-nodes.ts'
+import { findOlderNodes, mixedVersionsError, registeredNodes } from './running-nodes.ts'
 import { createQuorum } from './quorum/quorum.ts'
 import type { Leadership, Quorum, QuorumConfig, QuorumListener, QuorumStatus, VoterAddress } from './quorum/types.ts'
 import { flatAddresses } from './quorum/voters-codec.ts'

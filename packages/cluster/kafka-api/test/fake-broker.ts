@@ -93,7 +93,7 @@ export class FakeBroker implements BrokerContext {
       repaired: [],
     }),
   }
-  checkpoint = (done: () => void): void => done()
+  checkpoint = (done: (error: null) => void): void => done(null)
   readonly demotedFollowers = (): [] => []
   readonly load = { lag: { shareOf: () => 0 }, counters: { stalls: 0, stalledUs: 0 }, disks: [] }
   readonly remoteSizes = (): null => null

@@ -85,12 +85,13 @@ function closesTopic({ name, value }: MetadataRecord): boolean {
   return name === 'topicDeletion' && value.row?.point === null
 }
 
-function brokerRecord(broker: BrokerImage, { survivor, directories }: RecoveredCluster): MetadataRecord {
-  const { id: brokerId, incarnationId, rack, endpoints, protocolVersion, epoch } = broker
+function brokerRecord(broker: BrokerImage, { survivor, directories, attempt }: RecoveredCluster): MetadataRecord {
+  const { id: brokerId, rack, endpoints, protocolVersion, epoch } = broker
   const disks = { offlineDirectories: [], fullDirectories: [], generations: [], outdated: [] }
   // The flush mode is `fsync`, because the survivor's logs are on disk now.
   const state = { ...disks, directories: brokerId === survivor ? directories : [], flushMode: 0 }
-  const process = { incarnationId, epoch, fenced: true, shuttingDown: false }
+  // No process has this incarnation, so an empty broker that had begun to register with the former cluster begins anew.
+  const process = { incarnationId: attempt, epoch, fenced: true, shuttingDown: false }
   return { name: 'registerBroker', value: { brokerId, rack, endpoints, protocolVersion, ...process, ...state } }
 }
 

@@ -1,5 +1,5 @@
 export { DEFAULT_LOG_CONFIG } from './log/config.ts'
-export { REMOTE_CACHE } from './disk/file-names.ts'
+export { dirName, REMOTE_CACHE } from './disk/file-names.ts'
 export { openLogDirectory } from './directory/log-directory.ts'
 export { type RepairOutcome, repairLog, type RepairRequest } from './directory/log-repair.ts'
 export type {
@@ -38,4 +38,4 @@ export type {
 } from './integrity/types.ts'
 export { findDonation } from './integrity/patch.ts'
 export type { LostOffsets } from './directory/repair-notes.ts'
-export { dirName } from './disk/file-names.ts'
+export { eachLimited } from './disk/flow.ts'

@@ -216,8 +216,8 @@ export class ControllerSession {
         const broke = this.phase === 'active' && why === 'broken'
         this.drop()
         if (broke) this.handler.connectionLost(this.target)
-        this.retry()
         if (why === 'refused' && detail === REPLACED) this.handler.replaced()
+        else this.retry()
       },
     }
   }

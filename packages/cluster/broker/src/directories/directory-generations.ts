@@ -1,5 +1,6 @@
-import type { Disk, Timer, Uuid, World } from '@millrace/base'
+import type { Disk, Done, Timer, Uuid, World } from '@millrace/base'
 import type { DirectoryGeneration } from '@millrace/rpc'
+import { eachLimited } from '@millrace/storage'
 import type { LogDirectory } from './log-directory.ts'
 import { readNumber, writeNumber } from './number-file.ts'
 
@@ -17,17 +18,23 @@ export interface DirectoryGenerationsDeps {
   advanced(): void
 }
 
-/** Reads the generations of a stopped broker's directories. */
-export async function readGenerations(
+/** Reads the generation of each directory. An unreadable generation is treated as missing. */
+export function readGenerations(
   disk: Disk,
   directories: readonly { readonly path: string; readonly directoryId: Uuid }[],
-): Promise<readonly DirectoryGeneration[]> {
+  done: (generations: readonly DirectoryGeneration[]) => void,
+): void {
   const found: DirectoryGeneration[] = []
-  for (const { path, directoryId } of directories) {
-    const generation = await new Promise<number | null>((resolve) => readNumber(disk, `${path}/${NAME}`, resolve))
-    if (generation !== null) found.push({ directoryId, generation })
-  }
-  return found
+  eachLimited(
+    directories,
+    Infinity,
+    ({ path, directoryId }, next) =>
+      readNumber(disk, `${path}/${NAME}`, (generation) => {
+        if (generation !== null) found.push({ directoryId, generation })
+        next(null)
+      }),
+    () => done(found),
+  )
 }
 
 /**
@@ -69,14 +76,11 @@ export class DirectoryGenerations {
     return this.directories.filter(({ failure }) => failure === null)
   }
 
-  /** Reads each directory's generation. An unreadable generation is treated as missing. */
   read(done: () => void): void {
-    const readOne = ({ path, directoryId }: LogDirectory, next: () => void): void =>
-      readNumber(this.deps.world.disk, `${path}/${NAME}`, (generation) => {
-        if (generation !== null) this.generations.set(directoryId, generation)
-        next()
-      })
-    this.forEachDirectory(readOne, done)
+    readGenerations(this.deps.world.disk, this.usable, (found) => {
+      for (const { directoryId, generation } of found) this.generations.set(directoryId, generation)
+      done()
+    })
   }
 
   /** Starts advancing the generations. */
@@ -129,7 +133,7 @@ export class DirectoryGenerations {
     this.advancing = true
     this.advancedUs = world.clock.monotonicUs()
     this.appendsAtAdvance = this.deps.appended()
-    const advanceOne = ({ directoryId, path }: LogDirectory, next: () => void): void => {
+    const advanceOne = ({ directoryId, path }: LogDirectory, next: Done<void>): void => {
       const generation = Math.max((this.generations.get(directoryId) ?? 0) + 1, world.clock.wallMs())
       const write = writeNumber(world.disk, path, NAME, generation)
       write((error) => {
@@ -138,26 +142,15 @@ export class DirectoryGenerations {
         if (error === null) this.generations.set(directoryId, generation)
         else if (error.code !== 'ENOSPC')
           world.log.warn({ directory: path, error }, 'cannot write the stamp of a log directory')
-        next()
+        next(null)
       })
     }
-    this.forEachDirectory(advanceOne, () => {
+    eachLimited(this.usable, Infinity, advanceOne, () => {
       this.advancing = false
       this.deps.advanced()
       done()
       this.ended?.()
       this.ended = null
     })
-  }
-
-  /** Calls `run` for all usable directories in parallel. */
-  private forEachDirectory(run: (directory: LogDirectory, next: () => void) => void, done: () => void): void {
-    const { usable } = this
-    let left = usable.length
-    if (left === 0) return done()
-    const next = (): void => {
-      if (--left === 0) done()
-    }
-    for (const directory of usable) run(directory, next)
   }
 }

@@ -16,6 +16,7 @@ import {
   type CreateLog,
   type DamagedLog,
   DEFAULT_LOG_CONFIG,
+  eachLimited,
   type LogConfig,
   type LogEvents,
   openLogDirectory,
@@ -332,13 +333,14 @@ export class LogDirectories {
     )
   }
 
-  checkpoint(done?: () => void): void {
-    let left = this.usable.length
-    for (const directory of this.usable)
+  /** Writes the checkpoints of all usable directories, and calls `done` with the first error. */
+  checkpoint(done: Done<void> = () => {}): void {
+    const write = (directory: LogDirectory, ended: Done<void>): void =>
       directory.logs.checkpoint((error) => {
         if (error !== null && !isResourceShortage(error)) this.fail(directory, error)
-        if (--left === 0) done?.()
+        ended(error)
       })
+    eachLimited(this.usable, Infinity, write, done)
   }
 
   /** Starts a compaction in every directory that has none running. */

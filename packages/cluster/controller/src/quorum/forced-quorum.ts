@@ -5,7 +5,6 @@ import {
   type Address,
   type Done,
   type Entry,
-  formatAddress,
   fromCallback,
   LIMITS,
   MillraceError,
@@ -14,13 +13,10 @@ import {
   type World,
 } from '@millrace/base'
 import type { VoterSet } from '@millrace/raft'
-import { Hello, PROTOCOL_VERSION } from '@millrace/rpc'
-import { distinct } from './address-book.ts'
 import { FIRST_STORE, type IdentityResult, readIdentity, writeIdentity } from './identity.ts'
 import { DIVERGED } from './lost-logs.ts'
 import { type LogContents, MemberLog } from './member-log.ts'
 import { continuesSnapshot } from './member-store.ts'
-import { isMember, probeNode, type ProbeResult } from './probe.ts'
 import { SnapshotFiles } from './snapshot-files.ts'
 import { type Snapshot, snapshotVoterSet } from './snapshot-format.ts'
 import { votersCodec } from './voters-codec.ts'
@@ -105,23 +101,6 @@ async function readLog({ raftStore }: World, path: string): Promise<StoredLog> {
   } finally {
     await fromCallback<void>((done) => log.close(done))
   }
-}
-
-/** Describes a controller of this cluster that runs at one of the addresses, or may run there. Null if none does. */
-export async function findRunningMember(
-  world: World,
-  addresses: readonly Address[],
-  own: { readonly clusterId: Uuid; readonly nodeId: number },
-): Promise<string | null> {
-  const hello: Hello = { ...Hello.fallback, ...own, purpose: 'snapshot', brokerEpoch: -1, version: PROTOCOL_VERSION }
-  const probes = distinct(addresses).map(async (address) => {
-    const responder = await new Promise<ProbeResult>((resolve) => probeNode(world, address, hello, resolve))
-    const at = formatAddress(address)
-    if (isMember(responder)) return `Node ${responder.nodeId} of this cluster is running at ${at}.`
-    if (responder === 'replaced') return `The node at ${at} belongs to a cluster that was already recovered.`
-    return typeof responder === 'string' ? `The node at ${at} is starting, stopping or paused.` : null
-  })
-  return (await Promise.all(probes)).find((found) => found !== null) ?? null
 }
 
 /**

@@ -55,8 +55,6 @@ export class Member {
   readonly #soleVoter: SoleVoter
   #isEnding = false
   #leaderlessLog: Timer | null = null
-  /** The links to empty nodes that have not been told about the cluster yet. */
-  readonly #withheld = new WeakSet<PeerLink>()
   #firstElectionStarted = false
   #hasCheckedSettings = false
 
@@ -78,8 +76,10 @@ export class Member {
       initialVoters: deps.initialVoters,
       logBecameCurrent: () => {
         connections.follow()
-        for (const link of connections.all) if (link.hello?.blank === true) this.#sendFormation(link)
         this.#warnIfUnlisted()
+      },
+      becameLeader: () => {
+        for (const link of connections.all) if (link.hello?.blank === true) this.#announceTo(link)
       },
       votersChanged: () => {
         connections.follow()
@@ -153,7 +153,7 @@ export class Member {
   peerConnected(link: PeerLink): void {
     this.contactedBy(link.hello as Hello)
     // The peer may have no data yet, and may have connected before this node joined.
-    this.#sendFormation(link)
+    this.#announceTo(link)
     this.driver.membersChanged()
     this.#startFirstElection()
   }
@@ -174,23 +174,29 @@ export class Member {
 
   /** Announces the cluster to all connected controllers. */
   sendFormations(): void {
-    for (const link of this.#deps.connections.all) this.#sendFormation(link)
+    for (const link of this.#deps.connections.all) this.#announceTo(link)
   }
 
   /**
-   * An empty node joins the cluster when it gets this message. Unless it is an initial voter, it cannot help to elect a
-   * leader, so it gets the message only once there is one. Until then it stays free to join a recovered cluster.
+   * An empty node joins the cluster when it gets the formation. A newcomer cannot help to elect a leader, so it gets it
+   * only from a leader that a majority has just confirmed. Until then it stays free to join a recovered cluster.
    */
+  #announceTo(link: PeerLink): void {
+    if (this.#isNewcomer(link)) this.driver.confirm(() => this.#sendFormation(link))
+    else this.#sendFormation(link)
+  }
+
+  /** Whether the peer is an empty node that is not an initial voter. */
+  #isNewcomer({ hello, peer }: PeerLink): boolean {
+    return hello?.blank === true && !includesVoter(this.#deps.identity.formation?.voters ?? [], peer as VoterId)
+  }
+
   #sendFormation(link: PeerLink): void {
     const { identity, connections } = this.#deps
-    const voters = identity.formation?.voters ?? []
-    const isNewcomer = link.hello?.blank === true && !includesVoter(voters, link.peer as VoterId)
-    if (isNewcomer && this.driver.view.leader === null) return void this.#withheld.add(link)
-    this.#withheld.delete(link)
     link.send({
       kind: 'formation',
       clusterId: identity.clusterId,
-      voters,
+      voters: identity.formation?.voters ?? [],
       addresses: this.driver.controllers.length > 0 ? flatAddresses(connections.controllers) : [],
       isStatic: false,
     })
@@ -208,9 +214,9 @@ export class Member {
   #peerHasJoined(from: VoterId): void {
     const link = this.#deps.connections.of(from.id)
     if (link?.hello?.blank !== true) return
+    // A newcomer may take this node for empty too, and would then never replicate to it.
+    if (this.#isNewcomer(link)) this.#sendFormation(link)
     link.noLongerBlank()
-    // The peer may take this node for empty too, and would then never replicate to it.
-    if (this.#withheld.has(link)) this.#sendFormation(link)
     this.driver.membersChanged()
   }
 

@@ -57,6 +57,8 @@ export interface RaftDriverDeps extends Omit<VoterChangesDeps, 'machine'> {
   send(to: VoterId, message: RaftMessage): void
   /** Called when `isLogCurrent` becomes true. */
   logBecameCurrent(): void
+  /** Called when `isLeader` becomes true. */
+  becameLeader(): void
   /** Called when the voters or their addresses may have changed. */
   votersChanged(): void
   /** Sets the snapshot to fetch, or null if none is needed. */
@@ -369,6 +371,7 @@ export class RaftDriver {
     // addresses.
     if (output.voters.length > 1 && this.#changes.tick()) this.#schedule()
     this.#report({ kind: 'leader', term: output.term })
+    this.#deps.becameLeader()
   }
 
   #report(leadership: Leadership): void {

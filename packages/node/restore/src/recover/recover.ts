@@ -2,7 +2,6 @@
 import {
   fromCallback,
   isoTime,
-  listText,
   pluralize,
   randomUuid,
   readSmallFile,
@@ -11,8 +10,7 @@ import {
   type Uuid,
 } from '@millrace/base'
 import {
-  findOlderNodes,
-  findRunningMember,
+  findRunningNode,
   type ForcedQuorum,
   forceQuorum,
   readQuorum,
@@ -206,20 +204,15 @@ function checkRecoverable(
 
 async function checkAlone(survivor: Survivor, quorum: StoredQuorum, image: ClusterImage): Promise<void> {
   const { world, nodeId, clusterId, voters } = survivor
-  const others = [...quorum.addresses, ...voters].filter(({ id }) => id !== nodeId).map(({ address }) => address)
-  const running = await findRunningMember(world, others, { clusterId, nodeId })
+  const controllers = [...quorum.addresses, ...voters].filter(({ id }) => id !== nodeId)
+  const targets = controllers.map(({ address }) => ({ address, purpose: 'snapshot' as const }))
+  // Brokers count too, because they accept writes without a controller for as long as their ISR is intact.
+  const running = await findRunningNode(world, [...targets, ...registeredNodes(image, [])], { clusterId, nodeId })
   if (running !== null)
     throw refusal(
       running,
       'If a majority of the voters has its data, start them instead. Otherwise stop every node that has data, and recover from the one whose plan is best.',
     )
-  // Brokers accept writes without a controller for as long as their ISR is intact.
-  const search = { clusterId, nodeId, oldestVersion: Infinity }
-  const brokers = await new Promise<readonly string[]>((resolve) =>
-    findOlderNodes(world, registeredNodes(image, []), search, resolve),
-  )
-  if (brokers.length > 0)
-    throw refusal(`A broker of this cluster is running at ${listText(brokers)}.`, 'Stop every node that has data.')
 }
 
 function checkDamage({ damage }: PlannedRecovery, { allowMissing }: RecoveryOptions): void {

@@ -99,7 +99,7 @@ export class Reopening {
     }
     // From the end on, one replica commits nothing. After a restart alone, the survivor could not pass these writes.
     this.step = 'writing its high watermarks'
-    await new Promise<void>((resolve) => broker.checkpoint(resolve))
+    await fromCallback<void>((done) => broker.checkpoint(done))
     this.step = 'waiting for the controller'
     await sendStep(broker.controller, { attempt, step: 'end', records: [], topics: [] })
   }

@@ -39,8 +39,8 @@ export async function checkDisks(
     )
     if (outcome.kind === 'repaired' && outcome.lost.length > 0) unreadable.set(dir, outcome.lost)
   }
-  return {
-    outdated: outdatedDirectories({ generations: await readGenerations(disk, disks.logDirs) }, broker),
-    unreadable,
-  }
+  const generations = await new Promise<BrokerImage['generations']>((done) =>
+    readGenerations(disk, disks.logDirs, done),
+  )
+  return { outdated: outdatedDirectories({ generations }, broker), unreadable }
 }

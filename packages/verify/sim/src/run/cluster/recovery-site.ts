@@ -80,12 +80,10 @@ export class RecoverySite implements NodeWatcher {
   }
 
   /** Returns the text of the segments in which a machine has this topic's records. */
-  segmentsOf({ machine: { storage } }: SimNode, topic: string): string {
+  segmentsOf(node: SimNode, topic: string): string {
     const buffer = Buffer.alloc(2 ** 18)
-    const isSegment = (path: string): boolean => new RegExp(`^/\\w+/${topic}-\\d+/\\d+\\.log$`).test(path)
-    return storage.files
-      .filter(isSegment)
-      .map((path) => buffer.toString('latin1', 0, storage.peek(path, 0, buffer)))
+    return segmentPaths(node, topic)
+      .map((path) => buffer.toString('latin1', 0, node.machine.storage.peek(path, 0, buffer)))
       .join()
   }
 
@@ -132,4 +130,8 @@ export class RecoverySite implements NodeWatcher {
         ),
     }
   }
+}
+
+export function segmentPaths({ machine }: SimNode, topic: string): readonly string[] {
+  return machine.storage.files.filter((path) => new RegExp(`^/\\w+/${topic}-\\d+/\\d+\\.log$`).test(path))
 }

@@ -57,6 +57,8 @@ export interface RecoveryPlan {
   readonly wiped: readonly number[]
   /** How many power cuts interrupt the command. */
   readonly interruptions: number
+  /** The topic in which a bit of the survivor's disk flips, or null. */
+  readonly rottenTopic: string | null
 }
 
 /** How a cluster is lost and restored. */

@@ -1,4 +1,4 @@
-import { Draw } from '@millrace/base'
+import { Draw, OFFSETS_TOPIC } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
 import { BUCKET_URL } from '../../workload/restores/site-operator.ts'
 import { FAULTLESS_DISK, FAULTLESS_NETWORK } from '../plan/faultless.ts'
@@ -23,6 +23,7 @@ export function withRecovery(plan: Plan): Plan {
       hasBucket,
       wiped: ids.filter((id) => id !== survivor && isWiping && draw.chance(70)),
       interruptions: draw.pick([0, 0, 1, 2]),
+      rottenTopic: draw.chance(25) ? draw.pick(['plain', OFFSETS_TOPIC]) : null,
     },
     nodes: plan.nodes.map((node) => ({ ...node, controller: true, wallOffsetMs: 0, driftPpm: 0 })),
     properties: {

@@ -18,7 +18,7 @@ import {
 } from '../../workload/recovery/recovery-clients.ts'
 import { whyNotConverged } from '../checks/convergence.ts'
 import { errorStack } from '../cluster/exits.ts'
-import { RecoverySite, type SiteDeps } from '../cluster/recovery-site.ts'
+import { RecoverySite, segmentPaths, type SiteDeps } from '../cluster/recovery-site.ts'
 import type { SimNode } from '../cluster/sim-node.ts'
 import type { Plan, RecoveryPlan } from '../plan/plan.ts'
 import type { RunReport } from '../report.ts'
@@ -63,6 +63,7 @@ class RecoveryRun {
     'topic is only on the disk': 0,
     'log continues after the bucket': 0,
     'restore point is newer': 0,
+    'batch is unreadable': 0,
     'lease refuses recovery': 0,
     'node completes recovery': 0,
     'former majority runs': 0,
@@ -147,11 +148,6 @@ class RecoveryRun {
     await this.act('the majority is lost', others, (node) => node.end({ how: this.draw.pick(['killed', 'power-cut']) }))
     this.deps.network.healAll()
     const empty = others.filter(({ id }) => wiped.includes(id))
-    // A node that still believes in a leader lets an empty node join, which would then have to be stopped. It believes
-    // that for as long as its metadata log hangs.
-    if (staleness === 'metadata')
-      await this.act('stops the survivor', [survivor], (node) => node.end({ how: 'killed' }))
-    if (empty.length > 0) await this.pass(3 * S)
     await this.act('starts with an empty disk', empty, (node) => this.replaceDisk(node))
     await this.pass(this.draw.between(0, S))
     await this.act('stops the survivor', [survivor], (node) => node.end({ how: 'killed' }))
@@ -167,18 +163,27 @@ class RecoveryRun {
     this.paths['lease refuses recovery'] += Number(result?.includes('lease'))
   }
 
-  /** Gets the plan from a dry run, which also replays the journal, and notes what is on the survivor's disk then. */
-  private async plan(): Promise<PrintedPlan> {
-    const { site, survivor, clients } = this
+  private async dryRun(): Promise<PrintedPlan> {
     const plans: PrintedPlan[] = []
     const confirm = async (plan: PrintedPlan): Promise<void> => void plans.push(plan)
-    await this.settle('recovery-ends', site.recover(survivor, { ...ACCEPT, dryRun: true, confirm }).outcome)
-    const plan = plans[0] as PrintedPlan
-    this.deps.trace.add('recover', JSON.stringify(plan))
-    // A later leader may have uploaded other records at the offsets of unacknowledged ones, which go to `stray/`.
-    const isSuperseded = ({ topic, partition, ackedMs }: Sent): boolean =>
-      ackedMs === undefined && plan.notes.some((text) => text.startsWith(`${topic}-${partition} continues after`))
-    for (const record of this.recordsOn(survivor)) if (!isSuperseded(record)) this.required.add(record)
+    await this.settle('recovery-ends', this.site.recover(this.survivor, { ...ACCEPT, dryRun: true, confirm }).outcome)
+    this.deps.trace.add('recover', JSON.stringify(plans[0]))
+    return plans[0] as PrintedPlan
+  }
+
+  /** Gets the plan, and notes which records the recovered cluster must have. */
+  private async plan(): Promise<PrintedPlan> {
+    const { survivor, clients } = this
+    const { rottenTopic } = this.recovery
+    // A dry run replays the journal, so that the segments have all records.
+    let plan = await this.dryRun()
+    const stored = this.recordsOn(survivor)
+    const segments = rottenTopic === null ? [] : segmentPaths(survivor, rottenTopic)
+    if (segments.length > 0) {
+      survivor.machine.storage.corrupt(this.draw.pick(segments), 'flipped')
+      plan = await this.dryRun()
+    }
+    for (const record of stored) if (!isGivenUp(plan, record)) this.required.add(record)
     for (const record of clients.sent)
       if (record.commits === undefined && this.isPromised(plan, record.ackedMs, record)) this.required.add(record)
     // The survivor may have stored a topic's creation without having created its logs, and a stale one may lack what
@@ -186,10 +191,12 @@ class RecoveryRun {
     const isExpected = (text: string): boolean =>
       text.startsWith(LATE_TOPIC) ||
       text.startsWith('__') ||
+      text.startsWith(`${rottenTopic}-`) ||
       (this.recovery.staleness !== 'none' && text.includes('restore point'))
     const lost = plan.damage.find((text) => !isExpected(text))
     this.paths['restore point is newer'] += Number(plan.damage.some((text) => text.includes('restore point')))
     assertInvariant(lost === undefined, 'plan-is-true', () => `${lost}`)
+    this.paths['batch is unreadable'] += Number(plan.damage.some((text) => text.endsWith('are unreadable')))
     this.paths['survivor is behind'] += Number(plan.partitions.some(({ state }) => state === 'behind'))
     this.paths['topic is only on the disk'] += Number(plan.notes.some((text) => text.includes('is newer than')))
     this.paths['log continues after the bucket'] += Number(plan.notes.some((text) => text.includes('continues after')))
@@ -396,4 +403,16 @@ class RecoveryRun {
   private pass(us: number): Promise<void> {
     return this.deps.driver.drive(this.deps.schedule.nowUs + us)
   }
+}
+
+/** Whether the plan says that this record of the survivor's disk is not kept. */
+function isGivenUp({ damage, notes }: PrintedPlan, { topic, partition, offset, ackedMs }: Sent): boolean {
+  const name = `${topic}-${partition}`
+  // A later leader may have uploaded other records at the offsets of unacknowledged ones, which go to `stray/`.
+  if (ackedMs === undefined && notes.some((text) => text.startsWith(`${name} continues after`))) return true
+  return damage.some((text) => {
+    const range = new RegExp(`^${name}: the offsets (\\d+) to (\\d+) are unreadable`).exec(text)
+    if (range === null) return text.startsWith(`${name}: its log is damaged`)
+    return offset === undefined || (offset >= Number(range[1]) && offset <= Number(range[2]))
+  })
 }
