@@ -1,8 +1,8 @@
 import { RESTORE_GAP, RESTORE_OFFSET_GAP } from '@millrace/base'
 import { createImage, encodeBatch, type MetadataRecord, NO_TIER_HEAD, topicSourceRecord } from '@millrace/metadata'
 import { describe, expect, it } from 'vitest'
+import type { SurvivorLog } from '../src/recover/log-survey.ts'
 import { type Planning, planRecovery } from '../src/recover/recovery-plan.ts'
-import type { SurvivorLog } from '../src/recover/survivor-logs.ts'
 import { findAllTopics } from '../src/recover/survivor-metadata.ts'
 
 const [topicId, otherId, directoryId] = ['A', 'B', 'C'].map((letter) => `${letter.repeat(21)}A`) as [
@@ -33,11 +33,7 @@ function imageWith(isr: number[], ...more: MetadataRecord[]) {
 
 function logOf(changes: object = {}): SurvivorLog {
   const log = { topic: 'orders', topicId, partition: 0, incarnation: 0, logStart: 0, endOffset: 10, lastEpoch: 4 }
-  return {
-    directory: { path: '/data', directoryId },
-    log: { ...log, quarantined: null, ...changes },
-    isDamaged: false,
-  } as SurvivorLog
+  return { ...log, directoryId, epochEnd: () => null, isWhole: true, repair: null, damage: [], ...changes }
 }
 
 function plan(changes: Partial<Planning> = {}, deleted: string[] = []) {
@@ -46,21 +42,14 @@ function plan(changes: Partial<Planning> = {}, deleted: string[] = []) {
     survivor,
     image: imageWith([1, 3]),
     logs: [logOf()],
-    findings: { outdated: [], unreadable: new Map() },
+    outdated: [],
     uploads: null,
     point: null,
     gaps: 1,
     ...changes,
   }
   const facts = { image: planning.image, deleted: new Set(deleted), properties: new Map() }
-  return planRecovery(
-    findAllTopics(
-      facts,
-      planning.logs.map(({ log }) => log),
-      [],
-    ),
-    planning,
-  )
+  return planRecovery(findAllTopics(facts, planning.logs, []), planning)
 }
 
 const pointAt = (endOffset: number) => ({ takenMs: 0, logs: [{ topicId, partition: 0, endOffset }] }) as never
@@ -97,13 +86,6 @@ describe('the plan of a recovery', () => {
     })
   })
 
-  it('has no copy of a quarantined log', () => {
-    expect(plan({ logs: [logOf({ quarantined: 'a bad checksum' })] })).toMatchObject({
-      partitions: [{ state: 'no-copy' }],
-      damage: [expect.stringContaining('a bad checksum')],
-    })
-  })
-
   it('starts a tiered log at its local records if there is no bucket', () => {
     const head = { ...NO_TIER_HEAD, topicId, partition: 0, version: 2, manifest: 'name', endOffset: 8, lastEpoch: 4 }
     const image = imageWith([1, 3], { name: 'tierHead', value: head })
@@ -121,17 +103,17 @@ describe('the plan of a recovery', () => {
   })
 })
 
-describe('damage that opening a log does not reveal', () => {
+describe('a survivor with damage', () => {
   it('reports unreadable batches, and repairs the log instead of dropping it', () => {
-    const unreadable = new Map([['/data/orders-0', [{ from: 3, to: 5 }]]])
-    const { damage, partitions, changes } = plan({ findings: { outdated: [], unreadable } })
+    const log = logOf({ isWhole: false, repair: '/data/orders-0', damage: ['the offsets 3 to 4 are unreadable'] })
+    const { damage, partitions, changes } = plan({ logs: [log] })
     expect(damage).toEqual(['orders-0: the offsets 3 to 4 are unreadable'])
     expect(partitions).toMatchObject([{ state: 'behind', endOffset: 10 }])
     expect(changes).toMatchObject([{ repair: '/data/orders-0', restartAt: null }])
   })
 
   it('does not call an older copy of a directory in sync', () => {
-    const { damage, partitions } = plan({ findings: { outdated: [directoryId], unreadable: new Map() } })
+    const { damage, partitions } = plan({ outdated: [directoryId] })
     expect(damage).toEqual(['the log directory /data was restored from an older copy'])
     expect(partitions).toMatchObject([{ state: 'behind' }])
   })

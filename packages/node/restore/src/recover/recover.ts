@@ -27,10 +27,10 @@ import {
 } from '@millrace/metadata'
 import type { RestorePoint } from '@millrace/tiering'
 import { refusal } from '../restore/restore-points.ts'
+import { type LogSurvey, surveyLogs } from './log-survey.ts'
 import { RecoveryBucket } from './recovery-bucket.ts'
 import { type PlannedRecovery, planRecovery, type RecoveryPlan, type Survivor } from './recovery-plan.ts'
-import { checkDisks, type DiskFindings } from './survivor-checks.ts'
-import { changeLogs, type LogChange, type SurvivorLog, withLogs } from './survivor-logs.ts'
+import { changeLogs, type LogChange } from './survivor-logs.ts'
 import { deletedTopics, findAllTopics, replayAll } from './survivor-metadata.ts'
 
 export interface RecoveryOptions {
@@ -54,12 +54,10 @@ interface Decisions {
   readonly metadata: string
 }
 
-interface Stored {
+interface Stored extends LogSurvey {
   readonly quorum: StoredQuorum
   readonly image: FollowedImage
   readonly bucket: RecoveryBucket | null
-  readonly logs: readonly SurvivorLog[]
-  readonly findings: DiskFindings
 }
 
 const SHOWN_DAMAGE = 10
@@ -80,10 +78,8 @@ export async function recoverSurvivor(survivor: Survivor, options: RecoveryOptio
   try {
     const bucket = store && (await RecoveryBucket.of(survivor, store, { image, progress }))
     progress('checking the logs')
-    const findings = await checkDisks(survivor, image.brokers.get(survivor.nodeId), progress)
-    const decisions = await withLogs(survivor, (logs) =>
-      decide(survivor, { quorum, image, bucket, logs, findings }, options),
-    )
+    const survey = await surveyLogs(survivor, image.brokers.get(survivor.nodeId), progress)
+    const decisions = await decide(survivor, { quorum, image, bucket, ...survey }, options)
     if (decisions === null) return null
     await fromCallback(
       replaceSmallFile(world.disk, metadata.path, RECOVERY_FILE, Buffer.from(JSON.stringify(decisions))),
@@ -141,18 +137,17 @@ async function decide(survivor: Survivor, stored: Stored, options: RecoveryOptio
 }
 
 async function plan(survivor: Survivor, stored: Stored, gaps: number): Promise<PlannedRecovery> {
-  const { quorum, image, bucket, logs, findings } = stored
+  const { quorum, image, bucket, logs, outdated } = stored
   const notes: string[] = []
-  const found = logs.map(({ log }) => log)
   const deleted = deletedTopics(image, quorum)
-  const known = findAllTopics({ image, deleted, properties: survivor.properties }, found, notes)
+  const known = findAllTopics({ image, deleted, properties: survivor.properties }, logs, notes)
   const uploads = (await bucket?.findUploads(image, known, notes)) ?? null
   const point = (await bucket?.newestPoint(notes)) ?? null
   const { topics, changes, partitions, ...more } = planRecovery(known, {
     survivor,
     image,
     logs,
-    findings,
+    outdated,
     uploads,
     point,
     gaps,

@@ -27,8 +27,8 @@ import { type Adoption, type RestorePoint, withoutObjects } from '@millrace/tier
 import { getsGap } from '../restore/restore-log-writer.ts'
 import { type FoundTopic, KEEP_EVERYTHING } from '../restore/restore-plan.ts'
 import { tierRecords } from '../restore/restore-steps.ts'
-import type { DiskFindings } from './survivor-checks.ts'
-import { type LogChange, logPath, type SurvivorDisks, type SurvivorLog } from './survivor-logs.ts'
+import type { LogSurvey, SurvivorLog } from './log-survey.ts'
+import type { LogChange, SurvivorDisks } from './survivor-logs.ts'
 import type { KnownTopic } from './survivor-metadata.ts'
 
 /** A stopped node that is both a broker and a controller. Its directories are locked. */
@@ -70,11 +70,9 @@ export interface RecoveryPlan {
   readonly notes: readonly string[]
 }
 
-export interface Planning {
+export interface Planning extends LogSurvey {
   readonly survivor: Pick<Survivor, 'nodeId' | 'logDirs'>
   readonly image: ClusterImage
-  readonly logs: readonly SurvivorLog[]
-  readonly findings: DiskFindings
   /** What the bucket has of each topic, or null without a bucket. */
   readonly uploads: ReadonlyMap<Uuid, FoundTopic> | null
   /** The newest restore point. The survivor may lack records that it has. */
@@ -111,10 +109,10 @@ class RecoveryPlanner implements PlannedRecovery {
 
   constructor(planning: Planning) {
     this.planning = planning
-    this.logs = Map.groupBy(planning.logs, ({ log }) => partitionIdKey(log))
+    this.logs = Map.groupBy(planning.logs, (log) => partitionIdKey(log))
     this.savedEnds = new Map(planning.point?.logs.map((log) => [partitionIdKey(log), log.endOffset]))
     for (const { path, directoryId } of planning.survivor.logDirs)
-      if (planning.findings.outdated.includes(directoryId))
+      if (planning.outdated.includes(directoryId))
         this.damage.push(`the log directory ${path} was restored from an older copy`)
   }
 
@@ -127,7 +125,7 @@ class RecoveryPlanner implements PlannedRecovery {
       const stored = image.partition(topicId, partition)
       const own = this.chooseLog({ topicId, topic, partition }, stored)
       const adoption = uploaded?.partitions[partition] ?? this.withoutUploads({ ...known, partition }, own)
-      const epoch = Math.max(adoption.leaderEpoch, stored?.leaderEpoch ?? 0, own?.log.lastEpoch ?? 0)
+      const epoch = Math.max(adoption.leaderEpoch, stored?.leaderEpoch ?? 0, own?.lastEpoch ?? 0)
       return { partition, stored, own, adoption, epoch }
     })
     const leaderEpoch = found.reduce((highest, { epoch }) => Math.max(highest, epoch), 0) + gaps * RESTORE_GAP
@@ -146,32 +144,32 @@ class RecoveryPlanner implements PlannedRecovery {
     const head = image.tierHead(known.topicId, known.partition)
     const nothing = withoutObjects({ ...known, leaderEpoch: 0, head: null })
     if (head === null || head.manifest === null) return { ...nothing, head }
-    const startOffset = Math.max(head.startOffset, own?.log.logStart ?? head.endOffset)
+    const startOffset = Math.max(head.startOffset, own?.logStart ?? head.endOffset)
     const damage =
       startOffset > head.startOffset ? [`the records below offset ${startOffset} are only in the bucket`] : []
     return { ...nothing, head: { ...NO_TIER_HEAD, startOffset, version: head.version + gaps * RESTORE_GAP }, damage }
   }
 
-  /** Prefers an intact log, then the newest, and then the assigned one. A move between disks can leave two. */
+  /** Prefers the newest log, then an intact one, and then the assigned one. A move between disks can leave two. */
   private chooseLog(
     partition: { readonly topicId: Uuid; readonly topic: string; readonly partition: number },
     stored: PartitionImage | null,
   ): SurvivorLog | undefined {
     const incarnation = topicIncarnation(this.planning.image, partition.topicId)
     return (this.logs.get(partitionIdKey(partition)) ?? [])
-      .filter(({ log }) => log.topic === partition.topic && log.incarnation >= incarnation)
+      .filter((log) => log.topic === partition.topic && log.incarnation >= incarnation)
       .toSorted(
         (a, b) =>
-          Number(a.log.quarantined === null) - Number(b.log.quarantined === null) ||
-          a.log.lastEpoch - b.log.lastEpoch ||
-          a.log.endOffset - b.log.endOffset ||
+          a.lastEpoch - b.lastEpoch ||
+          a.endOffset - b.endOffset ||
+          Number(a.isWhole) - Number(b.isWhole) ||
           Number(this.isAssigned(a, stored)) - Number(this.isAssigned(b, stored)),
       )
       .at(-1)
   }
 
-  private isAssigned({ directory }: SurvivorLog, stored: PartitionImage | null): boolean {
-    return stored?.directories[stored.replicas.indexOf(this.planning.survivor.nodeId)] === directory.directoryId
+  private isAssigned({ directoryId }: SurvivorLog, stored: PartitionImage | null): boolean {
+    return stored?.directories[stored.replicas.indexOf(this.planning.survivor.nodeId)] === directoryId
   }
 
   /** A reassignment takes effect at once, because only the survivor has records. */
@@ -190,12 +188,11 @@ class RecoveryPlanner implements PlannedRecovery {
     const name = `${topic}-${partition}`
     const head = adoption.head ?? NO_TIER_HEAD
     const limits = { ...head, startOffset: Math.max(head.startOffset, image.deletedEnd(topicId, partition)) }
-    const log = own?.log.quarantined === null ? own.log : null
-    const kept = log !== null && computeAlignment(log, limits) === 'aligned' ? log : null
-    if (log === null) this.damage.push(`${name}: ${describeMissing(own)}`)
-    else if (kept === null) this.notes.push(`${name} continues after the records that were uploaded or deleted.`)
-    for (const text of adoption.damage) this.damage.push(`${name}: ${text}`)
-    const repair = own === undefined || kept === null ? null : this.planRepair(name, own)
+    const kept = own !== undefined && computeAlignment(own, limits) === 'aligned' ? own : null
+    for (const text of [...(own?.damage ?? ['this node has no copy']), ...adoption.damage])
+      this.damage.push(`${name}: ${text}`)
+    if (own !== undefined && kept === null)
+      this.notes.push(`${name} continues after the records that were uploaded or deleted.`)
     // The restore of a single topic continues at the end of its logs.
     const hasGap = getsGap(image, topic) && !isLoading(image, topic)
     // Without a log or a remote tier, only the earlier gaps tell how far the offsets had come.
@@ -206,12 +203,11 @@ class RecoveryPlanner implements PlannedRecovery {
       this.damage.push(
         `${name}: the restore point of ${isoTime(point?.takenMs ?? 0)} has records up to offset ${savedEnd - 1}`,
       )
-    const isComplete =
-      kept !== null && repair === null && savedEnd <= endOffset && !isLoading(image, topic) && this.isInSync(found)
-    const state = log === null ? 'no-copy' : isComplete ? 'in-sync' : 'behind'
+    const isComplete = kept !== null && savedEnd <= endOffset && !isLoading(image, topic) && this.isInSync(found)
+    const state = own === undefined ? 'no-copy' : isComplete ? 'in-sync' : 'behind'
     this.partitions.push({ topic, partition, state, endOffset })
     const { directoryId } =
-      own?.directory ?? (survivor.logDirs[partition % survivor.logDirs.length] as SurvivorDisks['logDirs'][number])
+      own ?? (survivor.logDirs[partition % survivor.logDirs.length] as SurvivorDisks['logDirs'][number])
     this.changes.push({
       topic,
       topicId,
@@ -219,28 +215,18 @@ class RecoveryPlanner implements PlannedRecovery {
       partition,
       directoryId,
       restartAt: kept === null ? endOffset : null,
-      repair,
-      endOffset: hasGap
-        ? Math.max(endOffset, savedEnd, own?.log.endOffset ?? 0) + gaps * RESTORE_OFFSET_GAP
-        : endOffset,
+      repair: kept?.repair ?? null,
+      endOffset: hasGap ? Math.max(endOffset, savedEnd, own?.endOffset ?? 0) + gaps * RESTORE_OFFSET_GAP : endOffset,
       leaderEpoch,
     })
     return directoryId
   }
 
-  /** Returns the path of the log if it has unreadable batches. */
-  private planRepair(name: string, { directory, log }: SurvivorLog): string | null {
-    const path = logPath(directory, log)
-    const lost = this.planning.findings.unreadable.get(path) ?? []
-    for (const { from, to } of lost) this.damage.push(`${name}: the offsets ${from} to ${to - 1} are unreadable`)
-    return lost.length > 0 ? path : null
-  }
-
   /** In page-cache mode, an in-sync replica may have lost records in a power failure. */
   private isInSync({ stored, own }: PartitionFacts): boolean {
-    const { image, survivor, findings } = this.planning
-    if (stored === null || own === undefined || own.isDamaged || !this.isAssigned(own, stored)) return false
-    if (findings.outdated.includes(own.directory.directoryId)) return false
+    const { image, survivor, outdated } = this.planning
+    if (stored === null || own?.isWhole !== true || !this.isAssigned(own, stored)) return false
+    if (outdated.includes(own.directoryId)) return false
     const isComplete = stored.isr.includes(survivor.nodeId) || stored.elr.includes(survivor.nodeId)
     return isComplete && stored.staleLeaderEpoch === 0 && image.brokers.get(survivor.nodeId)?.flushMode === 'fsync'
   }
@@ -264,10 +250,4 @@ interface PartitionFacts {
   readonly stored: PartitionImage | null
   readonly own: SurvivorLog | undefined
   readonly adoption: Adoption
-}
-
-function describeMissing(own: SurvivorLog | undefined): string {
-  return own === undefined
-    ? 'this node has no copy'
-    : `its log is damaged (${own.log.quarantined}); "millrace log repair" keeps the readable records`
 }

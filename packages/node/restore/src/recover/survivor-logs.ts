@@ -3,7 +3,6 @@ import { ReplicaProducers } from '@millrace/broker'
 import { encodeGap } from '@millrace/records'
 import {
   DEFAULT_LOG_CONFIG,
-  dirName,
   type FlushMode,
   type LogDirectory,
   type OpenedLogs,
@@ -21,11 +20,10 @@ export interface SurvivorDisks {
   readonly flushMode: FlushMode
 }
 
-export interface SurvivorLog {
+export interface OpenLog {
   readonly directory: LogDirectory
   readonly log: PartitionLog
-  /** Whether the log has lost records that it had. */
-  readonly isDamaged: boolean
+  readonly hasLostRecords: boolean
 }
 
 /** What a recovery does to the log of one partition. */
@@ -37,7 +35,7 @@ export interface LogChange {
   readonly directoryId: Uuid
   /** The offset at which a new log begins, or null to keep the present one. */
   readonly restartAt: number | null
-  /** The path of the log if it has unreadable batches, which become gaps. */
+  /** The path of the log if it needs a repair, which turns unreadable batches into gaps. */
   readonly repair: string | null
   /** Where the log ends with its gap. */
   readonly endOffset: number
@@ -46,17 +44,13 @@ export interface LogChange {
 
 const NO_EVENTS = { durable: (): void => {}, failed: (): void => {} }
 
-export function logPath({ path }: Pick<LogDirectory, 'path'>, { topic, partition }: PartitionLog): string {
-  return `${path}/${dirName(topic, partition)}`
-}
-
 /** Opens the logs as a starting broker would, calls `work`, and closes them cleanly. */
 export async function withLogs<T>(
   { world, logDirs, flushMode }: SurvivorDisks,
-  work: (logs: readonly SurvivorLog[], directories: readonly LogDirectory[]) => Promise<T>,
+  work: (logs: readonly OpenLog[], directories: readonly LogDirectory[]) => Promise<T>,
 ): Promise<T> {
   const directories: LogDirectory[] = []
-  const logs: SurvivorLog[] = []
+  const logs: OpenLog[] = []
   try {
     for (const { path, directoryId } of logDirs) {
       const options = { path, directoryId, flushMode, reserveBytes: 0, observe: () => new ReplicaProducers() }
@@ -69,7 +63,7 @@ export async function withLogs<T>(
         })
       const lossy = new Set(damaged.map(({ topicId, partition }) => `${topicId}/${partition}`))
       for (const log of found)
-        logs.push({ directory, log, isDamaged: log.repaired || lossy.has(`${log.topicId}/${log.partition}`) })
+        logs.push({ directory, log, hasLostRecords: log.repaired || lossy.has(`${log.topicId}/${log.partition}`) })
     }
     return await work(logs, directories)
   } finally {
@@ -118,6 +112,10 @@ async function prepareLog(
           fix: 'Move it back.',
         },
       )
+    if (present.quarantined !== null)
+      throw new MillraceError('STORE_DAMAGED', `${topic}-${partition} is damaged: ${present.quarantined}.`, {
+        fix: 'Run "millrace log repair" on it, and then this command again.',
+      })
     if (present.repaired) await fromCallback<void>((done) => present.acceptRepair(done))
     present.configure(DEFAULT_LOG_CONFIG)
     present.attach(NO_EVENTS)

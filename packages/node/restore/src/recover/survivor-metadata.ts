@@ -2,7 +2,7 @@ import { OFFSETS_TOPIC, pluralize, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC, t
 import type { StoredQuorum } from '@millrace/controller'
 import { type ClusterImage, createImage, decodeBatch, type FollowedImage } from '@millrace/metadata'
 import { brokerConfigValue, parseInteger, type Properties } from '@millrace/settings'
-import type { PartitionLog } from '@millrace/storage'
+import type { SurvivorLog } from './log-survey.ts'
 
 /** A topic that the recovered cluster will have. */
 export interface KnownTopic {
@@ -33,7 +33,7 @@ export function replayAll({ snapshot, entries }: StoredQuorum): FollowedImage {
  */
 export function findAllTopics(
   { image, deleted, properties }: { image: ClusterImage; deleted: ReadonlySet<Uuid>; properties: Properties },
-  logs: readonly PartitionLog[],
+  logs: readonly SurvivorLog[],
   notes: string[],
 ): readonly KnownTopic[] {
   const topics = new Map<string, KnownTopic>()
@@ -42,7 +42,7 @@ export function findAllTopics(
   const onDisk = Map.groupBy(logs, (log) => log.topicId)
   for (const [topicId, own] of onDisk) {
     const known = image.topics.get(topicId)
-    const topic = known?.name ?? (own[0] as PartitionLog).topic
+    const topic = known?.name ?? (own[0] as SurvivorLog).topic
     if (known === undefined && (deleted.has(topicId) || onDisk.has(topics.get(topic)?.topicId ?? ''))) {
       const reason = deleted.has(topicId) ? 'was deleted' : 'has the name of another topic'
       notes.push(`The topic ${topic} with ID ${topicId} ${reason}. Its logs are moved to stray/.`)

@@ -11,7 +11,7 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = [
   ]),
   bug('a recovery reuses the offsets of lost records', [
     `${RECOVER}/recovery-plan.ts`,
-    'Math.max(endOffset, savedEnd, own?.log.endOffset ?? 0) + gaps * RESTORE_OFFSET_GAP',
+    'Math.max(endOffset, savedEnd, own?.endOffset ?? 0) + gaps * RESTORE_OFFSET_GAP',
     'endOffset',
   ]),
   bug('a recovery ignores a majority that renews its lease', [

@@ -23,7 +23,7 @@ export function withRecovery(plan: Plan): Plan {
       hasBucket,
       wiped: ids.filter((id) => id !== survivor && isWiping && draw.chance(70)),
       interruptions: draw.pick([0, 0, 1, 2]),
-      rottenTopic: draw.chance(25) ? draw.pick(['plain', OFFSETS_TOPIC]) : null,
+      rottenTopic: draw.chance(25) ? draw.pick(['plain', 'tiered', OFFSETS_TOPIC]) : null,
     },
     nodes: plan.nodes.map((node) => ({ ...node, controller: true, wallOffsetMs: 0, driftPpm: 0 })),
     properties: {

@@ -412,7 +412,6 @@ function isGivenUp({ damage, notes }: PrintedPlan, { topic, partition, offset, a
   if (ackedMs === undefined && notes.some((text) => text.startsWith(`${name} continues after`))) return true
   return damage.some((text) => {
     const range = new RegExp(`^${name}: the offsets (\\d+) to (\\d+) are unreadable`).exec(text)
-    if (range === null) return text.startsWith(`${name}: its log is damaged`)
-    return offset === undefined || (offset >= Number(range[1]) && offset <= Number(range[2]))
+    return range !== null && (offset === undefined || (offset >= Number(range[1]) && offset <= Number(range[2])))
   })
 }
