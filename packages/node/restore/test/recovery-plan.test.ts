@@ -105,11 +105,12 @@ describe('the plan of a recovery', () => {
 
 describe('a survivor with damage', () => {
   it('reports unreadable batches, and repairs the log instead of dropping it', () => {
-    const log = logOf({ isWhole: false, repair: '/data/orders-0', damage: ['the offsets 3 to 4 are unreadable'] })
+    const repair = { dir: '/data/orders-0', endOffset: 10 }
+    const log = logOf({ isWhole: false, repair, damage: ['the offsets 3 to 4 are unreadable'] })
     const { damage, partitions, changes } = plan({ logs: [log] })
     expect(damage).toEqual(['orders-0: the offsets 3 to 4 are unreadable'])
     expect(partitions).toMatchObject([{ state: 'behind', endOffset: 10 }])
-    expect(changes).toMatchObject([{ repair: '/data/orders-0', restartAt: null }])
+    expect(changes).toMatchObject([{ repair, restartAt: null }])
   })
 
   it('does not call an older copy of a directory in sync', () => {

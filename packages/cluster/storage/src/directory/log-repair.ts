@@ -43,6 +43,8 @@ export interface RepairRequest {
   readonly dir: string
   /** If true, only report what would be lost, without changing any file. */
   readonly dryRun: boolean
+  /** The log's end according to an earlier dry run. The checkpoints forget it when the log is quarantined. */
+  readonly endOffset?: number
   /** Called before each segment is read, with the bytes read so far and the total. */
   readonly onProgress?: (bytes: number, total: number) => void
 }
@@ -119,7 +121,7 @@ class Repair {
     const { segments, rescued } = listing
     this.segments =
       rescued === null ? segments : [...segments.filter(({ baseOffset }) => baseOffset < rescued.baseOffset), rescued]
-    this.knownEnd = rescued?.baseOffset ?? 0
+    this.knownEnd = Math.max(rescued?.baseOffset ?? 0, request.endOffset ?? 0)
   }
 
   run(done: Done<RepairOutcome>): void {

@@ -4,7 +4,7 @@ import { fromCallback, MillraceError, type Uuid } from '@millrace/base'
 import { readGenerations } from '@millrace/broker'
 import { type BrokerImage, outdatedDirectories } from '@millrace/metadata'
 import { dirName, type PartitionLog, type RepairOutcome, repairLog } from '@millrace/storage'
-import { type OpenLog, type SurvivorDisks, withLogs } from './survivor-logs.ts'
+import { type LogRepair, type OpenLog, type SurvivorDisks, withLogs } from './survivor-logs.ts'
 
 export interface SurvivorLog extends Pick<
   PartitionLog,
@@ -13,8 +13,7 @@ export interface SurvivorLog extends Pick<
   readonly directoryId: Uuid
   /** Whether the log has all records that it ever had. */
   readonly isWhole: boolean
-  /** The path of the log if it needs a repair. */
-  readonly repair: string | null
+  readonly repair: LogRepair | null
   /** Describes what the repair cannot keep. */
   readonly damage: readonly string[]
 }
@@ -78,7 +77,7 @@ function describe({ directory, log, hasLostRecords }: OpenLog, dir: string, outc
     },
     directoryId: directory.directoryId,
     isWhole: repaired === null && !hasLostRecords,
-    repair: repaired && dir,
+    repair: repaired && { dir, endOffset },
     damage: quarantined === null ? unreadable : [`its log is damaged (${quarantined})`, ...unreadable],
   }
 }

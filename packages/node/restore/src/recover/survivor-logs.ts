@@ -26,6 +26,12 @@ export interface OpenLog {
   readonly hasLostRecords: boolean
 }
 
+/** The repair of a log, which turns its unreadable batches into gaps. */
+export interface LogRepair {
+  readonly dir: string
+  readonly endOffset: number
+}
+
 /** What a recovery does to the log of one partition. */
 export interface LogChange {
   readonly topic: string
@@ -35,8 +41,7 @@ export interface LogChange {
   readonly directoryId: Uuid
   /** The offset at which a new log begins, or null to keep the present one. */
   readonly restartAt: number | null
-  /** The path of the log if it needs a repair, which turns unreadable batches into gaps. */
-  readonly repair: string | null
+  readonly repair: LogRepair | null
   /** Where the log ends with its gap. */
   readonly endOffset: number
   readonly leaderEpoch: number
@@ -73,11 +78,11 @@ export async function withLogs<T>(
 
 /** Creates the missing logs and appends the gaps. It can be repeated after an interruption. */
 export async function changeLogs(disks: SurvivorDisks, changes: readonly LogChange[]): Promise<void> {
-  const damaged = changes.flatMap(({ repair }) => repair ?? [])
+  const repairs = changes.flatMap(({ repair }) => repair ?? [])
   // An interruption leaves the directories open, and `repairLog` needs them closed.
-  if (damaged.length > 0) await withLogs(disks, () => Promise.resolve())
-  for (const dir of damaged)
-    await fromCallback<RepairOutcome>((done) => repairLog({ disk: disks.world.disk, dir, dryRun: false }, done))
+  if (repairs.length > 0) await withLogs(disks, () => Promise.resolve())
+  for (const repair of repairs)
+    await fromCallback<RepairOutcome>((done) => repairLog({ ...repair, disk: disks.world.disk, dryRun: false }, done))
   await withLogs(disks, async (logs, directories) => {
     const byName = Map.groupBy(logs, ({ log }) => `${log.topic}-${log.partition}`)
     for (const change of changes) {

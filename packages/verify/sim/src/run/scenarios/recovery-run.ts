@@ -152,6 +152,8 @@ class RecoveryRun {
     await this.pass(this.draw.between(0, S))
     await this.act('stops the survivor', [survivor], (node) => node.end({ how: 'killed' }))
     site.stalled.clear()
+    // The command refuses while a node is starting.
+    if (empty.length > 0) await this.pass(S)
   }
 
   /** Tries a recovery while the majority runs. It is either reachable, or cut off but renewing its lease. */
@@ -219,8 +221,15 @@ class RecoveryRun {
   private async recover(): Promise<void> {
     const { site, survivor, draw } = this
     const hasFile = (name: string): boolean => survivor.machine.storage.files.some((path) => path.includes(name))
+    // After a power cut, the damaged log may be quarantined, and its last batch have no known offset.
+    const confirm = async ({ partitions, damage }: PrintedPlan): Promise<void> => {
+      const damaged = partitions.filter((row) => damage.some((text) => text.startsWith(`${nameOf(row)}: its log is`)))
+      for (const record of this.required)
+        if (damaged.some((row) => nameOf(row) === nameOf(record) && (record.offset ?? Infinity) >= row.endOffset))
+          this.required.delete(record)
+    }
     for (let left = this.recovery.interruptions; ; left--) {
-      const command = site.recover(survivor, ACCEPT)
+      const command = site.recover(survivor, { ...ACCEPT, confirm })
       if (left === 0) return void (await this.settle('recovery-ends', command.outcome))
       let isOver = false
       const ended = command.outcome.finally(() => (isOver = true))
@@ -406,12 +415,17 @@ class RecoveryRun {
 }
 
 /** Whether the plan says that this record of the survivor's disk is not kept. */
-function isGivenUp({ damage, notes }: PrintedPlan, { topic, partition, offset, ackedMs }: Sent): boolean {
-  const name = `${topic}-${partition}`
+function isGivenUp({ damage, notes }: PrintedPlan, record: Sent): boolean {
+  const { offset, ackedMs } = record
+  const name = nameOf(record)
   // A later leader may have uploaded other records at the offsets of unacknowledged ones, which go to `stray/`.
   if (ackedMs === undefined && notes.some((text) => text.startsWith(`${name} continues after`))) return true
   return damage.some((text) => {
     const range = new RegExp(`^${name}: the offsets (\\d+) to (\\d+) are unreadable`).exec(text)
     return range !== null && (offset === undefined || (offset >= Number(range[1]) && offset <= Number(range[2])))
   })
+}
+
+function nameOf({ topic, partition }: Pick<Sent, 'topic' | 'partition'>): string {
+  return `${topic}-${partition}`
 }
