@@ -137,7 +137,7 @@ export class FakeSharePartitions implements SharePartitions {
     return found
   }
 
-  open(key: SharePartitionKey, memberId: string, ready: () => void): ShareReader {
+  open(key: SharePartitionKey, { memberId }: { readonly memberId: string }, ready: () => void): ShareReader {
     return this.of(key).open(memberId, ready)
   }
 

@@ -53,6 +53,7 @@ const DROPPED_ON_PURPOSE = new Set([
 const OWN_FIELDS = new Set([
   'ConsumerGroupHeartbeatRequest.reason',
   'ShareFetchRequest.topics.partitions.acknowledgementBatches.isUncounted',
+  'ShareFetchRequest.stopsAtLoss',
   'ShareAcknowledgeRequest.topics.partitions.acknowledgementBatches.isUncounted',
   'DescribeLogDirsResponse.results.topics.partitions.remote',
   'DescribeUserScramCredentialsResponse.results.credentialInfos.salt',

@@ -181,7 +181,14 @@ async function createQueue(flood: Flood, { name, node, topic }: Target): Promise
   // The coordinator initializes the state of the partitions after it has responded.
   await sleep(1_000)
   const limits = { maxWaitMs: 0, minBytes: 0, maxBytes: 1, maxRecords: 1, batchSize: 1 }
-  const fetch = { ...member, ...limits, shareAcquireMode: 0, isRenewAck: false, forgottenTopicsData: [] }
+  const fetch = {
+    ...member,
+    ...limits,
+    shareAcquireMode: 0,
+    isRenewAck: false,
+    stopsAtLoss: false,
+    forgottenTopicsData: [],
+  }
   return askLeaders(topic, async (leader, indexes) => {
     const partitions = indexes.map((partitionIndex) => ({ partitionIndex, acknowledgementBatches: [] }))
     const topics = [{ topicId: topic.topicId, partitions }]

@@ -1,4 +1,4 @@
-import { ErrorCode, type Timer } from '@millrace/base'
+import { ErrorCode, restoreCount, type Timer, withoutRestoreGaps } from '@millrace/base'
 import type { ShareSettings } from '@millrace/settings'
 import { DeliveryMachine, type DeliveryOptions } from '@millrace/share'
 import { Archiver } from './archiver.ts'
@@ -33,6 +33,8 @@ export interface Fetch {
 }
 
 export interface DispatcherOwner {
+  /** Whether deleted records stay unfinished, and fetches fail, until the loss is accepted. */
+  readonly stopsAtLoss: boolean
   /** Called when records may have become available, or the dispatcher may have become idle. */
   changed(): void
   fenced(error: ErrorCode): void
@@ -53,6 +55,7 @@ export class Dispatcher implements WriterOwner {
   private handover: Timer | null = null
   /** The end of the readable log: the high watermark, or the last stable offset for `read_committed`. */
   private readableEnd = 0
+  private logStart = 0
   private replicaRevision: number | null = null
   private isServing = false
   private isReading = false
@@ -91,17 +94,18 @@ export class Dispatcher implements WriterOwner {
     const { revision } = this.machine
     const replicaRevision = replica.revision
     const settings = deps.settingsFor(key.groupId)
-    if (settings === this.settings && replicaRevision !== null && replicaRevision === this.replicaRevision)
-      return ErrorCode.NONE
-    followEpoch(this.leadership)
-    const { leaderEpoch } = this.leadership
-    const { error, offset: start } = replica.earliestOffset(leaderEpoch)
-    if (error !== ErrorCode.NONE) return error
-    this.replicaRevision = replicaRevision
-    if (settings !== this.settings) this.configure(settings)
-    const limits = { maxBytes: 0, currentLeaderEpoch: leaderEpoch, isolation: settings.isolation, offsetsOnly: true }
-    this.readableEnd = replica.fetchState(start, limits).readableEnd ?? 0
-    this.machine.advanceLogStart(start)
+    if (settings !== this.settings || replicaRevision === null || replicaRevision !== this.replicaRevision) {
+      followEpoch(this.leadership)
+      const { leaderEpoch } = this.leadership
+      const { error, offset: start } = replica.earliestOffset(leaderEpoch)
+      if (error !== ErrorCode.NONE) return error
+      this.replicaRevision = replicaRevision
+      if (settings !== this.settings) this.configure(settings)
+      const limits = { maxBytes: 0, currentLeaderEpoch: leaderEpoch, isolation: settings.isolation, offsetsOnly: true }
+      this.readableEnd = replica.fetchState(start, limits).readableEnd ?? 0
+      this.logStart = start
+    }
+    if (!this.owner.stopsAtLoss || this.lacksOnlyGaps) this.machine.advanceLogStart(this.logStart)
     if (this.machine.revision !== revision) this.changed()
     return ErrorCode.NONE
   }
@@ -169,6 +173,18 @@ export class Dispatcher implements WriterOwner {
     for (const { done } of this.fetches.splice(0)) done(NOTHING)
   }
 
+  /** The number of offsets from the first available record to the log start. */
+  private get deletedOffsets(): number {
+    return Math.max(0, this.logStart - this.machine.availableFrom(0))
+  }
+
+  /** Whether the deleted offsets are those that restores have skipped, which never had records. */
+  private get lacksOnlyGaps(): boolean {
+    const { deps, key } = this.leadership
+    const offsets = this.deletedOffsets
+    return offsets > 0 && withoutRestoreGaps(offsets, restoreCount(deps.image.topics.get(key.topicId))) === 0
+  }
+
   private reportLostRecords(): void {
     const { machine, leadership } = this
     const { log } = leadership.deps
@@ -203,7 +219,8 @@ export class Dispatcher implements WriterOwner {
     if (this.isServing) return
     this.isServing = true
     while (!this.isReading && this.fetches.length > 0) {
-      const needsRead = this.hasRecords && this.slices.find(this.machine.nextOffset) === undefined
+      const needsRead =
+        this.hasRecords && this.deletedOffsets === 0 && this.slices.find(this.machine.nextOffset) === undefined
       if (needsRead) this.read()
       else this.deliver()
     }
@@ -217,7 +234,7 @@ export class Dispatcher implements WriterOwner {
       // Check the replica's current state before reporting a read error. We do not report the error if retention has
       // just deleted the records or the replica has gone out of service.
       const isValid = !this.isEnded && this.refresh() === ErrorCode.NONE
-      if (isValid && error !== ErrorCode.NONE && this.machine.nextOffset === from)
+      if (isValid && error !== ErrorCode.NONE && this.machine.nextOffset === from && this.deletedOffsets === 0)
         for (const { done } of this.fetches.splice(0)) done({ ...NOTHING, error })
       else if (!isValid) for (const { done } of this.fetches.splice(0)) done(NOTHING)
       else this.deliver(from)
@@ -235,6 +252,11 @@ export class Dispatcher implements WriterOwner {
     const fetch = this.fetches.shift()
     if (fetch === undefined) return
     const { reader, limits, done } = fetch
+    // A loss is reported only here, where the lease proves that no other leader has finished these records.
+    if (this.deletedOffsets > 0) {
+      const errorMessage = `offsets ${machine.availableFrom(0)} to ${this.logStart - 1} were deleted before the group had finished them`
+      return done({ ...NOTHING, error: ErrorCode.OFFSET_OUT_OF_RANGE, errorMessage })
+    }
     const slice = reader.isClosed || !this.hasRecords ? undefined : slices.find(from)
     if (slice === undefined) {
       this.owner.changed()

@@ -1,11 +1,12 @@
 import { ErrorCode } from '@millrace/base'
 import { type Dispatcher, NOTHING } from './dispatcher.ts'
 import type { SharePartition, WaitingReader } from './share-partition.ts'
-import type { Acknowledgement, Acquired, AcquiredRange, AcquireLimits, ShareReader } from './types.ts'
+import type { Acknowledgement, Acquired, AcquiredRange, AcquireLimits, ShareMember, ShareReader } from './types.ts'
 
 /** One share session's handle on one share partition. */
 export class Reader implements ShareReader, WaitingReader {
   readonly memberId: string
+  readonly stopsAtLoss: boolean
   readonly ready: () => void
   pendingError: ErrorCode = ErrorCode.NONE
   isClosed = false
@@ -19,9 +20,10 @@ export class Reader implements ShareReader, WaitingReader {
   /** Acknowledgements that were applied, but not committed in time. */
   private timedOutAck: { readonly dispatcher: Dispatcher; readonly text: string } | null = null
 
-  constructor(partition: SharePartition, memberId: string, ready: () => void) {
+  constructor(partition: SharePartition, { memberId, stopsAtLoss }: ShareMember, ready: () => void) {
     this.partition = partition
     this.memberId = memberId
+    this.stopsAtLoss = stopsAtLoss
     this.ready = ready
     partition.add(this)
     partition.refresh()

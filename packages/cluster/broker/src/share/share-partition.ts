@@ -20,6 +20,7 @@ const REPORTED_ERRORS: ReadonlyMap<ErrorCode, ErrorCode> = new Map([
 export interface WaitingReader {
   /** An error that the next acquisition returns. */
   pendingError: ErrorCode
+  readonly stopsAtLoss: boolean
   readonly ready: () => void
 }
 
@@ -30,6 +31,8 @@ export interface WaitingReader {
 export class SharePartition {
   /** The partition's dispatcher, or null while its state is not loaded. */
   dispatcher: Dispatcher | null = null
+  /** Whether all readers stop at deleted records. It keeps its value when the last reader leaves. */
+  stopsAtLoss = false
   private readonly deps: ShareDeps
   readonly key: SharePartitionKey
   private readonly forget: () => void
@@ -51,11 +54,13 @@ export class SharePartition {
   }
 
   add(reader: WaitingReader): void {
+    this.stopsAtLoss = reader.stopsAtLoss && (this.stopsAtLoss || this.readers.size === 0)
     this.readers.add(reader)
   }
 
   remove(reader: WaitingReader): void {
     this.readers.delete(reader)
+    if (this.readers.size > 0) this.stopsAtLoss = this.readers.values().every(({ stopsAtLoss }) => stopsAtLoss)
     this.changed()
   }
 

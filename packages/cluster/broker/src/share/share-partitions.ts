@@ -8,7 +8,7 @@ import { SliceBudget } from './log-slices.ts'
 import { Reader } from './reader.ts'
 import type { ShareCounters, ShareDeps } from './deps.ts'
 import { SharePartition } from './share-partition.ts'
-import type { PartitionDeliveries, SharePartitionKey, SharePartitions, ShareReader } from './types.ts'
+import type { PartitionDeliveries, ShareMember, SharePartitionKey, SharePartitions, ShareReader } from './types.ts'
 
 const NO_OVERRIDES: Properties = new Map()
 
@@ -55,7 +55,7 @@ export class LeaderSharePartitions implements SharePartitions {
     }
   }
 
-  open(key: SharePartitionKey, memberId: string, ready: () => void): ShareReader {
+  open(key: SharePartitionKey, member: ShareMember, ready: () => void): ShareReader {
     const name = `${key.topicId}:${key.partition}:${key.groupId}`
     let partition = this.partitions.get(name)
     if (partition === undefined) {
@@ -63,7 +63,7 @@ export class LeaderSharePartitions implements SharePartitions {
       if (this.isStopped) partition.stop()
       else this.partitions.set(name, partition)
     }
-    return new Reader(partition, memberId, ready)
+    return new Reader(partition, member, ready)
   }
 
   lockDurationMs(groupId: string): number {

@@ -73,8 +73,19 @@ export interface ShareDeadLetters {
   write(key: SharePartitionKey, records: UndeliverableRecords, done: (error: ErrorCode, written: number) => void): void
 }
 
+/** The member for which a reader is opened. */
+export interface ShareMember {
+  readonly memberId: string
+  /**
+   * Whether the member gets OFFSET_OUT_OF_RANGE if unfinished records were deleted. The group continues without them as
+   * soon as the partition has a reader that does not ask for this.
+   */
+  readonly stopsAtLoss: boolean
+}
+
 export interface Acquired {
   readonly error: ErrorCode
+  readonly errorMessage?: string | undefined
   /**
    * Whole log batches, which may include records that were not acquired. The bytes stay valid and must not be modified.
    */
@@ -113,7 +124,7 @@ export interface SharePartitions {
    *
    * `ready` is called asynchronously when `isReady` may have become true. Readers of one partition take turns.
    */
-  open(key: SharePartitionKey, memberId: string, ready: () => void): ShareReader
+  open(key: SharePartitionKey, member: ShareMember, ready: () => void): ShareReader
   lockDurationMs(groupId: string): number
   mayRenew(groupId: string): boolean
   /** Whether any record of this topic is locked by a member or has an acknowledgement that is not stored yet. */

@@ -18,7 +18,10 @@ interface Member {
 
 type Command = (words: string[], options: Readonly<Record<string, string>>) => void
 
-/** Runs the commands of a transcript. A member `a` uses broker 1, and `a@2` is the same member at broker 2. */
+/**
+ * Runs the commands of a transcript. A member `a` uses broker 1, and `a@2` is the same member at broker 2. A member `a!`
+ * stops at deleted records.
+ */
 export class Scenario {
   private readonly rig = new Rig()
   private readonly members = new Map<string, Member>()
@@ -124,7 +127,9 @@ export class Scenario {
   private member(name: string): Member {
     const [memberId = '', broker] = name.split('@')
     const open = (): ShareReader =>
-      this.broker(broker).partitions.open(this.rig.key, memberId, () => this.tryFetch(name))
+      this.broker(broker).partitions.open(this.rig.key, { memberId, stopsAtLoss: memberId.endsWith('!') }, () =>
+        this.tryFetch(name),
+      )
     const member = this.members.get(name) ?? { reader: open(), waiting: null, received: [] }
     this.members.set(name, member)
     return member
@@ -159,8 +164,8 @@ function rangeText(range: { firstOffset: number; lastOffset: number }): string {
   return range.firstOffset === range.lastOffset ? `${range.firstOffset}` : `${range.firstOffset}-${range.lastOffset}`
 }
 
-function acquiredText({ error, records, ranges }: Acquired): string {
-  if (records === null) return errorName(error)
+function acquiredText({ error, errorMessage, records, ranges }: Acquired): string {
+  if (records === null) return errorName(error) + (errorMessage === undefined ? '' : `: ${errorMessage}`)
   const batches = splitBatches(records).map(
     (batch) => `[${rangeText({ firstOffset: baseOffset(batch, 0), lastOffset: lastOffset(batch, 0) })}]`,
   )

@@ -150,15 +150,16 @@ function buildResponse({ session, deps, acknowledgements }: Call, fetch: Pending
   const { outcomes } = acknowledgements
   const partitions = new Set([...outcomes.keys(), ...(fetch?.deliveries.keys() ?? []), ...(fetch?.errors.keys() ?? [])])
   const results = Array.from(partitions, (partition) => {
-    const error = fetch?.errors.get(partition) ?? ErrorCode.NONE
-    const errorCode = KNOWN_ERRORS.has(error) ? error : ErrorCode.NOT_LEADER_OR_FOLLOWER
+    const { error = ErrorCode.NONE, errorMessage = null } = fetch?.errors.get(partition) ?? {}
+    const isLoss = error === ErrorCode.OFFSET_OUT_OF_RANGE && session.owner.stopsAtLoss
+    const errorCode = isLoss || KNOWN_ERRORS.has(error) ? error : ErrorCode.NOT_LEADER_OR_FOLLOWER
     const outcome = outcomes.get(partition) ?? SUCCEEDED
     const delivery = fetch?.deliveries.get(partition)
     partition.reportedError = error
     const result = {
       partitionIndex: partition.index,
       errorCode,
-      errorMessage: null,
+      errorMessage: isLoss ? errorMessage : null,
       acknowledgeErrorCode: outcome.errorCode,
       acknowledgeErrorMessage: outcome.errorMessage,
       currentLeader: leaderHint(deps, partition, [error, outcome.errorCode]),

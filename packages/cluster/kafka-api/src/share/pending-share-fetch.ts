@@ -37,7 +37,7 @@ type State = 'new' | 'waiting' | 'ready' | 'acquiring' | 'ended'
 export class PendingShareFetch extends Deadline implements SessionFetch {
   /** The acquired records by partition, in order of acquisition. */
   readonly deliveries = new Map<SessionPartition, Delivery>()
-  readonly errors = new Map<SessionPartition, ErrorCode>()
+  readonly errors = new Map<SessionPartition, Pick<Acquired, 'error' | 'errorMessage'>>()
   /** The total size of the acquired batches. */
   bytes = 0
   private readonly exchange: Exchange
@@ -194,8 +194,8 @@ export class PendingShareFetch extends Deadline implements SessionFetch {
     return isDone
   }
 
-  private add(partition: SessionPartition, { error, records: batches, ranges }: Acquired): void {
-    if (error !== ErrorCode.NONE) return this.fail(partition, error)
+  private add(partition: SessionPartition, { error, errorMessage, records: batches, ranges }: Acquired): void {
+    if (error !== ErrorCode.NONE) return this.fail(partition, error, errorMessage)
     if (batches === null || ranges.length === 0) return
     // Only the first batch of a response may exceed the limit.
     const isTooLarge = this.bytes > 0 && this.bytes + batches.length > this.maxBytes
@@ -214,12 +214,12 @@ export class PendingShareFetch extends Deadline implements SessionFetch {
    * Records a partition's error. The fetch stops waiting only if the client has not been told about this error before.
    * Responding at once to a persistent error would make the client fetch in a tight loop.
    */
-  private fail(partition: SessionPartition, cause: ErrorCode): void {
+  private fail(partition: SessionPartition, cause: ErrorCode, errorMessage?: string): void {
     const error = clientError(this.deps, partition, cause)
     // Do not report a group authorization error for a partition, because clients expect it only at the top level. Just
     // stop acquiring records. The client's next request will fail with the error.
     if (error === ErrorCode.GROUP_AUTHORIZATION_FAILED) this.mayAcquire = false
-    else this.errors.set(partition, error)
+    else this.errors.set(partition, { error, errorMessage })
     if (error !== partition.reportedError) this.mayWait = false
   }
 

@@ -26,6 +26,7 @@ export interface SessionRequest {
   readonly memberId: string | null
   readonly shareSessionEpoch: number
   readonly topics: RequestedTopics
+  readonly stopsAtLoss?: boolean
 }
 
 export const invalidRequest = (errorMessage: string): Failure => ({
@@ -93,7 +94,7 @@ export class ShareSessionCache {
   }
 
   private findOrOpen(connection: ClientConnection, request: SessionRequest): ShareSession | Failure {
-    const { groupId, memberId, shareSessionEpoch: epoch } = request
+    const { groupId, memberId, shareSessionEpoch: epoch, stopsAtLoss = false } = request
     if (groupId === null || groupId === '' || memberId === null || memberId === '' || memberId.length > MAX_MEMBER_ID)
       return NO_IDS
     const principal = principalText(connection.caller.principal)
@@ -104,7 +105,7 @@ export class ShareSessionCache {
       // response, so the member can keep the records that it has acquired.
       if (session?.owner.connection === connection) return session
       if (session !== undefined) this.close(session)
-      return this.add(new ShareSession(this.broker, { groupId, memberId, principal, connection }))
+      return this.add(new ShareSession(this.broker, { groupId, memberId, stopsAtLoss, principal, connection }))
     }
     if (session === undefined) return NOT_FOUND
     if (epoch === CLOSING_EPOCH || epoch === session.nextEpoch) return session

@@ -46,6 +46,7 @@ export class SessionPartition {
 export interface SessionOwner {
   readonly groupId: string
   readonly memberId: string
+  readonly stopsAtLoss: boolean
   /** Only this principal may use the session. */
   readonly principal: string
   /** The session ends with the connection that opened it. */
@@ -147,10 +148,10 @@ export class ShareSession {
     const denied = topicError?.(topic.name) ?? ErrorCode.NONE
     if (denied !== ErrorCode.NONE) return denied
     if (topic.partitions[index] === undefined) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-    const { groupId, memberId } = this.owner
+    const { groupId } = this.owner
     return (partition.reader ??= this.broker.sharePartitions.open(
       { groupId, topicId, partition: index },
-      memberId,
+      this.owner,
       () => {
         if (partition.isFetched) this.currentFetch?.partitionReady(partition)
       },

@@ -84,7 +84,14 @@ export class Member {
 
   private fetchRequest(named: Named, change: Partial<ShareFetchRequest>): ShareFetchRequest {
     const limits = { maxWaitMs: 0, minBytes: 1, maxBytes: 50_000_000, maxRecords: 500, batchSize: 500 }
-    return { ...limits, shareAcquireMode: 0, forgottenTopicsData: [], ...this.request(named, change), ...change }
+    return {
+      ...limits,
+      shareAcquireMode: 0,
+      stopsAtLoss: false,
+      forgottenTopicsData: [],
+      ...this.request(named, change),
+      ...change,
+    }
   }
 }
 

@@ -11,6 +11,7 @@ import {
   records,
   since,
   struct,
+  tagged,
   uuid,
 } from '@millrace/codec'
 import type { TypeOf } from '@millrace/codec'
@@ -46,6 +47,11 @@ export const ShareFetchRequest = message({
       }),
     ),
     forgottenTopicsData: array(struct({ topicId: uuid, partitions: array(int32) })),
+    /**
+     * A Millrace extension, read when the session opens: the member gets OFFSET_OUT_OF_RANGE for a partition whose
+     * unfinished records were deleted. Other brokers skip the unknown tag, and continue without those records.
+     */
+    stopsAtLoss: tagged(19_794, 2, bool, false),
   },
 })
 export type ShareFetchRequest = TypeOf<typeof ShareFetchRequest>

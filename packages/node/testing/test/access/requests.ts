@@ -337,7 +337,7 @@ for (const subscribedTopicNames of [null, TOPICS])
 ask(protocol.ShareGroupDescribeApi, 1, { groupIds: [GROUP], includeAuthorizedOperations: true })
 const shareSession = { ...shareMember, shareSessionEpoch: 5, isRenewAck: false, topics: [] }
 const noRecords = { maxWaitMs: 0, minBytes: 0, maxBytes: 0, maxRecords: 0, batchSize: 0, shareAcquireMode: 0 }
-ask(protocol.ShareFetchApi, 2, { ...shareSession, ...noRecords, forgottenTopicsData: [] })
+ask(protocol.ShareFetchApi, 2, { ...shareSession, ...noRecords, forgottenTopicsData: [], stopsAtLoss: false })
 ask(protocol.ShareAcknowledgeApi, 2, shareSession)
 const shareTopics = TOPICS.map((topicName) => ({ topicName, partitions: [0] }))
 ask(protocol.DescribeShareGroupOffsetsApi, 1, { groups: [{ groupId: GROUP, topics: shareTopics }] })

@@ -44,6 +44,11 @@ export interface QueueOptions<K = Uint8Array, V = Uint8Array> extends DecodingOp
    * or aborted transaction. Ignored if the group already has that config. Default true.
    */
   readonly committedOnly?: boolean
+  /**
+   * What to do if retention or `deleteRecords` has removed jobs that the group had not finished. With `fail`, the
+   * default, `run` rejects and names their offsets. With `earliest`, the whole group continues without them.
+   */
+  readonly onOutOfRange?: 'earliest' | 'fail'
   /** The worker stops fetching while it holds this many bytes of records. Default 32 MiB. */
   readonly prefetchBytes?: number
   /**
@@ -87,6 +92,7 @@ export const QUEUE_OPTIONS = objectOf<QueueOptions>(
     topics: TOPICS,
     from: optional(oneOf('earliest', 'latest')),
     committedOnly: optional(flag),
+    onOutOfRange: optional(oneOf('earliest', 'fail')),
     prefetchBytes: optional(numberAtLeast(1)),
     stallTimeoutMs: optional(numberAtLeast(1)),
     onAcknowledged: optional(callback),

@@ -80,6 +80,7 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
       config: this.config,
       earliest: this.earliest,
       committed: this.committed,
+      stopsAtLoss: options.onOutOfRange !== 'earliest',
       demand: (roundTripMs) => this.worker?.demand(roundTripMs) ?? null,
       acquired: (jobs) => this.worker?.add(jobs),
       ended: (job, error) => this.ended(job, error),

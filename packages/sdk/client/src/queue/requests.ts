@@ -12,6 +12,8 @@ export const FETCH: typeof ShareFetchApi = { ...ShareFetchApi, versions: [2, 2] 
 export const ACKNOWLEDGE: typeof ShareAcknowledgeApi = { ...ShareAcknowledgeApi, versions: [2, 2] }
 
 const RECORD_LIMIT_MODE = 1
+const ACCEPT_LOSS =
+  "To continue without these jobs, set onOutOfRange: 'earliest', or move the group with millrace group reset-offsets --to-earliest. If retention deleted them, raise the topic's retention."
 
 /** The fields of a ShareFetch request that limit its response. */
 export function fetchLimits({ maxRecords, maxBytes }: Demand, maxWaitMs: number) {
@@ -66,6 +68,7 @@ export function partitionError(
 ): KafkaError | null {
   if (result?.errorCode === ErrorCode.NONE) return null
   const error = responseError(result, `topic ${topic} partition ${partition}`)
+  if (error.code === ErrorCode.OFFSET_OUT_OF_RANGE) return Object.assign(error, { fix: ACCEPT_LOSS })
   // Add the topic's name to the error, because share group requests carry only topic IDs.
   const isTopicDenied = error instanceof AuthorizationError && error.code === ErrorCode.TOPIC_AUTHORIZATION_FAILED
   return isTopicDenied ? error.with({ resourceNames: [topic] }) : error

@@ -37,6 +37,8 @@ export interface SessionDeps {
   readonly earliest: EarliestStart | null
   /** Enforces `committedOnly`. Null if that option is false. */
   readonly committed: CommittedJobs | null
+  /** Whether the brokers are asked to report deleted jobs, instead of skipping them. */
+  readonly stopsAtLoss: boolean
   /** Receives the jobs that were acquired. */
   readonly acquired: (jobs: readonly Job[]) => void
   /** Called once per job, when the broker responds to its acknowledgement or its lock is lost. */
@@ -174,7 +176,7 @@ export class ShareSession {
   }
 
   private fetch(sent: readonly PartitionAcknowledgements[], demand: BrokerDemand, waitMs: number): Promise<void> {
-    const { cluster, identity, earliest, committed } = this.deps
+    const { cluster, identity, earliest, committed, stopsAtLoss } = this.deps
     const wanted = new Map([...this.wanted].filter(([, { topic }]) => demand.topics.has(topic)))
     return this.exchange(sent, waitMs, {
       send: async (connection) => {
@@ -193,6 +195,7 @@ export class ShareSession {
           isRenewAck: false,
           topics: buildTopics(sent, wanted.values()),
           forgottenTopicsData: buildForgottenTopics(forgotten),
+          stopsAtLoss,
         }
         return connection.send(FETCH, request, cluster.options.requestTimeoutMs + waitMs)
       },

@@ -3,7 +3,13 @@ import { afterAll, expect, test } from 'vitest'
 import { MemoryLogger } from '../../../../cluster/runtime/src/index.ts'
 import { createTestCluster } from '../../../../node/testing/src/index.ts'
 import { QUICK_COORDINATORS } from '../../../../node/testing/test/quick-groups.ts'
-import { deadLetterTopic, type GroupConsumerOptions, NonRetriableError, retryTopic } from '../../src/index.ts'
+import {
+  deadLetterTopic,
+  type GroupConsumerOptions,
+  NonRetriableError,
+  type QueueOptions,
+  retryTopic,
+} from '../../src/index.ts'
 
 const cluster = await createTestCluster({ properties: QUICK_COORDINATORS, timeoutMs: 60_000 })
 const { client } = cluster
@@ -39,6 +45,42 @@ test('a group stops at records that were deleted unread, until the loss is accep
   })
   expect(await admin.groups.offsets('gap')).toMatchObject([{ offset: 1 }])
   expect(await read('gap', { onOutOfRange: 'earliest' })).toEqual([4, 5])
+})
+
+/** Runs a queue of the same name as its topic, until it has handled `count` jobs. */
+async function work(name: string, count: number, options: Partial<QueueOptions> = {}): Promise<number[]> {
+  const offsets: number[] = []
+  const queue = client.queue({ group: name, topics: [name], ...options })
+  await queue.run(({ offset }) => void (offsets.push(offset) === count && queue.close()))
+  return offsets
+}
+
+test.each(['option', 'reset'])('a queue stops at deleted jobs, until the loss is accepted by %s', async (way) => {
+  const name = `lost-jobs-${way}`
+  await createTopic(name, 1)
+  expect(await work(name, 1)).toEqual([0])
+  await cluster.send(name, [{ value: 'a' }, { value: 'b' }, { value: 'c' }])
+  await admin.deleteRecords(name, 0, 3)
+  for (const _ of ['start', 'restart'])
+    await expect(work(name, 1)).rejects.toMatchObject({
+      codeName: 'OFFSET_OUT_OF_RANGE',
+      message: `topic ${name} partition 0: offsets 1 to 2 were deleted before the group had finished them`,
+      fix: expect.stringContaining("onOutOfRange: 'earliest'"),
+    })
+  expect(await admin.shareGroups.offsets(name)).toMatchObject([{ offset: 1 }])
+  if (way === 'reset') await admin.shareGroups.alterOffsets(name, [{ topic: name, partition: 0, offset: 3 }])
+  expect(await work(name, 1, way === 'option' ? { onOutOfRange: 'earliest' } : {})).toEqual([3])
+})
+
+test('a queue continues if only records before its start, finished jobs and markers were deleted', async () => {
+  await createTopic('done-jobs', 2)
+  await admin.deleteRecords('done-jobs', 0, 2)
+  await using producer = client.producer({ transactionalId: 'done-jobs' })
+  await producer.transaction((tx) => tx.send({ topic: 'done-jobs', value: 'a' }))
+  expect(await work('done-jobs', 1)).toEqual([2])
+  await admin.deleteRecords('done-jobs', 0, 4)
+  await cluster.send('done-jobs', [{ value: 'b' }])
+  expect(await work('done-jobs', 1)).toEqual([4])
 })
 
 test('a new group starts at the first record, even if the log start moves before its first fetch', async () => {

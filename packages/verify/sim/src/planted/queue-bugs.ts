@@ -34,7 +34,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     bug(
       'deleted records stay available',
       [MACHINE, 'this.logStart = logStart', ''],
-      [DISPATCHER, 'this.machine.advanceLogStart(start)', ''],
+      [DISPATCHER, 'this.logStart = start', ''],
     ),
   ].map((planted) => rare('queues', planted)),
   rare(

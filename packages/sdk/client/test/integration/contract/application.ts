@@ -77,10 +77,10 @@ export class Application {
 
   start(handle: Handler, { run = {}, ...options }: InstanceOptions = {}): Instance {
     const { client, name } = this
-    const { onUndecodable } = options
+    const { onUndecodable, onOutOfRange } = options
     const common = { group: name, topics: [name], value: json<number>(), ...(onUndecodable && { onUndecodable }) }
     if (this.mode === 'Queue') {
-      const queue = client.queue(common)
+      const queue = client.queue({ ...common, ...(onOutOfRange === 'earliest' && { onOutOfRange }) })
       const { concurrency = 1, retry = { attempts: 2, delayMs: 1 } } = run
       const running = queue.run({ concurrency, retry }, (record, { signal }) => handle([record], signal))
       return { consumer: null, ended: outcome(running), close: (how) => queue.close(how) }

@@ -189,7 +189,7 @@ export class RandomProgram {
   private startMember(): void {
     const instance = this.application.start((records) => this.handle(member, records), {
       ...this.options,
-      ...(this.application.mode !== 'Queue' && { onOutOfRange: 'earliest' }),
+      onOutOfRange: 'earliest',
       onRebalance: ({ revoked, reason }) => {
         this.wasFenced ||= reason === 'fenced'
         for (const { partition } of revoked) for (const state of [member.paused, member.sought]) state.delete(partition)

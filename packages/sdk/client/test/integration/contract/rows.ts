@@ -156,7 +156,7 @@ function outOfRange(offset: number, queueCell: Row['cells']): Row {
         results[onOutOfRange] = await (onOutOfRange === 'latest'
           ? restartAtEnd(application)
           : restart(application, { onOutOfRange }))
-        if (application.mode === 'Queue') break
+        if (application.mode === 'Queue' && (offset > 5 || onOutOfRange === 'fail')) break
       }
       return results
     },
@@ -273,7 +273,10 @@ export const ROWS: Readonly<Record<string, Row>> = {
     },
   },
   'Offset below the log': outOfRange(1, {
-    'Continues at the first record.': { earliest: { delivered: [3, 4], committed: 5 } },
+    'Follows `onOutOfRange`: the first record, or an error.': {
+      earliest: { delivered: [3, 4], committed: 5 },
+      fail: { delivered: [], committed: 1, error: 'KafkaError' },
+    },
   }),
   'Offset above the log': outOfRange(1_000, {
     'Continues at the end of the log.': { earliest: { delivered: [], committed: 5 } },

@@ -40,8 +40,15 @@ export class ClientWorker implements Worker {
     const { plan, jobs } = this.context
     const { draw } = this
     const topics = plan.topics.map(({ name }) => name)
-    // The plan decides the isolation level and the dead letter topic, as settings of the group.
-    const queue = this.client.queue({ group: GROUP, topics, from: plan.from, committedOnly: false })
+    // The plan decides the isolation level and the dead letter topic, as settings of the group. It also deletes
+    // records.
+    const queue = this.client.queue({
+      group: GROUP,
+      topics,
+      from: plan.from,
+      committedOnly: false,
+      onOutOfRange: 'earliest',
+    })
     const retry = { attempts: draw.pick([2, 5, 10]), delayMs: draw.pick([1, 100, 400]), maxDelayMs: 500 }
     await queue.run({ concurrency: Math.max(2, records), retry, deadLetter: false }, ({ value }) =>
       this.handle(jobs.of(value) as Job),

@@ -113,7 +113,7 @@ export class WireSession {
     const forgottenTopicsData = forgotten.map(({ topicId, partition }) => ({ topicId, partitions: [partition] }))
     for (const log of [...added, ...acks.map((ack) => ack.log)]) this.joined.add(log)
     for (const log of forgotten) this.joined.delete(log)
-    const request = { ...base, ...(mayFetch ? limits : NO_FETCH), forgottenTopicsData }
+    const request = { ...base, ...(mayFetch ? limits : NO_FETCH), forgottenTopicsData, stopsAtLoss: false }
     connection.request(ShareFetchApi, version, request, (response) => {
       if (response !== null) this.hold(response)
       this.answered(request, response)
