@@ -1,3 +1,4 @@
+import { isUnencryptedUrl } from '@millrace/base'
 import type { ConnectionOptions, TlsOptions } from '@millrace/client'
 import { passwordOrToken } from '@millrace/client/internal'
 import { basicAuthorization, httpRequest } from '@millrace/http'
@@ -27,8 +28,15 @@ export async function httpAccess({ tls, sasl: given }: Pick<ConnectionOptions, '
   return { tls: options, authorization: basicAuthorization(`${sasl.username}:${password}`) }
 }
 
-/** Sends a GET request. Rejects if the connection fails. */
+/**
+ * Sends a GET request. Rejects if the connection fails. Without TLS, credentials go to another machine only if it asks
+ * for them, which a node does only with `console.allow.http`.
+ */
 export async function httpGet(url: string, access: HttpAccess, timeoutMs: number): Promise<EndpointResponse> {
+  if (access.authorization !== null && isUnencryptedUrl(new URL(url))) {
+    const response = await httpGet(url, { ...access, authorization: null }, timeoutMs)
+    if (response.status !== 401) return response
+  }
   const signal = AbortSignal.timeout(timeoutMs)
   const { statusCode, headers, body } = await httpRequest(new URL(url), { ...access, signal })
   return { status: statusCode, date: headers['date']?.toString(), body: await body.text() }

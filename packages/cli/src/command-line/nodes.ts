@@ -115,6 +115,7 @@ export function addRegistry(program: Command): void {
     .option('--topic <name>', 'topic that stores the schemas, shared by all instances', '_schemas')
     .option('--group <name>', 'group id, shared by all instances that use the topic', 'schema-registry')
     .option('--login', 'require authentication as a cluster user, and authorize requests by topic ACLs')
+    .option('--allow-http', 'accept passwords without TLS on a network address, as behind an HTTPS proxy')
     .option(
       '-c, --config <file>',
       'properties file with ssl.keystore.* for HTTPS, and super.users if the brokers do not expose it',

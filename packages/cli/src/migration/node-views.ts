@@ -4,7 +4,12 @@ import type { ConnectionSettings } from '../client-settings.ts'
 import { httpAccess } from '../http-access.ts'
 import { getJson, httpEndpoints, HttpRejection, namedEndpoints } from '../http-endpoints.ts'
 
-const DENIALS: ReadonlySet<string> = new Set(['CLUSTER_AUTHORIZATION_FAILED', 'LOGIN_REQUIRED', 'CERTIFICATE_REQUIRED'])
+const DENIALS: ReadonlySet<string> = new Set([
+  'CLUSTER_AUTHORIZATION_FAILED',
+  'LOGIN_REQUIRED',
+  'CERTIFICATE_REQUIRED',
+  'HTTPS_REQUIRED',
+])
 
 /**
  * Fetches each node's report on its mirror topics. The entry is null if the node's HTTP endpoint does not respond.

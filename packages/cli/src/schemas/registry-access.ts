@@ -161,8 +161,8 @@ function withFlags(error: SchemaError): { readonly cause: unknown; readonly fix:
 
 function ownAdvice({ status, message, fix }: RegistryError): string | null {
   if (status === 401) return CREDENTIALS_FIX
-  // No hint is needed if the message already names the missing ACL, as Millrace's registry does.
-  if (status === 403) return message.includes('millrace acl add') ? null : CREDENTIALS_FIX
+  // No hint is needed if the message already names the missing ACL or setting, as Millrace's registry does.
+  if (status === 403) return /millrace acl add|console\.allow\.http/.test(message) ? null : CREDENTIALS_FIX
   if (status === 409) return 'See what is wrong: millrace schema check SUBJECT FILE'
   return status === 404 || status === 422 ? null : fix
 }

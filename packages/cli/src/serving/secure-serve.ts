@@ -2,9 +2,10 @@ import { once } from 'node:events'
 import { createServer, type Server } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { createSecureContext } from 'node:tls'
-import { formatAddress, type Logger, MillraceError } from '@millrace/base'
+import { exposesSecrets, formatAddress, type Logger, MillraceError } from '@millrace/base'
 import { clientConfig, type TlsOptions } from '@millrace/client'
 import type { Serve } from '@millrace/registry-server'
+import { UsageError } from '../failure.ts'
 import type { ServerSettings } from './server-settings.ts'
 
 const RENEWAL_MS = 60_000
@@ -54,6 +55,19 @@ export async function secureServe(
       close: (answered) => closeServer(secure, answered),
     }
   }
+}
+
+/** Throws if a server with `--login` would receive passwords unencrypted, unless `--allow-http` accepts that. */
+export function checkLoginIsEncrypted(
+  name: string,
+  { login, allowHttp }: { readonly login?: boolean; readonly allowHttp?: boolean },
+  { host, serve }: { readonly host: string; readonly serve: Serve | null },
+): void {
+  if (login === true && allowHttp !== true && exposesSecrets({ hasTls: serve !== null, host }))
+    throw new UsageError(
+      `Passwords would reach the ${name} on ${host} without TLS.`,
+      'Set ssl.keystore.location in a file for --config. Behind a proxy that terminates HTTPS, add --allow-http.',
+    )
 }
 
 async function closeServer(server: Server, answered: Promise<void> | undefined): Promise<void> {

@@ -38,7 +38,14 @@ export * from './memory/retained.ts'
 export * from './net/address.ts'
 export * from './net/backoff.ts'
 export { HTTP_CHALLENGE, type HttpCredentials, credentialsInUrl, readHttpCredentials } from './net/http-credentials.ts'
-export { isLoopback, isUnencryptedUrl, canonicalAddress, remoteAddress, sameAddress } from './net/ip-address.ts'
+export {
+  exposesSecrets,
+  isLoopback,
+  isUnencryptedUrl,
+  canonicalAddress,
+  remoteAddress,
+  sameAddress,
+} from './net/ip-address.ts'
 export { pemText } from './net/pem.ts'
 export * from './net/tls.ts'
 export { commandText } from './text/command-text.ts'

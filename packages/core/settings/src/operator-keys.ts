@@ -22,7 +22,7 @@ export const OPERATOR_KEYS: Readonly<Record<string, Declared>> = {
   'console.allow.http': [
     boolean,
     'false',
-    'Starts the console on a network address even if it would receive passwords without TLS, as behind a proxy that terminates HTTPS.',
+    'Lets the console, the schema registry and http.listener accept passwords and tokens from other machines without TLS, as behind a proxy that terminates HTTPS.',
   ],
   'console.listener': [
     text,

@@ -1,4 +1,4 @@
-import { type Address, canonicalAddress, isLoopback } from '@millrace/base'
+import { type Address, canonicalAddress } from '@millrace/base'
 import {
   BROKER_KEYS,
   brokerConfigConflicts,
@@ -19,7 +19,7 @@ import type { BrokerListenerConfig } from '@millrace/broker'
 import { readListeners } from './listener-config.ts'
 import { isAllInterfaces, parseAddresses, parseHttpListener, parseVoters } from './listeners.ts'
 import { type ConfigProblem, parseProperties, type Property } from './properties.ts'
-import { firstSecuredListener, type NodeSecurity } from './security/node-security.ts'
+import { HTTPS_FIX, type NodeSecurity, refusesHttpLogin } from './security/node-security.ts'
 
 /** The validated configuration of a node. */
 export interface NodeConfig {
@@ -335,11 +335,9 @@ class Reader {
   /** Returns the address of the console, or null if it is off or would receive passwords unencrypted. */
   private console(roles: Pick<NodeConfig, 'broker'>, security: NodeSecurity): Address | null {
     const address = this.service('console.listener', roles)
-    const isExposed = firstSecuredListener(security)?.[1].protocol === 'SASL_PLAINTEXT'
-    const isAllowed = /^true$/i.test(this.text('console.allow.http')?.trim() ?? '')
-    if (address === null || !isExposed || isLoopback(address.host) || isAllowed) return address
+    if (address === null || !refusesHttpLogin(security, this.properties(), address.host)) return address
     this.warnings.push(
-      'the console is not started, because passwords would reach it without TLS: use SASL_SSL in the first secured listener, or put console.listener on 127.0.0.1. Behind a proxy that terminates HTTPS, set console.allow.http=true',
+      `the console is not started, because passwords would reach it without TLS: put console.listener on 127.0.0.1, or ${HTTPS_FIX}`,
     )
     return null
   }

@@ -315,7 +315,8 @@ class RunningNode implements Node {
     const { NodeCluster } = await clusterModule.get()
     const protection = httpProtection(this.config)
     const security = await openProtection(protection, this.protectionDeps())
-    return new NodeCluster({ world, broker, protection, security })
+    const httpAuthenticator = new HttpAuthenticator(security, this.config)
+    return new NodeCluster({ world, broker, protection, security, httpAuthenticator })
   }
 
   private serveHttp(path: string): Promise<HttpResponse> {
@@ -329,9 +330,8 @@ class RunningNode implements Node {
     const { broker, world } = this
     const { http } = this.config
     if (http === null) return
-    const protection = httpProtection(this.config)
-    const security = await openProtection(protection, this.protectionDeps())
-    const httpAuthenticator = new HttpAuthenticator(security, protection.needsCertificate)
+    const security = await openProtection(httpProtection(this.config), this.protectionDeps())
+    const httpAuthenticator = new HttpAuthenticator(security, this.config)
     const authorizer = createAuthorizer(this.config.properties, this.protectionDeps().image().acls)
     const access = new HttpAccess(httpAuthenticator, authorizer, {
       hasCaughtUp: () => this.hasCaughtUp,

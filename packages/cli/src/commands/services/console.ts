@@ -10,7 +10,7 @@ import { failWith, UsageError } from '../../failure.ts'
 import { fitInto, memoryLimit } from '../../memory.ts'
 import { namesRegistry, registryConnection } from '../../schemas/registry-access.ts'
 import { parseListener, waitForClusterId, withListenerOption } from '../../serving/beside-cluster.ts'
-import { secureServe } from '../../serving/secure-serve.ts'
+import { checkLoginIsEncrypted, secureServe } from '../../serving/secure-serve.ts'
 import { serverSettings } from '../../serving/server-settings.ts'
 import { onShutdownSignal } from '../../signals.ts'
 
@@ -34,11 +34,7 @@ export async function serveConsole(options: ServeConsoleOptions): Promise<void> 
   fitInto(memoryLimit(), { consoles: 1 }, log)
   const settings = serverSettings(options.config)
   const serve = await secureServe(settings, log)
-  if (options.login === true && serve === null && !isLoopback(at.host) && options.allowHttp !== true)
-    throw new UsageError(
-      `Passwords would reach the console on ${at.host} without TLS.`,
-      'Set ssl.keystore.location in a file for --config. Behind a proxy that terminates HTTPS, add --allow-http.',
-    )
+  checkLoginIsEncrypted('console', options, { ...at, serve })
   // Do not default to the local registry, because it may belong to another cluster.
   const registry = namesRegistry(options) ? await registryConnection(options) : null
   const schemas = registry === null ? null : schemaRegistry(registry)

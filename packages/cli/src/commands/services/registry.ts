@@ -14,7 +14,7 @@ import { type ClusterOptions, withClient } from '../../connect.ts'
 import { failWith } from '../../failure.ts'
 import { fitInto, memoryLimit } from '../../memory.ts'
 import { watchOwnAcls } from '../../serving/own-acls.ts'
-import { secureServe } from '../../serving/secure-serve.ts'
+import { checkLoginIsEncrypted, secureServe } from '../../serving/secure-serve.ts'
 import { type ServerSettings, serverSettings } from '../../serving/server-settings.ts'
 import { parseListener, waitForClusterId, withListenerOption } from '../../serving/beside-cluster.ts'
 import { onShutdownSignal } from '../../signals.ts'
@@ -25,6 +25,7 @@ interface RegistryOptions extends ClusterOptions {
   readonly group: string
   /** Whether users must authenticate. */
   readonly login?: boolean
+  readonly allowHttp?: boolean
   /** A file with settings of the registry itself. */
   readonly config?: string
 }
@@ -36,6 +37,7 @@ export async function registry(options: RegistryOptions): Promise<void> {
   fitInto(memoryLimit(), { registries: 1 }, log)
   const settings = serverSettings(options.config)
   const serve = await secureServe(settings, log)
+  checkLoginIsEncrypted('schema registry', options, { ...at, serve })
   let running: Registry | null = null
   onShutdownSignal((signal) => {
     log.info({ signal }, 'schema registry stopping')

@@ -35,7 +35,15 @@ export function isLoopback(host: string): boolean {
   return /^(?:localhost|127\.\d+\.\d+\.\d+|::1)$/i.test(canonicalAddress(host))
 }
 
+/**
+ * Whether a secret in an HTTP request would cross the network unencrypted. `host` is the server for a client, and the
+ * client or the bound address for a server.
+ */
+export function exposesSecrets({ hasTls, host }: { readonly hasTls: boolean; readonly host: string }): boolean {
+  return !hasTls && !isLoopback(host)
+}
+
 /** Whether requests to a URL leave this machine without TLS. */
 export function isUnencryptedUrl({ protocol, hostname }: Readonly<Record<'protocol' | 'hostname', string>>): boolean {
-  return protocol === 'http:' && !isLoopback(hostname)
+  return exposesSecrets({ hasTls: protocol !== 'http:', host: hostname })
 }

@@ -3,7 +3,7 @@ import type { Broker, NodeConnector } from '@millrace/broker'
 import type { Client, ClientOptions } from '@millrace/client'
 import type { ListenerSecurity } from '@millrace/kafka-api'
 import { ANONYMOUS, type Caller } from '@millrace/security'
-import { HttpAuthenticator, type HttpProtection } from '../http/access.ts'
+import type { HttpAuthenticator, HttpProtection } from '../http/access.ts'
 import { NodeClientWorld } from './node-client.ts'
 import { readFromNode } from './node-request.ts'
 
@@ -14,6 +14,7 @@ export interface NodeClusterDeps {
   readonly protection: HttpProtection
   /** The runtime form of `protection`, with its keystores loaded and authentication set up. */
   readonly security: ListenerSecurity
+  readonly httpAuthenticator: HttpAuthenticator
 }
 
 /**
@@ -28,12 +29,12 @@ export class NodeCluster {
   readonly httpAuthenticator: HttpAuthenticator
   private readonly world: World
 
-  constructor({ world, broker, protection, security }: NodeClusterDeps) {
+  constructor({ world, broker, protection, security, httpAuthenticator }: NodeClusterDeps) {
     this.world = world
     this.broker = broker
     this.protection = protection
     this.security = security
-    this.httpAuthenticator = new HttpAuthenticator(security, protection.needsCertificate)
+    this.httpAuthenticator = httpAuthenticator
   }
 
   /** A client with the privileges of a node: authorized for all operations, without quotas. */

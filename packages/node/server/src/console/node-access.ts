@@ -14,6 +14,7 @@ const ANYBODY: Caller = { principal: ANONYMOUS, host: '0.0.0.0' }
 
 const REFUSALS: Readonly<Record<AuthenticationProblem, string>> = {
   'needs certificate': 'The browser needs a client certificate, as clients of the Kafka listener do.',
+  'needs https': 'The console accepts no passwords from other machines without TLS.',
   'needs login': 'Invalid user name or password.',
   'too many failures': 'Too many failed authentication attempts from this address. Try again in a second.',
 }

@@ -11,7 +11,12 @@ import type { Authenticator, ListenerSecurity, ScramLogin } from '@millrace/kafk
 import { ANONYMOUS, type Authorizer, type Caller, CLUSTER_NAME, Operation, ResourceType } from '@millrace/security'
 import type { NodeConfig } from '../node-config.ts'
 import { MISSING_AUTHORIZER } from '../security/missing-authorizer.ts'
-import { firstSecuredListener, type ListenerProtection } from '../security/node-security.ts'
+import {
+  firstSecuredListener,
+  HTTPS_FIX,
+  type ListenerProtection,
+  refusesHttpLogin,
+} from '../security/node-security.ts'
 import { type HttpResponse, problem } from './routes.ts'
 
 const LISTENER = 'HTTP'
@@ -67,7 +72,7 @@ export function usesHttps(config: Pick<NodeConfig, 'security' | 'listeners'>): b
 }
 
 /** Why the credentials of a request are rejected. */
-export type AuthenticationProblem = 'needs certificate' | 'needs login' | 'too many failures'
+export type AuthenticationProblem = 'needs certificate' | 'needs https' | 'needs login' | 'too many failures'
 
 /** The authenticated sender of a request. */
 export interface HttpUser extends Caller {
@@ -78,11 +83,13 @@ export interface HttpUser extends Caller {
 /** Authenticates HTTP requests with the certificates and credentials of a Kafka listener. */
 export class HttpAuthenticator {
   private readonly security: ListenerSecurity
+  private readonly config: Pick<NodeConfig, 'security' | 'properties'>
   private readonly needsCertificate: boolean
 
-  constructor(security: ListenerSecurity, needsCertificate: boolean) {
+  constructor(security: ListenerSecurity, config: Pick<NodeConfig, 'security' | 'listeners' | 'properties'>) {
     this.security = security
-    this.needsCertificate = needsCertificate
+    this.config = config
+    this.needsCertificate = httpProtection(config).needsCertificate
   }
 
   /** Whether passwords are checked against credentials in the metadata log, as with SCRAM. */
@@ -92,6 +99,8 @@ export class HttpAuthenticator {
 
   async authenticate(request: HttpCaller): Promise<HttpUser | AuthenticationProblem> {
     const { certificateSubject: subject, host } = request
+    // This is no 401, whose challenge would make clients send their password.
+    if (refusesHttpLogin(this.config.security, this.config.properties, host)) return 'needs https'
     const named = subject === undefined ? null : this.security.certificates.principalName(subject)
     if (this.needsCertificate && named === null) return 'needs certificate'
     const { authenticator, authenticationFailures } = this.security
@@ -188,6 +197,11 @@ const REFUSALS: Readonly<Record<AuthenticationProblem, HttpResponse>> = {
     403,
     'CERTIFICATE_REQUIRED',
     'This endpoint needs a client certificate, as the Kafka listener does.',
+  ),
+  'needs https': problem(
+    403,
+    'HTTPS_REQUIRED',
+    `This endpoint accepts no passwords or tokens from other machines without TLS. On the node, ${HTTPS_FIX}.`,
   ),
   // Failed logins are limited because each password check occupies one of the few threads that also do disk I/O.
   'too many failures': {

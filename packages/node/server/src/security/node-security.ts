@@ -1,5 +1,12 @@
-import { type Address, isLoopback, type NodeCertificates, type TlsSettings } from '@millrace/base'
-import { isConnectionLimit, isSecurityKey, type ListenerKey, listenerKey, nearestBrokerKey } from '@millrace/settings'
+import { type Address, exposesSecrets, isLoopback, type NodeCertificates, type TlsSettings } from '@millrace/base'
+import {
+  isConnectionLimit,
+  isSecurityKey,
+  type ListenerKey,
+  listenerKey,
+  nearestBrokerKey,
+  type Properties,
+} from '@millrace/settings'
 import type { SecurityProtocol } from '@millrace/broker'
 import type { SaslSettings } from '@millrace/kafka-api'
 import { parsePrincipalMapping, type PrincipalMapping } from '@millrace/security'
@@ -233,4 +240,14 @@ function checkOpenPeers({ settings, peer }: SecurityInput, report: Report): void
 /** Returns the name and protection of the client listener whose security the HTTP endpoints inherit. */
 export function firstSecuredListener({ listeners }: NodeSecurity): readonly [string, ListenerProtection] | undefined {
   return [...listeners].find(([, { protocol }]) => protocol !== 'PLAINTEXT')
+}
+
+export const HTTPS_FIX =
+  'use SASL_SSL in the first secured listener. Behind a proxy that terminates HTTPS, set console.allow.http=true'
+
+/** Whether the node's HTTP endpoints must take no password or token from this host, or on this address. */
+export function refusesHttpLogin(security: NodeSecurity, properties: Properties, host: string): boolean {
+  const [, listener] = firstSecuredListener(security) ?? []
+  const isAllowed = /^true$/i.test(properties.get('console.allow.http')?.trim() ?? '')
+  return listener !== undefined && !isAllowed && exposesSecrets({ hasTls: listener.tls !== null, host })
 }

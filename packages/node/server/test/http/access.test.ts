@@ -15,7 +15,8 @@ test('an address with too many wrong passwords is throttled, because password ch
   const clock = { monotonicUs: () => 0, wallMs: () => 0 }
   const authenticationFailures = new AuthenticationFailures({ ...memoryWorld({ name: 'n1' }), clock })
   const security = { authenticator, authenticationFailures, certificates: { principalName: () => null } }
-  const access = new HttpAccess(new HttpAuthenticator(security as never, false), null, {
+  const config = { security: { listeners: new Map(), peers: null }, listeners: [], properties: new Map() }
+  const access = new HttpAccess(new HttpAuthenticator(security as never, config as never), null, {
     hasCaughtUp: () => true,
     missesAuthorizer: () => false,
   })

@@ -94,6 +94,40 @@ test.each([
   expect(await statuses(restarted)).toEqual([401, 200])
 })
 
+test.each([
+  ['false', 403, 'needs https'],
+  ['true', 200, { principal: { name: 'admin' } }],
+])(
+  'SASL_PLAINTEXT takes passwords from other machines only with console.allow.http: %s',
+  async (flag, status, user) => {
+    const [kafka = 0, http = 0] = await freePorts(2)
+    const nodes = new Nodes({
+      'controller.quorum.voters': '1@127.0.0.1:9091',
+      'listener.security.protocol.map': 'CLIENT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT',
+    })
+    await nodes.controller(1)
+    const broker = await nodes.broker(kafka, {
+      'http.listener': `127.0.0.1:${http}`,
+      'console.allow.http': flag,
+      'sasl.enabled.mechanisms': 'PLAIN',
+      'listener.name.client.plain.sasl.jaas.config':
+        'org.apache.kafka.common.security.plain.PlainLoginModule required user_admin="secret";',
+    })
+    await broker.ready
+    const headers = { authorization: `Basic ${btoa('admin:secret')}` }
+    const remote = { host: '192.0.2.1', certificateSubject: undefined, headers }
+    expect(await broker.http?.read('/metrics', remote)).toMatchObject({ status })
+    expect(await broker.http?.read('/metrics', { ...remote, headers: {} })).toMatchObject({
+      status: status === 403 ? 403 : 401,
+    })
+    expect(await broker.http?.read('/readyz', { ...remote, headers: {} })).toMatchObject({ status: 200 })
+    expect(await statusOf(broker, '/metrics', 'admin:secret')).toBe(200)
+    // The registry and the console authenticate through the node's cluster.
+    const { httpAuthenticator } = await broker.openCluster()
+    expect([await httpAuthenticator.authenticate(remote)]).toMatchObject([user])
+  },
+)
+
 test('a starting broker without stored credentials or ACLs serves its metrics', async () => {
   const [kafka = 0, http = 0] = await freePorts(2)
   const nodes = new Nodes({

@@ -2,7 +2,7 @@ import { ANONYMOUS, type Authorizer, type Caller } from '@millrace/security'
 import { RestError } from '../subjects/rest-error.ts'
 import { type RegistryAccess, registryUser, type RequestSource } from './access.ts'
 
-type AuthenticationProblem = 'needs certificate' | 'needs login' | 'too many failures'
+type AuthenticationProblem = 'needs certificate' | 'needs https' | 'needs login' | 'too many failures'
 
 /** Authenticates HTTP requests as a Kafka listener of a node does. */
 export interface ListenerAuthenticator {
@@ -11,6 +11,10 @@ export interface ListenerAuthenticator {
 
 const REFUSALS: Readonly<Record<AuthenticationProblem, readonly [status: number, message: string]>> = {
   'needs certificate': [403, 'The schema registry needs a client certificate, as the Kafka listener does.'],
+  'needs https': [
+    403,
+    'The schema registry accepts no passwords or tokens from other machines without TLS. On the node, use SASL_SSL in the first secured listener. Behind a proxy that terminates HTTPS, set console.allow.http=true.',
+  ],
   'needs login': [
     401,
     'Authenticate as a user of the Kafka listener: HTTP Basic with its password, or a bearer token. Clients have the setting basic.auth.user.info for it.',
