@@ -1,5 +1,6 @@
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { RESTORE_OFFSET_GAP } from '@millrace/base'
 import { createClient } from '@millrace/client'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -306,7 +307,7 @@ describe('millrace restore from a snapshot', { timeout: 120_000 }, () => {
       { partitions: [{ startOffset: 2, endOffset: 2 }] },
     ])
     await upload(next, 'orders', ['c'])
-    expect(await next.records('orders')).toMatchObject([{ offset: 2, value: 'c' }])
+    expect(await next.records('orders')).toMatchObject([{ offset: RESTORE_OFFSET_GAP + 2, value: 'c' }])
     const { sweepRounds } = tieringOf(next).status()
     await until(() => tieringOf(next).status().sweepRounds > sweepRounds + 1)
     expect(site.files('topics/*/0/segments/*')).toEqual(expect.arrayContaining(segments))
@@ -350,7 +351,7 @@ describe('millrace restore from a snapshot', { timeout: 120_000 }, () => {
     expect((await run(['restore', data.url, '--data', data.directory])).stderr).toContain('has no snapshot')
     expect(readdirSync(data.directory)).not.toContain('owners')
     const { client } = await startLocal('restore', site.url, '--from-snapshot', '--data', data.directory, '--take-over')
-    expect(await client.admin.offsets('orders', 0)).toEqual({ earliest: 0, latest: 2 })
+    expect(await client.admin.offsets('orders', 0)).toEqual({ earliest: 0, latest: RESTORE_OFFSET_GAP + 2 })
     expect(await client.admin.groups.offsets('late')).toMatchObject([{ offset: 1 }])
   })
 

@@ -60,7 +60,7 @@ export class SharePartition {
 
   remove(reader: WaitingReader): void {
     this.readers.delete(reader)
-    if (this.readers.size > 0) this.stopsAtLoss = this.readers.values().every(({ stopsAtLoss }) => stopsAtLoss)
+    if (this.readers.size > 0) this.stopsAtLoss = [...this.readers].every(({ stopsAtLoss }) => stopsAtLoss)
     this.changed()
   }
 

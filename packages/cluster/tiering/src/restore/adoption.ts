@@ -1,4 +1,4 @@
-import { pluralize, RESTORE_GAP } from '@millrace/base'
+import { pluralize, RESTORE_GAP, RESTORE_OFFSET_GAP } from '@millrace/base'
 import { NO_TIER_HEAD, type TierHead } from '@millrace/metadata'
 import { objectKey, type ParsedName, parseObjectName, partitionPrefix } from '../format/keys.ts'
 import { decodeManifest, decodePage, manifestExtent } from '../format/manifest.ts'
@@ -19,6 +19,7 @@ export interface Adoption {
   readonly topic: string | null
   /** The highest leader epoch found in the snapshot or in any object name. */
   readonly leaderEpoch: number
+  /** The last segment that is not just the offset gap of a restore. */
   readonly lastSegment: RemoteSegment | null
   /**
    * Counts the segments that are not restored because the chosen manifest does not list them. Only segments written for
@@ -141,11 +142,14 @@ async function findCandidates(
 
 /**
  * Returns the manifest that was current at the cluster snapshot, and all manifests that may have been committed since.
+ * A restore may have replaced the former with one of the same origin, which adds the offset gap.
  */
 function findManifests(objects: readonly Stored[], known: KnownPartition): readonly Stored[] {
-  return objects.filter(
-    (entry) => entry.kind === 'manifest' && (isNewer(entry, known) || entry.name === known.head?.manifest),
-  )
+  const current = known.head?.manifest ?? ''
+  const replaced = objects.some(({ name }) => name === current) ? null : parseObjectName(current)
+  const isCurrent = (entry: Stored): boolean =>
+    replaced === null ? entry.name === current : byOrigin(entry, replaced) === 0
+  return objects.filter((entry) => entry.kind === 'manifest' && (isNewer(entry, known) || isCurrent(entry)))
 }
 
 /**
@@ -209,10 +213,14 @@ function chooseAdoption(known: KnownPartition, objects: readonly Stored[], candi
     head: known.head === null && objects.length === 0 ? null : buildHead(known, chosen, { objects, readable }),
     topic: chosen?.manifest?.topic ?? null,
     leaderEpoch: objects.reduce((highest, entry) => Math.max(highest, entry.leaderEpoch), known.leaderEpoch),
-    lastSegment: chosen?.segments.at(-1) ?? null,
+    lastSegment: chosen?.segments.findLast((segment) => !isRestoreGap(segment)) ?? null,
     unlisted: { segments: unlisted.length, version },
     damage: damage.length > 0 ? damage : missingManifest(known, chosen, unlisted),
   }
+}
+
+function isRestoreGap({ baseOffset, endOffset, maxTimestamp }: RemoteSegment): boolean {
+  return maxTimestamp < 0 && (endOffset - baseOffset) % RESTORE_OFFSET_GAP === 0
 }
 
 /**

@@ -193,3 +193,17 @@ test('a manifest that cannot be read now is not skipped', async () => {
   vi.spyOn(history.bucket, 'get').mockRejectedValue(new IoError('EACCES', 'key', 'denied'))
   await expect(adopt(history.bucket, history.snapshot)).rejects.toThrow('denied')
 })
+
+test('a manifest that a restore has extended is adopted in place of the one that the snapshot knows', async () => {
+  const history = SEEDS.values()
+    .map((seed) => new History(seed))
+    .find(({ segments }) => segments.length > 0) as History
+  const { bucket, store, head, leaderEpoch } = history
+  const known = { ...PARTITION, leaderEpoch: leaderEpoch + 1, head }
+  const old = head.manifest as string
+  const replacement = old.replace(/\w{16}\.json$/, `${'0'.repeat(16)}.json`)
+  await bucket.put(objectKey(PARTITION, replacement), await bucket.get(objectKey(PARTITION, old)))
+  expect(await adopt(bucket, known)).toMatchObject({ head: { manifest: old } })
+  store.objects.delete(objectKey(PARTITION, old))
+  expect(await adopt(bucket, known)).toMatchObject({ head: { manifest: replacement }, damage: [] })
+})

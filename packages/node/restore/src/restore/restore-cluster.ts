@@ -29,6 +29,7 @@ import { buildReport, offsetsAfterGaps, type RestoredOffset, restoredOffsets } f
 import { brokerOverrides, clusterProperties, tooFewBrokers } from './restore-settings.ts'
 import { registryStep, sendStep, topicSteps } from './restore-steps.ts'
 import { type RestoreContext, runTask } from './restore-tasks.ts'
+import { appendTierGaps } from './restore-tier-gaps.ts'
 import { readState } from '../backup/saved-state.ts'
 import { writeSnapshot } from '../backup/snapshots.ts'
 import { salvageTiers } from './restore-salvage.ts'
@@ -82,7 +83,8 @@ export class ClusterRestore {
     // Plan again after the takeover, because the old owner may have changed the bucket since the first plan.
     const planned = await this.plan(broker.image.tierOwner)
     refuse(await this.damaged(planned))
-    let plan = await this.restoreMetadata(await salvageTiers(this.context, planned))
+    const salvaged = await salvageTiers(this.context, planned)
+    let plan = await this.restoreMetadata(await appendTierGaps(this.context, salvaged))
     if (plan.point === null) await this.restoreSchemas(client, plan)
     else plan = await this.restoreLogs(client, plan, plan.point)
     const offsets = restoredOffsets(plan)
@@ -164,7 +166,9 @@ export class ClusterRestore {
       const created = image.topics.get(topic.topicId)?.partitions ?? []
       const partitions = topic.partitions
         .slice(0, created.length)
-        .map((partition, at) => ({ ...partition, head: image.tierHead(topic.topicId, at) }))
+        .map((entry, at) =>
+          entry.emptyAt === undefined ? { ...entry, head: image.tierHead(topic.topicId, at) } : entry,
+        )
       return { ...topic, partitions, replicationFactor: created[0]?.replicas.length ?? 0 }
     })
     return { ...plan, topics }

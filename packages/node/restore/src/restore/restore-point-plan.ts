@@ -63,19 +63,20 @@ export async function planRestore(bucket: Bucket, target: RestoreTarget, choice:
 }
 
 /**
- * Starts each partition that comes back empty one gap above its last known offset. A tiered partition is left alone,
- * because its log must continue where its uploaded segments end.
+ * Starts each partition that comes back empty one gap above its last known offset. `appendTierGaps` handles those
+ * that come back with uploaded records.
  */
 function* skipLostOffsets({ snapshot, topics, laterOwners }: RestorePlan): Steps<readonly PlannedTopic[]> {
   const { image } = snapshot
   const ends = yield* groupInSteps(snapshot.ends, partitionIdKey)
   return topics.map((planned) => {
     const { topic, topicId } = planned
-    if (!getsGap(image, topic) || isTiered(image, topic)) return planned
+    if (!getsGap(image, topic)) return planned
     const partitions = planned.partitions.map((entry, partition) => {
-      if (entry.log !== undefined || entry.head !== null) return entry
+      const { startOffset, endOffset } = entry.head ?? NO_TIER_HEAD
+      if (entry.log !== undefined || startOffset < endOffset) return entry
       const [seen] = ends.get(partitionIdKey({ topicId, partition })) ?? []
-      const known = Math.max(seen?.offset ?? 0, image.deletedEnd(topicId, partition))
+      const known = Math.max(seen?.offset ?? 0, startOffset, image.deletedEnd(topicId, partition))
       return { ...entry, emptyAt: known + laterOwners * RESTORE_OFFSET_GAP }
     })
     return { ...planned, partitions }

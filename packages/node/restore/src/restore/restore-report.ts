@@ -2,16 +2,17 @@ import { isInternalTopic, restoreCount, SCHEMAS_TOPIC, type Steps, withoutRestor
 import type { LoweredOffset, RestoredPartition, RestoredTopic, RestoreReport } from '@millrace/client'
 import { type ClusterImage, NO_TIER_HEAD, partitionIdKey, type TierHead } from '@millrace/metadata'
 import { parseBoolean } from '@millrace/settings'
-import type { SavedGroupOffset } from '@millrace/tiering'
+import type { Adoption, SavedGroupOffset } from '@millrace/tiering'
 import { offsetGap } from './restore-log-writer.ts'
 import { CLOCK_SKEW_MS, type PlannedTopic, type RestorePlan } from './restore-plan.ts'
 import { tailBytes } from './restore-points.ts'
 import { groupInSteps } from '../backup/saved-state.ts'
 
-/** A group's restored offset. `saved` is the original offset in the snapshot. */
+/** A group's restored offset. */
 export interface RestoredOffset extends SavedGroupOffset {
   readonly topic: string
-  readonly saved: number
+  /** The saved offset and the end of the restored records, if the group had read records that are lost. */
+  readonly lowered?: Pick<LoweredOffset, 'from' | 'to'>
 }
 
 /**
@@ -24,14 +25,16 @@ export function restoredOffsets({ snapshot, topics }: RestorePlan): readonly Res
     const topic = byId.get(row.topicId)
     const adoption = topic?.partitions[row.partition]
     if (topic === undefined || adoption === undefined || adoption.log !== undefined) return []
-    return [
-      {
-        ...row,
-        topic: topic.topic,
-        saved: row.offset,
-        offset: adoption.emptyAt ?? Math.min(row.offset, headEndOffset(adoption.head)),
-      },
-    ]
+    const restored = { ...row, topic: topic.topic }
+    if (adoption.emptyAt !== undefined) return { ...restored, offset: adoption.emptyAt }
+    const end = uploadedEnd(adoption)
+    if (row.offset < end) return restored
+    const isLowered = withoutRestoreGaps(row.offset - end, Infinity) > 0
+    return {
+      ...restored,
+      offset: headEndOffset(adoption.head),
+      ...(isLowered && { lowered: { from: row.offset, to: end } }),
+    }
   })
 }
 
@@ -50,7 +53,7 @@ export function offsetsAfterGaps(
     if (topic === undefined || row.metadata !== '' || row.offset !== topic.partitions[row.partition]?.log?.endOffset)
       return []
     const gap = offsetGap(point.image, image, row.topicId)
-    return gap === 0 ? [] : [{ ...row, topic: topic.topic, saved: row.offset, offset: row.offset + gap }]
+    return gap === 0 ? [] : [{ ...row, topic: topic.topic, offset: row.offset + gap }]
   })
 }
 
@@ -74,7 +77,7 @@ export function* buildReport(plan: RestorePlan, { isDryRun }: { readonly isDryRu
     partitions: partitions.map(({ head, lastSegment, log }, partition): RestoredPartition => {
       const [seen] = ends.get(partitionIdKey({ topicId, partition })) ?? []
       const { maxTimestamp = -1, uploadedMs = 0 } = lastSegment ?? {}
-      const endOffset = log?.endOffset ?? headEndOffset(head)
+      const endOffset = log?.endOffset ?? uploadedEnd({ head, lastSegment })
       return {
         partition,
         startOffset: log?.startOffset ?? head?.startOffset ?? 0,
@@ -105,12 +108,17 @@ export function* buildReport(plan: RestorePlan, { isDryRun }: { readonly isDryRu
       schemaRecords: snapshot.schemas.length,
     },
     topics: plan.topics.filter(({ topic }) => !isInternalTopic(topic) && topic !== SCHEMAS_TOPIC).map(describe),
-    loweredOffsets: offsets.flatMap(({ group, topic, partition, saved, offset }): LoweredOffset[] =>
-      offset < saved ? [{ group, topic, partition, from: saved, to: offset }] : [],
+    loweredOffsets: offsets.flatMap(({ group, topic, partition, lowered }): LoweredOffset[] =>
+      lowered === undefined ? [] : [{ group, topic, partition, ...lowered }],
     ),
     damage,
     notes,
   }
+}
+
+/** The end of a partition's uploaded records, before any offset gap. */
+function uploadedEnd({ head, lastSegment }: Pick<Adoption, 'head' | 'lastSegment'>): number {
+  return Math.min(headEndOffset(head), Math.max(head?.startOffset ?? 0, lastSegment?.endOffset ?? 0))
 }
 
 function headEndOffset(head: TierHead | null): number {

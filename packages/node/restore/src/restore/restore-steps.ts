@@ -79,10 +79,21 @@ export function* topicSteps(plan: RestorePlan): Iterable<readonly RestoredTopic[
   }
 }
 
-/** Builds the metadata of a restored topic. All partitions start at the topic's highest old leader epoch plus `gap`. */
+/**
+ * Returns the leader epoch at which all partitions of a restored topic start: its highest old one plus `gap`. It is not
+ * below that of an offset gap which an unfinished restore has left in the bucket.
+ */
+export function firstEpoch({ partitions }: PlannedTopic, gap: number): number {
+  return partitions.reduce(
+    (epoch, { leaderEpoch, head }) => Math.max(epoch, leaderEpoch + gap, head?.lastEpoch ?? 0),
+    gap,
+  )
+}
+
+/** Builds the metadata of a restored topic. */
 export function restoredTopic(planned: PlannedTopic, lost: ClusterImage, gap: number): RestoredTopic {
   const { topic: name, topicId, replicationFactor, settings, partitions } = planned
-  const leaderEpoch = partitions.reduce((highest, partition) => Math.max(highest, partition.leaderEpoch), 0) + gap
+  const leaderEpoch = firstEpoch(planned, gap)
   const records = [
     ...Array.from(settings, ([key, value]) => configRecord({ kind: 'topic', name }, key, value)),
     ...tierRecords(planned, lost, leaderEpoch),
@@ -99,7 +110,11 @@ export function tierRecords(
   const records: MetadataRecord[] = []
   for (const [partition, { head, unlisted, log, emptyAt = 0 }] of partitions.entries()) {
     const offset = log?.startOffset ?? emptyAt
-    if (head !== null) records.push({ name: 'tierHead', value: { ...head, topicId, partition } })
+    if (head !== null)
+      records.push({
+        name: 'tierHead',
+        value: { ...head, topicId, partition, startOffset: Math.max(head.startOffset, emptyAt) },
+      })
     else if (offset > 0) records.push(logStartRecord({ topicId, partition, offset }))
     const holds = [...readHolds(lost, topicId, partition)]
     if (unlisted.segments > 0) holds.push({ belowEpoch: leaderEpoch, aboveVersion: unlisted.version })
