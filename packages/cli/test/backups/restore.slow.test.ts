@@ -19,6 +19,8 @@ import {
   until,
 } from '../restore-site.ts'
 
+const GAP_BATCH_BYTES = 61
+
 class Site extends PointSite {
   override restore(cluster: TestCluster, ...args: string[]): Promise<Ended> {
     return super.restore(cluster, '--from-snapshot', ...args)
@@ -368,7 +370,7 @@ describe('millrace restore from a snapshot', { timeout: 120_000 }, () => {
     expect((await site.restore(second)).code).toBe(1)
     second.kill(1)
     expect((await site.report(await site.cluster(), '--dry-run')).topics).toEqual(
-      topics.map((topic) => ({ ...topic, restores: 1 })),
+      topics.map((topic) => ({ ...topic, restores: 1, bytes: topic.bytes + GAP_BATCH_BYTES })),
     )
   })
 
