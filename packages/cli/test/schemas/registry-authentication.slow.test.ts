@@ -133,3 +133,10 @@ it('responds with 503, also to probes, while the cluster rejects the password of
   await expect.poll(status('/readyz'), { timeout: 60_000, interval: 250 }).toBe(503)
   expect(await status('/subjects')()).toBe(503)
 })
+
+it('takes no passwords without TLS on a network address, unless that is allowed', async () => {
+  await using open = await createTestCluster()
+  const args = ['registry', '--login', '--listener', '0.0.0.0:0', '-b', open.bootstrap.join()]
+  expect((await runProcess(args)).stderr).toMatch(/without TLS[^]*--allow-http/)
+  expect((await runProcess([...args, '--allow-http'])).stderr).toContain('requires a cluster with SASL')
+})

@@ -76,14 +76,11 @@ it('lets users log in with their cluster credentials, and shows only what they m
   expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining('console') })
 })
 
-it.each(['console', 'registry'])(
-  '%s takes no passwords without TLS on a network address, unless that is allowed',
-  async (command) => {
-    const args = [command, '--login', '--listener', '0.0.0.0:0', '-b', '127.0.0.1:1']
-    expect((await run(args)).stderr).toMatch(/without TLS[^]*--allow-http/)
-    expect((await run([...args, '--allow-http'])).stderr).not.toContain('without TLS')
-  },
-)
+it('refuses to receive passwords without TLS on a network address, unless that is allowed', async () => {
+  const args = ['console', '--login', '--listener', '0.0.0.0:0', '-b', '127.0.0.1:1']
+  expect((await run(args)).stderr).toMatch(/without TLS[^]*--allow-http/)
+  expect((await run([...args, '--allow-http'])).stderr).not.toContain('without TLS')
+})
 
 it('says what it needs for logins', async () => {
   const { code, stderr } = await run(['console', '--login', ...ANYWHERE])
