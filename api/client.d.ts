@@ -1424,6 +1424,7 @@ export interface QueueOptions<K = Uint8Array, V = Uint8Array> extends DecodingOp
   readonly topics: readonly (string | RegExp)[];
   readonly from?: 'earliest' | 'latest';
   readonly committedOnly?: boolean;
+  readonly onOutOfRange?: 'earliest' | 'fail';
   readonly prefetchBytes?: number;
   readonly onAcknowledged?: (acknowledgement: Acknowledgement) => unknown;
   readonly stallTimeoutMs?: number | undefined;

@@ -53,7 +53,7 @@ export class ProgramWorkload extends RecordedWorkload {
   private readonly program: Program
   private readonly lines = new ProgramLines(this.recorder)
   private readonly failure = new AbortController()
-  readonly failed = this.failure.signal
+  readonly failed: AbortSignal = this.failure.signal
   private process: ProcessGroup | null = null
   private log = ''
 
