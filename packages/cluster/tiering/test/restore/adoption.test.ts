@@ -195,7 +195,7 @@ test('a manifest that cannot be read now is not skipped', async () => {
 })
 
 test('a manifest that a restore has extended is adopted in place of the one that the snapshot knows', async () => {
-  const history = SEEDS.values()
+  const history = SEEDS.slice(0, 10)
     .map((seed) => new History(seed))
     .find(({ segments }) => segments.length > 0) as History
   const { bucket, store, head, leaderEpoch } = history
