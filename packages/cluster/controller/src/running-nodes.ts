@@ -19,6 +19,11 @@ interface Prober {
   readonly nodeId: number
 }
 
+interface Search extends Prober {
+  /** The lowest inter-node protocol version that does not count as older. */
+  readonly oldestVersion: number
+}
+
 interface Probed {
   readonly at: string
   readonly responder: ProbeResult
@@ -36,11 +41,11 @@ export function registeredNodes(
   ]
 }
 
-/** Calls `done` with the addresses at which a node of this cluster responds with a lower inter-node protocol version. */
+/** Calls `done` with the addresses at which an older node of this cluster responds. */
 export function findOlderNodes(
   world: World,
   targets: readonly NodeTarget[],
-  { oldestVersion, ...own }: Prober & { readonly oldestVersion: number },
+  { oldestVersion, ...own }: Search,
   done: (addresses: readonly string[]) => void,
 ): void {
   const isOlder = ({ responder: peer }: Probed): boolean =>

@@ -39,3 +39,4 @@ export type {
 export { findDonation } from './integrity/patch.ts'
 export type { LostOffsets } from './directory/repair-notes.ts'
 export { eachLimited } from './disk/flow.ts'
+export { LeaderEpochCache } from './log/leader-epoch-cache.ts'

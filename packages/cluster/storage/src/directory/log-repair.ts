@@ -25,11 +25,13 @@ import {
   RECOVERY_POINTS,
   rescuedFileName,
   segmentFileName,
+  snapshotFileName,
 } from '../disk/file-names.ts'
 import { eachLimited, inOrder, type Step } from '../disk/flow.ts'
 import { type DirListing, readListing, type RescuedFile } from '../segment/dir-listing.ts'
 import { LeaderEpochCache } from '../log/leader-epoch-cache.ts'
 import { REPAIRED } from '../log/quarantine.ts'
+import type { EpochStart } from '../types.ts'
 import { parseEpochs, parseOffsets } from './checkpoint-text.ts'
 import { readTopicPartition } from './dir-scan.ts'
 import { readFirstHeader } from './log-recovery.ts'
@@ -60,6 +62,7 @@ export type RepairOutcome =
       readonly kind: 'repaired'
       readonly logStart: number
       readonly endOffset: number
+      readonly epochs: readonly EpochStart[]
       readonly lost: readonly LostOffsets[]
       /** The copies of the damaged files. */
       readonly copies: readonly string[]
@@ -110,7 +113,8 @@ class Repair {
   private knownEnd: number
   /** The offset after the last batch read so far. */
   private next = 0
-  private epoch = -1
+  /** The leader epochs of the repaired log, as far as it has been read. */
+  private readonly epochs = new LeaderEpochCache()
   private checkpointedEpochs = new LeaderEpochCache()
   /** Whether a broker would refuse a batch for its leader epoch. The startup after a repair rebuilds the epochs. */
   private contradictsEpochs = false
@@ -133,10 +137,10 @@ class Repair {
     inOrder(steps, (error) => {
       const isWhole = this.files.length === 0 && !this.listing.quarantined && !this.contradictsEpochs
       if (error !== null || isWhole) return done(error, { kind: 'whole' })
-      const { logStart, next: endOffset, notes } = this
+      const { logStart, next: endOffset, epochs, notes } = this
       const end: Done<void> = (failed) => {
         const copies = notes.copies.map((name) => `${this.request.dir}/${name}`)
-        done(failed, { kind: 'repaired', logStart, endOffset, lost: notes.lost, copies })
+        done(failed, { kind: 'repaired', logStart, endOffset, epochs: epochs.entries, lost: notes.lost, copies })
       }
       if (this.request.dryRun) end(null)
       else this.replaceFiles(end)
@@ -156,8 +160,14 @@ class Repair {
           error === null || error.code === 'ENOENT' ? disk.syncDir(dir, ended) : ended(error),
         )
     }
+    const firstLost = this.notes.lost[0]?.from ?? Number.POSITIVE_INFINITY
     const steps: readonly Step[] = [
       mark(this.notes.text),
+      // A producer snapshot still knows the lost batches, but coordinators and other replicas go by the log.
+      ...this.listing.snapshots
+        .filter(({ endOffset }) => endOffset > firstLost)
+        .map(snapshotFileName)
+        .map(remove),
       (ended) => eachLimited(this.files, 1, (file, next) => writer.write(file, next), ended),
       // Remove the epoch checkpoint: it lacks the epochs of the rescued batches, and a later repair would trust it. The
       // next startup recreates it.
@@ -256,13 +266,12 @@ class Repair {
     const below = this.segments[at + 1]?.baseOffset ?? Number.POSITIVE_INFINITY
     const path = `${dir}/${segmentFileName(baseOffset, 'log')}`
     const expectedEnd = Number.isFinite(below) ? below : this.knownEnd
-    const { epoch } = this
+    const epoch = this.epochs.lastEpoch
     const parts: SegmentContent = []
     this.salvage({ path, size, baseOffset, below, expectedEnd, epoch, knownEpoch }, parts, (error) => {
       if (error !== null) return done(error)
       parts.push(...this.gapUntil(expectedEnd))
-      const [only] = parts
-      const kept = only === undefined || only instanceof Uint8Array ? 0 : only.to - only.from
+      const kept = parts.reduce((sum, part) => (part instanceof Uint8Array ? sum : sum + part.to - part.from), 0)
       const isIntact = kept === size && parts.every((part) => !(part instanceof Uint8Array))
       if (!isIntact) this.files.push({ baseOffset, size, parts })
       done(this.checkLength(baseOffset))
@@ -284,7 +293,7 @@ class Repair {
         expectedEnd: this.knownEnd,
         knownEpoch: Number.POSITIVE_INFINITY,
       }
-      const start = { baseOffset: this.next, epoch: Math.max(this.epoch, lowestEpoch) }
+      const start = { baseOffset: this.next, epoch: Math.max(this.epochs.lastEpoch, lowestEpoch) }
       return (ended) => this.salvage({ path: `${dir}/${name}`, size, ...start, ...limits }, parts, ended)
     }
     const takeTail = (at: number, ended: Done<void>): void => {
@@ -318,21 +327,33 @@ class Repair {
     }
     findRuns(this.request.disk, { ...file, sawBatch }, (error, runs) => {
       for (const run of runs) {
-        parts.push(...this.gapUntil(run.baseOffset), run)
+        parts.push(...this.gapUntil(run.baseOffset, run.epoch), run)
         this.next = run.endOffset
-        this.epoch = run.lastEpoch
+        this.epochs.assign(run.epoch, run.baseOffset)
       }
       done(error)
     })
   }
 
-  /** Returns gap batches for the missing records up to offset `to`, if there are any. */
-  private gapUntil(to: number): readonly Uint8Array[] {
+  /**
+   * Returns gap batches for the missing records up to offset `to`, if there are any. They get the checkpointed leader
+   * epochs of those records, because a log that lacks an epoch counts as diverged from its remote tier.
+   */
+  private gapUntil(to: number, nextEpoch = Number.POSITIVE_INFINITY): readonly Uint8Array[] {
     const from = this.next
     if (to <= from) return []
     this.next = to
     this.notes.addLost(from, to)
-    return [encodeGap({ baseOffset: from, lastOffset: to - 1, leaderEpoch: Math.max(this.epoch, 0) })]
+    // The checkpoint may predate a truncation that only the rescued journal has.
+    const recorded = this.listing.rescued === null ? this.checkpointedEpochs : new LeaderEpochCache()
+    const starts = recorded.entries.map(({ startOffset }) => startOffset)
+    const bounds = [from, ...starts.filter((offset) => from < offset && offset < to)]
+    return bounds.map((baseOffset, at) => {
+      const known = Math.min(recorded.epochAt(baseOffset), nextEpoch)
+      const leaderEpoch = Math.max(known, this.epochs.lastEpoch, 0)
+      this.epochs.assign(leaderEpoch, baseOffset)
+      return encodeGap({ baseOffset, lastOffset: (bounds[at + 1] ?? to) - 1, leaderEpoch })
+    })
   }
 
   /** Returns an error if the segment would span more than `MAX_OFFSETS` offsets. */

@@ -6,7 +6,7 @@ import { walkBatches } from '../segment/batch-walk.ts'
 /** The max number of offsets in a segment. */
 export const MAX_OFFSETS = 2 ** 31
 
-/** Contiguous valid batches: the bytes `from` to `to` of a file. */
+/** Contiguous valid batches of one leader epoch: the bytes `from` to `to` of a file. */
 export interface BatchRun {
   readonly path: string
   readonly from: number
@@ -14,7 +14,7 @@ export interface BatchRun {
   readonly baseOffset: number
   /** The offset after the last batch. */
   readonly endOffset: number
-  readonly lastEpoch: number
+  readonly epoch: number
 }
 
 export interface SalvageRequest {
@@ -144,9 +144,9 @@ class RunSearch {
     this.next = batch.endOffset
     this.epoch = batch.epoch
     const run = this.runs.at(-1)
-    const continues = run?.to === batch.from && run.endOffset === batch.baseOffset
+    const continues = run?.to === batch.from && run.endOffset === batch.baseOffset && run.epoch === batch.epoch
     const { from, baseOffset: base } = continues ? (this.runs.pop() as BatchRun) : batch
-    this.runs.push({ path, from, to: batch.to, baseOffset: base, endOffset: batch.endOffset, lastEpoch: batch.epoch })
+    this.runs.push({ path, from, to: batch.to, baseOffset: base, endOffset: batch.endOffset, epoch: batch.epoch })
   }
 
   private finish(): void {

@@ -1,4 +1,4 @@
-import { baseOffset, isGap, nextOffset } from '@millrace/records'
+import { baseOffset, isGap, leaderEpoch, nextOffset } from '@millrace/records'
 import { describe, expect, inject, it } from 'vitest'
 import { type PartitionLog, repairLog, type RepairOutcome } from '../../src/index.ts'
 import { batchAt, createLog, openDirectory, readAll, SMALL } from '../log-fixture.ts'
@@ -7,6 +7,7 @@ import { SimWorld, TestRandom } from '../sim-world.ts'
 const DIR = '/data/topic-0'
 const BATCHES = 60
 const END = 2 * BATCHES
+const EPOCHS = Array.from({ length: 9 }, (_, epoch) => ({ epoch, startOffset: 14 * epoch }))
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 0)
 
 /** A quarantined log of several segments, in a directory that was closed cleanly. */
@@ -64,6 +65,7 @@ describe('the repair of a quarantined log', () => {
       kind: 'repaired',
       logStart: 0,
       endOffset: END,
+      epochs: EPOCHS,
       lost: [{ from: first + 2, to: first + 4 }],
       copies: [`${path}.damaged`],
     })
@@ -72,6 +74,25 @@ describe('the repair of a quarantined log', () => {
     expect([log.quarantined, log.repaired, log.logStart, log.endOffset]).toEqual([null, true, 0, END])
     expect(batches.filter((batch) => isGap(batch, 0)).map((batch) => baseOffset(batch, 0))).toEqual([first + 2])
     expect(batches).toHaveLength(BATCHES)
+  })
+
+  it('keeps the leader epochs of the lost batches', () => {
+    const world = quarantined()
+    for (const path of segmentsOf(world).slice(1, 3)) damage(world, path, (content) => content.fill(0))
+    expect(repair(world)).toMatchObject({ epochs: EPOCHS })
+    const { log } = reopened(world)
+    expect(EPOCHS.map(({ epoch }) => log.epochEnd(epoch)?.epoch)).toEqual(EPOCHS.map(({ epoch }) => epoch))
+  })
+
+  it('removes the producer snapshots that know a lost batch, and no others', () => {
+    const world = quarantined()
+    const path = segmentsOf(world)[1] as string
+    const first = baseOffset(world.disk.file(path).content, 0)
+    const snapshots = [first + 2, first + 4].map((offset) => `${DIR}/${String(offset).padStart(20, '0')}.snapshot`)
+    for (const snapshot of snapshots) world.disk.put(snapshot, new Uint8Array(1))
+    damage(world, path, (content) => flip(content, 500))
+    repair(world)
+    expect(snapshots.map((snapshot) => world.disk.has(snapshot))).toEqual([true, false])
   })
 
   it('keeps the copies of earlier repairs of the same file', () => {
@@ -159,11 +180,12 @@ describe('the repair of a quarantined log', () => {
       const paths = segmentsOf(world)
       const missing = lost(paths)
       for (const path of missing) world.disk.drop(path)
-      repair(world)
+      expect(repair(world)).toMatchObject({ lost: [expect.anything()] })
       const { log, batches } = reopened(world)
       expect([log.quarantined, log.logStart, log.endOffset]).toEqual([null, logStart, END])
-      expect(batches.filter((batch) => isGap(batch, 0)).length).toBe(1)
-      expect(batches.length > 1).toBe(missing.length < paths.length)
+      const gapEpochs = batches.filter((batch) => isGap(batch, 0)).map((batch) => leaderEpoch(batch, 0))
+      expect(gapEpochs).toEqual([...new Set(gapEpochs)])
+      expect(batches.length > gapEpochs.length).toBe(missing.length < paths.length)
     }
   })
 

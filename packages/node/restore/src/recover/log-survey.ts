@@ -3,7 +3,7 @@
 import { fromCallback, MillraceError, type Uuid } from '@millrace/base'
 import { readGenerations } from '@millrace/broker'
 import { type BrokerImage, outdatedDirectories } from '@millrace/metadata'
-import { dirName, type PartitionLog, type RepairOutcome, repairLog } from '@millrace/storage'
+import { dirName, LeaderEpochCache, type PartitionLog, type RepairOutcome, repairLog } from '@millrace/storage'
 import { type LogRepair, type OpenLog, type SurvivorDisks, withLogs } from './survivor-logs.ts'
 
 export interface SurvivorLog extends Pick<
@@ -47,7 +47,7 @@ export async function surveyLogs(
     const outcome = await fromCallback<RepairOutcome>((done) =>
       repairLog({ disk, dir, dryRun: true, onProgress }, done),
     ).catch((cause: Error) => {
-      const fix = `Repair the disk, or move ${dir} away to recover without it.`
+      const fix = 'Replace a file with bad sectors by a copy from "dd conv=noerror,sync", and run this command again.'
       throw new MillraceError('IO_FAILED', `The log in ${dir} cannot be read: ${cause.message}`, { fix, cause })
     })
     logs.push(describe(found, dir, outcome))
@@ -59,9 +59,10 @@ export async function surveyLogs(
 }
 
 function describe({ directory, log, hasLostRecords }: OpenLog, dir: string, outcome: RepairOutcome): SurvivorLog {
-  const { topic, topicId, partition, incarnation, lastEpoch, quarantined } = log
+  const { topic, topicId, partition, incarnation, quarantined } = log
   const repaired = outcome.kind === 'repaired' ? outcome : null
   const { logStart, endOffset } = repaired ?? log
+  const epochs = repaired && new LeaderEpochCache(repaired.epochs)
   const unreadable = repaired?.lost.map(({ from, to }) => `the offsets ${from} to ${to - 1} are unreadable`) ?? []
   return {
     topic,
@@ -70,11 +71,8 @@ function describe({ directory, log, hasLostRecords }: OpenLog, dir: string, outc
     incarnation,
     logStart,
     endOffset,
-    lastEpoch,
-    epochEnd: (epoch) => {
-      const end = log.epochEnd(epoch)
-      return end?.epoch === lastEpoch ? { ...end, endOffset } : end
-    },
+    lastEpoch: (epochs ?? log).lastEpoch,
+    epochEnd: (epoch) => (epochs === null ? log.epochEnd(epoch) : epochs.epochEnd(epoch, endOffset)),
     directoryId: directory.directoryId,
     isWhole: repaired === null && !hasLostRecords,
     repair: repaired && { dir, endOffset },

@@ -17,6 +17,7 @@ import {
   type Sent,
 } from '../../workload/recovery/recovery-clients.ts'
 import { whyNotConverged } from '../checks/convergence.ts'
+import { isBeyondDamage, isGivenUp } from '../checks/recovery-losses.ts'
 import { errorStack } from '../cluster/exits.ts'
 import { RecoverySite, segmentPaths, type SiteDeps } from '../cluster/recovery-site.ts'
 import type { SimNode } from '../cluster/sim-node.ts'
@@ -221,12 +222,8 @@ class RecoveryRun {
   private async recover(): Promise<void> {
     const { site, survivor, draw } = this
     const hasFile = (name: string): boolean => survivor.machine.storage.files.some((path) => path.includes(name))
-    // After a power cut, the damaged log may be quarantined, and its last batch have no known offset.
-    const confirm = async ({ partitions, damage }: PrintedPlan): Promise<void> => {
-      const damaged = partitions.filter((row) => damage.some((text) => text.startsWith(`${nameOf(row)}: its log is`)))
-      for (const record of this.required)
-        if (damaged.some((row) => nameOf(row) === nameOf(record) && (record.offset ?? Infinity) >= row.endOffset))
-          this.required.delete(record)
+    const confirm = async (plan: PrintedPlan): Promise<void> => {
+      for (const record of this.required) if (isBeyondDamage(plan, record)) this.required.delete(record)
     }
     for (let left = this.recovery.interruptions; ; left--) {
       const command = site.recover(survivor, { ...ACCEPT, confirm })
@@ -412,20 +409,4 @@ class RecoveryRun {
   private pass(us: number): Promise<void> {
     return this.deps.driver.drive(this.deps.schedule.nowUs + us)
   }
-}
-
-/** Whether the plan says that this record of the survivor's disk is not kept. */
-function isGivenUp({ damage, notes }: PrintedPlan, record: Sent): boolean {
-  const { offset, ackedMs } = record
-  const name = nameOf(record)
-  // A later leader may have uploaded other records at the offsets of unacknowledged ones, which go to `stray/`.
-  if (ackedMs === undefined && notes.some((text) => text.startsWith(`${name} continues after`))) return true
-  return damage.some((text) => {
-    const range = new RegExp(`^${name}: the offsets (\\d+) to (\\d+) are unreadable`).exec(text)
-    return range !== null && (offset === undefined || (offset >= Number(range[1]) && offset <= Number(range[2])))
-  })
-}
-
-function nameOf({ topic, partition }: Pick<Sent, 'topic' | 'partition'>): string {
-  return `${topic}-${partition}`
 }
