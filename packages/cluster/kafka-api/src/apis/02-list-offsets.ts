@@ -54,7 +54,9 @@ export function listOffsets(
   request: ListOffsetsRequest,
   deps: HandlerDeps,
 ): void {
-  new PendingListOffsets(exchange, request, deps).start()
+  // Take turns with the fetches. Java's consumer keeps the end offset of the last response, and if that is below its
+  // position, Kafka Streams stops processing the task.
+  exchange.connection.startFetch(exchange, () => new PendingListOffsets(exchange, request, deps).start())
 }
 
 class PendingListOffsets {

@@ -97,8 +97,8 @@ export interface ClientConnection {
    */
   failed(error: unknown): void
   /**
-   * Starts a fetch once the responses of all earlier fetches are written, so that a client has one large response in
-   * memory at a time.
+   * Starts a fetch or offset lookup once the responses of all earlier ones are written. A client then has one large
+   * response in memory at a time, and never sees an end offset go back.
    */
   startFetch(exchange: Exchange, start: () => void): void
   /** Schedules the response to be written at the end of this turn, or later if an earlier request is still pending. */

@@ -1,9 +1,9 @@
 import { CLIENT_SOFTWARE, ErrorCode } from '@millrace/base'
-import { ApiVersionsApi, ListOffsetsApi, ProduceApi } from '@millrace/protocol'
+import { ApiVersionsApi, FetchApi, ListOffsetsApi, ProduceApi } from '@millrace/protocol'
 import type { ListOffsetsResponse } from '@millrace/protocol'
 import { describe, expect, test } from 'vitest'
 import type { FakeReplica } from '../fake-replica.ts'
-import { batch, harness, NOW, produceRequest } from '../harness.ts'
+import { batch, fetchRequest, harness, NOW, produceRequest } from '../harness.ts'
 import type { TestClient } from '../harness.ts'
 
 type Found = ListOffsetsResponse['topics'][number]['partitions'][number]
@@ -54,6 +54,22 @@ describe('ListOffsets', () => {
     const client = connect()
     expect(list(client, [timestamp], { version: before })[0]?.errorCode).toBe(ErrorCode.UNSUPPORTED_VERSION)
     expect(list(client, [timestamp], { version: since })[0]?.errorCode).toBe(ErrorCode.NONE)
+  })
+
+  test('finds no lower end than the fetch before it on the connection has reported', () => {
+    const { world, broker, connect } = harness()
+    broker.topic('t')
+    const client = connect()
+    const topics = [{ name: 't', partitions: [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp: -1 }] }]
+    client.send(FetchApi, 11, fetchRequest([{ topic: 't' }]))
+    client.send(ListOffsetsApi, 11, { replicaId: -1, isolationLevel: 0, topics, timeoutMs: 1000 })
+    world.time.pass(10)
+    connect().ask(ProduceApi, 9, produceRequest('t', batch(['a'])))
+    world.time.pass(10)
+    expect(client.receive()).toMatchObject([
+      { value: { responses: [{ partitions: [{ highWatermark: 1 }] }] } },
+      { value: { topics: [{ partitions: [{ offset: 1 }] }] } },
+    ])
   })
 
   test('rejects other negative timestamps', () => {
