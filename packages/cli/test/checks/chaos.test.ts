@@ -20,7 +20,7 @@ describe('millrace chaos', () => {
     [['-b', '127.0.0.1:1', '--node-config', 'flush.mode=fsync'], /cannot change a cluster that is already running/],
     [['--topic-config', 'retention.ms=1s'], /deleted records would count as lost/],
     [['--workload', 'missing.ts'], /"missing\.ts" does not exist/],
-    [['--expect-down', '1'], /Use it with -b and without --containers/],
+    [['--expect-down', '1'], /Use it with -b/],
     [['--containers', 'a'], /Add -b host:port/],
     [['-b', '127.0.0.1:1', '--in', 'processes'], /your cluster is already running/],
     [['-b', '127.0.0.1:1', '--faults', 'kill'], /Name its containers with --containers/],

@@ -225,8 +225,8 @@ export interface FaultRecord extends Period {
   readonly detail: string
   /** The effect that was observed. A fault without one does not count. */
   readonly observed?: string | null
-  /** Whether a majority of the nodes were up and connected, so that writes must go on. Null if unknown. */
-  readonly majority: boolean | null
+  /** Whether a majority of the nodes were up and connected, so that writes must go on. */
+  readonly majority: boolean
   /** The number of operations that succeeded during the fault. */
   readonly succeeded: number
   /** The longest slow period during the fault. It is added when the run has ended. */

@@ -180,8 +180,8 @@ async function environmentOf(options: ChaosCommandOptions, directory: string): P
 
 function checkCombination(options: ChaosCommandOptions): void {
   const { nodes = NODES, bootstrap, containers, faults, expectDown, in: kind } = options
-  if (expectDown !== undefined && (bootstrap === undefined || containers !== undefined))
-    throw new UsageError('--expect-down is for faults that you inject.', 'Use it with -b and without --containers.')
+  if (expectDown !== undefined && bootstrap === undefined)
+    throw new UsageError('--expect-down is for faults that you inject.', 'Use it with -b.')
   if (nodes < NODES) throw new UsageError(`${nodes} nodes cannot tolerate a node failure.`, 'Use --nodes 3 or more.')
   if (bootstrap === undefined && containers !== undefined)
     throw new UsageError('--containers needs the address of the cluster.', 'Add -b host:port.')

@@ -35,7 +35,7 @@ export function buildBars(faults: readonly FaultRecord[]): readonly Bar[] {
         ...name,
         kind,
         detail,
-        majority: majority !== false,
+        majority,
         from: startedUs / S,
         to: endedUs / S,
       })

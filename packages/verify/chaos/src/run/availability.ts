@@ -55,7 +55,7 @@ export function timeToRecoverMs(
   return Math.max(0, ...periods.filter((period) => overlaps(period, fault)).map(lengthMs))
 }
 
-/** Summarises the latency of a run. Only writes in flight during `watched` count towards slow periods. */
+/** Summarises the latency of a run. Only the slow periods that begin during `watched` count. */
 export function measureAvailability(writes: readonly Write[], watched: Period, goalMs: number): Availability {
   const seconds: number[][] = []
   // A write counts in every second of its flight, because its producer sends nothing else meanwhile.
@@ -67,7 +67,9 @@ export function measureAvailability(writes: readonly Write[], watched: Period, g
     latencyGoalMs: goalMs,
     medianMs: sorted.map((latencies) => latencies[latencies.length >> 1] ?? null),
     maxMs: sorted.map((latencies) => latencies.at(-1) ?? null),
-    slowPeriods: slowPeriods(writes, watched, goalMs),
+    slowPeriods: slowPeriods(writes, { ...watched, endedUs: Infinity }, goalMs).filter(
+      ({ startedUs }) => startedUs < watched.endedUs,
+    ),
   }
 }
 

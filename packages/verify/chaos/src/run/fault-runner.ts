@@ -76,6 +76,7 @@ export class FaultRunner {
   readonly exits = new Map<number, 'crashed' | 'unknown'>()
   private readonly deps: FaultRunnerDeps
   private readonly active = new Set<ActiveFault>()
+  private readonly outages = new Set<Pick<ActiveFault, 'down' | 'majority'>>()
 
   constructor(deps: FaultRunnerDeps) {
     this.deps = deps
@@ -115,9 +116,12 @@ export class FaultRunner {
     await Promise.all(this.deps.environment.nodes.map(note))
   }
 
-  /** Records the outages of all brokers until the faults end. From outside, a crash looks like the user's fault. */
+  /**
+   * Records the outages of the brokers that are not among the nodes, until the faults end. From outside, a crash looks
+   * like the user's fault.
+   */
   async watchOutages(expectedDown: readonly number[]): Promise<void> {
-    const { brokers, signal } = this.deps
+    const { brokers, environment, signal } = this.deps
     const watch = async (id: number): Promise<void> => {
       const cause = expectedDown.includes(id) ? 'user' : 'unknown'
       while (!signal.aborted) {
@@ -125,11 +129,15 @@ export class FaultRunner {
         const observed = await brokers.outage(id)
         await this.wait(OBSERVE_INTERVAL_MS)
         if (observed === null) continue
+        const outage = { down: [id], majority: true }
+        this.outages.add(outage)
+        this.noteMajority()
         while (!signal.aborted && (await brokers.outage(id)) !== null) await this.wait(OBSERVE_INTERVAL_MS)
-        end({ kind: 'outage', cause, detail: `broker ${id}`, observed, majority: null })
+        this.outages.delete(outage)
+        end({ kind: 'outage', cause, detail: `broker ${id}`, observed, majority: outage.majority })
       }
     }
-    await Promise.all(brokers.ids.map(watch))
+    await Promise.all(brokers.ids.filter((id) => !environment.nodes.some((node) => node.id === id)).map(watch))
   }
 
   /** Returns the function that records a fault that begins now, when it has ended. */
@@ -276,10 +284,11 @@ export class FaultRunner {
    * faults. Called whenever a node or link goes down.
    */
   private noteMajority(): void {
-    const nodes = this.deps.environment.nodes.map(({ id }) => id)
-    const down = new Set([...this.active].flatMap((running) => running.down))
-    if (hasMajority(nodes, down, this.network.cut)) return
-    for (const running of this.active) running.majority = false
+    const { environment, brokers } = this.deps
+    const nodes = [...new Set([...environment.nodes.map(({ id }) => id), ...brokers.ids])]
+    const all = [...this.active, ...this.outages]
+    if (hasMajority(nodes, new Set(all.flatMap(({ down }) => down)), this.network.cut)) return
+    for (const running of all) running.majority = false
   }
 
   private node(id: number): ChaosNode {

@@ -63,8 +63,7 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
     schedule: options.untilViolation === true ? untilViolation(mixes, history) : mixes,
     durationMs: minutes * 60_000,
     topicPrefix: workload.names.prefix,
-    // Without nodes to inject faults into, the faults are those of the user.
-    expectedDown: environment.nodes.length === 0 ? expectedDown : undefined,
+    expectedDown,
     onError: clients.onClientError,
   })
   denied.throwIfAborted()

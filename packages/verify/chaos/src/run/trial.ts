@@ -22,7 +22,7 @@ export interface TrialOptions {
   readonly durationMs?: number
   /** Only topics with this prefix, and internal topics, must recover. Default: all topics. */
   readonly topicPrefix?: string
-  /** Makes the run record the outages of all brokers. The user has announced those of the brokers in this list. */
+  /** Makes the run record the outages of brokers that are not nodes. The user has announced those in this list. */
   readonly expectedDown?: readonly number[] | undefined
   /** Interrupts the faults. The workload is still checked, but the run can no longer pass. */
   readonly signal?: AbortSignal | undefined

@@ -2,7 +2,7 @@
 import { durationText, pluralize, stopwatchText } from '@millrace/base'
 import { Violation } from '@millrace/history-checker'
 import type { Availability, ChaosReport, FaultRecord, Judgement, Trial } from '../types.ts'
-import { lengthMs, overlaps, timesIn, unexplainedPeriods } from './availability.ts'
+import { gapsIn, lengthMs, overlaps, timesIn } from './availability.ts'
 
 /** What a run has recorded, and what its workload has found. */
 export interface Facts extends Judgement {
@@ -63,9 +63,10 @@ function* findViolations(facts: Facts): Generator<Violation> {
     )
   if (atEnd !== null) yield new Violation('not-whole', `${RECOVERED} the cluster has not recovered: ${atEnd}`)
   for (const [id, exit] of exits) if (exit === 'crashed') yield new Violation('crashed', `node ${id} exited by itself`)
+  // What the user did to a broker is unknown, and may have affected the clients too.
   const injected = facts.faults.filter(({ kind }) => kind !== 'outage')
   if (records?.isPaced === true) yield* checkProgress(injected, records.acknowledgedUs)
-  if (latency !== undefined) yield* checkRecovery(injected, latency.availability, latency.maxRecoveryMs)
+  if (latency !== undefined) yield* checkRecovery(facts.faults, latency.availability, latency.maxRecoveryMs)
 }
 
 /** Yields what a pass requires, but is not known. */
@@ -94,7 +95,7 @@ function* findDoubts(facts: Facts, excused: Violation | undefined): Generator<st
 function* checkProgress(faults: readonly FaultRecord[], acknowledgedUs: Float64Array): Generator<Violation> {
   for (const fault of faults) {
     const { length } = timesIn(acknowledgedUs, fault)
-    if (fault.majority !== true || fault.endedUs - fault.startedUs < LONG_US || length >= MIN_RECORDS) continue
+    if (!fault.majority || fault.endedUs - fault.startedUs < LONG_US || length >= MIN_RECORDS) continue
     const when = `in the ${durationText(lengthMs(fault))} of ${faultText(fault)}`
     yield new Violation(
       'no-progress',
@@ -104,22 +105,21 @@ function* checkProgress(faults: readonly FaultRecord[], acknowledgedUs: Float64A
 }
 
 /**
- * Checks that writes were never slow for longer than `maxMs`. No cluster can recover while it has no majority, or while
- * all of its links are bad, so faults at such times are exempt.
+ * Checks that writes were never slow for longer than `maxMs`. The time begins anew with each fault. No cluster can
+ * recover while it has no majority, or while all of its links are bad, so such times do not count.
  */
 export function checkRecovery(faults: readonly FaultRecord[], availability: Availability, maxMs: number): Violation[] {
-  const hopeless = faults.filter(
-    ({ kind, majority }) => majority !== true || kind === 'slow-links' || kind === 'lossy-links',
-  )
-  const periods = [
-    ...faults
-      .filter((fault) => !hopeless.some((other) => overlaps(fault, other)))
-      .map((fault) => ({ ms: fault.recoveryMs ?? 0, when: `during ${faultText(fault)}` })),
-    ...unexplainedPeriods(availability, faults).map((period) => ({
-      ms: lengthMs(period),
-      when: `from ${stopwatchText(period.startedUs / 1_000)}`,
-    })),
-  ]
+  const exempt = faults.filter(({ kind, majority }) => !majority || kind === 'slow-links' || kind === 'lossy-links')
+  const cuts = Float64Array.from([...faults.map(({ startedUs }) => startedUs), ...exempt.map(({ endedUs }) => endedUs)])
+  cuts.sort()
+  const periods = availability.slowPeriods
+    .flatMap((period) => gapsIn(cuts, period))
+    .filter((period) => !exempt.some((fault) => overlaps(fault, period)))
+    .map((period) => {
+      const fault = faults.findLast((fault) => overlaps(fault, period))
+      const when = fault ? `during ${faultText(fault)}` : `from ${stopwatchText(period.startedUs / 1_000)}`
+      return { ms: lengthMs(period), when }
+    })
   const slow = `writes failed or took more than ${durationText(availability.latencyGoalMs)}`
   const limit = `the limit is ${durationText(maxMs)}`
   return periods

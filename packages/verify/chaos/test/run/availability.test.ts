@@ -59,6 +59,14 @@ describe('a limit on the time to recover', () => {
     expect(checkRecovery([], availability, 5_000)).toMatchObject([{ invariant: 'slow-recovery' }])
   })
 
+  test('applies before a fault that a slow period runs into, and after a lost majority', () => {
+    const slow = measureAvailability([write(41, 90)], RUN, 250)
+    const messages = (...faults: FaultRecord[]) => checkRecovery(faults, slow, 15_000).map(({ message }) => message)
+    expect(messages({ ...FAULT, startedUs: 80 * S, endedUs: 99 * S })).toEqual([expect.stringContaining('for 39 s')])
+    expect(messages({ ...FAULT, majority: false })).toEqual([expect.stringContaining('for 40 s')])
+    expect(messages({ ...FAULT, kind: 'outage', endedUs: 80 * S, majority: false })).toEqual([])
+  })
+
   test('does not apply without a majority, or while all links are slow', () => {
     expect(checkRecovery([{ ...fault, majority: false }], availability, 5_000)).toEqual([])
     expect(checkRecovery([fault, { ...fault, kind: 'slow-links' }], availability, 5_000)).toEqual([])

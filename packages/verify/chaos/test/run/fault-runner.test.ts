@@ -97,16 +97,28 @@ const fault = (
   ...more,
 })
 
-test('an outage is the fault of the user only if the user has announced it', async () => {
+/** Returns the outages that a run records if it controls only the first `nodes` brokers. */
+async function outagesOf(down: number[], nodes: number) {
   const ending = new AbortController()
-  const { runner } = runnerOf(new RecordingMachines(), { brokers: brokersOf([2, 3]), signal: ending.signal })
+  const machines = new RecordingMachines()
+  machines.nodes.splice(nodes)
+  const { runner } = runnerOf(machines, { brokers: brokersOf(down), signal: ending.signal })
   const watching = runner.watchOutages([1, 2])
-  ending.abort()
+  setTimeout(() => ending.abort(), 750)
   await watching
-  expect(runner.records).toMatchObject([
-    { kind: 'outage', detail: 'broker 2', cause: 'user', majority: null },
-    { kind: 'outage', detail: 'broker 3', cause: 'unknown', majority: null },
+  return runner.records
+}
+
+test('an outage is the fault of the user only if the user has announced it', async () => {
+  expect(await outagesOf([2, 3], 0)).toMatchObject([
+    { kind: 'outage', detail: 'broker 2', cause: 'user', majority: false },
+    { kind: 'outage', detail: 'broker 3', cause: 'unknown', majority: false },
   ])
+})
+
+test('the brokers without a container are watched, and count towards the majority', async () => {
+  expect(await outagesOf([3], 2)).toMatchObject([{ detail: 'broker 3', cause: 'unknown', majority: true }])
+  expect(await outagesOf([3], 3)).toEqual([])
 })
 
 describe('a fault', () => {

@@ -76,7 +76,7 @@ test('a loss is attributed to the next observed fault after the write, and other
 })
 
 const SHORT = { faults: [{ ...KILL, endedUs: 5 * S }] }
-const outage = (cause: 'user' | 'unknown'): FaultRecord => ({ ...KILL, kind: 'outage', cause, majority: null })
+const outage = (cause: 'user' | 'unknown'): FaultRecord => ({ ...KILL, kind: 'outage', cause })
 
 test.each<[string, string, Partial<Facts>, Partial<RecordFacts>?]>([
   ['passed', 'everything is known', {}],
