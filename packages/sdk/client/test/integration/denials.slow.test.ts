@@ -137,7 +137,7 @@ test('a worker with only read permissions serves a group that has started, and s
   const values: unknown[] = []
   const running = client
     .queue({ group: name, topics: [name], value: text, committedOnly: false })
-    .run(({ value }) => values.push(value))
+    .run({ deadLetter: false }, ({ value }) => values.push(value))
   const failure = running.catch((error: unknown) => error)
   await expect.poll(() => values, LONG_WAIT).toEqual(['first'])
   expect(warnings.join()).toContain(`--group ${name} --allow alter-configs`)
