@@ -177,7 +177,7 @@ function realServers(seed: number): readonly Search[] {
     name: `random applications on ${database}, seed ${seed}`,
     parts: [part],
     seconds: 60,
-    args: timed('test-e2e/src/faults/random-applications/main.ts', '--database', database),
+    args: timed('test-e2e/src/faults/random-applications/main.ts', '--database', database, '--hits', '0'),
     unavailable: HAS_SERVERS ? undefined : WITHOUT_SERVERS,
   })
   const administrator = (database: string, part: string): Search => ({

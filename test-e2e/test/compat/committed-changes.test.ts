@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { judge, type SeenChange } from '../../src/faults/connector-kills/judge.ts'
-import { parseChange } from '../../src/faults/connector-kills/seen-changes.ts'
+import { judge, parseChange, type SeenChange } from '../../src/faults/random-applications/judge.ts'
 
 const GOOD = { lost: [], outOfOrder: [], invented: [], repeated: 0 }
 const committed = [1, 2, 3, 4].map((version) => ({ id: 7, version, isDeletion: false }))

@@ -21,7 +21,7 @@ export class TestBucket implements AsyncDisposable {
   readonly name: string
   readonly client: S3Client
 
-  private constructor(server: TestServer, name: string) {
+  protected constructor(server: TestServer, name: string) {
     const { ENDPOINT = '', REGION = '', ACCESS_KEY = '', SECRET_KEY = '' } = server.settings
     this.server = server
     this.name = name

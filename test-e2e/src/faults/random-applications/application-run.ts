@@ -5,8 +5,8 @@ import { differences } from './comparison.ts'
 import { Connectors, topicOf } from './connectors.ts'
 import { seededDraw, type Draw, pick, type World } from './dialect.ts'
 import { type Counts, Journal } from './journal.ts'
-import { OtherCopies } from './other-copies.ts'
 import { Replay } from './replay.ts'
+import { SearchIndex } from './search-index.ts'
 import { Sessions } from './sessions.ts'
 import type { Workers } from './workers.ts'
 
@@ -30,6 +30,7 @@ export interface ApplicationRunOptions {
   readonly client: Client
   readonly counts: Counts
   readonly scale: number
+  /** The URL of OpenSearch, or null to index nothing. */
   readonly searchUrl: string | null
 }
 
@@ -47,7 +48,7 @@ export class ApplicationRun {
   readonly sessions: Sessions
   readonly connectors: Connectors
   private readonly application: Application
-  private readonly others: OtherCopies
+  private readonly index: SearchIndex | null
   private readonly draw: Draw
   private readonly pauseMs: number
   private isStarted = false
@@ -63,7 +64,7 @@ export class ApplicationRun {
     const connectors = new Connectors({ world, workers, replay, journal, draw: seededDraw(seed, 'orders') })
     const draw = seededDraw(seed, 'statements')
     this.application = new Application({ dialect: world.dialect, sessions, journal, connectors, draw, scale })
-    this.others = new OtherCopies(options)
+    this.index = options.searchUrl === null ? null : new SearchIndex(world, workers, options.searchUrl)
     this.options = options
     this.journal = journal
     this.sessions = sessions
@@ -76,9 +77,7 @@ export class ApplicationRun {
   static async begin(options: ApplicationRunOptions): Promise<ApplicationRun> {
     const { client, world } = options
     const topics = [...new Set(CAPTURED.map((table) => topicOf(world, table))), `${world.name}.message`]
-    await Promise.all(
-      [...topics, `${world.name}.ledger`].map((name) => client.admin.createTopic({ name, partitions: 1 })),
-    )
+    await client.admin.createTopics(topics.map((name) => ({ name, partitions: 1 })))
     const run = new ApplicationRun(options, topics)
     await run.application.prepare()
     return run
@@ -94,7 +93,6 @@ export class ApplicationRun {
         if (step === start && !this.isStarted) await this.inTurn(() => this.start())
         await this.inTurn(() => this.application.step())
         if (step === oversized) await this.inTurn(() => this.application.writeOversized())
-        if (step % 5 === 0 && this.isStarted) await this.inTurn(() => this.others.addEntry(this.draw(2 ** 12)))
         if (step % 10 === 0 && step > oversized) await this.raiseSizeLimit(await this.connectors.failures())
         await sleep(this.draw(this.pauseMs))
       }
@@ -143,7 +141,7 @@ export class ApplicationRun {
       if (replay.records > last.records) [last, due] = [{ ...last, records: replay.records, look: poll }, poll + 1]
       if (poll < due && !isLate) continue
       const ofTables = await differences(this.options.world, sessions.tables.values(), replay)
-      const found = ofTables.length > 0 ? ofTables : await this.others.differences(replay)
+      const found = ofTables.length > 0 ? ofTables : ((await this.index?.differences(replay)) ?? [])
       if (found.join() !== last.found) last = { ...last, found: found.join(), look: poll }
       if (found.length === 0) return sessions.refused
       if (isLate || poll - last.look >= stablePolls) return [...failures, ...sessions.refused, ...found]
@@ -155,7 +153,7 @@ export class ApplicationRun {
     const { client, counts, world } = this.options
     counts.add('records', this.replay.records)
     await this.connectors.delete()
-    if (this.isStarted) await this.others.delete()
+    if (this.isStarted) await this.index?.delete()
     await this.replay.close()
     await this.sessions.disconnect()
     await world.close()
@@ -184,7 +182,7 @@ export class ApplicationRun {
    */
   private async start(): Promise<void> {
     const { application, draw, options, replay } = this
-    await this.others.create()
+    await this.index?.create()
     this.isStarted = true
     const swaps = draw(3) > 0 && (await application.beginCopies())
     if (draw(2) === 0 && options.scale === 1) await options.world.delayCommit()

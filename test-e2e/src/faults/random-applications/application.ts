@@ -2,7 +2,6 @@ import { range } from '../../harness/batches.ts'
 import { type Column, type Dialect, type Draw, type Migration, pick, type Table } from './dialect.ts'
 import type { Journal } from './journal.ts'
 import { Migrations } from './migrations.ts'
-import { Replacements } from './replacements.ts'
 import type { Actor, Sessions } from './sessions.ts'
 import { changeTree, createTree, FILES, DIRECTORIES, treeTables } from './tree.ts'
 
@@ -75,7 +74,6 @@ export class Application {
   private readonly sessions: Sessions
   private readonly draw: Draw
   private readonly migrations: Migrations
-  private readonly replacements: Replacements
   private readonly habits: ReturnType<typeof drawHabits>
   /** A counter for numbering notes, temporary tables and large transactions. */
   private serial = 0
@@ -87,7 +85,6 @@ export class Application {
     this.sessions = sessions
     this.draw = draw
     this.migrations = new Migrations(dialect, draw)
-    this.replacements = new Replacements(dialect, this.migrations, draw)
     this.habits = drawHabits(draw)
     this.hasHugeTransaction = draw(3) === 0 && scale === 1
     journal.write(`-- habits: ${JSON.stringify(this.habits)}`)
@@ -133,12 +130,12 @@ export class Application {
   /** Starts online schema changes. Returns false, and does nothing, if this application does not use them. */
   async beginCopies(): Promise<boolean> {
     if (this.habits.replace === 0) return false
-    await this.migrateAll((table) => (table.copy === undefined ? this.replacements.beginCopy(table) : null))
+    await this.migrateAll((table) => (table.copy === undefined ? this.migrations.beginCopy(table) : null))
     return true
   }
 
   cutOver(): Promise<void> {
-    return this.migrateAll((table) => this.replacements.cutOver(table))
+    return this.migrateAll((table) => this.migrations.cutOver(table))
   }
 
   /** Commits a row that no later statement changes. */
@@ -200,10 +197,10 @@ export class Application {
   }
 
   private drawMigration(table: Table): Migration | null {
-    const { draw, migrations, replacements } = this
+    const { draw, migrations } = this
     // Like the real tools, run no other migration on a table during an online schema change.
-    if (table.copy !== undefined) return draw(5) === 0 ? replacements.cutOver(table) : null
-    if (this.does('replace')) return replacements.any(table)
+    if (table.copy !== undefined) return draw(5) === 0 ? migrations.cutOver(table) : null
+    if (this.does('replace')) return migrations.replace(table)
     if (this.does('alter')) return migrations.alter(table)
     if (!this.does('empty')) return null
     if (!table.hasTarget && draw(2) === 0) return migrations.changeKey(table)

@@ -9,18 +9,15 @@ const UNAVAILABLE = '__debezium_unavailable_value'
 
 /** Describes how the topics and the target database differ from the source. */
 export async function differences(world: World, tables: Iterable<Table>, replay: Replay): Promise<readonly string[]> {
-  const [source, target] = [await world.connect('source'), await world.connect('target')]
-  try {
-    const found = [await ofNotes(source, replay.rowsOf(topicOf(world, NOTES), NOTES), replay)]
-    for (const table of tables) {
-      const rows = await rowsOf(source, table)
-      found.push(ofTopic(table, rows, replay.rowsOf(topicOf(world, table.name), table.name)))
-      if (table.hasTarget) found.push(ofTarget(table, rows, await rowsOf(target, table)))
-    }
-    return found.flat()
-  } finally {
-    await Promise.all([source.close(), target.close()])
+  await using source = await world.connect('source')
+  await using target = await world.connect('target')
+  const found = [await ofNotes(source, replay.rowsOf(topicOf(world, NOTES), NOTES), replay)]
+  for (const table of tables) {
+    const rows = await rowsOf(source, table)
+    found.push(ofTopic(table, rows, replay.rowsOf(topicOf(world, table.name), table.name)))
+    if (table.hasTarget) found.push(ofTarget(table, rows, await rowsOf(target, table)))
   }
+  return found.flat()
 }
 
 function rowsOf(sql: Sql, { name, columns }: Table): Promise<readonly TextRow[]> {

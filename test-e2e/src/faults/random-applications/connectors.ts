@@ -1,5 +1,5 @@
 import { CAPTURED, type ConnectorStatus, WITH_TARGET } from './application.ts'
-import { type Draw, pick, type World } from './dialect.ts'
+import { type Draw, pick, type Settings, type Side, type World } from './dialect.ts'
 import type { Journal } from './journal.ts'
 import { rest } from './retry.ts'
 import type { Replay } from './replay.ts'
@@ -8,7 +8,6 @@ import type { Workers } from './workers.ts'
 
 const KINDS = ['source', 'sink'] as const
 type Kind = (typeof KINDS)[number]
-type Settings = Readonly<Record<string, string>>
 
 const TICK_MS = 250
 const MAX_ABSENCE_MS = 8_000
@@ -36,11 +35,23 @@ export function topicOf({ name, schema }: World, table: string): string {
   return `${name}.${schema}.${table === FILES ? DIRECTORIES : table}`
 }
 
-export function targetConnection({ targetUrl, source }: World): Settings {
+export function jdbcConnection(world: World, to: Side): Settings {
   return {
-    'connection.url': targetUrl,
-    'connection.user': source['database.user'] ?? '',
-    'connection.password': source['database.password'] ?? '',
+    'connection.url': world.jdbcUrl(to),
+    'connection.user': world.source['database.user'] ?? '',
+    'connection.password': world.source['database.password'] ?? '',
+  }
+}
+
+/** Returns the settings of a sink that applies change events to the target's tables of the same names. */
+export function upsertingSink(world: World): Settings {
+  return {
+    'connector.class': 'jdbc-sink',
+    ...jdbcConnection(world, 'target'),
+    'table.name.format': '${source.table}',
+    'insert.mode': 'upsert',
+    'pk.mode': 'record_key',
+    'delete.enabled': 'true',
   }
 }
 
@@ -179,13 +190,8 @@ export class Connectors implements ConnectorStatus {
   private sink(): Settings {
     const { world } = this.options
     return {
-      'connector.class': 'jdbc-sink',
+      ...upsertingSink(world),
       topics: [...new Set(WITH_TARGET.map((table) => topicOf(world, table)))].join(),
-      ...targetConnection(world),
-      'table.name.format': '${source.table}',
-      'insert.mode': 'upsert',
-      'pk.mode': 'record_key',
-      'delete.enabled': 'true',
       'truncate.enabled': 'true',
       'consumer.override.isolation.level': 'read_committed',
     }

@@ -2,6 +2,8 @@ import { createHash } from 'node:crypto'
 import { SeededRandom } from '@millrace/runtime'
 import type { Sql } from '../../harness/databases/connection.ts'
 
+export type Settings = Readonly<Record<string, string>>
+
 /** Returns a random integer in [0, limit). */
 export type Draw = (limit: number) => number
 
@@ -94,7 +96,7 @@ export interface Dialect {
   readonly kinds: readonly ValueKind[]
   readonly document: ValueKind
   /** Alternative source connector settings. Each application picks one set at random. */
-  readonly sourceHabits: readonly Readonly<Record<string, string>>[]
+  readonly sourceHabits: readonly Settings[]
   /** SQL that returns the server's data directory. */
   readonly dataDirectory: string
   /** Whether changes cascaded by a foreign key appear in the database's log. */
@@ -123,7 +125,12 @@ export interface Dialect {
   readonly message?: (content: string, kind: 'transactional' | 'immediate') => string
   /** Returns the clause that positions a new column. */
   columnPosition(table: Table, draw: Draw): string
-  afterCreate(table: string, draw: Draw): readonly string[]
+  /** Makes the log include all columns of an updated or deleted row. */
+  logOldRows(table: string): readonly string[]
+  /** Returns a condition that is true, and takes this long for each row. */
+  sleep(seconds: number): string
+  /** SQL that lists the `query` of each other session. */
+  readonly runningQueries: string
 }
 
 /** A row of a query, whose values are text. */
@@ -137,8 +144,8 @@ export interface World {
   readonly name: string
   readonly dialect: Dialect
   /** The settings of a connector that reads the source. */
-  readonly source: Readonly<Record<string, string>>
-  readonly targetUrl: string
+  readonly source: Settings
+  jdbcUrl(to: Side): string
   /** The schema that prefixes table names in topics and in `table.include.list`. */
   readonly schema: string
   /** A new session, which waits only briefly for locks. */

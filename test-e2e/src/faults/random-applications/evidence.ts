@@ -1,29 +1,21 @@
-import { copyFileSync, cpSync, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
-import { writeFile } from 'node:fs/promises'
+import { copyFileSync, createWriteStream, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { pipeline } from 'node:stream/promises'
 import { queryOnce } from '../../harness/databases/connection.ts'
 import { NOTES } from './application.ts'
 import type { Side } from './dialect.ts'
 import type { ApplicationRun } from './application-run.ts'
 
-export interface Evidence {
-  readonly directory: string
-  readonly faults: readonly string[]
-  /** The directory with the logs and settings of the workers. */
-  readonly logs: string
-}
-
 /**
  * Saves the evidence needed to diagnose a mismatch into `directory`. Anything that cannot be collected is listed in
  * `missing.txt`.
  */
-export async function keepEvidence(run: ApplicationRun, { directory, faults, logs }: Evidence): Promise<void> {
+export async function keepEvidence(run: ApplicationRun, directory: string, faults: readonly string[]): Promise<void> {
   rmSync(directory, { recursive: true, force: true })
   for (const part of ['topics', 'source', 'target']) mkdirSync(join(directory, part), { recursive: true })
   await writeLines(join(directory, 'differences.txt'), faults)
   await writeLines(join(directory, 'statements.txt'), run.journal.lines)
   for (const [topic, lines] of run.replay.lines) await writeLines(join(directory, 'topics', `${topic}.jsonl`), lines)
-  cpSync(logs, join(directory, 'workers'), { recursive: true })
   const results = await Promise.allSettled([
     keepTables(run, 'source', directory),
     keepTables(run, 'target', directory),
@@ -34,25 +26,18 @@ export async function keepEvidence(run: ApplicationRun, { directory, faults, log
   if (errors.length > 0) await writeLines(join(directory, 'missing.txt'), errors)
 }
 
+/** Writes line by line, because all lines together can exceed the maximum length of a string. */
 function writeLines(file: string, lines: readonly string[]): Promise<void> {
-  const chunks = Array.from({ length: Math.ceil(lines.length / 100) }, (_, at) => lines.slice(100 * at, 100 * (at + 1)))
-  return writeFile(
-    file,
-    chunks.map((chunk) => `${chunk.join('\n')}\n`),
-  )
+  return pipeline(lines.values().map((line) => `${line}\n`), createWriteStream(file))
 }
 
 async function keepTables({ options, sessions }: ApplicationRun, side: Side, directory: string): Promise<void> {
   const tables = [...sessions.tables.values()].filter(({ hasTarget }) => hasTarget || side === 'source')
-  const sql = await options.world.connect(side)
-  try {
-    for (const name of [...tables.map((table) => table.name), ...(side === 'source' ? [NOTES] : [])]) {
-      const rows = await sql.query(`SELECT * FROM ${name} ORDER BY ${name === NOTES ? 'entry' : 'id'}`)
-      const lines = rows.map((row) => JSON.stringify(row))
-      await writeLines(join(directory, side, `${name}.jsonl`), lines)
-    }
-  } finally {
-    await sql.close()
+  await using sql = await options.world.connect(side)
+  for (const name of [...tables.map((table) => table.name), ...(side === 'source' ? [NOTES] : [])]) {
+    const rows = await sql.query(`SELECT * FROM ${name} ORDER BY ${name === NOTES ? 'entry' : 'id'}`)
+    const lines = rows.map((row) => JSON.stringify(row))
+    await writeLines(join(directory, side, `${name}.jsonl`), lines)
   }
 }
 

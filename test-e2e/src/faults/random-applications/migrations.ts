@@ -40,7 +40,7 @@ export class Migrations {
     if (draw(2) === 0) parts.reverse()
     const sql = `CREATE TABLE ${name} (${parts.join(', ')}, PRIMARY KEY (${key.join(', ')}))`
     const next = { name, columns, key, epoch, hasTarget }
-    const statements = [sql, ...dialect.afterCreate(name, draw)]
+    const statements = [sql, ...(draw(2) === 0 ? [] : dialect.logOldRows(name))]
     return { kind: 'create a table', ...expansion(next, columns), statements, next }
   }
 
@@ -63,10 +63,65 @@ export class Migrations {
   }
 
   /**
+   * Draws a migration that replaces a table by giving its name to another table. To a connector, the table's contents
+   * then change without any row changes in the database's log.
+   */
+  replace(table: Table): Migration {
+    return pick(this.draw, [this.beginCopy, this.beginCopy, this.recreate, this.renameAndBack]).call(this, table)
+  }
+
+  /**
+   * Starts an online schema change by creating an altered, partly filled shadow table. Half of the time, triggers keep
+   * the shadow table up to date, as with pt-online-schema-change. Without triggers, the shadow table diverges from the
+   * original.
+   */
+  beginCopy(table: Table): Migration {
+    const { dialect, draw } = this
+    const hasTriggers = draw(2) === 0
+    const name = `_${table.name}_${hasTriggers ? 'new' : 'gho'}`
+    const added = draw(3) === 0 ? null : this.newColumn(table, name)
+    const columns = added === null ? [] : [added.column]
+    const statements = [
+      dialect.createLike(name, table.name),
+      ...(added === null ? [] : [added.sql]),
+      ...(hasTriggers ? dialect.mirror(table, name) : []),
+      fill(table, name, `id % 3 = ${draw(3)}`),
+    ]
+    const next = { ...table, copy: { name, columns: [...table.columns, ...columns] } }
+    return { kind: 'begin to fill a copy', target: [], ...expansion(table, columns), statements, next }
+  }
+
+  /** Completes an online schema change. Returns null if none is in progress. */
+  cutOver({ copy, ...table }: Table): Migration | null {
+    if (copy === undefined) return null
+    const rest = fill(table, copy.name, `id NOT IN (SELECT id FROM ${copy.name})`)
+    // The connector rereads all rows, so the topic must have every row in the new schema.
+    const columns = copy.columns.map((column) => ({ ...column, since: 0 }))
+    const statements = [rest, ...this.dialect.cutOver(table.name, copy.name)]
+    return { kind: 'swap in a copy', target: [], statements, next: { ...table, columns } }
+  }
+
+  private recreate(table: Table): Migration {
+    const created = this.create(table)
+    const statements = [`DROP TABLE ${table.name}`, ...created.statements]
+    return { ...created, kind: 'drop and create again', statements }
+  }
+
+  private renameAndBack(table: Table): Migration {
+    const away = `_${table.name}_away`
+    const statements = [
+      `ALTER TABLE ${table.name} RENAME TO ${away}`,
+      `DELETE FROM ${away} WHERE id % 7 = ${this.draw(7)}`,
+      `ALTER TABLE ${away} RENAME TO ${table.name}`,
+    ]
+    return { kind: 'rename a table and back', target: [], statements, next: table }
+  }
+
+  /**
    * Draws a new column for `table`, and returns it with its ALTER TABLE statement, or null if it cannot be added.
    * `name` is the table to alter: `table` itself or its shadow table.
    */
-  newColumn(table: Table, name: string): { readonly column: Column; readonly sql: string } | null {
+  private newColumn(table: Table, name: string): { readonly column: Column; readonly sql: string } | null {
     const { dialect, draw } = this
     const drawn = this.column(table, ++this.epochs)
     if (table.columns.length >= MAX_COLUMNS || table.columns.some((existing) => existing.name === drawn.name))
@@ -197,9 +252,14 @@ export class Migrations {
 }
 
 /** Returns statements that add these columns to the target table, if there is one. */
-export function expansion({ name, hasTarget }: Table, columns: readonly Column[]): Pick<Migration, 'target'> {
+function expansion({ name, hasTarget }: Table, columns: readonly Column[]): Pick<Migration, 'target'> {
   if (!hasTarget) return {}
   return { target: columns.map((column) => `ALTER TABLE ${name} ADD COLUMN ${column.name} ${column.kind.sql} NULL`) }
+}
+
+function fill({ name, columns }: Table, copy: string, condition: string): string {
+  const names = ['id', 'epoch', ...columns.map((column) => column.name)].join(', ')
+  return `INSERT INTO ${copy} (${names}) SELECT ${names} FROM ${name} WHERE ${condition}`
 }
 
 function withColumns(table: Table, epoch: number, changes: readonly (readonly [Column, Column])[]): Table {

@@ -95,7 +95,9 @@ const DIALECT: Dialect = {
   mirror,
   cutOver: (table, copy) => [`RENAME TABLE ${table} TO _${table}_old, ${copy} TO ${table}`, `DROP TABLE _${table}_old`],
   columnPosition: ({ columns }, draw) => drawColumnPosition(columns, draw),
-  afterCreate: () => [],
+  logOldRows: () => [],
+  sleep: (seconds) => `SLEEP(${seconds}) = 0`,
+  runningQueries: 'SELECT info AS query FROM information_schema.processlist WHERE id <> CONNECTION_ID()',
 }
 
 function drawColumnPosition(columns: readonly { readonly name: string }[], draw: Draw): string {
@@ -131,10 +133,7 @@ const SESSION =
 
 export async function openMysql(flavour: Flavour, server: TestServer, name: string): Promise<World> {
   const databases = { source: name, target: `${name}_target` }
-  const run = async (text: string): Promise<readonly Row[]> => {
-    const sql = await connect(flavour, server)
-    return queryOnce(sql, text)
-  }
+  const run = async (text: string): Promise<readonly Row[]> => queryOnce(await connect(flavour, server), text)
   for (const database of Object.values(databases)) await run(`CREATE DATABASE ${database} CHARACTER SET utf8mb4`)
   const version = String((await run('SELECT version() AS version'))[0]?.['version'])
   const { HOST, PORT } = server.settings
@@ -153,7 +152,7 @@ export async function openMysql(flavour: Flavour, server: TestServer, name: stri
       'bigint.unsigned.handling.mode': 'precise',
       'snapshot.lock.timeout.ms': '500',
     },
-    targetUrl: `jdbc:mysql://${HOST}:${PORT}/${databases.target}`,
+    jdbcUrl: (to) => `jdbc:mysql://${HOST}:${PORT}/${databases[to]}`,
     schema: name,
     async connect(to) {
       const sql = await connect(flavour, server, databases[to])

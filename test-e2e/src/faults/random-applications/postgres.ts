@@ -95,7 +95,9 @@ const DIALECT: Dialect = {
   ],
   message: (content, type) => `SELECT pg_logical_emit_message(${type === 'transactional'}, '${type}', '${content}')`,
   columnPosition: () => '',
-  afterCreate: (table, draw) => (draw(2) === 0 ? [] : [`ALTER TABLE ${table} REPLICA IDENTITY FULL`]),
+  logOldRows: (table) => [`ALTER TABLE ${table} REPLICA IDENTITY FULL`],
+  sleep: (seconds) => `pg_sleep(${seconds}) IS NOT NULL`,
+  runningQueries: "SELECT query FROM pg_stat_activity WHERE state = 'active' AND pid <> pg_backend_pid()",
 }
 
 export async function openPostgres(server: TestServer, name: string): Promise<World> {
@@ -114,7 +116,7 @@ export async function openPostgres(server: TestServer, name: string): Promise<Wo
       ...connectionSettings(server),
       'database.dbname': name,
     },
-    targetUrl: `jdbc:postgresql://${HOST}:${PORT}/${databases.target}`,
+    jdbcUrl: (to) => `jdbc:postgresql://${HOST}:${PORT}/${databases[to]}`,
     schema: 'public',
     async connect(to) {
       const sql = await connect('postgres', server, databases[to])
@@ -133,6 +135,5 @@ export async function openPostgres(server: TestServer, name: string): Promise<Wo
 }
 
 async function run(server: TestServer, text: string, database?: string): Promise<void> {
-  const sql = await connect('postgres', server, database)
-  await queryOnce(sql, text)
+  await queryOnce(await connect('postgres', server, database), text)
 }

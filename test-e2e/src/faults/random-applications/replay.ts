@@ -12,7 +12,7 @@ interface ChangeEvent {
 const PAYLOAD = ',"payload":'
 
 /** Extracts a record's JSON payload, skipping the much larger schema. */
-function payloadOf(value: string): string {
+export function payloadOf(value: string): string {
   return value.slice(value.indexOf(PAYLOAD) + PAYLOAD.length, -1)
 }
 

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { TestCluster } from '@millrace/testing'
+import type { Client } from '@millrace/client'
 import { endSessions } from '../../../../packages/connect/connect/e2e/sessions.ts'
 import { KillableWorker } from '../../harness/cluster/killable-worker.ts'
 import { persist } from './retry.ts'
@@ -7,29 +7,19 @@ import { persist } from './retry.ts'
 /** The session timeout must outlast a worker's stalls on a busy machine, or its tasks would keep restarting. */
 const SESSION_MS = 15_000
 
-export interface WorkersOptions {
-  readonly count: number
-  readonly directory: string
-  readonly checkout?: string | undefined
-}
+/** The cluster of the workers, and a client of it. */
+type Site = { readonly client: Client; readonly bootstrap: readonly string[] }
 
 /** The workers of one group, as processes that are killed and paused. */
 export class Workers {
   readonly all: readonly KillableWorker[]
   /** The worker that is currently killed or paused. */
   disturbed: KillableWorker | null = null
-  private readonly cluster: TestCluster
+  private readonly cluster: Site
 
-  private constructor(cluster: TestCluster, all: readonly KillableWorker[]) {
+  constructor(cluster: Site, all: readonly KillableWorker[]) {
     this.cluster = cluster
     this.all = all
-  }
-
-  static async create(cluster: TestCluster, { count, directory, checkout }: WorkersOptions): Promise<Workers> {
-    const creations = Array.from({ length: count }, (_, at) =>
-      KillableWorker.create(directory, { id: at + 1, checkout }),
-    )
-    return new Workers(cluster, await Promise.all(creations))
   }
 
   /** Starts or restarts the workers. */

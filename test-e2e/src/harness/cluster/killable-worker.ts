@@ -74,19 +74,6 @@ export class KillableWorker {
     await this.process.start()
   }
 
-  /**
-   * Kills and restarts the worker. Resolves when the new process is ready, which cannot happen until the killed
-   * process's session has expired.
-   */
-  async replace(): Promise<void> {
-    const { process } = this
-    await process.kill('SIGKILL')
-    const before = process.output().length
-    process.launch()
-    const isReady = (): boolean => process.lines(before).some(({ event }) => event === 'worker ready')
-    await waitFor('the worker is ready again', RESPONSE_MS, () => isReady() || null)
-  }
-
   /** Sends a REST request to the worker, retrying while the worker or the cluster is not ready. */
   ask(method: string, path: string, body?: object): Promise<unknown> {
     return waitFor(`${method} ${path}`, RESPONSE_MS, () => this.request(method, path, body))

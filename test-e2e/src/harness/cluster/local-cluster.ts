@@ -12,6 +12,16 @@ export const FEW_INTERNAL_PARTITIONS = [
   'share.coordinator.state.topic.num.partitions=3',
 ]
 
+/** Returns the settings that replicate all topics on up to three nodes. Kafka's internal topics need three by default. */
+export function replicatedOn(nodes: number): string[] {
+  const internal = ['offsets.topic', 'transaction.state.log', 'share.coordinator.state.topic']
+  const minIsr = ['min.insync.replicas', ...internal.slice(1).map((topic) => `${topic}.min.isr`)]
+  return [
+    ...['default', ...internal].map((topic) => `${topic}.replication.factor=${Math.min(3, nodes)}`),
+    ...minIsr.map((name) => `${name}=${nodes < 3 ? 1 : 2}`),
+  ]
+}
+
 /** Writes the properties files, with `lines` added, but does not start the nodes. */
 export async function prepareCluster(nodes = 3, lines: readonly string[] = [], program = MILLRACE): Promise<Cluster> {
   const cluster = await createEnvironment({ kind: 'processes', nodes, overrides: lines, program })

@@ -1,67 +1,43 @@
-import { CreateBucketCommand, GetObjectCommand, paginateListObjectsV2, S3Client } from '@aws-sdk/client-s3'
+import { DeleteObjectCommand, paginateListObjectsV2 } from '@aws-sdk/client-s3'
 import type { ObjectEntry } from '@millrace/base'
 import type { NodeProgram } from '@millrace/chaos'
-import { startServer, type TestServer } from '@millrace/test-servers'
+import { TestBucket as Bucket } from '../../../../packages/connect/connect-s3/e2e/bucket.ts'
 import { MILLRACE } from './node-program.ts'
 
-/** An empty bucket on a dedicated S3 server. Tests may kill the server. */
-export class TestBucket {
-  readonly name = 'millrace'
-  readonly server: TestServer
-  readonly client: S3Client
-  /** The value of `remote.log.storage.url`. */
-  readonly url: string
-  /** The environment variables that a process needs to use the bucket. */
-  readonly environment: Readonly<Record<string, string>>
-
-  private constructor(server: TestServer) {
-    const { ENDPOINT = '', REGION = '', ACCESS_KEY = '', SECRET_KEY = '' } = server.settings
-    this.server = server
-    this.url = `s3://${this.name}?endpoint=${ENDPOINT}&region=${REGION}&forcePathStyle=true`
-    this.environment = {
-      AWS_ACCESS_KEY_ID: ACCESS_KEY,
-      AWS_SECRET_ACCESS_KEY: SECRET_KEY,
-      AWS_SESSION_TOKEN: '',
-      AWS_PROFILE: '',
-      AWS_EC2_METADATA_DISABLED: 'true',
-    }
-    this.client = new S3Client({
-      endpoint: ENDPOINT,
-      region: REGION,
-      forcePathStyle: true,
-      credentials: { accessKeyId: ACCESS_KEY, secretAccessKey: SECRET_KEY },
-    })
+/** The bucket of the S3 connectors' tests, which nodes can use too. Tests may kill its server. */
+export class TestBucket extends Bucket {
+  static override async start(): Promise<TestBucket> {
+    const { server, name, client } = await Bucket.start()
+    client.destroy()
+    return new TestBucket(server, name)
   }
 
-  static async start(): Promise<TestBucket> {
-    const bucket = new TestBucket(await startServer('s3'))
-    await bucket.client.send(new CreateBucketCommand({ Bucket: bucket.name }))
-    return bucket
+  /** The value of `remote.log.storage.url`. */
+  get url(): string {
+    const { ENDPOINT = '', REGION = '' } = this.server.settings
+    return `s3://${this.name}?endpoint=${ENDPOINT}&region=${REGION}&forcePathStyle=true`
   }
 
   /** The node program for a cluster that keeps its tiered storage in this bucket. */
   get program(): NodeProgram {
+    const { ACCESS_KEY, SECRET_KEY } = this.server.settings
+    const keys = { AWS_ACCESS_KEY_ID: ACCESS_KEY, AWS_SECRET_ACCESS_KEY: SECRET_KEY }
     return {
       ...MILLRACE,
       lines: (node) => [...(MILLRACE.lines?.(node) ?? []), `remote.log.storage.url=${this.url}`],
-      env: { ...process.env, ...this.environment },
+      env: { ...process.env, ...keys, AWS_SESSION_TOKEN: '', AWS_PROFILE: '' },
     }
   }
 
+  /** Lists objects in the order of their keys. */
   async list(prefix = ''): Promise<(ObjectEntry & { readonly etag: string })[]> {
     const pages = paginateListObjectsV2({ client: this.client }, { Bucket: this.name, Prefix: prefix })
-    const objects = []
-    for await (const { Contents = [] } of pages) objects.push(...Contents)
+    const objects = (await Array.fromAsync(pages)).flatMap(({ Contents = [] }) => Contents)
     return objects.map(({ Key = '', Size = 0, ETag = '' }) => ({ key: Key, bytes: Size, etag: ETag }))
   }
 
-  async read(key: string): Promise<Buffer> {
-    const { Body } = await this.client.send(new GetObjectCommand({ Bucket: this.name, Key: key }))
-    return Buffer.from((await Body?.transformToByteArray()) ?? [])
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    this.client.destroy()
-    await this.server[Symbol.asyncDispose]()
+  async remove(prefix: string): Promise<void> {
+    for (const { key } of await this.list(prefix))
+      await this.client.send(new DeleteObjectCommand({ Bucket: this.name, Key: key }))
   }
 }

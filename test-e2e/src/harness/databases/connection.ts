@@ -10,7 +10,7 @@ export type Row = Readonly<Record<string, unknown>>
 type Server = Pick<TestServer, 'settings'>
 
 /** A database connection that raises no unhandled error when its server is killed. */
-export interface Sql {
+export interface Sql extends AsyncDisposable {
   /** Runs one or more statements. The returned rows are meaningful only for a single statement. */
   query<R = Row>(text: string): Promise<readonly R[]>
   close(): Promise<void>
@@ -24,7 +24,8 @@ export async function connect(name: DatabaseName, { settings }: Server, database
     const client = new Client(login)
     client.on('error', () => undefined)
     await client.connect()
-    return { query: async <R>(text: string) => (await client.query(text)).rows as R[], close: () => client.end() }
+    const close = (): Promise<void> => client.end()
+    return { query: async <R>(text: string) => (await client.query(text)).rows as R[], close, [Symbol.asyncDispose]: close }
   }
   const encryption = name === 'mysql' && { ssl: { rejectUnauthorized: false } }
   const connection = await createConnection({ ...login, ...encryption, charset: 'utf8mb4', multipleStatements: true })
@@ -32,16 +33,14 @@ export async function connect(name: DatabaseName, { settings }: Server, database
   return {
     query: async <R>(text: string) => (await connection.query<RowDataPacket[]>(text))[0] as R[],
     close: async () => connection.destroy(),
+    [Symbol.asyncDispose]: async () => connection.destroy(),
   }
 }
 
 /** Runs statements and closes the connection, even if they fail. */
 export async function queryOnce(sql: Sql, text: string): Promise<readonly Row[]> {
-  try {
-    return await sql.query(text)
-  } finally {
-    await sql.close()
-  }
+  await using _ = sql
+  return await sql.query(text)
 }
 
 /** The connection settings and credentials for a connector. */

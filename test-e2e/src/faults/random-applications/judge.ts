@@ -1,4 +1,5 @@
 // Compares the changes that a database has committed with those that a topic or a sink has.
+import { range } from '../../harness/batches.ts'
 
 /** A change to a row. Versions start at 1, and keep counting if the row is deleted and reinserted. */
 export interface Change {
@@ -104,5 +105,22 @@ function isRight(atStart: CommittedChange | null, seen: readonly SeenChange[]): 
 }
 
 function numbers(from: number, to: number): readonly number[] {
-  return Array.from({ length: Math.max(0, to - from + 1) }, (_, at) => from + at)
+  return range(Math.max(0, to - from + 1), from)
+}
+
+/** A change event, or a row of a table that lists changes. */
+interface Value extends Partial<Change> {
+  readonly op: string
+  readonly before?: Change | null
+  readonly after?: Change | null
+}
+
+/** The change that a record or a line of a file describes. */
+export function parseChange(json: string): SeenChange {
+  const { op, before, after, id, version } = JSON.parse(json) as Value
+  if (id !== undefined && version !== undefined) return { id, version, isSnapshot: false }
+  // A deletion counts as a new version of the row.
+  if (after) return { id: after.id, version: after.version, isSnapshot: op === 'r' }
+  if (before) return { id: before.id, version: before.version + 1, isSnapshot: false }
+  throw new Error(`a record without a row: ${json.slice(0, 200)}`)
 }
