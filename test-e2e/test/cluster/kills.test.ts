@@ -82,7 +82,7 @@ async function killUnderLoad(role: string, round: number): Promise<Outcome[]> {
   const killed = performance.now()
   await cluster.node(victim).kill('SIGKILL')
   await Promise.all(writers.map((writer) => progress(writer, 50)))
-  for (const writer of writers) gaps.push({ role, writer: writer.name, ms: longestGap(writer, killed) })
+  for (const writer of writers) gaps.push({ role, writer: writer.prefix, ms: longestGap(writer, killed) })
   cluster.node(victim).launch()
   await view.inSync(topic, 3)
   await Promise.all(writers.map((writer) => progress(writer, 20)))
@@ -91,7 +91,7 @@ async function killUnderLoad(role: string, round: number): Promise<Outcome[]> {
   const { values } = await readBack(cluster.bootstrap, topic, 0)
   return writers.map((writer) => {
     const { lost, outOfOrder } = compare(writer.acknowledged, values, writer.prefix)
-    return { writer: writer.name, lost, reordered: writer.ordered && outOfOrder > 0, failures: writer.failures }
+    return { writer: writer.prefix, lost, reordered: writer.ordered && outOfOrder > 0, failures: writer.failures }
   })
 }
 

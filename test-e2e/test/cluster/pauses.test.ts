@@ -89,7 +89,7 @@ async function pauseLeader(cluster: Cluster, view: ClusterView, choose: 'leader'
   for (const wire of before) wire.close()
 
   const { values } = await readBack(cluster.bootstrap, topic, 0)
-  const { lost } = compare(writer.acknowledged, values, 'js')
+  const { lost } = compare(writer.acknowledged, values, writer.prefix)
   const stale = values.filter((value) => value.startsWith('stale-'))
   return { victim, newLeader, duringPause, afterPause, lost, stale, gapMs, writableMs }
 }

@@ -13,6 +13,10 @@ export async function checkWriter(stage: Stage, writer: NumberedWriter, topic: s
   stage.report({ lost })
   stage.expect(outOfOrder === 0 || !writer.ordered, 'reordered', `${outOfOrder} records are out of order`)
   // The kafkajs writer resends failed records. The kcat writer cannot, because kcat does not say which one failed.
-  stage.expect(writer.name !== 'kcat' || writer.failures === 0, 'write-failed', `kcat gave up ${writer.failures} times`)
+  stage.expect(
+    writer.prefix !== 'kcat' || writer.failures === 0,
+    'write-failed',
+    `kcat gave up ${writer.failures} times`,
+  )
   return { acknowledged: writer.acknowledged.length, readBack: values.length, reader, repeated, outOfOrder }
 }

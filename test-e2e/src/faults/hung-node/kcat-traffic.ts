@@ -1,11 +1,9 @@
-import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
+import { kcatLine, startKcat } from '../../harness/cluster/clients/writers.ts'
 import { Arrivals, Load } from '../../harness/trial/load.ts'
 import type { Stage } from '../../harness/trial/stage.ts'
 
 export const TOPIC = { name: 'orders', partitions: 6, replicationFactor: 3 }
-/** kcat reads its input in blocks of this size, so a shorter line would be delayed until more input arrives. */
-const LINE_BYTES = 1024
 const RATE = 5 * TOPIC.partitions
 
 /**
@@ -15,21 +13,18 @@ const RATE = 5 * TOPIC.partitions
 export function startTraffic(stage: Stage, name: string, bootstrap: readonly string[]): Load & Disposable {
   const processes = stage.cleanup.use(new DisposableStack())
   const kcat = (...args: readonly string[]) => {
-    // -E keeps kcat from exiting when all broker connections are briefly down.
-    const child = spawn('kcat', ['-E', '-b', bootstrap.join(), ...args], { stdio: ['pipe', 'pipe', 'ignore'] })
-    child.stdin.on('error', () => {})
+    const child = startKcat(bootstrap, ...args)
+    child.stderr.resume()
     return processes.adopt(child, () => void child.kill('SIGKILL'))
   }
   const producers = Array.from({ length: TOPIC.partitions }, (_, at) => kcat('-P', '-t', TOPIC.name, '-p', String(at)))
   const arrivals = new Arrivals()
-  createInterface(kcat('-G', name, '-X', 'auto.offset.reset=earliest', '-u', '-q', TOPIC.name).stdout).on(
-    'line',
-    (line) => {
-      if (line.startsWith(`${name} `)) arrivals.arrive(Number(line.slice(name.length)))
-    },
-  )
+  const consumer = kcat('-G', name, '-X', 'auto.offset.reset=earliest', '-u', '-q', TOPIC.name)
+  createInterface(consumer.stdout).on('line', (line) => {
+    if (line.startsWith(`${name} `)) arrivals.arrive(Number(line.slice(name.length)))
+  })
   const load = new Load(stage, { rate: RATE }, (number) => {
-    producers[number % producers.length]?.stdin.write(`${`${name} ${number}`.padEnd(LINE_BYTES - 1)}\n`)
+    producers[number % producers.length]?.stdin.write(kcatLine(`${name} ${number}`))
     return arrivals.expect(number)
   })
   return Object.assign(load, { [Symbol.dispose]: () => (void load.stop(), processes.dispose()) })
