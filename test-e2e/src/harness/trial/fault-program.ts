@@ -8,7 +8,7 @@ const OPTIONS = `
   --seed N   repeats the random choices of a run, but not their timing
   --json     prints the outcome of each run as a line of JSON
 
-Exits with 0 if every run passed, 1 if one failed, and 3 if one was inconclusive. Such runs keep their files.`
+Exits with 0 if every run passed, 1 if one failed, and 3 if one was inconclusive or could not be set up. Such runs keep their files.`
 
 export interface FaultProgram<D extends Defaults> extends Program<D> {
   readonly seed: number
@@ -17,6 +17,7 @@ export interface FaultProgram<D extends Defaults> extends Program<D> {
   finish(...scenarios: readonly Scenario[]): Promise<never>
 }
 
+const verdicts = new Set<Outcome['verdict']>()
 const interruption = new AbortController()
 let running: Promise<unknown> = Promise.resolve()
 
@@ -26,12 +27,16 @@ export function faultProgram<const D extends Defaults>(
   defaults: D,
   positional?: string,
 ): FaultProgram<D> {
+  // An error outside the checks, such as a bad option or a missing tool, says nothing about the system under test.
+  process.on('uncaughtException', (error) => {
+    process.stderr.write(`${error.stack ?? String(error)}\nINCONCLUSIVE\n`)
+    process.exit(EXIT_CODES[verdicts.has('failed') ? 'failed' : 'inconclusive'])
+  })
   const all = { seed: String(Date.now() % 100_000), ...defaults, json: false } as const
   const parsed = program<Defaults>(usage + OPTIONS, all, positional)
   const seed = parsed.whole('seed', 0)
   const isJson = parsed.values['json'] === true
   const finish = async (...scenarios: readonly Scenario[]): Promise<never> => {
-    const verdicts = new Set<Outcome['verdict']>()
     for (const scenario of scenarios) {
       const outcome = await runInterruptibly(scenario, seed)
       verdicts.add(outcome.verdict)
