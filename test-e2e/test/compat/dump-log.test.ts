@@ -9,7 +9,7 @@ import { ClusterView, waitFor } from '../../src/harness/cluster/cluster-view.ts'
 import { dumpDirectories } from '../../src/harness/cluster/disk/dump-log.ts'
 import { hasKafka } from '../../src/harness/cluster/clients/kafka-tools.ts'
 import { prepareCluster } from '../../src/harness/cluster/local-cluster.ts'
-import { mountSmall, unmountSmall } from '../../src/harness/cluster/disk/small-disk.ts'
+import { mountSmall, unmountSmall } from '../../src/harness/cluster/disk/mounted-disk.ts'
 
 const SETTINGS = [
   'offsets.topic.num.partitions=2',
