@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 
 const RETRY_DELAYS_MS = [10_000, 60_000]
+const TIMEOUT_MS = 20 * 60_000
 
 /**
  * Runs `npm install` with retries. npm itself does not retry after an interrupted download, or when a new release
@@ -14,9 +15,10 @@ export async function npmInstall(
   options: { readonly cwd: string; readonly env?: NodeJS.ProcessEnv },
 ): Promise<void> {
   const install = ['install', '--no-audit', '--no-fund', '--loglevel=error', ...args]
+  const all = { ...options, timeout: TIMEOUT_MS, shell: process.platform === 'win32' }
   for (let attempt = 0; ; attempt++)
     try {
-      await promisify(execFile)('npm', attempt === 0 ? install : [...install, '--prefer-online'], options)
+      await promisify(execFile)('npm', attempt === 0 ? install : [...install, '--prefer-online'], all)
       return
     } catch (error) {
       const delayMs = RETRY_DELAYS_MS[attempt]

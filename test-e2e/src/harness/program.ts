@@ -60,7 +60,10 @@ export function program<const D extends Defaults>(usage: string, defaults: D, po
       throw new Error(`--${name} ${String(values[name])}: use a number above 0`)
     },
     one: (name, known) => find(name, String(values[name]), known),
-    some: (name, known) => (values[name]?.toString().split(',') ?? known).map((text) => find(name, text, known)),
+    some: (name, known) =>
+      (String(values[name] ?? '') === '' ? known : String(values[name]).split(',')).map((text) =>
+        find(name, text, known),
+      ),
   }
 }
 

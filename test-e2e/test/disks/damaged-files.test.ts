@@ -18,7 +18,7 @@ import { hasKafka, kafkaTool } from '../../src/harness/cluster/clients/kafka-too
 import { batchesOnDisk, flip, segmentFiles } from '../../src/harness/cluster/disk/log-files.ts'
 import { badLines } from '../../src/harness/cluster/log-lines.ts'
 import { prepareCluster, startCluster } from '../../src/harness/cluster/local-cluster.ts'
-import { mountSmall, unmountSmall } from '../../src/harness/cluster/disk/small-disk.ts'
+import { mountSmall, unmountSmall } from '../../src/harness/cluster/disk/mounted-disk.ts'
 
 const TOPIC = 'damaged'
 const RECORDS = 300

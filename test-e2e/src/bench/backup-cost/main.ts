@@ -5,6 +5,7 @@ import type { Client } from '@millrace/client'
 import { TieredCluster } from '../../harness/cluster/tiered-cluster.ts'
 import { benchmark } from '../../harness/report/benchmark.ts'
 import { percentile } from '../../harness/report/statistics.ts'
+import { Stage } from '../../harness/trial/stage.ts'
 import { measureRestore, SHORT_LEASE } from './restore-time.ts'
 
 const PARTS = ['latency', 'requests', 'restore']
@@ -122,9 +123,11 @@ async function onCluster<Result>(
   settings: readonly string[],
   measure: (site: TieredCluster) => Promise<Result>,
 ): Promise<Result> {
-  await using site = await TieredCluster.start([...SETTINGS, `backup.interval.ms=${NEVER_MS}`, ...settings])
-  const result = await measure(site)
-  site.hasFailed = false
+  await using stage = new Stage({ keepsFiles: true })
+  const result = await measure(
+    await TieredCluster.start(stage, [...SETTINGS, `backup.interval.ms=${NEVER_MS}`, ...settings]),
+  )
+  stage.keepsFiles = false
   return result
 }
 

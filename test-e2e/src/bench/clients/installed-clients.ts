@@ -1,8 +1,9 @@
-import { execFile, spawn } from 'node:child_process'
+import { execFile } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
+import { npmInstall } from '../../harness/npm-install.ts'
 
 export interface InstalledClient {
   readonly name: string
@@ -50,7 +51,6 @@ export const CLIENTS: Readonly<Record<string, Source>> = {
 
 const cache = fileURLToPath(new URL('../../../../.cache/clients', import.meta.url))
 const packScript = fileURLToPath(new URL('../../../../scripts/pack.ts', import.meta.url))
-const INSTALL_TIMEOUT_MS = 20 * 60_000
 
 /**
  * Installs a client into its own directory with npm, unless it is already installed. Throws with the reason on failure.
@@ -68,7 +68,8 @@ export async function install(name: string): Promise<InstalledClient> {
     mkdirSync(directory, { recursive: true })
     writeFileSync(join(directory, 'package.json'), '{ "private": true, "type": "module" }\n')
     const spec = `${installedAs}@${isOwn ? `file:${await findTarball(source.package)}` : source.version}`
-    await npmInstall(directory, spec, source.native === true)
+    process.stderr.write(`Installing ${spec}\n`)
+    await npmInstall(['--prefix', directory, ...(source.native ? [] : ['--ignore-scripts']), spec], { cwd: directory })
     // Write this file last, because it marks the installation as complete.
     writeFileSync(module, 'export const load = (name) => import(name)\n')
   }
@@ -92,20 +93,4 @@ async function findTarball(name: string): Promise<string> {
   const tarball = stdout.split('\n').find((path) => basename(path).startsWith(`${name.slice(1).replace('/', '-')}-`))
   if (tarball === undefined) throw new Error(`${packScript} made no tarball of ${name}.`)
   return tarball
-}
-
-async function npmInstall(directory: string, spec: string, runsScripts: boolean): Promise<void> {
-  process.stderr.write(`Installing ${spec}\n`)
-  const quiet = ['--no-audit', '--no-fund', '--loglevel', 'error']
-  const args = ['install', '--prefix', directory, ...quiet, ...(runsScripts ? [] : ['--ignore-scripts']), spec]
-  const npm = spawn('npm', args, {
-    shell: process.platform === 'win32',
-    cwd: directory,
-    stdio: ['ignore', 'ignore', 'pipe'],
-    timeout: INSTALL_TIMEOUT_MS,
-  })
-  let said = ''
-  npm.stderr.on('data', (chunk: Buffer) => (said = (said + chunk.toString()).slice(-10_000)))
-  const code = await new Promise((resolve, reject) => npm.once('error', reject).once('close', resolve))
-  if (code !== 0) throw new Error(`npm could not install ${spec}: ${said.trim().split('\n').at(-1) ?? ''}`)
 }

@@ -11,11 +11,12 @@ import {
   MetadataApi,
   OffsetCommitApi,
 } from '@millrace/protocol'
-import { ClusterView, waitFor } from '../../harness/cluster/cluster-view.ts'
+import { errorCodes } from '../../compat/compare/connections.ts'
+import { ClusterView, until } from '../../harness/cluster/cluster-view.ts'
 import { CLI, millraceFrom } from '../../harness/cluster/node-program.ts'
 import { cpuMs, peakBytes, residentBytes } from '../../harness/cluster/proc.ts'
 import { startCluster } from '../../harness/cluster/local-cluster.ts'
-import { Wire } from '../../harness/cluster/clients/wire.ts'
+import { commitRequest, metadataRequest, Wire } from '../../harness/cluster/clients/wire.ts'
 import { OtherClient } from './other-client.ts'
 import { type Content, type Known, type LargestRequest, largestRequests } from './requests.ts'
 
@@ -104,39 +105,16 @@ async function prepare(cluster: Cluster): Promise<Known> {
     known.topic,
     Array.from({ length: PARTITIONS }, () => [1]),
   )
-  const { topics } = await view(cluster).ask((wire) =>
-    wire.ask(MetadataApi, 12, {
-      topics: [{ name: known.topic, topicId: ZERO_UUID }],
-      allowAutoTopicCreation: false,
-      includeClusterAuthorizedOperations: false,
-      includeTopicAuthorizedOperations: false,
-    }),
-  )
-  await waitFor('committed offsets', 60_000, async () => ((await commit(cluster, known)) === 0 ? true : null))
+  const { topics } = await view(cluster).ask((wire) => wire.ask(MetadataApi, 12, metadataRequest([known.topic])))
+  const commit = commitRequest(known.group, known.topic, { count: PARTITIONS, metadata: 'm'.repeat(4_000) })
+  await until('committed offsets', 60_000, async () => {
+    const response = await view(cluster).ask((wire) => wire.ask(OffsetCommitApi, 8, commit))
+    return response.topics[0]?.partitions[0]?.errorCode === 0
+  })
   const rule = { resourceName: 'denied', resourcePatternType: 4, principal: 'User:*', host: '*', operation: 2 }
   const creations = [2, 3, 5].map((resourceType) => ({ ...rule, resourceType, permissionType: 2 }))
   await view(cluster).ask((wire) => wire.ask(CreateAclsApi, 3, { creations }))
   return { ...known, topicId: topics[0]?.topicId ?? ZERO_UUID }
-}
-
-async function commit(cluster: Cluster, { topic, group }: Pick<Known, 'topic' | 'group'>): Promise<number> {
-  const partitions = Array.from({ length: PARTITIONS }, (_, partitionIndex) => ({
-    partitionIndex,
-    committedOffset: 0,
-    committedLeaderEpoch: -1,
-    committedMetadata: 'm'.repeat(4_000),
-  }))
-  const { topics } = await view(cluster).ask((wire) =>
-    wire.ask(OffsetCommitApi, 8, {
-      groupId: group,
-      generationIdOrMemberEpoch: -1,
-      memberId: '',
-      groupInstanceId: null,
-      retentionTimeMs: -1,
-      topics: [{ name: topic, topicId: ZERO_UUID, partitions }],
-    }),
-  )
-  return topics[0]?.partitions[0]?.errorCode ?? -1
 }
 
 // oxlint-disable-next-line max-params -- the node, the request, and the failure callback.
@@ -148,7 +126,7 @@ async function measure(
 ): Promise<Measurement> {
   const what = `${api.name} ${list} ${content}`
   const frame = Buffer.concat(encodeRequest(api, version, 1, 'large', value))
-  const wire = await Wire.open(node.port)
+  using wire = await Wire.open(node.port)
   const before = cpuMs(node.pid)
   const answered = wire.rawAnswer(1).then(
     (bytes) => findErrors(api, version, bytes),
@@ -158,7 +136,6 @@ async function measure(
   const late = new Promise<null>((resolve) => void setTimeout(resolve, RESPONSE_MS, null).unref())
   const answer = await Promise.race([answered, late])
   const takeStats = await other.takeStats()
-  wire.close()
   if (answer === null) failures.push(`${what}: no answer`)
   if (answer?.codes.some((code) => code === ErrorCode.UNKNOWN_SERVER_ERROR)) failures.push(`${what}: ${answer.text}`)
   for (const failure of takeStats.failures) failures.push(`${what}: another client got ${failure}`)
@@ -174,23 +151,8 @@ async function measure(
   }
 }
 
-/** Returns the distinct errors at any depth of a response. */
-function findErrors(
-  api: Api,
-  version: number,
-  bytes: Uint8Array,
-): { readonly codes: readonly number[]; readonly text: string } {
-  const codes = new Set<number>()
-  const search = (value: unknown): void => {
-    if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return
-    if (Array.isArray(value)) return value.forEach(search)
-    for (const [name, inner] of Object.entries(value))
-      if (typeof inner === 'number' && /errorCode$/i.test(name)) codes.add(inner)
-      else search(inner)
-  }
-  search(decodeResponse(api, version, bytes).value)
-  return {
-    codes: [...codes],
-    text: `${bytes.length} bytes with ${Array.from(codes, errorName).join(', ') || 'no error'}`,
-  }
+/** Returns the distinct errors of a response. */
+function findErrors(api: Api, version: number, bytes: Uint8Array): { readonly codes: number[]; readonly text: string } {
+  const codes = [...new Set(errorCodes(decodeResponse(api, version, bytes).value))]
+  return { codes, text: `${bytes.length} bytes with ${codes.map(errorName).join(', ') || 'no error'}` }
 }

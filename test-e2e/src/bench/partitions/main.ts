@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Cluster } from '@millrace/chaos'
 import { type Client, createClient } from '@millrace/client'
-import { waitFor } from '../../harness/cluster/cluster-view.ts'
+import { allLed } from '../../harness/cluster/cluster-view.ts'
 import { cpuMs, residentBytes } from '../../harness/cluster/proc.ts'
 import { startCluster } from '../../harness/cluster/local-cluster.ts'
 import { benchmark } from '../../harness/report/benchmark.ts'
@@ -31,6 +31,7 @@ interface Topic {
   readonly replicationFactor: number
 }
 
+const namesOf = (topics: readonly Topic[]): string[] => topics.map(({ name }) => name)
 const add = options.record('partitions', 'Operation')
 
 /** Returns a function that records the time since this call, and the usage of the busiest node. */
@@ -42,25 +43,6 @@ function meter({ nodes }: Cluster): (row: string) => void {
     add(row, 'CPU time', Math.max(...nodes.map(({ pid }, at) => cpuMs(pid) - (before[at] as number))) / 1000, 's')
     add(row, 'Memory', Math.max(...nodes.map(({ pid }) => residentBytes(pid))) / 1e6, 'MB')
   }
-}
-
-/** Waits until all partitions have a leader and, optionally, a full ISR. */
-async function allLed(
-  { admin }: Client,
-  topics: readonly Topic[],
-  wanted: 'a leader' | 'every replica',
-): Promise<void> {
-  await waitFor(`${wanted} of each partition`, TIMEOUT_MS, async () => {
-    const described = await admin.describeTopics(topics.map(({ name }) => name))
-    const waiting = described
-      .flatMap(({ partitions }) => partitions)
-      .filter(
-        ({ leader, isr, replicas }) => leader < 0 || (wanted === 'every replica' && isr.length < replicas.length),
-      ).length
-    if (waiting === 0) return true
-    await sleep(500)
-    throw new Error(`${waiting} partitions wait`)
-  })
 }
 
 /** Writes one record with acks=all to every partition. */
@@ -78,11 +60,11 @@ async function create(cluster: Cluster, topics: readonly Topic[]): Promise<void>
   const [together, apart] = [topics.slice(0, topics.length >> 1), topics.slice(topics.length >> 1)]
   let record = meter(cluster)
   await client.admin.createTopics(together)
-  await allLed(client, together, 'every replica')
+  await allLed(client, namesOf(together), 'every replica')
   record(`Create ${together.length} topics in one request, until all replicas are in sync`)
   record = meter(cluster)
   for (const topic of apart) await client.admin.createTopic(topic)
-  await allLed(client, apart, 'every replica')
+  await allLed(client, namesOf(apart), 'every replica')
   record(`Create the other ${apart.length}, one request each`)
   record = meter(cluster)
   await writeToAll(client, topics)
@@ -95,7 +77,7 @@ async function restart(cluster: Cluster, topics: readonly Topic[]): Promise<void
   const record = meter(cluster)
   await using client = createClient({ bootstrap: cluster.bootstrap, retryTimeoutMs: TIMEOUT_MS })
   await Promise.all(cluster.nodes.map((node) => node.listening(TIMEOUT_MS)))
-  await allLed(client, topics, 'a leader')
+  await allLed(client, namesOf(topics), 'a leader')
   record('From SIGKILL of all nodes until every partition has a leader')
   await writeToAll(client, topics)
   record('Until every partition has accepted another record')

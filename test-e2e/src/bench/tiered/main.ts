@@ -6,6 +6,7 @@ import { hasKafka } from '../../harness/cluster/clients/kafka-tools.ts'
 import { hasKcat } from '../../harness/cluster/clients/writers.ts'
 import { TieredCluster } from '../../harness/cluster/tiered-cluster.ts'
 import { benchmark } from '../../harness/report/benchmark.ts'
+import { Stage } from '../../harness/trial/stage.ts'
 import { measure } from './measure.ts'
 import { recordResults } from './report.ts'
 
@@ -35,7 +36,8 @@ async function main(): Promise<boolean> {
   const bytes = size('bytes')
   const localBytes = values.local === undefined ? Math.min(200e6, bytes / 10) : size('local')
   const plan = { bytes, localBytes, bytesPerSecond: size('rate'), say }
-  await using site = await TieredCluster.start([`remote.log.cache.bytes=${size('cache')}`, NO_POINTS])
+  await using stage = new Stage({ keepsFiles: true })
+  const site = await TieredCluster.start(stage, [`remote.log.cache.bytes=${size('cache')}`, NO_POINTS])
   const results = await measure(site, plan)
   recordResults(results, options.record('tiered', 'Replay'), options.record('tiered-requests', 'Per GB'))
   say(`The topic took at most ${sizeText(results.written.peakLocalBytes)} of a broker's disk.`)
@@ -45,7 +47,7 @@ async function main(): Promise<boolean> {
   const good = results.replays.every(({ isEqual }) => isEqual)
   for (const { client, source, isEqual } of results.replays)
     if (!isEqual) say(`${client} read wrong records from the ${source}.`)
-  site.hasFailed = !good
+  stage.keepsFiles = !good
   return good
 }
 

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ErrorCode, ZERO_UUID } from '@millrace/base'
+import { ErrorCode, getOrInsert } from '@millrace/base'
 import { type Api, FindCoordinatorApi, MetadataApi, type MetadataResponse } from '@millrace/protocol'
-import { Wire } from '../../harness/cluster/clients/wire.ts'
+import { metadataRequest, Wire } from '../../harness/cluster/clients/wire.ts'
 
 /** The node that handles a request. */
 export type Target =
@@ -57,12 +57,7 @@ export class Connections {
 
   async metadata(port: number, topics: readonly string[]): Promise<MetadataResponse> {
     const wire = await this.open('', port)
-    return wire.ask(MetadataApi, 12, {
-      topics: topics.map((name) => ({ name, topicId: ZERO_UUID })),
-      allowAutoTopicCreation: false,
-      includeClusterAuthorizedOperations: false,
-      includeTopicAuthorizedOperations: false,
-    })
+    return wire.ask(MetadataApi, 12, metadataRequest(topics))
   }
 
   async close(): Promise<void> {
@@ -70,12 +65,7 @@ export class Connections {
   }
 
   private open(lane: string, port: number): Promise<Wire> {
-    const key = `${port}/${lane}`
-    const known = this.wires.get(key)
-    if (known !== undefined) return known
-    const opening = Wire.open(port)
-    this.wires.set(key, opening)
-    return opening
+    return getOrInsert(this.wires, `${port}/${lane}`, () => Wire.open(port))
   }
 
   private async portOf(target: Target): Promise<number> {
@@ -105,7 +95,7 @@ export class Connections {
 }
 
 /** All error codes in a response. */
-function errorCodes(response: unknown): number[] {
+export function errorCodes(response: unknown): number[] {
   if (response === null || typeof response !== 'object' || response instanceof Uint8Array) return []
   return Object.entries(response).flatMap(([key, value]) =>
     /errorCode$/i.test(key) && typeof value === 'number' ? [value] : errorCodes(value),

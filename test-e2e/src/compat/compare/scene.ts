@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ZERO_UUID } from '@millrace/base'
 import { type Api, CreateTopicsApi, DeleteTopicsApi, DescribeGroupsApi, OffsetCommitApi } from '@millrace/protocol'
+import { commitRequest } from '../../harness/cluster/clients/wire.ts'
 import { type AskOptions, Connections } from './connections.ts'
 import { Labels } from './labels.ts'
 
@@ -142,10 +143,7 @@ export class Fixture {
   }
 
   private async commitKept(): Promise<void> {
-    const partitions = [{ partitionIndex: 0, committedOffset: 1, committedLeaderEpoch: -1, committedMetadata: '' }]
-    const nobody = { generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null, retentionTimeMs: -1 }
-    const topics = [{ name: this.nameOf('kept'), topicId: ZERO_UUID, partitions }]
-    await this.ask(OffsetCommitApi, 9, { groupId: this.group, ...nobody, topics })
+    await this.ask(OffsetCommitApi, 9, commitRequest(this.group, this.nameOf('kept'), { offset: 1 }))
   }
 
   private async createTopics(names: readonly TopicName[]): Promise<void> {

@@ -1,8 +1,9 @@
 import { execFile, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { createDirectory } from '../../../../packages/cli/test/bundle.ts'
 
 const POM = join(import.meta.dirname, 'pom.xml')
 const CACHE = join(import.meta.dirname, '../../../../.cache/debezium')
@@ -19,27 +20,12 @@ export interface JavaLibraries {
 /** Downloads Kafka Connect and Debezium with Maven, once for each version of `pom.xml`. */
 export async function javaLibraries(): Promise<JavaLibraries> {
   const directory = join(CACHE, createHash('sha256').update(readFileSync(POM)).digest('hex').slice(0, 12))
-  if (!existsSync(directory)) {
-    const unfinished = `${directory}.${process.pid}`
-    mkdirSync(unfinished, { recursive: true })
-    try {
-      await copyJars('worker', join(unfinished, 'worker'))
-      await copyJars('connectors', join(unfinished, 'plugins/debezium'))
-      moveUnlessThere(unfinished, directory)
-    } finally {
-      rmSync(unfinished, { recursive: true, force: true })
-    }
-  }
+  if (!existsSync(directory))
+    await createDirectory(directory, async (fresh) => {
+      await copyJars('worker', join(fresh, 'worker'))
+      await copyJars('connectors', join(fresh, 'plugins/debezium'))
+    })
   return { worker: join(directory, 'worker'), plugins: join(directory, 'plugins') }
-}
-
-/** Renames a directory, unless another process has already created the target. */
-function moveUnlessThere(from: string, to: string): void {
-  try {
-    renameSync(from, to)
-  } catch (error) {
-    if (!existsSync(to)) throw error
-  }
 }
 
 async function copyJars(profile: string, directory: string): Promise<void> {

@@ -12,7 +12,7 @@ const USAGE = `npm run e2e -- nestjs [--versions 11,12] [--against millrace,kafk
 
   --tarballs   Uses the result of npm run pack:packages instead of packing again.
   --original   Installs kafkajs itself, to check the expectations.`
-const { values, say } = program(USAGE, {
+const { values, say, some } = program(USAGE, {
   versions: '11,12',
   against: 'millrace,kafka',
   tarballs: null,
@@ -49,12 +49,6 @@ const EXPECTED: Readonly<Record<string, unknown>> = {
   'ends by itself': true,
 }
 
-function chosen<T extends string>(option: 'versions' | 'against', known: readonly T[]): T[] {
-  const names = values[option].split(',') as T[]
-  if (names.every((name) => known.includes(name))) return names
-  throw new Error(`--${option} ${values[option]}: use some of ${known.join(',')}`)
-}
-
 /** Runs the application, and returns the checks that failed. */
 async function runApplication(setup: Setup, directory: string, bootstrap: readonly string[]): Promise<string[]> {
   const prefix = `nestjs-${SETUPS.indexOf(setup)}`
@@ -86,10 +80,11 @@ async function runApplication(setup: Setup, directory: string, bootstrap: readon
 }
 
 async function main(): Promise<boolean> {
-  const versions = chosen('versions', Object.keys(NESTJS_VERSIONS))
-  const systems = chosen('against', ['millrace', 'kafka'])
+  const versions = some('versions', Object.keys(NESTJS_VERSIONS))
+  const systems = some('against', ['millrace', 'kafka'])
   const kafkajs = values.original ? 'kafkajs@2.2.4' : facadeSpecifier(values.tarballs)
-  const directories = new Map(versions.map((version) => [version, installProject(version, kafkajs)]))
+  const directories = new Map<string, string>()
+  for (const version of versions) directories.set(version, await installProject(version, kafkajs))
   const setups = SETUPS.filter(
     ({ version, tracer }) => directories.has(version) && (!values.original || tracer === INSTRUMENTATION),
   )

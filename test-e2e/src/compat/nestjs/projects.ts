@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import { cpSync, globSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import { npmInstall } from '../../harness/npm-install.ts'
 
 export const NESTJS_VERSIONS: Readonly<Record<string, string>> = { 11: '11.2.12', 12: '12.6.3' }
 
@@ -17,7 +18,6 @@ const DEPENDENCIES = {
 }
 const ROOT = join(import.meta.dirname, '../../../..')
 const CACHE = join(ROOT, '.cache', 'nestjs')
-const INSTALL_TIMEOUT_MS = 600_000
 
 function pack(): string {
   const directory = join(CACHE, 'tarballs')
@@ -35,7 +35,7 @@ export function facadeSpecifier(tarballs: string = pack()): string {
 }
 
 /** Installs the project for a NestJS version, and returns its directory. */
-export function installProject(version: string, kafkajs: string): string {
+export async function installProject(version: string, kafkajs: string): Promise<string> {
   const directory = join(CACHE, version)
   mkdirSync(directory, { recursive: true })
   cpSync(join(import.meta.dirname, 'application'), directory, { recursive: true })
@@ -45,17 +45,7 @@ export function installProject(version: string, kafkajs: string): string {
   // Remove the previously installed build. npm would not replace it, because the new build has the same version number.
   rmSync(join(directory, 'node_modules', 'kafkajs'), { recursive: true, force: true })
   process.stderr.write(`Installing NestJS ${version} in ${directory}\n`)
-  const flags = [
-    '--no-package-lock',
-    '--prefer-offline',
-    '--ignore-scripts',
-    '--no-audit',
-    '--no-fund',
-    '--loglevel=error',
-  ]
-  execFileSync('npm', ['install', '--prefix', directory, ...flags, kafkajs], {
-    cwd: directory,
-    timeout: INSTALL_TIMEOUT_MS,
-  })
+  const flags = ['--no-package-lock', '--prefer-offline', '--ignore-scripts']
+  await npmInstall(['--prefix', directory, ...flags, kafkajs], { cwd: directory })
   return directory
 }

@@ -2,11 +2,11 @@
 // Takes some minutes. Needs Java 17 and Maven.
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
-import { closeSync, existsSync, mkdirSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
-import { isMainThread, parentPort, threadId, Worker, workerData } from 'node:worker_threads'
+import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads'
 import { compare, type Recording, RULES } from '../../../../packages/sdk/streams/test/kafka-streams/comparison.ts'
+import { jars } from '../../../conformance/clients/java-clients.ts'
 import { program } from '../../harness/program.ts'
 import { inParallel } from '../../harness/batches.ts'
 
@@ -21,50 +21,22 @@ const { whole, some } = program(USAGE, {
 const VERSION = '4.3.1'
 const ROOT = join(import.meta.dirname, '../../../..')
 const RECORDER = join(ROOT, 'packages/sdk/streams/test/kafka-streams/Recordings.java')
-const CACHE = join(ROOT, '.cache/kafka-streams')
 /** The maximum number of differences printed per topology. */
 const SHOWN = 5
-
-/** The directory with the jars of Kafka Streams and its test driver. */
-function libraries(): string {
-  const directory = join(CACHE, VERSION)
-  if (existsSync(directory)) return directory
-  const unfinished = `${directory}.${process.pid}`
-  mkdirSync(unfinished, { recursive: true })
-  try {
-    const id = '<groupId>millrace</groupId><artifactId>streams-results</artifactId><version>1</version>'
-    const driver = `<groupId>org.apache.kafka</groupId><artifactId>kafka-streams-test-utils</artifactId><version>${VERSION}</version>`
-    const dependencies = `<dependencies><dependency>${driver}</dependency></dependencies>`
-    const pom = join(unfinished, 'pom.xml')
-    writeFileSync(pom, `<project><modelVersion>4.0.0</modelVersion>${id}${dependencies}</project>\n`)
-    const args = ['-q', '-B', '-f', pom, 'dependency:copy-dependencies', `-DoutputDirectory=${unfinished}`]
-    execFileSync('mvn', args, { stdio: ['ignore', 2, 2] })
-    renameSync(unfinished, directory)
-  } finally {
-    rmSync(unfinished, { recursive: true, force: true })
-  }
-  return directory
-}
 
 interface Job {
   readonly topology: string
   readonly seed: string
   readonly records: string
+  /** The directory with the jars of Kafka Streams and its test driver. */
+  readonly libraries: string
 }
 
 /** Runs Kafka Streams on random records, and returns its results. */
-function record({ topology, seed, records }: Job): Recording {
-  const file = join(CACHE, `results-${process.pid}-${threadId}.json`)
-  try {
-    const output = openSync(file, 'w')
-    const args = ['-Xmx2g', '-cp', `${libraries()}/*`, RECORDER, seed, records, topology]
-    execFileSync('java', args, { stdio: ['ignore', output, 'pipe'] })
-    closeSync(output)
-    const recordings = JSON.parse(readFileSync(file, 'utf8')) as Readonly<Record<string, Recording>>
-    return recordings[topology] as Recording
-  } finally {
-    rmSync(file, { force: true })
-  }
+function record({ topology, seed, records, libraries }: Job): Recording {
+  const args = ['-Xmx2g', '-cp', `${libraries}/*`, RECORDER, seed, records, topology]
+  const output = execFileSync('java', args, { encoding: 'utf8', stdio: 'pipe', maxBuffer: Infinity })
+  return (JSON.parse(output) as Readonly<Record<string, Recording>>)[topology] as Recording
 }
 
 /** Lines that only one of the two lists has. */
@@ -106,10 +78,10 @@ async function inThread(job: Job): Promise<boolean> {
 async function main(): Promise<boolean> {
   const [seed, records] = [`${whole('seed', 0)}`, `${whole('records', 1)}`]
   process.stdout.write(`${records} records for each topology, seed ${seed}\n`)
-  libraries()
+  const libraries = join(await jars('kafka-streams', [`org.apache.kafka:kafka-streams-test-utils:${VERSION}`]), 'lib')
   let good = true
   await inParallel(some('topology', Object.keys(RULES)), availableParallelism(), async (topology) => {
-    good = (await inThread({ topology, seed, records })) && good
+    good = (await inThread({ topology, seed, records, libraries })) && good
   })
   return good
 }

@@ -12,7 +12,7 @@ import {
   RandomProgram,
 } from '../../../../packages/sdk/client/test/integration/contract/random-program.ts'
 import { apacheKafka } from '../../harness/cluster/node-program.ts'
-import { prepareCluster } from '../../harness/cluster/local-cluster.ts'
+import { prepareCluster, replicatedOn } from '../../harness/cluster/local-cluster.ts'
 import { faultProgram } from '../../harness/trial/fault-program.ts'
 import { custom } from '../../harness/trial/schedules.ts'
 import type { Row, Stage } from '../../harness/trial/stage.ts'
@@ -43,11 +43,9 @@ async function startCluster(stage: Stage): Promise<ConnectionOptions> {
     const imitation: TestClusterOptions = against === 'millrace' ? {} : { imitate: against }
     return stage.cleanup.use(await createTestCluster({ ...imitation, nodes, properties })).connection
   }
-  const internal = ['offsets.topic', 'transaction.state.log', 'share.coordinator.state.topic']
   const lines = [
     ...Object.entries(PROGRAM_PROPERTIES).map(([name, value]) => `${name}=${value}`),
-    ...internal.map((topic) => `${topic}.replication.factor=${Math.min(3, nodes)}`),
-    ...internal.slice(1).map((topic) => `${topic}.min.isr=1`),
+    ...replicatedOn(nodes),
     'auto.create.topics.enable=false',
   ]
   return { bootstrap: (await stage.open(prepareCluster(nodes, lines, apacheKafka()))).cluster.bootstrap }

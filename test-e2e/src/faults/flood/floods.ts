@@ -16,10 +16,9 @@ import {
   ShareGroupHeartbeatApi,
 } from '@millrace/protocol'
 import { encodeBatch } from '@millrace/records'
-import { Wire } from '../../harness/cluster/clients/wire.ts'
+import { commitRequest, metadataRequest, Wire } from '../../harness/cluster/clients/wire.ts'
 
 export const FLOODED_TOPIC = { name: 'flooded', partitions: 12 }
-const PARTITIONS = Array.from({ length: FLOODED_TOPIC.partitions }, (_, partition) => partition)
 const TICK_MS = 100
 /** A flood slows down when the requests of this many ticks have no response yet. */
 const MAX_PENDING_TICKS = 20
@@ -112,13 +111,8 @@ export class Flood {
 
   /** Requests the metadata of a topic as a producer does, which creates a missing topic. */
   async describe(name: string): Promise<TopicMetadata> {
-    const { topics } = await this.ask(this.anyNode(), [MetadataApi, 12], {
-      topics: [{ name, topicId: ZERO_UUID }],
-      allowAutoTopicCreation: true,
-      includeClusterAuthorizedOperations: false,
-      includeTopicAuthorizedOperations: false,
-    })
-    return topics[0] as TopicMetadata
+    const request = { ...metadataRequest([name]), allowAutoTopicCreation: true }
+    return (await this.ask(this.anyNode(), [MetadataApi, 12], request)).topics[0] as TopicMetadata
   }
 
   private async tick(count: number): Promise<void> {
@@ -155,16 +149,8 @@ async function createProducer(flood: Flood, { node, topic }: Target): Promise<nu
 }
 
 async function createGroup(flood: Flood, { name, node }: Target): Promise<number> {
-  const offset = { committedOffset: 0, committedLeaderEpoch: -1, committedMetadata: '' }
-  const partitions = PARTITIONS.map((partitionIndex) => ({ partitionIndex, ...offset }))
-  const { topics } = await flood.ask(node, [OffsetCommitApi, 8], {
-    groupId: name,
-    generationIdOrMemberEpoch: -1,
-    memberId: '',
-    groupInstanceId: null,
-    retentionTimeMs: -1,
-    topics: [{ name: FLOODED_TOPIC.name, topicId: ZERO_UUID, partitions }],
-  })
+  const request = commitRequest(name, FLOODED_TOPIC.name, { count: FLOODED_TOPIC.partitions })
+  const { topics } = await flood.ask(node, [OffsetCommitApi, 8], request)
   return firstError(topics.flatMap((topic) => topic.partitions))
 }
 

@@ -33,14 +33,8 @@ const POLL_MS = 8_000
 const cli = faultProgram(USAGE, { seed: '1', only: [], drill: false, minutes: '10', reveal: false })
 const draw = new Draw(new SeededRandom(`incidents ${cli.seed}`))
 const all = listIncidents(draw.between(1, 3), draw.pick(APPLICATIONS))
-const only =
-  cli.values.only.length === 0
-    ? null
-    : cli.some(
-        'only',
-        all.map(({ name }) => name),
-      )
-const incidents = all.filter(({ name }) => only?.includes(name) ?? true)
+const names = all.map(({ name }) => name)
+const incidents = all.filter(({ name }) => cli.some('only', names).includes(name))
 const hidden = draw.pick(incidents)
 
 /** Runs `doctor` until `isDone` or the time is up, and returns its findings. Ignores this machine's free space. */

@@ -129,7 +129,7 @@ export interface Dialect {
   logOldRows(table: string): readonly string[]
   /** Returns a condition that is true, and takes this long for each row. */
   sleep(seconds: number): string
-  /** SQL that lists the `query` of each other session. */
+  /** SQL that lists the running statements, in the column `query`. */
   readonly runningQueries: string
 }
 

@@ -28,7 +28,8 @@ export async function keepEvidence(run: ApplicationRun, directory: string, fault
 
 /** Writes line by line, because all lines together can exceed the maximum length of a string. */
 function writeLines(file: string, lines: readonly string[]): Promise<void> {
-  return pipeline(lines.values().map((line) => `${line}\n`), createWriteStream(file))
+  const ended = lines.map((line) => `${line}\n`)
+  return pipeline(ended, createWriteStream(file))
 }
 
 async function keepTables({ options, sessions }: ApplicationRun, side: Side, directory: string): Promise<void> {

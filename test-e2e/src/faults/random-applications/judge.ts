@@ -117,7 +117,8 @@ interface Value extends Partial<Change> {
 
 /** The change that a record or a line of a file describes. */
 export function parseChange(json: string): SeenChange {
-  const { op, before, after, id, version } = JSON.parse(json) as Value
+  const value = JSON.parse(json) as Value & { readonly payload?: Value }
+  const { op, before, after, id, version } = value.payload ?? value
   if (id !== undefined && version !== undefined) return { id, version, isSnapshot: false }
   // A deletion counts as a new version of the row.
   if (after) return { id: after.id, version: after.version, isSnapshot: op === 'r' }

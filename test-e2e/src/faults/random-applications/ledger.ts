@@ -7,7 +7,6 @@ import type { Settings, Side } from './dialect.ts'
 import type { Counts } from './journal.ts'
 import { type CommittedChange, judge, parseChange, type SeenChange } from './judge.ts'
 import { LedgerTables, type TableName, type TablesOptions } from './ledger-tables.ts'
-import { payloadOf } from './replay.ts'
 import type { Workers } from './workers.ts'
 
 export interface LedgerOptions extends TablesOptions {
@@ -50,8 +49,7 @@ export class Ledger {
     this.topics = { counters: topicOf(world, 'counters'), entries: `${world.name}.entries` }
     const assign = Object.values(this.topics).map((topic) => ({ topic }))
     this.consumer = client.consumer({ assign, key: text, value: text })
-    // The comment distinguishes the query from the snapshots of other ledgers.
-    this.snapshotQuery = `SELECT * FROM ${world.schema}.counters WHERE /* ${world.name} */`
+    this.snapshotQuery = `SELECT * FROM ${world.schema}.counters WHERE`
   }
 
   /** Creates the tables and connectors, and starts changing the tables. */
@@ -62,7 +60,7 @@ export class Ledger {
     await client.admin.createTopic({ name: topics.counters, partitions: 3 })
     await client.admin.createTopic({ name: topics.entries, partitions: 1 })
     stage.follow(ledger.consumer, ({ topic, value }) => {
-      if (value !== null) seen[topic === topics.entries ? 'entries' : 'counters'].push(parseChange(payloadOf(value)))
+      if (value !== null) seen[topic === topics.entries ? 'entries' : 'counters'].push(parseChange(value))
     })
     await tables.create()
     stage.cleanup.adopt(tables, () => tables.stop()).start()
@@ -141,10 +139,11 @@ export class Ledger {
       return new Set((await sql.query(`SELECT * FROM ${table}`)).map((row) => JSON.stringify(row)))
     }
     const [source, target] = [await read('source'), await read('target')]
-    return [...source.symmetricDifference(target)].map((row) => `${row} is ${source.has(row) ? 'missing' : 'surplus'}`)
+    const unmatched = [...source, ...target].filter((row) => source.has(row) !== target.has(row))
+    return unmatched.map((row) => `${row} is ${source.has(row) ? 'missing' : 'surplus'}`)
   }
 
-  /** Returns the REST path and the settings of each connector. */
+  /** Returns the REST path and the settings of each connector. The entries have schemas, and the counters none. */
   private connectors(): readonly (readonly [string, Settings])[] {
     const { world, bucket } = this.options
     const { counters, entries } = this.topics
@@ -160,6 +159,7 @@ export class Ledger {
         [`${overrides}.${table}`]: `${this.snapshotQuery} ${world.dialect.sleep(ROW_SECONDS)}`,
       },
       poll: {
+        ...CONVERTER,
         'connector.class': 'jdbc-source',
         ...jdbcConnection(world, 'source'),
         mode: 'incrementing',
@@ -169,7 +169,7 @@ export class Ledger {
         'poll.interval.ms': '100',
       },
       counters: { ...sink, topics: counters },
-      entries: { ...sink, ...byValue, topics: entries, 'table.name.format': 'entries' },
+      entries: { ...CONVERTER, ...sink, ...byValue, topics: entries, 'table.name.format': 'entries' },
       files: {
         'connector.class': 's3-sink',
         ...bucket.config,
@@ -189,6 +189,6 @@ export class Ledger {
         'predicates.isLarge.type': 'TopicNameMatches',
         'predicates.isLarge.pattern': entries,
       },
-    }).map(([name, config]) => [`/connectors/${world.name}-${name}`, { ...CONVERTER, ...config }])
+    }).map(([name, config]) => [`/connectors/${world.name}-${name}`, config])
   }
 }

@@ -97,7 +97,7 @@ const DIALECT: Dialect = {
   columnPosition: ({ columns }, draw) => drawColumnPosition(columns, draw),
   logOldRows: () => [],
   sleep: (seconds) => `SLEEP(${seconds}) = 0`,
-  runningQueries: 'SELECT info AS query FROM information_schema.processlist WHERE id <> CONNECTION_ID()',
+  runningQueries: 'SELECT info AS query FROM information_schema.processlist',
 }
 
 function drawColumnPosition(columns: readonly { readonly name: string }[], draw: Draw): string {

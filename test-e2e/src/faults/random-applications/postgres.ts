@@ -97,7 +97,7 @@ const DIALECT: Dialect = {
   columnPosition: () => '',
   logOldRows: (table) => [`ALTER TABLE ${table} REPLICA IDENTITY FULL`],
   sleep: (seconds) => `pg_sleep(${seconds}) IS NOT NULL`,
-  runningQueries: "SELECT query FROM pg_stat_activity WHERE state = 'active' AND pid <> pg_backend_pid()",
+  runningQueries: "SELECT query FROM pg_stat_activity WHERE state = 'active' AND datname = current_database()",
 }
 
 export async function openPostgres(server: TestServer, name: string): Promise<World> {

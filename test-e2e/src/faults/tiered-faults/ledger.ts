@@ -1,49 +1,46 @@
-import { setTimeout as sleep } from 'node:timers/promises'
-import { type Client, text, type TopicPartition } from '@millrace/client'
+import type { Client, TopicPartition } from '@millrace/client'
+import { until } from '../../harness/cluster/cluster-view.ts'
+import { Load } from '../../harness/trial/load.ts'
+import type { Stage } from '../../harness/trial/stage.ts'
 
 const RECORD_BYTES = 10_000
-const RECORDS_PER_CALL = 5
-const PAUSE_MS = 100
-const READ_TIMEOUT_MS = 180_000
+const RATE = 40
 
 const valueOf = (number: number): string => ''.padEnd(RECORD_BYTES, `${number} `)
 
 /** Writes numbered records to one partition, and tracks what the partition must contain. */
 export class Ledger {
   readonly topicPartition: TopicPartition
+  /** Every fault is shorter than the delivery timeout, so every write must succeed. */
+  readonly load: Load
   /** The number of the record at each offset. */
-  readonly acknowledged = new Map<number, number>()
-  readonly problems: string[] = []
+  private readonly acknowledged = new Map<number, number>()
+  private readonly stage: Stage
   private readonly client: Client
   private readonly retentionBytes: number
   private end = 0
   /** The highest requested and confirmed DeleteRecords offsets. */
   private readonly deleted = { requested: 0, confirmed: 0 }
 
-  constructor(client: Client, topicPartition: TopicPartition, retentionBytes: number) {
-    this.client = client
+  constructor(stage: Stage, topicPartition: TopicPartition, retentionBytes: number) {
+    this.stage = stage
+    this.client = stage.connect()
     this.topicPartition = topicPartition
     this.retentionBytes = retentionBytes
+    const producer = this.client.producer()
+    this.load = new Load(stage, { rate: RATE }, async (number) => {
+      const { offset } = await producer.send({ ...topicPartition, value: valueOf(number) })
+      this.expect(offset >= this.end, `offset ${offset} was acknowledged after ${this.end - 1}`)
+      this.acknowledged.set(offset, number)
+      this.end = offset + 1
+    })
   }
 
-  /**
-   * Writes until `stop` is aborted and at least `minBytes` have been written. Every fault is shorter than the delivery
-   * timeout, so every write must succeed.
-   */
-  async write(stop: AbortSignal, minBytes: number): Promise<void> {
-    await using producer = this.client.producer()
-    for (let first = 0; !stop.aborted || first * RECORD_BYTES < minBytes; first += RECORDS_PER_CALL) {
-      const records = Array.from({ length: RECORDS_PER_CALL }, (_, at) => ({
-        ...this.topicPartition,
-        value: valueOf(first + at),
-      }))
-      for (const [at, { offset }] of (await producer.sendAll(records)).entries()) {
-        if (offset < this.end) this.report(`offset ${offset} was acknowledged after ${this.end - 1}`)
-        this.acknowledged.set(offset, first + at)
-        this.end = offset + 1
-      }
-      if (!stop.aborted) await sleep(PAUSE_MS)
-    }
+  /** Stops writing once there are this many bytes. */
+  async stop(minBytes: number): Promise<void> {
+    await until('enough records', 60_000, () => this.load.sent.length * RECORD_BYTES >= minBytes)
+    await this.load.stop()
+    this.stage.report({ 'write-failed': this.load.failures })
   }
 
   async deleteOldestQuarter(): Promise<void> {
@@ -64,29 +61,20 @@ export class Ledger {
     const { earliest } = await admin.offsets(this.topicPartition.topic, this.topicPartition.partition)
     const [localStart] = await admin.partitionOffsets([this.topicPartition], 'earliest-local')
     this.checkStart(earliest)
-    const unread = new Map([...this.acknowledged].filter(([offset]) => offset >= earliest))
-    const counts = { read: 0, remote: 0 }
-    const signal = AbortSignal.timeout(READ_TIMEOUT_MS)
-    for await (const { offset, value } of this.client.consumer({
-      assign: [this.topicPartition],
-      until: 'end',
-      value: text,
-      signal,
-    })) {
-      const number = unread.get(offset)
-      if (number === undefined) this.report(`offset ${offset} is a duplicate, or was never acknowledged`)
-      else if (value !== valueOf(number)) this.report(`offset ${offset} does not have record ${number}`)
-      unread.delete(offset)
-      counts.read++
-      if (offset < (localStart ?? 0)) counts.remote++
-    }
-    if (unread.size > 0) this.report(`${unread.size} records are lost, the first at offset ${[...unread.keys()][0]}`)
-    if (counts.remote === 0) this.report('no record was read from the bucket')
-    return counts
+    const expected = [...this.acknowledged].filter(([offset]) => offset >= earliest)
+    const records = await this.stage.read([this.topicPartition])
+    const wrong = records.find(
+      ({ offset, value }, at) => offset !== expected[at]?.[0] || value !== valueOf(expected[at][1]),
+    )
+    this.expect(wrong === undefined, `offset ${wrong?.offset} is not the next acknowledged record`)
+    this.expect(records.length >= expected.length, `${expected.length - records.length} records are lost`)
+    const remote = records.filter(({ offset }) => offset < (localStart ?? 0)).length
+    this.expect(remote > 0, 'no record was read from the bucket')
+    return { read: records.length, remote }
   }
 
-  report(problem: string): void {
-    this.problems.push(`${this.topicPartition.topic}-${this.topicPartition.partition}: ${problem}`)
+  private expect(isMet: boolean, otherwise: string): void {
+    this.stage.expect(isMet, 'wrong-log', `${this.topicPartition.topic}-${this.topicPartition.partition}: ${otherwise}`)
   }
 
   /**
@@ -97,7 +85,7 @@ export class Ledger {
     const { requested, confirmed } = this.deleted
     // Allow for batch and record headers, which count toward the retention size.
     const limit = Math.max(requested, this.end - Math.floor(this.retentionBytes / (RECORD_BYTES + 100)))
-    if (start > limit) this.report(`the log starts at ${start}, but only records below ${limit} may be deleted`)
-    if (start < confirmed) this.report(`the log starts at ${start}, but the records below ${confirmed} were deleted`)
+    this.expect(start <= limit, `the log starts at ${start}, but only records below ${limit} may be deleted`)
+    this.expect(start >= confirmed, `the log starts at ${start}, but the records below ${confirmed} were deleted`)
   }
 }

@@ -1,5 +1,6 @@
 import type { Mix } from '@millrace/chaos'
 import { TOPICS_PREFIX } from '@millrace/tiering'
+import { range } from '../../harness/batches.ts'
 import { until } from '../../harness/cluster/cluster-view.ts'
 import { TieredCluster } from '../../harness/cluster/tiered-cluster.ts'
 import { sum } from '../../harness/report/statistics.ts'
@@ -9,6 +10,7 @@ import { auditBucket } from './audit.ts'
 import { Ledger } from './ledger.ts'
 
 const SEGMENT_BYTES = 2 ** 20
+const TIERED = { 'remote.storage.enable': 'true', 'segment.bytes': `${SEGMENT_BYTES}`, 'local.retention.bytes': '1' }
 /** One topic keeps everything, one gets DeleteRecords, and one has a size limit. */
 const TOPICS = [
   { name: 'kept', partitions: 2, retentionBytes: Infinity },
@@ -35,14 +37,16 @@ export interface TieredOptions {
 /** Writes records during the faults, then checks the records and the bucket. */
 export function tieredFaults({ schedule, durationMs, afterCheck }: TieredOptions): Scenario {
   return async (stage) => {
-    const site = await TieredCluster.start(SETTINGS)
-    stage.cleanup.use(site.bucket)
-    stage.cleanup.defer(() => site.client.close({ timeoutMs: 0 }))
-    stage.cluster = site.cluster
-    const ledgers = await createTopics(site)
-    const acknowledged = (): number => sum(ledgers.map((ledger) => ledger.acknowledged.size))
-    const stop = stage.cleanup.adopt(new AbortController(), (own) => own.abort())
-    const work = ledgers.map((ledger) => stage.attempt('write-failed', ledger.write(stop.signal, 6 * SEGMENT_BYTES)))
+    const site = await TieredCluster.start(stage, SETTINGS)
+    const ledgers: Ledger[] = []
+    for (const { name, partitions, retentionBytes } of TOPICS) {
+      const configs = { ...TIERED, 'retention.bytes': String(retentionBytes === Infinity ? -1 : retentionBytes) }
+      await site.client.admin.createTopic({ name, partitions, configs })
+      for (const partition of range(partitions))
+        ledgers.push(new Ledger(stage, { topic: name, partition }, retentionBytes))
+    }
+    const acknowledged = (): number => sum(ledgers.map(({ load }) => load.acknowledged.length))
+    const deletions: Promise<void>[] = []
     const offloaded = () => Promise.all(TOPICS.map(({ name }) => site.offloaded(name, 2 * SEGMENT_BYTES)))
     return {
       workers: [asWorker(site.bucket.server)],
@@ -52,40 +56,21 @@ export function tieredFaults({ schedule, durationMs, afterCheck }: TieredOptions
       async beforeFault() {
         await nextUpload(site)
         for (const ledger of ledgers)
-          if (ledger.topicPartition.topic === 'trimmed') work.push(ledger.deleteOldestQuarter())
+          if (ledger.topicPartition.topic === 'trimmed') deletions.push(ledger.deleteOldestQuarter())
       },
       async check() {
-        stop.abort()
-        await Promise.all(work)
+        await Promise.all([...deletions, ...ledgers.map((ledger) => ledger.stop(6 * SEGMENT_BYTES))])
         await offloaded()
         await twoSweeps(site)
         const { objects, problems } = await auditBucket(site.bucket, (await offloaded()).flat())
         const counts = await Promise.all(ledgers.map((ledger) => ledger.check()))
-        stage.report({ 'wrong-bucket': problems, 'wrong-log': ledgers.flatMap((ledger) => ledger.problems) })
+        stage.report({ 'wrong-bucket': problems })
         await afterCheck?.(site)
         const [read, readFromBucket] = [sum(counts.map((count) => count.read)), sum(counts.map(({ remote }) => remote))]
         return { acknowledged: acknowledged(), read, readFromBucket, objects }
       },
     }
   }
-}
-
-async function createTopics({ client }: TieredCluster): Promise<readonly Ledger[]> {
-  for (const { name, partitions, retentionBytes } of TOPICS) {
-    const configs = {
-      'remote.storage.enable': 'true',
-      'segment.bytes': String(SEGMENT_BYTES),
-      'local.retention.bytes': '1',
-      'retention.bytes': String(retentionBytes === Infinity ? -1 : retentionBytes),
-    }
-    await client.admin.createTopic({ name, partitions, configs })
-  }
-  return TOPICS.flatMap(({ name, partitions, retentionBytes }) =>
-    Array.from(
-      { length: partitions },
-      (_, partition) => new Ledger(client, { topic: name, partition }, retentionBytes),
-    ),
-  )
 }
 
 /**

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Cluster } from '@millrace/chaos'
-import { createClient } from '@millrace/client'
+import type { Client } from '@millrace/client'
 import { median } from '../../harness/report/statistics.ts'
-import { closeCluster, startCluster } from '../../harness/cluster/local-cluster.ts'
+import { prepareCluster } from '../../harness/cluster/local-cluster.ts'
 import { batches } from '../../harness/batches.ts'
+import { Stage } from '../../harness/trial/stage.ts'
 import { startConsole } from './start-console.ts'
 import { PageClient } from './page-client.ts'
 
@@ -25,27 +25,22 @@ interface Found {
 
 /** Searches a large topic for its newest and its oldest record. Returns whether both were found, and nothing else. */
 export async function searchMillion(records: number, say: (text: string) => void): Promise<boolean> {
-  const cluster = await startCluster(1)
-  let isGood = false
-  try {
-    await write(cluster, records)
-    await using console = await startConsole(cluster.bootstrap)
-    const pageClient = new PageClient(console.url)
-    say(`${records} records in one partition`)
-    for (const offset of [records - 1, 0]) {
-      const { foundMs, othersMs } = await search(pageClient, offset)
-      const others = `${median(othersMs).toFixed(0)} ms, at most ${Math.max(...othersMs).toFixed(0)} ms`
-      say(`offset ${offset}: found after ${(foundMs / 1000).toFixed(1)} s; other pages meanwhile took ${others}`)
-    }
-    isGood = true
-    return true
-  } finally {
-    await closeCluster(cluster, !isGood)
+  await using stage = new Stage({ keepsFiles: true })
+  const { cluster, client } = await stage.open(prepareCluster(1))
+  await write(client, records)
+  await using console = await startConsole(cluster.bootstrap)
+  const pageClient = new PageClient(console.url)
+  say(`${records} records in one partition`)
+  for (const offset of [records - 1, 0]) {
+    const { foundMs, othersMs } = await search(pageClient, offset)
+    const others = `${median(othersMs).toFixed(0)} ms, at most ${Math.max(...othersMs).toFixed(0)} ms`
+    say(`offset ${offset}: found after ${(foundMs / 1000).toFixed(1)} s; other pages meanwhile took ${others}`)
   }
+  stage.keepsFiles = false
+  return true
 }
 
-async function write({ bootstrap }: Cluster, records: number): Promise<void> {
-  await using client = createClient({ bootstrap })
+async function write(client: Client, records: number): Promise<void> {
   await client.admin.createTopic({ name: TOPIC, partitions: 1 })
   await using producer = client.producer()
   const orderOf = (at: number) => ({

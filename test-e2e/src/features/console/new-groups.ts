@@ -117,29 +117,21 @@ async function joinWith<Q extends { readonly groupId: string }>(
   request: Message<Q>,
   value: Q,
 ): Promise<void> {
-  const wire = await coordinatorOf(bootstrap, value.groupId)
-  try {
-    const { key, name, versions, flexible } = request
-    const api = { key: key ?? -1, name, versions, advertised: versions, flexible, request, response: request }
-    const answer = wire.rawAnswer(CORRELATION_ID)
-    wire.write(Buffer.concat(encodeRequest(api, versions[1], CORRELATION_ID, 'console-check', value)))
-    const error = Buffer.from(await answer).readInt16BE(ERROR_AT)
-    if (error !== 0) throw new Error(`${name} for group ${value.groupId} returned error ${error}`)
-  } finally {
-    wire.close()
-  }
+  using wire = await coordinatorOf(bootstrap, value.groupId)
+  const { key, name, versions, flexible } = request
+  const api = { key: key ?? -1, name, versions, advertised: versions, flexible, request, response: request }
+  const answer = wire.rawAnswer(CORRELATION_ID)
+  wire.write(Buffer.concat(encodeRequest(api, versions[1], CORRELATION_ID, 'console-check', value)))
+  const error = Buffer.from(await answer).readInt16BE(ERROR_AT)
+  if (error !== 0) throw new Error(`${name} for group ${value.groupId} returned error ${error}`)
 }
 
 async function coordinatorOf(bootstrap: string, group: string): Promise<Wire> {
   const { hostname, port } = new URL(`kafka://${bootstrap}`)
-  const first = await Wire.open(Number(port), hostname)
-  try {
-    const request = { key: '', keyType: 0, coordinatorKeys: [group] }
-    const [found] = (await first.ask(FindCoordinatorApi, 4, request)).coordinators
-    if (found === undefined || found.errorCode !== 0)
-      throw new Error(`no coordinator of group ${group}: error ${found?.errorCode}`)
-    return await Wire.open(found.port, found.host)
-  } finally {
-    first.close()
-  }
+  using first = await Wire.open(Number(port), hostname)
+  const request = { key: '', keyType: 0, coordinatorKeys: [group] }
+  const [found] = (await first.ask(FindCoordinatorApi, 4, request)).coordinators
+  if (found === undefined || found.errorCode !== 0)
+    throw new Error(`no coordinator of group ${group}: error ${found?.errorCode}`)
+  return await Wire.open(found.port, found.host)
 }

@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises'
+import { waitFor } from '../../harness/cluster/cluster-view.ts'
 
 /** The interval for polling whether the console has read the cluster's state. */
 const POLL_INTERVAL_MS = 500
@@ -22,16 +22,8 @@ export class PageClient {
   }
 
   /** Resolves when the console has loaded the cluster's state for the first time. */
-  async untilRead(timeoutMs: number, isRunning: () => boolean = () => true): Promise<void> {
-    for (const endMs = performance.now() + timeoutMs; ;) {
-      const trouble = await this.data('/topics').then(
-        () => null,
-        (error: Error) => error,
-      )
-      if (trouble === null) return
-      if (performance.now() > endMs || !isRunning()) throw trouble
-      await sleep(POLL_INTERVAL_MS)
-    }
+  async untilRead(timeoutMs: number): Promise<void> {
+    await waitFor('the console', timeoutMs, () => this.data('/topics'), POLL_INTERVAL_MS)
   }
 
   async open(path: string): Promise<SeenPage> {

@@ -7,8 +7,8 @@ import { PageClient } from './page-client.ts'
 export async function startConsole(bootstrap: readonly string[]): Promise<ScratchServer & { readonly url: string }> {
   const [port = 0] = await freePorts(1)
   const args = ['console', '--bootstrap', bootstrap.join(), '--listener', `127.0.0.1:${port}`]
-  const server = await new ScratchServer().start({ command: [process.execPath, MAIN, ...args], ready: port })
   const url = `http://127.0.0.1:${port}`
-  await new PageClient(url).untilRead(120_000, () => server.running)
+  const ready = (): Promise<boolean> => new PageClient(url).data('/topics').then(Boolean)
+  const server = await new ScratchServer().start({ command: [process.execPath, MAIN, ...args], ready })
   return Object.assign(server, { url })
 }

@@ -5,7 +5,7 @@ import { expect } from 'vitest'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import { flip, segmentFiles } from '../../harness/cluster/disk/log-files.ts'
 import { readBack } from '../../harness/cluster/clients/read-back.ts'
-import { mountSmall, unmountSmall } from '../../harness/cluster/disk/small-disk.ts'
+import { mountSmall, unmountSmall } from '../../harness/cluster/disk/mounted-disk.ts'
 import { type Procedure, voters } from './procedure.ts'
 import { TOPIC } from './site.ts'
 

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Cluster, NodeProgram } from '@millrace/chaos'
 import { MILLRACE } from '../../harness/cluster/node-program.ts'
-import { startCluster } from '../../harness/cluster/local-cluster.ts'
+import { replicatedOn, startCluster } from '../../harness/cluster/local-cluster.ts'
 
 export interface Clusters extends AsyncDisposable {
   readonly source: Cluster
@@ -10,13 +10,6 @@ export interface Clusters extends AsyncDisposable {
   /** The file of client settings for the source. */
   readonly from: string
 }
-
-/** Settings for a single broker, since Kafka's internal topics need three by default. */
-const ONE_BROKER = [
-  'offsets.topic.replication.factor=1',
-  'transaction.state.log.replication.factor=1',
-  'transaction.state.log.min.isr=1',
-]
 
 export interface ClustersOptions {
   readonly sourceNodes: number
@@ -33,9 +26,8 @@ export async function startClusters({
   program = MILLRACE,
   lines = [],
 }: ClustersOptions): Promise<Clusters> {
-  const replication = sourceNodes < 3 ? ONE_BROKER : ['min.insync.replicas=2']
   await using started = new AsyncDisposableStack()
-  const source = started.use(await startCluster(sourceNodes, [...replication, ...lines], program))
+  const source = started.use(await startCluster(sourceNodes, [...replicatedOn(sourceNodes), ...lines], program))
   const from = join(source.directory, 'source.properties')
   writeFileSync(from, `bootstrap.servers=${source.bootstrap.join()}\n`)
   const target = started.use(await startCluster(targetNodes, [`migration.source.config=${from}`]))

@@ -1,13 +1,15 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Cluster } from '@millrace/chaos'
 import { createClient } from '@millrace/client'
+import { Load } from '../../harness/trial/load.ts'
+import { Stage } from '../../harness/trial/stage.ts'
 import { startClusters } from './clusters.ts'
 import { Commands, until } from './commands.ts'
 import { readAll } from './contents.ts'
 import { PADDING, PARTITIONS, TOPIC } from './programs.ts'
 
 const PREFIX = 'eu.'
-const SEND_MS = 2
+const RATE = 500
 /** How long the mirroring cluster is paused before the source is lost, so that some records really are lost. */
 const BEHIND_MS = 500
 
@@ -80,24 +82,16 @@ function findProblems({ ends, missing, since }: Printed, lost: readonly Acked[],
 
 /** Writes to a new topic while `work` runs, and returns the records in acknowledgement order. */
 async function writeDuring({ bootstrap }: Cluster, work: () => Promise<void>): Promise<readonly Acked[]> {
-  const client = createClient({ bootstrap })
+  await using stage = new Stage()
+  const client = stage.connect({ bootstrap })
   await client.admin.createTopic({ name: TOPIC, partitions: PARTITIONS })
   const producer = client.producer()
   const acked: Acked[] = []
-  let sent = 0
-  const timer = setInterval(() => {
-    const id = `order-${sent++}`
-    void producer.send({ topic: TOPIC, partition: sent % PARTITIONS, value: `${id} ${PADDING}` }).then(
-      ({ partition, offset }) => acked.push({ id, partition, offset, atMs: Date.now() }),
-      () => undefined,
-    )
-  }, SEND_MS)
-  try {
-    await work()
-    return acked
-  } finally {
-    clearInterval(timer)
-    // Ignore the error from close, which fails because the lost cluster never acknowledged the last records.
-    await client.close({ timeoutMs: 0 }).catch(() => undefined)
-  }
+  void new Load(stage, { rate: RATE }, async (number) => {
+    const [id, partition] = [`order-${number}`, number % PARTITIONS]
+    const { offset } = await producer.send({ topic: TOPIC, partition, value: `${id} ${PADDING}` })
+    acked.push({ id, partition, offset, atMs: Date.now() })
+  })
+  await work()
+  return acked
 }

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Mix } from '@millrace/chaos'
 import { json, partitionOfKey, text } from '@millrace/client'
-import { FEW_INTERNAL_PARTITIONS, prepareCluster } from '../../harness/cluster/local-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, prepareCluster, replicatedOn } from '../../harness/cluster/local-cluster.ts'
 import { apacheKafka } from '../../harness/cluster/node-program.ts'
 import { faultProgram } from '../../harness/trial/fault-program.ts'
 import { Load } from '../../harness/trial/load.ts'
@@ -17,13 +17,7 @@ const USAGE = `npm run e2e -- streams-partitions [options]
   --keys N    the number of keys that have state before the topics grow (10000)
   --kafka     run on Apache Kafka, which needs Java and Kafka's jars`
 
-const ONE_NODE = [
-  ...FEW_INTERNAL_PARTITIONS,
-  'offsets.topic.replication.factor=1',
-  'transaction.state.log.replication.factor=1',
-  'transaction.state.log.min.isr=1',
-  'group.initial.rebalance.delay.ms=0',
-]
+const ONE_NODE = [...FEW_INTERNAL_PARTITIONS, ...replicatedOn(1), 'group.initial.rebalance.delay.ms=0']
 const [BEFORE, AFTER] = [3, 8]
 const WINDOW_MS = 2_000
 /** The traffic goes to so few keys that each has records just before and just after a change. */

@@ -1,5 +1,6 @@
 // Asks the nodes of a cluster for its state.
 import type { Cluster, ProcessNode } from '@millrace/chaos'
+import type { Client } from '@millrace/client'
 import { parseSamples } from '@millrace/diagnostics'
 import { IncrementalAlterConfigsApi, CreateTopicsApi } from '@millrace/protocol'
 import { pauseAfter } from './pacing.ts'
@@ -40,14 +41,26 @@ export async function until(what: string, timeoutMs: number, isReached: () => un
   await waitFor(what, timeoutMs, async () => (await isReached()) === true || null, pauseMs)
 }
 
+/** Waits until all partitions of the topics have a leader and, if wanted, a full ISR. */
+export function allLed(
+  { admin }: Client,
+  topics: readonly string[],
+  wanted: 'a leader' | 'every replica',
+): Promise<void> {
+  const areLed = async (): Promise<true> => {
+    const waiting = (await admin.describeTopics(topics))
+      .flatMap(({ partitions }) => partitions)
+      .filter(({ leader, isr, replicas }) => leader < 0 || (wanted === 'every replica' && isr.length < replicas.length))
+    if (waiting.length > 0) throw new Error(`${waiting.length} partitions wait`)
+    return true
+  }
+  return until(`${wanted} of each partition`, 900_000, areLed, 500)
+}
+
 /** Runs `use` with a connection to a node, and closes it afterwards. */
 export async function withWire<T>(port: number, use: (wire: Wire) => Promise<T>, host?: string): Promise<T> {
-  const wire = await Wire.open(port, host)
-  try {
-    return await use(wire)
-  } finally {
-    wire.close()
-  }
+  using wire = await Wire.open(port, host)
+  return await use(wire)
 }
 
 /** Sums a node's samples of a metric, or those with the value `label`. Throws if the node lacks the metric. */

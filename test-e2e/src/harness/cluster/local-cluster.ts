@@ -12,7 +12,7 @@ export const FEW_INTERNAL_PARTITIONS = [
   'share.coordinator.state.topic.num.partitions=3',
 ]
 
-/** Returns the settings that replicate all topics on up to three nodes. Kafka's internal topics need three by default. */
+/** Returns settings that replicate all topics on up to three nodes. Kafka's internal topics need three by default. */
 export function replicatedOn(nodes: number): string[] {
   const internal = ['offsets.topic', 'transaction.state.log', 'share.coordinator.state.topic']
   const minIsr = ['min.insync.replicas', ...internal.slice(1).map((topic) => `${topic}.min.isr`)]

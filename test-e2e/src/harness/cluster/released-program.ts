@@ -1,5 +1,5 @@
 // The released versions of Millrace, taken from the history of the repository, for tests of upgrades.
-import { spawnSync, type SpawnSyncReturns } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import type { Cluster, NodeProgram } from '@millrace/chaos'
@@ -30,7 +30,7 @@ const root = join(import.meta.dirname, '../../../..')
 const mains = new Map<string, Promise<string>>()
 
 /** The releases whose commits exist in this clone. A shallow clone may have none. */
-export const releases = RELEASES.filter((commit) => git('cat-file', '-e', `${commit}^{commit}`).status === 0)
+export const releases = RELEASES.filter((commit) => hasObject(`${commit}^{commit}`))
 
 /** Returns the program that runs a release's nodes. */
 export async function releasedProgram(commit: string): Promise<NodeProgram> {
@@ -65,38 +65,33 @@ export async function upgradeNode(cluster: Cluster, id: number): Promise<void> {
  * in `test/`. The earliest releases also have every package directly under `packages/`, without group directories.
  */
 export function releasedPath(commit: string, path: string): string {
-  const has = (directory: string): boolean => git('cat-file', '-e', `${commit}:${directory}`).status === 0
+  const has = (directory: string): boolean => hasObject(`${commit}:${directory}`)
   const grouped = has('packages/sdk/streams/examples') ? path : path.replace('streams/examples', 'streams/test/example')
   return has('packages/core') ? grouped : grouped.replace(/^packages\/(?!cli\b)[^/]+/, 'packages')
 }
 
 /** The text of a file as it was released. */
 export function releasedFile(commit: string, path: string): string {
-  const shown = git('show', `${commit}:${releasedPath(commit, path)}`)
-  check(shown, `git show ${path}`)
-  return shown.stdout.toString()
+  return git('show', `${commit}:${releasedPath(commit, path)}`).toString()
 }
 
 function install(commit: string, directory: string): void {
-  const archive = git('archive', commit)
-  check(archive, 'git archive')
-  check(spawnSync('tar', ['-x', '-C', directory], { input: archive.stdout }), 'tar')
+  execFileSync('tar', ['-x', '-C', directory], { input: git('archive', commit) })
   const pnpm = [join(root, 'scripts', 'run.mjs'), 'pnpm']
   // Install only the CLI and streams, not the connectors or test tools.
   const wanted = ['packages/cli', releasedPath(commit, 'packages/sdk/streams')].filter((path) =>
     existsSync(join(directory, path)),
   )
   const options = ['--frozen-lockfile', '--prod', ...wanted.flatMap((path) => ['--filter-prod', `{${path}}...`])]
-  check(spawnSync(process.execPath, [...pnpm, 'install', ...options], { cwd: directory }), 'pnpm install')
+  execFileSync(process.execPath, [...pnpm, 'install', ...options], { cwd: directory, stdio: 'pipe', encoding: 'utf8' })
 }
 
-function git(...args: readonly string[]): SpawnSyncReturns<Buffer> {
-  return spawnSync('git', args, { cwd: root, maxBuffer: 1 << 30 })
+function git(...args: readonly string[]): Buffer {
+  return execFileSync('git', args, { cwd: root, maxBuffer: 1 << 30 })
 }
 
-function check({ status, stderr, stdout }: SpawnSyncReturns<Buffer>, what: string): void {
-  if (status !== 0)
-    throw new Error(`${what} of the released version failed: ${String(stderr)}${String(stdout).slice(-2000)}`)
+function hasObject(name: string): boolean {
+  return spawnSync('git', ['cat-file', '-e', name], { cwd: root }).status === 0
 }
 
 /** Bundles Millrace like the published package. `source` is an installed checkout or a commit. */

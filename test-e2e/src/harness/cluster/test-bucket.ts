@@ -32,7 +32,8 @@ export class TestBucket extends Bucket {
   /** Lists objects in the order of their keys. */
   async list(prefix = ''): Promise<(ObjectEntry & { readonly etag: string })[]> {
     const pages = paginateListObjectsV2({ client: this.client }, { Bucket: this.name, Prefix: prefix })
-    const objects = (await Array.fromAsync(pages)).flatMap(({ Contents = [] }) => Contents)
+    const objects = []
+    for await (const { Contents = [] } of pages) objects.push(...Contents)
     return objects.map(({ Key = '', Size = 0, ETag = '' }) => ({ key: Key, bytes: Size, etag: ETag }))
   }
 

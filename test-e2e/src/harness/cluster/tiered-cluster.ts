@@ -1,8 +1,9 @@
 import type { Cluster } from '@millrace/chaos'
-import { type Client, createClient, type LogDirReplica } from '@millrace/client'
+import type { Client, LogDirReplica } from '@millrace/client'
 import { readMetric, waitFor } from './cluster-view.ts'
-import { closeCluster, FEW_INTERNAL_PARTITIONS, startCluster } from './local-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, prepareCluster, replicatedOn } from './local-cluster.ts'
 import { sum } from '../report/statistics.ts'
+import type { Stage } from '../trial/stage.ts'
 import { TestBucket } from './test-bucket.ts'
 
 /** Short intervals. With the defaults, a run would end before any local segment is deleted. */
@@ -11,25 +12,23 @@ const PROMPT = [
   'log.retention.check.interval.ms=200',
   'log.segment.delete.delay.ms=0',
 ]
-const REPLICATED = ['default.replication.factor=3', 'min.insync.replicas=2', ...FEW_INTERNAL_PARTITIONS]
 
 /** Three nodes that have their tiered storage on an S3 server. */
 export class TieredCluster {
   readonly bucket: TestBucket
   readonly cluster: Cluster
   readonly client: Client
-  /** Whether the run has failed, in which case the nodes' files are kept. */
-  hasFailed = true
 
-  private constructor(bucket: TestBucket, cluster: Cluster) {
+  private constructor(bucket: TestBucket, { cluster, client }: Pick<TieredCluster, 'cluster' | 'client'>) {
     this.bucket = bucket
     this.cluster = cluster
-    this.client = createClient({ bootstrap: cluster.bootstrap })
+    this.client = client
   }
 
-  static async start(lines: readonly string[]): Promise<TieredCluster> {
-    const bucket = await TestBucket.start()
-    return new TieredCluster(bucket, await startCluster(3, [...PROMPT, ...REPLICATED, ...lines], bucket.program))
+  static async start(stage: Stage, lines: readonly string[]): Promise<TieredCluster> {
+    const bucket = stage.cleanup.use(await TestBucket.start())
+    const settings = [...PROMPT, ...replicatedOn(3), ...FEW_INTERNAL_PARTITIONS, ...lines]
+    return new TieredCluster(bucket, await stage.open(prepareCluster(3, settings, bucket.program)))
   }
 
   /** Sums a tiered storage metric over `nodes`. */
@@ -48,14 +47,5 @@ export class TieredCluster {
       if (late !== undefined) throw new Error(JSON.stringify(late))
       return replicas
     })
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    try {
-      await this.client.close()
-    } finally {
-      await closeCluster(this.cluster, this.hasFailed)
-      await this.bucket[Symbol.asyncDispose]()
-    }
   }
 }

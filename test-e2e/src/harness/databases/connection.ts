@@ -25,7 +25,11 @@ export async function connect(name: DatabaseName, { settings }: Server, database
     client.on('error', () => undefined)
     await client.connect()
     const close = (): Promise<void> => client.end()
-    return { query: async <R>(text: string) => (await client.query(text)).rows as R[], close, [Symbol.asyncDispose]: close }
+    return {
+      query: async <R>(text: string) => (await client.query(text)).rows as R[],
+      close,
+      [Symbol.asyncDispose]: close,
+    }
   }
   const encryption = name === 'mysql' && { ssl: { rejectUnauthorized: false } }
   const connection = await createConnection({ ...login, ...encryption, charset: 'utf8mb4', multipleStatements: true })

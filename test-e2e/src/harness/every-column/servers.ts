@@ -1,5 +1,5 @@
 import { HAS_SERVERS, startServer, type TestServer } from '@millrace/test-servers'
-import { connect, connectionSettings, type Row } from '../databases/connection.ts'
+import { connect, connectionSettings, type DatabaseName, type Row } from '../databases/connection.ts'
 import { CAN_INSTALL, startInstalled } from './installed-server.ts'
 import { type ColumnKind, nameOf } from './column-kind.ts'
 import { MARIADB_COLUMNS, MYSQL_COLUMNS } from './mysql-columns.ts'
@@ -31,38 +31,24 @@ export interface ServerKind {
 
 export type Started = Pick<TestServer, 'settings'> & AsyncDisposable
 
+/** What differs between the databases. */
+type Dialect = Omit<Server, 'ask' | typeof Symbol.asyncDispose>
+
 /** Connects to a starting server, and stops the server if that fails. */
-async function opened(starting: Promise<Started>, open: (server: Started) => Promise<Server>): Promise<Server> {
-  const server = await starting
-  try {
-    return await open(server)
-  } catch (error) {
-    await server[Symbol.asyncDispose]()
-    throw error
-  }
+async function open(name: DatabaseName, starting: Promise<Started>, version: 15 | 18 = 15): Promise<Server> {
+  await using stack = new AsyncDisposableStack()
+  const server = stack.use(await starting)
+  const sql = stack.use(await connect(name, server))
+  const dialect = name === 'postgres' ? postgres(version, server) : mysql(name, server)
+  const opened = stack.move()
+  return { ...dialect, ask: (text) => sql.query(text), [Symbol.asyncDispose]: () => opened.disposeAsync() }
 }
 
 export const SERVERS: readonly ServerKind[] = [
-  {
-    name: 'MariaDB',
-    isThere: HAS_SERVERS,
-    start: () => opened(startServer('mariadb'), (server) => mysql('mariadb', server)),
-  },
-  {
-    name: 'MySQL 8.4',
-    isThere: CAN_INSTALL,
-    start: () => opened(startInstalled('mysql-server=8'), (server) => mysql('mysql', server)),
-  },
-  {
-    name: 'PostgreSQL 15',
-    isThere: HAS_SERVERS,
-    start: () => opened(startServer('postgres'), (server) => postgres(15, server)),
-  },
-  {
-    name: 'PostgreSQL 18',
-    isThere: CAN_INSTALL,
-    start: () => opened(startInstalled('postgresql=18'), (server) => postgres(18, server)),
-  },
+  { name: 'MariaDB', isThere: HAS_SERVERS, start: () => open('mariadb', startServer('mariadb')) },
+  { name: 'MySQL 8.4', isThere: CAN_INSTALL, start: () => open('mysql', startInstalled('mysql-server=8')) },
+  { name: 'PostgreSQL 15', isThere: HAS_SERVERS, start: () => open('postgres', startServer('postgres')) },
+  { name: 'PostgreSQL 18', isThere: CAN_INSTALL, start: () => open('postgres', startInstalled('postgresql=18'), 18) },
 ]
 
 export function urlOf(scheme: string, { settings }: Started): string {
@@ -74,6 +60,12 @@ function tableOf(columns: readonly ColumnKind[]): string {
   return `CREATE TABLE every_column (id integer PRIMARY KEY, ${columns.map(({ name, sql }) => `${name} ${sql}`).join(', ')})`
 }
 
+function renamings(columns: readonly ColumnKind[], quote: Server['quote']): string[] {
+  return columns.flatMap(({ name, renamed }) =>
+    renamed === undefined ? [] : `ALTER TABLE every_column RENAME COLUMN ${name} TO ${quote(renamed)}`,
+  )
+}
+
 /**
  * Returns the SQL expression by which a column is compared. Most columns are compared as text. Intervals and times with
  * a time zone are not, because equal values can have different text.
@@ -83,13 +75,9 @@ function comparedValue(name: string, { sql }: ColumnKind): string {
   return sql === 'timetz' ? `${name} AT TIME ZONE 'UTC'` : `${name}::text`
 }
 
-async function postgres(version: 15 | 18, server: Started): Promise<Server> {
-  const sql = await connect('postgres', server)
+function postgres(version: 15 | 18, server: Started): Dialect {
   const columns = version === 18 ? POSTGRES_18_COLUMNS : POSTGRES_15_COLUMNS
   const quote = (name: string): string => `"${name.replaceAll('"', '""')}"`
-  const renamings = columns.flatMap(({ name, renamed }) =>
-    renamed === undefined ? [] : `ALTER TABLE every_column RENAME ${name} TO ${quote(renamed)}`,
-  )
   const publication =
     'CREATE PUBLICATION dbz_publication FOR TABLE every_column WITH (publish_generated_columns = stored)'
   return {
@@ -97,7 +85,7 @@ async function postgres(version: 15 | 18, server: Started): Promise<Server> {
     creation: [
       ...POSTGRES_TYPES,
       tableOf(columns),
-      ...renamings,
+      ...renamings(columns, quote),
       'CREATE TABLE copied (LIKE every_column INCLUDING ALL)',
       ...(version === 18 ? [publication] : []),
     ],
@@ -111,37 +99,26 @@ async function postgres(version: 15 | 18, server: Started): Promise<Server> {
     },
     topic: 'public.every_column',
     url: urlOf('postgresql', server),
-    ask: (text) => sql.query(text),
     quote,
     differs(column, other) {
       const written = comparedValue(quote(nameOf(column)), column)
       const value = other === 'created' && typeof column.created === 'string' ? `(${column.created})::text` : written
       return `(SELECT ${value} FROM every_column WHERE id = o.id) IS DISTINCT FROM (SELECT ${written} FROM ${other} WHERE id = o.id)`
     },
-    async [Symbol.asyncDispose]() {
-      await sql.close()
-      await server[Symbol.asyncDispose]()
-    },
   }
 }
 
-async function mysql(name: 'mysql' | 'mariadb', server: Started): Promise<Server> {
+function mysql(name: 'mysql' | 'mariadb', server: Started): Dialect {
   const { DATABASE: database = '' } = server.settings
-  const sql = await connect(name, server)
   const columns = name === 'mysql' ? MYSQL_COLUMNS : MARIADB_COLUMNS
   const quote = (identifier: string): string => `\`${identifier.replaceAll('`', '``')}\``
-  const renamings = columns.flatMap((column) =>
-    column.renamed === undefined
-      ? []
-      : `ALTER TABLE every_column RENAME COLUMN ${column.name} TO ${quote(column.renamed)}`,
-  )
   return {
     columns,
     creation: [
       "SET time_zone = '+00:00'",
       ...(name === 'mariadb' ? ['SET system_versioning_alter_history = KEEP'] : []),
       `${tableOf(columns)} CHARACTER SET utf8mb4${name === 'mariadb' ? ' WITH SYSTEM VERSIONING' : ''}`,
-      ...renamings,
+      ...renamings(columns, quote),
       'CREATE TABLE copied LIKE every_column',
     ],
     source: {
@@ -154,7 +131,6 @@ async function mysql(name: 'mysql' | 'mariadb', server: Started): Promise<Server
     },
     topic: `${database}.every_column`,
     url: urlOf(name, server),
-    ask: (text) => sql.query(text),
     quote,
     differs(column, other) {
       const value = quote(nameOf(column))
@@ -162,10 +138,6 @@ async function mysql(name: 'mysql' | 'mariadb', server: Started): Promise<Server
       const written = other === 'copied' ? `HEX(${value})` : value
       const own = other === 'created' ? (column.created ?? written) : written
       return `NOT ((SELECT ${own} FROM every_column WHERE id = o.id) <=> (SELECT ${written} FROM ${other} WHERE id = o.id))`
-    },
-    async [Symbol.asyncDispose]() {
-      await sql.close()
-      await server[Symbol.asyncDispose]()
     },
   }
 }

@@ -34,8 +34,7 @@ export const PASSED = { violations: [], reasons: [], verdict: 'passed' }
 const REPEAT_MS = 15_000
 
 export async function runScenario(scenario: Scenario, options: StageOptions = {}): Promise<Outcome> {
-  await using stage = new Stage({ seed: Number(process.env['MILLRACE_SEED'] ?? 1), ...options })
-  stage.keepsFiles = true
+  await using stage = new Stage({ seed: Number(process.env['MILLRACE_SEED'] ?? 1), keepsFiles: true, ...options })
   const { verdict, reasons, figures, faults, violations } = await runPlan(stage, await scenario(stage))
   stage.keepsFiles = verdict !== 'passed' && !stage.signal.aborted
   const messages = violations.map(({ message }) => message)

@@ -17,7 +17,7 @@ import { WorkerProcess, type WorkerOptions } from './worker-process.ts'
 export type Row = Readonly<Record<string, number | string>>
 
 type TextRecord = ConsumedRecord<string, string>
-export type StageOptions = Partial<Pick<Stage, 'seed' | 'say' | 'signal'>>
+export type StageOptions = Partial<Pick<Stage, 'seed' | 'say' | 'signal' | 'keepsFiles'>>
 
 /** The number of examples in a violation. */
 const SHOWN = 10
@@ -36,13 +36,15 @@ export class Stage implements AsyncDisposable {
   readonly tables: Record<string, readonly Row[]> = {}
   /** The cluster, once it is open. */
   cluster: Cluster | null = null
-  keepsFiles = false
+  /** Whether the cluster's files and logs remain, as they should after a failure. */
+  keepsFiles: boolean
 
-  constructor({ seed = 1, say = () => {}, signal = new AbortController().signal }: StageOptions = {}) {
+  constructor({ seed = 1, say = () => {}, signal = new AbortController().signal, keepsFiles }: StageOptions = {}) {
     this.seed = seed
     this.draw = new Draw(new SeededRandom(`${seed}`))
     this.say = say
     this.signal = signal
+    this.keepsFiles = keepsFiles ?? false
   }
 
   /** Starts a cluster, and connects a client to it. */
@@ -54,7 +56,8 @@ export class Stage implements AsyncDisposable {
 
   connect(options: Partial<ClientOptions> = {}): Client {
     const client = createClient({ bootstrap: this.cluster?.bootstrap ?? [], ...options })
-    return this.cleanup.adopt(client, () => client.close({ timeoutMs: 0 }))
+    // Closing fails if records are still in flight, for example to a cluster that is gone.
+    return this.cleanup.adopt(client, () => client.close({ timeoutMs: 0 }).catch(() => undefined))
   }
 
   /** Starts a worker, which the schedule knows by its index. The run fails if it crashes, unless it may. */

@@ -11,11 +11,14 @@ import {
   type FetchRequest,
   ListOffsetsApi,
   MetadataApi,
+  type MetadataRequest,
   type MetadataResponse,
+  type OffsetCommitRequest,
   ProduceApi,
   responseCorrelationId,
 } from '@millrace/protocol'
 import { encodeBatch, readRecords, splitBatches } from '@millrace/records'
+import { FrameAssembler } from '../../../../../packages/sdk/client/src/cluster/frame-assembler.ts'
 
 export interface ProduceOptions {
   readonly acks?: -1 | 0 | 1
@@ -78,20 +81,45 @@ export function fetchRequest(
   }
 }
 
+/** Returns a request for these topics, or for all. It creates none. */
+export function metadataRequest(names: readonly string[] | null): MetadataRequest {
+  const topics = names?.map((name) => ({ name, topicId: ZERO_UUID })) ?? null
+  const operations = { includeClusterAuthorizedOperations: false, includeTopicAuthorizedOperations: false }
+  return { topics, allowAutoTopicCreation: false, ...operations }
+}
+
+/** Returns a commit from outside a group, for the first `count` partitions of a topic. */
+export function commitRequest(
+  groupId: string,
+  name: string,
+  { count = 1, offset = 0, metadata = '' },
+): OffsetCommitRequest {
+  const committed = { committedOffset: offset, committedLeaderEpoch: -1, committedMetadata: metadata }
+  const partitions = Array.from({ length: count }, (_, partitionIndex) => ({ partitionIndex, ...committed }))
+  const nobody = { generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null, retentionTimeMs: -1 }
+  return { groupId, ...nobody, topics: [{ name, topicId: ZERO_UUID, partitions }] }
+}
+
 /** A connection to a node. Its responses are matched by correlation id. */
-export class Wire {
+export class Wire implements Disposable {
   clientId = 'wire'
   private readonly socket: Socket
   private readonly waiting = new Map<number, Waiting>()
-  /** The chunks of an incomplete response. They are concatenated only after `missing` more bytes have arrived. */
-  private chunks: Buffer[] = []
-  private missing = 0
   private next = 1
   private ended = false
 
   private constructor(socket: Socket) {
     this.socket = socket
-    socket.on('data', (chunk: Buffer) => this.data(chunk))
+    const frames = new FrameAssembler(2 ** 31, (frame) =>
+      this.waiting.get(responseCorrelationId(frame))?.resolve(frame),
+    )
+    socket.on('data', (chunk: Buffer) => {
+      try {
+        frames.push(chunk)
+      } catch {
+        this.discardAnswers()
+      }
+    })
     socket.on('error', () => {})
     socket.on('close', () => this.closed())
   }
@@ -108,6 +136,10 @@ export class Wire {
 
   close(): void {
     this.socket.destroy()
+  }
+
+  [Symbol.dispose](): void {
+    this.close()
   }
 
   /** Stops reading, so that responses remain in the buffers of the sockets. */
@@ -146,7 +178,7 @@ export class Wire {
   /** Sends a request and returns the response. Rejects if there is none in time or the connection is closed. */
   async ask<Q, R>(api: Api<Q, R>, version: number, value: Q, timeoutMs = DEFAULT_TIMEOUT_MS): Promise<R> {
     const id = this.next++
-    const answered = new Promise<Uint8Array>((resolve, reject) => this.waiting.set(id, { resolve, reject }))
+    const answered = this.rawAnswer(id)
     this.socket.write(Buffer.concat(encodeRequest(api, version, id, this.clientId, value)))
     const timer = setTimeout(
       () => this.waiting.get(id)?.reject(new Error(`no response to ${api.name} within ${timeoutMs} ms`)),
@@ -215,12 +247,7 @@ export class Wire {
   }
 
   metadata(topics: readonly string[] | null): Promise<MetadataResponse> {
-    return this.ask(MetadataApi, 9, {
-      topics: topics === null ? null : topics.map((name) => ({ name, topicId: ZERO_UUID })),
-      allowAutoTopicCreation: false,
-      includeClusterAuthorizedOperations: false,
-      includeTopicAuthorizedOperations: false,
-    })
+    return this.ask(MetadataApi, 9, metadataRequest(topics))
   }
 
   /** Returns the active controller and the voters. */
@@ -237,22 +264,6 @@ export class Wire {
       directories: new Map(found.currentVoters.map((voter) => [voter.replicaId, voter.replicaDirectoryId])),
       observers: found.observers.map(({ replicaId }) => replicaId),
     }
-  }
-
-  private data(chunk: Buffer): void {
-    this.chunks.push(chunk)
-    this.missing -= chunk.length
-    if (this.missing > 0) return
-    let rest = this.chunks.length === 1 ? chunk : Buffer.concat(this.chunks)
-    for (;;) {
-      const end = rest.length < 4 ? 4 : 4 + rest.readInt32BE(0)
-      this.missing = end - rest.length
-      if (this.missing > 0) break
-      const frame = rest.subarray(4, end)
-      rest = rest.subarray(end)
-      this.waiting.get(responseCorrelationId(frame))?.resolve(frame)
-    }
-    this.chunks = rest.length === 0 ? [] : [rest]
   }
 
   private closed(): void {

@@ -1,6 +1,6 @@
-// A file system in a file, which a test can make fail like a broken disk. Needs root and the file system's tools.
-import { spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+// File systems that a test can fill, or make fail like a broken disk. They need root and the file system's tools.
+import { execFileSync } from 'node:child_process'
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
@@ -9,14 +9,24 @@ const SHUT_DOWN = `
 import fcntl, os, struct, sys
 fcntl.ioctl(os.open(sys.argv[1], os.O_RDONLY), 0x8004587D, struct.pack('I', 2))`
 
-function run(command: string, ...args: readonly string[]): void {
-  const { status, stderr, error } = spawnSync(command, args, { encoding: 'utf8' })
-  if (status !== 0) throw new Error(`${command} ${args.join(' ')}: ${error?.message ?? stderr}`)
+function run(command: string, ...args: readonly string[]): string {
+  return execFileSync(command, args, { encoding: 'utf8', stdio: 'pipe' }).trim()
+}
+
+/** Mounts a small file system in memory at `path`. Returns the reason if that is impossible, otherwise null. */
+export function mountSmall(path: string, megabytes: number): string | null {
+  mkdirSync(path, { recursive: true })
+  return whyNot(() => run('mount', '-t', 'tmpfs', '-o', `size=${megabytes}m`, 'tmpfs', path))
+}
+
+export function unmountSmall(path: string): void {
+  run('umount', path)
 }
 
 export const FILE_SYSTEMS = ['ext4', 'xfs'] as const
 export type FileSystem = (typeof FILE_SYSTEMS)[number]
 
+/** A file system in a file. */
 export class MountedDisk {
   /** The mount point. */
   readonly directory: string
@@ -29,7 +39,6 @@ export class MountedDisk {
     this.directory = join(this.root, 'disk')
     this.image = join(this.root, 'image')
     mkdirSync(this.directory)
-    writeFileSync(this.image, '')
     run('truncate', '-s', `${megabytes}M`, this.image)
     run(`mkfs.${fileSystem}`, '-q', this.image)
     this.mount()
@@ -42,10 +51,7 @@ export class MountedDisk {
 
   /** Keeps the image out of the page cache, so that writes and syncs reach the real disk as they would without it. */
   useDirectIo(): void {
-    const { stdout } = spawnSync('findmnt', ['--noheadings', '--output', 'SOURCE', this.directory], {
-      encoding: 'utf8',
-    })
-    run('losetup', '--direct-io=on', stdout.trim())
+    run('losetup', '--direct-io=on', run('findmnt', '--noheadings', '--output', 'SOURCE', this.directory))
   }
 
   unmount(): void {
@@ -67,15 +73,17 @@ export class MountedDisk {
 /** Returns the reason why this machine cannot create a `MountedDisk`, or null if it can. */
 export function whyNoDisk(): string | null {
   if (process.platform !== 'linux' || process.getuid?.() !== 0) return 'needs root on Linux'
+  return whyNot(() => {
+    using stack = new DisposableStack()
+    stack.adopt(new MountedDisk(16), (disk) => disk.remove()).die()
+  })
+}
+
+function whyNot(attempt: () => unknown): string | null {
   try {
-    const disk = new MountedDisk(16)
-    try {
-      disk.die()
-    } finally {
-      disk.remove()
-    }
+    attempt()
     return null
   } catch (error) {
-    return `cannot create a file system: ${(error as Error).message.trim()}`
+    return (error as Error).message.trim()
   }
 }
