@@ -2,6 +2,7 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { ZERO_UUID, LONG_MAX } from '@millrace/base'
+import { FrameAssembler } from '@millrace/client/internal'
 import {
   type Api,
   DescribeQuorumApi,
@@ -18,7 +19,6 @@ import {
   responseCorrelationId,
 } from '@millrace/protocol'
 import { encodeBatch, readRecords, splitBatches } from '@millrace/records'
-import { FrameAssembler } from '../../../../../packages/sdk/client/src/cluster/frame-assembler.ts'
 
 export interface ProduceOptions {
   readonly acks?: -1 | 0 | 1
