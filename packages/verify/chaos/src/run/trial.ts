@@ -51,6 +51,7 @@ export interface Recording extends Facts {
 }
 
 const START_MS = 120_000
+const VERIFY_MS = 300_000
 
 /**
  * Starts the nodes and the workload, injects the faults of a schedule, heals them, and has the workload judge the
@@ -176,7 +177,7 @@ class TrialRun implements AsyncDisposable {
         // No fault is active between two phases of the schedule, so the cluster must recover here. If it does not, stop
         // injecting faults, because further faults would hide the cause.
         const late = AbortSignal.any([signal, AbortSignal.timeout(RECOVERY_MS)])
-        const missing = mix.needsSync ? await this.waitUntilWhole(late) : null
+        const missing = mix.needsSync ? await this.waitUntilWhole(late, signal) : null
         if (missing !== null) return signal.aborted ? null : missing
         await this.runner.run(mix)
         if (this.runner.hasEnded) break
@@ -205,14 +206,25 @@ class TrialRun implements AsyncDisposable {
     return failure instanceof Error ? failure.message : this.waitUntilWhole(late)
   }
 
-  /** Waits until all replicas are in sync, and have repaired any bit rot. Returns what is still wrong, or null. */
-  private async waitUntilWhole(signal: AbortSignal): Promise<string | null> {
+  /**
+   * Waits until all replicas are in sync, and have repaired any bit rot. Returns what is still wrong, or null. Repairs
+   * have the lowest I/O class and no deadline, so a verification that does not finish leaves their result unknown.
+   */
+  private async waitUntilWhole(late: AbortSignal, ending?: AbortSignal): Promise<string | null> {
     const rots = this.runner.records.filter(({ kind }) => kind === 'bit-rot').length
-    const missing = await this.health.waitUntilHealthy(signal)
+    const missing = await this.health.waitUntilHealthy(late)
     if (missing !== null || rots === this.verifiedRots) return missing
-    const problem = await this.health.verify(signal).catch(({ message }: Error) => message)
-    if (problem === null) this.verifiedRots = rots
-    return problem
+    const signal = AbortSignal.any([AbortSignal.timeout(VERIFY_MS), ...(ending ? [ending] : [])])
+    try {
+      const problem = await this.health.verify(signal)
+      if (problem === null) this.verifiedRots = rots
+      return problem
+    } catch (error) {
+      const reason = signal.aborted ? `it took more than ${VERIFY_MS / 1_000} s` : (error as Error).message
+      // If the faults have ended meanwhile, the verification is repeated after the healing.
+      if (ending?.aborted !== true) this.interruptions.push(`The repair of bit rot was not verified: ${reason}.`)
+      return null
+    }
   }
 
   private enter(phase: ChaosProgress['phase']): void {
