@@ -71,7 +71,9 @@ export class Ledger {
   async isInSnapshot(): Promise<boolean> {
     const { world } = this.options
     await using sql = await world.connect('source')
-    return (await sql.query(world.dialect.runningQueries)).some(({ query }) => `${query}`.includes(this.snapshotQuery))
+    return (await sql.query(world.dialect.runningQueries)).some(({ query }) =>
+      String(query).includes(this.snapshotQuery),
+    )
   }
 
   /** Changes the tables, and resolves when the snapshot is complete and changes are streaming. */
@@ -89,7 +91,7 @@ export class Ledger {
     const { counters, entries } = await this.tables.committed()
     await Promise.all([this.compare('counters', counters), this.compare('entries', entries)])
     await Promise.all(this.connectors().map(([path]) => workers.ask('DELETE', path)))
-    await this.consumer.close()
+    this.consumer.close()
     await world.close()
     await client.admin.deleteTopics(Object.values(this.topics))
     await bucket.remove(`${world.name}/`)

@@ -16,7 +16,7 @@ test('an address with too many wrong passwords is throttled, because password ch
   const authenticationFailures = new AuthenticationFailures({ ...memoryWorld({ name: 'n1' }), clock })
   const security = { authenticator, authenticationFailures, certificates: { principalName: () => null } }
   const config = { security: { listeners: new Map(), peers: null }, listeners: [], properties: new Map() }
-  const access = new HttpAccess(new HttpAuthenticator(security as never, config as never), null, {
+  const access = new HttpAccess(new HttpAuthenticator(security as never, config), null, {
     hasCaughtUp: () => true,
     missesAuthorizer: () => false,
   })

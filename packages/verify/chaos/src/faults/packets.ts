@@ -102,7 +102,7 @@ async function hold(
   [script, argument]: readonly [string, string],
   onCounts: (counts: readonly number[]) => void,
 ): Promise<Release> {
-  const [program = '', ...rest] = [...enter, 'sh', '-c', `trap '' HUP INT TERM PIPE; ${script}`, 'sh', argument]
+  const [program, ...rest] = [...enter, 'sh', '-c', `trap '' HUP INT TERM PIPE; ${script}`, 'sh', argument]
   // The child gets its own process group, so that Ctrl-C does not reach it.
   const child = spawn(program, rest, { detached: true })
   const errors = text(child.stderr)

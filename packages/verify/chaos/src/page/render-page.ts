@@ -144,8 +144,8 @@ function faultRow(fault: FaultRecord): Markup {
     <td>${observed ?? 'none, so it does not count'}</td>
     <td class="number">${stopwatchText(startedUs / 1_000)}</td>
     <td class="number">${((endedUs - startedUs) / S).toFixed(1)} s</td>
-    <td>${majority === null ? 'unknown' : majority ? 'yes' : 'no'}</td>
-    <td class="number ${majority === true && succeeded === 0 ? 'none' : ''}">${countText(succeeded)}</td>
+    <td>${majority ? 'yes' : 'no'}</td>
+    <td class="number ${majority && succeeded === 0 ? 'none' : ''}">${countText(succeeded)}</td>
     <td class="number">${recoveryMs === undefined ? '' : durationText(recoveryMs)}</td>
   </tr>`
 }

@@ -202,7 +202,11 @@ export class FaultRunner {
       if (wereRunning) active.observed = 'the signal reached a running worker'
       await this.observeFor(active, ms)
     } finally {
-      await setLinks({}).finally(() => setNodes(false))
+      try {
+        await setLinks({})
+      } finally {
+        await setNodes(false)
+      }
     }
   }
 
