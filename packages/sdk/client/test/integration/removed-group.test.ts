@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { createTestCluster, text } from '../../../../node/testing/src/index.ts'
 import { QUICK_COORDINATORS, quickClient } from '../../../../node/testing/test/quick-groups.ts'
 
@@ -24,9 +24,12 @@ test.each(['classic', 'consumer'] as const)(
     const running = consumer.run(({ value }) => void seen.push(value))
     await cluster.send('orders', [{ value: 'before' }])
     await expect.poll(async () => (await groups.offsets('g'))[0]?.offset).toBe(1)
-    await groups.removeMembers('g')
-    await groups.delete('g')
-    await expect.poll(() => losses).toBe(1)
+    // The consumer may join again between the two calls.
+    await vi.waitFor(async () => {
+      await groups.removeMembers('g')
+      await groups.delete('g')
+    }, 10_000)
+    await expect.poll(() => losses).toBeGreaterThan(0)
     await cluster.send('orders', [{ value: 'after' }])
     await expect.poll(() => seen.at(-1)).toBe('after')
     await consumer.close()
