@@ -62,12 +62,12 @@ export {
   type NumberReader,
   parseExactJson,
   parseJsonNumbers,
-  parseLargeNumbers,
   rawNumber,
   significantDigits,
 } from './text/exact-json.ts'
 export * from './text/exposition.ts'
 export * from './text/leave-reason.ts'
+export { LongIntegerJson } from './text/long-integers.ts'
 export { html, Markup, type MarkupPart, scriptData } from './text/markup.ts'
 export { bySimilarity, nearestName } from './text/nearest-name.ts'
 export { patternCost } from './text/pattern-cost.ts'

@@ -4,7 +4,6 @@ import {
   isUnsafeInteger,
   type NumberReader,
   parseJsonNumbers,
-  parseLargeNumbers,
   rawNumber,
   significantDigits,
 } from '@millrace/base'
@@ -17,9 +16,10 @@ const TOKEN = /"[^"\\]*(?:\\[^][^"\\]*)*"?|[[\]{}]/g
 export function parseJson(text: string, numbers?: NumberReader): unknown {
   checkLength(text)
   try {
-    const value: unknown = JSON.parse(text)
+    // A syntax error is reported first, and the reviver must not meet a nesting that overflows the stack.
+    JSON.parse(text)
     checkNesting(nestingDepth(text))
-    return numbers === undefined ? parseLargeNumbers(text, exactInteger, value) : parseJsonNumbers(text, 'all', numbers)
+    return numbers === undefined ? parseToWrite(text) : parseJsonNumbers(text, 'all', numbers)
   } catch (error) {
     if (error instanceof InvalidSchema) throw error
     throw new InvalidSchema(`the schema is not JSON: ${(error as Error).message}`)
@@ -28,7 +28,7 @@ export function parseJson(text: string, numbers?: NumberReader): unknown {
 
 /** Parses JSON that will be serialized again, so that large integers keep their digits. No schema limits apply. */
 export function parseToWrite(text: string): unknown {
-  return parseLargeNumbers(text, exactInteger)
+  return parseJsonNumbers(text, 'long', exactInteger)
 }
 
 /** Matches a string or a comment. Unterminated ones match too, which keeps the running time linear. */

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { isUnsafeInteger, parseExactJson, parseJsonNumbers, parseLargeNumbers } from '../../src/index.ts'
+import { isUnsafeInteger, parseExactJson, parseJsonNumbers } from '../../src/index.ts'
 
 const WHOLE = ['0', '7', '120', '999999999999999', '9007199254740991', '9007199254740993', '1'.padEnd(30, '0')]
 const FRACTIONS = ['', '.0', '.5', '.50', '.000001', '.0000001', '.00000010', '.123456789012345678']
@@ -20,18 +20,7 @@ it('finds each integer that a double would round', () => {
   for (const number of NUMBERS) {
     const exact = read(number, Number(number))
     expect(parseJsonNumbers(`[${number}]`, 'long', read)).toEqual([exact])
-    expect(parseLargeNumbers(`{"a":[1.5,${number}]}`, read)).toEqual({ a: [1.5, exact] })
   }
-})
-
-it('keeps large numbers apart that have the same double, also from those in strings and repeated fields', () => {
-  const read = (source: string) => source
-  const [even, odd] = ['9007199254740992', '9007199254740993']
-  expect(parseLargeNumbers(`[${odd},${even},1]`, read)).toEqual([odd, even, 1])
-  expect(parseLargeNumbers(`{"a":"[${even}","b":${odd}}`, read)).toEqual({ a: `[${even}`, b: odd })
-  expect(parseLargeNumbers(`{"a":${even},"a":${odd},"1":2e20}`, read)).toEqual({ a: odd, 1: '2e20' })
-  expect(parseLargeNumbers(` ${odd}`, read)).toBe(odd)
-  expect([parseLargeNumbers(`[${odd},${'['.repeat(99)}${odd}${']'.repeat(100)}`, read)].flat(101)).toEqual([odd, odd])
 })
 
 it('returns undefined for invalid JSON', () => {

@@ -1,6 +1,6 @@
 // JSON that changes no value silently. Ordinary values take the native functions. A replacer or reviver is several
 // times slower, so it runs only after a quick scan has found something unusual.
-import { isIntegerText, rawNumber } from '@millrace/base'
+import { isUnsafeInteger, LongIntegerJson, parseJsonNumbers, rawNumber } from '@millrace/base'
 
 /** Values that are nested more deeply take the slow path, which also reports cycles. */
 const MAX_SCAN_DEPTH = 64
@@ -60,11 +60,38 @@ function builtInType(value: object): string | null {
   return tag === '[object Object]' ? null : (OPAQUE_TYPE.exec(tag)?.[1] ?? null)
 }
 
-/** Reads a number beyond the safe integers. An integer whose digits a number would change becomes a bigint. */
-export function readLargeNumber(source: string, value: number): number | bigint {
-  // An integer stays a number only if that number has the same value and prints the same digits, as 1e20 does.
-  if (isIntegerText(source))
-    return String(value) === source && BigInt(value) === BigInt(source) ? value : BigInt(source)
+/**
+ * Like `JSON.parse` of `text`, which was decoded from `bytes`. An integer whose digits a number would change becomes a
+ * bigint, and a number that would become infinite throws `RangeError`.
+ */
+export function parseExactly(text: string, bytes: Uint8Array): unknown {
+  const long = LongIntegerJson.of(bytes)
+  const parsed: unknown[] | null = long === null ? [JSON.parse(text)] : long.parse(readLongInteger)
+  return parsed !== null && hasOnlyFiniteNumbers(parsed[0], 0) ? parsed[0] : parseJsonNumbers(text, 'all', readNumber)
+}
+
+function hasOnlyFiniteNumbers(value: unknown, depth: number): boolean {
+  if (typeof value !== 'object' || value === null) return value !== Infinity && value !== -Infinity
+  if (depth > MAX_SCAN_DEPTH) return false
+  if (Array.isArray(value)) {
+    for (let at = 0; at < value.length; at++) if (!hasOnlyFiniteNumbers(value[at], depth + 1)) return false
+    return true
+  }
+  for (const name in value) {
+    const field = (value as Record<string, unknown>)[name]
+    if (typeof field !== 'string' && !hasOnlyFiniteNumbers(field, depth + 1)) return false
+  }
+  return true
+}
+
+function readNumber(source: string, value: number): number | bigint {
+  if (isUnsafeInteger(source, value)) return readLongInteger(BigInt(source))
   if (Number.isFinite(value)) return value
   throw new RangeError(`The number ${source.slice(0, 40)} is too large. json({ lossy: true }) reads it as ${value}.`)
+}
+
+/** An integer stays a number only if that number has the same value and prints the same digits, as 1e20 does. */
+function readLongInteger(integer: bigint): number | bigint {
+  const value = Number(integer)
+  return Number.isFinite(value) && BigInt(value) === integer && String(value) === String(integer) ? value : integer
 }

@@ -1,5 +1,5 @@
-import { type argument, errorMessage, parseLargeNumbers } from '@millrace/base'
-import { readLargeNumber, stringifyExactly } from './exact-json.ts'
+import { type argument, errorMessage } from '@millrace/base'
+import { parseExactly, stringifyExactly } from './exact-json.ts'
 import type { ConsumedRecord, RecordHeader } from './record.ts'
 
 /** Tells a format where a key or value belongs. Schema registry formats derive the subject name from this context. */
@@ -119,7 +119,7 @@ export const text: PlainFormat<string> = {
 /** The format that `json()` returns for every type, so that callers can recognize it by identity. */
 const JSON_FORMAT: PlainFormat<unknown> = {
   encode: (value) => text.encode(stringifyExactly(value)),
-  decode: (bytes) => parseLargeNumbers(text.decode(bytes), readLargeNumber),
+  decode: (bytes) => parseExactly(text.decode(bytes), bytes),
 }
 
 const LOSSY_JSON_FORMAT: PlainFormat<unknown> = {

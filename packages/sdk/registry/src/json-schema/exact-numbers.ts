@@ -67,10 +67,14 @@ export class ExactNumbers {
     for (let match = LONG_NUMBER.exec(json); match !== null; match = LONG_NUMBER.exec(json)) {
       const source = match[1] as string
       const double = Number(source)
-      if (this.#usesAllDigits || this.#constants.has(double) || isReserved(double)) return true
-      if (Number.isInteger(double) && /[.eE]/.test(source)) return true
+      if (this.needsDigits(double) || (Number.isInteger(double) && /[.eE]/.test(source))) return true
     }
     return false
+  }
+
+  /** Whether a verdict can differ between the numbers that are rounded to this double. */
+  needsDigits(double: number): boolean {
+    return this.#usesAllDigits || this.#constants.has(double) || isReserved(double)
   }
 
   /** Parses a text with stand-ins, which the rules know until `validate` returns. */

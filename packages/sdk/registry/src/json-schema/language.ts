@@ -1,4 +1,4 @@
-import { isIntegerText, parseLargeNumbers } from '@millrace/base'
+import { isUnsafeInteger, LongIntegerJson, parseJsonNumbers } from '@millrace/base'
 import { isUtf8 } from 'node:buffer'
 import { PayloadError, SchemaError } from '../errors.ts'
 import { stringifyWhole } from '../exact-json.ts'
@@ -37,16 +37,13 @@ export async function loadJsonSchema<T>({ checkPatterns = true }: JsonSchemaOpti
     const validator = usable(new JsonValidator(documentsOf(schema), { checkPatterns: true, acceptsPython: false }))
     return checkOf(validator, (violations) => mismatch('the value does not match its', violations))
   }
-  const recordCheck = (writer: Schema, reader: Schema | null): Check => {
+  const recordValidator = (writer: Schema, reader: Schema | null): JsonValidator => {
     const validator = new JsonValidator(documentsOf(reader ?? writer), { checkPatterns, acceptsPython: true })
-    return checkOf(
-      reader === null ? validator : usable(validator),
-      (violations) => new PayloadError(mismatch('the record does not match the', violations), brokenRule(violations)),
-    )
+    return reader === null ? validator : usable(validator)
   }
   return {
     writerCheck,
-    recordCheck,
+    recordCheck: (writer, reader) => checkOf(recordValidator(writer, reader), invalidRecord),
     recordName: (schema) => (parseJson(schema) as { title?: string }).title ?? null,
     // The bytes of a key decide on its partition, so they must stay those that other producers write.
     encoder: (schema, id, part) =>
@@ -57,12 +54,12 @@ export async function loadJsonSchema<T>({ checkPatterns = true }: JsonSchemaOpti
       const write = (value: unknown): (() => unknown) => {
         const bytes = (encode ??= encoder(writerCheck(writer.schema), 1))(value) as Buffer
         // A JSON schema changes no value. It only accepts or rejects it.
-        return () => ((decode ??= decoder(recordCheck(writer.schema, reader)))(bytes), value)
+        return () => ((decode ??= decoder(recordValidator(writer.schema, reader)))(bytes), value)
       }
       return { isTotal: false, write, adapt: (value) => value }
     },
     // Most serializers do not validate, so a record is checked only for an application that expects a schema.
-    decoder: (writer, reader) => decoder(reader && recordCheck(writer, reader)),
+    decoder: (writer, reader) => decoder(reader && recordValidator(writer, reader)),
   }
 }
 
@@ -112,16 +109,29 @@ export function jsonOfRecord(bytes: Buffer): string {
   throw new SchemaError('the JSON is not valid UTF-8', 'Check the producer of this record.')
 }
 
-function decoder<T>(check: Check | null): Decoder<T> {
+function decoder<T>(validator: JsonValidator | null): Decoder<T> {
+  const check = validator && checkOf(validator, invalidRecord)
   return (bytes) => {
+    const long = LongIntegerJson.of(bytes, PREFIX_BYTES)
+    const root = long && (validator === null ? long.parse(asBigint) : validator.parseValid(long))
+    if (root !== null) return root[0] as T
     const json = bytes.toString('utf8', PREFIX_BYTES)
     const parsed = check?.(json)
-    return parseWithNonFinite(json, (text) => parseLargeNumbers(text, readLargeNumber, parsed)) as T
+    if (long !== null) return parseWithNonFinite(json, (text) => parseJsonNumbers(text, 'long', readNumber)) as T
+    return (parsed ?? parseWithNonFinite(json, JSON.parse)) as T
   }
 }
 
-function readLargeNumber(source: string, double: number): unknown {
-  return isIntegerText(source) ? BigInt(source) : double
+function asBigint(integer: bigint): bigint {
+  return integer
+}
+
+function readNumber(source: string, double: number): number | bigint {
+  return isUnsafeInteger(source, double) ? BigInt(source) : double
+}
+
+function invalidRecord(violations: readonly Violation[]): PayloadError {
+  return new PayloadError(mismatch('the record does not match the', violations), brokenRule(violations))
 }
 
 /** Describes the rule that a value breaks. It omits the path in the value, because property names can be data. */

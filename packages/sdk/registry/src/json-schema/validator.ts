@@ -1,4 +1,4 @@
-import { errorMessage } from '@millrace/base'
+import { errorMessage, type LongIntegerJson } from '@millrace/base'
 import { hasFields, type RecordFields } from '../values/record-value.ts'
 import { DRAFT_2020, type Location, type Subschema, uriOf } from './documents.ts'
 import { ExactNumbers } from './exact-numbers.ts'
@@ -74,6 +74,24 @@ export class JsonValidator {
   violations(json: string, value: unknown): readonly Violation[] {
     if (value !== undefined && !this.#numbers.concerns(json)) return this.#violationsOf(value)
     return this.#numbers.withStandIns(json, (exact) => this.#violationsOf(exact))
+  }
+
+  /**
+   * Parses and validates in one pass, and returns the value with bigints as the only item of a list. Returns null if it
+   * is invalid, or if doubles cannot decide that.
+   */
+  parseValid(json: LongIntegerJson): [unknown] | null {
+    const slots: (readonly [holder: object, key: string | number, integer: bigint])[] = []
+    let needsDigits = this.#numbers.concerns(json.text)
+    const root = json.parse((integer, holder, key) => {
+      const double = Number(integer)
+      slots.push([holder, key, integer])
+      needsDigits ||= this.#numbers.needsDigits(double)
+      return double
+    })
+    if (root === null || needsDigits || this.#violationsOf(root[0]).length > 0) return null
+    for (const slot of slots) (slot[0] as Record<string | number, unknown>)[slot[1]] = slot[2]
+    return root
   }
 
   #violationsOf(value: unknown): readonly Violation[] {
