@@ -17,13 +17,18 @@
     - AutoTopicCreationTest#testAutoCreateTopicWithDefaultConfig
     - ConsumerIntegrationTest#testLeaderEpoch
     - CreateTopicsRequestTest#testValidCreateTopicsRequests
-    - DescribeConsumerGroupTest#testDescribeConsumerGroupWithoutLeaders
     - DynamicBrokerReconfigurationTest#testUncleanLeaderElectionEnable
     - PlaintextAdminIntegrationTest#testCreateDeleteTopics
     - PlaintextAdminIntegrationTest#testElectUncleanLeadersAndNoop
     - PlaintextAdminIntegrationTest#testElectUncleanLeadersForAllPartitions
     - PlaintextAdminIntegrationTest#testElectUncleanLeadersForManyPartitions
     - PlaintextAdminIntegrationTest#testElectUncleanLeadersForOnePartition
+
+- kind: difference
+  manual: One replica, however many brokers there are.
+  reason: A commit needs both replicas of the offsets, so the result depends on whether the stopped broker has one for the random group ID.
+  leftOut:
+    - DescribeConsumerGroupTest#testDescribeConsumerGroupWithoutLeaders
 
 - kind: difference
   manual: Kerberos (GSSAPI), delegation tokens
@@ -386,6 +391,15 @@
     - It stores the start offset 0, so that a new leader does not skip the first records.
   failed:
     - ShareConsumerTest#testDescribeShareGroupOffsetsForEmptySharePartition
+
+- kind: difference
+  row:
+    - A share group has a delivery limit of 2, and records are delivered again
+    - They arrive together, so one that crashes the consumer ends the last attempt of all.
+    - Each arrives alone, as every last attempt does.
+  failed:
+    - ShareConsumerTest#testFetchWithThrottledDeliveryBatchesWithDecreasedDeliveryLimit
+    - ShareFetchAcknowledgeRequestTest#testShareAcknowledgeRequestMaxDeliveryAttemptExhausted
 
 - kind: difference
   row:
