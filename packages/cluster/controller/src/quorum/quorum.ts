@@ -375,7 +375,10 @@ class QuorumNode implements Quorum {
   #frame(from: VoterId, frame: RaftFrame): void {
     if (frame.kind === 'reachability') this.#reachability.received(from.id, frame)
     else if (this.#member !== null) this.#member.frame(from, frame)
-    else if (frame.kind === 'formation') this.#bootstrap?.join(frame)
-    else if (this.#phase === 'beginning' && this.#early.length < MAX_EARLY_FRAMES) this.#early.push({ from, frame })
+    else if (frame.kind === 'formation') {
+      // The sender may have been empty when it connected. It must get our answer, or it never replicates to this node.
+      this.#connections.of(from.id)?.noLongerBlank()
+      this.#bootstrap?.join(frame)
+    } else if (this.#phase === 'beginning' && this.#early.length < MAX_EARLY_FRAMES) this.#early.push({ from, frame })
   }
 }

@@ -48,6 +48,21 @@ describe('a cluster that has grown', () => {
     await group.commit('after')
     expect(group.member(1).applied).toEqual(['before', 'after'])
   })
+
+  it('admits a node through a leader that was empty too when the two connected', async () => {
+    group = new Cluster({ nodes: 3, configured: (node) => (node === 1 ? [1] : [1, 2, 3]) })
+    group.connect(1, [3], false)
+    group.start(2, 3)
+    await group.until(() => logged('connected to another controller'), 'the connection of the empty nodes')
+    group.start(1)
+    await group.commit('before', [group.member(1), group.member(2)])
+    expect(await group.add(2)).toBe('done')
+    const { machine, quorum } = group.member(1)
+    machine.call(() => quorum.transferLeadership((id) => id === 2))
+    await group.until(() => group.leader?.id === 2, 'the new leader')
+    await group.commit('after')
+    expect(group.member(3).applied).toEqual(['before', 'after'])
+  })
 })
 
 /** The hello of a broker that belongs to a cluster. */
