@@ -40,6 +40,7 @@ export const BROKERS: readonly Procedure[] = [
     site: { later: 1 },
     run: async (site) => {
       await site.start(4)
+      await site.client.admin.waitForBrokers(4)
       expect(await site.holders()).toEqual([1, 2, 3])
       expect(await site.run('balance', 'millrace cluster balance --dry-run')).toContain('4')
       await site.run('balance', 'millrace cluster balance --throttle')
@@ -80,6 +81,7 @@ export const BROKERS: readonly Procedure[] = [
       const producer = site.client.producer()
       for (let at = 0; at < 60; at++) await producer.send({ topic: TOPIC, partition: at % PARTITIONS, value })
       await site.start(4)
+      await site.client.admin.waitForBrokers(4)
       const slow = await site.begun('balance', 'millrace cluster balance --throttle', { '50MB': '10kB' })
       await waitFor('moves', 60_000, async () => ((await site.client.admin.reassignments()).length > 0 ? true : null))
       slow.kill()
