@@ -131,7 +131,11 @@ export function addConsole(program: Command): void {
   withCluster(program.command('console'))
     .description('run the web console for any Kafka cluster')
     .option('-l, --listener <host:port>', 'address to listen on', '127.0.0.1:8080')
-    .option('--login', 'require users to log in with their cluster credentials; their ACLs apply')
+    .option(
+      '--login',
+      'require users to log in with their cluster credentials; their ACLs apply (default: on a network address, if the console has credentials)',
+    )
+    .option('--no-login', 'let everyone who reaches the listener see what the console sees')
     .option('--allow-http', 'accept passwords without TLS on a network address, as behind an HTTPS proxy')
     .addOption(
       new Option(

@@ -20,9 +20,13 @@ export function loginAuth(
   registry: RegistryConnection | null,
 ): ConsoleAuth {
   if (!sasl || !('password' in sasl))
-    throw new MillraceError('CONFIG_INVALID', '--login requires a cluster with password authentication.', {
-      fix: 'Set the credentials of the console in --command-config: security.protocol=SASL_SSL, sasl.mechanism=PLAIN or SCRAM-SHA-512, and sasl.jaas.config.',
-    })
+    throw new MillraceError(
+      'CONFIG_INVALID',
+      'Logging in to the console requires a cluster with password authentication.',
+      {
+        fix: 'Set the credentials of the console in --command-config: security.protocol=SASL_SSL, sasl.mechanism=PLAIN or SCRAM-SHA-512, and sasl.jaas.config. To let everyone who reaches the console see what it sees, pass --no-login.',
+      },
+    )
   const { mechanism } = sasl
   const authenticator = new ClusterAuthenticator({
     connection: { ...connection, sasl, clientId: 'console-logins' },

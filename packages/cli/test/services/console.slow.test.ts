@@ -76,10 +76,23 @@ it('lets users log in with their cluster credentials, and shows only what they m
   expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining('console') })
 })
 
-it('refuses to receive passwords without TLS on a network address, unless that is allowed', async () => {
-  const args = ['console', '--login', '--listener', '0.0.0.0:0', '-b', '127.0.0.1:1']
-  expect((await run(args)).stderr).toMatch(/without TLS[^]*--allow-http/)
-  expect((await run([...args, '--allow-http'])).stderr).not.toContain('without TLS')
+it('requires a login on a network address if it has credentials, and TLS for the passwords', async () => {
+  await using cluster = await createTestCluster({ topics: { salaries: {} }, secured: true })
+  const args = ['console', ...connectTo(cluster), '--listener', '0.0.0.0:0']
+  expect((await runProcess(args)).stderr).toMatch(/without TLS[^]*--allow-http/)
+  for (const [option, shown] of [
+    ['--allow-http', 401],
+    ['--no-login', ['salaries']],
+  ] as const) {
+    await using console = new Running(...args, option)
+    const { port } = new URL(await console.url())
+    await expect.poll(() => topicsAt(`http://127.0.0.1:${port}`)).toEqual(shown)
+  }
+})
+
+it.each(['--registry', '--connect'])('does not lend the credentials of %s to the network', async (option) => {
+  const args = ['console', '-b', '127.0.0.1:1', '--listener', '0.0.0.0:0', option, 'http://ada:secret@127.0.0.1:1']
+  expect((await runProcess(args)).stderr).toMatch(/requires a cluster with password authentication[^]*--no-login/)
 })
 
 it('says what it needs for logins', async () => {

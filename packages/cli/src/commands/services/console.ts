@@ -1,8 +1,8 @@
-import { isLoopback, type Logger, COMMIT, VERSION } from '@millrace/base'
+import { credentialsInUrl, isLoopback, type Logger, COMMIT, VERSION } from '@millrace/base'
 import type { Client, ConnectionOptions } from '@millrace/client'
 import type { Console, ConsoleAuth } from '@millrace/console'
 import { processLogger } from '@millrace/runtime/logger'
-import { schemaRegistry } from '@millrace/registry'
+import { type RegistryConnection, schemaRegistry } from '@millrace/registry'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { loginAuth } from '../../console/login-auth.ts'
 import { openConsole } from '../../console/open-console.ts'
@@ -10,6 +10,7 @@ import { failWith, UsageError } from '../../failure.ts'
 import { fitInto, memoryLimit } from '../../memory.ts'
 import { namesRegistry, registryConnection } from '../../schemas/registry-access.ts'
 import { parseListener, waitForClusterId, withListenerOption } from '../../serving/beside-cluster.ts'
+import { hasCredentials, requiresLogin } from '../../serving/login.ts'
 import { checkLoginIsEncrypted, secureServe } from '../../serving/secure-serve.ts'
 import { serverSettings } from '../../serving/server-settings.ts'
 import { onShutdownSignal } from '../../signals.ts'
@@ -19,7 +20,7 @@ interface ServeConsoleOptions extends ClusterOptions {
   /** Comma-separated URLs of connector workers. */
   readonly connect?: string
   readonly listener: string
-  /** Whether users must log in. */
+  /** Whether users must log in. Default: if the console has credentials, and listens on a network address. */
   readonly login?: boolean
   /** Whether passwords may reach the console over the network without TLS. */
   readonly allowHttp?: boolean
@@ -34,7 +35,6 @@ export async function serveConsole(options: ServeConsoleOptions): Promise<void> 
   fitInto(memoryLimit(), { consoles: 1 }, log)
   const settings = serverSettings(options.config)
   const serve = await secureServe(settings, log)
-  checkLoginIsEncrypted('console', options, { ...at, serve })
   // Do not default to the local registry, because it may belong to another cluster.
   const registry = namesRegistry(options) ? await registryConnection(options) : null
   const schemas = registry === null ? null : schemaRegistry(registry)
@@ -45,8 +45,14 @@ export async function serveConsole(options: ServeConsoleOptions): Promise<void> 
     Promise.resolve(running?.close()).then(() => process.exit(0), failWith)
   })
   const run = async (client: Client, connection: ConnectionOptions): Promise<void> => {
-    const authenticator: ConsoleAuth =
-      options.login === true ? loginAuth(connection, registry) : { kind: 'open', mayChange: isLoopback(at.host) }
+    const login = requiresLogin(options, {
+      ...at,
+      hasCredentials: hasAnyCredentials(connection, registry, connectUrls),
+    })
+    const authenticator: ConsoleAuth = login
+      ? loginAuth(connection, registry)
+      : { kind: 'open', mayChange: isLoopback(at.host) }
+    checkLoginIsEncrypted('console', { ...options, login }, { ...at, serve })
     const deps = {
       ...at,
       client,
@@ -70,6 +76,20 @@ export async function serveConsole(options: ServeConsoleOptions): Promise<void> 
     await new Promise(() => undefined)
   }
   await withClient(options, run, { outlivesReader: true, clientId: 'console' })
+}
+
+/** Whether the console authenticates to the cluster, the schema registry or a Connect worker. */
+function hasAnyCredentials(
+  connection: ConnectionOptions,
+  registry: RegistryConnection | null,
+  connectUrls: readonly string[],
+): boolean {
+  const urls = [registry?.url ?? [], connectUrls].flat()
+  return (
+    hasCredentials(connection) ||
+    (registry !== null && (registry.auth !== undefined || hasCredentials(registry))) ||
+    urls.some((url) => credentialsInUrl(new URL(url)) !== null)
+  )
 }
 
 function parseConnectUrls({ connect = '' }: ServeConsoleOptions): readonly string[] {

@@ -1,4 +1,4 @@
-import { type Address, COMMIT, isLoopback, type Logger, MillraceError, VERSION } from '@millrace/base'
+import { type Address, COMMIT, type Logger, MillraceError, VERSION } from '@millrace/base'
 import { type AuthorizationError, type Client, type ConnectionOptions, isAccessError } from '@millrace/client'
 import { processLogger } from '@millrace/runtime/logger'
 import {
@@ -13,6 +13,7 @@ import {
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { failWith } from '../../failure.ts'
 import { fitInto, memoryLimit } from '../../memory.ts'
+import { hasCredentials, requiresLogin } from '../../serving/login.ts'
 import { watchOwnAcls } from '../../serving/own-acls.ts'
 import { checkLoginIsEncrypted, secureServe } from '../../serving/secure-serve.ts'
 import { type ServerSettings, serverSettings } from '../../serving/server-settings.ts'
@@ -44,19 +45,13 @@ export async function registry(options: RegistryOptions): Promise<void> {
   })
   const run = async (client: Client, connection: ConnectionOptions): Promise<void> => {
     log.info({ bootstrap: String(connection.bootstrap), version: VERSION, commit: COMMIT }, 'schema registry starting')
-    const login = options.login ?? impliesLogin(connection, at)
+    const login = requiresLogin(options, { ...at, hasCredentials: hasCredentials(connection) })
     if (login) checkCanAuthenticate(connection)
     checkLoginIsEncrypted('schema registry', { ...options, login }, { ...at, serve })
     running = await start(client, { ...options, ...at, login, log, connection, settings, serve })
     await new Promise(() => undefined)
   }
   await withClient(options, run, { outlivesReader: true })
-}
-
-/** Whether the registry would otherwise lend its own credentials to everyone on the network. */
-function impliesLogin({ sasl, tls }: ConnectionOptions, { host }: Address): boolean {
-  const hasCertificate = typeof tls === 'object' && (tls?.key ?? tls?.pfx) !== undefined
-  return !isLoopback(host) && (Boolean(sasl) || hasCertificate)
 }
 
 interface RegistryDeps extends RegistryOptions, Address {
