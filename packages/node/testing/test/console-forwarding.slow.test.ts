@@ -55,6 +55,15 @@ describe('behind a load balancer without affinity', () => {
       for (const node of [1, 2]) expect(await send(node, '/topics')).toMatchObject({ status: 401 })
     }
 
+    // A login ends the browser's previous session, on whichever node that is.
+    for (const node of [1, 2]) {
+      await send(1, '/login', ADA)
+      const first = browser.cookie
+      await send(node, '/login', ADA)
+      browser.cookie = first
+      expect(await send(1, '/topics')).toMatchObject({ status: 401 })
+    }
+
     await send(3, '/login', ADA)
     await cluster.stop(3)
     expect(await send(1, '/topics')).toMatchObject({ status: 401 })

@@ -114,7 +114,7 @@ test('a node with logins lets its users into its console over HTTPS, and shows t
   expect((await cluster.client.admin.listTopics()).map(({ name }) => name)).not.toContain('_schemas')
 
   const { scram } = cluster.client.admin
-  const bob = { user: 'bob', mechanism: 'SCRAM-SHA-512', password: 'first' } as const
+  const bob = { user: 'svc:bob', mechanism: 'SCRAM-SHA-512', password: 'first' } as const
   await scram.set([bob])
   const ofBob = await eventually('the login', async () => (await ask('/login', {}, bob)).cookie || null)
   const statuses = () =>

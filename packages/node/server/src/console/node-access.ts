@@ -44,8 +44,8 @@ function createAccess(cluster: ServiceCluster, own: OwnSchemas): ConsoleAuth {
   return {
     kind: 'login',
     logIn: async ({ user, password, host, certificateSubject }) => {
-      const authorization = `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}`
-      const caller = await cluster.authenticate({ host, certificateSubject, headers: { authorization } })
+      const credentials = { scheme: 'basic', user, password } as const
+      const caller = await cluster.authenticate({ host, certificateSubject, headers: {}, credentials })
       if (typeof caller === 'string') return { refusal: REFUSALS[caller] }
       const schemas = { registry: own.as(caller), authorizesUser: true }
       const isRevoked = (): Promise<boolean> => cluster.isRevoked(caller)

@@ -31,6 +31,8 @@ export interface HttpCaller {
   readonly host: string
   readonly certificateSubject: string | undefined
   readonly headers: IncomingHttpHeaders
+  /** The credentials from a login form, which replace the header. Basic authentication allows no `:` in a user name. */
+  readonly credentials?: HttpCredentials | undefined
 }
 
 /** The security settings of the HTTP endpoint. */
@@ -111,8 +113,11 @@ export class HttpAuthenticator {
   }
 
   /** Returns the authenticated user, or null if the request has no valid credentials. */
-  private async logIn(authenticator: Authenticator, { headers, host }: HttpCaller): Promise<HttpUser | null> {
-    const credentials = readHttpCredentials(headers.authorization, (text) => Buffer.from(text, 'base64').toString())
+  private async logIn(authenticator: Authenticator, request: HttpCaller): Promise<HttpUser | null> {
+    const { headers, host } = request
+    const credentials =
+      request.credentials ??
+      readHttpCredentials(headers.authorization, (text) => Buffer.from(text, 'base64').toString())
     if (credentials === null) return null
     const { user, reason, login = null } = await check(authenticator, credentials)
     if (reason === null) return { principal: { type: 'User', name: user }, host, login }

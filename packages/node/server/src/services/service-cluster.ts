@@ -40,8 +40,9 @@ export class ServiceCluster {
     host,
     certificateSubject,
     headers: { authorization },
+    credentials,
   }: HttpCaller): Promise<HttpUser | AuthenticationProblem> {
-    const request = { host, certificateSubject, headers: { authorization } }
+    const request = { host, certificateSubject, headers: { authorization }, credentials }
     const [user] = await Promise.all([this.context.node.call('authenticate', request), this.refreshAcls()])
     if (typeof user === 'string') return user
     const { name, login } = user

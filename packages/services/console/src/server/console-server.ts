@@ -71,7 +71,7 @@ export function createConsoleServer(deps: ConsoleDeps): FastifyInstance {
   // were added earlier.
   void server.register(compress, COMPRESSION).after(() => {
     answers.assets.serve(server)
-    if (sessions.hasLogin) addLogin(server, { sessions, assets: answers.assets, nodeId: peers?.nodeId })
+    if (sessions.hasLogin) addLogin(server, { sessions, assets: answers.assets, peers })
     for (const page of PAGES) server.get(page.path, (request, reply) => answers.page(page, request, reply))
     for (const change of CHANGES) server.post(change.path, (request, reply) => answers.change(change, request, reply))
   })

@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import { type IncomingMessage, request as send } from 'node:http'
 import type { Duplex } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
@@ -18,6 +19,7 @@ export interface ConsolePeers {
  * login.
  */
 const FORWARDED = 'millrace-forwarded'
+const LOGOUT_TIMEOUT_MS = 3_000
 
 /**
  * Lets consoles run behind a load balancer without session affinity. A browser's session and jobs live on one node,
@@ -46,6 +48,18 @@ export function addForwarding(
     if (!hasLogin && (readSecret(request) ?? '') === '')
       reply.header('set-cookie', cookieWith({ secret: '', nodeId: peers.nodeId }, request))
   })
+}
+
+/** Ends the request's session if another node has it. A node that cannot be reached has lost it or lets it expire. */
+export async function logOutAtPeer(request: FastifyRequest, peers: ConsolePeers): Promise<void> {
+  const owner = readNodeId(request)
+  const socket = owner === null || owner === peers.nodeId ? null : await peers.connect(owner)
+  if (socket === null) return
+  const headers = { cookie: request.headers.cookie, [FORWARDED]: 'login' }
+  const signal = AbortSignal.timeout(LOGOUT_TIMEOUT_MS)
+  const logout = send({ method: 'POST', path: '/logout', headers, signal, createConnection: () => socket })
+  await once(logout.end(), 'response').catch(() => undefined)
+  logout.on('error', () => {}).destroy()
 }
 
 async function forward(

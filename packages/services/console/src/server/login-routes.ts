@@ -5,6 +5,7 @@ import { buildUrl } from '../pages/page.ts'
 import type { Sessions } from '../visitors/sessions.ts'
 import type { Assets } from './assets.ts'
 import { clearedCookie, cookieWith, readSecret } from './cookies.ts'
+import { type ConsolePeers, logOutAtPeer } from './forwarding.ts'
 
 interface LoginForm {
   readonly user?: string
@@ -27,11 +28,11 @@ export function loginUrl(to: string, { isChange = false } = {}): string {
 interface LoginDeps {
   readonly sessions: Sessions
   readonly assets: Assets
-  readonly nodeId: number | undefined
+  readonly peers: ConsolePeers | undefined
 }
 
 /** The login routes. Users authenticate with their cluster credentials. */
-export function addLogin(server: FastifyInstance, { sessions, assets, nodeId }: LoginDeps): void {
+export function addLogin(server: FastifyInstance, { sessions, assets, peers }: LoginDeps): void {
   const page = async (form: LoginForm, refusal: string | null): Promise<string> =>
     renderDocument('Log in', loginForm(form, refusal), {
       style: assets.style,
@@ -50,7 +51,10 @@ export function addLogin(server: FastifyInstance, { sessions, assets, nodeId }: 
         .code(401)
         .type('text/html; charset=utf-8')
         .send(await page({ user, to }, entered.refusal))
-    return reply.header('set-cookie', cookieWith({ secret: entered.secret, nodeId }, request)).redirect(ownUrl(to), 303)
+    // The new cookie replaces the old one, so the user could no longer log out of the old session.
+    await Promise.all([sessions.logOut(readSecret(request)), peers && logOutAtPeer(request, peers)])
+    const cookie = cookieWith({ secret: entered.secret, nodeId: peers?.nodeId }, request)
+    return reply.header('set-cookie', cookie).redirect(ownUrl(to), 303)
   })
   server.post('/logout', async (request, reply) => {
     await sessions.logOut(readSecret(request))
