@@ -9,7 +9,7 @@ import { parseOptions, refuse } from '../tests/options.ts'
 const UNAVAILABLE = 3
 
 const PARTS: Readonly<Record<string, string>> = {
-  programs: 'kcat, Chromium, iptables, iproute2 and e2fsprogs, with apt',
+  programs: 'kcat, Chromium, LibreOffice, iptables, iproute2 and e2fsprogs, with apt',
   monitoring: 'Helm and Prometheus, which check the files in deploy/; needs apt and micromamba',
   kafka: 'the jars of Apache Kafka, with Maven and JDK 25',
   wine: 'Node for Windows under Wine; needs Linux on x64, with Wine 10 or Debian',

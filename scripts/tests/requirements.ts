@@ -32,6 +32,7 @@ const REQUIREMENTS: readonly Requirement[] = [
     isMet: () => onPath('chromium'),
     fix: 'npm run setup -- programs',
   },
+  { name: 'LibreOffice', suites: ['slow'], isMet: () => onPath('soffice'), fix: 'npm run setup -- programs' },
   {
     name: 'iptables, ip and mkfs.ext4',
     suites: ['processes'],
