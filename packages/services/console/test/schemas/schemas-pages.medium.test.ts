@@ -1,8 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type SchemaRegistry, schemaRegistry } from '@millrace/registry'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import type { Page, PageRequest } from '../../src/pages/page.ts'
+import { findPage } from '../../src/pages/find/find-page.ts'
 import { schemasPage } from '../../src/pages/schemas/schemas-page.ts'
 import { subjectPage } from '../../src/pages/schemas/subject-page.ts'
 import { messagesPage } from '../../src/pages/topic/messages/messages-page.ts'
@@ -87,4 +88,37 @@ test('a subject that is no longer visible leaves the list after ten seconds, als
   visible = []
   const pages = await Promise.all([list(NOW_MS + 11_000), list(NOW_MS + 11_001)])
   expect(pages.join()).not.toContain('secrets-value')
+})
+
+test('the find box knows subjects', async () => {
+  expect((await findPage.show(requestOf({ query: { q: 'orders-value' } }))).to).toBe('/schemas/orders-value')
+})
+
+test('a repeated search uses a schema that was registered since', async () => {
+  const schema = { type: 'record', name: 'Late', fields: [{ name: 'word', type: 'string' }] }
+  const last = await schemas.admin.register('earlier-value', { schema: { ...schema, name: 'Earlier' } })
+  await cluster.client.admin.createTopic({ name: 'late' })
+  await cluster.send('late', [{ value: Buffer.from([0, 0, 0, 0, last + 1, 10, ...Buffer.from('hello')]) }])
+  const headers = [
+    { key: 'tag', value: Buffer.from('a') },
+    { key: 'tag', value: Buffer.from('b') },
+  ]
+  await cluster.client.producer().send({ topic: 'late', value: '{}', headers })
+  const request = requestOf({ params: { topic: 'late' } })
+  const search = (filter: string) =>
+    vi.waitFor(async () => {
+      const text = textOf(await messagesPage.show({ ...request, query: { filter } }))
+      expect(text).toContain('Searched all')
+      return text
+    }, 30_000)
+  expect(await search("value.word = 'hello'")).toContain('nothing found')
+  await schemas.admin.register('late-value', { schema })
+  expect(await search("value.word = 'hello'")).toContain('1 found')
+  expect(await search("headers.tag = 'a'")).toContain('A record has several headers named tag.')
+})
+
+test('a registry that hangs does not keep the records from being shown', async () => {
+  const hanging = vi.spyOn(schemas.admin, 'schemaWithId').mockReturnValue(new Promise(() => undefined))
+  onTestFinished(() => hanging.mockRestore())
+  expect(await open(messagesPage, { params: { topic: 'orders' } })).toMatch(/the registry has not sent schema \d+ yet/)
 })

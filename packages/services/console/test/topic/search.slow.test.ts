@@ -58,6 +58,20 @@ describe('a search', () => {
     expect(textOf(await outcomeOf({ filter: "value.kind = 'tenth'", found: '200' }))).toContain('200 found')
   })
 
+  it('never has searched more bytes than there are', async () => {
+    const { data } = await outcomeOf({ filter: 'order' })
+    const { readBytes, totalBytes } = (data as { search: { readBytes: number; totalBytes: number } }).search
+    expect(readBytes).toBeLessThan(totalBytes / 10)
+  })
+
+  it.each([
+    ['total > 100', 'write value.total &gt; 100'],
+    ['"kind": "tenth"', 'write value.kind = &#39;tenth&#39;'],
+    ['TENTH', 'its upper and lower case'],
+  ])('for the text %s that finds nothing has a hint', async (filter, hint) => {
+    expect(textOf(await outcomeOf({ filter }))).toContain(hint)
+  })
+
   it('can be stopped, by an address that can be shared', async () => {
     const query = { filter: 'nothing has this text', search: 'stopped' }
     expect(textOf(await outcomeOf(query))).toMatch(/Searched 0 %, nothing found Continue/)

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { ConsumedRecord } from '@millrace/client'
 import type { RecordValue, SchemaRegistry, SchemaType } from '@millrace/registry'
 import { parseValue, valueText } from '@millrace/registry/internal'
@@ -170,10 +171,16 @@ export class RecordDecoder {
 
   /**
    * Decodes the key and value of each record. If the registry is unavailable, the call still succeeds, and each key or
-   * value that needs a schema has its `error` set.
+   * value that needs a schema has its `error` set. The same happens if it has not answered within `waitMs`.
    */
-  async decodeAll(records: readonly ConsumedRecord[]): Promise<readonly DecodedRecord[]> {
-    await this.prepare(records)?.catch(() => {})
+  async decodeAll(
+    records: readonly ConsumedRecord[],
+    { waitMs }: { readonly waitMs?: number } = {},
+  ): Promise<readonly DecodedRecord[]> {
+    const loading = this.prepare(records)?.catch(() => {})
+    await (waitMs === undefined || loading === undefined
+      ? loading
+      : Promise.race([loading, sleep(waitMs, undefined, { ref: false })]))
     return records.map((record) => {
       const fit = this.fit(record)
       const decoded = { key: this.decode(record, 'key'), value: this.decode(record, 'value') }

@@ -204,7 +204,9 @@ export class SchemaDecoder {
       const value = (this.format as Format<RecordValue>).decode(bytes, context)
       return { schema: key, type: answer.type, value, error: null }
     } catch (error) {
-      return isBinaryKey ? null : { schema: key, type: answer.type, error: (error as Error).message }
+      if (isBinaryKey) return null
+      const doubt = `it begins like data of schema ${key}, but does not fit it. If it is plain binary data, read it as hex`
+      return { schema: key, type: answer.type, error: mayBeBinary ? doubt : (error as Error).message }
     }
   }
 
@@ -216,7 +218,7 @@ export class SchemaDecoder {
     if (this.format === null)
       return { missing: `it was written with schema ${key}, and no schema registry is configured`, isUnknown: false }
     if (this.missingOfSimilar(record).size < MAX_MISSING)
-      return { missing: this.failure ?? `schema ${key} is not loaded`, isUnknown: false }
+      return { missing: this.failure ?? `the registry has not sent schema ${key} yet`, isUnknown: false }
     const missing = `the registry was not asked for schema ${key}, because it does not have ${MAX_MISSING} others`
     return { missing, isUnknown: true }
   }

@@ -215,13 +215,18 @@ export class TopicSearch {
     span.found = [...span.found, ...records]
     for (const [gap, position] of gaps)
       if (position.offset > (leftOut.get(position.partition) ?? -1)) this.gaps.add(gap, position)
+    const unread = estimateRecords(span.left)
     // The search resumes with the first record that was left out.
     span.left = slices.map((slice, at) => {
       const next = leftOut.get(slice.partition)
       return { ...(span.left[at] as OffsetRange), end: next === undefined ? slice.start : next + 1 }
     })
-    this.readBytes += read.bytes
-    this.bytesOf += estimateRecords(slices)
+    // What was left out is read again, and counts then.
+    const searched = unread - estimateRecords(span.left)
+    this.readBytes += Math.round(
+      read.bytes * (leftOut.size === 0 ? 1 : searched / Math.max(1, estimateRecords(slices))),
+    )
+    this.bytesOf += searched
     if (read.oldestMs < Number.POSITIVE_INFINITY) this.oldestMs = read.oldestMs
     return leftOut.size > 0
   }

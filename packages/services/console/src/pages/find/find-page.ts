@@ -1,5 +1,8 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import { countText, html, type Markup } from '@millrace/base'
 import { buildUrl, type Page, type PageRequest, type PageView } from '../page.ts'
+import { listSubjects } from '../schemas/subjects.ts'
+import { REGISTRY_WAIT_MS } from '../schemas/user-schemas.ts'
 import { column, dataTable, rowHeader } from '../tables.ts'
 import { settingText } from '../topic/settings/setting-text.ts'
 import { exactMatch, type Found, findMatches } from './matches.ts'
@@ -7,12 +10,12 @@ import { type FoundSetting, settingsWith } from './settings.ts'
 
 const ROWS = 100
 
-/** Finds topics, groups, brokers and settings by name. A unique exact match opens directly. */
+/** Finds topics, groups, brokers, subjects and settings by name. A unique exact match opens directly. */
 export const findPage: Page = { path: '/find', menuItem: null, show: view }
 
 async function view(request: PageRequest): Promise<PageView> {
   const text = (request.query['q'] ?? '').trim()
-  const found = findMatches(request.snapshot, text)
+  const found = findMatches(request.snapshot, text, await subjectNames(request))
   const exact = exactMatch(found, text)
   const settings = text === '' ? [] : await settingsWith(text, request)
   return {
@@ -25,8 +28,17 @@ async function view(request: PageRequest): Promise<PageView> {
   }
 }
 
+/** Returns no names if there is no registry or it fails, so that everything else can still be found. */
+async function subjectNames(request: PageRequest): Promise<readonly string[]> {
+  const subjects = await Promise.race([
+    listSubjects(request).catch(() => []),
+    sleep(REGISTRY_WAIT_MS, [], { ref: false }),
+  ])
+  return subjects.map(({ name }) => name)
+}
+
 function renderHeading(text: string, { matches, isSimilar }: Found, settings: readonly FoundSetting[]): string {
-  if (text === '') return 'Type the name of a topic, group, broker or setting.'
+  if (text === '') return 'Type the name of a topic, group, broker, subject or setting.'
   if (!isSimilar && matches.length > 0)
     return `${countText(matches.length)} ${matches.length === 1 ? 'name has' : 'names have'} “${text}”`
   if (settings.length > 0) return `Settings with “${text}”`

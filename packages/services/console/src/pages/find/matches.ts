@@ -1,9 +1,9 @@
 import { nearestName } from '@millrace/base'
 import type { ClusterSnapshot } from '@millrace/diagnostics'
-import { buildUrl } from '../page.ts'
+import { buildUrl, messagesPath } from '../page.ts'
 
 export interface Match {
-  readonly kind: 'Topic' | 'Group' | 'Broker'
+  readonly kind: 'Topic' | 'Group' | 'Broker' | 'Subject'
   readonly name: string
   readonly address: string
 }
@@ -24,10 +24,13 @@ export interface Found {
   readonly isSimilar: boolean
 }
 
-/** Returns the topics, groups and brokers whose names contain the text, best match first. */
-export function findMatches(snapshot: ClusterSnapshot, text: string): Found {
+/** Returns the topics, groups, brokers and subjects whose names contain the text, best match first. */
+export function findMatches(snapshot: ClusterSnapshot, text: string, subjects: readonly string[] = []): Found {
   const wanted = text.trim().toLowerCase()
-  const all = allCandidates(snapshot)
+  const all = [
+    ...allCandidates(snapshot),
+    ...subjects.map((name): Match => ({ kind: 'Subject', name, address: buildUrl(['schemas', name]) })),
+  ]
   if (wanted === '') return { matches: [], isSimilar: false }
   const ranked = all
     .map((match) => ({ match, rank: matchRank(match, wanted) }))
@@ -55,7 +58,7 @@ function matchRank({ kind, name }: Match, wanted: string): number {
 
 function allCandidates({ topics, groups, brokers }: ClusterSnapshot): readonly Match[] {
   return [
-    ...[...topics.keys()].map((name): Match => ({ kind: 'Topic', name, address: buildUrl(['topics', name]) })),
+    ...[...topics.keys()].map((name): Match => ({ kind: 'Topic', name, address: buildUrl(messagesPath(name)) })),
     ...[...groups.keys()].map((name): Match => ({ kind: 'Group', name, address: buildUrl(['groups', name]) })),
     ...brokers.map(({ id, host }): Match => ({
       kind: 'Broker',

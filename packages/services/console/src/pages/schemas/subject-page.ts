@@ -2,7 +2,7 @@ import { html, type Markup, type MarkupPart } from '@millrace/base'
 import { schemaText } from '@millrace/operations'
 import { type RegisteredSchema, RegistryError, type SchemaRegistry, type SchemaWarning } from '@millrace/registry'
 import { grantText } from '../grants.ts'
-import { buildUrl, type Page, type PageRequest, type PageView, PageError } from '../page.ts'
+import { buildUrl, messagesPath, type Page, type PageRequest, type PageView, PageError } from '../page.ts'
 import { type Line, lineDifferences } from './line-differences.ts'
 import { TYPE_NAMES } from './schemas-page.ts'
 import { requireRegistry, topicOfSubject } from './subjects.ts'
@@ -46,7 +46,7 @@ async function view(request: PageRequest): Promise<PageView> {
     main: html`<h1>${subject}, version ${version}</h1>
       ${
         topic !== null &&
-        html`<p>Used by the records of topic <a href="${buildUrl(['topics', topic])}">${topic}</a></p>`
+        html`<p>Used by the records of topic <a href="${buildUrl(messagesPath(topic))}">${topic}</a></p>`
       }
       <div class="with thin gap">
         <div>

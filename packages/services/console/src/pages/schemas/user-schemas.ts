@@ -6,6 +6,9 @@ import type { PageRequest } from '../page.ts'
 
 type Request = Pick<PageRequest, 'visitor' | 'cluster' | 'log'>
 
+/** How long a page that is not about schemas waits for the registry. */
+export const REGISTRY_WAIT_MS = 3_000
+
 const authorizers = new WeakMap<ConsoleCluster, ClusterAuthorizer>()
 
 /**

@@ -1,7 +1,6 @@
 import { countText, html, type Markup, formatTimeInput } from '@millrace/base'
 import type { TopicState } from '@millrace/diagnostics'
-import { buildUrl } from '../../page.ts'
-import { messagesPath } from '../topic-frame.ts'
+import { buildUrl, messagesPath } from '../../page.ts'
 import type { MessagesUrl } from './messages-url.ts'
 
 /** With more partitions than this, the form has a number field instead of a dropdown. */

@@ -46,5 +46,5 @@ function copied(part: DecodedPart | null, bytes: Uint8Array | null): unknown {
 export function bootstrapServers({ brokers }: ClusterSnapshot): string {
   const broker = brokers.find(({ isRunning }) => isRunning)
   if (broker === undefined) return 'HOST:9092'
-  return formatAddress(broker)
+  return commandText(formatAddress(broker))
 }

@@ -1,4 +1,4 @@
-import { countText, html, type Markup, type MarkupPart, momentText, formatTimeInput } from '@millrace/base'
+import { commandText, countText, html, type Markup, type MarkupPart, momentText, formatTimeInput } from '@millrace/base'
 import type { TopicState } from '@millrace/diagnostics'
 import { type DecodedRecord, leaderNotes, RecordDecoder } from '@millrace/query'
 import { toProblem } from '../../failures.ts'
@@ -16,7 +16,7 @@ import { recordPane } from './record-pane.ts'
 import { renewSearch, searchBegunMs, searchFor } from './search-job.ts'
 import { searchResults } from './search-results.ts'
 import { recordData, recordRows } from './record-rows.ts'
-import { markingOptions } from '../../schemas/user-schemas.ts'
+import { markingOptions, REGISTRY_WAIT_MS } from '../../schemas/user-schemas.ts'
 
 const LIVE_MS = 250
 const SEARCHING_MS = 500
@@ -88,7 +88,7 @@ interface Reading {
 }
 
 async function renderSearch(topic: TopicState, address: MessagesUrl, { request, decoder }: Reading): Promise<Shown> {
-  await renewSearch(request, { topic, address })
+  await renewSearch(request, decoder, { topic, address })
   return searchResults(searchFor(request, decoder, { topic, address }), address, request)
 }
 
@@ -97,7 +97,7 @@ async function renderList(topic: TopicState, address: MessagesUrl, { request, de
   const { start, untilMs, partition, filter } = address
   const count = filter === '' ? address.rows : FEW_ROWS
   const list = await readMessages(visitor, { topic, start, untilMs, partition, count, signal })
-  const records = await decoder.decodeAll(list.records)
+  const records = await decoder.decodeAll(list.records, { waitMs: REGISTRY_WAIT_MS })
   const shown =
     records.length === 0
       ? emptyText(topic, address)
@@ -127,7 +127,7 @@ function emptyText({ name }: TopicState, { start, partition, with: link }: Messa
       <a href="${link({ at: null })}">Show the newest</a>
     </p>`
   return html`<p class="none">
-    ${scope} has no records now. Write one: <code>millrace produce ${name} --value hello</code>
+    ${scope} has no records now. Write one: <code>millrace produce ${commandText(name)} --value hello</code>
   </p>`
 }
 

@@ -1,7 +1,6 @@
 import { parseTimeInput } from '@millrace/base'
 import { DECODERS, type DecoderName } from '@millrace/query'
-import { buildUrl, type PageRequest } from '../../page.ts'
-import { messagesPath } from '../topic-frame.ts'
+import { buildUrl, messagesPath, type PageRequest } from '../../page.ts'
 
 /** Where the list begins. */
 export type Start = 'newest' | 'live' | 'oldest' | { readonly timeMs: number }

@@ -1,6 +1,7 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import { type DecodedPart, type DecodedRecord, readPage, type RecordDecoder, type RecordPart } from '@millrace/query'
 import { buildUrl, type PageRequest } from '../../page.ts'
-import { subjectFilter, userRegistry } from '../../schemas/user-schemas.ts'
+import { REGISTRY_WAIT_MS, subjectFilter, userRegistry } from '../../schemas/user-schemas.ts'
 
 /**
  * The record that the URL selects for the side pane. If no record exists at the selected offset, this holds the next
@@ -32,7 +33,7 @@ export async function openRecord(request: PageRequest, { partition, offset, deco
   const topic = params['topic'] ?? ''
   const at = { after: { [partition]: offset } }
   const { records } = await readPage(visitor.client, { topic, at, partitions: [partition], count: 1, signal })
-  const [next = null] = await decoder.decodeAll(records)
+  const [next = null] = await decoder.decodeAll(records, { waitMs: REGISTRY_WAIT_MS })
   const schemaOf = async (part: RecordPart): Promise<SchemaLink | null> =>
     findSchemaLink(request, `${topic}-${part}`, next?.decoded[part] ?? null)
   const [key, value] = await Promise.all([schemaOf('key'), schemaOf('value')])
@@ -52,10 +53,11 @@ async function findSchemaLink(
   const schemas = userRegistry(request)
   if (schemas === null || id === null) return null
   // Ignore errors, because the record can be shown without its subject.
-  const all = await Promise.all([schemas.admin.versionsWithId(id, usual), subjectFilter(request)]).then(
+  const lookup = Promise.all([schemas.admin.versionsWithId(id, usual), subjectFilter(request)]).then(
     ([versions, sees]) => versions.filter(({ subject }) => sees(subject)),
     () => [],
   )
+  const all = await Promise.race([lookup, sleep(REGISTRY_WAIT_MS, [], { ref: false })])
   const registration = all.find(({ subject }) => subject === usual) ?? all[0]
   if (registration === undefined) return { name: `schema ${id}`, address: null }
   const { subject, version } = registration

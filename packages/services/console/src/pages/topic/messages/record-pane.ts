@@ -33,7 +33,7 @@ export function recordPane({ partition, offset, next, schemas }: OpenedRecord, o
   return html`<aside class="pane record" aria-label="Record">
     <div class="bar">
       <h2>Partition ${partition}, offset ${countText(offset)}</h2>
-      <button type="button" class="link end" data-copy-address="">Copy URL</button>
+      <button type="button" class="link end" data-copy-address="${link({})}">Copy URL</button>
       <a class="link" data-close href="${link({ open: null, whole: null, copy: null })}" aria-keyshortcuts="Escape"
         >Close</a
       >

@@ -11,7 +11,7 @@ import {
 import { type Failure, toProblem } from '../../failures.ts'
 import { type Job, VisitorJobs } from '../../jobs/visitor-jobs.ts'
 import { type PageRequest, PageError } from '../../page.ts'
-import type { MessagesUrl } from './messages-url.ts'
+import { MATCHES_PER_PAGE, type MessagesUrl } from './messages-url.ts'
 
 const MAX_FOUND = 1_000
 /** A search checks the total size of its results each time it has found this many more matches. */
@@ -23,12 +23,14 @@ const MAX_REFRESH_MS = 30_000
 
 /** A search through a topic, which runs while its page is being viewed. */
 export class SearchJob implements Job {
-  readonly decoder: RecordDecoder
+  decoder: RecordDecoder
   problem: Pick<Failure, 'message' | 'fix'> | null = null
   /** Identifies the search as the user typed it. */
   readonly question: string
   readonly askedMs: number
-  private readonly options: SearchOptions
+  /** Whether the filter looks at the column `error`, which depends on the subjects in the registry. */
+  private readonly readsErrors: boolean
+  private options: SearchOptions
   private search: TopicSearch
   /** The time at which a page last displayed this search, or null if the search was not running at that time. */
   private shownRunningMs: number | null = null
@@ -55,7 +57,12 @@ export class SearchJob implements Job {
       partitions: partition === null ? undefined : [partition],
       maxFound: MATCHES_PER_RUN,
     }
+    this.readsErrors = this.options.filter.kind === 'condition' && /\berror\b/i.test(filter)
     this.search = new TopicSearch(this.options)
+  }
+
+  get isText(): boolean {
+    return this.options.filter.kind === 'text'
   }
 
   get state(): SearchState {
@@ -86,12 +93,24 @@ export class SearchJob implements Job {
     this.problem = null
     try {
       const hasNew = await this.search.extend()
-      if (!hasNew || !this.isFull || this.isRunning) return
-      this.search = new TopicSearch(this.options)
-      this.searchedMs = 0
+      if (hasNew && this.isFull && !this.isRunning) this.restart()
     } catch (error) {
       this.fail(error)
     }
+  }
+
+  /** Begins again with a new decoder, if a schema that was registered since could change the result. */
+  forgetSchemas(decoder: RecordDecoder): void {
+    if (this.isRunning || this.isAwaited || this.hasFailed) return
+    if (!this.readsErrors && !this.state.notes.some(({ kind }) => kind === 'undecoded' || kind === 'not-utf8')) return
+    this.decoder = decoder
+    this.options = { ...this.options, decode: decoder }
+    this.restart()
+  }
+
+  private restart(): void {
+    this.search = new TopicSearch(this.options)
+    this.searchedMs = 0
   }
 
   /** Whether the matches have reached their count or size limit. */
@@ -188,9 +207,13 @@ function jobName({ topic, address: { filter, start, partition, decoders } }: Wan
   return JSON.stringify([topic.id, filter, start, partition, decoders])
 }
 
-/** Extends the search that the URL specifies, so that it includes records written since the search started. */
-export async function renewSearch({ visitor }: PageRequest, wanted: Wanted): Promise<void> {
-  if (!wanted.address.isStopped) await searches.touch(visitor, jobName(wanted))?.addNewRecords()
+/** Extends the search that the URL specifies, so that it includes the records and schemas that are new. */
+export async function renewSearch({ visitor }: PageRequest, decoder: RecordDecoder, wanted: Wanted): Promise<void> {
+  const { isStopped, open, found } = wanted.address
+  const job = isStopped ? null : searches.touch(visitor, jobName(wanted))
+  // To open a match or to ask for more of them does not repeat the search.
+  if (open === null && found === MATCHES_PER_PAGE) job?.forgetSchemas(decoder)
+  await job?.addNewRecords()
 }
 
 /**

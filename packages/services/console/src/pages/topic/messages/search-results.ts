@@ -1,4 +1,13 @@
-import { countText, durationText, html, type Markup, type MarkupPart, momentText, sizeText } from '@millrace/base'
+import {
+  countText,
+  durationText,
+  html,
+  type Markup,
+  type MarkupPart,
+  momentText,
+  pluralize,
+  sizeText,
+} from '@millrace/base'
 import type { PageRequest } from '../../page.ts'
 import { renderNotes } from '../../result-notes.ts'
 import { MATCHES_PER_PAGE, type MessagesUrl } from './messages-url.ts'
@@ -23,7 +32,8 @@ export async function searchResults(
     ${renderNotes(notes)}
     ${
       records.length === 0
-        ? html`<p class="search">${caption}</p>`
+        ? html`<p class="search">${caption}</p>
+            ${isDone && job.isText && html`<p class="foot">${textHint(address.filter)}</p>`}`
         : recordRows(records, { address, nowMs, caption, isStill: true })
     }`,
     data: {
@@ -31,6 +41,17 @@ export async function searchResults(
       found: records.map(recordData),
     },
   }
+}
+
+/** Explains why a search for text may have found nothing. Text that resembles a condition was probably meant as one. */
+function textHint(text: string): Markup {
+  const [, field, sign, value = ''] = /^"?([a-z_][\w.]*)"?\s*(:|[<>!=]=?|<>)\s*(\S.*?),?$/i.exec(text) ?? []
+  const exact = 'This searched for exactly that text, with its spaces and its upper and lower case.'
+  if (field === undefined) return html`${exact}`
+  const literal = /^(?:-?[\d.]+|true|false|null|'.*')$/.test(value)
+    ? value
+    : `'${value.replace(/^"(.*)"$/, '$1').replaceAll("'", "''")}'`
+  return html`${exact} To compare a field, write <code>value.${field} ${sign === ':' ? '=' : sign} ${literal}</code>.`
 }
 
 function renderHeading({ state: { found, isDone, readRecords, totalRecords, withoutLeader } }: SearchJob): Markup {
@@ -44,7 +65,7 @@ function renderHeading({ state: { found, isDone, readRecords, totalRecords, with
 
 function renderProgress({ state, isRunning, leftMs }: SearchJob, nowMs: number): Markup {
   const { readRecords, totalRecords, readBytes, totalBytes, oldestMs, isDone } = state
-  if (isDone) return html`<small>${countText(totalRecords)} records, ${sizeText(readBytes)}</small>`
+  if (isDone) return html`<small>${pluralize(totalRecords, 'record')}, ${sizeText(readBytes)}</small>`
   const parts = [
     totalBytes === 0 ? null : `${sizeText(readBytes)} of ${sizeText(totalBytes)}`,
     oldestMs === null ? null : `back to ${momentText(oldestMs, nowMs)}`,
