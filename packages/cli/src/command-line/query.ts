@@ -7,7 +7,7 @@ const POSITION_HELP = 'offset:N, or a time such as 2026-01-31T12:00:00Z'
 
 export function addQuery(program: Command): void {
   withCluster(program.command('query <statement>'))
-    .description('run a SQL query on topics, by default on their last 10,000 records')
+    .description('run a SQL query on topics, by default on all their records')
     .addOption(
       new Option('--since <duration>', 'read only recent records, such as the last 10m, 2h or 1d').conflicts('from'),
     )
@@ -19,6 +19,7 @@ export function addQuery(program: Command): void {
       'maximum records to read per topic: the first after --from, otherwise the last',
       unsigned,
     )
+    .option('--skip-undecodable', 'treat keys and values that cannot be decoded as null, instead of failing')
     .option('--max-bytes <size>', 'maximum bytes to read per topic before the query fails (default: 1GB)', parseSize)
     .option('--max-time <duration>', 'query timeout', '1m')
     .addOption(
@@ -39,4 +40,4 @@ const HELP = `
 A topic is a table with the columns partition, offset, time, key, value, headers and error.
 
   millrace query "select value->>'status' as status, count(*) from orders group by 1" --since 10m
-  millrace query "select * from \\"page-views\\" where key = 'c-20417'" --from earliest`
+  millrace query "select * from \\"page-views\\" where key = 'c-20417'"`

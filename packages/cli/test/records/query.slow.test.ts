@@ -46,10 +46,15 @@ describe('millrace query', () => {
     const values = ['{"total":10}', "{'total': 30}", Buffer.from('{"name":"Zoë","total":7}', 'latin1')]
     await cluster.client.producer().sendAll(values.map((value) => ({ topic: 'saved', value })))
     const sql = "select sum(value->>'total') as total from saved"
-    expect((await query(sql)).stderr).toMatch(
+    expect(await query(sql)).toMatchObject({
+      code: 1,
+      stdout: '',
+      stderr: expect.stringContaining('--skip-undecodable'),
+    })
+    expect((await query(sql, '--skip-undecodable')).stderr).toMatch(
       /\n1 value of saved is not JSON.*\n1 value of saved is not UTF-8 text and is shown as hex/,
     )
-    const { stdout, stderr } = await query(sql, '--json')
+    const { stdout, stderr } = await query(sql, '--json', '--skip-undecodable')
     expect(stdout).toBe('{"total":10}\n')
     expect(
       stderr
@@ -104,7 +109,7 @@ describe('millrace query', () => {
   it('follows a topic with a filter until it is ended', async () => {
     await cluster.client.admin.createTopic({ name: 'live', partitions: 1 })
     const sql = "select value->>'id' as id from live where key = 'a' and value->>'id' > 0"
-    const options = ['--follow', '--from', 'earliest', '--value-format', 'json', '--json']
+    const options = ['--follow', '--from', 'earliest', '--value-format', 'json', '--json', '--skip-undecodable']
     const follow = startProcess('query', sql, ...options, ...connectTo(cluster))
     onTestFinished(() => void follow.kill('SIGKILL'))
     const end = ended(follow)

@@ -5,8 +5,8 @@ import { HAS_SERVERS, startServer } from '@millrace/test-servers'
 import { createTestCluster } from '@millrace/testing'
 import { Client, DatabaseError } from 'pg'
 import { expect, inject, it } from 'vitest'
-import { withLongNumbersMarked } from '../src/comparing/marked-json.ts'
 import { addFunctions } from '../src/engine/functions.ts'
+import { rewriteWithIndexes } from '../src/engine/joins.ts'
 import { rewriteStatement } from '../src/engine/rewriting/statement.ts'
 import { VERIFIED } from '../src/engine/rewriting/verified.ts'
 import { RecordDecoder, runQuery } from '../src/index.ts'
@@ -46,8 +46,8 @@ async function outcome(run: () => Promise<readonly (readonly Cell[])[]>): Promis
   }
 }
 
-function runInProcess(db: DatabaseSync, sql: string): readonly (readonly Cell[])[] {
-  const statement = db.prepare(rewriteStatement(sql, new Set()).sql)
+function runInProcess(db: DatabaseSync, table: string, sql: string): readonly (readonly Cell[])[] {
+  const statement = db.prepare(rewriteWithIndexes(sql, { topics: [table] }).sql)
   statement.setReadBigInts(true)
   return statement.all().map((row) => Object.values(row))
 }
@@ -59,7 +59,7 @@ it.skipIf(!HAS_SERVERS)('a query gives the rows that PostgreSQL gives, and fails
   const postgres = stack.adopt(new Client({ connectionString: server.settings['URL'] }), (client) => client.end())
   await postgres.connect()
   const db = stack.use(new DatabaseSync(':memory:'))
-  addFunctions(db, () => {})
+  const withOwnErrors = addFunctions(db, () => {})
 
   const compared = new Set<string>()
   for (let round = 0; round < 5 * inject('depth'); round++) {
@@ -75,7 +75,7 @@ it.skipIf(!HAS_SERVERS)('a query gives the rows that PostgreSQL gives, and fails
     db.exec(`create table ${table} (offset integer, value text)`)
     for (const [offset, value] of values.entries()) {
       await postgres.query(`insert into ${table} values ($1, $2)`, [offset, value])
-      db.prepare(`insert into ${table} values (?, ?)`).run(offset, value && withLongNumbersMarked(value))
+      db.prepare(`insert into ${table} values (?, ?)`).run(offset, value)
     }
     let withRows = 0
     for (let at = 0; at < QUERIES_PER_TABLE; at++) {
@@ -86,7 +86,7 @@ it.skipIf(!HAS_SERVERS)('a query gives the rows that PostgreSQL gives, and fails
       const actual = await outcome(async () =>
         at < 2
           ? (await runQuery(cluster.client, query.ours, { decode: new RecordDecoder() })).rows
-          : runInProcess(db, query.ours),
+          : withOwnErrors(() => runInProcess(db, table, query.ours)),
       )
       // Skip the comparison if either database fails on a query with `and` or `or`. SQL does not define which operands
       // are evaluated, so the other database may never reach the failing operand.
@@ -94,7 +94,7 @@ it.skipIf(!HAS_SERVERS)('a query gives the rows that PostgreSQL gives, and fails
       expect(actual, `seed ${SEED}: ${query.ours}\n${values.join('\n')}\n`).toEqual(expected)
       if (actual === 'error') continue
       withRows++
-      for (const name of rewriteStatement(query.ours, new Set()).constructs) compared.add(name)
+      for (const name of rewriteStatement(query.ours).constructs) compared.add(name)
     }
     expect(withRows).toBeGreaterThan(QUERIES_PER_TABLE / 2)
   }

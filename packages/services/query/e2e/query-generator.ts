@@ -24,14 +24,11 @@ function elements(list: string): Sql {
   return { ours: `json_each(${list}) e`, postgres: "json_array_elements_text((a.value->>'list')::json) e" }
 }
 
-/**
- * The possible JSON values of each field. The `decimal` values, and their products, can be represented exactly as
- * doubles.
- */
+/** The possible JSON values of each field. */
 const FIELDS = {
   int: ['0', '1', '-3', '7', '12', '"5"', '"007"'],
   long: ['9007199254740993', '-4611686018427387904', '2'],
-  decimal: ['1.50', '-0.25', '2.0', '10.75', '"3.5"'],
+  decimal: ['1.50', '-0.25', '2.0', '10.75', '"3.5"', '10.1', '20.2', '0.07'],
   text: ['"ada"', '""', '"o\'neil"', '"ü😀"', '"a\\"b\\n"', '"null"', '"12 eggs"'],
   flag: ['true', 'false', '"true"'],
   list: ['[]', '[1,2,3]', '[4,null]'],
@@ -86,6 +83,7 @@ export class QueryGenerator {
     return this.oneOf(
       () => sql`${this.pick(['', '-', 'abs', 'floor', 'ceil', 'round'])}(${decimal} * 2) / 4`,
       () => sql`coalesce(${decimal}, 1) / 8`,
+      () => sql`${this.field(this.pick(['int', 'decimal']), 'numeric')} / ${this.pick(['2', '8', '10'])}`,
       () =>
         sql`round(${this.pick([this.decimal(), sql`${int} * 5`, '1.005', '-2.675'])}, ${this.pick(['-1', '0', '1', '2'])})`,
       () => sql`cast(${int} as ${this.pick(['int', 'integer', 'bigint', 'real'])}) / 2`,
@@ -183,15 +181,19 @@ export class QueryGenerator {
     return sql`${rows()} ${more} order by 1 nulls last ${this.pick(['', 'limit 3 offset 1'])}`
   }
 
-  private integer(depth: number): Sql {
-    if (this.oneIn(50)) return sql`(0 + ${this.field(this.pick(['text', 'list', 'long']), 'bigint')})`
+  /** With `divides`, the expression can have integer divisions, for which our fields need a cast too. */
+  private integer(depth: number, divides = this.oneIn(2)): Sql {
+    const cast = (field: Sql): Sql => (divides ? sql`cast(${field} as bigint)` : field)
+    if (this.oneIn(50)) return sql`(0 + ${cast(this.field(this.pick(['text', 'list', 'long']), 'bigint'))})`
     if (depth === 0)
-      return this.oneOf(
-        () => this.field('int', 'bigint'),
-        () => typed(this.pick(["value->'object'->>'n'", "(value->'list'->>0)", '2', '3', '10']), 'bigint'),
+      return cast(
+        this.oneOf(
+          () => this.field('int', 'bigint'),
+          () => typed(this.pick(["value->'object'->>'n'", "(value->'list'->>0)", '2', '3', '10']), 'bigint'),
+        ),
       )
-    const part = (): Sql => this.integer(depth - 1)
-    const operation = (): Sql => sql`${part()} ${this.pick(['+', '-', '*', '/', '%'])} ${part()}`
+    const part = (): Sql => this.integer(depth - 1, divides)
+    const operation = (): Sql => sql`${part()} ${this.pick(['+', '-', '*', divides ? '/' : '*', '%'])} ${part()}`
     return this.oneOf(
       operation,
       operation,

@@ -2,7 +2,6 @@ import type { ConsumedRecord } from '@millrace/client'
 import { Decimal, Instant, type RecordValue } from '@millrace/registry'
 import { hasFields, shownNamesOf, valueText } from '@millrace/registry/internal'
 import type { Scalar } from './comparing/comparison.ts'
-import { markedDecimal, withLongNumbersMarked } from './comparing/marked-json.ts'
 import { heldNumber } from './comparing/numbers.ts'
 import { hexText, parseJson, textOrBytes } from './decoding/plain-values.ts'
 import type { PartValue, RecordDecoder, RecordPart } from './decoding/record-decoder.ts'
@@ -43,16 +42,11 @@ export class RecordView {
     return this.written(part, valueText)
   }
 
-  /**
-   * Like `text`, but for loading into SQLite. Decimals and long numbers get a special JSON spelling, so that SQL sees
-   * the same values that `field` returns.
-   */
+  /** Like `text`, but for loading into SQLite. Decimals have no quotes, so that SQL treats them as numbers. */
   sqlText(part: RecordPart): string | null {
     const { value, form } = this.read(part)
-    if (typeof value === 'string' && /^\s*[[{]/.test(value)) return withLongNumbersMarked(value)
-    if (!isCompound(value)) return this.text(part)
-    const json = form === 'schema' ? this.written(part, markedText) : this.text(part)
-    return json === null ? null : withLongNumbersMarked(json)
+    if (form !== 'schema' || !isCompound(value)) return this.text(part)
+    return this.written(part, (whole) => valueText(whole, { decimals: 'number' }))
   }
 
   private written(part: RecordPart, write: (value: RecordValue) => string): string | null {
@@ -98,7 +92,9 @@ export class RecordView {
 
   /** Returns the value of the last header with this name. */
   header(name: string): string | null {
-    return headerText(this.record.headers.findLast(({ key }) => key === name)?.value ?? null)
+    const named = this.record.headers.filter(({ key }) => key === name)
+    if (named.length > 1) this.warn(() => `A record has several headers named ${name}. Only the last one is compared.`)
+    return headerText(named.at(-1)?.value ?? null)
   }
 
   /** The decoding error of the key or value, if either was read and failed. */
@@ -106,6 +102,11 @@ export class RecordView {
     const [key = null, value = null] = [this.key?.error, this.value?.error]
     if (key === null) return value === null ? null : `value: ${value}`
     return value === null ? `key: ${key}` : `key: ${key}; value: ${value}`
+  }
+
+  /** Returns why a key or value is null although the record has one, or null if it has not been read or is intact. */
+  loss(part: RecordPart): string | null {
+    return this[part]?.form === 'none' ? this[part].error : null
   }
 
   /** Returns the column `error`: why the record cannot be decoded, or else why it does not fit its topic's subject. */
@@ -168,13 +169,4 @@ function toScalar(value: RecordValue): Scalar | null {
   if (typeof value === 'number') return Number.isFinite(value) ? value : String(value)
   if (typeof value === 'bigint' || value instanceof Decimal) return heldNumber(String(value))
   return value instanceof Instant ? value.text : valueText(value)
-}
-
-/** Like `valueText`, but uses `markedDecimal` for the decimals that `valueText` would put in quotes. */
-function markedText(value: RecordValue): string {
-  if (value instanceof Decimal && value.isQuoted) return markedDecimal(value.text)
-  if (Array.isArray(value)) return `[${(value as readonly RecordValue[]).map(markedText).join()}]`
-  if (!hasFields(value)) return valueText(value)
-  const fields = Object.keys(value).map((name) => `${JSON.stringify(name)}:${markedText(value[name] ?? null)}`)
-  return `{${fields.join()}}`
 }

@@ -2,6 +2,7 @@ import { SeededRandom } from '@millrace/runtime'
 import { type SchemaRegistry, schemaRegistry } from '@millrace/registry'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, inject, it } from 'vitest'
+import { numberKey } from '../src/comparing/numbers.ts'
 import { compileFilter, readPage, RecordDecoder, runQuery, TopicSearch } from '../src/index.ts'
 import {
   type Condition,
@@ -146,7 +147,7 @@ function offsetsOf(records: readonly { readonly offset: number }[]): string {
  */
 async function asked(topic: string, checks: readonly Check[]): Promise<readonly string[]> {
   const all = checks.map(({ text }, at) => `select ${at}, offset from (${text})`).join(' union all ')
-  const options = { decode: new RecordDecoder({ registry }), maxRows: 1e6 }
+  const options = { decode: new RecordDecoder({ registry }), maxRows: 1e6, skipUndecodable: true }
   const { rows } = await runQuery(cluster.client, `with t as (select * from "${topic}") ${all}`, options)
   return checks.map((_, at) => offsetsOf(rows.flatMap(([of, offset]) => (of === at ? { offset: Number(offset) } : []))))
 }
@@ -154,7 +155,10 @@ async function asked(topic: string, checks: readonly Check[]): Promise<readonly 
 /** Runs a condition in a simple statement, the only kind to which predicate pushdown applies. */
 async function queryWithPushdown(topic: string, condition: string): Promise<string> {
   const sql = `select offset from "${topic}" where ${condition}`
-  const { rows } = await runQuery(cluster.client, sql, { decode: new RecordDecoder({ registry }) })
+  const { rows } = await runQuery(cluster.client, sql, {
+    decode: new RecordDecoder({ registry }),
+    skipUndecodable: true,
+  })
   return offsetsOf(rows.map(([offset]) => ({ offset: Number(offset) })))
 }
 
@@ -205,21 +209,18 @@ it.each(Array.from({ length: 3 * inject('depth') }, (_, at) => FIRST + at))(
   },
 )
 
-it('SQL shows a record as it is decoded, and says that its arithmetic rounds', async () => {
+it('SQL shows a record as it is decoded, but its decimals as numbers, and sums them exactly', async () => {
   const random = new SeededRandom(`shown ${FIRST}`)
-  await write(
-    random,
-    'shown',
-    Array.from({ length: 60 }, (_, offset) => drawSample(random, offset)),
-  )
+  const samples = Array.from({ length: 60 }, (_, offset) => drawSample(random, offset))
+  await write(random, 'shown', samples)
   const decode = new RecordDecoder({ registry })
   const { records } = await readPage(cluster.client, { topic: 'shown', at: 'oldest', count: 60 })
-  const { rows, notes } = await runQuery(
-    cluster.client,
-    "select value, value->>'amount' * 2 from shown order by offset",
-    { decode },
+  const sql = "select value, sum(value->>'amount') over () from shown order by offset"
+  const { rows } = await runQuery(cluster.client, sql, { decode, skipUndecodable: true })
+  const texts = (await decode.decodeAll(records)).map((entry) => entry.decoded.value?.text ?? null)
+  expect(rows.map(([value]) => value)).toEqual(
+    texts.map((text) => text?.replace(/"amount":"([^"]+)"/, '"amount":$1') ?? null),
   )
-  const decoded = await decode.decodeAll(records)
-  expect(rows.map(([value]) => value)).toEqual(decoded.map((entry) => entry.decoded.value?.text ?? null))
-  expect(notes.find(({ kind }) => kind === 'inexact')?.message).toMatch(/^The field amount has decimals/)
+  const sum = samples.reduce((total, { fields }) => total + (fields?.amount ?? 0n), 0n)
+  expect(numberKey(String(rows[0]?.[1]))).toBe(numberKey(decimalText(sum, 0)))
 })

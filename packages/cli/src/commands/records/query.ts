@@ -8,7 +8,9 @@ import {
   RecordDecoder,
   SubjectCheck,
   namesErrorColumn,
+  type ResultColumns,
   type ResultNote,
+  UndecodableError,
   type ScanStats,
   withQuery,
   csvRows,
@@ -28,7 +30,7 @@ import { StatusLine } from '../../status-line.ts'
 type RowFormat = 'table' | 'json' | 'csv'
 
 /** Turns the rows of a result into text, batch by batch. */
-type RowPrinter = (columns: readonly string[], rows: readonly QueryRow[]) => string
+type RowPrinter = (columns: ResultColumns, rows: readonly QueryRow[]) => string
 
 interface QueryOptions extends ClusterOptions, RegistryOptions {
   readonly since?: string
@@ -36,6 +38,7 @@ interface QueryOptions extends ClusterOptions, RegistryOptions {
   readonly to?: string
   readonly partition?: readonly number[]
   readonly limit?: number
+  readonly skipUndecodable?: boolean
   readonly maxBytes?: number
   readonly maxTime: string
   readonly follow?: boolean
@@ -53,6 +56,7 @@ export async function query(sql: string, options: QueryOptions): Promise<void> {
     to: options.to === undefined ? undefined : startPosition('--to', options.to),
     partitions: options.partition,
     maxRecords: options.limit,
+    skipUndecodable: options.skipUndecodable,
     maxBytes: options.maxBytes,
     maxMs: duration('--max-time', options.maxTime),
   }
@@ -80,13 +84,18 @@ export async function query(sql: string, options: QueryOptions): Promise<void> {
     const status = new StatusLine()
     const onProgress = ({ topic, records, bytes }: ScanStats): void =>
       status.show(() => `${displayName(topic)}: ${pluralize(records, 'record')}, ${sizeText(bytes)}`)
-    await withQuery(client, sql, { ...bounds, decode, signal, onProgress }, async ({ columns, rows, seen, notes }) => {
-      status.clear()
-      await writeOut(print(columns, []))
-      for await (const some of rows) await writeOut(print(columns, some))
-      for (const topic of seen) report(topic)
-      for (const resultNote of await notes()) printNote(withAdvice(resultNote, bounds), format)
-    }).catch((error: unknown) => {
+    await withQuery(
+      client,
+      sql,
+      { ...bounds, decode, signal, onProgress },
+      async ({ rows, seen, notes, ...columns }) => {
+        status.clear()
+        await writeOut(print(columns, []))
+        for await (const some of rows) await writeOut(print(columns, some))
+        for (const topic of seen) report(topic)
+        for (const resultNote of await notes()) printNote(resultNote, format)
+      },
+    ).catch((error: unknown) => {
       status.clear()
       throw error
     })
@@ -114,8 +123,7 @@ interface FollowOptions {
 function follow(client: Client, sql: string, { sinceMs, format, ...options }: FollowOptions): Promise<void> {
   const from = sinceMs === undefined ? options.from : { timestamp: Math.max(0, Date.now() - sinceMs) }
   const print = rowPrinter(format)
-  const onRows = (columns: readonly string[], rows: readonly QueryRow[]): Promise<void> =>
-    writeOut(print(columns, rows))
+  const onRows = (columns: ResultColumns, rows: readonly QueryRow[]): Promise<void> => writeOut(print(columns, rows))
   const onNote = (resultNote: ResultNote): void =>
     printNote(
       { ...resultNote, message: `${resultNote.message.replace(/\.?$/, '.')} Later ones are not reported.` },
@@ -128,14 +136,6 @@ function follow(client: Client, sql: string, { sinceMs, format, ...options }: Fo
 function report({ topic, records, ofRecords, bytes, firstMs, lastMs }: ScanStats): void {
   const times = firstMs === null || lastMs === null ? '' : `, from ${utc(firstMs)} to ${utc(lastMs)}`
   note(`Read ${countText(records)} of ${pluralize(ofRecords, 'record')} of ${topic}, ${sizeText(bytes)}${times}.`)
-}
-
-function withAdvice(resultNote: ResultNote, { maxRecords }: { readonly maxRecords?: number | undefined }): ResultNote {
-  if (resultNote.kind !== 'record-limit' || maxRecords !== undefined) return resultNote
-  return {
-    ...resultNote,
-    message: `${resultNote.message} For others use --since 1h, --limit 100000 or --from earliest.`,
-  }
 }
 
 /** Prints a note on standard error, so that standard output has only rows, even with --json. */
@@ -157,6 +157,10 @@ const LIMITS = {
 function withOptions(error: unknown): unknown {
   if (error instanceof QueryLimitError)
     return new MillraceError(error.code, error.message, { cause: error, fix: LIMITS[error.limit] })
+  if (error instanceof UndecodableError) {
+    const fix = `${UndecodableError.HOW_TO_LIST} To treat them as null, pass --skip-undecodable.`
+    return new MillraceError(error.code, error.message, { cause: error, fix })
+  }
   return /schema registry/.test((error as Error).message) ? toCliError(error) : error
 }
 
@@ -167,7 +171,7 @@ function withOptions(error: unknown): unknown {
 function rowPrinter(format: RowFormat): RowPrinter {
   if (format === 'json') return jsonRows
   let isFirst = true
-  return (columns, rows) => {
+  return ({ columns }, rows) => {
     const titles = isFirst ? columns : null
     if (format === 'table' && rows.length === 0) return ''
     isFirst = false

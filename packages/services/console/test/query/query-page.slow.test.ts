@@ -4,6 +4,7 @@ import type { PageRequest, PageView } from '../../src/pages/page.ts'
 import { queryPage, queryRowsPage, startQuery } from '../../src/pages/query/query-page.ts'
 import { Visitor } from '../../src/visitors/visitor.ts'
 import { requestFor, textOf } from '../pages.ts'
+import { HAS_LIBREOFFICE, openSpreadsheet } from './libreoffice.ts'
 import { partition, snapshot, topic } from '../snapshot.ts'
 
 type Fields = Readonly<Record<string, string>>
@@ -19,6 +20,7 @@ beforeAll(async () => {
     Array.from({ length: 30 }, (_, at) => ({
       topic: 'orders',
       value: JSON.stringify({ country: at % 3 === 0 ? 'FR' : 'DE', total: at, note: '<b>, "x"' }),
+      timestamp: Date.now() - (at < 10 ? 7_200_000 : 0),
     })),
   )
 })
@@ -30,8 +32,8 @@ function requestOf(query: Fields, of = visitor, bytes = 3_000): PageRequest {
 }
 
 /** Runs a statement as the form does, and returns the address of its result. */
-async function run(sql: string, bytes?: number): Promise<Fields> {
-  const { to } = await startQuery.make({ ...requestOf({}, visitor, bytes), form: { sql } })
+async function run(sql: string, bytes?: number, settings: Fields = {}): Promise<Fields> {
+  const { to } = await startQuery.make({ ...requestOf({}, visitor, bytes), form: { sql, ...settings } })
   return Object.fromEntries(new URL(to, 'http://console').searchParams)
 }
 
@@ -63,12 +65,36 @@ describe('the page of queries', () => {
       /2 rows from 30 of 30 records of orders, .* country orders DE 20 FR 10/,
     )
     const file = async (as: string) => (await queryRowsPage.show(requestOf({ ...query, as }))).file
-    expect((await file('csv'))?.text).toBe('country,orders\nDE,20\nFR,10\n')
-    expect(JSON.parse((await file('json'))?.text ?? '')).toEqual([
+    expect((await file('csv'))?.content).toBe('country,orders\nDE,20\nFR,10\n')
+    expect(JSON.parse(String((await file('json'))?.content))).toEqual([
       { country: 'DE', orders: 20 },
       { country: 'FR', orders: 10 },
     ])
   })
+
+  it('reads only the chosen range', async () => {
+    expect(textOf(await queryPage.show(requestOf({ sql: BY_COUNTRY, since: '1h' })))).toContain('20 of the 30 records')
+    const page = await resultOf(await run(BY_COUNTRY, undefined, { since: '1h' }))
+    expect(textOf(page)).toMatch(/from 20 of 30 records of orders, .* DE 14 FR 6/)
+  })
+
+  it('names a file after the rows that it has, if the result has more', async () => {
+    const query = await run('select a.offset from orders a, orders b, orders c')
+    await resultOf(query)
+    expect((await queryRowsPage.show(requestOf(query))).file?.name).toBe('only-first-10000-rows.csv')
+  })
+
+  it.skipIf(!HAS_LIBREOFFICE)(
+    'gives a spreadsheet in which text stays text, and numbers keep their digits',
+    async () => {
+      const cells = "'00123', '1E5', 'Zoë', '=1+1', 9007199254740993, 10.1 + 20.2, null, '_x0041_ <&>' || char(1)"
+      const query = await run(`values (${cells})`)
+      await resultOf(query)
+      const { file } = await queryRowsPage.show(requestOf({ ...query, as: 'xlsx' }))
+      const [, row] = await openSpreadsheet(file?.content ?? '')
+      expect(row).toBe('"00123","1E5","Zoë","=1+1","9007199254740993",30.3,,"_x0041_ <&>␁"')
+    },
+  )
 
   it('says what may be wrong with a result', async () => {
     const page = await resultOf(await run("select count(*) from orders where value->>'country' > 5"))

@@ -26,14 +26,12 @@ export type OnWarning = (
     | 'no-number'
     | 'no-time'
     | 'seconds'
-    | 'division'
-    | 'digits'
     | 'not-json'
+    | 'record-not-json'
     | 'json-operand'
     | 'fraction'
     | 'frame'
-    | 'escape'
-    | 'rounded',
+    | 'escape',
 ) => void
 
 /**

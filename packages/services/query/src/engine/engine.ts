@@ -1,7 +1,7 @@
 import { MillraceError } from '@millrace/base'
 import { type ChildProcess, fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import { QueryLimitError } from '../limits.ts'
+import { QueryLimitError, UndecodableError } from '../errors.ts'
 import type { EngineResponse, RequestName, Requests } from './messages.ts'
 
 const PROGRAM = fileURLToPath(new URL('../query-engine.js', import.meta.url))
@@ -38,7 +38,7 @@ export class Engine implements AsyncDisposable {
     this.options = options
     this.child = fork(PROGRAM, [String(options.maxMemoryBytes)], {
       // The options and the environment of this process must not be exposed to users' statements.
-      execArgv: ['--no-warnings'],
+      execArgv: ['--no-warnings', '--max-semi-space-size=4'],
       env: process.env['TZ'] === undefined ? {} : { TZ: process.env['TZ'] },
       serialization: 'advanced',
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
@@ -66,6 +66,7 @@ export class Engine implements AsyncDisposable {
   private onResponse(answer: EngineResponse): void {
     const first = this.waiting.shift()
     if ('answer' in answer) first?.resolve(answer.answer as never)
+    else if (answer.isUndecodable) first?.reject(new UndecodableError(answer.problem))
     else first?.reject(new MillraceError('REQUEST_REFUSED', answer.problem))
   }
 

@@ -9,10 +9,19 @@ import {
   quoteForMessage,
   sortKey,
 } from '../comparing/comparison.ts'
-import { stripMarks } from '../comparing/marked-json.ts'
-import { numberKey } from '../comparing/numbers.ts'
+import { heldNumber } from '../comparing/numbers.ts'
 import { parseTime, timeKey } from '../comparing/times.ts'
-import { type ArithmeticOperator, calculate, divideDecimals, roundDecimal, toInteger, toNumber } from './arithmetic.ts'
+import {
+  applyExactly,
+  type ArithmeticOperator,
+  calculate,
+  divideDecimals,
+  roundDecimal,
+  Sum,
+  toInteger,
+  toNumber,
+} from './arithmetic.ts'
+import { quoteLongNumbers } from './long-numbers.ts'
 import type { SqlValue } from './messages.ts'
 
 /** The names of the SQL functions that replace comparisons and arithmetic in a rewritten statement. */
@@ -27,7 +36,8 @@ export const FUNCTIONS = {
   crossKey: 'millrace_cross_key',
   joinKey: 'millrace_join_key',
   text: 'millrace_text',
-  forJson: 'millrace_for_json',
+  fieldNumber: 'millrace_field_number',
+  quoteLongNumbers: 'millrace_quote_long_numbers',
   fieldText: 'millrace_field_text',
   jsonOperand: 'millrace_json_operand',
   notJson: 'millrace_not_json',
@@ -38,7 +48,6 @@ export const FUNCTIONS = {
   number: 'millrace_number',
   integer: 'millrace_integer',
   calculate: 'millrace_calculate',
-  divideFields: 'millrace_divide_fields',
   divideDecimals: 'millrace_divide_decimals',
   round: 'millrace_round',
   frameKey: 'millrace_frame_key',
@@ -51,17 +60,58 @@ const COMPARISONS: readonly Operator[] = ['=', '!=', '<', '<=', '>', '>=']
 type AddFunction = (name: string, compute: (...values: SqlValue[]) => SqlValue) => void
 
 /**
+ * Runs a statement, and throws what one of our functions has thrown. Node loses that error if the statement has an
+ * aggregate that is written in JavaScript, and throws one without a message instead.
+ */
+export type WithOwnErrors = <T>(run: () => T) => T
+
+/**
  * Registers the rules of `comparing/` as SQL functions. Each function's arity is taken from its JavaScript parameters.
  */
-export function addFunctions(db: DatabaseSync, onWarning: OnWarning): void {
-  const add: AddFunction = (name, compute) =>
-    db.function(name, { deterministic: true, useBigIntArguments: true }, compute)
+export function addFunctions(db: DatabaseSync, onWarning: OnWarning): WithOwnErrors {
+  let failure: unknown = null
+  const recorded = <A extends unknown[], R>(compute: (...values: A) => R): ((...values: A) => R) => {
+    const call = (...values: A): R => {
+      try {
+        return compute(...values)
+      } catch (error) {
+        failure = error
+        throw error
+      }
+    }
+    return Object.defineProperty(call, 'length', { value: compute.length })
+  }
+  const options = { deterministic: true, useBigIntArguments: true }
+  const add: AddFunction = (name, compute) => db.function(name, options, recorded(compute))
+  addComparisons(add, onWarning)
+  addArithmetic(add, onWarning)
+  addChecks(add, onWarning)
+  for (const name of ['sum', 'total', 'avg'] as const)
+    // Node accepts any value as the state of an aggregate, but its types allow only SQLite's values.
+    db.aggregate<never>(name, {
+      ...options,
+      start: () => new Sum() as never,
+      step: recorded((sum: Sum, value) => sum.add(value, 1) as never),
+      inverse: recorded((sum: Sum, value) => sum.add(value, -1) as never),
+      result: recorded((sum: Sum) => sum[name]),
+    })
+  return (run) => {
+    failure = null
+    try {
+      return run()
+    } catch (error) {
+      throw failure ?? error
+    }
+  }
+}
+
+function addComparisons(add: AddFunction, onWarning: OnWarning): void {
   for (const operator of COMPARISONS) {
     const holds = comparison(operator, onWarning)
     add(FUNCTIONS[operator], (a, b) => {
       if (a === null || b === null) return null
       if (typeof a === 'object' || typeof b === 'object') return toSqlBoolean(holds(orderWithBytes(a, b), 0))
-      return toSqlBoolean(holds(displayValue(a), displayValue(b)))
+      return toSqlBoolean(holds(a, b))
     })
   }
   add('like', (pattern, text) => {
@@ -74,21 +124,15 @@ export function addFunctions(db: DatabaseSync, onWarning: OnWarning): void {
       ? null
       : toSqlBoolean(isLike(toText(text), toText(pattern), toText(escape))),
   )
-  addOperators(add, onWarning)
   add(FUNCTIONS.sortKey, (value) => (typeof value === 'object' ? value : sortKey(value)))
   add(FUNCTIONS.crossKey, (value, side) => (typeof value === 'object' ? value : crossKey(value, side === 1n)))
   // Equal values share a join key, but so do some unequal values, such as "007" and "7".
-  add(FUNCTIONS.joinKey, (value) =>
-    typeof value === 'object' ? value : (keyBesideNumber(value) ?? `t${displayValue(value)}`),
+  add(FUNCTIONS.joinKey, (value) => (typeof value === 'object' ? value : (keyBesideNumber(value) ?? `t${value}`)))
+  add(FUNCTIONS.text, (value) => (isRoundedAsText(value) ? String(value) : value))
+  add(FUNCTIONS.fieldNumber, (json) => heldNumber(String(json)))
+  add(FUNCTIONS.quoteLongNumbers, (json, depth) =>
+    typeof json === 'string' ? quoteLongNumbers(json, depth === null ? null : Number(depth)) : json,
   )
-  add(FUNCTIONS.text, (value) =>
-    typeof value === 'string' ? stripMarks(value) : isRoundedAsText(value) ? String(value) : value,
-  )
-  add(FUNCTIONS.forJson, (value) => {
-    if (isRoundedAsText(value))
-      onWarning(() => `${String(value)} keeps 15 digits in JSON. With -> instead of ->> it keeps all.`, 'digits')
-    return value
-  })
   add(FUNCTIONS.jsonOperand, (value) => {
     if (typeof value === 'string' && value.startsWith('"'))
       onWarning(
@@ -102,12 +146,11 @@ export function addFunctions(db: DatabaseSync, onWarning: OnWarning): void {
   add(FUNCTIONS.unranked, (value) => (typeof value === 'string' ? stripSortKey(value) : value))
 }
 
-/** Registers operators that fail or add a note where SQLite would silently return null or 0. */
-function addOperators(add: AddFunction, onWarning: OnWarning): void {
-  const number = (value: SqlValue): SqlValue => toNumberWithNote(value, onWarning)
-  add(FUNCTIONS.number, number)
+/** Registers exact arithmetic, partly under the names of SQLite's own functions. */
+function addArithmetic(add: AddFunction, onWarning: OnWarning): void {
+  add(FUNCTIONS.number, toNumber)
   add(FUNCTIONS.integer, (value) => {
-    const integer = toInteger(number(value))
+    const integer = toInteger(value)
     if (Math.abs(Number(value) % 1) >= 0.5)
       onWarning(
         () => `The cast of ${String(value)} is ${integer}, because it drops the fraction. Use round or floor first.`,
@@ -115,29 +158,26 @@ function addOperators(add: AddFunction, onWarning: OnWarning): void {
       )
     return integer
   })
-  add(FUNCTIONS.calculate, (a, operator, b) => calculate(number(a), operator as ArithmeticOperator, number(b)))
-  add(FUNCTIONS.divideFields, (left, right) => {
-    const [a, b] = [number(left), number(right)]
-    if (typeof a === 'bigint' && typeof b === 'bigint' && b !== 0n && a % b !== 0n && !isTimeUnit(a, b))
-      onWarning(
-        () => `${a} / ${b} is ${a / b}, because both are integers. For the fraction write 1.0 * a / b.`,
-        'division',
-      )
-    return calculate(a, '/', b)
-  })
+  add(FUNCTIONS.calculate, (a, operator, b) => calculate(a, operator as ArithmeticOperator, b))
   add(FUNCTIONS.divideDecimals, divideDecimals)
-  add(FUNCTIONS.round, (value, scale) => roundDecimal(number(value), scale))
+  add(FUNCTIONS.round, roundDecimal)
+  for (const name of ['abs', 'floor', 'ceil', 'trunc'] as const) add(name, (value) => applyExactly(name, value))
+  add('ceiling', (value) => applyExactly('ceil', value))
+}
+
+/** Registers conversions that fail or add a note where SQLite would silently return null or 0. */
+function addChecks(add: AddFunction, onWarning: OnWarning): void {
   add(FUNCTIONS.frameKey, (value) => {
     const ms = typeof value === 'string' ? parseTime(value) : Number.NaN
-    if (Number.isNaN(ms)) return number(value)
+    if (Number.isNaN(ms)) return typeof value === 'string' ? toNativeNumber(value) : toNumber(value)
     onWarning(() => 'The distance of a range frame over dates or times is in milliseconds.', 'frame')
     return ms
   })
   add(FUNCTIONS.condition, toCondition)
   add(FUNCTIONS.fieldText, fieldText)
-  add(FUNCTIONS.notJson, (value) => {
-    if (value !== null)
-      onWarning(() => `${quoteForMessage(toText(value))} is not JSON, so its fields are null.`, 'not-json')
+  add(FUNCTIONS.notJson, (value, isKeyOrValue) => {
+    const kind = isKeyOrValue === 1n ? 'record-not-json' : 'not-json'
+    if (value !== null) onWarning(() => `${quoteForMessage(toText(value))} is not JSON, so it has no fields.`, kind)
     return null
   })
   add(FUNCTIONS.time, (value) => toTimeArgument(value, onWarning))
@@ -155,20 +195,10 @@ function addOperators(add: AddFunction, onWarning: OnWarning): void {
   })
 }
 
-/**
- * Converts a value to a number, and warns if that loses digits. JSON often holds long IDs and amounts as strings, and
- * rounding can make different values equal.
- */
-function toNumberWithNote(value: SqlValue, onWarning: OnWarning): SqlValue {
-  const number = toNumber(value)
-  if (typeof value !== 'string' || value.length <= 15 || typeof number !== 'number') return number
-  const key = numberKey(value)
-  if (key !== null && key !== numberKey(number))
-    onWarning(
-      () => `${quoteForMessage(value)} was rounded to ${number}. Without casts and arithmetic, it is compared exactly.`,
-      'rounded',
-    )
-  return number
+/** Converts numeric text to an integer or the nearest double. */
+function toNativeNumber(text: string): SqlValue {
+  const number = toNumber(text)
+  return typeof number === 'string' ? Number(number) : number
 }
 
 /** The Julian day of 1 January of the year 0, before which SQLite's results are undefined. */
@@ -203,7 +233,7 @@ function toTimeArgument(value: SqlValue, onWarning: OnWarning): SqlValue {
  */
 function fieldText(json: SqlValue): string | null {
   if (typeof json !== 'string' || json === 'null') return null
-  return json.startsWith('"') ? (JSON.parse(json) as string) : stripMarks(json)
+  return json.startsWith('"') ? (JSON.parse(json) as string) : json
 }
 
 function toCondition(value: SqlValue): SqlValue {
@@ -214,12 +244,7 @@ function toCondition(value: SqlValue): SqlValue {
   )
 }
 
-/** Whether a division appears to convert epoch milliseconds to seconds or minutes, where truncation is intended. */
-function isTimeUnit(dividend: bigint, divisor: bigint): boolean {
-  return dividend >= 10n ** 12n && divisor % 1_000n === 0n
-}
-
-/** Whether a double loses precision when SQLite converts it to text with 15 digits. */
+/** Whether a double has more than 15 digits, in which case SQLite's text for it is not the shortest one. */
 function isRoundedAsText(value: SqlValue): boolean {
   return typeof value === 'number' && Number(value.toPrecision(15)) !== value
 }
@@ -229,12 +254,8 @@ function toSqlBoolean(isTrue: boolean): bigint {
   return isTrue ? 1n : 0n
 }
 
-function displayValue(value: Scalar): Scalar {
-  return typeof value === 'string' ? stripMarks(value) : value
-}
-
 function toText(value: Scalar | Uint8Array): string {
-  return typeof value === 'object' ? Buffer.from(value).toString() : String(displayValue(value))
+  return typeof value === 'object' ? Buffer.from(value).toString() : String(value)
 }
 
 /** Compares values when a byte array is involved. Byte arrays sort after all other values. */

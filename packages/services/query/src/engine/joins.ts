@@ -1,65 +1,93 @@
-import type { DatabaseSync } from 'node:sqlite'
-import { COLUMNS, type ShownNames } from './messages.ts'
-import { quoteIdentifier, type RewriteResult, rewriteStatement } from './rewriting/statement.ts'
-import { joinKeySql } from './rewriting/terms.ts'
+import { DatabaseSync } from 'node:sqlite'
+import { tokenize } from '../tokens.ts'
+import { addFunctions } from './functions.ts'
+import { createTableSql, type ShownNames } from './messages.ts'
+import type { Lookup } from './rewriting/lookups.ts'
+import { type RewriteResult, rewriteStatement } from './rewriting/statement.ts'
+import { quoteIdentifier } from './rewriting/terms.ts'
 
-/** The columns of one index. */
-type Index = readonly string[]
+/** An index of a topic, on the keys of one or more lookups. */
+interface Index {
+  readonly name: string
+  readonly sql: string
+  readonly lookups: readonly Lookup[]
+}
 
 /**
- * Rewrites a statement so that its joins use indexes instead of comparing all pairs of records. Wherever SQLite would
- * build an automatic index on a topic's columns, this indexes their normalized values (`joinKeySql`) instead. A
- * subquery cannot be indexed that way, so a join with a subquery uses SQLite's comparison rules instead of ours.
+ * Rewrites a statement so that its joins and subqueries look up rows instead of comparing all pairs of records, and
+ * returns the statements that create the indexes for that. It offers SQLite every possible lookup in an empty database,
+ * where indexes cost nothing, and keeps those that the query plan uses.
  */
 export function rewriteWithIndexes(
-  db: DatabaseSync,
   sql: string,
-  topics: readonly string[],
-  names?: ShownNames,
-): RewriteResult {
-  const plain = explainPlan(db, sql)
-  const needed = plain.flatMap((step): readonly Index[] => {
-    const terms = /AUTOMATIC [A-Z ]*INDEX \((.*)\)/.exec(step)?.[1]?.split(' AND ')
-    return terms === undefined ? [] : [terms.map((term) => term.slice(0, -2).toLowerCase())]
-  })
-  const native = rewriteStatement(sql, new Set(needed.flat()), new Set(), names)
-  // Index `key` for correlated subqueries, such as "the last record of this key". SQLite builds no automatic index for
-  // them.
-  const helpful = plain.some((step) => step.startsWith('CORRELATED')) && !needed.flat().includes('key') ? [['key']] : []
-  if (native.inexactJoins.length === 0 && helpful.length === 0) return native
-  const possible = [...(native.inexactJoins.length === 0 ? [] : needed), ...helpful].filter((index) =>
-    index.every((name) => COLUMNS.some((column) => column === name)),
+  options: { readonly topics: readonly string[]; readonly names?: ShownNames },
+): RewriteResult & { readonly indexes: readonly string[] } {
+  const rewrite = (lookups: readonly Lookup[]): RewriteResult => rewriteStatement(sql, { ...options, lookups })
+  const plain = rewrite([])
+  if (plain.lookups.length === 0) return { ...plain, indexes: [] }
+  using db = new DatabaseSync(':memory:')
+  addFunctions(db, () => {})
+  for (const topic of options.topics) db.exec(createTableSql(quoteIdentifier(topic)))
+  // SQLite refuses an index on `current_date`, and a subquery around the recursive table of a recursive query.
+  const indexes = possibleIndexes(plain.lookups).filter((index) => isAccepted(() => db.exec(index.sql)))
+  const columns = plain.lookups.filter(
+    (lookup) => lookup.topic === null && isAccepted(() => db.prepare(rewrite([lookup]).sql)),
   )
-  for (const index of possible)
-    for (const topic of topics) {
-      const keys = index.map((name) => joinKeySql({ sql: quoteIdentifier(name) }))
-      db.exec(
-        `create index if not exists ${quoteIdentifier(indexName(index) + topic)} on ${quoteIdentifier(topic)} (${keys.join()})`,
-      )
+  const offered = rewrite([...columns, ...indexes.flatMap(({ lookups }) => lookups)])
+  const plan = db.prepare(`explain query plan ${offered.sql}`).all()
+  const isSearched = (text: string): boolean =>
+    plan.some(({ detail }) => String(detail).startsWith('SEARCH') && String(detail).includes(text))
+  const used = indexes.filter(({ name }) => isSearched(`${name} (`))
+  const lookups = [...columns.filter(({ name }) => isSearched(`${name}=?`)), ...used.flatMap((index) => index.lookups)]
+  return { ...rewrite(lookups), indexes: used.map((index) => index.sql) }
+}
+
+/** Creates the indexes of `rewriteWithIndexes`. Without one, the statement gives the same result more slowly. */
+export function createIndexes(db: DatabaseSync, indexes: readonly string[]): void {
+  for (const sql of indexes)
+    try {
+      db.exec(sql)
+    } catch (error) {
+      // SQLite notices only at a row that a date function depends on the current time or the time zone.
+      if (!(error as Error).message.startsWith('non-deterministic')) throw error
     }
-  const withKeys = (keyed: readonly Index[]): RewriteResult =>
-    rewriteStatement(
-      sql,
-      new Set(needed.filter((index) => !keyed.includes(index)).flat()),
-      new Set(keyed.flat()),
-      names,
-    )
-  const steps = [...explainPlan(db, withKeys(possible).sql)]
-  const used = possible.filter((index) => {
-    const at = steps.findIndex((step) => step.includes(indexName(index)) && step.split('=?').length > index.length)
-    return at >= 0 && steps.splice(at, 1).length > 0
+}
+
+/** Returns an index for each lookup in a topic, and one for all keys of a join that has several. */
+function possibleIndexes(all: readonly Lookup[]): readonly Index[] {
+  const inTopics = all.filter(({ topic }) => topic !== null)
+  const joins = [...Map.groupBy(inTopics, ({ join }) => join).values()].filter((lookups) => lookups.length > 1)
+  const definitions = [...inTopics.map((lookup) => [lookup]), ...joins].flatMap((lookups) => {
+    const keys = lookups.map(({ keySql }) => withoutAliases(keySql))
+    const on = `${quoteIdentifier(lookups[0]?.topic ?? '')} (${keys.join()})`
+    return lookups.map((lookup) => ({ on, lookup }))
   })
-  return withKeys(used)
+  // The two sides of a self-join can share an index.
+  return Array.from(
+    Map.groupBy(definitions, ({ on }) => on),
+    ([on, users], at) => {
+      const name = `join keys ${at}`
+      return {
+        name,
+        sql: `create index if not exists ${quoteIdentifier(name)} on ${on}`,
+        lookups: users.map(({ lookup }) => lookup),
+      }
+    },
+  )
 }
 
-function explainPlan(db: DatabaseSync, sql: string): readonly string[] {
-  return db
-    .prepare(`explain query plan ${sql}`)
-    .all()
-    .map(({ detail }) => String(detail))
+/** Removes the table names before columns, which an index does not allow. */
+function withoutAliases(sql: string): string {
+  const tokens = tokenize(sql)
+  const isDot = (at: number): boolean => tokens[at]?.kind === 'sign' && tokens[at].text === '.'
+  return tokens.flatMap(({ at, end }, index) => (isDot(index) || isDot(index + 1) ? [] : sql.slice(at, end))).join(' ')
 }
 
-/** Returns the prefix of an index's name. The caller appends the topic. */
-function indexName(index: Index): string {
-  return `keys of ${index.join()} in `
+function isAccepted(compile: () => unknown): boolean {
+  try {
+    compile()
+    return true
+  } catch {
+    return false
+  }
 }

@@ -15,6 +15,25 @@ export function sizeOfRow(row: readonly SqlValue[]): number {
 export const COLUMNS = ['partition', 'offset', 'time', 'key', 'value', 'headers', 'error'] as const
 export type Column = (typeof COLUMNS)[number]
 
+/** Keys and values are text, so that `key = 5` finds the key "5". */
+export function createTableSql(quotedName: string): string {
+  const columns = COLUMNS.map((name) => `${name} ${name === 'partition' || name === 'offset' ? 'integer' : 'text'}`)
+  return `create table ${quotedName} (${columns.join()})`
+}
+
+/**
+ * What text in a column stands for. In a `json` column it can be an object or a list, and in a `number` column it is a
+ * number that fits neither a 64-bit integer nor a double.
+ */
+export type ColumnFormat = 'plain' | 'json' | 'number'
+
+/** The columns of a result. */
+export interface ResultColumns {
+  /** The names, made unique: a second `key` becomes `key:1`. */
+  readonly columns: readonly string[]
+  readonly formats: readonly ColumnFormat[]
+}
+
 export type TopicRow = readonly (string | number | null)[]
 
 /**
@@ -29,14 +48,27 @@ export interface Requests {
   check: { readonly ask: { readonly sql: string }; readonly answer: CheckResult }
   /** Creates the table of a topic. */
   create: { readonly ask: { readonly topic: string }; readonly answer: null }
-  insert: { readonly ask: { readonly topic: string; readonly rows: readonly TopicRow[] }; readonly answer: null }
+  /** Adds rows to a topic's table. With `fields`, a value that is JSON keeps only the fields of these names. */
+  insert: {
+    readonly ask: {
+      readonly topic: string
+      readonly rows: readonly TopicRow[]
+      readonly fields: readonly string[] | null
+    }
+    readonly answer: null
+  }
   /**
    * Starts a statement that has passed the `check` request. The result is cut off before the first row that is larger
-   * than `maxRowBytes`.
+   * than `maxRowBytes`. A field of text that is not JSON is an error, or with `skipUndecodable` null.
    */
   run: {
-    readonly ask: { readonly sql: string; readonly maxRowBytes?: number; readonly names?: ShownNames }
-    readonly answer: { readonly columns: readonly string[] }
+    readonly ask: {
+      readonly sql: string
+      readonly maxRowBytes?: number
+      readonly names?: ShownNames
+      readonly skipUndecodable?: boolean
+    }
+    readonly answer: ResultColumns
   }
   /** Returns up to `max` more rows. An empty response ends the result. */
   next: { readonly ask: { readonly max: number }; readonly answer: readonly (readonly SqlValue[])[] }
@@ -56,4 +88,6 @@ export type CheckResult =
 export type RequestName = keyof Requests
 type EngineRequest<N extends RequestName> = { readonly name: N } & Requests[N]['ask']
 export type AnyRequest = { readonly [N in RequestName]: EngineRequest<N> }[RequestName]
-export type EngineResponse = { readonly answer: unknown } | { readonly problem: string }
+export type EngineResponse =
+  | { readonly answer: unknown }
+  | { readonly problem: string; readonly isUndecodable: boolean }

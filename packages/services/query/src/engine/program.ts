@@ -1,40 +1,33 @@
 // Runs SQLite in a separate process, which is killed if a statement takes too long. There is no other way to interrupt
 // a statement, and a busy thread cannot be stopped.
 import { writeFileSync } from 'node:fs'
-import type { DatabaseSync, StatementSync } from 'node:sqlite'
+import { DatabaseSync, type StatementSync } from 'node:sqlite'
 import { Worker } from 'node:worker_threads'
-import { stripMarks } from '../comparing/marked-json.ts'
 import type { ResultNote } from '../notes.ts'
 import { tokenize } from '../tokens.ts'
-import { addFunctions } from './functions.ts'
-import { rewriteWithIndexes } from './joins.ts'
+import { addFunctions, type WithOwnErrors } from './functions.ts'
+import { createIndexes, rewriteWithIndexes } from './joins.ts'
 import {
   type EngineResponse,
   type AnyRequest,
   type CheckResult,
-  COLUMNS,
   type RequestName,
   type Requests,
   type ShownNames,
   sizeOfRow,
   type SqlValue,
-  type TopicRow,
+  type ResultColumns,
 } from './messages.ts'
-import { quoteIdentifier, rewriteStatement } from './rewriting/statement.ts'
-import { RefusedExpression } from './rewriting/terms.ts'
+import type { RewriteResult } from './rewriting/statement.ts'
+import { quoteIdentifier, RefusedExpression } from './rewriting/terms.ts'
 import { VERIFIED } from './rewriting/verified.ts'
 import { Spellings } from './spellings.ts'
-
-const { DatabaseSync: Database } = process.getBuiltinModule('node:sqlite')
+import { TopicTables } from './tables.ts'
 
 /** The name of the view that wraps the user's statement. No topic can have this name. */
 const RESULT = 'the result'
 const MAX_RESPONSE_BYTES = 4e6
 const MAX_ROW_BYTES = 150e6
-/** Inserting several rows per statement halves the load time. */
-const ROWS_PER_INSERT = 20
-/** Above this many records, joins must use an index instead of comparing all pairs. */
-const MAX_WITHOUT_INDEX = 1_000
 
 /** Handles the requests of the parent process. */
 export function serve(): void {
@@ -47,7 +40,7 @@ export function serve(): void {
     try {
       answer = { answer: program.handle(request) }
     } catch (error) {
-      answer = { problem: (error as Error).message }
+      answer = { problem: (error as Error).message, isUndecodable: error instanceof NotJson }
     }
     process.send?.(answer)
   })
@@ -83,14 +76,17 @@ function raiseOomScore(): void {
   }
 }
 
+/** Thrown for a field of text that is not JSON. */
+class NotJson extends Error {}
+
 class Program {
-  private readonly db: DatabaseSync = new Database(':memory:')
-  private readonly insertions = new Map<string, StatementSync>()
-  private readonly topics: string[] = []
+  private readonly db = new DatabaseSync(':memory:')
+  private readonly withOwnErrors: WithOwnErrors
+  private readonly tables = new TopicTables(this.db)
   private columns: readonly string[] = []
   private rows: Iterator<Record<string, SqlValue>> | null = null
   private statement: StatementSync | null = null
-  private inserted = 0
+  private skipUndecodable = false
   private maxRowBytes = MAX_ROW_BYTES
   private spellings: Spellings | null = null
   private notes: ResultNote[] = []
@@ -103,35 +99,37 @@ class Program {
   constructor() {
     // Keep large sorts in memory, where the memory limit applies, so that they cannot fill the disk.
     this.db.exec('pragma temp_store = memory; pragma journal_mode = off')
-    addFunctions(this.db, (sentence, kind) => {
-      if (!this.warnedKinds.has(kind)) this.inexact(sentence())
+    this.withOwnErrors = addFunctions(this.db, (sentence, kind) => {
+      if (kind.endsWith('not-json') && !this.skipUndecodable) throw new NotJson(sentence())
+      // Keys and values that are not JSON were already counted while the records were loaded.
+      if (kind !== 'record-not-json' && !this.warnedKinds.has(kind)) this.inexact(sentence())
       this.warnedKinds.add(kind)
     })
   }
 
   handle(request: AnyRequest): unknown {
-    return (this.handlers[request.name] as (request: AnyRequest) => unknown)(request)
+    return this.withOwnErrors(() => (this.handlers[request.name] as (request: AnyRequest) => unknown)(request))
   }
 
   private readonly handlers: { readonly [N in RequestName]: (request: Requests[N]['ask']) => Requests[N]['answer'] } = {
     check: ({ sql }) => this.check(sql),
     create: ({ topic }) => {
-      this.db.exec(`create table ${quoteIdentifier(topic)} (${TABLE})`)
-      this.topics.push(topic)
+      this.tables.create(topic)
       return null
     },
-    insert: ({ topic, rows }) => {
-      this.insert(topic, rows)
+    insert: (request) => {
+      this.tables.insert(request)
       return null
     },
-    run: ({ sql, maxRowBytes = MAX_ROW_BYTES, names = new Map() }) => {
+    run: ({ sql, maxRowBytes = MAX_ROW_BYTES, names = new Map(), skipUndecodable = false }) => {
+      this.skipUndecodable = skipUndecodable
       this.maxRowBytes = maxRowBytes
-      return { columns: this.run(sql, names) }
+      return this.run(sql, names)
     },
     next: ({ max }) => this.next(max),
     notes: () => [...this.notes, ...(this.spellings?.notes ?? [])],
     clear: ({ topic }) => {
-      this.db.exec(`delete from ${quoteIdentifier(topic)}`)
+      this.tables.clear(topic)
       return null
     },
   }
@@ -157,43 +155,18 @@ class Program {
     }
   }
 
-  private insert(topic: string, rows: readonly TopicRow[]): void {
-    this.db.exec('begin')
-    const together = rows.length - (rows.length % ROWS_PER_INSERT)
-    for (let at = 0; at < together; at += ROWS_PER_INSERT)
-      this.insertion(topic, ROWS_PER_INSERT).run(...rows.slice(at, at + ROWS_PER_INSERT).flat())
-    for (const row of rows.slice(together)) this.insertion(topic, 1).run(...row)
-    this.db.exec('commit')
-    this.inserted += rows.length
-  }
-
-  private insertion(topic: string, rows: number): StatementSync {
-    const name = `${rows} ${topic}`
-    const known = this.insertions.get(name)
-    if (known !== undefined) return known
-    const row = `(${COLUMNS.map(() => '?').join()})`
-    const values = Array.from({ length: rows }, () => row).join()
-    const statement = this.db.prepare(`insert into ${quoteIdentifier(topic)} values ${values}`)
-    this.insertions.set(name, statement)
-    return statement
-  }
-
   private inexact(message: string): void {
     this.notes.push({ kind: 'inexact', message })
   }
 
   /** Rewrites the statement to apply the rules of `comparing/`. */
-  private rewrite(sql: string, names: ShownNames): string {
+  private rewrite(
+    sql: string,
+    names: ShownNames,
+  ): Pick<RewriteResult, 'sql' | 'formatOf'> & { readonly indexes: readonly string[] } {
     try {
-      const found =
-        this.inserted > MAX_WITHOUT_INDEX
-          ? rewriteWithIndexes(this.db, sql, this.topics, names)
-          : rewriteStatement(sql, new Set(), new Set(), names)
+      const found = rewriteWithIndexes(sql, { topics: this.tables.topics, names })
       this.db.prepare(found.sql)
-      for (const column of found.inexactJoins)
-        this.inexact(
-          `The join on ${column} has more than ${MAX_WITHOUT_INDEX} records, so it finds only values that are written alike: not a number and its text, or a time in two zones.`,
-        )
       for (const key of found.inexactKeys)
         this.inexact(
           `"by ${key}" compares times, and numbers that are text, as text. Write select * from (…) around the query, and name the column.`,
@@ -204,13 +177,13 @@ class Program {
           kind: 'unverified',
           message: `SQLite's rules apply to ${unverified.join(', ')}. They can differ from PostgreSQL's.`,
         })
-      return found.sql
+      return found
     } catch (error) {
       if (error instanceof RefusedExpression) throw error
       this.inexact(
         `This statement compares times, and numbers that are text, as text, and uses SQLite's operators. It could not be rewritten: ${(error as Error).message}.`,
       )
-      return sql
+      return { sql, indexes: [], formatOf: () => 'plain' }
     }
   }
 
@@ -218,19 +191,21 @@ class Program {
    * Starts the statement and returns its column names. The statement runs as a view, so SQLite makes duplicate column
    * names unique.
    */
-  private run(sql: string, names: ShownNames): readonly string[] {
+  private run(sql: string, names: ShownNames): ResultColumns {
     this.rows?.return?.()
     this.notes = []
     this.warnedKinds.clear()
     this.spellings = Spellings.of(sql)
     this.db.exec(`drop view if exists ${quoteIdentifier(RESULT)}`)
-    this.db.prepare(asView(this.rewrite(sql, names))).run()
+    const rewritten = this.rewrite(sql, names)
+    createIndexes(this.db, rewritten.indexes)
+    this.db.prepare(asView(rewritten.sql)).run()
     const columns = this.db.prepare(`pragma table_info(${quoteIdentifier(RESULT)})`).all()
     this.columns = columns.map(({ name }) => String(name))
     this.statement = this.db.prepare(`select * from ${quoteIdentifier(RESULT)}`)
     this.statement.setReadBigInts(true)
     this.rows = this.statement.iterate() as Iterator<Record<string, SqlValue>>
-    return this.columns
+    return { columns: this.columns, formats: this.columns.map((name) => rewritten.formatOf(name)) }
   }
 
   private next(max: number): readonly (readonly SqlValue[])[] {
@@ -261,15 +236,11 @@ class Program {
   }
 }
 
-/** The column definitions of a topic's table. Keys and values are text, so that `key = 5` finds the key "5". */
-const TABLE = COLUMNS.map((name) => `${name} ${name === 'partition' || name === 'offset' ? 'integer' : 'text'}`).join()
-
 function asView(sql: string): string {
   return `create temp view ${quoteIdentifier(RESULT)} as ${sql}`
 }
 
 function displayValue(value: SqlValue): SqlValue {
-  if (typeof value === 'string') return stripMarks(value)
   if (typeof value !== 'bigint') return value
   const number = Number(value)
   return Number.isSafeInteger(number) ? number : value

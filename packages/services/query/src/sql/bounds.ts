@@ -12,10 +12,11 @@ export interface QueryBounds {
   readonly partitions?: readonly number[] | undefined
   /**
    * The maximum number of records to read per topic. If `from` is set, the first records after it are read, and
-   * otherwise the newest records. The default is 10,000, or no limit if the bounds or the statement give a starting
-   * point.
+   * otherwise the newest records. Default: no limit.
    */
   readonly maxRecords?: number | undefined
+  /** Whether a key or value that cannot be decoded counts as null. By default, it fails the query. */
+  readonly skipUndecodable?: boolean | undefined
   /** The most bytes to read from a topic before the query fails. Default 1 GB. */
   readonly maxBytes?: number | undefined
   /** The query's timeout. Default one minute. */
@@ -25,7 +26,6 @@ export interface QueryBounds {
 }
 
 export const DEFAULTS = {
-  maxRecords: 10_000,
   maxBytes: 1e9,
   maxMs: 60_000,
   maxMemoryBytes: 2e9,

@@ -2,6 +2,7 @@ import { MillraceError } from '@millrace/base'
 import type { Client, StartPosition } from '@millrace/client'
 import type { RecordDecoder } from '../decoding/record-decoder.ts'
 import { Engine } from '../engine/engine.ts'
+import type { ResultColumns } from '../engine/messages.ts'
 import type { ResultNote } from '../notes.ts'
 import { chunkRecords } from '../reading/sizes.ts'
 import { type Token, tokenize } from '../tokens.ts'
@@ -17,10 +18,12 @@ export interface FollowOptions {
   readonly from?: StartPosition | undefined
   /** The partitions to follow. Default: all, including those added later. */
   readonly partitions?: readonly number[] | undefined
+  /** See `QueryBounds`. */
+  readonly skipUndecodable?: boolean | undefined
   /** Stops the query. */
   readonly signal: AbortSignal
   /** Called first with the columns and no rows, then for each batch of records that has rows. */
-  readonly onRows: (columns: readonly string[], rows: readonly QueryRow[]) => Promise<void>
+  readonly onRows: (columns: ResultColumns, rows: readonly QueryRow[]) => Promise<void>
   /**
    * Receives notes about the result, such as that records could not be decoded. Each kind of note is reported only
    * once.
@@ -36,11 +39,14 @@ export async function followQuery(client: Client, sql: string, options: FollowOp
   const { signal, decode, onRows } = options
   try {
     await using engine = new Engine({ maxMemoryBytes: DEFAULTS.maxMemoryBytes, signal })
-    const plan = await planQuery(client, engine, sql, { partitions: options.partitions })
+    const plan = await planQuery(client, engine, sql, {
+      partitions: options.partitions,
+      skipUndecodable: options.skipUndecodable,
+    })
     const topic = await topicToFollow(engine, plan)
     const names = new Map<string, Set<string>>()
     const writer = new RowWriter(decode, plan, names)
-    await onRows((await engine.request('run', { sql: plan.sql })).columns, [])
+    await onRows(await engine.request('run', { sql }), [])
     const reported = new Set<ResultNote['kind']>()
     const report = (notes: readonly ResultNote[]): void => {
       for (const note of notes) {
@@ -56,8 +62,8 @@ export async function followQuery(client: Client, sql: string, options: FollowOp
         const rows = await writer.write(piece)
         report(writer.gaps.notes)
         if (rows.length === 0) continue
-        await engine.request('insert', { topic, rows })
-        const { columns } = await engine.request('run', { sql, names })
+        await engine.request('insert', { topic, rows, fields: writer.fields })
+        const columns = await engine.request('run', { sql, names, skipUndecodable: plan.skipUndecodable })
         for await (const found of readRows(engine)) await onRows(columns, found)
         report(await engine.request('notes', {}))
         await engine.request('clear', { topic })

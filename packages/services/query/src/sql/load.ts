@@ -4,7 +4,7 @@ import type { Engine } from '../engine/engine.ts'
 import { readMerged } from '../reading/merged-records.ts'
 import { type OffsetRange, countOffsets, readRanges } from '../reading/ranges.ts'
 import { recordBytes, chunkRecords, withoutData } from '../reading/sizes.ts'
-import { QueryLimitError } from '../limits.ts'
+import { QueryLimitError } from '../errors.ts'
 import type { ResultNote } from '../notes.ts'
 import { missedNotes } from './missed.ts'
 import type { TopicPlan } from './plan.ts'
@@ -149,6 +149,6 @@ class TopicLoader {
     }
     if (records.length > 0) this.times = [first, last]
     this.counts.records += records.length
-    if (rows.length > 0) await engine.request('insert', { topic: this.plan.topic, rows })
+    if (rows.length > 0) await engine.request('insert', { topic: this.plan.topic, rows, fields: writer.fields })
   }
 }

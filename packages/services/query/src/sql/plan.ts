@@ -3,7 +3,7 @@ import { AuthorizationError, type Client } from '@millrace/client'
 import { parseTime } from '../comparing/times.ts'
 import type { Engine } from '../engine/engine.ts'
 import { type OffsetRange, resolveRanges } from '../reading/ranges.ts'
-import { type QueryBounds, DEFAULTS } from './bounds.ts'
+import type { QueryBounds } from './bounds.ts'
 import { latestStart, type Pushdown, planPushdown } from './pushdown.ts'
 import { type Uses, analyzeUses } from './uses.ts'
 
@@ -26,6 +26,8 @@ export interface QueryPlan {
   readonly sql: string
   readonly pushdown: Pushdown
   readonly uses: Uses
+  /** Whether what cannot be decoded counts as null, instead of failing the query. */
+  readonly skipUndecodable: boolean
   readonly topics: readonly TopicPlan[]
 }
 
@@ -38,7 +40,8 @@ export async function planQuery(client: Client, engine: Engine, sql: string, bou
   const pushdown = planPushdown(sql)
   const fromMs = latestStart([pushdown.fromMs, await evaluateTime(engine, pushdown.fromSql)])
   const topics = await Promise.all(names.map((topic) => planTopic(client, topic, { bounds, pushdown, fromMs })))
-  return { sql, pushdown, uses: analyzeUses(sql), topics }
+  const uses = analyzeUses(sql)
+  return { sql, pushdown, uses, skipUndecodable: bounds.skipUndecodable === true || uses.checksRecords, topics }
 }
 
 /**
@@ -141,11 +144,6 @@ async function planTopic(client: Client, topic: string, { bounds, pushdown, from
     const start = Math.max(range.start, later[at]?.start ?? 0, pushdown.startOffset ?? 0)
     return { ...range, start, end: Math.max(start, Math.min(range.end, pushdown.endOffset)) }
   })
-  const isBounded =
-    from !== undefined ||
-    fromMs !== null ||
-    pushdown.startOffset !== null ||
-    pushdown.endOffset < Number.POSITIVE_INFINITY
   return {
     topic,
     topicId,
@@ -153,7 +151,7 @@ async function planTopic(client: Client, topic: string, { bounds, pushdown, from
     written: await client.admin.partitionOffsets(ranges, 'latest'),
     ofRecords: estimateRecords(all),
     ofPartitions: known.length,
-    maxRecords: maxRecords ?? (isBounded ? Number.POSITIVE_INFINITY : DEFAULTS.maxRecords),
+    maxRecords: maxRecords ?? Number.POSITIVE_INFINITY,
     isFromStart: bounds.from !== undefined,
   }
 }

@@ -6,6 +6,8 @@ import { type Token, tokenize } from '../tokens.ts'
 /** Predicate pushdown: restrictions derived from a statement, so that irrelevant data is not read or decoded. */
 export interface Pushdown {
   readonly columns: ReadonlySet<Column>
+  /** The only top-level fields of values that the statement uses, or null if it may use whole values. */
+  readonly valueFields: readonly string[] | null
   /** The only key that can match, or null for any key. */
   readonly key: string | null
   /** A record can match only if its fields have these values. */
@@ -57,6 +59,7 @@ export function planPushdown(sql: string): Pushdown {
   const computed = since.find((value) => value[0]?.text === 'datetime' && value.length > 1)
   return {
     columns: usedColumns(tokens),
+    valueFields: usedFields(tokens),
     key: key?.length === 1 && key[0]?.kind === 'string' ? key[0].text : null,
     fields: conditions.flatMap(({ column, operator, value: [token] }) =>
       column.startsWith(FIELD) && /^==?$/.test(operator) && token !== undefined && isPlainValue(token)
@@ -88,17 +91,34 @@ function isPlainValue({ kind, text }: Token): boolean {
   return kind === 'string' || (kind === 'number' && /^\d{1,15}$/.test(text))
 }
 
-/**
- * Returns the columns that the statement mentions, or all columns if it uses `*` as a wildcard (not in `count(*)` or a
- * product).
- */
-function usedColumns(tokens: readonly Token[]): ReadonlySet<Column> {
-  const hasAll = tokens.some(({ kind, text }, at) => {
-    if (text === 'natural' || text === 'using') return true
+/** Whether the statement can use columns without naming them. The `*` of `count(*)` or a product does not count. */
+function hasWildcard(tokens: readonly Token[]): boolean {
+  return tokens.some(({ kind, text }, at) => {
+    if (text === 'natural') return true
     return text === '*' && /^(?:,|from)$/.test(tokens[at + 1]?.text ?? '') && kind === 'sign'
   })
-  const named = new Set(tokens.map(({ text }) => text.toLowerCase()))
+}
+
+function usedColumns(tokens: readonly Token[]): ReadonlySet<Column> {
+  const [hasAll, named] = [hasWildcard(tokens), new Set(tokens.map(({ text }) => text.toLowerCase()))]
   return new Set(COLUMNS.filter((column) => hasAll || named.has(column)))
+}
+
+/** Matches a path that begins with a plain name, as in `'total'` or `'$.customer.id'`. */
+const FIRST_STEP = /^([a-z_][\w-]*)$|^\$\.([a-z_]\w*)(?:$|[.[])/i
+
+/** Returns the first steps of the paths after `value->` and `value->>`, or null if `value` has any other use. */
+function usedFields(tokens: readonly Token[]): readonly string[] | null {
+  const isArrow = (at: number): boolean => tokens[at]?.kind === 'sign' && tokens[at].text.startsWith('->')
+  const fields = tokens.flatMap(({ kind, text }, at) => {
+    if (text.toLowerCase() !== 'value' || (kind === 'string' && isArrow(at - 1))) return []
+    const isSource = isArrow(at + 1) && !isArrow(tokens[at - 1]?.text === '.' ? at - 3 : at - 1)
+    const path = tokens[at + 2]
+    const [, name, step] = (isSource && path?.kind === 'string' ? FIRST_STEP.exec(path.text) : null) ?? []
+    return name ?? step ?? null
+  })
+  const names = fields.filter((name) => name !== null)
+  return names.length === 0 || names.length < fields.length || hasWildcard(tokens) ? null : names
 }
 
 const CLAUSES: ReadonlySet<string> = new Set(['group', 'having', 'window', 'order', 'limit'])

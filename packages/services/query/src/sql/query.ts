@@ -1,8 +1,8 @@
 import type { Client } from '@millrace/client'
 import type { RecordDecoder } from '../decoding/record-decoder.ts'
 import { Engine } from '../engine/engine.ts'
-import { sizeOfRow, type SqlValue } from '../engine/messages.ts'
-import { QueryLimitError } from '../limits.ts'
+import { type ResultColumns, sizeOfRow, type SqlValue } from '../engine/messages.ts'
+import { QueryLimitError } from '../errors.ts'
 import type { ResultNote } from '../notes.ts'
 import { DEFAULTS, type QueryBounds } from './bounds.ts'
 import { loadTopic, type ScanStats } from './load.ts'
@@ -24,9 +24,7 @@ export interface QueryOptions extends QueryBounds {
 export type QueryRow = readonly SqlValue[]
 
 /** A running query whose topics are loaded, and whose rows can be read. */
-export interface OpenQuery {
-  /** The column names, made unique: a second `key` becomes `key:1`. */
-  readonly columns: readonly string[]
+export interface OpenQuery extends ResultColumns {
   readonly seen: readonly ScanStats[]
   /** The rows in batches. SQLite computes them on demand. */
   readonly rows: AsyncIterable<readonly QueryRow[]>
@@ -60,9 +58,9 @@ export async function withQuery<T>(
       seen.push(own.seen)
       ofRecords.push(...(own.seen.isCut ? [truncationNote(topic)] : []), ...own.notes, ...writer.gaps.notes)
     }
-    const { columns } = await engine.request('run', { sql, maxRowBytes, names })
+    const columns = await engine.request('run', { sql, maxRowBytes, names, skipUndecodable: plan.skipUndecodable })
     const notes = async (): Promise<readonly ResultNote[]> => [...ofRecords, ...(await engine.request('notes', {}))]
-    return await use({ columns, seen, rows: readRows(engine), notes })
+    return await use({ ...columns, seen, rows: readRows(engine), notes })
   } catch (error) {
     signal.throwIfAborted()
     throw withAdvice(error as Error)
@@ -92,8 +90,7 @@ export async function* readRows(engine: Engine): AsyncGenerator<readonly QueryRo
   }
 }
 
-export interface QueryResult {
-  readonly columns: readonly string[]
+export interface QueryResult extends ResultColumns {
   readonly rows: readonly QueryRow[]
   /** Whether the result was truncated. */
   readonly isCut: boolean
@@ -118,12 +115,17 @@ export function runQuery(
   sql: string,
   { maxRows = 1_000, maxResultBytes = 20e6, ...options }: QueryOptions & ResultLimits,
 ): Promise<QueryResult> {
-  return withQuery(client, sql, { maxRowBytes: maxResultBytes, ...options }, async ({ columns, seen, ...query }) => {
-    const { rows, hasMore } = await firstRows(query.rows, { maxRows, maxResultBytes })
-    const message = `The result has more rows than these ${rows.length}.`
-    const notes = [...(await query.notes()), ...(hasMore ? [{ kind: 'row-limit', message } as const] : [])]
-    return { columns, rows, isCut: notes.some(({ kind }) => kind === 'row-limit'), seen, notes }
-  })
+  return withQuery(
+    client,
+    sql,
+    { maxRowBytes: maxResultBytes, ...options },
+    async ({ columns, formats, seen, ...query }) => {
+      const { rows, hasMore } = await firstRows(query.rows, { maxRows, maxResultBytes })
+      const message = `The result has more rows than these ${rows.length}.`
+      const notes = [...(await query.notes()), ...(hasMore ? [{ kind: 'row-limit', message } as const] : [])]
+      return { columns, formats, rows, isCut: notes.some(({ kind }) => kind === 'row-limit'), seen, notes }
+    },
+  )
 }
 
 async function firstRows(

@@ -1,22 +1,29 @@
 import { rawNumber } from '@millrace/base'
 import { stringify } from 'csv-stringify/sync'
-import type { SqlValue } from '../engine/messages.ts'
+import { heldNumber } from '../comparing/numbers.ts'
+import type { ColumnFormat, ResultColumns, SqlValue } from '../engine/messages.ts'
 import type { QueryRow } from './query.ts'
 
 /**
- * Formats rows as JSON. Text that holds a JSON object or list is embedded unquoted, so that other tools can read its
- * fields.
+ * Formats rows as JSON. An object or list in a column of JSON is embedded unquoted, so that other tools can read its
+ * fields. Other text stays text, whatever it looks like.
  */
-export function jsonRows(columns: readonly string[], rows: readonly QueryRow[]): string {
-  return rows
-    .map((row) => `{${columns.map((name, at) => `${JSON.stringify(name)}:${toJson(row[at] ?? null)}`).join()}}\n`)
-    .join('')
+export function jsonRows({ columns, formats }: ResultColumns, rows: readonly QueryRow[]): string {
+  const member = (row: QueryRow, at: number): string =>
+    `${JSON.stringify(columns[at])}:${toJson(row[at] ?? null, formats[at])}`
+  return rows.map((row) => `{${columns.map((_, at) => member(row, at)).join()}}\n`).join('')
 }
 
-function toJson(value: SqlValue): string {
-  return typeof value === 'string' && isJson(value)
-    ? value.replaceAll(/[\r\n]/g, ' ')
-    : JSON.stringify(jsonValue(value))
+function toJson(value: SqlValue, format: ColumnFormat | undefined): string {
+  if (typeof value !== 'string') return JSON.stringify(jsonValue(value))
+  const isEmbedded = format === 'json' ? isJson(value) : isNumber(value, format)
+  return isEmbedded ? value.replaceAll(/[\r\n]/g, ' ') : JSON.stringify(value)
+}
+
+/** Whether a value is a number, which is text if it has too many digits for any other type. */
+export function isNumber(value: SqlValue, format: ColumnFormat | undefined): boolean {
+  if (typeof value !== 'string') return typeof value === 'number' || typeof value === 'bigint'
+  return format === 'number' && !/^-?0\d/.test(value) && typeof heldNumber(value) === 'string'
 }
 
 /** Converts a value so that `JSON.stringify` writes it without loss. */

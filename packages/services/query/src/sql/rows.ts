@@ -2,12 +2,13 @@ import type { ConsumedRecord } from '@millrace/client'
 import type { RecordValue } from '@millrace/registry'
 import { hasFields, shownNamesOf } from '@millrace/registry/internal'
 import { comparison } from '../comparing/comparison.ts'
-import { markedFields } from '../comparing/marked-json.ts'
 import { sqlTime } from '../comparing/times.ts'
 import type { RecordDecoder, RecordPart } from '../decoding/record-decoder.ts'
 import type { TopicRow } from '../engine/messages.ts'
+import { UndecodableError } from '../errors.ts'
 import { Gaps } from '../notes.ts'
 import { headerText, RecordView } from '../record-view.ts'
+import type { QueryPlan } from './plan.ts'
 import type { FieldPredicate, Pushdown } from './pushdown.ts'
 import type { Uses } from './uses.ts'
 
@@ -24,23 +25,26 @@ export class RowWriter {
   private readonly names: Map<string, Set<string>>
   /** The message types whose field names have been added to `names`. */
   private readonly named = new WeakSet<object>()
-  private isRounding = false
+  private readonly skipUndecodable: boolean
 
   /**
    * `names` is an output. The writer fills it with each declared Protobuf field name, and the names under which that
    * field is displayed.
    */
-  constructor(
-    decoder: RecordDecoder,
-    { pushdown, uses }: { readonly pushdown: Pushdown; readonly uses: Uses },
-    names: Map<string, Set<string>>,
-  ) {
+  constructor(decoder: RecordDecoder, { pushdown, uses, skipUndecodable }: QueryPlan, names: Map<string, Set<string>>) {
     this.names = names
     const { columns } = pushdown
     this.decoder = decoder
     this.pushdown = pushdown
     this.uses = uses
+    this.skipUndecodable = skipUndecodable
     this.parts = (['key', 'value'] as const).filter((part) => columns.has(part) || columns.has('error'))
+  }
+
+  /** The fields of values that the statement can use, also under their Protobuf JSON names; null for all. */
+  get fields(): readonly string[] | null {
+    const names = this.pushdown.valueFields?.flatMap((name) => [name, ...(this.names.get(name) ?? [])])
+    return names === undefined ? null : [...new Set(names)]
   }
 
   /** Converts records to rows. Rejects if the schema registry is unavailable, because the result would be wrong. */
@@ -51,10 +55,21 @@ export class RowWriter {
     for (const record of records) {
       const view = new RecordView(record, this.decoder)
       const row = this.toRow(view)
+      if (!this.skipUndecodable) this.checkDecoded(view)
       if (row !== null) rows.push(row)
       view.report((gap) => this.gaps.add(gap, record))
     }
     return rows
+  }
+
+  private checkDecoded(view: RecordView): void {
+    for (const part of this.uses.named) {
+      const reason = view.loss(part)
+      if (reason === null) continue
+      const { topic, partition, offset } = view.record
+      const where = `topic ${topic} partition ${partition} offset ${offset}`
+      throw new UndecodableError(`The ${part} at ${where} cannot be decoded: ${reason.replace(/\.?$/, '.')}`)
+    }
   }
 
   /** Converts a record to a row. Returns null if the pushdown rules the record out. */
@@ -78,7 +93,6 @@ export class RowWriter {
     // Call `fields` only for its side effect: if the key or value has no fields, the view records that for the result's
     // notes.
     if (this.uses.fieldsOf.has(part)) view.fields(part)
-    if (text !== null && this.uses.computesWith !== null && !this.isRounding) this.checkRounding(view, text)
     if (this.uses.fieldsOf.size > 0 && view.read(part).form === 'schema') this.addNames(view.read(part).value)
     return text
   }
@@ -94,16 +108,6 @@ export class RowWriter {
       this.named.add(own)
       for (const [declared, shown] of own) this.names.set(declared, (this.names.get(declared) ?? new Set()).add(shown))
     }
-  }
-
-  private checkRounding(view: RecordView, json: string): void {
-    const name = markedFields(json).find((field) => this.uses.computesWith?.(field))
-    if (name === undefined) return
-    this.isRounding = true
-    view.warn(
-      () =>
-        `The field ${name} has decimals or long numbers. They are compared exactly, but sums and other arithmetic keep about 15 digits.`,
-    )
   }
 }
 

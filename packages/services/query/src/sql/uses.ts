@@ -1,15 +1,14 @@
 import type { RecordPart } from '../decoding/record-decoder.ts'
 import { type Token, tokenize } from '../tokens.ts'
 
-/** How a statement may use records, guessed from its tokens. This affects only the notes of the result. */
+/** How a statement may use records, according to its tokens. */
 export interface Uses {
   /** The record parts in which the statement looks up fields. */
   readonly fieldsOf: ReadonlySet<RecordPart>
-  /**
-   * Tests whether the statement may do arithmetic on a field. Any mention of the field counts. Null if the statement
-   * has no arithmetic.
-   */
-  readonly computesWith: ((field: string) => boolean) | null
+  /** The record parts that it names. A `*` does not count, because it also shows the column `error`. */
+  readonly named: readonly RecordPart[]
+  /** Whether it deals with undecodable records itself, by using the column `error` or `json_valid`. */
+  readonly checksRecords: boolean
 }
 
 export function analyzeUses(sql: string): Uses {
@@ -22,19 +21,15 @@ export function analyzeUses(sql: string): Uses {
   // Assume that a name other than `key` or `headers` is an alias of the value.
   const names = sources.flatMap(({ kind, text }) => (kind === 'string' ? [] : text.toLowerCase()))
   const parts = names.flatMap((name): RecordPart[] => (name === 'headers' ? [] : [name === 'key' ? 'key' : 'value']))
-  const words = new Set(tokens.flatMap(({ kind, text }) => (kind === 'string' ? [text, ...text.split(/[.["]/)] : [])))
-  return { fieldsOf: new Set(parts), computesWith: tokens.some(computes) ? (field) => words.has(field) : null }
+  const named = (['key', 'value'] as const).filter((part) => hasName(tokens, part))
+  return { fieldsOf: new Set(parts), named, checksRecords: hasName(tokens, 'error') || hasName(tokens, 'json_valid') }
 }
 
-function computes({ kind, text }: Token, at: number, tokens: readonly Token[]): boolean {
-  if (kind === 'name') return /^(?:sum|total|avg|round|abs|cast)$/.test(text)
-  // An arithmetic operator follows a value, unlike the `*` wildcard or the sign of a number.
-  const before = tokens[at - 1]
-  const isWord = before?.kind === 'name' && /^(?:select|distinct|between|and|or|when|then|else)$/.test(before.text)
-  return kind === 'sign' && /^[-+*/%]$/.test(text) && !isWord && (before?.kind !== 'sign' || before.text === ')')
+function hasName(tokens: readonly Token[], name: string): boolean {
+  return tokens.some(({ kind, text }) => kind !== 'string' && text.toLowerCase() === name)
 }
 
 /** Whether a statement mentions the column `error` by name. */
 export function namesErrorColumn(sql: string): boolean {
-  return tokenize(sql).some(({ kind, text }) => kind !== 'string' && text.toLowerCase() === 'error')
+  return hasName(tokenize(sql), 'error')
 }

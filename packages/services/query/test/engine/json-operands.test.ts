@@ -12,7 +12,7 @@ db.exec(`
   insert into t values ('c-1', '{"id":"c-1","n":5,"total":"9.50","paid":true,"tags":["gift"]}')`)
 afterAll(() => db.close())
 
-function run(sql: string, { sql: rewritten, constructs } = rewriteStatement(sql, new Set())): object {
+function run(sql: string, { sql: rewritten, constructs } = rewriteStatement(sql)): object {
   warnings.length = 0
   const rows = db.prepare(rewritten).all().length
   return { rows, hasNote: [...warnings, ...constructs].some((note) => note.includes('->>')) }
@@ -60,7 +60,7 @@ it.each([
   "select 1 from t where value->'total' in (1, 2, 3, 4, 5, 6, 7, 8, 9.5)",
 ])('%s says why it finds nothing, also with indexes', (sql) => {
   expect(run(sql)).toEqual({ rows: 0, hasNote: true })
-  expect(run(sql, rewriteWithIndexes(db, sql, ['t']))).toEqual({ rows: 0, hasNote: true })
+  expect(run(sql, rewriteWithIndexes(sql, { topics: ['t'] }))).toEqual({ rows: 0, hasNote: true })
 })
 
 it.each([

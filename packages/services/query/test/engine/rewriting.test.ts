@@ -1,6 +1,5 @@
 import { DatabaseSync } from 'node:sqlite'
 import { afterAll, describe, expect, it } from 'vitest'
-import { markedDecimal, stripMarks, withLongNumbersMarked } from '../../src/comparing/marked-json.ts'
 import { addFunctions } from '../../src/engine/functions.ts'
 import { rewriteStatement } from '../../src/engine/rewriting/statement.ts'
 import { Spellings } from '../../src/engine/spellings.ts'
@@ -8,7 +7,7 @@ import { Spellings } from '../../src/engine/spellings.ts'
 const warnings: string[] = []
 const db = new DatabaseSync(':memory:')
 const plain = new DatabaseSync(':memory:')
-addFunctions(db, (sentence) => warnings.push(sentence()))
+const withOwnErrors = addFunctions(db, (sentence) => warnings.push(sentence()))
 for (const database of [db, plain])
   database.exec(`
     create table t (n integer, key text, value text, "a b" text);
@@ -20,7 +19,7 @@ for (const database of [db, plain])
 afterAll(() => [db, plain].forEach((database) => database.close()))
 
 function rows(sql: string): readonly Readonly<Record<string, unknown>>[] {
-  return db.prepare(rewriteStatement(sql, new Set()).sql).all()
+  return withOwnErrors(() => db.prepare(rewriteStatement(sql).sql).all())
 }
 
 describe('a rewritten statement', () => {
@@ -45,7 +44,7 @@ describe('a rewritten statement', () => {
     'select n in ((select n from t where n > 1)), n not in ((select n from t where n > 2)) from t',
     'select a.* from topic a join topic b on a.offset < b.offset order by time desc',
     "select (key, n) < ('b', 3), (key, n) >= ('b', 3), (key, n) = (null, 1), (key, n) != (null, 1), (key, n) is (null, 4) from t",
-    "select 12 / (value->>'a') / 2, 2 * (value->>'a') / 4 from t",
+    'select 12 / n / 2, 2 * n / 4, sum(n) over () / 3 from t',
     `select column1 like 'a!%!_!!%' escape '!', column1 like 'aA%%' escape 'A', column1 like '_%' escape null from (values ('a%_!z'), ('ab_!'), ('a%x!'))`,
   ])('gives what SQLite gives for plain values: %s', (sql) => {
     expect(rows(sql)).toEqual(plain.prepare(sql).all())
@@ -60,6 +59,10 @@ describe('a rewritten statement', () => {
     ['select n, at from times union all select 0, null order by 2, 1', [0, 4, 1, 3, 2]],
     ['with c(n, time) as (select * from times) select * from c order by time, n', [4, 1, 3, 2]],
     ['select n, max(at) from times', [2]],
+    ["select sum(column1) as n from (values (10.1), ('20.2'), (null))", [30.3]],
+    ["select sum(column1) as n from (values (9223372036854775807), (1), ('0.01'))", ['9223372036854775808.01']],
+    ['select avg(column1) over (rows 1 preceding) as n from (values (0.1), (0.2), (4), (5))', [0.1, 0.15, 2.1, 4.5]],
+    ['select total(n) as n from t where 0 union all select sum(n) from t where 0', [0, null]],
     ['select count(distinct at) as n from times', [3]],
     ['select count(*) as n from times group by at order by min(at)', [1, 2, 1]],
     ["select max(column1) as n from (values ('9.50'), ('120.00'), (25), ('-130'))", ['120.00']],
@@ -121,10 +124,22 @@ describe('a rewritten statement', () => {
     ["value->'l' || ' and ' || coalesce(value->'none', '[]')", '[1,2] and []'],
     ["coalesce(value->'none', 'none') = 'none'", 1],
     ["mod(value->>'n' / 3.0, 60)", 5 / 3],
-    ['mod(10, 2 * pi())', 10 - 2 * Math.PI],
+    ['mod(10, 2 * pi())', 3.716814692820414],
     ['1769860800123456.0 % 1000', 456],
     ["cast('007' as string)", '007'],
     ["value->>'d' % 0.4", 0.3],
+    ["'18446744073709551615' % 10", 5],
+    ['10.1 + 20.2', 30.3],
+    ['1.1 * 1.1 - 0.01', 1.2],
+    ['-abs(floor(-12345678901234567890.5)) + 0.25', '-12345678901234567890.75'],
+    ["round('12345678901234567890.125', 2)", '12345678901234567890.13'],
+    ["'12345678901234567890.10' / 3", '4115226300411522630.033333'],
+    ['cast(1.0 * 9007199254740993 / 2 as text)', '4503599627370496.5'],
+    ["value->>'n' / 2", 2.5],
+    ["cast(value->>'n' as integer) / 2", 2],
+    ["(with c(x) as (select value->>'n') select y / 2 from (select 1 as y where 0 union select x from c))", 2.5],
+    ['(select d / 2 + c / 2 from (select cast(3 as decimal) as d, count(*) as c))', 1.5],
+    ["json_array('[12345678901234.56]'->>0, 12345678901234.55 + 0.01)", '[12345678901234.56,12345678901234.56]'],
     ["value->>'t' and value->'b'", 1],
     ["not coalesce(value->>'t', false)", 0],
     ["iif(json_extract(value, '$.t'), 'yes', 'no')", 'yes'],
@@ -143,6 +158,7 @@ describe('a rewritten statement', () => {
     ["value->>'n' / 0", 'division by zero'],
     ["value->>'l' / 2", 'not a number'],
     ["sum(value->>'s')", 'not a number'],
+    ['(select sum(1 / column1) from (values (1), (0)))', 'division by zero'],
     ["cast(value->>'s' as integer)", 'not a number'],
     ["value->>'n' * 9223372036854775807", 'out of range'],
     ["sqrt(-value->>'n')", 'is undefined'],
@@ -152,7 +168,7 @@ describe('a rewritten statement', () => {
     ["coalesce(value->'l', '[]') || '[3]'", 'does not join'],
     ["value->'l' || json_array(3)", 'does not join'],
     ["sum(value->>'s' collate nocase)", 'not a number'],
-    ["'18446744073709551615' % 10", 'out of range'],
+    ["'1e600' * '1e600'", 'out of range'],
     ["value->'l'->>0 + 1", 'ambiguous'],
     ["cast('18446744073709551615' as bigint)", 'out of range'],
     ["value->'s' = 'Ada'", 'Use ->>'],
@@ -164,7 +180,7 @@ describe('a rewritten statement', () => {
   it('says why a field of text and an invalid time are null', () => {
     warnings.length = 0
     expect(rows(`select coalesce(other->>'a', date(other), date(null)) as n from ${RECORD}`)).toEqual([{ n: null }])
-    expect(warnings).toEqual([
+    expect([...new Set(warnings)]).toEqual([
       expect.stringContaining('"text" is not JSON'),
       expect.stringContaining('date gives null'),
     ])
@@ -179,14 +195,6 @@ describe('a rewritten statement', () => {
     ])
   })
 
-  it('says that the division of a field has dropped a remainder, because a double can look like an integer', () => {
-    warnings.length = 0
-    rows("select n / 2, value->>'a' / 3, value->>'a' / 2.0 from t")
-    expect(warnings).toEqual([])
-    rows("select value->>'a' / 2 from t")
-    expect(warnings).toEqual([expect.stringContaining('3 / 2 is 1')])
-  })
-
   it.each([
     ['select * from times order by 2', ['2']],
     ['select *, count(*) from times group by 2', ['2']],
@@ -194,54 +202,29 @@ describe('a rewritten statement', () => {
     ['with recursive c(x) as (select 1) select at from times union all select x from c order by at', ['at']],
     ['select at, *, random() from times order by 1, n', []],
   ])('names the keys that it leaves to SQLite: %s', (sql, keys) => {
-    expect(rewriteStatement(sql, new Set()).inexactKeys).toEqual(keys)
+    expect(rewriteStatement(sql).inexactKeys).toEqual(keys)
   })
 
-  it('says that the division of a subquery’s decimal has dropped a remainder', () => {
-    warnings.length = 0
-    rows('select d / 2 from (select cast(3 as decimal) as d)')
-    expect(warnings).toEqual([expect.stringContaining('3 / 2 is 1')])
-  })
-
-  it('says that JSON has rounded a field', () => {
-    warnings.length = 0
-    rows("select json_array('[0.5]'->>0), json_array('[12345678901234.56]'->0), json_array('[12345678901234.56]'->>0)")
-    expect(warnings).toEqual([expect.stringContaining('keeps 15 digits')])
-  })
-
-  it('does not take a field that is called time for the time of a record', () => {
-    const sql = (item: string) => `select 1 from (select ${item} as time from t group by 1) a join u on a.time = u.time`
-    expect(rewriteStatement(sql("value->>'at'"), new Set(['time'])).inexactJoins).toEqual(['time'])
-    expect(rewriteStatement(sql('t.time'), new Set(['time'])).inexactJoins).toEqual([])
-  })
-
-  it('leaves a join its index, and says where that is not exact', () => {
-    const sql = "select 1 from a join b on a.offset = b.offset and a.id = b.id and a.id = 'x'"
-    const found = rewriteStatement(sql, new Set(['offset', 'id']))
-    expect([found.sql.match(/millrace_equal/g)?.length, found.inexactJoins]).toEqual([1, ['id']])
+  it('knows which columns hold JSON, and which hold numbers', () => {
+    const sql = `select *, value->'a' as j, value->>'a' as f, n + 1, coalesce(s, 0) as c, coalesce(s, 'none') as d
+      from (select value, n, json_array() as l, sum(n) as s from t)`
+    const result = rewriteStatement(sql)
+    const formats = ['value', 'l', 'j', 's', 'n + 1', 'c', 'n', 'f', 'd'].map((name) => result.formatOf(name))
+    expect(formats.join(' ')).toBe('json json json number number number plain plain plain')
   })
 })
 
-it('long numbers are text for SQLite, and numbers again for people', () => {
-  const json = '{"a":[1.123456789012345678, 9223372036854775807,18446744073709551615],"b":"\\":1.123456789012345678"}'
-  const marked = withLongNumbersMarked(json)
-  expect(JSON.parse(marked)).toMatchObject({ a: ['1.123456789012345678', 2 ** 63, '18446744073709551615'] })
-  expect(stripMarks(marked)).toBe(json)
-})
-
-it('long numbers stay numbers in the parts of a value, and functions for text see what people see', () => {
-  const position =
-    '{"lon":-13.404954000000001,"id":18446744073709551615,"text":"18446744073709551615","zip":"\\u00312"}'
-  const json = withLongNumbersMarked(`{"total":${markedDecimal('12.50')},"place":${position}}`)
-  const [row = {}] = rows(
-    `select value->'place', value->'place'->'id', substr(value, 1, 12), instr(value, '"12.50"') from (select '${json}' as value)`,
-  )
-  expect(Object.values(row).map((cell) => stripMarks(String(cell)))).toEqual([
-    position,
-    '18446744073709551615',
-    '{"total":"12',
-    '10',
-  ])
+it.each([
+  ['value', '{"id":18446744073709551615,"l":[1.123456789012345678,{"x":1e999}]}'],
+  ["value->>'id'", '18446744073709551615'],
+  ["json_extract(value, '$.l[0]')", '1.123456789012345678'],
+  ["value->>'$.l[1].x' > 1e308", 1],
+  ["value->>'id' = 18446744073709551614", 0],
+  ["(select group_concat(e.value, ' ') from json_each(value, '$.l') e)", '1.123456789012345678 {"x":1e999}'],
+  ["(select max(atom) from json_tree(value, '$.l[0]'))", '1.123456789012345678'],
+])('a number that SQLite would round keeps its digits in %s', (sql, n) => {
+  const record = `(select '{"id":18446744073709551615,"l":[1.123456789012345678,{"x":1e999}]}' as value)`
+  expect(rows(`select ${sql} as n from ${record}`)).toEqual([{ n }])
 })
 
 it('rows that are compared as a whole get a note if a column spells times in several ways', () => {

@@ -6,7 +6,7 @@ import { VERIFIED } from '../../src/engine/rewriting/verified.ts'
 
 function run(statement: string): { readonly cells: readonly unknown[]; readonly notes: string } {
   using db = new DatabaseSync(':memory:')
-  const { sql, constructs } = rewriteStatement(statement, new Set())
+  const { sql, constructs } = rewriteStatement(statement)
   const notes = [...constructs].filter((name) => !VERIFIED.has(name))
   addFunctions(db, (sentence) => notes.push(sentence()))
   db.exec(`
@@ -35,15 +35,9 @@ it.each([
   ["select 1 from (select value->>'n' id from t) join (select value->>'id' id from t) using (id)", 'using'],
   ["select max(value->>'n', value->>'id') from t", 'max with 2 arguments'],
   ["select date(time, '+1 month') from t", "'+1 month'"],
-  ["select cast(value->>'price' * 100 as integer) from t", 'is 1998'],
-  ["with o as (select value->>'n' as n from t) select sum(n) / count(*) from o", '7 / 2 is 3'],
-  ["select sum(e.value) / count(*) from t, json_each(t.value, '$.tags') e", '3 / 2 is 1'],
+  ["select cast(value->>'price' as integer) from t", 'is 19'],
   ['select count(*) over (order by date(time) range 6 preceding) from t', 'milliseconds'],
   [String.raw`select 1 from t where key like 'a\_%'`, 'backslash'],
-  ["select cast('12345678901234567891' as numeric)", 'was rounded'],
-  ["select cast('1.000000000000000001' as decimal(38, 18))", 'was rounded'],
-  ["select cast('9007199254740993.00' as bigint) > 0", 'was rounded'],
-  ["select '12345678901234567892' - '12345678901234567891'", 'was rounded'],
   ["select date('2026-02-29')", 'next month'],
   ["select strftime('%Y', 20484)", 'Julian day'],
 ])('%s has a note', (sql, note) => expect(run(sql).notes).toContain(note))
@@ -63,6 +57,16 @@ it.each([
   "select date('2028-02-29'), date(0, 'unixepoch'), date(2461072), date(null), date()",
   "select cast('9007199254740993' as numeric) > 0, cast('1.500000000000000000' as numeric)",
 ])('%s has no note', (sql) => expect(run(sql).notes).toBe(''))
+
+it.each([
+  ["select cast(value->>'price' * 100 as integer) from t limit 1", 1999],
+  ["with o as (select value->>'n' as n from t) select sum(n) / count(*) from o", 3.5],
+  ["select sum(e.value) / count(*) from t, json_each(t.value, '$.tags') e", 1.5],
+  ["select cast('12345678901234567891' as numeric)", '12345678901234567891'],
+  ["select cast('1.000000000000000001' as decimal(38, 18))", '1.000000000000000001'],
+  ["select cast('9007199254740993.00' as bigint) % 10", 3],
+  ["select '12345678901234567892' - '12345678901234567891'", 1],
+])('%s is exactly %s', (sql, cell) => expect(run(sql)).toEqual({ cells: [cell], notes: '' }))
 
 it.each(["t.value->'tags'", "t.value->>'tags'", "t.value, '$.tags'"])('json_each(%s) has no row for null', (list) => {
   expect(run(`select e.value from t, json_each(${list}) e`).cells).toEqual([1, 2])

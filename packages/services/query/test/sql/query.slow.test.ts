@@ -4,7 +4,16 @@ import { type QueryOptions, type QueryResult, RecordDecoder, runQuery } from '..
 
 const TIME = Date.UTC(2026, 0, 31, 12)
 
+const MANY = 12_000
+
 const TOPICS: Readonly<Record<string, TestTopic>> = {
+  many: {
+    records: Array.from({ length: MANY }, (_, id) => ({
+      key: `order-${id}`,
+      value: { id, next: id + 1, total: 0.1 },
+      timestamp: TIME + id,
+    })),
+  },
   orders: {
     partitions: 3,
     records: Array.from({ length: 30 }, (_, at) => ({
@@ -64,14 +73,45 @@ async function rows(sql: string, options?: Partial<QueryOptions>): Promise<Query
 }
 
 describe('a query', () => {
-  it('has a note for each kind of warning, and none for milliseconds that become seconds', async () => {
-    const seconds = await query("select datetime((1769860800001 + (value->>'id')) / 1000, 'unixepoch') from orders")
-    expect(seconds.notes).toEqual([])
-    const { notes } = await query("select value->>'id' / 2, time > 1769860800 from orders")
-    expect(notes.map(({ message }) => /integers|not as seconds/.exec(message)?.[0] ?? message).toSorted()).toEqual([
-      'integers',
+  it('has a note for each kind of warning', async () => {
+    const { notes } = await query("select cast(value->>'total' as integer), time > 1769860800 from orders")
+    expect(notes.map(({ message }) => /fraction|not as seconds/.exec(message)?.[0] ?? message).toSorted()).toEqual([
+      'fraction',
       'not as seconds',
     ])
+  })
+
+  it.each([
+    ["select count(*), sum(value->>'total') from many", [[MANY, 1_200]]],
+    ["select key from many where key = 'order-7'", [['order-7']]],
+    [
+      "with m as (select * from many) select count(*) from m where (time between '2026-01-31' and '2026-02-01')",
+      [[MANY]],
+    ],
+    ["select count(*) from many a join many b on a.value->>'id' = b.value->>'next'", [[MANY - 1]]],
+  ])('covers all records: %s', async (sql, expected) => {
+    expect(await query(sql)).toMatchObject({ rows: expected, notes: [] })
+  })
+
+  it('fails for a value that it needs but cannot read, unless the statement or an option deals with that', async () => {
+    const decode = new RecordDecoder({ value: 'json' })
+    await expect(query("select sum(value->>'total') from broken")).rejects.toThrow(/"total.":20" is not JSON/)
+    await expect(query('select count(value) from broken', { decode })).rejects.toThrow(
+      'The value at topic broken partition 0 offset 1 cannot be decoded',
+    )
+    expect(await rows("select sum(value->>'total') from broken where json_valid(value)")).toEqual([[10]])
+    expect(await rows('select count(value) from broken where error is null', { decode })).toEqual([[1]])
+    expect(await rows('select count(value) from broken', { decode, skipUndecodable: true })).toEqual([[1]])
+    expect(await rows('select count(key) from broken', { decode })).toEqual([[0]])
+    expect(await rows('select * from broken', { decode })).toHaveLength(4)
+  })
+
+  it('finds the same fields whether it keeps whole values or only the fields that it uses', async () => {
+    const fields = "value->'id', value->>'id', value->>'$.at.city', value->'at', value->>'none'"
+    for (const topic of ['fields', 'broken', 'mixed', 'large']) {
+      const [some, whole] = [`select ${fields} from ${topic}`, `select ${fields} from (select * from ${topic})`]
+      expect(await rows(some, { skipUndecodable: true })).toEqual(await rows(whole, { skipUndecodable: true }))
+    }
   })
 
   it('finds fields of JSON, counts, and says what it has read', async () => {
@@ -106,13 +146,15 @@ describe('a query', () => {
   })
 
   it('has text, deletions and numbers beside JSON', async () => {
-    expect(await rows("select value, value->>'id', key from mixed order by offset")).toEqual([
-      ['{"id":1}', 1, null],
-      ['tea', null, null],
-      [null, null, 'gone'],
-      ['quoted', null, null],
-      ['12', null, null],
-    ])
+    expect(await rows("select value, value->>'id', key from mixed order by offset", { skipUndecodable: true })).toEqual(
+      [
+        ['{"id":1}', 1, null],
+        ['tea', null, null],
+        [null, null, 'gone'],
+        ['quoted', null, null],
+        ['12', null, null],
+      ],
+    )
     expect(await rows("select offset from mixed where value = 'tea' or value is null order by 1")).toEqual([[1], [2]])
   })
 
@@ -124,14 +166,14 @@ describe('a query', () => {
 
   it('finds the same records where a condition on a field makes it copy less', async () => {
     const sql = (value: string) => `select offset from fields where value->>'id' = ${value} order by 1`
-    expect(await rows(sql('5'))).toEqual([[0], [1], [3], [5]])
-    expect(await rows(sql("'5'"))).toEqual([[0], [1], [3], [5]])
+    expect(await rows(sql('5'), { skipUndecodable: true })).toEqual([[0], [1], [3], [5]])
+    expect(await rows(sql("'5'"), { skipUndecodable: true })).toEqual([[0], [1], [3], [5]])
   })
 
   it('says which values had no fields, and uses the others', async () => {
     const sql = `select sum(value->>'total'), max(json_object('at', value->'at')), max(json_extract(value, '$.total')) from broken
       where time > datetime('now', '-1 day')`
-    expect(await query(sql)).toMatchObject({
+    expect(await query(sql, { skipUndecodable: true })).toMatchObject({
       rows: [[10, '{"at":{"city":"Ulm"}}', 10]],
       notes: [
         {

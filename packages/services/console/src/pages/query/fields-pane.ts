@@ -34,7 +34,7 @@ export async function fieldsPane(request: PageRequest, topic: string | null): Pr
   ])
   return html`<aside class="pane" aria-label="Fields">
     <form class="bar" action="${buildUrl(['query'])}">
-      ${['sql', 'max', 'run'].map((name) => {
+      ${['sql', 'max', 'since', 'skip', 'run'].map((name) => {
         const value = query[name]
         return value !== undefined && html`<input type="hidden" name="${name}" value="${value}" />`
       })}

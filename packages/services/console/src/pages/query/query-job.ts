@@ -3,6 +3,7 @@ import type { Client } from '@millrace/client'
 import { estimateQuery, type QueryResult, type RecordDecoder, runQuery, type ScanStats } from '@millrace/query'
 import { type Failure, toProblem } from '../failures.ts'
 import type { Job } from '../jobs/visitor-jobs.ts'
+import { boundsOf, type QuerySettings } from './query-settings.ts'
 import { QuerySlots } from './query-slots.ts'
 
 /** Limits the result size, because the console keeps rows in memory and nobody reads more on a page. */
@@ -16,7 +17,7 @@ interface QueryJobOptions {
   readonly client: Client
   readonly sql: string
   readonly decode: RecordDecoder
-  readonly maxBytes: number
+  readonly settings: QuerySettings
   /** The stored bytes of a topic; null if they are unknown. */
   readonly bytesOf: (topic: string) => number | null
 }
@@ -24,6 +25,7 @@ interface QueryJobOptions {
 /** A running or finished SQL query. */
 export class QueryJob implements Job {
   readonly sql: string
+  readonly settings: QuerySettings
   readonly startedMs = Date.now()
   result: QueryResult | null = null
   problem: Pick<Failure, 'message' | 'fix'> | null = null
@@ -36,6 +38,7 @@ export class QueryJob implements Job {
 
   constructor(options: QueryJobOptions) {
     this.sql = options.sql
+    this.settings = options.settings
     void this.run(options)
   }
 
@@ -60,21 +63,21 @@ export class QueryJob implements Job {
     this.tookMs = Date.now() - this.startedMs
   }
 
-  private async execute({ client, sql, decode, maxBytes, bytesOf }: QueryJobOptions): Promise<QueryResult> {
+  private async execute({ client, sql, decode, settings, bytesOf }: QueryJobOptions): Promise<QueryResult> {
     const { signal } = this.stopping
     this.isWaiting = false
-    const estimates = await estimateQuery(client, sql, { signal, bytesOf, maxMemoryBytes: BUDGETS.queryMemoryBytes })
+    const bounds = { ...boundsOf(settings), maxMemoryBytes: BUDGETS.queryMemoryBytes }
+    const estimates = await estimateQuery(client, sql, { ...bounds, signal, bytesOf })
     checkSize(
       estimates.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0),
-      maxBytes,
+      bounds.maxBytes,
     )
     return runQuery(client, sql, {
+      ...bounds,
       decode,
-      maxBytes,
       maxRows: MAX_ROWS,
       maxResultBytes: BUDGETS.resultBytes,
       maxMs: MAX_MS,
-      maxMemoryBytes: BUDGETS.queryMemoryBytes,
       signal,
       onProgress: (seen) => void this.seen.set(seen.topic, seen),
     })
@@ -87,7 +90,7 @@ function checkSize(bytes: number, maxBytes: number): void {
     'REQUEST_REFUSED',
     `Not run: it would read ${sizeText(bytes)}, and ${sizeText(maxBytes)} are allowed.`,
     {
-      fix: "Add a time condition, such as: time > datetime('now', '-1 hour'), or raise the scan limit.",
+      fix: 'Choose a shorter range, or raise the scan limit.',
     },
   )
 }

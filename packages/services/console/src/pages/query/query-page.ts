@@ -1,4 +1,4 @@
-import { BUDGETS, pluralize, html, type Markup, momentText, sizeText } from '@millrace/base'
+import { BUDGETS, countText, pluralize, html, type Markup, momentText, sizeText } from '@millrace/base'
 import { estimateQuery, jsonValue, RecordDecoder } from '@millrace/query'
 import { randomUUID } from 'node:crypto'
 import { isFailure } from '../failures.ts'
@@ -17,12 +17,10 @@ import { column, dataTable } from '../tables.ts'
 import { fieldsPane } from './fields-pane.ts'
 import { QueryJob } from './query-job.ts'
 import { fileOf, renderResult } from './query-result.ts'
+import { boundsOf, parseSettings, type QuerySettings, settingFields } from './query-settings.ts'
 import { QuerySlots } from './query-slots.ts'
 import { markingOptions } from '../schemas/user-schemas.ts'
 
-const GB = 1_000_000_000
-/** The selectable limits on the bytes that a query may read, keyed by their URL value. */
-const MAX_READ = { '1GB': GB, '10GB': 10 * GB, '100GB': 100 * GB } as const
 const MAX_CHARACTERS = 5_000
 /**
  * The maximum length of the encoded statement, which must fit in a URL. Percent-encoding can make a character nine
@@ -67,7 +65,7 @@ async function view(request: PageRequest): Promise<PageView> {
     main: html`<h1>Query topics with SQL</h1>
       <div class="with thin gap">
         <div>
-          ${queryForm(sql, parseScanLimit(query['max']))} ${estimate}
+          ${queryForm(sql, parseSettings(query))} ${estimate}
           ${job === null ? run !== '' && html`<p class="gap">This result has expired. Run the statement again.</p>` : renderResult(job, query)}
           ${earlierQueries(request, job)}
         </div>
@@ -84,14 +82,7 @@ async function view(request: PageRequest): Promise<PageView> {
   }
 }
 
-function parseScanLimit(given: string | undefined): keyof typeof MAX_READ {
-  return given !== undefined && Object.hasOwn(MAX_READ, given) ? (given as keyof typeof MAX_READ) : '1GB'
-}
-
-function queryForm(sql: string, max: keyof typeof MAX_READ): Markup {
-  const sizes = Object.keys(MAX_READ).map(
-    (name) => html`<option value="${name}" ${name === max && html`selected`}>${name.replace('GB', ' GB')}</option>`,
-  )
+function queryForm(sql: string, settings: QuerySettings): Markup {
   return html`<form method="post" action="/query" data-changes-nothing>
     <label class="sr" for="sql">SQL statement</label>
     <textarea
@@ -108,10 +99,7 @@ ${sql}</textarea>
     <div class="bar below">
       <button class="go">Run <kbd>Ctrl Enter</kbd></button>
       <button formmethod="get">Estimate</button>
-      <label class="end" for="max">Scan limit</label>
-      <select id="max" name="max">
-        ${sizes}
-      </select>
+      ${settingFields(settings)}
     </div>
   </form>`
 }
@@ -129,6 +117,7 @@ async function estimateText(request: PageRequest, sql: string): Promise<Markup> 
     const estimates = await estimating.run(signal, () =>
       estimateQuery(visitor.client, sql, {
         signal,
+        ...boundsOf(parseSettings(request.query)),
         bytesOf: (topic) => bytesOf(request, topic),
         maxMemoryBytes: BUDGETS.queryMemoryBytes,
       }),
@@ -136,7 +125,7 @@ async function estimateText(request: PageRequest, sql: string): Promise<Markup> 
     if (estimates.length === 0) return html`<p class="soft below">Reads no topic.</p>`
     const parts = estimates.map(({ topic, records, ofRecords, bytes }) => {
       const size = bytes === null ? '' : `, ${sizeText(bytes)}`
-      return `${records === ofRecords ? 'all' : 'the newest'} ${pluralize(records, 'record')} of ${topic}${size}`
+      return `${records === ofRecords ? 'all' : `${countText(records)} of the`} ${pluralize(ofRecords, 'record')} of ${topic}${size}`
     })
     return html`<p class="below">Will read ${parts.join(' and ')}.</p>`
   } catch (error) {
@@ -160,8 +149,8 @@ function earlierQueries({ visitor, nowMs }: PageRequest, shown: QueryJob | null)
   if (earlier.length === 0) return null
   return dataTable({ style: 'gap', caption: 'Query history' }, earlier.slice(0, MAX_EARLIER), [
     column('Time', ([, { startedMs }]) => momentText(startedMs, nowMs), 'when'),
-    column('Query', ([run, { sql, problem }]) => [
-      html`<a href="${buildUrl(['query'], { sql, run })}"><code>${sql}</code></a>`,
+    column('Query', ([run, { sql, settings, problem }]) => [
+      html`<a href="${buildUrl(['query'], { sql, ...settings, run })}"><code>${sql}</code></a>`,
       problem !== null && html` <br /><span class="err is">${problem.message}</span>`,
     ]),
     column('Read', ([, { readBytes }]) => sizeText(readBytes), 'r'),
@@ -174,13 +163,13 @@ export const startQuery: Change = { path: '/query', changesNothing: true, make: 
 async function start(request: ChangeRequest): Promise<ChangeResult> {
   const { form, visitor } = request
   const sql = (form['sql'] ?? '').replaceAll('\r\n', '\n').trim()
-  const max = parseScanLimit(form['max'])
+  const settings = parseSettings(form)
   if (sql === '')
     throw new PageError(400, 'There is no statement.', 'Write one, such as: select * from orders limit 10')
   if (sql.length > MAX_CHARACTERS)
     throw new PageError(400, `The statement has more than ${MAX_CHARACTERS} characters.`, 'Use millrace query for it.')
   const run = randomUUID()
-  const to = buildUrl(['query'], { sql, max, run })
+  const to = buildUrl(['query'], { sql, ...settings, run })
   if (to.length > MAX_URL_LENGTH)
     throw new PageError(400, 'The statement is too long for the URL of its result.', 'Use millrace query for it.')
   if (!queries.canStart(visitor))
@@ -193,7 +182,7 @@ async function start(request: ChangeRequest): Promise<ChangeResult> {
     client: visitor.client,
     sql,
     decode: new RecordDecoder(markingOptions(request)),
-    maxBytes: MAX_READ[max],
+    settings,
     bytesOf: (topic) => bytesOf(request, topic),
   })
   queries.add(visitor, run, job)
@@ -204,12 +193,12 @@ async function start(request: ChangeRequest): Promise<ChangeResult> {
 export const queryRowsPage: Page = { path: '/query/rows', menuItem: 'query', show: download }
 
 async function download({ query, visitor }: PageRequest): Promise<PageView> {
-  const result = queries.touch(visitor, query['run'] ?? '')?.result ?? null
+  const { result = null, sql = '' } = queries.touch(visitor, query['run'] ?? '') ?? {}
   if (result === null) throw new PageError(404, 'This result has expired.', 'Run the statement again.')
   return {
     title: 'Rows',
     main: html``,
     data: result.rows.map((row) => row.map(jsonValue)),
-    file: fileOf(result, query['as']),
+    file: await fileOf(sql, result, query['as']),
   }
 }

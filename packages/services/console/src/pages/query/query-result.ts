@@ -1,7 +1,9 @@
 import { pluralize, countText, durationText, html, type Markup, sizeText, formatTimeInput } from '@millrace/base'
 import {
   csvRows,
+  isNumber,
   jsonRows,
+  spreadsheet,
   type QueryResult,
   type QueryRow,
   sqlText,
@@ -28,7 +30,7 @@ export function renderResult(job: QueryJob, query: PageRequest['query']): Markup
   return html`${renderNotes(result.notes)}
     <div class="gap pic" tabindex="0" role="region" aria-label="Result">${renderTable(result, shown, job)}</div>
     ${result.rows.length > shown.length && renderFooter('query', query, { found: result.rows.length, shown: shown.length })}
-    ${result.rows.length > 0 && downloads(query)}`
+    ${result.rows.length > 0 && downloads(job, query)}`
 }
 
 function progressText({ isWaiting, startedMs, readBytes }: QueryJob): string {
@@ -38,8 +40,14 @@ function progressText({ isWaiting, startedMs, readBytes }: QueryJob): string {
     : `Running for ${time}, ${sizeText(readBytes)} read.`
 }
 
-function renderTable({ columns, rows, isCut, seen }: QueryResult, shown: readonly QueryRow[], job: QueryJob): Markup {
-  const isNumeric = columns.map((_, at) => rows.every((row) => row[at] === null || isNumber(row[at] ?? null)))
+function renderTable(
+  { columns, formats, rows, isCut, seen }: QueryResult,
+  shown: readonly QueryRow[],
+  job: QueryJob,
+): Markup {
+  const isNumeric = columns.map((_, at) =>
+    rows.every((row) => row[at] === null || isNumber(row[at] ?? null, formats[at])),
+  )
   const count = isCut ? `The first ${pluralize(rows.length, 'row')}` : pluralize(rows.length, 'row')
   const note = `${seenText(seen)}, in ${durationText(job.tookMs ?? 0)}`
   return dataTable(
@@ -50,10 +58,6 @@ function renderTable({ columns, rows, isCut, seen }: QueryResult, shown: readonl
       cell: (row) => renderCell(row[at] ?? null, isNumeric[at] === true),
     })),
   )
-}
-
-function isNumber(value: SqlValue): boolean {
-  return typeof value === 'number' || typeof value === 'bigint'
 }
 
 /** Describes which records a query scanned, because its result covers only those records. */
@@ -80,20 +84,35 @@ function renderCell(value: SqlValue, isNumeric: boolean): Markup {
   return html`<td class="${kind}" title="${text.slice(0, MAX_HINT)}">${text.slice(0, MAX_CHARACTERS)}…</td>`
 }
 
-function downloads({ run, sql }: PageRequest['query']): Markup {
+function downloads({ sql, settings }: QueryJob, { run }: PageRequest['query']): Markup {
   return html`<p class="bar foot">
+    <a class="b" download href="${buildUrl(['query', 'rows'], { run, as: 'xlsx' })}">Download spreadsheet</a>
     <a class="b" download href="${buildUrl(['query', 'rows'], { run, as: 'csv' })}">Download CSV</a>
     <a class="b" download href="${buildUrl(['query', 'rows'], { run, as: 'json' })}">Download JSON</a>
-    <button type="button" data-copy-address="${buildUrl(['query'], { sql })}">Copy URL</button>
+    <button type="button" data-copy-address="${buildUrl(['query'], { sql, ...settings })}">Copy URL</button>
     <span>Users who open the URL see the query, and run it with their own permissions.</span>
   </p>`
 }
 
-/** All rows of a result as a file. */
-export function fileOf({ columns, rows }: QueryResult, as: string | undefined): NonNullable<PageView['file']> {
+const XLSX = 'application/vnd.openxmlformats-officedocument.spreadsheetml.sheet'
+
+/** All rows of a result as a file. If the result was cut, the file's name says so. */
+export async function fileOf(
+  sql: string,
+  result: QueryResult,
+  as: string | undefined,
+): Promise<NonNullable<PageView['file']>> {
+  const { columns, rows, seen, isCut } = result
+  const name = isCut ? `only-first-${rows.length}-rows` : 'rows'
+  if (as === 'xlsx')
+    return {
+      type: XLSX,
+      name: `${name}.xlsx`,
+      content: await spreadsheet(result, [sql, `Computed ${seenText(seen)}.`]),
+    }
   if (as === 'json') {
-    const objects = jsonRows(columns, rows).trimEnd().replaceAll('\n', ',\n')
-    return { type: 'application/json; charset=utf-8', name: 'rows.json', text: `[\n${objects}\n]\n` }
+    const objects = jsonRows(result, rows).trimEnd().replaceAll('\n', ',\n')
+    return { type: 'application/json; charset=utf-8', name: `${name}.json`, content: `[\n${objects}\n]\n` }
   }
-  return { type: 'text/csv; charset=utf-8', name: 'rows.csv', text: csvRows(columns, rows) }
+  return { type: 'text/csv; charset=utf-8', name: `${name}.csv`, content: csvRows(columns, rows) }
 }

@@ -39,6 +39,13 @@ export class Cursor {
     return this.source.slice(at, end)
   }
 
+  /** Consumes the next token, and returns the name that it spells, in its own case and without quotes. */
+  takeName(): string {
+    const { kind, text } = this.next
+    const source = this.take()
+    return kind === 'name' ? source : text
+  }
+
   /** Consumes these keywords or operators if they come next. */
   accept(...words: readonly string[]): boolean {
     if (!words.every((word, ahead) => this.word(ahead) === word)) return false

@@ -3,67 +3,51 @@ import { heldNumber } from '../../comparing/numbers.ts'
 import { type ArithmeticOperator, isArithmetic } from '../arithmetic.ts'
 import { FUNCTIONS } from '../functions.ts'
 import type { ShownNames } from '../messages.ts'
-import type { FieldPath } from '../../record-view.ts'
-import { parsePath } from '../../search/field-path.ts'
 import { tokenize } from '../../tokens.ts'
+import { callSql, formatOfCall, givesDecimal, READS_JSON, selectorCallSql } from './calls.ts'
+import { columnTypeOf, type ColumnTypes } from './column-types.ts'
 import type { Cursor } from './cursor.ts'
 import type { Grouping } from './grouping.ts'
-import { type HoldsJson, meetsOtherType, MIXED_JSON, typeOf, typeOfCall, typeOfChoice } from './json-operands.ts'
+import { typeOf, typeOfCall, typeOfChoice } from './json-operands.ts'
+import type { LookupWriter } from './lookups.ts'
+import { elementDepth, pathInto } from './paths.ts'
+import type { Scope, Side } from './scope.ts'
 import {
   asCondition,
-  asNumber,
   asText,
   arithmeticSql,
-  callSql,
-  selectorCallSql,
   comparisonSql,
   concatSql,
-  givesDecimal,
+  fieldTerm,
+  formatOfChoice,
   givesJson,
   hasDecimal,
   inList,
   inSubquery,
   isRandom,
-  joinKeySql,
   onlyJson,
   operandFor,
   patternOperand,
-  READS_JSON,
   RefusedExpression,
   nullSafeEqualSql,
   type Term,
 } from './terms.ts'
 import { constructName } from './verified.ts'
 
-/**
- * Matches a JSON path that is written as a string literal. A `collate` clause may follow, because SQLite attaches that
- * clause to the path operand.
- */
-const WRITTEN = /^'((?:[^']|'')*)'( collate \S+)?$/
-const MAX_SPELLINGS = 64
-
 /** What an expression needs from the statement around it. */
 export interface StatementContext {
   readonly names: ShownNames
   /** The functions, casts and keywords that the statement uses, named as in `VERIFIED`. */
   readonly constructs: Set<string>
-  /**
-   * Whether any column may hold a decimal. This is true if the statement casts to a decimal type, or exposes JSON
-   * fields as columns.
-   */
-  readonly hasDecimals: boolean
+  readonly types: ColumnTypes
+  readonly lookups: LookupWriter
   /** Reads a query, the definition of a window, or other clauses, up to the closing parenthesis. */
   clauses(): string
   /** Reads a query that is used as a value, or as the list after `in`. The result includes the parentheses. */
   subquery(use: 'value' | 'list'): Term
-  /** Returns the type of the columns with this name, or of an unknown column. */
-  columnType(name: string | null): HoldsJson
-  /** The grouping of the `select` that is being read. */
+  /** The grouping and the scope of the `select` that is being read. */
   readonly grouping: Grouping
-  /** Whether either term has an index on its `joinKeySql`. */
-  isKeyed(a: Term, b: Term): boolean
-  /** Whether the comparison must not be rewritten, because SQLite could then no longer use its automatic index. */
-  isIndexed(a: Term, b: Term): boolean
+  readonly scope: Scope
 }
 
 /**
@@ -87,7 +71,7 @@ const SUM = LEVEL_OF.get('+') as number
 const FIELD = LEVEL_OF.get('->') as number
 
 const JSON_EACH_COLUMN = /^(?:key|value|type|atom|id|parent|fullkey|path|json|root)$/
-const QUERY = /^(?:select|with|values)$/
+export const QUERY = /^(?:select|with|values)$/
 
 /** Reads expressions, and rewrites each comparison in them. */
 export class ExpressionRewriter {
@@ -101,14 +85,15 @@ export class ExpressionRewriter {
 
   /** Reads an expression, up to the first operator with a precedence below `minPrecedence`. */
   read(minPrecedence = 0): Term {
-    const { grouping } = this.context
-    const start = grouping.position
+    const { grouping, scope } = this.context
+    const [start, firstReference] = [grouping.position, scope.references.length]
     let term = this.operand(minPrecedence)
     for (;;) {
       grouping.addExpression(term, start)
       const level = LEVEL_OF.get(this.cursor.word())
       if (level === undefined || level < minPrecedence) return term
-      term = level === EQUALITY ? { sql: this.test(term), isCondition: true } : this.operation(term, level)
+      if (level !== EQUALITY) term = this.operation(term, level)
+      else term = { sql: this.test({ term, references: scope.references.slice(firstReference) }), isCondition: true }
     }
   }
 
@@ -125,19 +110,11 @@ export class ExpressionRewriter {
       this.context.constructs.add(`"${sign} ${right.sql}" (any number but 0 is true)`)
     if (Object.hasOwn(OPERATORS, sign))
       return { sql: comparisonSql(left, OPERATORS[sign] as Operator, right), isCondition: true }
-    if (isArithmetic(sign)) return this.arithmetic(left, sign, right)
+    if (isArithmetic(sign)) return arithmeticTerm(left, sign, right)
     const isCollated = left.isCollated === true || right.isCollated === true
     if (level === FIELD) return { ...this.field(left, sign, right), isCollated }
     if (sign === '||') return { sql: concatSql(left, right), isCollated, isConcatenation: true }
     return { sql: `${asCondition(left)} ${sign} ${asCondition(right)}`, isCollated, isCondition: true }
-  }
-
-  private arithmetic(left: Term, sign: ArithmeticOperator, right: Term): Term {
-    const isDecimal = hasDecimal([left, right])
-    // A subquery's column may be a decimal, so warn if integer division drops a remainder.
-    if (sign === '/' && !isDecimal && this.context.hasDecimals)
-      return { sql: `${FUNCTIONS.divideFields}(${asNumber(left)}, ${asNumber(right)})` }
-    return { sql: arithmeticSql(left, sign, right), isDecimal }
   }
 
   private field(json: Term, arrow: string, step: Term): Term {
@@ -149,24 +126,25 @@ export class ExpressionRewriter {
         `An index before ${next} is ambiguous. Write (list${arrow}i) ${next} n, or list${arrow}(i ${next} n).`,
       )
     const [source, path] = [onlyJson(json), pathInto(json, step, this.context.names).sql]
-    const sql = `${source} ${arrow} ${path}`
+    const sql = `${source} -> ${path}`
     return arrow === '->'
-      ? { sql, isJson: true, holdsJson: 'always' }
-      : { sql, isField: true, text: `${FUNCTIONS.fieldText}(${source} -> ${path})` }
+      ? { sql, isJson: true, holdsJson: 'always', isDecimal: true, format: 'json' }
+      : { ...fieldTerm(`${source} ->> ${path}`, sql), isField: true, text: `${FUNCTIONS.fieldText}(${sql})` }
   }
 
   /** Reads `=` or an operator of the same precedence, and its right side. */
-  private test(left: Term): string {
+  private test(side: Side): string {
     const { cursor } = this
+    const left = side.term
     const right = (): Term => this.read(EQUALITY + 1)
-    if (cursor.accept('not')) return `(not ${this.test(left)})`
+    if (cursor.accept('not')) return `(not ${this.test(side)})`
     const sign = cursor.take().toLowerCase()
     if (sign === 'null' || sign === 'isnull') return `((${left.sql}) is null)`
     if (sign === 'notnull') return `((${left.sql}) is not null)`
     if (sign === 'in') return this.readIn(left)
     if (sign === 'is') {
       const isNegated = cursor.accept('not') !== cursor.accept('distinct', 'from')
-      return `(${isNegated ? 'not ' : ''}${this.equality(left, right(), 'is')})`
+      return `(${isNegated ? 'not ' : ''}${this.equality(side, 'is')})`
     }
     if (sign === 'between') {
       const minPrecedence = this.read(EQUALITY)
@@ -174,37 +152,38 @@ export class ExpressionRewriter {
       if (isRandom(left)) return `((${left.sql}) between (${minPrecedence.sql}) and (${right().sql}))`
       return `(${comparisonSql(left, '>=', minPrecedence)} and ${comparisonSql(left, '<=', right())})`
     }
-    if (Object.hasOwn(OPERATORS, sign)) return this.equality(left, right(), OPERATORS[sign] as '=' | '!=')
+    if (Object.hasOwn(OPERATORS, sign)) return this.equality(side, OPERATORS[sign] as '=' | '!=')
     this.context.constructs.add(sign)
     const pattern = right()
     const escape = cursor.accept('escape') ? ` escape ${asText(right())}` : ''
     return `(${patternOperand(left, pattern)} ${sign} ${patternOperand(pattern, left)}${escape})`
   }
 
-  private equality(a: Term, b: Term, sign: '=' | '!=' | 'is'): string {
+  /** Reads the right side of an equality or inequality. */
+  private equality(left: Side, sign: '=' | '!=' | 'is'): string {
+    const { scope, lookups } = this.context
+    const [position, firstReference] = [this.cursor.next.at, scope.references.length]
+    const [a, b] = [left.term, this.read(EQUALITY + 1)]
     // Treat `x = null` as `x is null`, as topic search filters do. In standard SQL, `x = null` is never true, which is
     // not what users intend.
     if (/^null$/i.test(b.sql)) return `((${a.sql}) is ${sign === '!=' ? 'not ' : ''}null)`
-    if (sign !== '!=' && this.context.isIndexed(a, b))
-      return `((${this.joinOperand(a, b).sql}) ${sign} (${this.joinOperand(b, a).sql}))`
     const sql = sign === 'is' ? nullSafeEqualSql(a, b) : comparisonSql(a, sign, b)
-    // Do not use join keys for `is true` and `is false`, which test truth rather than equality.
-    const isKeyed = sign !== '!=' && this.context.isKeyed(a, b) && !/^(?:true|false)$/i.test(b.sql)
-    if (!isKeyed) return sql
-    return `(${joinKeySql(this.joinOperand(a, b))} ${sign} ${joinKeySql(this.joinOperand(b, a))} and ${sql})`
-  }
-
-  /** Prepares an operand of an index lookup. A column gets a note instead of a check, which would hide its index. */
-  private joinOperand(term: Term, other: Term): Term {
-    if (term.column === undefined) return operandFor(term, other)
-    if (meetsOtherType(term, other)) this.context.constructs.add(MIXED_JSON)
-    return term
+    // Join keys follow neither an explicit collation nor `is true`, which tests truth rather than equality.
+    const hasOwnRules = [a, b].some(({ isCollated, parts }) => isCollated === true || parts !== undefined)
+    if (sign === '!=' || hasOwnRules || /^(?:true|false)$/i.test(b.sql)) return sql
+    const [first, second] = [operandFor(a, b), operandFor(b, a)]
+    scope.addEquality(position, [
+      { ...left, term: first },
+      { term: second, references: scope.references.slice(firstReference) },
+    ])
+    const keys = lookups.keys(position, [first, second])
+    return keys === null ? sql : `(${keys.join(` ${sign} `)} and ${sql})`
   }
 
   private readIn(left: Term): string {
     const { cursor, context } = this
     if (!cursor.accept('('))
-      return inSubquery(left, { sql: this.readIdentifier().sql, columns: [context.columnType(null)] })
+      return inSubquery(left, { sql: this.readIdentifier().sql, columns: [context.types.unknown.holdsJson] })
     const sql = inList(left, QUERY.test(cursor.word()) ? [context.subquery('list')] : this.values())
     cursor.expect(')')
     return sql
@@ -229,11 +208,10 @@ export class ExpressionRewriter {
     if (word === '-' && cursor.next.kind === 'number') return numberTerm(`-${cursor.take()}`)
     // Follow PostgreSQL's precedence, where `~a + b` means `~(a + b)`.
     const term = this.read(Math.max(minPrecedence, word === '~' ? SUM : FIELD))
-    if (word === '+') return { sql: `+ ${term.sql}`, isCollated: term.isCollated === true, holdsJson: typeOf(term) }
-    return {
-      sql: word === '-' ? `(- ${asNumber(term)})` : `(~ ${arithmeticSql(term, '|', { sql: '0' })})`,
-      isDecimal: hasDecimal([term]),
-    }
+    if (word === '+') return { sql: `+ ${term.sql}`, isCollated: term.isCollated === true, ...columnTypeOf(term) }
+    return word === '-'
+      ? arithmeticTerm({ sql: '0' }, '-', term)
+      : { sql: `(~ ${arithmeticSql(term, '|', { sql: '0' })})` }
   }
 
   /** Reads the rest of an expression after its opening parenthesis. */
@@ -268,6 +246,7 @@ export class ExpressionRewriter {
       sql: write(({ sql }) => sql),
       text: write(asText),
       isDecimal: hasDecimal(results),
+      format: formatOfChoice(results),
       isJson: givesJson(results),
       holdsJson: typeOfChoice(results),
     }
@@ -279,12 +258,15 @@ export class ExpressionRewriter {
     let name = cursor.next.text.toLowerCase()
     let sql = cursor.take()
     if (cursor.accept('(')) return this.call(name)
+    let alias: string | null = null
     while (cursor.accept('.')) {
+      alias = name
       name = cursor.next.text.toLowerCase()
       sql += `.${cursor.take()}`
     }
     this.context.grouping.addColumn(name)
-    return { sql, column: name, holdsJson: this.context.columnType(name) }
+    this.context.scope.references.push({ alias, name })
+    return { sql, column: name, ...this.context.types.get(name) }
   }
 
   /**
@@ -306,6 +288,7 @@ export class ExpressionRewriter {
     )
     // Convert JSON null to SQL null. Otherwise `json_each` would return one row for a null list instead of no rows.
     if (name.endsWith('each')) values[0] = `iif(json_type(${values.join()}) = 'null', null, ${values[0]})`
+    values[0] = `${FUNCTIONS.quoteLongNumbers}(${values[0]}, ${elementDepth(name, given[1])})`
     if (column === undefined) return `${name}(${values.join()})`
     if (position === 'joined')
       throw new RefusedExpression(
@@ -329,8 +312,10 @@ export class ExpressionRewriter {
     const window = this.callClause('over') || (cursor.accept('over') ? ` over ${cursor.take()}` : '')
     const call = { name, isDistinct, values, rest, clauses: filter + window }
     if (window === '') context.grouping.addCall(call, start)
-    const type = { isDecimal: givesDecimal(call), holdsJson: typeOfCall(name, values) }
+    const type = { isDecimal: givesDecimal(call), holdsJson: typeOfCall(name, values), format: formatOfCall(call) }
     context.constructs.add(constructName(call))
+    if (name === 'json_extract' && values.length === 2)
+      return fieldTerm(callSql(call), `(${onlyJson(values[0] as Term)}) -> (${values[1]?.sql})`)
     const [sql, text] = [selectorCallSql(call, (term) => term.sql), selectorCallSql(call, asText)]
     if (sql === null || text === null) return { sql: callSql(call), isCondition: name === 'exists', ...type }
     return { sql, text, ...type, isJson: /^(?:coalesce|ifnull)$/.test(name) && givesJson(values) }
@@ -361,45 +346,11 @@ function literalTerm(sql: string): Term {
 }
 
 function numberTerm(sql: string): Term {
-  return typeof heldNumber(sql) === 'string' ? { sql, literal: `'${sql}'` } : literalTerm(sql)
+  if (typeof heldNumber(sql) === 'string') return { ...literalTerm(`'${sql}'`), isDecimal: true, format: 'number' }
+  return { ...literalTerm(sql), isDecimal: sql.includes('.') }
 }
 
-// Decoded Protobuf messages use the JSON names of their fields, but a path may use the names declared in the .proto
-// file.
-
-/**
- * Returns SQL that chooses a path's spelling for each record. The path is used as written if the record has that field.
- * Otherwise the first matching spelling from `pathVariants` is used.
- */
-function pathInto(json: Term, path: Term, names: ShownNames): Term {
-  const [, text, collation = ''] = WRITTEN.exec(path.sql) ?? []
-  const steps = text === undefined ? null : parsePath(text.replaceAll("''", "'"))
-  if (steps?.some((step) => typeof step === 'string' && names.has(step)) !== true) return path
-  const written = toLiteral(steps)
-  const choices = [...new Set([written, ...pathVariants(steps, names).map(toLiteral)])].map(
-    (variant) => `when json_type(${onlyJson(json)}, ${variant}) notnull then ${variant}`,
-  )
-  return { sql: `(case ${choices.join(' ')} else ${written} end)${collation}` }
-}
-
-/**
- * Returns the spellings of a path that combine declared Protobuf field names and their JSON names. The spelling that
- * uses only JSON names comes first.
- */
-function pathVariants(steps: FieldPath, names: ShownNames): readonly FieldPath[] {
-  let paths: readonly FieldPath[] = [[]]
-  for (const step of steps) {
-    const spellings = [...((typeof step === 'string' ? names.get(step) : undefined) ?? []), step]
-    paths = paths.flatMap((path) => spellings.map((spelling) => [...path, spelling])).slice(0, MAX_SPELLINGS)
-  }
-  return paths
-}
-
-function toLiteral(path: FieldPath): string {
-  return `'$${path.map(stepText).join('').replaceAll("'", "''")}'`
-}
-
-function stepText(step: string | number): string {
-  if (typeof step === 'string') return `.${JSON.stringify(step)}`
-  return Number.isFinite(step) ? `[${step < 0 ? '#' : ''}${step}]` : '[#]'
+function arithmeticTerm(a: Term, operator: ArithmeticOperator, b: Term): Term {
+  const isDecimal = /[-+*/%]/.test(operator) && hasDecimal([a, b])
+  return { sql: arithmeticSql(a, operator, b), isDecimal, format: 'number' }
 }

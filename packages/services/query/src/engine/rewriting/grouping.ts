@@ -1,4 +1,5 @@
-import type { Call, Term } from './terms.ts'
+import type { Call } from './calls.ts'
+import type { Term } from './terms.ts'
 
 const AGGREGATE = /^(?:count|sum|total|avg|group_concat|string_agg|jsonb?_group_\w+)$/
 const CONSTANT = /^(?:true|false|current_(?:date|time|timestamp))$/

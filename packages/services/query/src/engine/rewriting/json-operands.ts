@@ -2,12 +2,11 @@
 // users expect. Only the records show which of the two a field is, so JSON that meets another type is checked while the
 // statement runs.
 import { FUNCTIONS } from '../functions.ts'
-import { COLUMNS } from '../messages.ts'
 
 /** What is known about the type of an operand. */
 export interface Operand {
   readonly sql: string
-  /** The SQL to use in comparisons, if the term is a literal. A number that SQLite would round is quoted as text. */
+  /** The term's SQL, if it is a literal. A number that SQLite would round is quoted as text. */
   readonly literal?: string
   /** Whether the value is JSON, also after it has passed through functions and subqueries. Default: never. */
   readonly holdsJson?: HoldsJson
@@ -25,7 +24,7 @@ const JSON_LITERAL = /^(?:'["[{]|'null'$|null$)/i
 const KEEPS_QUOTES = /^(?:coalesce|ifnull|nullif|iif|if|min|max|lag|lead|\w+_value|cast|lower|upper|[lr]?trim|replace)$/
 
 /** Returns the type of a value that has one of these types. */
-function commonType(types: readonly HoldsJson[]): HoldsJson {
+export function commonType(types: readonly HoldsJson[]): HoldsJson {
   return new Set(types).size > 1 ? 'sometimes' : (types[0] ?? 'never')
 }
 
@@ -47,31 +46,6 @@ export function typeOfChoice(values: readonly Operand[]): HoldsJson {
 export function typeOfCall(name: string, values: readonly Operand[]): HoldsJson {
   if (name === 'json' || name === 'json_quote') return 'always'
   return KEEPS_QUOTES.test(name) ? typeOfChoice(values) : 'never'
-}
-
-/** The types of a statement's columns. Columns of the same name count as one, whichever query they belong to. */
-export class ColumnTypes {
-  /** The types that the previous pass over the statement has found. */
-  private previous: ReadonlyMap<string, HoldsJson> = new Map()
-  private found = new Map<string, HoldsJson>()
-
-  define(name: string, type: HoldsJson): void {
-    const before = this.found.get(name) ?? (COLUMNS.some((column) => column === name) ? 'never' : type)
-    this.found.set(name, commonType([before, type]))
-  }
-
-  get(name: string | null): HoldsJson {
-    if (name === null) return this.previous.size > 0 ? 'sometimes' : 'never'
-    return this.previous.get(name) ?? 'never'
-  }
-
-  /** Ends a pass, and returns whether it has found more JSON columns than the previous one. */
-  endPass(): boolean {
-    const { size } = this.previous
-    this.previous = new Map([...this.found].filter(([, type]) => type !== 'never'))
-    this.found = new Map()
-    return this.previous.size > size
-  }
 }
 
 /** Whether `term` can be JSON while the operand that it is compared with is not. */

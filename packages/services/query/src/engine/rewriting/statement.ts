@@ -1,59 +1,62 @@
 // SQLite compares text byte by byte, and Node has no API for custom collations. So each statement is rewritten to
 // compare, sort and group through the functions in `functions.ts`. The rest of the statement and the stored values are
 // unchanged.
-import { tokenize } from '../../tokens.ts'
 import { FUNCTIONS } from '../functions.ts'
-import { COLUMNS, type ShownNames } from '../messages.ts'
+import { type ColumnFormat, COLUMNS, type ShownNames } from '../messages.ts'
+import { columnTypeOf, type ColumnType, ColumnTypes } from './column-types.ts'
 import { Cursor } from './cursor.ts'
 import { ExpressionRewriter, type StatementContext } from './expressions.ts'
 import { Grouping, normalize } from './grouping.ts'
-import { ColumnTypes, type HoldsJson, meetsOtherType, MIXED_JSON, typeOf } from './json-operands.ts'
-import { asCondition, DECIMAL_TYPE, isRandom, RefusedExpression, sortKeySql, type Term } from './terms.ts'
-import { SPECIAL_CLAUSE } from './verified.ts'
+import { meetsOtherType, MIXED_JSON, typeOf } from './json-operands.ts'
+import { findLookups, type Lookup, LookupWriter } from './lookups.ts'
+import { Names, Scope } from './scope.ts'
+import { type TableContext, type TableQuery, TableRewriter } from './tables.ts'
+import {
+  asCondition,
+  hasDecimal,
+  isRandom,
+  quoteIdentifier,
+  RefusedExpression,
+  sortKeySql,
+  type Term,
+} from './terms.ts'
+
+export interface RewriteOptions {
+  readonly names?: ShownNames
+  /** The topics that the statement reads. */
+  readonly topics?: readonly string[]
+  /** The lookups that the statement is to use, from an earlier result for the same statement. */
+  readonly lookups?: readonly Lookup[]
+}
 
 export interface RewriteResult {
   readonly sql: string
   /** The functions, casts and keywords that the statement uses, named as in `VERIFIED`. */
   readonly constructs: ReadonlySet<string>
-  /**
-   * The join columns that are left to SQLite's comparison, which can miss equal values that are spelled differently.
-   */
-  readonly inexactJoins: readonly string[]
+  /** The lookups that its joins and subqueries could use. */
+  readonly lookups: readonly Lookup[]
   /**
    * The `order by` and `group by` terms that are left to SQLite, because they could not be resolved to an expression.
    */
   readonly inexactKeys: readonly string[]
+  /** Returns the format of the result's column with this name. */
+  formatOf(column: string): ColumnFormat
 }
+
+/** Limits the passes, in case columns that share a name keep changing each other's type. */
+const MAX_PASSES = 20
 
 /**
  * Rewrites a statement to use our comparison rules. SQLite must already have accepted the statement. Throws if the
  * rewriter cannot parse it.
- *
- * Equality tests on `indexed` columns are left unchanged, so that joins can still use SQLite's automatic index.
- * Equality tests on `keyed` columns follow our rules, and use an index on the normalized join keys.
  */
-export function rewriteStatement(
-  sql: string,
-  indexed: ReadonlySet<string>,
-  keyed: ReadonlySet<string> = new Set(),
-  names: ShownNames = new Map(),
-): RewriteResult {
+export function rewriteStatement(sql: string, options: RewriteOptions = {}): RewriteResult {
   const types = new ColumnTypes()
-  // A column can be used before the subquery that defines it, so a statement with JSON columns takes several passes.
-  for (;;) {
-    const statement = new StatementRewriter(sql, { indexed, keyed, names, types })
-    const rewritten = statement.clauses()
-    if (types.endPass()) continue
-    const { constructs, inexactJoins, inexactKeys } = statement
-    return { sql: rewritten, constructs, inexactJoins: [...inexactJoins], inexactKeys: [...inexactKeys] }
+  // A column can be used before the subquery that defines it, so its type is known only in the next pass.
+  for (let pass = 1; ; pass++) {
+    const result = new StatementRewriter(sql, types, options).rewrite()
+    if (!types.endPass() || pass === MAX_PASSES) return result
   }
-}
-
-interface RewriteOptions {
-  readonly indexed: ReadonlySet<string>
-  readonly keyed: ReadonlySet<string>
-  readonly names: ShownNames
-  readonly types: ColumnTypes
 }
 
 /** An item of the select list, or null for `*`. */
@@ -64,16 +67,15 @@ interface Query {
   /** The items of the query's first and last `select`. The first `select` names the result's columns. */
   first: readonly Item[] | null
   last: readonly Item[]
+  firstScope: Scope | null
   isCompound: boolean
   isDistinct: boolean
   /** Whether the query's last `select` returns at most one row. */
   givesOneRow: boolean
-  /** The names in `with name(a, b) as`, until the query that they belong to has been read. */
-  columnList: readonly string[]
 }
 
 function newQuery(): Query {
-  return { first: null, last: [], isCompound: false, isDistinct: false, givesOneRow: false, columnList: [] }
+  return { first: null, last: [], firstScope: null, isCompound: false, isDistinct: false, givesOneRow: false }
 }
 
 const AFTER_ITEM = /^(?:,|from|where|group|having|window|order|limit|union|intersect|except)$/
@@ -81,46 +83,41 @@ const DIRECTION = /^(?:asc|desc|nulls|first|last)$/
 /** The topic columns in which equal values are always spelled the same. */
 const PLAIN_COLUMNS: readonly string[] = ['partition', 'offset', 'time']
 
-class StatementRewriter implements StatementContext {
-  readonly inexactJoins = new Set<string>()
-  readonly inexactKeys = new Set<string>()
+class StatementRewriter implements StatementContext, TableContext {
   readonly constructs = new Set<string>()
-  readonly hasDecimals: boolean
   readonly names: ShownNames
+  readonly types: ColumnTypes
+  readonly tableNames: Names
+  readonly lookups: LookupWriter
   grouping = new Grouping()
-  /** The aliases that the statement has defined so far. */
-  private readonly aliases = new Set<string>()
-  private readonly types: ColumnTypes
+  scope = new Scope(-1)
+  private readonly scopes: Scope[] = []
+  private readonly inexactKeys = new Set<string>()
   private readonly cursor: Cursor
   private readonly expressions: ExpressionRewriter
-  private readonly indexed: ReadonlySet<string>
-  private readonly keyed: ReadonlySet<string>
-  /**
-   * Whether every table in the statement is a topic. Only then does a column name such as `offset` imply the column's
-   * type, because a subquery can give that name to any value.
-   */
-  private readsOnlyTopics = true
+  private readonly tables: TableRewriter
 
-  constructor(sql: string, { indexed, keyed, names, types }: RewriteOptions) {
+  constructor(sql: string, types: ColumnTypes, { names = new Map(), topics = [], lookups = [] }: RewriteOptions) {
     this.types = types
     this.names = names
-    this.hasDecimals = DECIMAL_TYPE.test(sql) || mayHaveFieldColumns(sql)
+    this.tableNames = new Names(topics)
+    this.lookups = new LookupWriter(lookups)
     this.cursor = new Cursor(sql)
     this.expressions = new ExpressionRewriter(this.cursor, this)
-    this.indexed = indexed
-    this.keyed = keyed
+    this.tables = new TableRewriter(this.cursor, this.expressions, this)
   }
 
-  isKeyed(a: Term, b: Term): boolean {
-    return a.isCollated !== true && b.isCollated !== true && [a, b].some(({ column = '' }) => this.keyed.has(column))
-  }
-
-  isIndexed(a: Term, b: Term): boolean {
-    const column = [a.column, b.column].find((name) => name !== undefined && this.indexed.has(name))
-    if (column === undefined || a.literal !== undefined || b.literal !== undefined) return false
-    const isPlain = PLAIN_COLUMNS.includes(column) && a.column === b.column
-    if (!isPlain || this.aliases.has(column)) this.inexactJoins.add(column)
-    return true
+  rewrite(): RewriteResult {
+    const query = newQuery()
+    const sql = this.clauses(query)
+    const formatOf = (column: string): ColumnFormat => {
+      // SQLite appends a number to a repeated name, as in `value:1`.
+      const [, name = '', repeats = '0'] = /^(.*?)(?::(\d+))?$/s.exec(column.toLowerCase()) ?? []
+      const item = query.first?.filter((candidate) => candidate?.name.toLowerCase() === name)[Number(repeats)]
+      return item ? columnTypeOf(item.term).format : this.types.get(name).format
+    }
+    const lookups = this.scopes.flatMap((scope) => findLookups(scope, this.tableNames))
+    return { sql, constructs: this.constructs, lookups, inexactKeys: [...this.inexactKeys], formatOf }
   }
 
   clauses(query = newQuery()): string {
@@ -128,17 +125,14 @@ class StatementRewriter implements StatementContext {
       throw new RefusedExpression(
         'A range frame with a distance cannot take its order from a named window. Write "order by" before "range".',
       )
-    const outer = this.grouping
+    const { grouping, scope } = this
     let sql = ''
     while (!this.cursor.isAtEnd)
       sql = this.cursor.accept('order', 'by') ? this.withOrderBy(sql, query) : `${sql} ${this.clause(query)}`
     this.endSelect(query)
-    this.grouping = outer
+    this.grouping = grouping
+    this.scope = scope
     return sql
-  }
-
-  columnType(name: string | null): HoldsJson {
-    return this.types.get(name)
   }
 
   subquery(use: 'value' | 'list'): Term {
@@ -146,29 +140,41 @@ class StatementRewriter implements StatementContext {
     const sql = this.clauses(query)
     if (use === 'value' && (query.isCompound || !query.givesOneRow) && !/ limit 1(?: offset .*)?$/i.test(sql))
       this.constructs.add('a subquery that may give several rows (only the first one is used)')
-    return this.queryTerm(sql, query)
+    const items = query.last.filter((item) => item !== null)
+    const columns =
+      items.length < query.last.length ? [this.types.unknown.holdsJson] : items.map(({ term }) => typeOf(term))
+    const { isDecimal, format } = this.typeAt(query, 0)
+    return { sql: `(${sql})`, columns, isDecimal, format }
   }
 
-  private queryTerm(sql: string, { last }: Query): Term {
-    const items = last.filter((item) => item !== null)
-    return {
-      sql: `(${sql})`,
-      columns: items.length < last.length ? [this.types.get(null)] : items.map(({ term }) => typeOf(term)),
-    }
+  table(): TableQuery {
+    const query = newQuery()
+    return { sql: this.clauses(query), first: query.firstScope, typeAt: (column) => this.typeAt(query, column) }
   }
 
-  /** Reads what follows an opening parenthesis outside an expression: a table, or a list of column names. */
-  private parenthesized(query: Query): string {
-    const { cursor } = this
-    this.readsOnlyTopics = false
-    const [start, inner] = [cursor.next, newQuery()]
-    const table = this.queryTerm(this.clauses(inner), inner)
-    for (const [at, name] of query.columnList.entries()) this.types.define(name, typeOf(table, at))
-    const isColumnList = cursor.word(1) === 'as' && /^(?:\(|not|materialized)$/.test(cursor.word(2))
-    const tokens = isColumnList ? tokenize(cursor.since(start)) : []
-    query.columnList = tokens.filter(({ kind }) => kind !== 'sign').map(({ text }) => text.toLowerCase())
-    cursor.expect(')')
-    return table.sql
+  private typeAt({ first, last }: Query, column: number): ColumnType {
+    if (first === null) return columnTypeOf({ sql: '' })
+    const [own, other] = [last, first].map((items) => itemAt(items, String(column + 1)))
+    if (!own || !other) return this.types.unknown
+    return { ...columnTypeOf(own.term), isDecimal: hasDecimal([own.term, other.term]) }
+  }
+
+  condition(clause: 'where' | 'on'): string {
+    const read = (): string => `${this.cursor.take()} ${asCondition(this.expressions.read())}`
+    return this.grouping.ignoring(() => this.scope.readCondition(clause, read))
+  }
+
+  nested(read: () => string): string {
+    const { scope } = this
+    this.beginScope()
+    const sql = read()
+    this.scope = scope
+    return sql
+  }
+
+  private beginScope(): void {
+    this.scope = new Scope(this.cursor.next.at)
+    this.scopes.push(this.scope)
   }
 
   private endSelect(query: Query): void {
@@ -181,7 +187,7 @@ class StatementRewriter implements StatementContext {
 
   /** Resolves a name in an expression to a select item. A topic column of the same name takes precedence. */
   private aliasedItem(name: string | undefined, { last }: Query): Item | undefined {
-    if (this.readsOnlyTopics && COLUMNS.some((column) => column === name)) return undefined
+    if (this.tables.readsOnlyTopics && COLUMNS.some((column) => column === name)) return undefined
     return last.find((item) => item?.isNamed === true && item.name === name && item.term.column !== name)
   }
 
@@ -190,37 +196,41 @@ class StatementRewriter implements StatementContext {
     const { cursor, expressions } = this
     const word = cursor.word()
     if (word === 'select') return this.select(query)
-    const condition = (): string => `${cursor.take()} ${asCondition(expressions.read())}`
-    if (word === 'where' || word === 'on') return this.grouping.ignoring(condition)
-    if (word === 'having') return condition()
+    if (cursor.accept('with')) return `with ${this.tables.readWith()}`
+    if (cursor.accept('from')) return `from ${this.tables.readFrom()}`
+    if (word === 'where') return this.condition(word)
+    if (word === 'having') return `${cursor.take()} ${asCondition(expressions.read())}`
     if (word === 'values') return `${cursor.take()} ${cursor.list(() => expressions.read().sql).join(', ')}`
     if (cursor.accept('group', 'by')) return `group by ${cursor.list(() => this.readGroupKey(query)).join()}`
     if (cursor.accept('partition', 'by'))
       return `partition by ${cursor.list(() => sortKeySql(expressions.read())).join()}`
-    if (/^jsonb?_(?:each|tree)$/.test(word) && cursor.word(1) === '(')
-      return expressions.readTableFunction(cursor.word(-1) === 'from' ? 'first' : 'joined')
-    if (cursor.accept('(')) return this.parenthesized(query)
     query.isCompound ||= /^(?:union|intersect|except)$/.test(word)
-    if (SPECIAL_CLAUSE.test(word)) this.constructs.add(word)
-    if (word === 'using' && !this.readsOnlyTopics) this.constructs.add('"using" with a subquery (5 does not match "5")')
-    return cursor.take()
+    if (!cursor.accept('(')) return cursor.take()
+    const sql = this.clauses()
+    cursor.expect(')')
+    return `(${sql})`
   }
 
   private select(query: Query): string {
     const { cursor } = this
     this.endSelect(query)
     this.grouping = new Grouping()
+    this.beginScope()
+    // In `values … union select …`, the columns have the names that `values` gives them.
+    if (!query.isCompound) query.firstScope = this.scope
     query.isDistinct = cursor.word(1) === 'distinct'
     const start = `${cursor.take()} ${/^(?:distinct|all)$/.test(cursor.word()) ? cursor.take() : ''}`
     const items = cursor.list(() => this.item())
     query.last = items.map(({ item }) => item)
     for (const [at, item] of query.last.entries()) {
       if (item === null) continue
-      if (item.name !== item.term.column) this.types.define(item.name, typeOf(item.term))
+      if (item.name !== item.term.column) this.types.define(item.name, columnTypeOf(item.term))
       // `union`, `intersect` and `except` compare the columns of their queries.
-      const first = query.first?.[at]?.term
-      if (first && (meetsOtherType(first, item.term) || meetsOtherType(item.term, first)))
+      const first = query.first?.[at]
+      if (!first) continue
+      if (meetsOtherType(first.term, item.term) || meetsOtherType(item.term, first.term))
         this.constructs.add(MIXED_JSON)
+      if (item.term.isDecimal === true) this.types.define(first.name, { ...columnTypeOf(first.term), isDecimal: true })
     }
     query.first ??= query.last
     query.givesOneRow = cursor.word() !== 'from'
@@ -231,23 +241,36 @@ class StatementRewriter implements StatementContext {
   /** Reads a select item. An item without an alias is named after its original text, not the rewritten SQL. */
   private item(): { readonly sql: string; readonly item: Item } {
     const { cursor } = this
-    if (cursor.accept('*')) return { sql: '*', item: null }
-    if (cursor.word(1) === '.' && cursor.word(2) === '*')
-      return { sql: cursor.take() + cursor.take() + cursor.take(), item: null }
     const start = cursor.next
+    if (cursor.word() === '*' || (cursor.word(1) === '.' && cursor.word(2) === '*'))
+      return { sql: this.star(), item: null }
     const term = this.expressions.read()
     if (cursor.isAtBracket) this.constructs.add('[…] after a value (it names the column, and selects no element)')
     if (cursor.accept('as') || !(cursor.isAtEnd || AFTER_ITEM.test(cursor.word()))) {
-      const name = cursor.next.text.toLowerCase()
-      if (name !== term.column) this.aliases.add(name)
-      return { sql: `${term.sql} as ${cursor.take()}`, item: { term, name, isNamed: true } }
+      const alias = cursor.takeName()
+      this.scope.outputs.push(alias)
+      return {
+        sql: `${term.sql} as ${quoteIdentifier(alias)}`,
+        item: { term, name: alias.toLowerCase(), isNamed: true },
+      }
     }
     const name = term.column ?? cursor.since(start)
+    this.scope.outputs.push(name)
     const keepsName = term.column !== undefined || (term.isCollated === true && !term.sql.includes('('))
     return {
       sql: keepsName ? term.sql : `${term.sql} as ${quoteIdentifier(name)}`,
       item: { term, name, isNamed: false },
     }
+  }
+
+  private star(): string {
+    const { cursor, scope } = this
+    const start = cursor.next
+    const alias = cursor.word() === '*' ? null : cursor.takeName().toLowerCase()
+    cursor.accept('.')
+    cursor.expect('*')
+    scope.outputs.push({ star: alias })
+    return this.lookups.star(scope, alias) ?? cursor.since(start)
   }
 
   /** Reads an `order by` clause, and applies it to the SQL in `before`. */
@@ -308,15 +331,10 @@ class StatementRewriter implements StatementContext {
     const named = query.last.find((item) => item?.isNamed === true && item.name === term.column)
     // With `select *`, do not wrap a plain column in the sort key function. In a join, SQLite accepts the bare name in
     // `order by`, but would find it ambiguous inside a function call.
-    const isPlain = this.readsOnlyTopics && PLAIN_COLUMNS.includes(term.column ?? '')
+    const isPlain = this.tables.readsOnlyTopics && PLAIN_COLUMNS.includes(term.column ?? '')
     if (named === undefined && isPlain && query.last.includes(null)) return term.sql
     return named === undefined || term.sql.includes('.') ? this.groupKey(term, query) : keyOfItem(term, named)
   }
-}
-
-/** Whether a subquery or `json_each` may turn a field into a column. */
-function mayHaveFieldColumns(sql: string): boolean {
-  return /_(?:each|tree)\b/i.test(sql) || (/\(\s*select\b/i.test(sql) && /->|_extract\b/i.test(sql))
 }
 
 /** Whether a frame such as `range 5 preceding` comes after the next `skipped` tokens. */
@@ -353,8 +371,4 @@ function columnOfCompound(term: Term, { first }: Query): string | null {
       )
   if (item === undefined || item === null) return items.includes(null) ? (term.column ?? null) : null
   return items.find((candidate) => candidate?.name === item.name) === item ? item.name : null
-}
-
-export function quoteIdentifier(name: string): string {
-  return `"${name.replaceAll('"', '""')}"`
 }

@@ -3,6 +3,7 @@
 import type { Operator } from '../../comparing/comparison.ts'
 import type { ArithmeticOperator } from '../arithmetic.ts'
 import { FUNCTIONS } from '../functions.ts'
+import type { ColumnFormat } from '../messages.ts'
 import { checkedSql, type Operand, typeOf } from './json-operands.ts'
 
 /** A rewritten SQL expression, and what is known about it. */
@@ -20,10 +21,13 @@ export interface Term extends Operand {
   /** Whether the term is the result of `||`. */
   readonly isConcatenation?: boolean
   /**
-   * Whether the term would have the type `numeric` in PostgreSQL. The value alone does not show this, because SQLite
-   * stores a whole decimal as an integer.
+   * Whether the term may have a fraction, so that its division must keep one. The value alone does not show this,
+   * because JSON and SQLite store a whole decimal as an integer.
    */
   readonly isDecimal?: boolean
+  readonly format?: ColumnFormat
+  /** The SQL that yields this term as an element of JSON, if SQLite's own conversion could change its digits. */
+  readonly json?: string
   /** Whether the term always evaluates to 1, 0 or null. */
   readonly isCondition?: boolean
   /**
@@ -108,7 +112,7 @@ function rowComparisonSql(a: readonly Term[], operator: Operator, b: readonly Te
 }
 
 /** Converts JSON null to SQL null, because `->` returns the text `null` for a null field. */
-function withSqlNull({ sql, isJson }: Term): string {
+export function withSqlNull({ sql, isJson }: Term): string {
   return isJson === true ? `nullif(${sql}, 'null')` : sql
 }
 
@@ -118,10 +122,6 @@ export function hasDecimal(terms: readonly Term[]): boolean {
 
 export function arithmeticSql(a: Term, operator: ArithmeticOperator, b: Term): string {
   if (operator === '/' && hasDecimal([a, b])) return `${FUNCTIONS.divideDecimals}(${withSqlNull(a)}, ${withSqlNull(b)})`
-  // A record's double 5.0 becomes the integer 5 in JSON, so dividing fields can truncate unexpectedly. Use a function
-  // that warns about this.
-  if (operator === '/' && /->>|json_extract\(/.test(a.sql + b.sql))
-    return `${FUNCTIONS.divideFields}(${withSqlNull(a)}, ${withSqlNull(b)})`
   return `${FUNCTIONS.calculate}(${withSqlNull(a)}, '${operator}', ${withSqlNull(b)})`
 }
 
@@ -162,11 +162,31 @@ export function joinKeySql({ sql, literal }: Term): string {
   return `${FUNCTIONS.joinKey}(${literal ?? sql})`
 }
 
+/** Returns the SQL for a term as text, with exactly its digits. */
+export function asText({ sql, text, format }: Term): string {
+  return text ?? (format === 'number' ? `${FUNCTIONS.text}(${sql})` : sql)
+}
+
 /**
- * Returns the SQL for a term as text. Fields keep all their digits, and the `value` column becomes its displayed text.
+ * Returns the term for an element of JSON. `value` is the SQL that extracts it as an SQL value, and `json` the SQL that
+ * extracts it as JSON. SQLite rounds a long number to a double, so such a number is read from its JSON instead.
  */
-export function asText({ sql, text, column }: Term): string {
-  return text ?? (column === 'value' ? `${FUNCTIONS.text}(${sql})` : sql)
+export function fieldTerm(value: string, json: string): Term {
+  const isDouble = `typeof(${value}) = 'real'`
+  const mayBeRounded = `${isDouble} and (length(${json}) > 15 or (${json}) glob '*[eE]*')`
+  return {
+    sql: `iif(${mayBeRounded}, ${FUNCTIONS.fieldNumber}(${json}), ${value})`,
+    json: `iif(${isDouble}, ${json}, ${value})`,
+    isDecimal: true,
+  }
+}
+
+/** Returns the format of an expression that gives one of these values. */
+export function formatOfChoice(values: readonly Term[]): ColumnFormat {
+  const formats = values.flatMap(({ format = 'plain', literal = '' }) =>
+    /^(?:null|-?[\d.]+)$/i.test(literal) ? [] : format,
+  )
+  return formats.includes('json') ? 'json' : formats.length > 0 && !formats.includes('plain') ? 'number' : 'plain'
 }
 
 type KeyOf = (term: Term, at: number) => string
@@ -231,97 +251,15 @@ function rowInQuery(row: Term, width: number, query: string): string {
 const JSON_FORMS = 5
 
 /**
- * Guards a column that is used as JSON, so that a non-JSON value yields null and a note in the result. Without the
- * guard, one such record would abort the whole statement. Expressions other than columns are not guarded.
+ * Guards a column that is used as JSON, so that a non-JSON value is reported with its text, and can be skipped.
+ * Expressions other than columns are not guarded.
  */
 export function onlyJson({ sql, column }: Term): string {
   if (column === undefined) return sql
-  // Keys and values need no note here, because non-JSON ones are counted while the records are loaded.
-  const otherwise = column === 'key' || column === 'value' ? 'null' : `${FUNCTIONS.notJson}(${sql})`
+  const otherwise = `${FUNCTIONS.notJson}(${sql}, ${Number(column === 'key' || column === 'value')})`
   return `iif(json_valid(${sql}, ${JSON_FORMS}), ${sql}, ${otherwise})`
 }
 
-export interface Call {
-  readonly name: string
-  readonly isDistinct: boolean
-  readonly values: readonly Term[]
-  /** What follows the last argument, such as `order by` or the type of a cast. */
-  readonly rest: string
-  /** The call's `filter` and `over` clauses. */
-  readonly clauses: string
-}
-
-export const READS_JSON = /^jsonb?_(?:extract|each|tree|type|array_length)$/
-
-const READS_TEXT =
-  /^(?:group_concat|string_agg|concat|concat_ws|replace|substr|substring|instr|length|[lr]?trim|upper|lower)$/
-const READS_NUMBERS = /^(?:sum|total|avg|abs|ceil|ceiling|floor|trunc|sign|exp)$/
-const HAS_DOMAIN = /^(?:sqrt|pow|power|ln|log|log2|log10|asin|acos|acosh|atanh)$/
-const READS_TIME = /^(?:date|time|datetime|julianday|unixepoch|strftime|timediff)$/
-const WRITES_JSON = /^jsonb?_(?:array|object|group_array|group_object|insert|replace|set|quote)$/
-
-/**
- * Rewrites a call that returns one of its arguments, such as `coalesce`, applying `result` to each. Returns null for
- * other calls.
- */
-export function selectorCallSql({ name, values }: Call, result: (term: Term) => string): string | null {
-  if (name === 'coalesce' || name === 'ifnull') return `${name}(${values.map(result).join()})`
-  if (name === 'iif' || name === 'if')
-    return `iif(${values.map((term, at) => (at % 2 === 0 && at < values.length - 1 ? asCondition(term) : result(term))).join()})`
-  const [first, second] = values
-  if (name !== 'nullif' || first === undefined || second === undefined || isRandom(first)) return null
-  return `iif(${comparisonSql(first, '=', second)}, null, ${result(first)})`
-}
-
-export const DECIMAL_TYPE = /\bas\s+(?:decimal|numeric)\b/i
-const KEEPS_TYPE = /^(?:sum|min|max|abs|floor|ceil|ceiling|trunc|mod|coalesce|ifnull|nullif|iif|lag|lead|\w+_value)$/
-
-export function givesDecimal({ name, values, rest }: Call): boolean {
-  return name === 'cast' ? DECIMAL_TYPE.test(rest) : KEEPS_TYPE.test(name) && hasDecimal(values)
-}
-
-function castOperand(term: Term, type: string): string {
-  if (/text|char|clob/i.test(type)) return asText(term)
-  if (/bool/i.test(type)) return `((${asCondition(term)}) != 0)`
-  if (/int/i.test(type)) return `${FUNCTIONS.integer}(${withSqlNull(term)})`
-  const [size, scale = '0'] = /\(\s*\d+\s*(?:,\s*(\d+)\s*)?\)/.exec(type) ?? []
-  if (DECIMAL_TYPE.test(type) && size !== undefined) return `${FUNCTIONS.round}(${withSqlNull(term)}, ${scale})`
-  return /blob/i.test(type) ? term.sql : asNumber(term)
-}
-
-/**
- * Adds a validity check around the time argument of a date function. The check is omitted if a modifier such as
- * `unixepoch` follows and gives the unit of a numeric time.
- */
-function timeArguments(name: string, values: readonly string[]): readonly string[] {
-  const timeAt = name === 'strftime' ? 1 : 0
-  if (/^'(?:unixepoch|julianday|auto)'$/i.test(values[timeAt + 1] ?? '')) return values
-  return values.map((sql, at) => (at === timeAt || name === 'timediff' ? `${FUNCTIONS.time}(${sql})` : sql))
-}
-
-export function callSql({ name, isDistinct, values, rest, clauses }: Call): string {
-  const call = (all: readonly string[]): string =>
-    `${name}(${isDistinct ? 'distinct ' : ''}${all.join(', ')} ${rest}) ${clauses}`
-  const [first, second] = values
-  const plain = values.map(({ sql }) => sql)
-  if (name === 'round') return `cast(${FUNCTIONS.round}(${withSqlNull(first as Term)}, ${second?.sql ?? 0}) as real)`
-  if (READS_NUMBERS.test(name)) return call(values.map(asNumber))
-  if (first === undefined || values.some(({ isCollated }) => isCollated === true)) return call(plain)
-  if (name === 'min' || name === 'max')
-    return `${FUNCTIONS.unranked}(${call(values.map(({ sql, literal }) => `${FUNCTIONS.ranked}(${literal ?? sql})`))})`
-  if (name === 'count' && isDistinct) return call([sortKeySql(first)])
-  // Map `string` to `text`, because SQLite treats an unknown type as numeric.
-  if (name === 'cast' && /\bstring\b/i.test(rest)) return `cast(${asText(first)} as text)`
-  if (name === 'cast') return call([castOperand(first, rest)])
-  if (READS_TEXT.test(name)) return call(values.map(asText))
-  // SQLite silently returns null for invalid arguments. So if the result is null, call `report` with the arguments
-  // joined as text. A null argument makes that text null too, in which case nothing is reported.
-  const checked = (sql: string, report: string): string =>
-    `coalesce(${sql}, ${report}('${name}', (${plain.join(") || ', ' || (")})))`
-  if (HAS_DOMAIN.test(name)) return checked(call(values.map(asNumber)), FUNCTIONS.outOfDomain)
-  if (READS_TIME.test(name)) return checked(call(timeArguments(name, plain)), FUNCTIONS.invalidTime)
-  if (name === 'mod' && second !== undefined) return arithmeticSql(first, '%', second)
-  if (WRITES_JSON.test(name))
-    return call(values.map(({ sql, isField }) => (isField === true ? `${FUNCTIONS.forJson}(${sql})` : sql)))
-  return call(READS_JSON.test(name) ? [onlyJson(first), ...plain.slice(1)] : plain)
+export function quoteIdentifier(name: string): string {
+  return `"${name.replaceAll('"', '""')}"`
 }

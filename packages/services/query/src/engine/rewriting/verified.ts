@@ -1,4 +1,4 @@
-import { type Call, DECIMAL_TYPE } from './terms.ts'
+import { type Call, DECIMAL_TYPE } from './calls.ts'
 
 /**
  * The functions, casts and keywords that `e2e/postgres-queries.test.ts` checks against PostgreSQL. That test fails if
@@ -11,9 +11,6 @@ export const VERIFIED: ReadonlySet<string> = new Set([
   ...'count sum'.split(' ').map((name) => `${name}(distinct)`),
   ...'text varchar int integer bigint real decimal numeric boolean'.split(' ').map((type) => `cast as ${type}`),
 ])
-
-/** Clause keywords with SQLite-specific behavior. Keywords that compare whole rows are handled by `Spellings`. */
-export const SPECIAL_CLAUSE = /^(?:recursive|natural)$/
 
 /**
  * The maximum number of arguments with which each function is verified against PostgreSQL. With more arguments the

@@ -13,3 +13,14 @@ export class QueryLimitError extends MillraceError {
     this.limit = limit
   }
 }
+
+/** Thrown when the result would depend on a key or value that cannot be read. */
+export class UndecodableError extends MillraceError {
+  static readonly HOW_TO_LIST = 'To list such records, use: where error is not null or not json_valid(value).'
+
+  constructor(message: string) {
+    super('REQUEST_REFUSED', message, {
+      fix: `${UndecodableError.HOW_TO_LIST} To treat them as null, skip undecodable records.`,
+    })
+  }
+}
