@@ -120,7 +120,8 @@ export class Admin extends BackupAdmin {
     this.features = new FeatureAdmin(this.calls)
     this.health = new HealthAdmin(this.calls)
     this.integrity = new IntegrityAdmin(this.calls)
-    this.quorum = new QuorumAdmin(this.calls)
+    // A broker holds these requests while there is no controller, which would block all others on their connection.
+    this.quorum = new QuorumAdmin(new AdminCalls(cluster, new ConnectionPool(cluster.options)))
     this.logDirs = new LogDirAdmin(this.calls)
     this.nodes = new NodeAdmin(this.calls)
     this.transactions = new TransactionAdmin(this.calls)
