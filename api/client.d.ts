@@ -800,6 +800,7 @@ export declare function findAuthorizationError(error: unknown): Error | null;
 export interface FirstRecord {
   readonly offset: number;
   readonly state: 'found' | 'open' | 'denied';
+  readonly timestamp?: number;
 }
 
 export interface Format<T> {

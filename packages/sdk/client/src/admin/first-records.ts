@@ -35,11 +35,14 @@ export interface FirstRecord {
    * - `denied`: this client is not authorized to read the topic.
    */
   readonly state: 'found' | 'open' | 'denied'
+  /** The record's timestamp in milliseconds since the Unix epoch, if it was found and could be read. */
+  readonly timestamp?: number
 }
 
 interface Search extends TopicPartition {
   next: number
   state: FirstRecord['state']
+  timestamp?: number
   /** Whether the search can make no further progress in this call. */
   isDone: boolean
   /**
@@ -81,7 +84,11 @@ export async function firstRecords(
   })
   const byLeader = Map.groupBy(searches.values(), ({ topic, partition }) => call.cluster.leader(topic, partition))
   await Promise.all(Array.from(byLeader, ([leader, some]) => searchAt(call, leader, some)))
-  return requested.map(({ next, state }) => ({ offset: next, state }))
+  return requested.map(({ next, state, timestamp }) => ({
+    offset: next,
+    state,
+    ...(timestamp !== undefined && { timestamp }),
+  }))
 }
 
 async function searchAt(call: AdminCall, leader: number, searches: readonly Search[]): Promise<void> {
@@ -135,7 +142,9 @@ function advance(search: Search, data: Fetched | undefined): boolean {
     while (!reader.done && search.state === 'open') {
       const [first] = reader.read()
       search.next = first?.offset ?? reader.next
-      if (first !== undefined) search.state = 'found'
+      if (first === undefined) continue
+      search.state = 'found'
+      search.timestamp = first.timestamp
     }
   } catch (error) {
     // A corrupt batch counts as found, because a consumer would stop there too.
