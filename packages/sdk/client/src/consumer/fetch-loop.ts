@@ -3,6 +3,7 @@ import type { Cluster } from '../cluster/cluster.ts'
 import type { ConnectionPool } from '../cluster/connection-pool.ts'
 import { startOffsets, type StartPosition } from '../cluster/list-offsets.ts'
 import { KafkaError } from '../errors.ts'
+import { type FailedRecords, failedRecords } from '../records/failed-records.ts'
 import type { RecordDecoder } from '../records/decoder.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 import type { ClientTimer } from '../world.ts'
@@ -20,7 +21,7 @@ interface FetchLoopDeps {
   /** Aborted when the consumer begins to close. */
   readonly signal: AbortSignal
   /** Closes the consumer. */
-  readonly fail: (error: unknown, record?: TopicPartition & { readonly offset: number }) => void
+  readonly fail: (error: unknown, records?: FailedRecords | null) => void
   /** The hooks of the consumer group, or null for a consumer without a group. */
   readonly group: {
     /**
@@ -211,10 +212,10 @@ export class FetchLoop {
 
   /**
    * Stops the consumer after an application error, unless the task's partition is already lost. Either way, the records
-   * are redelivered.
+   * are redelivered. `records` are those that may have caused the error.
    */
-  failed(task: Task, error: unknown): void {
-    if (task.cursor.owner.state !== 'lost') this.deps.fail(error, task.entry.records[0])
+  failed(task: Task, error: unknown, records = task.entry.records.slice(0, 1)): void {
+    if (task.cursor.owner.state !== 'lost') this.deps.fail(error, failedRecords(records))
     this.end(task)
   }
 

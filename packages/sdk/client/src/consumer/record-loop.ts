@@ -1,4 +1,5 @@
 import type { RecordDecoder } from '../records/decoder.ts'
+import { type FailedRecords, failedRecords } from '../records/failed-records.ts'
 import { DecodingError } from '../records/formats.ts'
 import type { ConsumedRecord } from '../records/record.ts'
 import type { ClientCounts } from '../telemetry/metrics.ts'
@@ -14,6 +15,8 @@ export interface RecordLoopDeps<K, V> {
   readonly isAtEnd: () => boolean
   /** Closes the consumer. If an error has stopped the consumer, rejects with that error. */
   readonly close: () => Promise<void>
+  /** Called before `close` when the application leaves the loop, with the records that it has not finished. */
+  readonly onExit?: (records: FailedRecords | null) => void
 }
 
 type Batch<K, V> = readonly ConsumedRecord<K, V>[]
@@ -46,7 +49,7 @@ export class RecordLoop<K, V> {
   }
 
   records(): AsyncIterator<ConsumedRecord<K, V>, undefined> {
-    return this.iterate(() => this.nextRecord())
+    return this.iterate(() => this.nextRecord(), 1)
   }
 
   /**
@@ -80,7 +83,7 @@ export class RecordLoop<K, V> {
       const records = this.decodeBatch(task)
       if (!(records instanceof DecodingError)) return this.deliver(task, records)
       return this.skip(task, records, yieldsSkipped ? [] : null)
-    })
+    }, Number.POSITIVE_INFINITY)
   }
 
   /**
@@ -170,7 +173,8 @@ export class RecordLoop<K, V> {
     return null
   }
 
-  private iterate<T>(ready: () => Ready<T>): AsyncIterator<T, undefined> {
+  /** `maxRecords` is how many records of the current task the application gets at once. */
+  private iterate<T>(ready: () => Ready<T>, maxRecords: number): AsyncIterator<T, undefined> {
     return {
       next: () => {
         // Fast path: return a buffered record immediately if no earlier call is pending.
@@ -184,6 +188,9 @@ export class RecordLoop<K, V> {
       },
       // The loop exited in the middle of a record, perhaps with an error: the record is not treated as handled.
       return: async () => {
+        const { cursor, entry } = this.current ?? {}
+        const open = entry?.records.slice(0, maxRecords).filter(({ offset }) => offset >= (cursor?.queue.handled ?? 0))
+        this.deps.onExit?.(cursor?.isLive === true ? failedRecords(open ?? []) : null)
         const closing = this.deps.close().catch(() => undefined)
         for (const task of [...this.joined.splice(0), this.current]) if (task !== null) this.deps.fetchLoop.end(task)
         this.current = null

@@ -1,5 +1,6 @@
 import type { FetchLoop } from '../consumer/fetch-loop.ts'
 import type { LeaderEpochs } from '../consumer/leader-epochs.ts'
+import type { FailedRecords } from '../records/failed-records.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 import type { GroupStart } from './offsets/group-start.ts'
 import type { Shutdown } from './shutdown.ts'
@@ -12,6 +13,7 @@ interface ConsumerInternalsDeps {
 
 /** What Connect and the KafkaJS replacement need from a group consumer, beyond its public API. */
 export class ConsumerInternals {
+  commitsStartOnFailure = false
   private readonly deps: ConsumerInternalsDeps
 
   constructor(deps: ConsumerInternalsDeps) {
@@ -23,9 +25,13 @@ export class ConsumerInternals {
     return this.deps.shutdown.failure
   }
 
-  /** Records an error as the reason for leaving the group. Call it before the consumer is closed. */
-  reportFailure(error: unknown): void {
-    this.deps.shutdown.reportFailure(error)
+  /**
+   * Records an error as the reason for leaving the group. Call it before the consumer is closed. With `commitStart`, a
+   * partition without a committed offset gets one to hold that reason, whatever the consumer's option says.
+   */
+  reportFailure(error: unknown, records: FailedRecords | null, { commitStart = false } = {}): void {
+    this.commitsStartOnFailure ||= commitStart
+    this.deps.shutdown.reportFailure(error, records)
   }
 
   /** Returns the leader epochs of the records that were read from a partition of this member. */

@@ -35,6 +35,7 @@ import { DelayedRetries } from './handling/delayed-retries.ts'
 import { type BatchHandler, runBatches } from './handling/run-batches.ts'
 import { runHandler } from './handling/run-handler.ts'
 import { handleInTransactions, type TransactionHandler } from './handling/run-in-transactions.ts'
+import { failureReason } from './membership/failure-reason.ts'
 import { Member } from './membership/member.ts'
 import { SubscribedTopics } from './membership/subscribed-topics.ts'
 import { Committer } from './offsets/committer.ts'
@@ -133,11 +134,12 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
       settings,
     ))
     const isAtEnd = (): boolean => groupEnd?.isReached === true
-    this.loop = new RecordLoop({ fetchLoop, decoder, counts: telemetry.counts, isAtEnd, close })
+    const onExit = shutdown.reportLoopExit.bind(shutdown)
+    this.loop = new RecordLoop({ fetchLoop, decoder, counts: telemetry.counts, isAtEnd, close, onExit })
     const progressDeps = { cluster, group, fetchLoop, partitions, committer, member, markCurrentHandled }
     this.transactionProgress = new TransactionProgress(progressDeps)
     this.commits = new ConsumerCommits({ world, fetchLoop, committer, stopped, left, fail })
-    this.renewal = new OffsetRenewal({ cluster, group, fetchLoop, offsets, committer, member })
+    this.renewal = new OffsetRenewal({ cluster, group, fetchLoop, offsets, groupStart, committer, member })
     this.internals = new ConsumerInternals({ shutdown, fetchLoop, groupStart })
     this.monitor = new HealthMonitor(cluster, { name: `group ${group}`, stallTimeoutMs, sample: () => this.sample() })
 
@@ -429,7 +431,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     return current === null ? [] : [current.cursor.owner]
   }
 
-  private readonly fail: Shutdown['fail'] = (error, record) => this.shutdown.fail(error, record)
+  private readonly fail: Shutdown['fail'] = (error, records) => this.shutdown.fail(error, records)
   private readonly rethrow = (): Promise<void> => this.shutdown.closeAndRethrow()
   private readonly knownLag = (): readonly MemberLag[] =>
     knownLag(this.cluster, this.fetchLoop.owned).map((lag) => ({ group: this.settings.group, ...lag }))
@@ -459,12 +461,16 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     if (this.shutdown.hasDeadline && this.settings.commit === 'handled')
       await this.committer.commitUntil(timedOut, this.fetchLoop.owned)
     if (!timedOut.aborted) this.member.markAllRevoked()
-    await this.renewal.renewBeforeLeaving(timedOut)
+    const { reported, leftAt } = this.shutdown
+    const stop = reported ?? (leftAt && { error: null, records: leftAt })
+    const isTransactional = this.mode === 'transactions' && this.settings.commitStart !== false
+    const commitStart = isTransactional || this.internals.commitsStartOnFailure
+    await this.renewal.renewBeforeLeaving(timedOut, stop && { ...stop, commitStart })
     this.leaving.abort()
     // Abort any JoinGroup request that is waiting for the other members.
     this.joinPool.close()
     const isFinished = this.groupEnd?.isReached === true && this.shutdown.failure === null
-    await this.member.leave(this.shutdown.leaveReason ?? (isFinished ? FINISHED_REASON : null))
+    await this.member.leave(reported === null ? (isFinished ? FINISHED_REASON : null) : failureReason(reported))
   }
 }
 

@@ -1,6 +1,7 @@
 import { CloseDeadline, closeOnAbort, closingSignal } from '../closing.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { type FailedRecord, failureReason } from './membership/failure-reason.ts'
+import type { FailedRecords } from '../records/failed-records.ts'
+import { describeFailure, type Failure } from './membership/failure-reason.ts'
 
 const CLOSE_MS = 30_000
 /** The fraction of the close timeout after which `beforeTimeout` runs. */
@@ -29,8 +30,10 @@ export class Shutdown {
   readonly stopped: AbortSignal
   /** The error that has stopped the consumer. */
   failure: { readonly error: unknown } | null = null
-  /** What the coordinator is told about the first error. */
-  leaveReason: string | null = null
+  /** What the group is told about the first error. */
+  reported: Failure | null = null
+  /** The records that the application was handling when it left its loop, if that began the shutdown. */
+  leftAt: FailedRecords | null = null
   private readonly steps: ShutdownSteps
   private readonly stopping = new AbortController()
   private readonly timedOut = new AbortController()
@@ -80,14 +83,19 @@ export class Shutdown {
   }
 
   /** Records an error as the reason for leaving the group. */
-  reportFailure(error: unknown, record?: FailedRecord): void {
-    this.leaveReason ??= failureReason(error, record)
+  reportFailure(error: unknown, records?: FailedRecords | null): void {
+    this.reported ??= describeFailure(error, records)
+  }
+
+  /** Records that the application has left its loop without handling these records. */
+  reportLoopExit(records: FailedRecords | null): void {
+    if (this.closing === null) this.leftAt = records
   }
 
   /** Closes the consumer because of an error. */
-  fail(error: unknown, record?: FailedRecord): void {
+  fail(error: unknown, records?: FailedRecords | null): void {
     // A handler that fails because it was interrupted is not the reason for the shutdown.
-    if (this.closing === null) this.reportFailure(error, record)
+    if (this.closing === null) this.reportFailure(error, records)
     this.failure ??= { error }
     this.steps.stopDispatching()
     void this.close()

@@ -12,7 +12,8 @@ import type { TopicPartition } from '../records/topic-partition.ts'
 import { AssignmentReconciler } from './membership/assignment-reconciler.ts'
 import type { Assignments, AssignorMember, SharedWork } from './membership/assignors.ts'
 import { ClassicProtocolMember } from './membership/classic-protocol.ts'
-import { type FailedRecord, failureReason } from './membership/failure-reason.ts'
+import type { FailedRecords } from '../records/failed-records.ts'
+import { describeFailure, failureReason } from './membership/failure-reason.ts'
 import { HeartbeatWatch } from './membership/heartbeat-watch.ts'
 import { GroupOffsets } from './offsets/group-offsets.ts'
 import {
@@ -175,8 +176,8 @@ export class WorkGroup implements AsyncDisposable {
   }
 
   /** @internal Records an error as the reason for leaving the group. Call it before `close`. */
-  reportFailure(error: unknown, record?: FailedRecord): void {
-    if (this.closed === null) this.leaveReason ??= failureReason(error, record)
+  reportFailure(error: unknown, records?: FailedRecords | null): void {
+    if (this.closed === null) this.leaveReason ??= failureReason(describeFailure(error, records))
   }
 
   private async shutDown(): Promise<void> {

@@ -70,9 +70,11 @@ export async function runBatches<K, V>(
     }
   }
   const handle = async (task: Task): Promise<void> => {
+    const { records } = task.entry
+    const isUnhandled = ({ offset }: { readonly offset: number }): boolean => offset >= task.cursor.queue.handled
     await attempt(task).then(
       () => fetchLoop.end(task),
-      (error: unknown) => fetchLoop.failed(task, error),
+      (error: unknown) => fetchLoop.failed(task, error, records.filter(isUnhandled)),
     )
     running--
     begin()

@@ -12,7 +12,7 @@ import { isUndecided } from '../../producer/transactions/transactions.ts'
 import type { ConsumedRecord } from '../../records/record.ts'
 import { backoff } from '../../retry.ts'
 import { sleep } from '../../world.ts'
-import type { FailedRecord } from '../membership/failure-reason.ts'
+import type { FailedRecords } from '../../records/failed-records.ts'
 import type { Shutdown } from '../shutdown.ts'
 import { CallSizes } from './call-sizes.ts'
 import { logFailedCall, reportHealth } from './failure-log.ts'
@@ -118,7 +118,7 @@ export async function handleInTransactions<K, V, OutK, OutV>(
       if (closed.aborted) continue
       if (action === 'stop') {
         // The exit from the loop closes the consumer, so its reason for leaving must be known before.
-        if (!signal.aborted) shutdown.reportFailure(error, hasHandlerFailed ? firstRecord(calls.at(-1)) : null)
+        if (!signal.aborted) shutdown.reportFailure(error, hasHandlerFailed ? recordsOf(calls.at(-1)) : null)
         throw error
       }
       reportRetry({ cluster, group }, calls, { attempt: failures + 1, error, health })
@@ -142,8 +142,9 @@ function reportRetry(
   logFailedCall(deps, { at: { topic: owner.topic, partition: owner.partition, offset }, ...failure })
 }
 
-function firstRecord(call: Call | undefined): FailedRecord {
-  return call === undefined ? null : { topic: call.owner.topic, partition: call.owner.partition, offset: call.first }
+function recordsOf(call: Call | undefined): FailedRecords | null {
+  if (call === undefined) return null
+  return { topic: call.owner.topic, partition: call.owner.partition, offset: call.first, lastOffset: call.last }
 }
 
 function offsetRange(records: readonly { readonly offset: number }[]): Pick<Call, 'first' | 'last'> {

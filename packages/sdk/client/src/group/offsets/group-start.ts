@@ -9,6 +9,7 @@ import { KafkaError } from '../../errors.ts'
 import { withRetries } from '../../retry.ts'
 import type { GroupSettings } from '../options.ts'
 import type { GroupOffsets } from './group-offsets.ts'
+import { withoutStopMark } from './stop-mark.ts'
 
 /**
  * The format of the offset metadata that `GroupStart.mark` writes: the topic's initial partition count, optionally
@@ -28,9 +29,10 @@ interface Origin {
   readonly sinceMs: number
 }
 
-/** Whether the metadata of an offset comes from the client rather than from the application. */
-export function isStartMark(metadata: string): boolean {
-  return MARK.test(metadata)
+/** Whether the metadata of an offset is empty or comes from the client, rather than from the application. */
+export function isClientMetadata(metadata: string): boolean {
+  const rest = withoutStopMark(metadata)
+  return rest === '' || MARK.test(rest)
 }
 
 /** Decides where a group starts in a partition without a committed offset, and records its start in commits. */
@@ -138,7 +140,7 @@ export class GroupStart {
    */
   readMark(topic: IdentifiedTopic, { offset, metadata }: Pick<CommittedOffset, 'offset' | 'metadata'>): void {
     if (offset < 0) return
-    const [, partitions = Infinity, since, subscription] = MARK.exec(metadata) ?? []
+    const [, partitions = Infinity, since, subscription] = MARK.exec(withoutStopMark(metadata)) ?? []
     const origin = { partitions: Number(partitions), sinceMs: subscription === OWN_TOPIC ? Number(since) : Infinity }
     this.committed.set(topicKey(topic), earlierOrigin(origin, this.committed.get(topicKey(topic))))
     if (subscription === this.subscription) this.since.group = Math.min(this.since.group, Number(since))

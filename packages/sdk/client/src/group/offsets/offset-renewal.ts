@@ -4,11 +4,14 @@ import { OffsetWrites } from '../../cluster/offset-writes.ts'
 import type { OwnedPartition } from '../../consumer/cursor.ts'
 import type { FetchLoop } from '../../consumer/fetch-loop.ts'
 import { KafkaError } from '../../errors.ts'
+import type { FailedRecords } from '../../records/failed-records.ts'
 import { withDeadline } from '../../retry.ts'
 import { sleep } from '../../world.ts'
 import type { Member } from '../membership/member.ts'
 import type { Committer } from './committer.ts'
 import type { GroupOffsets } from './group-offsets.ts'
+import { type GroupStart, isClientMetadata } from './group-start.ts'
+import { readStopMark, withoutStopMark, withStopMark } from './stop-mark.ts'
 
 /**
  * How often unchanged offsets are recommitted. At most two intervals pass between commits of an offset, which is still
@@ -23,8 +26,20 @@ export interface OffsetRenewalDeps {
   readonly group: string
   readonly fetchLoop: Pick<FetchLoop, 'owned'>
   readonly offsets: GroupOffsets
+  readonly groupStart: Pick<GroupStart, 'mark'>
   readonly committer: Committer
   readonly member: Pick<Member, 'replaceIdentity'>
+}
+
+/** Why a member stops. See `StopMark`. */
+export interface Stop {
+  readonly error: string | null
+  readonly records: FailedRecords | null
+  /**
+   * Whether a partition without a committed offset gets its start offset, to hold the mark. An application that stores
+   * its offsets elsewhere must get none, because its lag would seem to grow forever.
+   */
+  readonly commitStart: boolean
 }
 
 /**
@@ -59,13 +74,43 @@ export class OffsetRenewal {
     }
   }
 
-  /** Renews the offsets at close, because a short-lived program never reaches a periodic renewal. Never rejects. */
-  async renewBeforeLeaving(signal: AbortSignal): Promise<void> {
+  /**
+   * Renews the offsets at close, because a short-lived program never reaches a periodic renewal. Then adds the mark for
+   * `stop` to one of them. Never rejects.
+   */
+  async renewBeforeLeaving(signal: AbortSignal, stop: Stop | null): Promise<void> {
     const { world } = this.deps.cluster
     for (const owner of this.deps.fetchLoop.owned) skipBufferedMarkers(owner)
     const renewing = this.renew(this.deps.fetchLoop.owned.filter((owner) => owner.committed >= 0 || mayAdvance(owner)))
     const limit = { world, signal, deadline: world.now() + CLOSE_MS, problem: 'the offsets were not renewed in time' }
     await withDeadline(renewing, limit).catch(() => undefined)
+    if (stop !== null)
+      await withDeadline(this.mark(stop), { ...limit, deadline: world.now() + CLOSE_MS }).catch(() => undefined)
+  }
+
+  /** Commits a stored offset again with a stop mark, unless the application keeps its own metadata there. */
+  private async mark({ error, records, commitStart }: Stop): Promise<void> {
+    const { cluster, group, fetchLoop, offsets, groupStart, committer } = this.deps
+    const owner = fetchLoop.owned.find(
+      (owned) =>
+        owned.isHeld &&
+        owned.startOffset !== null &&
+        (records === null || partitionKey(owned) === partitionKey(records)),
+    )
+    if (owner === undefined) return
+    const target = { topic: owner.topic, partition: owner.partition, topicId: owner.cursor.topicId, owner }
+    const committedMs = committer.committedAt(owner)
+    const span = records && { first: records.offset, last: records.lastOffset ?? records.offset }
+    await OffsetWrites.of(cluster.world).renewing(group, async ({ claim, unanswered }) => {
+      const found = (await offsets.fetch([target])).get(partitionKey(target))
+      if (found === undefined || found instanceof KafkaError || !isClientMetadata(found.metadata)) return
+      if (found.offset < 0 && !commitStart) return
+      const stored = found.offset < 0 ? { offset: owner.startOffset ?? 0, ...groupStart.mark(owner.cursor) } : found
+      const metadata = withStopMark(stored.metadata ?? '', { atMs: cluster.world.wallMs(), error, offsets: span })
+      const marked = { ...target, offset: stored.offset, metadata, batchEpoch: Math.max(-1, found.leaderEpoch) }
+      const isCurrent = (): boolean => owner.isHeld && committer.committedAt(owner) === committedMs && claim(owner)
+      if (!(await committer.renew([marked], isCurrent))) unanswered()
+    })
   }
 
   private async renew(owners: readonly OwnedPartition[]): Promise<void> {
@@ -95,7 +140,7 @@ export class OffsetRenewal {
         const { offset, epoch } = isBeforeEmptyOffsets(target.owner, found.offset)
           ? target.owner.cursor.queue.takenPosition
           : { offset: found.offset, epoch: Math.max(-1, found.leaderEpoch) }
-        return { ...target, offset, metadata: found.metadata, batchEpoch: epoch }
+        return { ...target, offset, metadata: withoutOutdatedMark(found.metadata, target.owner), batchEpoch: epoch }
       })
       if (await committer.renew(stored, (owner) => isDue(owner) && claim(owner))) return
       // The unanswered commit could still arrive at any time. Only a new member ID makes the coordinator reject it.
@@ -103,6 +148,15 @@ export class OffsetRenewal {
       await member.replaceIdentity()
     })
   }
+}
+
+/**
+ * Removes a stop mark that no commit may replace for a long time: its error was about no record, or this member has
+ * handled its records, but does not commit.
+ */
+function withoutOutdatedMark(metadata: string, { cursor }: OwnedPartition): string {
+  const { offsets = null } = readStopMark(metadata) ?? {}
+  return offsets === null || offsets.last < cursor.queue.handled ? withoutStopMark(metadata) : metadata
 }
 
 /** Whether the consumer has read past this offset, and has found no record for the application from there on. */
