@@ -3,7 +3,7 @@
 // KafkaJS commits the placeholder -2 or -1 instead, which consumers misread as "no committed offset".
 import { ErrorCode } from '@millrace/base'
 import type { Admin as NativeAdmin, NewOffset } from '@millrace/client'
-import { isStartMark } from '@millrace/client/internal'
+import { isClientMetadata } from '@millrace/client/internal'
 import { protocolError } from '../error-mapping.ts'
 import { EARLIEST, fetchTopicOffsets, LATEST } from './records.ts'
 import type { Request, Result } from './types.ts'
@@ -22,7 +22,7 @@ export async function fetchOffsets(
     partitions: entries.map(({ partition, offset, metadata }) => ({
       partition,
       offset: String(offset),
-      metadata: metadata && !isStartMark(metadata) ? metadata : null,
+      metadata: metadata && !isClientMetadata(metadata) ? metadata : null,
     })),
   }))
 }

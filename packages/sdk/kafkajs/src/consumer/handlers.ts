@@ -15,6 +15,8 @@ export interface HandlerDeps {
   readonly commits: Commits
   readonly controls: PartitionControls
   readonly heartbeat: (batch: PartitionBatch) => Promise<void>
+  /** Called when a handler throws, with the records that may have caused it. */
+  readonly onError: (error: unknown, records: readonly ConsumedRecord[]) => void
   /** Whether the application has called `stop` or `disconnect`. */
   readonly isStopRequested: () => boolean
 }
@@ -50,6 +52,7 @@ async function callEachMessage(
       await (isTracing ? traced(record) : call(record))
     } catch (error) {
       logFailure(logger, 'eachMessage', { record, error })
+      deps.onError(error, [record])
       throw error
     }
     batch.markHandled(record.offset)
@@ -105,6 +108,10 @@ async function callEachBatch(
     if (autoResolve) resolve(last.offset)
   } catch (error) {
     logFailure(logger, 'eachBatch', { record: first, error })
+    deps.onError(
+      error,
+      records.filter(({ offset }) => offset > (resolved ?? -1)),
+    )
     throw error
   } finally {
     const isOutside = (offset: number): boolean => offset < first.offset || offset >= nextOffset

@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { ErrorCode, MAX_TIMER_MS } from '@millrace/base'
+import { ErrorCode, MAX_TIMER_MS, partitionKey } from '@millrace/base'
 import type {
   FetchEvent,
   GroupConsumer,
@@ -9,7 +9,7 @@ import type {
   SkippedOffsets,
   TopicPartition,
 } from '@millrace/client'
-import { internalsOf, STALL_TIMEOUT_MS } from '@millrace/client/internal'
+import { type FailedRecords, failedRecords, internalsOf, STALL_TIMEOUT_MS } from '@millrace/client/internal'
 import { protocolError } from '../error-mapping.ts'
 import { numberOption, retryTime } from '../retry.ts'
 import type { Session } from '../session.ts'
@@ -60,6 +60,8 @@ export class Runner {
   private readonly stopping = Promise.withResolvers<void>()
   /** The running handler calls. Each resolves when it has ended. */
   private readonly calls = new Set<Promise<void>>()
+  /** The last error of the handler in each partition that is failing. */
+  private readonly handlerErrors = new Map<string, { readonly error: unknown; readonly records: FailedRecords }>()
   private member: { readonly groupId: string; readonly memberId: string; readonly groupGenerationId: number }
   private assignment: readonly TopicPartition[] = []
   /**
@@ -105,6 +107,7 @@ export class Runner {
       commits,
       controls,
       heartbeat: this.heartbeat,
+      onError: this.onHandlerError,
       isStopRequested: () => this.isStopRequested,
     }
     this.joined = this.firstJoin.promise
@@ -214,9 +217,10 @@ export class Runner {
    * Crashes the consumer with this error. If the consumer is already stopping, the error is ignored, and the record
    * that failed is redelivered at the next start.
    */
-  private readonly fail = (error: unknown): void => {
+  private readonly fail = (error: unknown, records: FailedRecords | null = null): void => {
     if (!this.isStopping) this.failure = this.deps.session.failure(error ?? new Error(String(error)))
-    if (this.failure !== null) internalsOf(this.consumer).reportFailure(this.failure)
+    const commitStart = this.commits.isAutomatic
+    if (this.failure !== null) internalsOf(this.consumer).reportFailure(this.failure, records, { commitStart })
     this.failedMs ??= this.deps.session.world.now()
     void this.close()
   }
@@ -231,11 +235,16 @@ export class Runner {
     if (this.isRebalancing && batch.interruption === 'rebalance') throw protocolError(ErrorCode.REBALANCE_IN_PROGRESS)
   }
 
+  private readonly onHandlerError: HandlerDeps['onError'] = (error, suspects) => {
+    const records = failedRecords(suspects)
+    if (records !== null) this.handlerErrors.set(partitionKey(records), { error, records })
+  }
+
   private readonly retryDelay = (error: unknown, attempt: number): number | null => {
     const { retry } = this.deps.session
     const crash = crashError(error, retry, attempt - 1)
     if (crash === null) return retryTime(retry, attempt - 1)
-    this.fail(crash)
+    this.fail(crash, [...this.handlerErrors.values()].find((failed) => failed.error === error)?.records)
     return null
   }
 
@@ -264,6 +273,7 @@ export class Runner {
     try {
       await this.call(batch)
       this.deps.failing.forget(batch)
+      this.handlerErrors.delete(partitionKey(batch))
       emitter.emit(EVENTS.END_BATCH_PROCESS, { ...description, duration: this.deps.session.world.wallMs() - startMs })
     } catch (error) {
       this.deps.failing.failed(batch, error)
