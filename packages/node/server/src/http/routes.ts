@@ -267,7 +267,8 @@ function notCoordinatorResponse(broker: Broker, groupId: string): HttpResponse {
 
 function tryDecode(name: string): string | null {
   try {
-    return decodeURIComponent(name)
+    // URLs drop the segments `.` and `..`, so clients append a semicolon to such a name.
+    return decodeURIComponent(name).replace(/^(\.\.?;*);$/, '$1')
   } catch {
     return null
   }
