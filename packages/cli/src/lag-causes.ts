@@ -7,7 +7,10 @@ import {
   findSkew,
   type GroupLag,
   type GroupSummary,
+  groupPath,
   hasFinished,
+  readMarkedStops,
+  toResults,
   MIN_SKEWED_LAG,
   type NodeGroups,
   skewText,
@@ -28,20 +31,27 @@ export function mayBeSkewed({ type, members, maxLag }: GroupSummary): boolean {
   return type !== 'share' && members > 0 && (maxLag ?? 0) >= MIN_SKEWED_LAG
 }
 
-/** Reports the groups that have stopped or are stuck, with the cause. Keys are read only if there is a `client`. */
+/** Reports the groups that have stopped or are stuck, with the cause. Hot keys are named only with `readsKeys`. */
 export async function checkGroups(
-  client: Client | null,
+  client: Client,
   nodes: readonly HttpEndpoint[],
+  { readsKeys }: { readonly readsKeys: boolean },
 ): Promise<readonly CheckResult[]> {
   const endpoints = nodes.filter(({ url }) => url !== null)
-  if (endpoints.length === 0) return []
+  const marked = await readMarkedStops(client.admin)
+  if (endpoints.length === 0 && marked.size === 0) return []
   const responses = await Promise.allSettled(endpoints.map(listGroups))
   const suspects = responses
     .flatMap((response) => (response.status === 'fulfilled' ? response.value.groups : []))
+    .filter(({ group }) => !marked.has(group))
     .filter((group) => isStuck(group) || (mayBeSkewed(group) && (group.maxLagSeconds ?? 0) >= BEHIND_SECONDS))
     .toSorted((a, b) => urgency(b) - urgency(a) || (b.stop?.since ?? '').localeCompare(a.stop?.since ?? ''))
-  const results = (await Promise.all(suspects.slice(0, MAX_EXPLAINED).map((group) => explain(client, group)))).flat()
-  const more = suspects.length - MAX_EXPLAINED
+  const stopped = toResults('groups', [...marked.values()].slice(0, MAX_EXPLAINED))
+  const explained = suspects
+    .slice(0, MAX_EXPLAINED - stopped.length)
+    .map((group) => explain(readsKeys ? client : null, group))
+  const results = [...stopped, ...(await Promise.all(explained)).flat()]
+  const more = marked.size + suspects.length - MAX_EXPLAINED
   if (more > 0)
     results.push(
       warning(`${pluralize(more, 'more group is', 'more groups are')} behind.`, 'List them: millrace group lag'),
@@ -78,13 +88,13 @@ function urgency({ stop, members }: GroupSummary): number {
 
 async function explain(client: Client | null, summary: CoordinatedGroup): Promise<readonly CheckResult[]> {
   const stop = diagnoseStop(summary, Date.now())
-  if (stop !== null) return [{ check: 'groups', severity: stop.severity, message: stop.message, fix: stop.fix }]
+  if (stop !== null) return toResults('groups', [stop])
   const { group, coordinator, sumLag } = summary
   if (isStuck(summary)) {
     const message = `Group ${group} makes no progress in a partition, and ${pluralize(sumLag ?? 0, 'record is', 'records are')} unread.`
     return [warning(message, `Find the partition and its member: millrace group lag ${commandText(group)}`)]
   }
-  const { partitions } = await getJson<GroupLag>(coordinator, `/groups/${encodeURIComponent(group)}`)
+  const { partitions } = await getJson<GroupLag>(coordinator, groupPath(group))
   const skew = await findSkew(client, partitions)
   const fix =
     'More members do not help. Spread the records over more keys, or speed up the member that has this partition.'

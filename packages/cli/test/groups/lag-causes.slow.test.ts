@@ -1,7 +1,7 @@
 import { json } from '@millrace/client'
 import type { CheckResult, GroupLag, Skew } from '@millrace/diagnostics'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import { connectTo, jsonLines, run } from '../command.ts'
 
 const WAIT = { interval: 100, timeout: 60_000 }
@@ -11,6 +11,11 @@ beforeAll(async () => {
   cluster = await createTestCluster({ http: true, properties: { 'group.lag.interval.ms': '50' } })
 })
 afterAll(() => cluster?.close())
+// `doctor` explains only ten groups.
+afterEach(async () => {
+  const { groups } = cluster.client.admin
+  for (const { groupId, state } of await groups.list()) if (state === 'Empty') await groups.delete(groupId)
+})
 
 const millrace = (...args: string[]) => run([...args, ...connectTo(cluster)])
 const lag = async (group: string) =>
@@ -83,6 +88,47 @@ describe.each(['classic', 'consumer'] as const)('with the %s protocol', (protoco
     },
   )
 
+  test('a batch handler that fails blames its batch, and no record of it', async () => {
+    const name = `${protocol}-batches`
+    await fill(name, ['1', '2', '3', '4'])
+    const failing = consumer(name).runBatches((batch) => {
+      batch.markHandled(0)
+      throw new RangeError('secret')
+    })
+    await expect(failing).rejects.toThrow('secret')
+    const message = expect.stringContaining('failed with RangeError in the batch from offset 1 to 3 of partition 0')
+    expect(await lag(name)).toMatchObject({
+      stop: { failure: { record: null } },
+      finding: { message, subject: { isCause: false } },
+    })
+  })
+
+  test('a loop that is left twice at one record has stopped, but one that ends with a break has not', async () => {
+    const name = `${protocol}-loop`
+    await fill(name, ['1', '2', '3', '4'])
+    const leaveAt = async (wanted: number): Promise<readonly string[]> => {
+      for await (const { offset } of consumer(name)) if (offset === wanted) break
+      return (await doctor(name)).filter(({ severity }) => severity === 'problem').map(({ message }) => message)
+    }
+    expect([await leaveAt(1), await leaveAt(2)]).toEqual([[], []])
+    expect(await leaveAt(2)).toEqual([expect.stringMatching(/left its loop at offset 2 .* 2 times in a row/)])
+  })
+
+  test('a failure leaves the metadata of the application alone, and gives a manual consumer no offset', async () => {
+    const name = `${protocol}-manual`
+    await fill(name, ['1', '2'])
+    const { groups } = cluster.client.admin
+    const fail = (): Promise<void> =>
+      cluster.client
+        .consumer({ group: name, topics: [name], from: 'earliest', protocol, commit: 'manual' })
+        .run(() => Promise.reject(new Error('secret')))
+    await expect(fail()).rejects.toThrow('secret')
+    expect(await groups.offsets(name)).toEqual([])
+    await groups.alterOffsets(name, [{ topic: name, partition: 0, offset: 1, metadata: 'checkpoint 7' }])
+    await expect(fail()).rejects.toThrow('secret')
+    expect(await groups.offsets(name)).toMatchObject([{ offset: 1, metadata: 'checkpoint 7' }])
+  })
+
   test('doctor does not warn about a batch job that has reached its end', async () => {
     const name = `${protocol}-batch`
     await fill(name, ['1'])
@@ -146,4 +192,17 @@ test.each([
   await expect.poll(() => lag(name), WAIT).toMatchObject({ members: 1, sumLag: 400, skew })
   await expect.poll(async () => (await lag(name))?.maxLagSeconds, WAIT).toBeGreaterThan(500)
   expect(JSON.stringify(await doctor(name)).includes('acme')).toBe(name === 'hot')
+})
+
+test('a group stays stopped through a restart of its coordinator, until it commits', async () => {
+  await fill('restarted', ['1', 'secret'])
+  const consumer = cluster.client.consumer({ group: '..', topics: ['restarted'], from: 'earliest', value: json() })
+  await expect(consumer.run(() => undefined)).rejects.toThrow('cannot be decoded')
+  await cluster.stop(1)
+  await cluster.start(1)
+  const subject = { topic: 'restarted', partition: 0, offset: 1, isCause: true }
+  await expect.poll(() => lag('..'), WAIT).toMatchObject({ group: '..', status: 'STOP', finding: { subject } })
+  expect(await doctor('..')).toMatchObject([{ severity: 'problem' }])
+  await cluster.client.admin.groups.alterOffsets('..', [{ topic: 'restarted', partition: 0, offset: 2 }])
+  expect(await doctor('..')).toEqual([])
 })

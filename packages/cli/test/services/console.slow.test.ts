@@ -78,7 +78,7 @@ it('lets users log in with their cluster credentials, and shows only what they m
 
 it('requires a login on a network address if it has credentials, and TLS for the passwords', async () => {
   await using cluster = await createTestCluster({ topics: { salaries: {} }, secured: true })
-  const args = ['console', ...connectTo(cluster), '--listener', '0.0.0.0:0']
+  const args = ['console', ...connectTo(cluster), '--listener', '0.0.0.0:0'] as const
   expect((await runProcess(args)).stderr).toMatch(/without TLS[^]*--allow-http/)
   for (const [option, shown] of [
     ['--allow-http', 401],

@@ -192,7 +192,7 @@ it('a request waits for the first snapshot', async () => {
     snapshot: null as typeof first.snapshot,
     start: () => undefined,
     stop: () => undefined,
-    markViewed: () => void setImmediate(() => (watch.snapshot = first.snapshot)),
+    markViewed: () => Boolean(setImmediate(() => (watch.snapshot = first.snapshot))),
   }
   const cluster = { client: clientOfNothing(), nodes: null, authenticator: OPEN }
   const started = await startConsole({ cluster, watch, log: new MemoryLogger(), host: '127.0.0.1', port: 0 })

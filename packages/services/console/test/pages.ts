@@ -36,6 +36,7 @@ export function requestFor(snapshot: ClusterSnapshot, change: Partial<PageReques
     query: {},
     visitor: new Visitor({ name: null, client, mayChange: true }),
     snapshot,
+    problem: null,
     history: NO_HISTORY,
     cluster: { client, nodes: null, authenticator: { kind: 'open', mayChange: true } },
     programs: {

@@ -19,7 +19,7 @@ const STANDS = finding({
   severity: 'problem',
   message: 'Group billing is 33 min behind: it stops at offset 80 of partition 9 of orders.',
   brief: 'is stuck at one record',
-  subject: { type: 'group', name: 'billing', topic: 'orders', partition: 9, offset: 80 },
+  subject: { type: 'group', name: 'billing', topic: 'orders', partition: 9, offset: 80, isCause: true },
   sinceMs: NOW_MS - 33 * 60_000,
 })
 const SINGLE = finding({ subject: { type: 'topic', name: 'promo-codes' } })

@@ -132,5 +132,5 @@ export const NO_HISTORY: History = {
 }
 
 export function view(of: ClusterSnapshot, history: History = NO_HISTORY): ClusterView {
-  return { snapshot: of, problem: null, history, markViewed: () => undefined }
+  return { snapshot: of, problem: null, history, markViewed: () => true, refreshAll: () => Promise.resolve() }
 }

@@ -1,5 +1,6 @@
-/** The kinds of findings, in the order of the overview: the worst first. */
+/** The kinds of findings, the most harmful first. Any problem ranks above any warning. */
 export const FINDING_KINDS = [
+  'no-controller',
   'no-leader',
   'writes-refused',
   'disk-failed',
@@ -7,11 +8,13 @@ export const FINDING_KINDS = [
   'topic-missing',
   'topic-closed',
   'coordinator-unloaded',
+  'broker-down',
+  'voter-down',
   'disk-fills',
   'group-failed',
   'group-stands-still',
   'task-failed',
-  'broker-down',
+  'worker-lost',
   'node-unreachable',
   'connections-fail',
   'validation-unavailable',
@@ -54,8 +57,10 @@ export interface Subject {
   /** The topic of the affected partition, if `type` is not `topic`. */
   readonly topic?: string
   readonly partition?: number
-  /** The offset of the affected record, if there is one. */
+  /** The offset of the affected record, or of the first one that may be affected. */
   readonly offset?: number
+  /** Whether the record at `offset` is known to be the one at which a group fails. */
+  readonly isCause?: boolean
 }
 
 /** A cluster condition that needs an operator's attention, with its fix. */

@@ -3,7 +3,7 @@ export { checkBackups, checkBucket, checkExcludedState } from './doctor/bucket.t
 export { backupText } from './judge/backups.ts'
 export { stateKindText } from './judge/budgets.ts'
 export { checkCertificates } from './doctor/certificates.ts'
-export type { CheckResult } from './doctor/check-result.ts'
+export { type CheckResult, toResults } from './doctor/check-result.ts'
 export { checkClocks } from './doctor/clocks.ts'
 export type { NodeReport } from './doctor/clocks.ts'
 export {
@@ -22,13 +22,13 @@ export { checkControllers, diagnoseRefusal } from './doctor/controllers.ts'
 export { aclMissing, checkPermissions, messageAndCommand, missingAcls } from './doctor/permissions.ts'
 export type { Finding, Subject } from './finding.ts'
 export { findingsAbout, rankFindings } from './judge/ranking.ts'
-export { expiryFinding, taskFailed } from './judge/reported.ts'
+export { expiryFinding, taskFailed, workerLost } from './judge/reported.ts'
 export { diagnoseRetries, lastErrorText, releaseCommand, waitingRetriesText } from './judge/retries.ts'
 export { checkGuards } from './doctor/guards.ts'
-export { diagnoseStop, hasFinished } from './judge/stopped-groups.ts'
+export { diagnoseStop, diagnoseStopMarks, hasFinished } from './judge/stopped-groups.ts'
 export { findSkew, MIN_SKEWED_LAG, type Skew, skewText } from './hot-key.ts'
-export type * from './node-groups.ts'
-export { buildOverview } from './overview.ts'
+export * from './node-groups.ts'
+export { buildOverview, isLagKnown, UNKNOWN_GROUPS } from './overview.ts'
 export type { Overview } from './overview.ts'
 export type {
   BrokerState,
@@ -36,12 +36,14 @@ export type {
   DirectoryState,
   Gap,
   GroupState,
+  LostMember,
   PartitionState,
   TopicState,
 } from './snapshot.ts'
 export type { ClusterView, History, Series } from './view.ts'
 export { watchCertificates } from './watch/certificate-watch.ts'
 export { ClusterWatch } from './watch/cluster-watch.ts'
+export { readMarkedStops } from './watch/marked-stops.ts'
 export { parseSamples } from './watch/metrics-text.ts'
 export { type NodeRetries, retrySchedules, withErrorMessages } from './watch/retries-reader.ts'
 export type { NodeEndpoints } from './watch/traffic-reader.ts'

@@ -87,3 +87,8 @@ export interface GroupDeliveries {
     readonly records: number
   }[]
 }
+
+/** Returns the path of a group. URLs drop the segments `.` and `..`, so such a name gets a semicolon. */
+export function groupPath(group: string): string {
+  return `/groups/${encodeURIComponent(group.replace(/^\.\.?;*$/, '$&;'))}`
+}

@@ -5,7 +5,7 @@ import type { InvalidWrites } from './judge/invalid-records.ts'
 
 /** The state of a cluster at one point in time. Everything is precomputed, so pages only filter and sort. */
 export interface ClusterSnapshot {
-  /** When the snapshot was taken, in epoch milliseconds. */
+  /** When the reading of the cluster began, in epoch milliseconds. Leaders, offsets and groups are at most this old. */
   readonly takenMs: number
   readonly clusterId: string
   /** The value of `cluster.name`, if it is set and the brokers show it. */
@@ -28,6 +28,8 @@ export interface ClusterSnapshot {
   /** The backup status, or undefined if the cluster takes no restore points or hides them from this user. */
   readonly backup?: BackupStatus | undefined
   readonly gaps: readonly Gap[]
+  /** What keeps the snapshot from showing that all is well, even without findings; null if nothing does. */
+  readonly unknown?: string | null
 }
 
 /** Something that could not be read, or that this cluster does not report. */
@@ -45,6 +47,10 @@ export interface BrokerState {
   readonly port: number
   /** Whether the broker is serving clients. */
   readonly isRunning: boolean
+  /** Whether the broker does not respond although the cluster lists it as running. */
+  readonly isSilent?: boolean
+  /** Whether the broker takes no new replicas, as during and after a drain. */
+  readonly isCordoned?: boolean
   /** The broker's demotion, if it is demoted or on probation. */
   readonly demotion?: BrokerDemotion | undefined
   /** The number of partitions that the broker leads. */
@@ -137,7 +143,11 @@ export interface GroupState {
   readonly coordinator: number | null
   /** The topics for which the group has offsets, sorted by name. */
   readonly topics: readonly string[]
-  /** The group's lag in records, or null if unknown. */
+  /** Whether the group is known to have committed nothing. */
+  readonly hasNoOffsets?: boolean
+  /** The member that last timed out, if one did in the last hour. */
+  readonly lostMember?: LostMember | undefined
+  /** The group's lag in records, or null if it is unknown or the group has no offsets. */
   readonly unread: number | null
   /** The group's time lag: the estimated age of its oldest unread record, or 0 if it is caught up. */
   readonly behindMs: number | null
@@ -159,6 +169,12 @@ export interface GroupState {
   readonly retries?: WaitingRetries | undefined
   /** The finding about this group. */
   readonly risk: Finding | null
+}
+
+export interface LostMember {
+  readonly memberId: string
+  readonly clientId: string
+  readonly atMs: number
 }
 
 export interface TopicLag {

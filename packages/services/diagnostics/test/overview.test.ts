@@ -1,6 +1,13 @@
 import { ErrorCode } from '@millrace/base'
 import { describe, expect, it } from 'vitest'
-import { type ClusterSnapshot, expiryFinding, type Finding, buildOverview, taskFailed } from '../src/index.ts'
+import {
+  type ClusterSnapshot,
+  type ClusterView,
+  expiryFinding,
+  type Finding,
+  buildOverview,
+  taskFailed,
+} from '../src/index.ts'
 import { diagnoseBroker } from '../src/judge/brokers.ts'
 import { BrokerTracker } from '../src/watch/broker-tracker.ts'
 import { mergeFindings, rankFindings } from '../src/judge/ranking.ts'
@@ -37,15 +44,22 @@ const expiry = {
   fix: 'Give the node a new one.',
 } as const
 
-function overview(findings: readonly Finding[]) {
+function overview(
+  findings: readonly Finding[],
+  change: Partial<ClusterSnapshot> = {},
+  problem: ClusterView['problem'] = null,
+) {
   const topics = new Map(Array.from({ length: 9_012 }, (_, at) => [`t${at}`, null]))
   const snapshot = {
     findings: rankFindings(mergeFindings(findings)),
     brokers: [1, 2, 3],
     topics,
-    groups: new Map([['g', null]]),
+    groups: new Map([['g', { unread: 0 }]]),
+    gaps: [],
+    takenMs: NOW,
+    ...change,
   }
-  return buildOverview(snapshot as unknown as ClusterSnapshot)
+  return buildOverview(snapshot as unknown as ClusterSnapshot, { nowMs: NOW, problem })
 }
 
 describe('the overview', () => {
@@ -55,16 +69,35 @@ describe('the overview', () => {
 
   it('leads with a predicted problem, its cause and its fix, ahead of lesser findings', () => {
     const growing = { topic: 'page-views', bytesPerHour: 5 * GB }
-    const task = { connector: 'search-index', task: 1, error: 'mapper_parsing_exception' }
-    const found = overview([expiryFinding(expiry, NOW), taskFailed(task), ...diagnoseBroker(broker(), growing, NOW)])
+    const found = overview([expiryFinding(expiry, NOW), ...diagnoseBroker(broker(), growing, NOW)])
     expect(found.sentence).toBe(
       'All topics are available, but the disk of broker 3 will be full tomorrow at about 03:00. Topic page-views grows fastest, by 5 GB an hour.',
     )
     expect(found.fix).toBe('Free up disk space, or lower retention.ms or retention.bytes of page-views.')
     expect(found.others.map(({ message }) => message)).toEqual([
-      'Task 1 of connector search-index has failed: mapper_parsing_exception.',
       'The certificate of broker 2 expires in 24 days, on 2027-01-16. Clients reject broker 2 afterwards.',
     ])
+  })
+
+  it('puts what fails now before any forecast', () => {
+    const task = taskFailed({ connector: 'search-index', task: 1, error: 'mapper_parsing_exception' })
+    const down = diagnoseBroker(broker({ id: 2, isRunning: false }), null, NOW)
+    const { finding, others } = overview([...diagnoseBroker(broker(), null, NOW), task, ...down])
+    expect([finding, ...others].map((each) => each?.kind)).toEqual(['broker-down', 'task-failed', 'disk-fills'])
+  })
+
+  it.each([
+    ['old', { takenMs: NOW - 40_000 }, null, 'No problem was found 40 s ago.'],
+    [
+      'incomplete',
+      { unknown: 'The state of some partitions is unknown.' },
+      null,
+      'The state of some partitions is unknown.',
+    ],
+    ['not renewed', {}, { sinceMs: NOW, message: '' }, 'The state of the cluster has been unknown since 14:32:00 UTC.'],
+  ])('calls nothing healthy or available if its facts are %s', (_, change, problem, sentence) => {
+    expect(overview([], change, problem)).toMatchObject({ sentence, isHealthy: false })
+    expect(overview([expiryFinding(expiry, NOW)], change, problem).sentence).not.toContain('available')
   })
 
   it('summarizes many findings of a kind in one sentence', () => {
@@ -90,6 +123,12 @@ describe('the overview', () => {
 describe('a broker', () => {
   it('that does not run is a problem, and nothing else is reported about it', () => {
     expect(diagnoseBroker(broker({ isRunning: false }), null, NOW)).toMatchObject([{ kind: 'broker-down' }])
+  })
+
+  it('whose disk another program fills does not blame a topic', () => {
+    const [finding] = diagnoseBroker(broker(), { topic: 'idle', bytesPerHour: 3.5e6 }, NOW)
+    expect(finding).toMatchObject({ kind: 'disk-fills', fix: expect.stringContaining('what else writes') as string })
+    expect(JSON.stringify(finding)).not.toContain('idle')
   })
 
   it('with a disk that does not respond is not advised to free space or to restart', () => {

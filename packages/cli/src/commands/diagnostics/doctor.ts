@@ -85,6 +85,11 @@ async function examine(
   const settings = fetchSettings(client, running)
   const health = client.admin.health.describe()
   const logDirs = client.admin.logDirs.describe()
+  const controllers = checkControllers(client.admin)
+  const hasController = controllers.then(
+    (results) => !results.some(isAboutNoController),
+    () => true,
+  )
   const knownLogDirs = logDirs.catch(() => [])
   const knownHealth = health.catch(() => null)
   // Ignore failures, because free disk space can be checked without the settings and metrics.
@@ -94,11 +99,16 @@ async function examine(
   })
   const checks: readonly (readonly [CheckResult['check'], () => Promise<readonly CheckResult[]>])[] = [
     ['certificates', async () => certificatesAt(running.map(formatAddress), connection)],
-    ['controllers', () => checkControllers(client.admin)],
+    ['controllers', () => controllers],
     ['brokers', async () => checkBrokers(await health)],
     [
       'partitions',
-      async () => checkPartitions(client.admin, brokers, { health: await knownHealth, logDirs: await knownLogDirs }),
+      async () =>
+        checkPartitions(client.admin, brokers, {
+          health: await knownHealth,
+          logDirs: await knownLogDirs,
+          hasController: await hasController,
+        }),
     ],
     ['integrity', () => checkIntegrity(client.admin, running)],
     ['topics', async () => checkTopics(client.admin, await ofDisks())],
@@ -107,7 +117,7 @@ async function examine(
     ['requests', async () => checkRequests(await reports, await knownHealth)],
     ['budgets', async () => checkBudgets(await reports)],
     ['validation', async () => checkValidation(client.admin, await reports)],
-    ['groups', async () => checkGroups(details.errorMessages === true ? client : null, await reports)],
+    ['groups', async () => checkGroups(client, await reports, { readsKeys: details.errorMessages === true })],
     ['retries', async () => checkRetries(client, await reports, details)],
     ['bucket', async () => checkBucket(await ofDisks())],
     ['backups', async () => checkBackups(await ofDisks())],
@@ -121,9 +131,13 @@ async function examine(
   return withCauseFirst([...addresses, ...found.flat()])
 }
 
+function isAboutNoController({ fix }: CheckResult): boolean {
+  return fix === NO_CONTROLLER_FIX
+}
+
 /** Puts a missing controller first. Nobody fences dead brokers then, so their addresses are not to blame. */
 function withCauseFirst(findings: readonly CheckResult[]): readonly CheckResult[] {
-  const cause = findings.find(({ fix }) => fix === NO_CONTROLLER_FIX)
+  const cause = findings.find(isAboutNoController)
   if (cause === undefined) return findings
   const asEffect = (finding: CheckResult): CheckResult =>
     finding.check === 'addresses' && finding.severity === 'problem'

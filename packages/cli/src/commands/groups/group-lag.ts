@@ -4,7 +4,10 @@ import { retryTopic } from '@millrace/client'
 import type { WaitingRetries } from '@millrace/client/internal'
 import {
   diagnoseStop,
+  type Finding,
   findSkew,
+  groupPath,
+  readMarkedStops,
   type GroupLag,
   type GroupRebalances,
   type GroupSummary,
@@ -35,8 +38,13 @@ export interface LagOptions extends ClusterOptions {
   readonly http?: string
 }
 
-/** Adds `retries`, which is set only while the group has records waiting to be retried. */
-type WithRetries<T> = T & { readonly retries: WaitingRetries | undefined }
+/** A group with what its coordinator's report lacks. */
+type Completed<T> = T & {
+  /** Set only while the group has records waiting to be retried. */
+  readonly retries: WaitingRetries | undefined
+  /** Why the group has stopped, or null if it has not. */
+  readonly finding: Finding | null
+}
 
 /**
  * Shows the lag of every group, or the per-partition lag of the given groups. Includes the time left until retention
@@ -45,16 +53,38 @@ type WithRetries<T> = T & { readonly retries: WaitingRetries | undefined }
 export async function groupLag(names: readonly string[], options: LagOptions): Promise<void> {
   const endpoints = await findEndpoints(options)
   if (names.length === 0) return showAll(endpoints, options)
-  const retries = await findRetries(endpoints, names, options)
+  const complete = await completer(endpoints, names, options)
   for (const name of new Set(names)) {
     const lag = await fetchGroup<GroupLag & { readonly unmonitored?: boolean }>(endpoints, name, '')
     if (lag.unmonitored === true)
       note(
         `Group ${displayName(name)} is not monitored for lack of memory, so its status is unknown. For its lag, run millrace group describe.`,
       )
-    const group = { ...lag, retries: retries.get(name), skew: await readSkew(lag, options) }
+    const group = { ...complete(lag), skew: await readSkew(lag, options) }
     if (options.json === true) printJson(group)
     else showGroup(group)
+  }
+}
+
+/** Reads the retries and recorded failures of groups. With `--http`, only failures that a coordinator knows are shown. */
+async function completer(
+  endpoints: readonly HttpEndpoint[],
+  names: readonly string[],
+  options: LagOptions,
+): Promise<<T extends GroupSummary>(summary: T) => Completed<T>> {
+  const retries = await findRetries(endpoints, names, options)
+  const hasBrokers = options.http === undefined && names.length > 0
+  const marked = hasBrokers
+    ? await withClient(options, ({ admin }) => readMarkedStops(admin, new Set(names)))
+    : new Map<string, Finding>()
+  return (summary) => {
+    const finding = marked.get(summary.group) ?? diagnoseStop(summary, Date.now())
+    return {
+      ...summary,
+      status: finding === null ? summary.status : 'STOP',
+      retries: retries.get(summary.group),
+      finding,
+    }
   }
 }
 
@@ -166,12 +196,12 @@ async function showAll(endpoints: readonly HttpEndpoint[], options: LagOptions):
     if (count > 0) note(`A broker has left out ${pluralize(count, 'group')} for lack of memory. Delete idle groups.`)
   }
   const responding = endpoints.filter((_, at) => responses[at]?.status === 'fulfilled')
-  const retries = await findRetries(
+  const complete = await completer(
     responding,
     summaries.map(({ group }) => group),
     options,
   )
-  const groups = summaries.map((summary) => ({ ...summary, retries: retries.get(summary.group) }))
+  const groups = summaries.map(complete)
   const failed = responses.flatMap(listingErrors)
   const [first] = failed
   if (options.json === true) for (const group of groups) printJson(group)
@@ -202,10 +232,10 @@ function summaryCells(group: GroupSummary): readonly (string | number)[] {
 }
 
 /** Prints the lag table, why groups have stopped, and the pending retries, which do not count as lag. */
-function printSummaries(groups: readonly WithRetries<GroupSummary>[]): void {
+function printSummaries(groups: readonly Completed<GroupSummary>[]): void {
   printTable(SUMMARY, groups.map(summaryCells))
   const nowMs = Date.now()
-  for (const { message, fix } of groups.flatMap((group) => diagnoseStop(group, nowMs) ?? []))
+  for (const { message, fix } of groups.flatMap(({ finding }) => finding ?? []))
     print(`\n${displayName(message)}\n  ${displayName(withProgramName(fix ?? ''))}\n`)
   for (const { group, retries } of groups) {
     if (retries === undefined) continue
@@ -217,7 +247,7 @@ function printSummaries(groups: readonly WithRetries<GroupSummary>[]): void {
   }
 }
 
-function showGroup(group: WithRetries<GroupLag> & { readonly skew: Skew | null }): void {
+function showGroup(group: Completed<GroupLag> & { readonly skew: Skew | null }): void {
   printSummaries([group])
   if (group.skew !== null) print(`\n${displayName(skewText(group.skew))}\n`)
   print('\n')
@@ -260,7 +290,7 @@ const PAUSE_MS = 300
 
 /** Sends a request to the group's coordinator, waiting if the coordinator is still loading or not yet elected. */
 async function fetchGroup<T>(endpoints: readonly HttpEndpoint[], name: string, what: string): Promise<T> {
-  const path = `/groups/${encodeURIComponent(name)}${what}`
+  const path = groupPath(name) + what
   for (let tries = 1; ; tries++) {
     try {
       return await fetchFromCoordinator<T>(endpoints, path)

@@ -1,7 +1,7 @@
 import { type WorkerRequest } from '@millrace/operations'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '@millrace/client'
-import { type Finding, type Gap, taskFailed } from '@millrace/diagnostics'
+import { type Finding, type Gap, type LostMember, taskFailed, workerLost } from '@millrace/diagnostics'
 import { requestWorker } from './worker-request.ts'
 import { rootCause, type ConnectorState, parseConnectors, failedTasks } from './connector-state.ts'
 import type { Topologies } from './topologies.ts'
@@ -13,6 +13,7 @@ const FRESH_MS = 2_000
 const WAIT_MS = 1_000
 /** Limits how many worker groups are polled, since any user who may join groups could create any number of them. */
 const MAX_GROUPS = 100
+const MAX_ORIGINS = 1_000
 /** The max number of workers of a group that are tried. */
 const MAX_ADDRESSES = 3
 
@@ -38,6 +39,8 @@ export interface ConnectWatchDeps {
   readonly client: Client
   /** The names of all groups of workers. */
   readonly groups: () => readonly string[]
+  /** Returns the member of a group that has last timed out. */
+  readonly lostMember?: (group: string) => LostMember | undefined
   /** Configured URLs. If there are any, no workers are discovered. */
   readonly urls: readonly string[]
   readonly report: (findings: readonly Finding[]) => void
@@ -55,6 +58,10 @@ export class ConnectWatch {
   private readonly given: readonly WorkerAddress[]
   /** The last known worker addresses of each group, cached because workers advertise no URL during a rebalance. */
   private readonly known = new Map<string, readonly WorkerAddress[]>()
+  /** The origin of each group's recent workers, by member ID. */
+  private readonly origins = new Map<string, string>()
+  /** The origins of the workers that each group had at the last poll. */
+  private readonly current = new Map<string, ReadonlySet<string>>()
   private readonly sources = new SourceTopics()
   /** When each failure was first seen, keyed by Connect cluster and then by connector and task. */
   private readonly failures = new Map<string, ReadonlyMap<string, number | null>>()
@@ -113,7 +120,8 @@ export class ConnectWatch {
       ...this.given.map((address) => ({ group: null, addresses: async () => [address] })),
       ...groups.slice(0, MAX_GROUPS).map((group) => ({ group, addresses: () => this.addressesOf(group) })),
     ]
-    for (const group of this.known.keys()) if (!groups.includes(group)) this.known.delete(group)
+    for (const group of this.known.keys())
+      if (!groups.includes(group)) for (const map of [this.known, this.current]) map.delete(group)
     const found = await Promise.all(
       targets.map(({ group, addresses }) =>
         addresses()
@@ -127,13 +135,19 @@ export class ConnectWatch {
     )
     this.clusters = found.filter((cluster) => cluster !== null)
     this.gaps = gaps
-    this.deps.report(this.findings(groups))
+    this.deps.report([...this.findings(groups), ...this.lostWorkers()])
     this.refreshedMs = performance.now()
   }
 
   private async addressesOf(group: string): Promise<readonly WorkerAddress[]> {
     const found = await discoverWorkers(this.deps.client, group)
     if (found.length > 0) this.known.set(group, found)
+    for (const { memberId, url } of found) {
+      this.origins.delete(memberId)
+      this.origins.set(memberId, url.origin)
+    }
+    for (const memberId of [...this.origins.keys()].slice(0, -MAX_ORIGINS)) this.origins.delete(memberId)
+    this.current.set(group, new Set(found.map(({ url }) => url.origin)))
     return this.known.get(group) ?? []
   }
 
@@ -155,6 +169,17 @@ export class ConnectWatch {
     }
     if (problem !== null) throw problem as Error
     return null
+  }
+
+  /** Returns the findings for workers that have timed out, and have not joined their group again. */
+  private lostWorkers(): readonly Finding[] {
+    return this.deps.groups().flatMap((group) => {
+      const lost = this.deps.lostMember?.(group)
+      if (lost === undefined) return []
+      const origin = this.origins.get(lost.memberId)
+      const isBack = origin !== undefined && this.current.get(group)?.has(origin) === true
+      return isBack ? [] : workerLost({ group, worker: origin ?? lost.memberId, atMs: lost.atMs })
+    })
   }
 
   /**

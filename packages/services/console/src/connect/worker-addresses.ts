@@ -14,14 +14,23 @@ export function givenAddress(text: string): WorkerAddress {
 }
 
 /** The URLs that the workers of a group advertise. Empty during a rebalance. */
-export async function discoverWorkers(client: Client, group: string): Promise<readonly WorkerAddress[]> {
+export async function discoverWorkers(
+  client: Client,
+  group: string,
+): Promise<readonly (WorkerAddress & { readonly memberId: string })[]> {
   const { groups } = client.admin
   const [[description], metadata] = await Promise.all([groups.describe([group]), groups.memberMetadata(group)])
   if (description === undefined) return []
   return description.members.flatMap((member) => {
     const url = parseWorkerUrl(metadata.get(member.memberId) ?? new Uint8Array())
     if (url === null) return []
-    return [{ url: new URL(url.origin + url.pathname), host: workerHost(member, description.coordinator) }]
+    return [
+      {
+        memberId: member.memberId,
+        url: new URL(url.origin + url.pathname),
+        host: workerHost(member, description.coordinator),
+      },
+    ]
   })
 }
 

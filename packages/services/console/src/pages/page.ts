@@ -1,5 +1,5 @@
 import { html, type Logger, type Markup } from '@millrace/base'
-import type { ClusterSnapshot, History } from '@millrace/diagnostics'
+import type { ClusterSnapshot, ClusterView, History } from '@millrace/diagnostics'
 import type { ConsoleCluster } from '../cluster.ts'
 import type { ProgramWatches } from '../connect/connect-watch.ts'
 import type { Visitor } from '../visitors/visitor.ts'
@@ -36,6 +36,8 @@ export interface PageRequest {
   readonly visitor: Visitor
   /** What this user may see of the cluster. */
   readonly snapshot: ClusterSnapshot
+  /** Why the snapshot cannot be refreshed, or null. */
+  readonly problem: ClusterView['problem']
   readonly history: History
   readonly cluster: ConsoleCluster
   readonly programs: ProgramWatches
@@ -60,7 +62,7 @@ export interface PageView {
   /** A redirect, for example to the only search result. */
   readonly to?: string
   /** A file that the browser downloads instead of showing the page. */
-  readonly file?: { readonly name: string; readonly type: string; readonly text: string }
+  readonly file?: { readonly name: string; readonly type: string; readonly content: string | Uint8Array }
 }
 
 /** A change that a user submits with a form, after a page has previewed it. */
@@ -104,10 +106,28 @@ export function buildUrl(
   const search = new URLSearchParams()
   for (const [name, value] of Object.entries(query))
     if (value !== null && value !== undefined && value !== '') search.set(name, String(value))
-  return `/${path.map(encodeURIComponent).join('/')}${search.size === 0 ? '' : `?${search.toString()}`}`
+  return `/${path.map(toSegment).join('/')}${search.size === 0 ? '' : `?${search.toString()}`}`
+}
+
+/** Encodes a name for a path. URLs drop the segments `.` and `..`, so such a name gets a semicolon. */
+function toSegment(name: string): string {
+  return encodeURIComponent(name.replace(/^\.\.?;*$/, '$&;'))
+}
+
+/** Returns the name in a decoded segment of a path that `buildUrl` has written. */
+export function fromSegment(segment: string): string {
+  return segment.replace(/^(\.\.?;*);$/, '$1')
 }
 
 /** Links a name to its page in a section such as `topics`. */
 export function nameLink(section: string, name: string): Markup {
-  return html`<a href="${buildUrl([section, name])}">${name}</a>`
+  return html`<a href="${buildUrl(section === 'topics' ? messagesPath(name) : [section, name])}">${name}</a>`
+}
+
+/**
+ * Returns the URL path of a topic's messages page. A topic named `new` needs the suffix `/messages`, because
+ * `/topics/new` is the page for creating topics.
+ */
+export function messagesPath(topic: string): readonly string[] {
+  return topic === 'new' ? ['topics', topic, 'messages'] : ['topics', topic]
 }

@@ -9,7 +9,7 @@ import type { ConsoleCluster } from '../cluster.ts'
 import type { ProgramWatches } from '../connect/connect-watch.ts'
 import { frame } from '../frame/frame.ts'
 import { CHANGES, PAGES } from '../pages/pages.ts'
-import { type Change, type Page, type PageRequest, type PageView, PageError } from '../pages/page.ts'
+import { type Change, fromSegment, type Page, type PageRequest, type PageView, PageError } from '../pages/page.ts'
 import type { Sessions } from '../visitors/sessions.ts'
 import { visibleHistory } from '../visitors/visible.ts'
 import type { Visitor } from '../visitors/visitor.ts'
@@ -26,6 +26,7 @@ import { errorView, waitingView } from './problems.ts'
  */
 const FIRST_WAITS = 60
 const FIRST_WAIT_MS = 50
+const REFRESH_WAIT_MS = 2_000
 const MAX_BODY_BYTES = 1 << 20
 const MAX_PARAMETER_CHARACTERS = 1_000
 /** Only responses are compressed. Request decompression is off, because browsers never compress requests. */
@@ -129,6 +130,7 @@ class PageResponder {
     if (asked === null) throw new PageError(503, 'The cluster has not been read yet.', 'Try again in a few seconds.')
     const form = (request.body ?? {}) as Readonly<Record<string, string>>
     const { message, to } = await change.make({ ...asked, form })
+    if (change.changesNothing !== true) await this.awaitRefresh()
     return wantsJson(request)
       ? reply.send({ message })
       : reply.redirect(message === null ? to : this.notices.add(message, to), 303)
@@ -142,6 +144,11 @@ class PageResponder {
     return this.answer(null, request.method === 'GET' ? view : { ...view, refreshMs: Infinity }, request, reply)
   }
 
+  /** Waits for a new snapshot, but not for that of a large or sick cluster. Pages say how old theirs is. */
+  private async awaitRefresh(): Promise<void> {
+    await Promise.race([this.deps.watch.refreshAll(), sleep(REFRESH_WAIT_MS, undefined, { ref: false })])
+  }
+
   private visitorOf(request: FastifyRequest): Visitor | null {
     return this.deps.sessions.visitorOf(readSecret(request))
   }
@@ -149,7 +156,8 @@ class PageResponder {
   /** Builds the request for a page, or returns null if the cluster has not been read yet. */
   private async toPageRequest(request: FastifyRequest, visitor: Visitor): Promise<PageRequest | null> {
     const { cluster, programs, watch, log } = this.deps
-    watch.markViewed()
+    const wasViewed = watch.markViewed()
+    if (!wasViewed && watch.snapshot !== null) await this.awaitRefresh()
     for (let waits = 0; waits < FIRST_WAITS && watch.snapshot === null && watch.problem === null; waits++)
       await sleep(FIRST_WAIT_MS)
     if (watch.snapshot === null) return null
@@ -157,10 +165,13 @@ class PageResponder {
     request.raw.once('close', () => leaving.abort())
     const snapshot = await visitor.visibleSnapshot(watch.snapshot)
     return {
-      params: request.params as Readonly<Record<string, string>>,
+      params: Object.fromEntries(
+        Object.entries(request.params as object).map(([name, text]) => [name, fromSegment(String(text))]),
+      ),
       query: lastOfEach(request.query as Readonly<Record<string, string | readonly string[]>>),
       visitor,
       snapshot,
+      problem: watch.problem,
       history: visibleHistory(watch.history, snapshot),
       cluster,
       programs,
@@ -182,7 +193,7 @@ class PageResponder {
       return reply
         .type(view.file.type)
         .header('content-disposition', `attachment; filename="${view.file.name}"`)
-        .send(view.file.text)
+        .send(view.file.content)
     if (view.to !== undefined) return reply.redirect(view.to, 303)
     const { watch } = this.deps
     const visitor = this.visitorOf(request)

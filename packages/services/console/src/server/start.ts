@@ -1,6 +1,6 @@
 import type { Server } from 'node:http'
 import { formatAddress, type Logger, MillraceError } from '@millrace/base'
-import type { ClusterView, Finding } from '@millrace/diagnostics'
+import type { ClusterView, Finding, LostMember } from '@millrace/diagnostics'
 import type { ConsoleCluster } from '../cluster.ts'
 import { ConnectWatch } from '../connect/connect-watch.ts'
 import { Topologies } from '../connect/topologies.ts'
@@ -53,7 +53,8 @@ export async function startConsole(options: ConsoleOptions): Promise<Console> {
       group.protocolType === 'connect' ? [group.name] : [],
     )
   const report = (findings: readonly Finding[]): void => watch.report?.('connectors', findings)
-  const connect = new ConnectWatch({ client, groups, urls, report })
+  const lostMember = (group: string): LostMember | undefined => watch.snapshot?.groups.get(group)?.lostMember
+  const connect = new ConnectWatch({ client, groups, lostMember, urls, report })
   const sessions = new Sessions(cluster)
   const server = createConsoleServer({
     cluster,

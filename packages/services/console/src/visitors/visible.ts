@@ -181,8 +181,9 @@ function visibleRetries({ retries }: GroupState, permissions: Permissions): Grou
  */
 function visibleFindings(whole: ClusterSnapshot, visible: Resources, { seesCluster }: Permissions): readonly Finding[] {
   const rebuilt = findingsAbout(visible)
-  // Keep findings about the console's own missing ACLs. They name no resource, and explain why data is missing.
-  if (!seesCluster) return [...rebuilt, ...whole.findings.filter(({ kind }) => kind === 'acl-missing')]
+  // These findings name no resource, and explain why data is missing or changes fail.
+  const general = whole.findings.filter(({ kind }) => kind === 'acl-missing' || kind === 'no-controller')
+  if (!seesCluster) return rankFindings([...rebuilt, ...general])
   const changed = new Set<Finding['kind']>()
   for (const type of ['topics', 'groups'] as const)
     for (const { name, risk } of whole[type].values())

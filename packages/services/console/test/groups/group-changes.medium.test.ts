@@ -67,11 +67,17 @@ it('a group that is stuck behind the marker of a transaction can skip that one r
   for (const value of ['read', 'bad'])
     await producer.transaction(async (transaction) => void (await transaction.send({ topic: 'paid', value })))
   await commit('paid', 1)
-  const subject = { type: 'group', name: 'paid', topic: 'paid', partition: 0, offset: 2 } as const
-  const seen = snapshot({ groups: [group('paid')], findings: [finding({ kind: 'group-stands-still', subject })] })
+  const subject = { type: 'group', name: 'paid', topic: 'paid', partition: 0, offset: 2, isCause: true } as const
+  const seen = snapshot({ groups: [group('paid')], findings: [finding({ kind: 'group-failed', subject })] })
   const page = await groupPage.show(requestOf('paid', { rewind: '3', unread: 'skip' }, seen))
   expect(page.main.text).toContain('href="/groups/paid?rewind=3&amp;of=paid%3A0&amp;unread=skip"')
   expect(textOf(page)).toContain('1 record is skipped.')
+  // The first record of a batch may be a healthy one.
+  const unsure = snapshot({
+    groups: [group('paid')],
+    findings: [finding({ kind: 'group-failed', subject: { ...subject, isCause: false } })],
+  })
+  expect(textOf(await groupPage.show(requestOf('paid', {}, unsure)))).not.toContain('Skip it')
 })
 
 it('a share group is shown with its start offsets, reset and deleted', async () => {

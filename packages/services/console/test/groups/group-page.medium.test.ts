@@ -14,7 +14,7 @@ beforeAll(async () => {
     kind: 'group-stands-still',
     severity: 'problem',
     message: 'Group billing is 33 min behind: it stops at offset 80 of partition 1 of orders.',
-    subject: { type: 'group', name: 'billing', topic: 'orders', partition: 1, offset: 80 },
+    subject: { type: 'group', name: 'billing', topic: 'orders', partition: 1, offset: 80, isCause: true },
   })
   const groups = [group('billing'), group('devices', { type: 'streams', protocolType: 'streams', members: 4 })]
   console = await startConsole({

@@ -38,7 +38,7 @@ test('nothing that people see names a topic that they may not see', () => {
   const rights = { topics: new Set(['a', 'b', 'c', 'd']), groups: new Set(['billing']), seesCluster: false }
   const seen = visibleTo(CLUSTER, rights)
   expect(seen.findings.map(({ message }) => message)).toEqual([
-    '4 topics have partitions without a leader, which cannot be written or read: a, b, c, d.',
+    '4 topics have partitions without a working leader, which cannot be written or read: a, b, c, d.',
   ])
   expect(JSON.stringify([...seen.topics, ...seen.groups, seen.findings])).not.toContain('secret')
 })

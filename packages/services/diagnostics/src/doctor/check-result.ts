@@ -1,3 +1,5 @@
+import type { Finding } from '../finding.ts'
+
 /** What one check found. */
 export interface CheckResult {
   readonly check:
@@ -38,4 +40,8 @@ export function orOk(
   message: string,
 ): readonly CheckResult[] {
   return found.length > 0 ? found : [{ check, severity: 'ok', message, fix: null }]
+}
+
+export function toResults(check: CheckResult['check'], findings: readonly Finding[]): readonly CheckResult[] {
+  return findings.map(({ severity, message, fix }) => ({ check, severity, message, fix }))
 }

@@ -17,10 +17,11 @@ import { mergeFindings, rankFindings } from '../judge/ranking.ts'
 import { toBrokerSet, diagnoseTopic } from '../judge/topics.ts'
 import { diagnoseUploads } from '../judge/uploads.ts'
 import { directoryState, parseFullPaths, parseMinFreeBytes } from '../watch/broker-tracker.ts'
+import { findSilentBrokers } from '../watch/liveness.ts'
 import { findWaitingGroups, WaitingClients } from '../watch/missing-uses.ts'
 import { partialResults } from '../watch/refresh-context.ts'
 import { parseSettings } from '../watch/topic-details.ts'
-import { type CheckResult, orOk } from './check-result.ts'
+import { type CheckResult, orOk, toResults } from './check-result.ts'
 import { diagnoseUpgrade } from '../judge/upgrade.ts'
 import { diagnoseHealth } from '../judge/health.ts'
 
@@ -43,21 +44,28 @@ const OWN_SETTINGS = [
   /\.throttled\.rate$|^replica\.alter\.log\.dirs\.io\.max\.bytes\.per\.second$/,
 ]
 
+interface PartitionEvidence {
+  readonly health?: ClusterHealth | null
+  readonly logDirs?: readonly LogDir[]
+  readonly hasController?: boolean
+}
+
 /** Reports brokers that are down, and the worst finding about each topic. */
 export async function checkPartitions(
   admin: Admin,
   brokers: readonly BrokerDescription[],
-  {
-    health = null,
-    logDirs = [],
-  }: { readonly health?: ClusterHealth | null; readonly logDirs?: readonly LogDir[] } = {},
+  { health = null, logDirs = [], hasController = true }: PartitionEvidence = {},
 ): Promise<readonly CheckResult[]> {
-  const topics = await admin.listTopics()
+  const [topics, silent] = await Promise.all([admin.listTopics(), findSilentBrokers(admin, brokers)])
   const minInSync = await readMinIsr(admin, topics)
   const cordoned = new Set(brokers.map(({ id }) => id).filter((id) => isCordoned(logDirs, id)))
-  const brokerSet = { ...toBrokerSet(brokers, health), cordoned }
-  const ofBrokers = brokers.flatMap(({ id, fenced }) =>
-    diagnoseBroker({ id, isRunning: !fenced, directories: [], fullAtMs: null }, null, 0),
+  const brokerSet = { ...toBrokerSet(brokers, health, silent), cordoned, hasController }
+  const ofBrokers = brokers.flatMap(({ id }) =>
+    diagnoseBroker(
+      { id, isRunning: brokerSet.running.has(id), isSilent: silent.has(id), directories: [], fullAtMs: null },
+      null,
+      0,
+    ),
   )
   const ofTopics = topics.flatMap(({ name, partitions: all }, at) => {
     const partitions = all.map((partition) => ({
@@ -193,8 +201,4 @@ export function checkVersions(features: readonly Feature[]): readonly CheckResul
     [...found, ...unfinished],
     `The brokers support the versions in use: ${levels.join(', ') || 'none'}.`,
   )
-}
-
-function toResults(check: CheckResult['check'], findings: readonly Finding[]): readonly CheckResult[] {
-  return findings.map(({ severity, message, fix }) => ({ check, severity, message, fix }))
 }

@@ -7,6 +7,7 @@ const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
 /** Below this fraction of free space, a disk needs attention. */
 const MIN_FREE_RATIO = 0.15
+const MIN_GROWTH_SHARE = 0.25
 const FREE_SPACE_FIX = 'Free up disk space, or lower retention.ms or retention.bytes of large topics.'
 
 /** The conditions under which a broker rejects writes to its disks. */
@@ -21,7 +22,8 @@ export interface DiskLimits {
 }
 
 /** The part of a broker's state that the checks use. */
-export type BrokerFacts = Pick<BrokerState, 'id' | 'isRunning' | 'directories' | 'fullAtMs'> & Partial<DiskLimits>
+export type BrokerFacts = Pick<BrokerState, 'id' | 'isRunning' | 'directories' | 'fullAtMs'> &
+  Partial<DiskLimits & Pick<BrokerState, 'isSilent' | 'growthBytesPerHour'>>
 
 /** The topic that grows most on the disks of a broker. */
 export interface TopicGrowth {
@@ -35,15 +37,18 @@ export function diagnoseBroker(broker: BrokerFacts, growing: TopicGrowth | null,
     return [
       {
         ...baseFinding(broker, 'broker-down'),
-        message: `Broker ${broker.id} is registered, but it is down or cannot reach the controller.`,
-        brief: 'is down',
-        fix: 'Start it, and check its log.',
+        message:
+          broker.isSilent === true
+            ? `Broker ${broker.id} does not respond, although the cluster still lists it as running.`
+            : `Broker ${broker.id} is registered, but it is down or cannot reach the controller.`,
+        brief: broker.isSilent === true ? 'does not respond' : 'is down',
+        fix: `Start it, and check its log${broker.isSilent === true ? ' and its advertised address' : ''}.`,
       },
     ]
   const found = broker.directories.flatMap(
     (directory) => checkDirFailure(broker, directory) ?? checkFreeSpace(broker, directory) ?? [],
   )
-  const forecast = checkDiskForecast(broker, growing, nowMs)
+  const forecast = checkDiskForecast(broker, explainsGrowth(growing, broker) ? growing : null, nowMs)
   return forecast === null ? found : [...found.filter(({ kind }) => kind !== 'disk-low'), forecast]
 }
 
@@ -88,13 +93,20 @@ function checkFreeSpace(broker: BrokerFacts, { path, freeBytes, totalBytes }: Di
   }
 }
 
+/** Whether a topic causes so much of a disk's growth that limiting it would help. Other programs may use the disk too. */
+function explainsGrowth(growing: TopicGrowth | null, { growthBytesPerHour = null }: BrokerFacts): boolean {
+  return (growing?.bytesPerHour ?? 0) >= MIN_GROWTH_SHARE * (growthBytesPerHour ?? Number.POSITIVE_INFINITY)
+}
+
 /** Returns a finding if a disk will be full within a day. */
 function checkDiskForecast(broker: BrokerFacts, growing: TopicGrowth | null, nowMs: number): Finding | null {
   const { id, fullAtMs } = broker
   if (fullAtMs === null || fullAtMs - nowMs >= DAY_MS) return null
   const when = futureText(fullAtMs, nowMs)
   const cause =
-    growing === null ? '' : ` Topic ${growing.topic} grows fastest, by ${sizeText(growing.bytesPerHour)} an hour.`
+    growing === null
+      ? ' No single topic explains its growth.'
+      : ` Topic ${growing.topic} grows fastest, by ${sizeText(growing.bytesPerHour)} an hour.`
   return {
     ...baseFinding(broker, 'disk-fills'),
     severity: 'warning',
@@ -102,7 +114,7 @@ function checkDiskForecast(broker: BrokerFacts, growing: TopicGrowth | null, now
     brief: `full ${when}`,
     fix:
       growing === null
-        ? FREE_SPACE_FIX
+        ? `Check what else writes to the disk. ${FREE_SPACE_FIX}`
         : `Free up disk space, or lower retention.ms or retention.bytes of ${growing.topic}.`,
     subject: { type: 'broker', name: String(id), ...(growing !== null && { topic: growing.topic }) },
     dueMs: fullAtMs,

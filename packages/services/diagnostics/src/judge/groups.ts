@@ -1,6 +1,6 @@
 import { commandText, pluralize, roundedDurationText } from '@millrace/base'
 import type { Finding } from '../finding.ts'
-import type { GroupState } from '../snapshot.ts'
+import type { GroupState, LostMember } from '../snapshot.ts'
 
 const MINUTE_MS = 60_000
 /** A group that has lag but commits nothing for this long is stuck. */
@@ -37,7 +37,10 @@ export interface GroupFacts extends Pick<GroupState, 'name' | 'members' | 'unrea
    * monitoring began.
    */
   readonly emptySinceMs: number | null
-  /** The finding about the error that made its members leave, if the coordinator knows one. */
+  /** When the group last had a member, as far as was seen. */
+  readonly lastMemberMs?: number | null
+  readonly lostMember?: LostMember | null
+  /** The finding about the error that has stopped it, if one is known. */
   readonly failure?: Finding | null
   /** Whether the last member left because it had reached its end, as a batch job does. */
   readonly hasFinished?: boolean
@@ -62,10 +65,11 @@ export interface Diagnosis {
 export function diagnoseGroup(group: GroupFacts, nowMs: number): Diagnosis {
   if (group.failure) return { finding: group.failure, because: group.failure.brief }
   if (group.unread === null || group.unread === 0) return { finding: timeoutFinding(group), because: null }
-  if (group.members === 0) return emptyGroupFinding(group, nowMs)
-  const stalled = group.positions.filter(
-    ({ stillSinceMs }) => stillSinceMs !== null && nowMs - stillSinceMs >= STUCK_MS,
-  )
+  // A group whose consumer is killed and restarted again and again is empty most of the time, but still stuck.
+  const triedMs = group.members === 0 ? (group.lastMemberMs ?? 0) : nowMs
+  const stalled = group.positions.filter(({ stillSinceMs }) => triedMs - (stillSinceMs ?? triedMs) >= STUCK_MS)
+  if (group.members === 0 && (stalled.length === 0 || nowMs - triedMs > STUCK_MS))
+    return emptyGroupFinding(group, nowMs)
   if (stalled.length > 0) return (group.isShare === true ? unfinishedFinding : stuckFinding)(group, stalled, nowMs)
   const timeouts = timeoutFinding(group)
   if (timeouts !== null) return { finding: timeouts, because: 'members time out' }
@@ -104,13 +108,13 @@ function stuckFinding(group: GroupFacts, stalled: readonly Position[], nowMs: nu
   const finding: Finding = {
     ...baseFinding(group, 'group-stands-still'),
     severity: 'problem',
-    message: `${start}: the consumer of ${location} is stuck at offset ${offset}.${others}`,
-    brief: 'is stuck at one record',
-    fix: `Inspect the record and the application log: millrace consume ${commandText(topic)} --partition ${partition} --from offset:${offset} --count 1`,
+    message: `${start}: the consumer of ${location} has committed nothing past offset ${offset}.${others}`,
+    brief: 'is stuck',
+    fix: `Inspect the application log, and the records from there on: millrace consume ${commandText(topic)} --partition ${partition} --from offset:${offset} --count 10`,
     subject: { type: 'group', name: group.name, topic, partition, offset },
     sinceMs,
   }
-  return { finding, because: stalled.length === 1 ? 'is stuck at one record' : 'is stuck' }
+  return { finding, because: 'is stuck' }
 }
 
 /**
@@ -134,16 +138,16 @@ function longestStalled(stalled: readonly Position[]): Position {
 }
 
 function timeoutFinding(group: GroupFacts): Finding | null {
-  const { name, timeouts } = group
+  const { name, timeouts, lostMember } = group
   if (timeouts === null || timeouts.session + timeouts.rebalance === 0) return null
   const isSlow = timeouts.rebalance > timeouts.session
   return {
     ...baseFinding(group, 'members-time-out'),
-    message: `Members of group ${name} time out: ${pluralize(timeouts.session + timeouts.rebalance, 'time')} in the last hour. Each timeout causes a rebalance.`,
+    message: `Members of group ${name} time out: ${pluralize(timeouts.session + timeouts.rebalance, 'time')} in the last hour. Each timeout causes a rebalance.${lostMember ? ` The last one was client ${lostMember.clientId}.` : ''}`,
     brief: 'members time out',
     fix: isSlow
       ? 'Process fewer records per poll (max.poll.records), or raise max.poll.interval.ms.'
-      : 'Check for process pauses longer than session.timeout.ms, for example in garbage collection.',
+      : 'Check whether its processes were killed, or had pauses longer than session.timeout.ms, for example in garbage collection.',
   }
 }
 

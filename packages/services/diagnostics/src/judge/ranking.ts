@@ -5,10 +5,13 @@ import { formatNames } from '../text.ts'
 
 const RANKS: ReadonlyMap<FindingKind, number> = new Map(FINDING_KINDS.map((kind, at) => [kind, at]))
 
-/** Sorts findings worst first: by kind, then current problems before predicted ones, then by due time. */
+/** Sorts findings worst first: what fails now before what needs attention, then by kind, then by due time. */
 export function rankFindings(findings: readonly Finding[]): readonly Finding[] {
   const rank = ({ kind }: Finding): number => RANKS.get(kind) ?? FINDING_KINDS.length
-  return findings.toSorted((a, b) => rank(a) - rank(b) || (a.dueMs ?? 0) - (b.dueMs ?? 0))
+  const isWarning = ({ severity }: Finding): number => Number(severity === 'warning')
+  return findings.toSorted(
+    (a, b) => isWarning(a) - isWarning(b) || rank(a) - rank(b) || (a.dueMs ?? 0) - (b.dueMs ?? 0),
+  )
 }
 
 /**
@@ -19,8 +22,8 @@ const MAX_OF_A_KIND = 3
 
 /** The noun and the rest of the sentence for each kind's summary, as in `12 groups are behind`. */
 const TOGETHER: Readonly<Partial<Record<FindingKind, readonly [what: string, message: string]>>> = {
-  'no-leader': ['topic', 'have partitions without a leader, which cannot be written or read'],
-  'writes-refused': ['topic', 'reject writes with acks=all, because too few replicas are in sync'],
+  'no-leader': ['topic', 'have partitions without a working leader, which cannot be written or read'],
+  'writes-refused': ['topic', 'take no writes with acks=all, because too few replicas are working'],
   'topic-missing': ['topic', 'do not exist, although clients use them'],
   'replicas-behind': ['topic', 'have replicas that are not in sync'],
   'uploads-behind': ['topic', 'are behind with their uploads to tiered storage'],
@@ -28,7 +31,7 @@ const TOGETHER: Readonly<Partial<Record<FindingKind, readonly [what: string, mes
   'shared-rack': ['topic', 'have partitions whose replicas share a rack'],
   'no-spare-replica': ['topic', 'reject writes with acks=all as soon as one of their brokers is down'],
   'group-failed': ['group', 'have stopped after an error'],
-  'group-stands-still': ['group', 'are stuck at a record'],
+  'group-stands-still': ['group', 'are stuck'],
   'retries-waiting': ['group', 'have records waiting for a retry, because consecutive records have failed'],
   'group-behind': ['group', 'are behind'],
   'members-time-out': ['group', 'have members that time out'],

@@ -60,3 +60,25 @@ export function expiryFinding({ what, subject, endsMs, afterwards, fix }: Expiry
     dueMs: hasExpired ? null : endsMs,
   }
 }
+
+/** Builds the finding for a Connect worker that its group has removed because it sent no more heartbeats. */
+export function workerLost({
+  group,
+  worker,
+  atMs,
+}: {
+  readonly group: string
+  readonly worker: string
+  readonly atMs: number
+}): Finding {
+  return {
+    kind: 'worker-lost',
+    severity: 'warning',
+    message: `The Connect worker ${worker} of group ${group} has died or hangs: it stopped sending heartbeats.`,
+    brief: 'has lost a worker',
+    fix: 'Start it again, and check its log. Other workers take over its tasks, if there are any.',
+    subject: null,
+    sinceMs: atMs,
+    dueMs: null,
+  }
+}

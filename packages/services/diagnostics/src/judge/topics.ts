@@ -7,6 +7,10 @@ import { diagnoseUploads } from './uploads.ts'
 /** What the topic checks need to know about the cluster. */
 export interface BrokerSet {
   readonly running: ReadonlySet<number>
+  /** The brokers that the cluster lists as running, but that do not respond. They are not in `running`. */
+  readonly silent?: ReadonlySet<number>
+  /** Whether a controller can take silent brokers out of the ISRs. Default: true. */
+  readonly hasController?: boolean
   /** The number of brokers, including those that are down. */
   readonly count: number
   /** The running brokers that are demoted. They have their own finding, which covers their out-of-sync replicas. */
@@ -17,13 +21,18 @@ export interface BrokerSet {
   readonly planner?: ReplicaPlanner
 }
 
-export function toBrokerSet(brokers: readonly BrokerDescription[], health: ClusterHealth | null = null): BrokerSet {
-  const running = brokers.filter(({ fenced }) => !fenced)
+export function toBrokerSet(
+  brokers: readonly BrokerDescription[],
+  health: ClusterHealth | null = null,
+  silent: ReadonlySet<number> = new Set(),
+): BrokerSet {
+  const running = brokers.filter(({ id, fenced }) => !fenced && !silent.has(id))
   const planner = brokers.some(({ rack }) => rack !== null) && { planner: new ReplicaPlanner(brokers, running) }
   const demoted = health?.brokers.filter(({ isRunning, demotion }) => isRunning && demotion?.stage === 'demoted')
   return {
     demoted: new Set(demoted?.map(({ id }) => id)),
     running: new Set(running.map(({ id }) => id)),
+    silent,
     count: brokers.length,
     ...planner,
   }
@@ -43,6 +52,7 @@ export function diagnoseTopic(topic: TopicFacts, brokers: BrokerSet): Finding | 
   return (
     checkOffline(topic, brokers) ??
     checkUnderMinIsr(topic, brokers) ??
+    checkSilentFollowers(topic, brokers) ??
     checkUnderReplicated(topic, brokers) ??
     diagnoseUploads(topic.name, topic.partitions) ??
     checkSingleReplica(topic, brokers) ??
@@ -51,8 +61,8 @@ export function diagnoseTopic(topic: TopicFacts, brokers: BrokerSet): Finding | 
   )
 }
 
-function checkOffline({ name, partitions }: TopicFacts, { running }: BrokerSet): Finding | null {
-  const leaderless = partitions.filter(({ leader }) => leader === null)
+function checkOffline({ name, partitions }: TopicFacts, { running, silent }: BrokerSet): Finding | null {
+  const leaderless = partitions.filter(({ leader }) => leader === null || silent?.has(leader) === true)
   const [first] = leaderless
   if (first === undefined) return null
   const down = stoppedBrokers(leaderless, running)
@@ -60,7 +70,7 @@ function checkOffline({ name, partitions }: TopicFacts, { running }: BrokerSet):
   return {
     kind: 'no-leader',
     severity: 'problem',
-    message: `${formatPartitions(leaderless, name)} ${leaderless.length === 1 ? 'has' : 'have'} no leader and cannot be written or read.${cause}`,
+    message: `${formatPartitions(leaderless, name)} ${leaderless.length === 1 ? 'has' : 'have'} no ${leaderless.some(({ leader }) => leader !== null) ? 'working ' : ''}leader and cannot be written or read.${cause}`,
     brief: `${pluralize(leaderless.length, 'partition')} without a leader`,
     fix:
       down.length === 0
@@ -86,6 +96,23 @@ function checkUnderMinIsr({ name, partitions, minInSync }: TopicFacts, { running
     brief: 'rejects writes',
     fix:
       down.length === 0 ? 'Wait until the other replicas have caught up.' : `Start ${brokersText(down).toLowerCase()}.`,
+    ...baseFinding(name, first),
+  }
+}
+
+/** A leader waits for every in-sync replica, and only a controller can remove one from the ISR. */
+function checkSilentFollowers({ name, partitions }: TopicFacts, brokers: BrokerSet): Finding | null {
+  if (brokers.hasController !== false) return null
+  const waiting = partitions.filter(({ isr }) => isr.some((id) => brokers.silent?.has(id)))
+  const [first] = waiting
+  if (first === undefined) return null
+  const down = brokersText(stoppedBrokers(waiting, brokers.running)).toLowerCase()
+  return {
+    kind: 'writes-refused',
+    severity: 'problem',
+    message: `Writes with acks=all to ${formatPartitions(waiting, name).replace(/^P/, 'p')} time out: they wait for ${down}, and no controller can change that.`,
+    brief: 'writes time out',
+    fix: `Start ${down}.`,
     ...baseFinding(name, first),
   }
 }

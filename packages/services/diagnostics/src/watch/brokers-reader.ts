@@ -5,9 +5,12 @@ import {
   type ClusterHealth,
   type Feature,
   KafkaError,
+  type QuorumDescription,
 } from '@millrace/client'
+import { type QuorumStatus, toQuorumStatus, voterHealth } from '@millrace/operations'
 import { parseBackupStatus } from '../judge/backups.ts'
 import { BrokerTracker, parseMinFreeBytes } from './broker-tracker.ts'
+import { findSilentBrokers, isWithoutController, PROBE_MS, runningObservers } from './liveness.ts'
 import { queryBroker, PeriodicTask, type RefreshContext } from './refresh-context.ts'
 import { diagnoseUpgrade } from '../judge/upgrade.ts'
 
@@ -17,12 +20,17 @@ const MINUTE_MS = 60_000
  * cluster is unreachable.
  */
 const FIRST_CALL_MS = 5_000
+const SECOND_LOOK_MS = 1_000
 
 /** Reads and tracks the cluster's identity, brokers and disks. */
 export class BrokersReader {
   clusterId = ''
   clusterName: string | undefined
   controller: number | null = null
+  /** What the controller has just said; `none` if there is no active one, and `unknown` if asking failed otherwise. */
+  quorum: (QuorumStatus & { readonly observers: readonly number[] }) | 'none' | 'unknown' = 'unknown'
+  /** The brokers that the cluster lists as running, but that have just failed to respond. */
+  silent: ReadonlySet<number> = new Set()
   /** All brokers in ID order, including those that are down. */
   brokers: readonly BrokerDescription[] = []
   trackers: ReadonlyMap<number, BrokerTracker> = new Map()
@@ -36,12 +44,12 @@ export class BrokersReader {
 
   /** The IDs of the brokers that are serving clients. */
   get running(): readonly number[] {
-    return this.brokers.filter(({ fenced }) => !fenced).map(({ id }) => id)
+    return this.brokers.filter(({ id, fenced }) => !fenced && !this.silent.has(id)).map(({ id }) => id)
   }
 
-  /** Refreshes the cluster and broker data. Rejects if the cluster does not respond. */
-  async refresh(context: RefreshContext): Promise<void> {
-    const { admin, limits, world } = context
+  /** Finds out which brokers and controllers respond. Rejects if the cluster does not respond at all. */
+  async probe(context: RefreshContext): Promise<void> {
+    const { admin, limits } = context
     const { clusterId, brokers, controllerId } = await admin.describeCluster({
       ...limits,
       timeoutMs: FIRST_CALL_MS,
@@ -50,10 +58,27 @@ export class BrokersReader {
     this.clusterId = clusterId
     this.brokers = brokers
     this.trackers = new Map(brokers.map(({ id }) => [id, this.trackers.get(id) ?? new BrokerTracker()]))
-    this.controller = await context.gaps.capture('The active controller', () => activeController(context, controllerId))
+    const [silent, quorum] = await Promise.all([
+      findSilentBrokers(admin, brokers, limits),
+      context.gaps.capture('The active controller', () => readQuorum(context, controllerId)),
+    ])
+    this.silent = silent
+    for (const id of silent) context.silent.add(id)
+    this.quorum = quorum ?? 'unknown'
+    this.controller = typeof this.quorum === 'string' ? null : this.quorum.activeId
+  }
+
+  markDue(): void {
+    this.disks.markDue()
+  }
+
+  /** Reads the rest, after `probe`. */
+  async refresh(context: RefreshContext): Promise<void> {
+    const { admin, limits, world } = context
     this.health =
       this.controller === null ? null : await context.gaps.capture('Slow brokers', () => admin.health.describe(limits))
     await this.disks.runIfDue(world, () => this.readDisks(context))
+    if (this.quorum === 'none') return
     if (this.hasBackups) this.backup = await context.gaps.capture('Restore points', () => admin.backupStatus(limits))
     // During an upgrade, read the features on every refresh, so that the notice disappears as soon as the upgrade is
     // finalized.
@@ -93,12 +118,21 @@ export class BrokersReader {
  * Finds the active controller from the quorum, because with KRaft the metadata response names an arbitrary broker as
  * controller.
  */
-async function activeController({ admin, limits }: RefreshContext, named: number): Promise<number | null> {
+async function readQuorum({ admin, limits, world }: RefreshContext, named: number): Promise<BrokersReader['quorum']> {
+  const describe = (): Promise<QuorumDescription> => admin.quorum.describe({ ...limits, timeoutMs: PROBE_MS })
   try {
-    const { leaderId } = await admin.quorum.describe(limits)
-    return leaderId < 0 ? null : leaderId
+    let quorum = await describe()
+    if (quorum.leaderId < 0) return 'none'
+    // A new controller may not have heard from all voters yet.
+    if (voterHealth(toQuorumStatus(quorum)).some(({ isHealthy }) => !isHealthy)) {
+      await new Promise<void>((resolve) => void world.after(SECOND_LOOK_MS, resolve).unref())
+      quorum = await describe()
+    }
+    return { ...toQuorumStatus(quorum), observers: runningObservers(quorum) }
   } catch (error) {
+    if (isWithoutController(error)) return 'none'
+    // Kafka with ZooKeeper has no quorum.
     if (!(error instanceof KafkaError) || error.code !== ErrorCode.UNSUPPORTED_VERSION) throw error
-    return named < 0 ? null : named
+    return named < 0 ? 'none' : { activeId: named, voters: [], silent: [], observers: [] }
   }
 }

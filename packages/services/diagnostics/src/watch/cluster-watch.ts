@@ -7,6 +7,7 @@ import type { ClusterView, History } from '../view.ts'
 import { BrokersReader } from './brokers-reader.ts'
 import { FindingTracker } from './finding-tracker.ts'
 import { GroupsReader } from './groups-reader.ts'
+import { PROBE_MS } from './liveness.ts'
 import { Gaps, type RefreshContext, sentence, timeSlicer } from './refresh-context.ts'
 import { emptySeries, Samples } from './samples.ts'
 import { takeSnapshot } from './take-snapshot.ts'
@@ -62,6 +63,8 @@ export class ClusterWatch implements ClusterView {
   private running: AbortController | null = null
   private wake: () => void = () => undefined
   private viewedMs: number
+  /** Resolves when the refresh that `refreshAll` has asked for has ended. */
+  private requested: PromiseWithResolvers<void> | null = null
 
   constructor({ client, nodes, clientAddress, world = PROCESS_CLOCK, everyMs = 10_000 }: ClusterWatchOptions) {
     this.client = client
@@ -87,6 +90,7 @@ export class ClusterWatch implements ClusterView {
   stop(): void {
     this.running?.abort()
     this.running = null
+    this.requested?.resolve()
     this.wake()
   }
 
@@ -94,10 +98,18 @@ export class ClusterWatch implements ClusterView {
    * Signals that a page is being viewed, which keeps refreshes frequent. Without viewers, the snapshot is refreshed
    * only once a minute, or even less often in a large cluster.
    */
-  markViewed(): void {
+  markViewed(): boolean {
     const wasUnseen = !this.isViewed
     this.viewedMs = this.world.now()
     if (wasUnseen) this.wake()
+    return !wasUnseen
+  }
+
+  refreshAll(): Promise<void> {
+    if (this.running === null) return Promise.resolve()
+    this.requested ??= Promise.withResolvers()
+    this.wake()
+    return this.requested.promise
   }
 
   /**
@@ -127,37 +139,55 @@ export class ClusterWatch implements ClusterView {
     for (let refreshes = 1; !signal.aborted; refreshes++) {
       const hadSnapshot = this.snapshot !== null
       const begunMs = this.world.now()
+      const { requested } = this
+      this.requested = null
+      if (requested !== null) for (const reader of [this.cluster, this.topics, this.groups]) reader.markDue()
       await this.refresh(signal).then(
         () => (this.problem = null),
         (error: Error) => this.failed(error, signal),
       )
+      requested?.resolve()
       const tookMs = this.world.now() - begunMs
       const hurries = refreshes <= FIRST_REFRESHES && (!hadSnapshot || this.traffic.isMissingRates)
       if (hurries) this.traffic.markDue()
       const everyMs = hurries ? Math.min(this.everyMs, FIRST_EVERY_MS) : this.everyMs
-      if (!signal.aborted) await this.sleep(this.problem === null ? this.pauseMs(tookMs, everyMs) : everyMs)
+      if (!signal.aborted && this.requested === null)
+        await this.sleep(this.problem === null ? this.pauseMs(tookMs, everyMs) : everyMs)
     }
   }
 
   private async refresh(signal: AbortSignal): Promise<void> {
-    const { cluster, gaps, groups, memory, topics, world } = this
+    const { client, cluster, gaps, groups, topics, world } = this
+    const takenMs = world.wallMs()
     const limits = { signal, timeoutMs: CALL_MS }
-    const { client } = this
-    const { admin } = client
-    const context: RefreshContext = {
+    const context = {
       client,
-      admin,
+      admin: client.admin,
       world,
       gaps,
       slices: timeSlicer(world),
       limits,
-      silent: new Set(),
+      silent: new Set<number>(),
+    }
+    await cluster.probe(context)
+    if (cluster.silent.size > 0 || cluster.quorum === 'none') {
+      // Calls that need a dead node run into their timeout, so show at once what is dead, and wait less for the rest.
+      limits.timeoutMs = PROBE_MS
+      if (this.snapshot !== null) await this.publish(context, this.snapshot.takenMs)
     }
     await cluster.refresh(context)
     await topics.refresh(context, cluster.running)
     await groups.refresh(context, topics.trackers)
     const trackers = { brokers: cluster.trackers, topics: topics.trackers, groups: groups.trackers }
     await this.traffic.refresh(context, { ...trackers, running: cluster.running })
+    await groups.readLostMembers(context)
+    const snapshot = await this.publish(context, takenMs)
+    this.written.add(world.wallMs(), totalTraffic(snapshot, 'writtenPerSecond'))
+    this.read.add(world.wallMs(), totalTraffic(snapshot, 'readPerSecond'))
+  }
+
+  private async publish(context: RefreshContext, takenMs: number): Promise<ClusterSnapshot> {
+    const { cluster, groups, memory, topics } = this
     const { ending } = this.traffic
     const isNew = ({ kind, subject }: Finding): boolean =>
       !ending.some((other) => other.kind === kind && other.subject?.name === subject?.name)
@@ -172,10 +202,9 @@ export class ClusterWatch implements ClusterView {
     const brokers = await Promise.all(
       snapshot.brokers.map(async (broker) => ({ ...broker, ...(await this.clientAddress?.(broker.id)) })),
     )
-    if (signal.aborted) return
-    this.snapshot = { ...snapshot, brokers }
-    this.written.add(snapshot.takenMs, totalTraffic(snapshot, 'writtenPerSecond'))
-    this.read.add(snapshot.takenMs, totalTraffic(snapshot, 'readPerSecond'))
+    context.limits.signal?.throwIfAborted()
+    this.snapshot = { ...snapshot, brokers, takenMs }
+    return this.snapshot
   }
 
   private failed(error: Error, signal: AbortSignal): void {

@@ -1,6 +1,6 @@
 import { firstUnread } from '@millrace/base'
 import type { FirstRecord } from '@millrace/client'
-import type { GroupLag } from '../node-groups.ts'
+import { type GroupLag, groupPath } from '../node-groups.ts'
 import type { GroupTracker, TrackedPosition } from './group-tracker.ts'
 import type { RefreshContext } from './refresh-context.ts'
 import type { NodeEndpoints } from './traffic-reader.ts'
@@ -45,10 +45,10 @@ export async function findFirstRecords(
     // This group's coordinator was not queried, because the query limit was reached. Do not mark the position as
     // checked, so that it has priority in the next refresh.
     if (denied.has(tracker) && !reported.has(tracker)) continue
-    const { offset, state } = found[at] as FirstRecord
+    const first = found[at] as FirstRecord
     tracker.recordFirstUnread(
       position,
-      { offset: Math.max(offset, findFirstUnread(reported.get(tracker) ?? [], position)), state },
+      { ...first, ...fromReport(reported.get(tracker) ?? [], position, world.wallMs()) },
       world.wallMs(),
     )
   }
@@ -61,18 +61,20 @@ async function fetchReportedLag(
 ): Promise<GroupLag['partitions']> {
   if (nodes === null || membership === null) return []
   try {
-    const body = await nodes.get(membership.coordinator, `/groups/${encodeURIComponent(listing.groupId)}`)
+    const body = await nodes.get(membership.coordinator, groupPath(listing.groupId))
     return (JSON.parse(body) as { readonly partitions?: GroupLag['partitions'] }).partitions ?? []
   } catch {
     return []
   }
 }
 
-function findFirstUnread(reported: GroupLag['partitions'], { topic, partition, committed }: TrackedPosition): number {
+/** Returns what the coordinator says about the first unread record. */
+function fromReport(reported: GroupLag['partitions'], position: TrackedPosition, nowMs: number): Partial<FirstRecord> {
+  const { topic, partition, committed } = position
   const same = reported.find(
     (entry) => entry.topic === topic && entry.partition === partition && entry.offset === committed,
   )
-  return same === undefined || same.logEnd === null || same.lag === null
-    ? committed
-    : firstUnread(committed, same.logEnd, same.lag)
+  if (same === undefined || same.logEnd === null || same.lag === null) return {}
+  const offset = Math.max(position.offset, firstUnread(committed, same.logEnd, same.lag))
+  return { offset, ...(same.lag > 0 && same.lagSeconds !== null && { timestamp: nowMs - 1_000 * same.lagSeconds }) }
 }

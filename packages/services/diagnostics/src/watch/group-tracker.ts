@@ -1,9 +1,10 @@
 import { estimateRecords, partitionKey, restoreCount, sum } from '@millrace/base'
 import type { CommittedOffset, FirstRecord, GroupListing, ShareOffset } from '@millrace/client'
-import type { WaitingRetries } from '@millrace/client/internal'
+import { readStopMark, type WaitingRetries } from '@millrace/client/internal'
 import type { Finding } from '../finding.ts'
 import type { GroupFacts, Position, Timeouts } from '../judge/groups.ts'
-import type { GroupState, TopicLag } from '../snapshot.ts'
+import { diagnoseStopMarks } from '../judge/stopped-groups.ts'
+import type { GroupState, LostMember, TopicLag } from '../snapshot.ts'
 import { Samples } from './samples.ts'
 import type { TopicTracker } from './topic-tracker.ts'
 
@@ -33,10 +34,12 @@ export interface TrackedPosition extends Position {
    * skip those.
    */
   readonly committed: number
-  /** Whether the committed offset is unchanged since the previous refresh. */
+  /** Whether the committed offset was not seen to change at this refresh. */
   readonly hasStayed: boolean
   /** When to check next whether there is a record at `offset`; 0 if it was never checked. */
   readonly checkAtMs: number
+  /** The timestamp of the record at `offset`, if it has been read. */
+  readonly timestamp: number | null
   /** The topic's `restoreCount`. */
   readonly restores: number
 }
@@ -54,6 +57,8 @@ export class GroupTracker {
   listing: GroupListing
   membership: GroupMembership | null = null
   timeouts: Timeouts | null = null
+  lostMember: LostMember | null = null
+  /** The failure that a coordinator has reported. It is kept until the group commits, because a new one does not know it. */
   failure: Finding | null = null
   hasFinished = false
   retries: WaitingRetries | undefined
@@ -64,11 +69,13 @@ export class GroupTracker {
   private lastPositions: ReadonlyMap<string, TrackedPosition> = new Map()
   /** The topics that have a partition with an unknown end offset. `unread` and `behindMs` exclude such partitions. */
   private withoutEnd = new Set<string>()
+  /** The committed offsets that have a stop mark. */
+  private marked: readonly CommittedOffset[] = []
   private unread: number | null = null
   private behindMs: number | null = null
   private lagByTopic: readonly TopicLag[] = []
   private emptySinceMs: number | null = null
-  private hadMembers = false
+  private lastMemberMs: number | null = null
   /** The lag a few minutes ago, from which the trend is computed. */
   private before: { readonly atMs: number; readonly unread: number } | null = null
   private growth: number | null = null
@@ -86,11 +93,16 @@ export class GroupTracker {
    * describe it.
    */
   get members(): number | null {
-    return this.membership?.members ?? (this.listing.state === 'Empty' ? 0 : null)
+    return this.listing.state === 'Empty' ? 0 : (this.membership?.members ?? null)
+  }
+
+  /** Whether the offsets of the group and the ends of their partitions are known. */
+  private get isLagKnown(): boolean {
+    return this.positions !== null && this.withoutEnd.size === 0
   }
 
   /** The partitions with lag. */
-  get lagging(): readonly Position[] {
+  get lagging(): readonly TrackedPosition[] {
     return [...(this.positions?.values() ?? [])].filter(({ unread }) => unread > 0)
   }
 
@@ -105,20 +117,27 @@ export class GroupTracker {
   }
 
   /** Records the offset of the first unread record for one of the `uncertainPositions`. */
-  recordFirstUnread(position: TrackedPosition, { offset, state }: FirstRecord, atMs: number): void {
+  recordFirstUnread(position: TrackedPosition, { offset, state, timestamp }: FirstRecord, atMs: number): void {
     const unread = Math.min(position.unread, estimateRecords([{ ...position, start: offset }]))
     const stillSinceMs = unread === 0 ? null : position.stillSinceMs
     const checkAtMs = atMs + (position.isTiered ? TIERED_RECHECK_MS : RECHECK_MS)[state]
-    this.positions?.set(partitionKey(position), { ...position, offset, unread, stillSinceMs, checkAtMs })
+    this.positions?.set(partitionKey(position), {
+      ...position,
+      offset,
+      unread,
+      stillSinceMs,
+      checkAtMs,
+      timestamp: timestamp ?? null,
+    })
     this.unread = (this.unread ?? 0) - position.unread + unread
     this.unreadSamples.add(atMs, this.ofAll(this.unread))
   }
 
   recordMembership(membership: GroupMembership, atMs: number): void {
     this.membership = membership
-    this.hadMembers ||= membership.members > 0
-    if (membership.members > 0) this.emptySinceMs = null
-    else if (this.hadMembers) this.emptySinceMs = since(this.emptySinceMs, atMs)
+    if (membership.members > 0) [this.emptySinceMs, this.lastMemberMs] = [null, atMs]
+    else if (this.lastMemberMs !== null)
+      [this.emptySinceMs, this.lastMemberMs] = [since(this.emptySinceMs, atMs), since(this.lastMemberMs, atMs)]
   }
 
   /** Records the committed offsets; null if they cannot be read. */
@@ -132,6 +151,15 @@ export class GroupTracker {
       else if (tracker !== undefined && hasPartition(tracker, offset.partition)) this.withoutEnd.add(offset.topic)
     }
     this.positions = offsets === null ? null : positions
+    if (
+      positions
+        .entries()
+        .some(([key, { committed }]) => (this.lastPositions.get(key)?.committed ?? committed) !== committed)
+    )
+      this.failure = null
+    const hasMark = (offset: GroupOffset): offset is CommittedOffset =>
+      'metadata' in offset && readStopMark(offset.metadata) !== null
+    this.marked = offsets?.filter(hasMark) ?? this.marked
     this.lastPositions = this.positions ?? this.lastPositions
     this.unread = offsets === null ? null : sum([...positions.values()].map(({ unread }) => unread))
     this.trend(atMs)
@@ -144,8 +172,8 @@ export class GroupTracker {
     this.lagByTopic = Array.from(byTopic, ([topic, positions]) => ({
       topic,
       unread: sum(positions.map(({ unread }) => unread)),
-      behindMs: positions.reduce((oldest, { partition, offset }) => {
-        const writtenMs = topics.get(topic)?.offsetHistory(partition).writtenAt(offset) ?? atMs
+      behindMs: positions.reduce((oldest, { partition, offset, timestamp }) => {
+        const writtenMs = timestamp ?? topics.get(topic)?.offsetHistory(partition).writtenAt(offset) ?? atMs
         return Math.max(oldest, atMs - writtenMs)
       }, 0),
     }))
@@ -166,6 +194,8 @@ export class GroupTracker {
       unread: this.ofAll(this.unread),
       behindMs: this.ofAll(this.behindMs),
       lagByTopic: this.lagByTopic,
+      hasNoOffsets: this.isLagKnown && this.positions?.size === 0,
+      lostMember: this.lostMember ?? undefined,
       because,
       retries: this.retries,
     }
@@ -187,18 +217,21 @@ export class GroupTracker {
       positions: this.lagging,
       unreadGrowth: this.growth,
       emptySinceMs: this.emptySinceMs,
-      failure: this.failure,
+      lastMemberMs: this.lastMemberMs,
+      lostMember: this.lostMember,
+      failure: diagnoseStopMarks({ group: this.listing.groupId, members: this.members }, this.marked) ?? this.failure,
       hasFinished: this.hasFinished,
-      timeouts: this.timeouts,
+      // A worker group's timeouts are reported by whoever knows the names of its workers.
+      timeouts: this.listing.protocolType === 'connect' ? null : this.timeouts,
     }
   }
 
   /**
-   * Returns `value`, a total over the group's partitions. Returns null if the total is incomplete because some end
-   * offsets are unknown.
+   * Returns `value`, a total over the group's partitions. Returns null if the group has no offsets, or if the total is
+   * incomplete because some end offsets are unknown.
    */
   private ofAll(value: number | null): number | null {
-    return this.withoutEnd.size === 0 ? value : null
+    return this.isLagKnown && this.positions?.size !== 0 ? value : null
   }
 
   private toPosition(committed: GroupOffset, tracker: TopicTracker, atMs: number): TrackedPosition | null {
@@ -216,7 +249,12 @@ export class GroupTracker {
     // Prefer the lag that a share group reports, because it may have finished records beyond its start offset.
     const unread = 'lag' in committed ? Math.min(left, committed.lag ?? left) : left
     const stillSinceMs = unread === 0 ? null : since(before?.stillSinceMs ?? null, atMs)
-    const search = { committed: committed.offset, hasStayed: before !== null, checkAtMs: before?.checkAtMs ?? 0 }
+    const search = {
+      committed: committed.offset,
+      hasStayed: before !== null || last === undefined,
+      checkAtMs: before?.checkAtMs ?? 0,
+      timestamp: before?.timestamp ?? null,
+    }
     const log = { topic, topicId, isTiered: tracker.isTiered, restores: restoreCount(tracker.metadata) }
     return { ...log, partition, offset, end, unread, stillSinceMs, ...search }
   }

@@ -2,7 +2,7 @@ import { toChunks } from '@millrace/base'
 import { type GroupListing, retryTopic, type TopicPartition } from '@millrace/client'
 import type { MissingUse } from '../judge/missing-topics.ts'
 import { diagnoseStop, hasFinished } from '../judge/stopped-groups.ts'
-import type { NodeGroups } from '../node-groups.ts'
+import { groupPath, type GroupRebalances, type NodeGroups } from '../node-groups.ts'
 import { findFirstRecords } from './first-records.ts'
 import { type GroupOffset, GroupTracker } from './group-tracker.ts'
 import { findWaitingGroups, neededTopics } from './missing-uses.ts'
@@ -21,6 +21,7 @@ const GROUPS = 50
  */
 const AGES_MS = [10_080, 4_320, 1_440, 720, 360, 180, 60, 20, 5, 1].map((minutes) => minutes * MINUTE_MS)
 const MAX_AGES = 1_000
+const MAX_ASKED_GROUPS = 20
 
 /** The group types whose members this client can describe. The type is empty if the broker does not report it. */
 const DESCRIBED: ReadonlySet<string> = new Set(['', 'classic', 'consumer', 'share'])
@@ -33,6 +34,8 @@ export class GroupsReader {
   /** The subscriptions to topics that do not exist. */
   waiting: readonly MissingUse[] = []
   private readonly memberships = new PeriodicTask(MINUTE_MS)
+  private coordinators: ReadonlySet<number> = new Set()
+  private readonly stops = new PeriodicTask(0)
   private readonly nodes: NodeEndpoints | null
   /**
    * The maximum number of partitions per refresh whose offsets are looked up by timestamp. The limit shrinks after a
@@ -50,9 +53,9 @@ export class GroupsReader {
     this.updateGroups(listed)
     await this.memberships.runIfDue(context.world, async () => {
       await context.gaps.capture('Members of groups', () => this.readMemberships(context))
-      await this.readStops(context)
     })
     await context.gaps.capture('Offsets of groups', () => this.readOffsets(context, topics))
+    await this.stops.runIfDue(context.world, () => this.readStops(context))
     this.waiting = (await context.gaps.capture('Missing topics', () => this.readWaiting(context, topics))) ?? []
     const retries = await readRetries(
       context,
@@ -63,6 +66,30 @@ export class GroupsReader {
       const own = retries.get(retryTopic(group))
       tracker.retries = own && { ...own, group }
     }
+  }
+
+  markDue(): void {
+    this.memberships.markDue()
+    this.stops.markDue()
+  }
+
+  /** Asks the coordinators which member timed out last, in the groups whose members have timed out. */
+  async readLostMembers({ gaps }: RefreshContext): Promise<void> {
+    const hasTimeouts = ({ timeouts }: GroupTracker): boolean =>
+      timeouts !== null && timeouts.session + timeouts.rebalance > 0
+    for (const tracker of this.trackers.values()) if (!hasTimeouts(tracker)) tracker.lostMember = null
+    const read = async (tracker: GroupTracker): Promise<void> => {
+      const path = `${groupPath(tracker.listing.groupId)}/rebalances`
+      const body = await this.nodes?.get(tracker.membership?.coordinator ?? -1, path)
+      const lost = (JSON.parse(body ?? '') as GroupRebalances).rebalances.flatMap(({ causes, startedAt }) =>
+        causes
+          .filter(({ reason }) => reason.endsWith('-timeout'))
+          .map(({ memberId, clientId }) => ({ memberId, clientId, atMs: Date.parse(startedAt) })),
+      )
+      tracker.lostMember = lost.at(-1) ?? tracker.lostMember
+    }
+    const asked = [...this.trackers.values().filter(hasTimeouts).take(MAX_ASKED_GROUPS)]
+    await gaps.capture('Members that timed out', () => Promise.all(asked.map(read)))
   }
 
   /**
@@ -88,7 +115,7 @@ export class GroupsReader {
       const known = before?.isShare === (listing.type === 'share') ? before : undefined
       const tracker = known ?? new GroupTracker(listing)
       // A new group or a state change means that members have joined or left.
-      if (known === undefined || known.listing.state !== listing.state) this.memberships.markDue()
+      if (known === undefined || known.listing.state !== listing.state) this.markDue()
       tracker.listing = listing
       found.set(listing.groupId, tracker)
     }
@@ -121,20 +148,21 @@ export class GroupsReader {
   }
 
   /** Asks the coordinators why groups have stopped. A group whose failed members are restarted still has members. */
-  private async readStops({ gaps, slices, world }: RefreshContext): Promise<void> {
+  private async readStops({ gaps, silent, slices, world }: RefreshContext): Promise<void> {
     const { nodes } = this
     if (nodes === null || (await nodes.haveAny?.().catch(() => false)) === false) return
-    const coordinators = new Set<number>()
-    for (const tracker of this.trackers.values()) {
-      tracker.failure = null
-      tracker.hasFinished = false
-      if (tracker.membership !== null) coordinators.add(tracker.membership.coordinator)
-    }
-    for (const id of coordinators) {
+    const coordinators = new Set(
+      this.trackers.values().flatMap(({ membership }) => (membership ? [membership.coordinator] : [])),
+    )
+    // A broker that no longer coordinates a group is not asked again, so its gap would stay.
+    for (const id of this.coordinators.difference(coordinators)) gaps.set(`Stopped groups of broker ${id}`, null)
+    this.coordinators = coordinators
+    for (const id of coordinators.difference(silent)) {
       const read = async (): Promise<NodeGroups> => JSON.parse(await nodes.get(id, '/groups')) as NodeGroups
       for (const summary of (await gaps.captureForBroker(id, 'Stopped groups', read))?.groups ?? []) {
         const tracker = this.trackers.get(summary.group)
-        if (tracker === undefined) continue
+        // A new coordinator finds the group without members, but does not know why they have left.
+        if (tracker === undefined || summary.stop?.cause === null) continue
         tracker.failure = summary.stop?.failure ? diagnoseStop(summary, world.wallMs()) : null
         tracker.hasFinished = hasFinished(summary)
       }
@@ -178,9 +206,9 @@ export class GroupsReader {
     const { slices, world } = context
     const asked = new Map<string, TopicPartition & { readonly marks: OffsetSample[] }>()
     for (const tracker of this.trackers.values()) {
-      for (const { topic, partition, offset } of tracker.lagging) {
+      for (const { topic, partition, offset, timestamp } of tracker.lagging) {
         const trail = topics.get(topic)?.offsetHistory(partition)
-        if (trail?.covers(offset) === false && !trail.hasOlder && asked.size < this.maxAges)
+        if (timestamp === null && trail?.covers(offset) === false && !trail.hasOlder && asked.size < this.maxAges)
           asked.set(`${topic}/${partition}`, { topic, partition, marks: [] })
       }
       await slices.maybeYield()

@@ -6,6 +6,7 @@ import { diagnoseBudgets } from '../judge/budgets.ts'
 import { diagnoseGroup } from '../judge/groups.ts'
 import { diagnoseInvalidWrites, diagnoseUnchecked, diagnoseValidator, invalidWrites } from '../judge/invalid-records.ts'
 import { diagnoseMissingTopics, missingTopicRisk, type MissingUse } from '../judge/missing-topics.ts'
+import { diagnoseVoters, NO_CONTROLLER } from '../judge/quorum.ts'
 import { mergeFindings, rankFindings } from '../judge/ranking.ts'
 import { diagnoseRetries } from '../judge/retries.ts'
 import { type BrokerSet, toBrokerSet, diagnoseTopic } from '../judge/topics.ts'
@@ -43,14 +44,19 @@ export async function takeSnapshot(
   const { cluster, memory, reported, missing = [] } = known
   const takenMs = world.wallMs()
   const cordoned = new Set(cluster.running.filter((id) => cluster.trackers.get(id)?.isCordoned))
-  const brokerSet = { ...toBrokerSet(cluster.brokers, cluster.health), cordoned }
+  const brokerSet = {
+    ...toBrokerSet(cluster.brokers, cluster.health, cluster.silent),
+    cordoned,
+    hasController: cluster.quorum !== 'none',
+  }
   const topics = await topicStates(known, brokerSet, slices)
   const brokers = await brokerStates(cluster, topics.values(), slices)
   const ofBrokers = brokers.flatMap((broker) => {
     const growing = broker.fullAtMs === null ? null : fastestGrowingTopic(broker.id, known.topics.trackers.values())
     const { minFreeBytes, fullPaths } = cluster.trackers.get(broker.id) ?? new BrokerTracker()
     return diagnoseBroker({ ...broker, minFreeBytes, fullPaths }, growing, takenMs).map((finding) => {
-      if (finding.kind === 'disk-fills' && growing !== null) attachDiskRisk(topics, growing.topic, finding)
+      const topic = finding.kind === 'disk-fills' ? finding.subject?.topic : undefined
+      if (topic !== undefined) attachDiskRisk(topics, topic, finding)
       return finding
     })
   })
@@ -67,6 +73,7 @@ export async function takeSnapshot(
     (risk) => risk !== null && risk.kind !== 'disk-fills',
   )
   const ofCluster = [
+    ...diagnoseControllers(cluster),
     ...diagnoseClosedTopics(cluster.backup),
     diagnoseBackups(cluster.backup),
     diagnoseUpgrade(cluster.features),
@@ -91,7 +98,18 @@ export async function takeSnapshot(
     findings: rankFindings(mergeFindings([...found, ...reported])),
     ...(cluster.backup !== null && { backup: cluster.backup }),
     gaps: gaps.list(cluster.running),
+    unknown: findUnknown(known),
   }
+}
+
+function diagnoseControllers({ quorum }: BrokersReader): readonly Finding[] {
+  if (quorum === 'unknown') return []
+  return quorum === 'none' ? [NO_CONTROLLER] : diagnoseVoters(quorum, quorum.observers)
+}
+
+function findUnknown({ cluster, topics }: SnapshotSources): string | null {
+  if (cluster.quorum === 'unknown') return 'The state of the controllers is unknown.'
+  return topics.unconfirmed > 0 ? 'The state of some partitions is unknown.' : null
 }
 
 type Slices = RefreshContext['slices']
@@ -116,7 +134,7 @@ async function topicStates(
 }
 
 async function brokerStates(
-  { brokers, trackers, health }: BrokersReader,
+  { brokers, trackers, health, silent }: BrokersReader,
   topics: Iterable<TopicState>,
   slices: Slices,
 ): Promise<readonly BrokerState[]> {
@@ -140,7 +158,9 @@ async function brokerStates(
       rack,
       host,
       port,
-      isRunning: !fenced,
+      isRunning: !fenced && !silent.has(id),
+      isSilent: silent.has(id),
+      isCordoned: trackers.get(id)?.isCordoned ?? false,
       demotion: health?.brokers.find((broker) => broker.id === id)?.demotion ?? undefined,
       ...(counts.get(id) as { leaders: number; replicas: number; replicasBehind: number }),
       directories,

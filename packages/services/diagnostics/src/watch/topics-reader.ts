@@ -11,6 +11,8 @@ const PARTITIONS = 500
 export class TopicsReader {
   trackers: ReadonlyMap<string, TopicTracker> = new Map()
   defaults: ReadonlyMap<string, string> = new Map()
+  /** How many partitions did not get their end offset from a leader at the last refresh. */
+  unconfirmed = 0
   private readonly starts = new PeriodicTask(MINUTE_MS)
   private readonly sizes = new PeriodicTask(MINUTE_MS)
   private readonly settings = new PeriodicTask(MINUTE_MS)
@@ -22,12 +24,17 @@ export class TopicsReader {
     await this.starts.runIfDue(world, async () => {
       await gaps.capture('First offsets of partitions', () => this.readStarts(context))
     })
-    await gaps.capture('Ends of partitions', () => this.readEnds(context))
+    this.unconfirmed =
+      (await gaps.capture('Ends of partitions', () => this.readEnds(context))) ?? Number.POSITIVE_INFINITY
     await this.sizes.runIfDue(world, () => readSizes(context, this.trackers, running))
     await this.settings.runIfDue(world, async () => {
       const defaults = await gaps.capture('Settings of topics', () => readSettings(context, this.trackers))
       this.defaults = defaults ?? this.defaults
     })
+  }
+
+  markDue(): void {
+    for (const periodicTask of [this.starts, this.sizes, this.settings]) periodicTask.markDue()
   }
 
   /** Reads the metadata of all topics. Rejects if the cluster does not respond. */
@@ -40,19 +47,23 @@ export class TopicsReader {
         const tracker = isSame ? known : new TopicTracker(topic)
         tracker.metadata = topic
         found.set(topic.name, tracker)
-        if (!isSame) for (const periodicTask of [this.starts, this.sizes, this.settings]) periodicTask.markDue()
+        if (!isSame) this.markDue()
       }
       await slices.yieldNow()
     }
     this.trackers = found
   }
 
-  private async readEnds(context: RefreshContext): Promise<void> {
+  /** Resolves with the number of partitions whose end is unknown. */
+  private async readEnds(context: RefreshContext): Promise<number> {
     const ends = await this.offsetsAt(context, 'latest')
+    let unknown = 0
     for (const [tracker, offsets] of ends) {
       tracker.recordEnds(offsets, context.world.wallMs())
+      unknown += offsets.filter((offset) => offset === null).length
       await context.slices.maybeYield()
     }
+    return unknown
   }
 
   private async readStarts(context: RefreshContext): Promise<void> {

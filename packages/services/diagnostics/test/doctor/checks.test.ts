@@ -15,7 +15,11 @@ const broker = (id: number, host: string, port = 9092): BrokerDescription => ({
 })
 
 const adminWith = (topics: readonly object[]): Admin =>
-  ({ listTopics: async () => topics, configs: { describe: async () => [] } }) as unknown as Admin
+  ({
+    listTopics: async () => topics,
+    configs: { describe: async () => [] },
+    features: { apiVersions: async () => [] },
+  }) as unknown as Admin
 
 describe('the checks of a cluster', () => {
   it('say which address it cannot reach, and which node has none', () => {

@@ -1,6 +1,7 @@
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import {
+  checkControllers,
   checkDisks,
   checkPartitions,
   type CheckResult,
@@ -33,7 +34,12 @@ async function agreedOn({ client }: TestCluster, count: number, metrics = ''): P
     const { brokers } = await admin.describeCluster({ includeFenced: true })
     const disks = checkDisks(await admin.logDirs.describe([1]), reports)
     const checked = steady(
-      lines([...(await checkPartitions(admin, brokers)), ...disks, ...checkVersions(await admin.features.describe())]),
+      lines([
+        ...(await checkPartitions(admin, brokers)),
+        ...(await checkControllers(admin)),
+        ...disks,
+        ...checkVersions(await admin.features.describe()),
+      ]),
     )
     expect(checked).toHaveLength(count)
     expect(steady(lines(watch.snapshot?.findings ?? []))).toEqual(checked)
@@ -55,9 +61,10 @@ it('the doctor and the console judge brokers and topics alike', async () => {
   await Promise.all([topic('single', [1], 1), topic('tight', [1, 2], 2)])
   cluster.kill(3)
   await cluster.advance('20s')
-  expect(await agreedOn(cluster, 6)).toEqual(
+  expect(await agreedOn(cluster, 7)).toEqual(
     matching(
       /^problem: Broker 3/,
+      /^problem: Controller 3/,
       /^problem: .* lost has no leader/,
       /^problem: .* strict rejects writes/,
       /^warning: .* behind is not in sync/,

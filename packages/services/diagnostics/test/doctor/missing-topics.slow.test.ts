@@ -49,7 +49,8 @@ test('clients, the doctor and the console report a deleted topic that is in use,
   const watch = new ClusterWatch({ client: cluster.client, nodes, world: FAST })
   onTestFinished(() => watch.stop())
   watch.start()
-  const headline = () => (watch.snapshot === null ? '' : buildOverview(watch.snapshot).sentence)
+  const headline = () =>
+    watch.snapshot === null ? '' : buildOverview(watch.snapshot, { nowMs: Date.now(), problem: null }).sentence
   await expect.poll(headline, WAIT).toMatch(message)
   expect(watch.snapshot?.groups.get('mail')?.risk?.kind).toBe('topic-missing')
 

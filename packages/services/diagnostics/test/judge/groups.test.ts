@@ -32,17 +32,18 @@ describe('a group', () => {
     expect(judge({ unread: 0 })).toEqual({ finding: null, because: null })
   })
 
-  it('that is stuck at a record has a finding that names the record and how to view it', () => {
+  it('that is stuck has a finding that names its offset, but blames no record', () => {
     const { finding, because } = judge({ behindMs: 33 * MINUTE, positions: [position(3, null), position(9, 33)] })
-    expect(because).toBe('is stuck at one record')
+    expect(because).toBe('is stuck')
     expect(finding).toMatchObject({
       kind: 'group-stands-still',
       message:
-        'Group billing is 33 min behind: the consumer of partition 9 of topic orders is stuck at offset 48211906.',
-      fix: expect.stringContaining('millrace consume orders --partition 9 --from offset:48211906 --count 1') as string,
+        'Group billing is 33 min behind: the consumer of partition 9 of topic orders has committed nothing past offset 48211906.',
+      fix: expect.stringContaining('millrace consume orders --partition 9 --from offset:48211906 --count 10') as string,
       subject: { type: 'group', name: 'billing', topic: 'orders', partition: 9, offset: 48_211_906 },
       sinceMs: NOW - 33 * MINUTE,
     })
+    expect(finding?.subject?.isCause).toBeUndefined()
   })
 
   it('of type share gets only a warning for a record that stays unfinished', () => {
@@ -60,6 +61,12 @@ describe('a group', () => {
     expect(judge({ members: 0 })).toEqual({ finding: null, because: 'has no members' })
     const { finding } = judge({ members: 0, emptySinceMs: NOW - 12 * MINUTE })
     expect(finding?.message).toBe('Group billing has had no members for 12 min, and 6,060 records are unread.')
+  })
+
+  it('whose consumer is killed at the same offset again and again is stuck, also between two attempts', () => {
+    const empty = { members: 0, emptySinceMs: NOW - MINUTE, positions: [position(9, 33)] }
+    expect(judge({ ...empty, lastMemberMs: NOW - 2 * MINUTE }).finding?.kind).toBe('group-stands-still')
+    expect(judge({ ...empty, lastMemberMs: NOW - 32 * MINUTE }).because).toBe('has no members')
   })
 
   it('whose application is restarting has no finding', () => {

@@ -84,7 +84,7 @@ describe('a group', () => {
     expect(group.state(null)).toMatchObject({ unread: null, behindMs: null, topics: ['t'] })
     // An offset for a partition that does not exist is ignored.
     group.recordOffsets([committed(2, 0)], topics, 33 * MINUTE)
-    expect(group.state(null).unread).toBe(0)
+    expect(group.state(null)).toMatchObject({ unread: null, hasNoOffsets: true })
   })
 
   it.each([

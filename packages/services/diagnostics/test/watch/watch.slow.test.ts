@@ -50,7 +50,9 @@ describe('a watch', () => {
     expect(snapshot.topicDefaults.get('cleanup.policy')).toBe('delete')
     expect(snapshot.groups.get('billing')).toMatchObject({ members: 0, topics: ['orders'] })
     expect(snapshot.gaps).toEqual([])
-    expect(buildOverview(snapshot).sentence).toBe('Healthy: 3 brokers, 3 topics, 1 group.')
+    expect(buildOverview(snapshot, { nowMs: snapshot.takenMs, problem: null }).sentence).toBe(
+      'Healthy: 3 brokers, 3 topics, 1 group.',
+    )
   })
 
   it('reports once which certificates expire soon, whoever else has seen them', async () => {
@@ -136,7 +138,7 @@ describe('a watch', () => {
     cluster.kill(3)
     await cluster.advance('20s')
     await expect
-      .poll(() => watch.snapshot && buildOverview(watch.snapshot))
+      .poll(() => watch.snapshot && buildOverview(watch.snapshot, { nowMs: Date.now(), problem: null }))
       .toMatchObject({
         sentence: 'Partition 0 of topic single has no leader and cannot be written or read. Broker 3 is down.',
         fix: 'Start broker 3.',

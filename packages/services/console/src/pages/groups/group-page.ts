@@ -128,34 +128,40 @@ function findDiagnosis({ snapshot, nowMs }: PageRequest, { name, retries }: Grou
 interface Stuck {
   readonly topicPartition: GroupPartition
   readonly offset: number
+  /** Whether the record is known to be the one that fails, and not just the first of several. */
+  readonly isCause: boolean
 }
 
 /** The record at which the group is stuck, if it still is. */
 function findStuck({ partitions }: GroupDetails, { finding }: GroupDiagnosis): Stuck | null {
-  const { topic, partition, offset } = finding?.subject ?? {}
+  const { topic, partition, offset, isCause = false } = finding?.subject ?? {}
   const topicPartition = partitions.find(
     (entry) =>
       entry.topic === topic &&
       entry.partition === partition &&
       (entry.offset === offset || firstUnreadOffset(entry) === offset),
   )
-  return topicPartition === undefined || offset === undefined ? null : { topicPartition, offset }
+  return topicPartition === undefined || offset === undefined ? null : { topicPartition, offset, isCause }
 }
 
 function renderBar({ name, members, isShare }: GroupDetails, stuck: Stuck | null): Markup {
   // Do not offer to skip the stuck record in a share group. Skipping resets the group's offset, which would redeliver
   // later records that are already finished.
   const skip =
-    stuck !== null &&
+    stuck?.isCause === true &&
     !isShare &&
     html`<a
+      id="skip"
       class="b"
       href="${buildUrl(['groups', name], { rewind: stuck.offset + 1, of: partitionLabel(stuck.topicPartition), unread: 'skip' })}"
       >Skip it…</a
     >`
   const record =
     stuck !== null &&
-    html`<a class="b go" href="${recordUrl(stuck.topicPartition, stuck.offset)}">View record</a> ${skip}`
+    html`<a class="b go" href="${recordUrl(stuck.topicPartition, stuck.offset)}"
+        >${stuck.isCause ? 'View record' : 'View records'}</a
+      >
+      ${skip}`
   const remove =
     members.length === 0 && html`<a class="b" href="${buildUrl(['groups', name], { change: 'delete' })}">Delete…</a>`
   return record === false && remove === false ? html`` : html`<p class="bar">${record} ${remove}</p>`

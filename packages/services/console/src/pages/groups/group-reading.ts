@@ -1,7 +1,14 @@
 import { type Client, type Coordinator, type GroupMember, KafkaError, type PartitionLag } from '@millrace/client'
 import { ErrorCode, firstUnread } from '@millrace/base'
 import type { WaitingRetries } from '@millrace/client/internal'
-import type { GroupLag, GroupRebalances, NodeEndpoints, RebalanceCause, Skew } from '@millrace/diagnostics'
+import {
+  type GroupLag,
+  groupPath,
+  type GroupRebalances,
+  type NodeEndpoints,
+  type RebalanceCause,
+  type Skew,
+} from '@millrace/diagnostics'
 
 export interface GroupDetails {
   readonly name: string
@@ -40,8 +47,7 @@ export async function readGroup(
   const [group] = await groups.describe([name])
   if (group === undefined || group.state === 'Dead') return null
   const { coordinator, state, members } = group
-  const request = (path: string): Promise<unknown> =>
-    requestNode(nodes, coordinator.id, `/groups/${encodeURIComponent(name)}${path}`)
+  const request = (path: string): Promise<unknown> => requestNode(nodes, coordinator.id, groupPath(name) + path)
   const [lag, lags, history] = await Promise.all([
     groups.lag(name).catch(deletedMeanwhile),
     request('') as Promise<GroupLag | null>,

@@ -1,12 +1,12 @@
 import { pluralize, countText, durationText, html, type Markup } from '@millrace/base'
-import type { GroupState } from '@millrace/diagnostics'
+import { type GroupState, UNKNOWN_GROUPS } from '@millrace/diagnostics'
 import { spark } from '../../charts/spark.ts'
 import { searchField, selectOptions, showChoices, sortOptions } from '../forms.ts'
 import { noneText } from '../grants.ts'
 import { byName, byNumber, nameFilter, parseChoice, parseRowLimit, renderFooter } from '../lists.ts'
 import { nameLink, type Page, type PageRequest, type PageView } from '../page.ts'
 import { column, dataTable, rowHeader } from '../tables.ts'
-import { knowsAllGroups, UNKNOWN_GROUPS } from './unknown-groups.ts'
+import { knowsAllGroups } from './unknown-groups.ts'
 
 /**
  * The time lag at which a group counts as behind. Consumers commit only every few seconds, so a small lag is normal.

@@ -1,6 +1,6 @@
 import { countText, durationText, html, type Markup, type MarkupPart } from '@millrace/base'
 import type { TopicPartition } from '@millrace/client'
-import { buildUrl, nameLink } from '../page.ts'
+import { buildUrl, messagesPath, nameLink } from '../page.ts'
 import { column, type Column, dataTable, rowHeader } from '../tables.ts'
 import { type GroupDetails, type GroupPartition, partitionLabel } from './group-reading.ts'
 import { memberHost, memberName } from './members.ts'
@@ -9,7 +9,7 @@ const MAX_ROWS = 100
 
 /** The URL of the record that a group reads next in a partition. */
 export function recordUrl({ topic, partition }: TopicPartition, offset: number): string {
-  return buildUrl(['topics', topic], { open: `${partition}:${offset}` })
+  return buildUrl(messagesPath(topic), { open: `${partition}:${offset}` })
 }
 
 /**

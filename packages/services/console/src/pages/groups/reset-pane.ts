@@ -13,7 +13,7 @@ const MAX_CHOICES = 200
 /** The form to reset offsets, with a preview for each partition. */
 export function resetPane(group: GroupDetails, rewind: OffsetReset, request: PageRequest): Markup {
   const { given, of, keepsUnread } = rewind
-  return html`<aside class="pane" aria-labelledby="rewind-title">
+  return html`<aside class="pane" ${given !== '' && html`data-panel`} aria-labelledby="rewind-title">
     <h2 id="rewind-title">Reset offsets</h2>
     <form action="${buildUrl(['groups', group.name])}" data-live-form>
       <p class="bar">

@@ -2,7 +2,7 @@
 // letters.
 import { countText, durationText, html, type Markup, pluralize } from '@millrace/base'
 import { BatchError } from '@millrace/client'
-import type { GroupDeliveries } from '@millrace/diagnostics'
+import { type GroupDeliveries, groupPath } from '@millrace/diagnostics'
 import { type DeadLetterSummary, summarize, uncountedText } from '../dead-letters/summaries.ts'
 import { isFailure } from '../failures.ts'
 import { nameLink, type PageRequest } from '../page.ts'
@@ -37,7 +37,7 @@ async function readDeliveries(
   { name, partitions }: GroupDetails,
   { cluster, snapshot }: PageRequest,
 ): Promise<Delivery[] | null> {
-  const path = `/groups/${encodeURIComponent(name)}/deliveries`
+  const path = `${groupPath(name)}/deliveries`
   const byLeader = Map.groupBy(
     partitions,
     (entry) => snapshot.topics.get(entry.topic)?.partitions[entry.partition]?.leader,

@@ -1,6 +1,4 @@
-import type { ClusterSnapshot, Gap } from '@millrace/diagnostics'
-
-export const UNKNOWN_GROUPS = 'The state of some groups is unknown.'
+import { type ClusterSnapshot, type Gap, isLagKnown } from '@millrace/diagnostics'
 
 /** Returns the reason why a snapshot's groups are stale or missing, or null if they are current. */
 export function groupsGap({ gaps }: Pick<ClusterSnapshot, 'gaps'>): Gap | null {
@@ -9,5 +7,5 @@ export function groupsGap({ gaps }: Pick<ClusterSnapshot, 'gaps'>): Gap | null {
 
 /** Whether the topics and offsets of every group are known. If not, pages must not say "no group" or "all groups". */
 export function knowsAllGroups(snapshot: ClusterSnapshot): boolean {
-  return groupsGap(snapshot) === null && [...snapshot.groups.values()].every(({ unread }) => unread !== null)
+  return groupsGap(snapshot) === null && [...snapshot.groups.values()].every(isLagKnown)
 }

@@ -1,6 +1,6 @@
 import { pluralize, html, type Markup, momentText } from '@millrace/base'
 import type { Finding, Subject } from '@millrace/diagnostics'
-import { buildUrl } from '../page.ts'
+import { buildUrl, messagesPath } from '../page.ts'
 
 const DAY_MS = 86_400_000
 
@@ -39,7 +39,7 @@ export function whenText({ severity, dueMs }: Finding, nowMs: number): string {
 
 function pageUrl({ type, name, partition, offset }: Subject): string {
   const record = partition === undefined || offset === undefined ? null : `${partition}:${offset}`
-  if (type === 'topic') return buildUrl(['topics', name], { open: record })
+  if (type === 'topic') return buildUrl(messagesPath(name), { open: record })
   if (type === 'group') return buildUrl(['groups', name])
   if (type === 'connector') return buildUrl(['pipeline', name])
   return type === 'broker' ? buildUrl(['brokers', name]) : buildUrl(['access'], { user: name })

@@ -1,5 +1,5 @@
 import { pluralize, countText, durationText, html, type Markup } from '@millrace/base'
-import type { GroupState } from '@millrace/diagnostics'
+import { type GroupState, isLagKnown } from '@millrace/diagnostics'
 import { spark } from '../../charts/spark.ts'
 import { noneText } from '../grants.ts'
 import { groupsGap } from '../groups/unknown-groups.ts'
@@ -25,7 +25,7 @@ export function groupsPart(request: PageRequest): Markup {
       <p class="foot warn">Consumer lag is currently unknown. ${gap.why}</p>`
   const behind = groupsBehind(request)
   const total = snapshot.groups.size
-  const unknown = [...snapshot.groups.values()].filter(({ behindMs }) => behindMs === null).length
+  const unknown = [...snapshot.groups.values()].filter((group) => !isLagKnown(group)).length
   if (behind.length === 0)
     return emptySection(
       'Consumer lag',

@@ -9,8 +9,9 @@ import {
 } from '@millrace/diagnostics'
 import { expiriesPart } from '../access/access-page.ts'
 import { brokerTable } from '../brokers/broker-table.ts'
+import { jobOf } from '../brokers/moves/move-changes.ts'
+import { runningNote } from '../brokers/moves/progress.ts'
 import { waitingNote } from '../dead-letters/summaries.ts'
-import { knowsAllGroups, UNKNOWN_GROUPS } from '../groups/unknown-groups.ts'
 import type { Page, PageRequest, PageView } from '../page.ts'
 import { knowsAllConnectors, UNKNOWN_CONNECTORS } from '../pipeline/connectors.ts'
 import { diskChart, throughput } from './charts.ts'
@@ -20,6 +21,8 @@ import { changesPart, clientsPart, isIncomplete, changeMarks, type Newest, readN
 
 const MAX_FINDINGS = 6
 const MAX_BROKERS = 5
+/** The page is refreshed more often than the snapshot, so that it adds little to the age of its headline. */
+const REFRESH_MS = 3_000
 const INCOMPLETE_MS = 2_000
 
 /** The health of the cluster: the worst finding first, with a link to its fix. */
@@ -31,9 +34,9 @@ export const overviewPage: Page = {
 
 export function buildView(newest: Newest, request: PageRequest): PageView {
   const { snapshot, nowMs } = request
-  const overview = buildOverview(snapshot)
+  const overview = buildOverview(snapshot, request)
   const { finding, others } = overview
-  const headline = finding === null ? allClear(overview, request) : firstSentence(overview.sentence)
+  const headline = overview.isHealthy ? allClear(overview, request) : firstSentence(overview.sentence)
   const ends = snapshot.findings.filter(({ kind }) => kind === 'expires')
   return {
     title: 'Overview',
@@ -43,6 +46,7 @@ export function buildView(newest: Newest, request: PageRequest): PageView {
         ${finding !== null && renderExplanation(overview, finding)}
       </section>
       ${others.length > 0 && alsoPart(others, nowMs)} ${waitingNote(newest.deadLetters ?? [])}
+      ${snapshot.brokers.length > 0 && runningNote(jobOf(request.cluster))}
       ${snapshot.brokers.length > 0 && clusterPart(newest, request)}
       <div class="cols">
         <section>${groupsPart(request)}</section>
@@ -58,17 +62,13 @@ export function buildView(newest: Newest, request: PageRequest): PageView {
       ...newest,
       groupsBehind: groupsBehind(request).slice(0, 100),
     },
-    ...(isIncomplete(newest, snapshot) && { refreshMs: INCOMPLETE_MS }),
+    refreshMs: isIncomplete(newest, snapshot) ? INCOMPLETE_MS : REFRESH_MS,
   }
 }
 
-/**
- * Returns the headline for a cluster without findings. If parts of the cluster could not be read, the headline does not
- * claim that the whole cluster is healthy.
- */
+/** Returns the headline for a healthy cluster, which claims nothing about what the user or the console cannot see. */
 function allClear({ sentence }: Overview, request: PageRequest): string {
   const seesCluster = request.snapshot.brokers.length > 0
-  if (!knowsAllGroups(request.snapshot)) return UNKNOWN_GROUPS
   if (!knowsAllConnectors(request, seesCluster)) return UNKNOWN_CONNECTORS
   return seesCluster ? sentence : 'Everything that you can view is healthy.'
 }
@@ -125,9 +125,10 @@ function clusterPart(newest: Newest, request: PageRequest): Markup {
     </section>`
 }
 
-function partitionsText({ topics }: ClusterSnapshot): string {
+function partitionsText({ topics, brokers }: ClusterSnapshot): string {
+  const running = new Set(brokers.filter(({ isRunning }) => isRunning).map(({ id }) => id))
   const partitions = [...topics.values()].flatMap((topic) => topic.partitions)
-  const without = partitions.filter(({ leader }) => leader === null).length
+  const without = partitions.filter(({ leader }) => leader === null || !running.has(leader)).length
   if (partitions.length === 0) return 'no partitions yet'
   const total = pluralize(partitions.length, 'partition')
   return without === 0 ? `${total}, each with a leader` : `${total}, ${countText(without)} without a leader`

@@ -1,6 +1,6 @@
 import { countText, durationText, html, type Markup } from '@millrace/base'
-import type { GroupState, TopicState } from '@millrace/diagnostics'
-import { knowsAllGroups, UNKNOWN_GROUPS } from '../../groups/unknown-groups.ts'
+import { type GroupState, type TopicState, UNKNOWN_GROUPS } from '@millrace/diagnostics'
+import { knowsAllGroups } from '../../groups/unknown-groups.ts'
 import { renderFooter, parseRowLimit } from '../../lists.ts'
 import { nameLink, type Page, type PageRequest, type PageView } from '../../page.ts'
 import { column, dataTable, rowHeader } from '../../tables.ts'
