@@ -48,8 +48,34 @@ test('paging gets past many changes with one timestamp, and a missing leader is 
   const open = (query = {}) => changesPage.show(requestFor(snapshot(), { visitor, query }))
   const [, link = ''] = /href="\/changes\?([^"]*)">Older changes/.exec((await open()).main.text) ?? []
   const earlier = await open(Object.fromEntries(new URLSearchParams(link.replaceAll('&amp;', '&'))))
-  expect.soft(textOf(earlier)).toMatch(/ 10 of 10 changes$/)
-  expect.soft(textOf(await open({ before: '1969-01-01' }))).toContain('0 of 0 changes')
+  expect.soft(textOf(earlier)).toMatch(/ 10 changes$/)
+  expect.soft(textOf(await open({ before: '1969-01-01' }))).toContain('No change matches.')
   vi.spyOn(client.admin, 'partitionOffsets').mockResolvedValue([null])
   expect.soft(textOf(await open())).toContain('has no leader')
+})
+
+test('a search covers the whole log, finds the ACLs of a user, and has one entry for each change', async () => {
+  await using cluster = await createTestCluster({ secured: true, properties: { 'changes.topic.enable': 'true' } })
+  const { client } = cluster
+  const { admin } = client
+  const visitor = new Visitor({ name: null, client, mayChange: true })
+  const open = async (query = {}) =>
+    textOf(await changesPage.show(requestFor(snapshot(), { visitor, query, nowMs: Date.now() })))
+  const credentials = (['SCRAM-SHA-256', 'SCRAM-SHA-512'] as const).map((mechanism) => ({ user: 'ann', mechanism }))
+  await admin.scram.set(credentials.map((each) => ({ ...each, password: 'ann-secret' })))
+  await admin.acls.create([
+    { principal: 'User:ann', resourceType: 'topic', resourceName: 'pay', operation: 'read', host: '10.0.0.7' },
+  ])
+  await admin.scram.delete(credentials)
+  await expect.poll(() => open({ q: 'ann' })).toContain('removed user ann')
+  await admin.quotas.alter(
+    Array.from({ length: 1_010 }, (_, at) => ({ entity: { user: `u${at}` }, quotas: { producer_byte_rate: 1 } })),
+  )
+  await expect.poll(open).not.toContain('user ann')
+  expect(await open({ q: 'ann' })).toMatch(
+    /removed user ann .* allowed ann to read topic pay from host 10.0.0.7 .* added user ann 3 changes$/,
+  )
+  expect(await open({ q: 'nobody' })).toContain('No change matches.')
+  expect(await open({ before: 'yesterday' })).toContain('“yesterday” is not a valid time.')
+  expect(await open({ before: '2 days ago' })).toContain('No change matches.')
 })

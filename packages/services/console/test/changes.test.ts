@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import type { Change } from '@millrace/operations'
 import type { ChangeRow } from '../src/pages/changes/change-reading.ts'
 import { changeText, whoText } from '../src/pages/changes/change-text.ts'
-import { buildView } from '../src/pages/changes/changes-page.ts'
+import { buildFilter, buildView } from '../src/pages/changes/changes-page.ts'
 import { requestFor, textOf } from './pages.ts'
 import { NOW_MS, snapshot } from './snapshot.ts'
 
@@ -21,6 +21,18 @@ it.each<[string, Change]>([
       name: 'page-views',
       action: 'alter',
       settings: [setting('compression.type', 'zstd', 'uncompressed'), setting('retention.ms', '7', null)],
+    },
+  ],
+  [
+    'changed broker 1: leader.replication.throttled.rate default → 5',
+    {
+      type: 'broker',
+      name: '1',
+      action: 'alter',
+      settings: [
+        setting('leader.replication.throttled.rate', null, '5'),
+        setting('millrace.moves.leader.is.5', null, 'true'),
+      ],
     },
   ],
   ['allowed ann to read topic seller.…', { type: 'acl', name: 'topic:seller.', action: 'create', settings: rule }],
@@ -67,11 +79,11 @@ it('lists the newest first, and leads to earlier ones', () => {
 })
 
 it('filters by name, person and kind', () => {
-  const found = (query: Readonly<Record<string, string>>): string =>
-    textOf(buildView(READ, requestFor(snapshot(), { query })))
-  expect(found({ kind: 'group' })).toMatch(/deleted group billing 1 of 2 changes/)
-  expect(found({ user: 'mara' })).not.toContain('billing')
-  expect(found({ q: 'nothing' })).toContain('No change matches.')
+  const found = (query: Readonly<Record<string, string>>) =>
+    READ.changes.filter(buildFilter(query)).map(({ change }) => change.name)
+  expect(found({ kind: 'group' })).toEqual(['billing'])
+  expect(found({ user: 'mara' })).toEqual(['<b>new</b>'])
+  expect(found({ q: 'nothing' })).toEqual([])
 })
 
 it('leads to all changes of one request, which have the same time', () => {

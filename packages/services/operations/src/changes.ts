@@ -35,6 +35,18 @@ export interface ChangeRecord {
   readonly changes: readonly Change[]
 }
 
+/** The names by which a change can be found: its resource, the topics of its partitions, and the user of an ACL. */
+export function namesIn({ name, settings = [], partitions = [], type }: Change): readonly string[] {
+  const principal = type === 'acl' ? settings.find((setting) => setting.name === 'principal') : undefined
+  const user = (principal?.to ?? principal?.from)?.replace(/^User:/, '')
+  return [name, ...partitions.flatMap(({ topic }) => topic ?? []), ...(user === undefined ? [] : [user])]
+}
+
+/** A change's settings, without the notes that a move keeps among them to restore a throttle later. */
+export function shownSettings({ settings = [] }: Change): NonNullable<Change['settings']> {
+  return settings.filter(({ name }) => !name.startsWith('millrace.moves.'))
+}
+
 /**
  * Reads a consumer of `__changes` to its end. Returns the change records, oldest first, and the number of invalid
  * records.

@@ -32,7 +32,7 @@ export {
 } from './quorum.ts'
 export type { QuorumMember, QuorumStatus } from './quorum.ts'
 export { type PlannedOffset, planOffsets } from './offset-reset.ts'
-export { type Change, type ChangeRecord, readChangeRecords } from './changes.ts'
+export { type Change, type ChangeRecord, namesIn, readChangeRecords, shownSettings } from './changes.ts'
 export { MoveThrottle } from './throttle.ts'
 export { applyCluster, clusterFileSchema, exportCluster, loadClusterFile, planCluster } from './apply/api.ts'
 export type { ClusterFile, LoadOptions } from './apply/file/cluster-file.ts'

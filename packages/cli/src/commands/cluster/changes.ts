@@ -1,6 +1,6 @@
 import { CHANGES_TOPIC, pluralize, ErrorCode, localText, MillraceError, nearestName } from '@millrace/base'
 import { KafkaError, type StartPosition } from '@millrace/client'
-import { type Change, type ChangeRecord, readChangeRecords } from '@millrace/operations'
+import { type Change, type ChangeRecord, readChangeRecords, shownSettings } from '@millrace/operations'
 import { type ClusterOptions, withClient } from '../../connect.ts'
 import { UsageError } from '../../failure.ts'
 import { note, printError, printJson, displayName } from '../../output.ts'
@@ -87,8 +87,9 @@ function toRows({ time, user, host, clientId, changes }: ChangeRecord): readonly
   ])
 }
 
-function formatDetails({ settings = [], partitions = [] }: Change): string {
-  const values = settings.map(({ name, from, to, isHidden }) =>
+function formatDetails(change: Change): string {
+  const { partitions = [] } = change
+  const values = shownSettings(change).map(({ name, from, to, isHidden }) =>
     isHidden === true ? `${name} (hidden)` : `${name}: ${difference(from, to)}`,
   )
   const partitionChanges = partitions.map(({ topic, partition, from, to, reason }) => {

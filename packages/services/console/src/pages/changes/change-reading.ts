@@ -2,6 +2,9 @@ import { CHANGES_TOPIC as TOPIC, ErrorCode } from '@millrace/base'
 import { AuthorizationError, type Client, findAuthorizationError, KafkaError } from '@millrace/client'
 import { type Change, type ChangeRecord, readChangeRecords } from '@millrace/operations'
 
+/** How many records of a partition are held at once during a search. */
+const SEARCH_STEP = 5_000
+
 /** An entry of the audit log. */
 export interface ChangeRow {
   readonly atMs: number
@@ -23,8 +26,10 @@ export interface ReadChanges {
 }
 
 export interface ReadOptions {
-  /** How many of the newest records are read. */
+  /** How many changes are wanted. The log is read backwards until it has given at least as many. */
   readonly max: number
+  /** Selects the wanted changes. Default: all. */
+  readonly matches?: (row: ChangeRow) => boolean
   /** Only changes before this time are read. Null reads all of them. */
   readonly beforeMs: number | null
   /**
@@ -35,7 +40,7 @@ export interface ReadOptions {
   readonly signal: AbortSignal
 }
 
-/** Reads the newest changes from the audit log, or returns the reason why the log is unavailable. */
+/** Reads the newest wanted changes from the audit log, or returns the reason why the log is unavailable. */
 export async function readChanges(
   client: Client,
   options: ReadOptions,
@@ -55,7 +60,7 @@ export async function readChanges(
 
 async function read(
   client: Client,
-  { max, beforeMs, ends, signal }: ReadOptions,
+  { max, matches, beforeMs, ends, signal }: ReadOptions,
 ): Promise<ReadChanges | { readonly why: string }> {
   const { partitions } = await client.admin.describeTopic(TOPIC)
   const topicPartitions = partitions.map(({ partition }) => ({ topic: TOPIC, partition }))
@@ -66,21 +71,29 @@ async function read(
   ])
   if ([...first, ...last].includes(null))
     return { why: `A partition of ${TOPIC} has no leader. Check which brokers are down.` }
-  const share = Math.ceil(max / topicPartitions.length)
-  const parts = topicPartitions.flatMap((topicPartition, at) => {
-    const [start, end] = [first[at] ?? 0, Math.min(last[at] ?? 0, ends?.[at] ?? before[at]?.offset ?? Infinity)]
-    if (start >= end) return []
-    return [{ ...topicPartition, start, from: { offset: Math.max(start, end - share) }, to: end }]
-  })
-  const assign = parts.map(({ topic, partition, from, to }) => ({ topic, partition, from, to }))
-  const { records = [], unreadable = 0 } =
-    parts.length === 0 ? {} : await readChangeRecords(client.consumer({ assign, until: 'end', signal }))
+  const unread = topicPartitions.map((topicPartition, at) => ({
+    ...topicPartition,
+    start: first[at] ?? 0,
+    end: Math.min(last[at] ?? 0, ends?.[at] ?? before[at]?.offset ?? Infinity),
+  }))
+  const hasEarlier = (): boolean => unread.some(({ start, end }) => start < end)
+  const step = matches === undefined ? Math.ceil(max / unread.length) : SEARCH_STEP
+  let changes: readonly ChangeRow[] = []
+  let unreadable = 0
+  while (changes.length < max && hasEarlier()) {
+    const assign = unread.flatMap(({ topic, partition, start, end }) =>
+      start < end ? { topic, partition, from: { offset: Math.max(start, end - step) }, to: end } : [],
+    )
+    const part = await readChangeRecords(client.consumer({ assign, until: 'end', signal }))
+    signal.throwIfAborted()
+    changes = [...part.records.flatMap(toRows).filter(matches ?? (() => true)), ...changes]
+    unreadable += part.unreadable
+    for (const range of unread) range.end = Math.max(range.start, range.end - step)
+  }
   return {
-    changes: records.flatMap(toRows).toSorted((a, b) => b.atMs - a.atMs),
-    hasEarlier: parts.some(({ start, from }) => from.offset > start),
-    earlierEnds: topicPartitions.map(
-      ({ partition }) => parts.find((part) => part.partition === partition)?.from.offset ?? 0,
-    ),
+    changes: changes.toSorted((a, b) => b.atMs - a.atMs),
+    hasEarlier: hasEarlier(),
+    earlierEnds: unread.map(({ end }) => end),
     unreadable,
   }
 }

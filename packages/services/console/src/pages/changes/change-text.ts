@@ -1,6 +1,6 @@
 import { pluralize } from '@millrace/base'
 import type { Subject } from '@millrace/diagnostics'
-import type { Change } from '@millrace/operations'
+import { type Change, shownSettings } from '@millrace/operations'
 import type { ChangeRow } from './change-reading.ts'
 
 /** The maximum number of details shown per change. The page's JSON has them all. */
@@ -31,7 +31,7 @@ const settingOf = ({ settings = [] }: Change, wanted: string): { from: string | 
   settings.find(({ name }) => name === wanted) ?? { from: null, to: null }
 
 const TEXTS: Readonly<Record<string, Text>> = {
-  'topic create': (change) => `created topic ${change.name}${formatDetails(change)}`,
+  'topic create': creationText,
   'topic delete': ({ name }) => `deleted topic ${name}`,
   'topic alter': (change) => `changed topic ${change.name}${formatDetails(change)}`,
   'topic reassign': (change) =>
@@ -66,6 +66,14 @@ const TEXTS: Readonly<Record<string, Text>> = {
   'transaction abort': (change) => `aborted a transaction of ${change.name}`,
 }
 
+/** A topic that comes from a restore point is recorded as created, with two settings that name its origin. */
+function creationText(change: Change): string {
+  const [origin, point] = [settingOf(change, 'restored.topic').to, settingOf(change, 'restored.point').to]
+  if (origin === null) return `created topic ${change.name}${formatDetails(change)}`
+  const what = origin === change.name ? `undeleted topic ${origin}` : `restored topic ${origin} as ${change.name}`
+  return `${what} from the restore point of ${point}`
+}
+
 /** Formats the reason that automatic balancing gave for moving the first partition. */
 function formatReason({ partitions: [first] = [] }: Change): string {
   return typeof first?.reason === 'string' ? `: ${first.reason}` : ''
@@ -79,7 +87,9 @@ function formatEntity({ name }: Change): string {
 }
 
 /** Formats the changed settings as a suffix, such as `: compression.type zstd → uncompressed`. */
-function formatDetails({ settings = [], action }: Change): string {
+function formatDetails(change: Change): string {
+  const { action } = change
+  const settings = shownSettings(change)
   const texts = settings.slice(0, MAX_DETAILS).map(({ name, from, to, isHidden }) => {
     if (isHidden === true) return `${name} (secret)`
     return action === 'create' ? `${name} ${to ?? 'default'}` : `${name} ${from ?? 'default'} → ${to ?? 'default'}`
@@ -104,5 +114,6 @@ function aclText(change: Change, side: 'from' | 'to'): string {
   const [type = '', ...name] = change.name.split(':')
   const what = `${of('operation').replaceAll('_', ' ')} ${type.replaceAll('_', ' ')} ${name.join(':')}${of('pattern') === 'prefixed' ? '…' : ''}`
   const verb = of('permission') === 'deny' ? 'denied' : 'allowed'
-  return `${verb} ${who === '*' ? 'everybody' : who} to ${what}`
+  const host = ['*', ''].includes(of('host')) ? '' : ` from host ${of('host')}`
+  return `${verb} ${who === '*' ? 'everybody' : who} to ${what}${host}`
 }

@@ -1,4 +1,5 @@
-import { pluralize, countText, html, type Markup, momentText, parseDateTime } from '@millrace/base'
+import { pluralize, html, type Markup, momentText, parseTimeInput } from '@millrace/base'
+import { namesIn } from '@millrace/operations'
 import { searchField, selectOptions } from '../forms.ts'
 import { parseChoice, renderFooter, nameFilter, parseRowLimit } from '../lists.ts'
 import { linkSubject } from '../overview/finding-line.ts'
@@ -7,7 +8,7 @@ import { column, dataTable } from '../tables.ts'
 import { type ChangeRow, readChanges, type ReadChanges } from './change-reading.ts'
 import { changeText, subjectOf, whoText } from './change-text.ts'
 
-/** How many of the newest changes are searched at once. */
+/** How many changes a page has before it links to older ones. */
 const MAX_CHANGES = 1_000
 
 const KINDS = {
@@ -26,13 +27,33 @@ export const changesPage: Page = {
   path: '/changes',
   menuItem: 'changes',
   show: async (request) => {
-    const before = parseDateTime(request.query['before'] ?? '')
-    const beforeMs = Number.isNaN(before) ? null : before
-    const { ends: given = '' } = request.query
+    const { query, visitor, nowMs, signal } = request
+    const { ends: given = '', before = '' } = query
+    const beforeMs = before.trim() === '' ? null : parseTimeInput(before, nowMs)
+    if (Number.isNaN(beforeMs)) return invalidTime(before, query)
     const ends = /^\d+(?:,\d+)*$/.test(given) ? given.split(',').map(Number) : undefined
-    const read = await readChanges(request.visitor.client, { max: MAX_CHANGES, beforeMs, ends, signal: request.signal })
-    return buildView(read, request)
+    const filter = isFiltered(query) && { matches: buildFilter(query) }
+    return buildView(
+      await readChanges(visitor.client, { max: MAX_CHANGES, beforeMs, ends, signal, ...filter }),
+      request,
+    )
   },
+}
+
+function invalidTime(typed: string, query: PageRequest['query']): PageView {
+  const error = `“${typed}” is not a valid time. Enter 2026-12-23 14:00, 14:00 or 2 days ago; times are UTC.`
+  return {
+    title: 'Audit log',
+    status: 400,
+    main: html`<h1>Audit log</h1>
+      ${filterForm(query)}
+      <p class="note err below" role="alert">${error}</p>`,
+    data: { error },
+  }
+}
+
+function isFiltered({ q = '', user = '', kind = '' }: PageRequest['query']): boolean {
+  return `${q}${user}${kind}` !== ''
 }
 
 export function buildView(read: ReadChanges | { readonly why: string }, request: PageRequest): PageView {
@@ -44,34 +65,33 @@ export function buildView(read: ReadChanges | { readonly why: string }, request:
       data: read,
     }
   const { query } = request
-  const found = read.changes.filter(buildFilter(query))
+  const found = read.changes
   const shown = found.slice(0, parseRowLimit(query))
   return {
     title: 'Audit log',
-    main: html`<h1>${renderHeading(read, found, request)}</h1>
-      ${filterForm(query)}
-      ${found.length === 0 ? html`<p class="none">No change matches.</p>` : changesTable(shown, request)}
+    main: html`<h1>${renderHeading(found, request)}</h1>
+      ${filterForm(query)} ${found.length > 0 && changesTable(shown, request)}
       ${shown.length < found.length && renderFooter('changes', query, { found: found.length, shown: shown.length })}
-      ${earlierPart(read, found, query)}`,
-    data: { ...read, changes: found },
+      ${earlierPart(read, query)}`,
+    data: read,
+    // A search may read the whole log.
+    ...(isFiltered(query) && { refreshMs: 60_000 }),
   }
 }
 
-function renderHeading({ changes }: ReadChanges, found: readonly ChangeRow[], { nowMs }: PageRequest): string {
-  const [newest] = found
-  if (changes.length === 0 || newest === undefined) return 'No changes are recorded.'
-  return `The latest change was made ${newest.atMs > nowMs - 86_400_000 ? 'at' : 'on'} ${momentText(newest.atMs, nowMs)} by ${whoText(newest)}.`
+function renderHeading([newest]: readonly ChangeRow[], { query, nowMs }: PageRequest): string {
+  const isPart = isFiltered(query) || (query['before'] ?? '') !== ''
+  if (newest === undefined) return isPart ? 'No change matches.' : 'No changes are recorded.'
+  return `The latest ${isPart ? 'of these changes' : 'change'} was made ${newest.atMs > nowMs - 86_400_000 ? 'at' : 'on'} ${momentText(newest.atMs, nowMs)} by ${whoText(newest)}.`
 }
 
-function buildFilter(query: PageRequest['query']): (record: ChangeRow) => boolean {
+export function buildFilter(query: PageRequest['query']): (record: ChangeRow) => boolean {
   const kind = parseChoice(KINDS, query['kind'])
   const [isNamed, isWho] = [nameFilter(query['q'] ?? ''), nameFilter(query['user'] ?? '')]
   return (record) => {
-    const { name, type, partitions = [] } = record.change
-    const names = [name, ...partitions.flatMap(({ topic }) => topic ?? [])]
     return (
-      (kind === '' || type === kind) &&
-      names.some((candidate) => isNamed({ name: candidate })) &&
+      (kind === '' || record.change.type === kind) &&
+      namesIn(record.change).some((candidate) => isNamed({ name: candidate })) &&
       isWho({ name: whoText(record) })
     )
   }
@@ -81,7 +101,7 @@ function filterForm(query: PageRequest['query']): Markup {
   const { q = '', user = '', before = '' } = query
   const kind = parseChoice(KINDS, query['kind'])
   return html`<form class="bar gap" action="/changes" data-live-form>
-    ${searchField('Filter by name', 'Name of a topic, group, …', q)}
+    ${searchField('Filter by name', 'Name of a topic, group, user, …', q)}
     <label for="user">by</label>
     <input id="user" name="user" type="search" value="${user}" placeholder="Any user" />
     <label for="kind">of</label>
@@ -109,7 +129,6 @@ export function changesTable(
 
 function earlierPart(
   { changes, hasEarlier, earlierEnds, unreadable }: ReadChanges,
-  found: readonly ChangeRow[],
   query: PageRequest['query'],
 ): Markup {
   const last = changes.at(-1)
@@ -117,7 +136,7 @@ function earlierPart(
   // because changes on the next page may have the same timestamp as `last`.
   const before = last === undefined ? '' : new Date(last.atMs + 1).toISOString().replace('T', ' ').replace('Z', '')
   return html`<p class="foot">
-    ${countText(found.length)} of ${pluralize(changes.length, 'change')}
+    ${pluralize(changes.length, 'change')}
     ${hasEarlier && html`<a href="${buildUrl(['changes'], { ...query, before, ends: earlierEnds?.join(), rows: null })}">Older changes</a>`}
     ${unreadable > 0 && ` ${pluralize(unreadable, 'record')} could not be read.`}
   </p>`
