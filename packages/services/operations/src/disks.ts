@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { partitionName, pluralize, ErrorCode, MillraceError, sizeText } from '@millrace/base'
+import { commandText, partitionName, pluralize, ErrorCode, MillraceError, sizeText } from '@millrace/base'
 import type { Client, LogDir, LogDirMove, TopicPartition } from '@millrace/client'
 
 const CORDON = 'cordoned.log.dirs'
@@ -120,7 +120,7 @@ export class BrokerDisks {
       if (!findDisk(disks, path).cordoned)
         throw refusal(
           `The drain of ${path} was cancelled: another client has uncordoned it.`,
-          `Do not remove the disk. To resume: millrace disk drain ${this.broker} ${path}`,
+          `Do not remove the disk. To resume: millrace disk drain ${this.broker} ${commandText(path)}`,
         )
       if (findDisk(disks, path).replicas.length === 0) return moved
       // If there is nothing to move, the directory holds only partial copies of replicas that were being moved to it.
@@ -190,7 +190,7 @@ export function planDiskMove(disks: readonly LogDir[], { topic, partition }: Top
   if (current.path !== target.path && target.cordoned)
     throw refusal(
       `${target.path} of broker ${broker} is cordoned.`,
-      `Open it with: millrace disk uncordon ${broker} ${target.path}`,
+      `Open it with: millrace disk uncordon ${broker} ${commandText(target.path)}`,
     )
   return { broker, topic, partition, from: current.path, path: target.path, bytes: current.bytes }
 }

@@ -1,5 +1,6 @@
 import { existsSync, mkdirSync } from 'node:fs'
 import {
+  commandText,
   estimateRecords,
   pluralize,
   durationText,
@@ -143,7 +144,7 @@ async function restoreLocally(
   const fill = async (client: Client): Promise<void> => {
     printReport(await client.admin.restoreCluster(url, { ...request, maxReplicationFactor }), options)
     note(
-      `To start this cluster again, set MILLRACE_REMOTE_LOG_STORAGE_URL to the same URL and run: millrace dev --data ${data} --nodes ${nodes}`,
+      `To start this cluster again, set MILLRACE_REMOTE_LOG_STORAGE_URL to the same URL and run: millrace dev --data ${commandText(data)} --nodes ${nodes}`,
     )
   }
   await dev({

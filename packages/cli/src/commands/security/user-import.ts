@@ -1,8 +1,8 @@
-import { pluralize, MillraceError } from '@millrace/base'
+import { commandText, pluralize, MillraceError } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { DUMP_FIX, type DumpedUsers, readDump } from '@millrace/migration'
 import { type ClusterOptions, withClient } from '../../connect.ts'
-import { note, print, printJson } from '../../output.ts'
+import { displayName, note, print, printJson } from '../../output.ts'
 
 interface ImportOptions extends ClusterOptions {
   readonly user?: readonly string[]
@@ -46,6 +46,6 @@ async function warnOfRemoved({ admin }: Client, removed: DumpedUsers['removed'])
   for (const { user, mechanism } of removed)
     if (own.get(user)?.some((credential) => credential.mechanism === mechanism) === true)
       note(
-        `${user} was removed at the source, but can still authenticate here. To remove it: millrace user remove ${user} --mechanism ${mechanism}`,
+        `${displayName(user)} was removed at the source, but can still authenticate here. To remove it: millrace user remove ${commandText(user)} --mechanism ${mechanism}`,
       )
 }
