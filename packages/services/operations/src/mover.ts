@@ -128,6 +128,11 @@ export class Mover {
     return this.complete(begun)
   }
 
+  /** Cancels the moves that this mover has started and that are still in progress. Resolves with their number. */
+  cancelStarted(): Promise<number> {
+    return cancelMoves(this.deps.client, (move) => this.started.has(moveKey(move)))
+  }
+
   /** Warns the operator, once for each message. */
   warn(text: string): void {
     if (!this.warned.has(text)) this.deps.warn(text)

@@ -1,3 +1,6 @@
+/** The first moments say little about the rate, so an estimate waits for this share of the bytes, or for this long. */
+const ESTIMATE_AFTER = { share: 0.1, ms: 60_000 }
+
 /** Counts what a `Mover` has moved, and estimates how long the rest takes. */
 export class MoveProgress {
   totalPartitions = 0
@@ -28,12 +31,12 @@ export class MoveProgress {
     return Math.round((1_000 * this.bytes) / Math.max(1, performance.now() - this.createdMs))
   }
 
-  /** The estimated remaining time at the average rate so far, or null if nothing is being copied. */
+  /** The estimated remaining time at the average rate so far, or null if it cannot be estimated. */
   get secondsLeft(): number | null {
     const { bytes, totalBytes } = this
-    return bytes === 0 || this.isBlocked
-      ? null
-      : Math.ceil(((performance.now() - this.createdMs) * (totalBytes - bytes)) / bytes / 1_000)
+    const tookMs = performance.now() - this.createdMs
+    const isEarly = bytes < ESTIMATE_AFTER.share * totalBytes && tookMs < ESTIMATE_AFTER.ms
+    return bytes === 0 || isEarly || this.isBlocked ? null : Math.ceil((tookMs * (totalBytes - bytes)) / bytes / 1_000)
   }
 
   /** Whether it is time to call `show`. */

@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { MemoryLogger } from '@millrace/runtime'
 import { type Client, createClient } from '@millrace/client'
@@ -5,8 +6,9 @@ import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { type Console, startConsole } from '../../src/index.ts'
 import { MoveJob } from '../../src/pages/brokers/moves/move-job.ts'
 import { type ProposedPlan, planFor } from '../../src/pages/brokers/moves/plans.ts'
-import { progressPart } from '../../src/pages/brokers/moves/progress.ts'
-import type { Visitor } from '../../src/visitors/visitor.ts'
+import { progressPart, runningNote } from '../../src/pages/brokers/moves/progress.ts'
+import { Visitor } from '../../src/visitors/visitor.ts'
+import { requestFor } from '../pages.ts'
 import { broker, snapshot, topic, view } from '../snapshot.ts'
 
 let cluster: TestCluster
@@ -51,7 +53,7 @@ const wordsIn = (page: string): string => page.replaceAll(/<[^>]*>/g, ' ').repla
 /** Reads a page, and polls until its plan is ready, which can take a while on a busy machine. */
 async function readPlan(address: string): Promise<string> {
   let page = await read(address)
-  while (page.includes('The plan is being made.')) page = await read(address)
+  while (page.includes('Computing the plan.')) page = await read(address)
   return page
 }
 
@@ -82,7 +84,7 @@ it('shows what balancing would move, moves it, and then has nothing to do', asyn
   const { status, words } = await submit(page, '/brokers/balance')
   expect(status).toBe(200)
   expect(words).toContain('Started to balance the cluster.')
-  await expect.poll(async () => wordsIn(await read('/brokers'))).toContain('The cluster is balanced:')
+  await expect.poll(async () => wordsIn(await read('/brokers'))).toContain('Finished balancing:')
   expect(await replicasOn(3)).toBe(4)
   await expect.poll(async () => wordsIn(await read('/brokers'))).toContain('Replicas, leaders and data are balanced.')
 })
@@ -95,7 +97,7 @@ it('does not carry out a plan that the person has not seen', async () => {
     headers: { accept: 'text/html' },
   })
   expect(answer.status).toBe(409)
-  expect(await answer.text()).toContain('This plan has expired.')
+  expect(await answer.text()).toContain('This plan has expired')
 })
 
 it('drains a broker, and then uncordons it', async () => {
@@ -105,7 +107,7 @@ it('drains a broker, and then uncordons it', async () => {
   )
   expect((await submit(page, '/brokers/3/drain')).status).toBe(200)
   await expect.poll(() => replicasOn(3)).toBe(0)
-  await expect.poll(async () => wordsIn(await read('/brokers'))).toContain('Broker 3 is drained:')
+  await expect.poll(async () => wordsIn(await read('/brokers'))).toContain('Finished draining broker 3:')
   const drained = await read('/brokers/3')
   expect(wordsIn(drained)).toContain('It is cordoned after a drain, and receives no new partitions.')
   expect((await submit(drained, '/brokers/3/open')).words).toContain('Broker 3 is uncordoned.')
@@ -120,7 +122,7 @@ it('drains a broker that received its first partition after the plan was made', 
   const stored = async () => (await admin.logDirs.describe([1, 2, 3])).flatMap(({ replicas }) => replicas)
   await expect.poll(async () => (await stored()).filter((replica) => replica.topic === 'late')).toHaveLength(3)
   expect((await submit(page, '/brokers/3/drain')).status).toBe(200)
-  await expect.poll(async () => wordsIn(await read('/brokers'))).toContain('Broker 3 is drained:')
+  await expect.poll(async () => wordsIn(await read('/brokers'))).toContain('Finished draining broker 3:')
   await expect.poll(async () => (await admin.describeTopic('late')).partitions[0]?.replicas).not.toContain(3)
   expect((await submit(await read('/brokers/3'), '/brokers/3/open')).status).toBe(200)
 })
@@ -144,12 +146,46 @@ it('starts only one of two plans that are submitted at the same time', async () 
   const answers = await Promise.all([submit(balance, '/brokers/balance'), submit(drain, '/brokers/2/drain')])
   expect(answers.map(({ status }) => status).toSorted((a, b) => a - b)).toEqual([200, 409])
   expect(answers.find(({ status }) => status === 409)?.words).toMatch(
-    /A reassignment is already in progress\.|This plan has expired\./,
+    /A reassignment is already in progress\.|This plan has expired/,
   )
   await expect
     .poll(async () => wordsIn(await read('/brokers')))
-    .toMatch(/The cluster is balanced:|Broker 2 is drained:/)
+    .toMatch(/Finished balancing:|Finished draining broker 2:/)
   await cluster.client.admin.configs.alter([{ type: 'broker', name: '2', changes: { 'cordoned.log.dirs': null } }])
+})
+
+it('does not carry out a plan that was made before a broker was cordoned', async () => {
+  const cordon = (value: string | null) =>
+    cluster.client.admin.configs.alter([{ type: 'broker', name: '1', changes: { 'cordoned.log.dirs': value } }])
+  const page = await readPlan('/brokers/2?change=drain')
+  await cordon('*')
+  onTestFinished(() => cordon(null))
+  await expect.poll(async () => wordsIn(await read('/brokers/1'))).toContain('It is cordoned')
+  expect(await submit(page, '/brokers/2/drain')).toMatchObject({
+    status: 409,
+    words: expect.stringContaining('the cluster has changed since') as string,
+  })
+})
+
+it('cancels the moves of its own job, which the overview shows meanwhile', async () => {
+  await using own = await createTestCluster({ nodes: 3 })
+  const { admin } = own.client
+  await admin.createTopic({ name: 'orders', assignments: [[1], [1]] })
+  await own.send(
+    'orders',
+    Array.from({ length: 40 }, (_, at) => ({ partition: at % 2, value: randomBytes(500_000) })),
+  )
+  const visitor = new Visitor({ name: null, client: own.client, mayChange: true })
+  const request = requestFor(snapshot(), { visitor })
+  let planning = await planFor(request, { kind: 'balance' })
+  while (planning.state !== 'made') planning = await planFor(request, { kind: 'balance' })
+  const job = new MoveJob(own.client, { made: planning.made, bytesPerSecond: 1_000, by: null })
+  await expect.poll(() => admin.reassignments()).toHaveLength(1)
+  expect(wordsIn(runningNote(job)?.text ?? '')).toContain('The cluster is being balanced : 0 of 1 partition')
+  job.stop()
+  expect(await job.cancelMoves()).toBe(1)
+  await job.ended
+  expect((await admin.describeTopic('orders')).partitions.map(({ replicas }) => replicas)).toEqual([[1], [1]])
 })
 
 it('says why a broker cannot be drained instead of offering it', async () => {
@@ -192,6 +228,9 @@ it('shows the progress of its reassignments, and estimates the remaining time on
   job.expect(4, 400)
   expect(words()).toMatch(/Broker 3 is being drained since .*, by ada 0 of 4 partitions/)
   expect(words()).not.toContain('left')
+  now.mockReturnValue(2_000)
+  job.show({ partitions: 0, bytes: 1 })
+  expect(words()).not.toContain('left')
   now.mockReturnValue(60_000)
   job.moved(1, 100)
   expect(words()).toContain('1 of 4 partitions, 100 B of 400 B, about 3 min left')
@@ -214,8 +253,8 @@ it('lets other work run while it makes a plan that takes long', async () => {
   // This callback runs before the plan is complete only if planning yields. A timer would be unreliable, because on a
   // busy machine it could fire after planning has resumed.
   process.nextTick(() => (hasOtherWorkRun = true))
-  let planning = await planFor(visitor, { kind: 'balance' })
-  while (planning.state === 'working') planning = await planFor(visitor, { kind: 'balance' })
+  let planning = await planFor({ visitor, snapshot: snapshot() }, { kind: 'balance' })
+  while (planning.state === 'working') planning = await planFor({ visitor, snapshot: snapshot() }, { kind: 'balance' })
   expect(planning).toMatchObject({ state: 'made', made: { plan: { moves: [{ to: [2] }, { to: [2] }] } } })
   expect(hasOtherWorkRun).toBe(true)
 })

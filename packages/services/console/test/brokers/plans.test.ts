@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { type Planning, planFor } from '../../src/pages/brokers/moves/plans.ts'
 import type { Visitor } from '../../src/visitors/visitor.ts'
+import { snapshot } from '../snapshot.ts'
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['Date'] }))
 afterEach(() => void vi.useRealTimers())
@@ -27,8 +28,9 @@ it('caches only a plan that can be executed, and plans again after any other res
   const visitor = { client: { admin } } as unknown as Visitor
   const poll = async (): Promise<Planning> => {
     vi.advanceTimersByTime(30_000)
-    let planning = await planFor(visitor, { kind: 'balance' })
-    while (planning.state === 'working') planning = await planFor(visitor, { kind: 'balance' })
+    let planning = await planFor({ visitor, snapshot: snapshot() }, { kind: 'balance' })
+    while (planning.state === 'working')
+      planning = await planFor({ visitor, snapshot: snapshot() }, { kind: 'balance' })
     return planning
   }
   expect(await poll()).toMatchObject({ state: 'refused' })

@@ -37,7 +37,7 @@ export const brokerPage: Page = {
     const purpose = { kind: 'drain', broker: broker.id } as const
     const [settings, planning, integrity] = await Promise.all([
       broker.isRunning ? readSettings(visitor.client, broker.id) : NO_SETTINGS,
-      query['change'] === 'drain' ? planFor(visitor, purpose) : null,
+      query['change'] === 'drain' ? planFor(request, purpose) : null,
       broker.isRunning
         ? visitor.client.admin.integrity.describe(broker.id, { timeoutMs: ANSWER_MS }).catch(() => null)
         : null,

@@ -26,8 +26,12 @@ export function brokerTable(
   ])
 }
 
-function renderName({ id, isRunning, demotion }: BrokerState, controller: ClusterSnapshot['controller']): Markup {
+function renderName(
+  { id, isRunning, isCordoned, demotion }: BrokerState,
+  controller: ClusterSnapshot['controller'],
+): Markup {
   return html`${nameLink('brokers', String(id))} ${!isRunning && html`<span class="err is">stopped</span>`}
+  ${isCordoned === true && html`<span class="warn">cordoned</span>`}
   ${demotion !== undefined && html`<span class="warn is">${demotion.stage}</span>`}
   ${id === controller && html`<small class="wide">controller</small>`}`
 }

@@ -1,11 +1,11 @@
-import { pluralize, countText, html, type Markup } from '@millrace/base'
+import { commandText, pluralize, countText, html, type Markup } from '@millrace/base'
 import type { BrokerState, ClusterSnapshot } from '@millrace/diagnostics'
 import { renderFooter, parseRowLimit } from '../lists.ts'
 import { type Page, type PageRequest, type PageView, PageError } from '../page.ts'
 import { brokerTable } from './broker-table.ts'
 import { controllersTable, readControllers } from './controllers.ts'
 import { jobOf } from './moves/move-changes.ts'
-import { describeEffect, parseThrottle, planPane } from './moves/plan-pane.ts'
+import { balancedText, describeEffect, parseThrottle, planPane } from './moves/plan-pane.ts'
 import { planFor, type Planning } from './moves/plans.ts'
 import { progressPart } from './moves/progress.ts'
 
@@ -24,7 +24,7 @@ export const brokersPage: Page = {
     const [controllers, moving, planning] = await Promise.all([
       readControllers(visitor.client),
       visitor.client.admin.reassignments().catch(() => []),
-      isAsked || isSmall(snapshot) ? planFor(visitor, { kind: 'balance' }) : null,
+      isAsked || isSmall(snapshot) ? planFor(request, { kind: 'balance' }) : null,
     ])
     const job = jobOf(cluster)
     const { brokers } = snapshot
@@ -32,7 +32,7 @@ export const brokersPage: Page = {
     const isMoving = job !== null && job.endedMs === null
     return {
       title: 'Brokers',
-      main: html`<h1>${renderHeading(brokers)}</h1>
+      main: html`<h1>${request.problem === null ? renderHeading(brokers) : 'The state of the brokers is unknown.'}</h1>
         ${progressPart(job, moving, request)}
         <section class="gap">
           ${brokerTable(shown, snapshot)}
@@ -54,7 +54,7 @@ export async function needsCluster({ visitor }: Pick<PageRequest, 'visitor'>): P
   throw new PageError(
     403,
     `${visitor.name ?? 'You'} may not view the cluster: this requires the describe permission on it.`,
-    `An administrator can grant access: millrace acl add --cluster --user ${visitor.name ?? 'NAME'} --allow describe`,
+    `An administrator can grant access: millrace acl add --cluster --user ${commandText(visitor.name ?? 'NAME')} --allow describe`,
   )
 }
 
@@ -81,13 +81,13 @@ function isSmall({ topics }: ClusterSnapshot): boolean {
 }
 
 /** Summarizes the balancing plan, if it has been computed. */
-function balanceLine(planning: Planning | null, { query }: PageRequest): Markup {
+function balanceLine(planning: Planning | null, { query, snapshot }: PageRequest): Markup {
   const button = html`<a class="b" href="/brokers?change=balance">Balance…</a>`
   if (planning?.state !== 'made')
     return html`<p class="bar foot">${button} Previews a reassignment that spreads the load evenly.</p>`
   const { made } = planning
   return made.plan.moves.length === 0
-    ? html`<p class="foot">Replicas, leaders and data are balanced.</p>`
+    ? html`<p class="foot">${balancedText(made, snapshot)}</p>`
     : html`<p class="bar foot">${button} ${describeEffect(made, parseThrottle(query))}</p>`
 }
 

@@ -6,7 +6,7 @@ import type { Visitor } from '../../../visitors/visitor.ts'
 import { buildUrl, type Change, type ChangeRequest, type ChangeResult, PageError } from '../../page.ts'
 import { MoveJob } from './move-job.ts'
 import { parseThrottle } from './plan-pane.ts'
-import { forgetPlans, type Purpose, takePlan, tooOld } from './plans.ts'
+import { checkBrokers, forgetPlans, type Purpose, takePlan, tooOld } from './plans.ts'
 
 /** How long to wait for the cluster to reject a reassignment before reporting it as started. */
 const REFUSAL_MS = 1_500
@@ -44,15 +44,19 @@ const open: Change = {
   },
 }
 
-/** Stops this console's reassignment job. Partitions that are already moving finish first. */
+/** Stops this console's reassignment job. Partitions that are already moving finish first, unless they are cancelled. */
 const stopMoves: Change = {
   path: '/brokers/moves/stop',
-  make: async ({ cluster, visitor }) => {
+  make: async ({ cluster, visitor, form }) => {
     const job = jobOf(cluster)
     if (job === null || job.endedMs !== null) throw new PageError(409, 'No reassignment is in progress.')
     if (job.by !== visitor.name) await refuseOthers(visitor)
     job.stop()
-    return { message: 'Stopping after the reassignments in progress.', to: '/brokers' }
+    const message =
+      form['moves'] === 'cancel'
+        ? cancelledText(await job.cancelMoves())
+        : 'Stopping after the reassignments in progress.'
+    return { message, to: '/brokers' }
   },
 }
 
@@ -72,12 +76,13 @@ const cancelOthers: Change = {
       )
     const count = await cancelMoves(visitor.client, () => true)
     forgetPlans(visitor)
-    const message =
-      count === 0
-        ? 'All reassignments had already completed.'
-        : `${pluralize(count, 'partition')} ${count === 1 ? 'stays' : 'stay'} on the old brokers.`
-    return { message, to: '/brokers' }
+    return { message: cancelledText(count), to: '/brokers' }
   },
+}
+
+function cancelledText(count: number): string {
+  if (count === 0) return 'All reassignments had already completed.'
+  return `${pluralize(count, 'partition stays', 'partitions stay')} on the old brokers.`
 }
 
 export const BROKER_CHANGES: readonly Change[] = [balance, drain, open, stopMoves, cancelOthers]
@@ -86,6 +91,7 @@ async function begin(request: ChangeRequest, purpose: Purpose): Promise<ChangeRe
   const { cluster, visitor, form } = request
   refuseSecond(cluster)
   const made = takePlan(visitor, purpose, form['plan'])
+  await checkBrokers(visitor.client, made)
   const moving = await visitor.client.admin.reassignments()
   // Another user may have started a reassignment job in the meantime. Reject the plan if such a job is still running,
   // or has ended since the plan was made.

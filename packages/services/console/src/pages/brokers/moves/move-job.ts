@@ -1,4 +1,4 @@
-import { emptyBroker, MoveProgress, withMover } from '@millrace/operations'
+import { emptyBroker, MoveProgress, type Mover, withMover } from '@millrace/operations'
 import type { Client } from '@millrace/client'
 import { afterwardsText, type ProposedPlan, type Purpose } from './plans.ts'
 
@@ -27,6 +27,7 @@ export class MoveJob extends MoveProgress {
   readonly warnings: string[] = []
   readonly ended: Promise<void>
   private readonly stopping = new AbortController()
+  private mover: Mover | null = null
 
   constructor(client: Client, options: JobOptions) {
     super(POLL_INTERVAL_MS)
@@ -47,10 +48,16 @@ export class MoveJob extends MoveProgress {
     this.stopping.abort()
   }
 
+  /** Cancels the job's moves that are in progress, and resolves with their number. */
+  async cancelMoves(): Promise<number> {
+    return (await this.mover?.cancelStarted()) ?? 0
+  }
+
   private async run(client: Client, { made: { plan, purpose }, bytesPerSecond }: JobOptions): Promise<void> {
     const stop = this.stopping.signal
     const warn = (text: string): void => void this.warnings.push(text)
     await withMover({ client, bytesPerSecond, progress: this, stop, warn }, async (mover) => {
+      this.mover = mover
       if (purpose.kind === 'balance') return mover.balance(plan.moves)
       await emptyBroker(client, { id: purpose.broker, mover, stop, approved: plan })
       // Check again whether the drained broker can be stopped, because a controller may have failed since the plan was

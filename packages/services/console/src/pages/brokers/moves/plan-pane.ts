@@ -1,4 +1,5 @@
-import { pluralize, countText, durationText, html, type Markup, sizeText, timeText } from '@millrace/base'
+import { pluralize, countText, durationText, html, listText, type Markup, sizeText, timeText } from '@millrace/base'
+import type { ClusterSnapshot } from '@millrace/diagnostics'
 import { type BrokerLoad, drainWarnings, type PlannedMove } from '@millrace/operations'
 import { buildUrl, nameLink, type PageRequest } from '../../page.ts'
 import { column, dataTable, rowHeader } from '../../tables.ts'
@@ -33,12 +34,29 @@ function renderBody(purpose: Purpose, planning: Planning, request: PageRequest):
       <p class="bar foot">${close}</p>`
   const { made } = planning
   if (made.plan.moves.length === 0 && purpose.kind === 'balance')
-    return html`<p>Nothing to reassign: replicas, leaders and data are balanced.</p>
+    return html`<p>${balancedText(made, request.snapshot)}</p>
       <p class="bar foot">${close}</p>`
   const warnings = purpose.kind === 'drain' ? drainWarnings(made.view, made.plan) : []
   return html`<p>${describeEffect(made, parseThrottle(request.query))}</p>
     ${warnings.map((text) => html`<p class="note">${text}</p>`)} ${loadTable(made)} ${movesTable(made.plan.moves)}
     ${renderForm(made, request)}`
+}
+
+/** Says what a plan without moves means. It does not move replicas to brokers that cannot take them, nor elect leaders. */
+export function balancedText({ view: { brokers, topics } }: ProposedPlan, snapshot: ClusterSnapshot): string {
+  const isDown = (id: number): boolean => snapshot.brokers.some((broker) => broker.id === id && !broker.isRunning)
+  const misled = topics
+    .flatMap(({ partitions }) => partitions)
+    .filter(({ leader, replicas }) => leader !== replicas[0]).length
+  const exceptions = [
+    ...brokers.flatMap(({ id, isRunning, isOpen }) => {
+      if (!isRunning || isDown(id)) return `broker ${id} is down`
+      return isOpen ? [] : `broker ${id} takes no new partitions`
+    }),
+    ...(misled > 0 ? [`${pluralize(misled, 'partition is', 'partitions are')} not led by the preferred broker`] : []),
+  ]
+  if (exceptions.length === 0) return 'Replicas, leaders and data are balanced.'
+  return `There is nothing to reassign now, but ${listText(exceptions)}.`
 }
 
 /** The summary: how many partitions and bytes are copied, and how long that takes. */

@@ -13,8 +13,9 @@ import {
   readQuorumStatus,
 } from '@millrace/operations'
 import type { Client } from '@millrace/client'
+import type { ClusterSnapshot } from '@millrace/diagnostics'
 import type { Visitor } from '../../../visitors/visitor.ts'
-import { PageError } from '../../page.ts'
+import { PageError, type PageRequest } from '../../page.ts'
 
 export type Purpose = { readonly kind: 'balance' } | { readonly kind: 'drain'; readonly broker: number }
 
@@ -36,6 +37,8 @@ export type Planning =
   | { readonly state: 'refused'; readonly message: string; readonly fix: string | null }
 
 interface Entry {
+  /** What the snapshot said about the cluster when planning began. */
+  readonly basis: string
   untilMs: number
   readonly ended: Promise<void>
   planning: Planning
@@ -67,15 +70,31 @@ const plans = new WeakMap<Visitor, Map<string, Entry>>()
  * Returns the plan for balancing the cluster or draining a broker. If planning is slow, it continues in the background
  * while the page polls.
  */
-export async function planFor(visitor: Visitor, purpose: Purpose): Promise<Planning> {
+export async function planFor(
+  { visitor, snapshot }: Pick<PageRequest, 'visitor' | 'snapshot'>,
+  purpose: Purpose,
+): Promise<Planning> {
   const own = plans.get(visitor) ?? new Map<string, Entry>()
   plans.set(visitor, own)
   const key = cacheKey(purpose)
   const known = own.get(key)
-  const entry = known !== undefined && Date.now() < known.untilMs ? known : begin(visitor.client, purpose)
+  const basis = basisOf(snapshot)
+  const entry = known?.basis === basis && Date.now() < known.untilMs ? known : begin(visitor.client, purpose, basis)
   own.set(key, entry)
   await Promise.race([entry.ended, sleep(MAX_WAIT_MS)])
   return entry.planning
+}
+
+/** Summarizes what makes a plan stale. Sizes are left out, because they change all the time. */
+function basisOf({ brokers }: ClusterSnapshot): string {
+  return JSON.stringify(brokers.map(({ id, isRunning, isCordoned, replicas }) => [id, isRunning, isCordoned, replicas]))
+}
+
+/** Rejects a plan if a broker has come, gone or been cordoned since it was made. */
+export async function checkBrokers({ admin }: Client, { view }: ProposedPlan): Promise<void> {
+  const states = ({ brokers }: ClusterView): string =>
+    JSON.stringify(brokers.map(({ id, isRunning, isOpen }) => [id, isRunning, isOpen]))
+  if (states(await viewCluster(admin)) !== states(view)) throw tooOld()
 }
 
 /** Returns the cached plan that a form refers to, and removes it from the cache. */
@@ -88,7 +107,11 @@ export function takePlan(visitor: Visitor, purpose: Purpose, id: string | undefi
 }
 
 export function tooOld(): PageError {
-  return new PageError(409, 'This plan has expired.', 'Nothing was moved. Go back: the page shows a new plan.')
+  return new PageError(
+    409,
+    'This plan has expired, or the cluster has changed since.',
+    'Nothing was moved. Go back: the page shows a new plan.',
+  )
 }
 
 /** Discards a user's cached plans, which any reassignment makes stale. */
@@ -96,7 +119,7 @@ export function forgetPlans(visitor: Visitor): void {
   plans.delete(visitor)
 }
 
-function begin(client: Client, purpose: Purpose): Entry {
+function begin(client: Client, purpose: Purpose, basis: string): Entry {
   const signal = AbortSignal.timeout(LONGEST_MS)
   const startedMs = Date.now()
   const end = (planning: Planning): void => {
@@ -109,7 +132,7 @@ function begin(client: Client, purpose: Purpose): Entry {
     (error: Error & { readonly fix?: string }) =>
       end(signal.aborted ? TOO_LARGE : { state: 'refused', message: error.message, fix: error.fix ?? null }),
   )
-  const entry: Entry = { untilMs: startedMs + VALID_MS, ended, planning: { state: 'working' } }
+  const entry: Entry = { basis, untilMs: startedMs + VALID_MS, ended, planning: { state: 'working' } }
   return entry
 }
 

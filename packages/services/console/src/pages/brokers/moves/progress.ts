@@ -28,32 +28,47 @@ function jobPart(job: MoveJob, { nowMs, visitor }: Pick<PageRequest, 'nowMs' | '
   const since = `since ${momentText(startedMs, nowMs)}${by === null ? '' : `, by ${by}`}`
   const done = `${pluralize(partitions, 'partition')} moved, ${sizeText(bytes)} copied`
   if (endedMs !== null) {
-    const end = purpose.kind === 'balance' ? 'is balanced' : 'is drained'
+    // This stays on the page for an hour, so it says what happened, and not what is.
+    const end = purpose.kind === 'balance' ? 'Finished balancing' : `Finished draining broker ${purpose.broker}`
     if (problem !== null)
       return html`<p class="note err">
         ${what} was not fully ${purpose.kind === 'balance' ? 'balanced' : 'drained'}: ${problem} ${done}.
       </p>`
     return html`<p class="note">
-      ${momentText(endedMs, nowMs)}: ${job.isStopping ? `Stopped on request` : `${what} ${end}`}: ${done}.
+      ${momentText(endedMs, nowMs)}: ${job.isStopping ? 'Stopped on request' : end}: ${done}.
       ${!job.isStopping && job.afterwards.replace(/^Then b/, 'B')}
     </p>`
   }
   const leftMs = (job.secondsLeft ?? 0) * 1_000
-  return html`<h2>${what} is being ${purpose.kind === 'balance' ? 'balanced' : 'drained'} <small>${since}</small></h2>
+  return html`<h2>${runningText(job)} <small>${since}</small></h2>
     <p class="bar">
       <progress aria-label="Copied" value="${bytes}" max="${Math.max(1, totalBytes)}"></progress>
       ${countText(partitions)} of ${pluralize(totalPartitions, 'partition')}, ${sizeText(bytes)} of
       ${sizeText(totalBytes)}${leftMs > 0 && `, about ${durationText(leftMs)} left`}
     </p>
     ${warnings.map((text) => html`<p class="note">${text}</p>`)}
+    ${job.isStopping && html`<p class="foot">Stopping after the reassignments in progress.</p>`}
     ${
-      job.isStopping
-        ? html`<p class="foot">Stopping after the reassignments in progress.</p>`
-        : visitor.mayChange &&
-          html`<form method="post" action="/brokers/moves/stop" class="bar foot">
-            <button>Stop</button><span>Reassignments in progress complete first. Nothing is moved back.</span>
-          </form>`
+      visitor.mayChange &&
+      html`<form method="post" action="/brokers/moves/stop" class="bar foot">
+        ${!job.isStopping && html`<button>Stop</button>`}
+        <button name="moves" value="cancel">Cancel moves</button>
+        <span>Stop lets the moves in progress complete, and Cancel undoes them. Completed moves stay.</span>
+      </form>`
     }`
+}
+
+function runningText({ purpose }: MoveJob): string {
+  return purpose.kind === 'balance' ? 'The cluster is being balanced' : `Broker ${purpose.broker} is being drained`
+}
+
+/** A line for the overview while a job runs. */
+export function runningNote(job: MoveJob | null): Markup | null {
+  if (job === null || job.endedMs !== null) return null
+  return html`<p class="note gap">
+    <a href="/brokers">${runningText(job)}</a>: ${countText(job.partitions)} of
+    ${pluralize(job.totalPartitions, 'partition')}.
+  </p>`
 }
 
 /** Renders the reassignments that the CLI or another client started. */
