@@ -149,7 +149,7 @@ function read(query: Readonly<Record<string, string>> = {}, traffic: Traffic | n
 it('shows which clients are throttled, and lists the busiest first', () => {
   const text = read()
   expect(text).toContain('notebook-7 was throttled for 3 min 34 s.')
-  expect(text).toMatch(/web-tracker shop-web 2\.8 MB\/s 0 B\/s 100\/s 1\.0 ms 0 s notebook-7 ann 0 B\/s 2 MB\/s/)
+  expect(text).toMatch(/web-tracker shop-web 2\.8 MB\/s 0 B\/s 100\/s 1 ms 0 s notebook-7 ann 0 B\/s 2 MB\/s/)
   expect(text).toContain('user ann consume rate 2 MB/s')
   expect(read({ sort: 'slowed' })).toMatch(/notebook-7 ann .*web-tracker shop-web/)
 })
@@ -162,7 +162,7 @@ it('says that Kafka does not report what clients do, and still has their quotas'
 
 it('shows the difference that a new quota makes', () => {
   expect(read({ change: 'quota', user: 'ann' })).not.toContain('Current New')
-  const text = read({ change: 'quota', user: 'ann', set: '1', writes: '10' })
+  const text = read({ change: 'quota', user: 'ann', writes: '10', 'reads-was': '2' })
   expect(text).toContain('Set a quota for user ann')
   expect(text).toMatch(/produce rate no limit 10 MB\/s consume rate 2 MB\/s no limit/)
   expect(text).toContain(
@@ -170,9 +170,22 @@ it('shows the difference that a new quota makes', () => {
   )
 })
 
+it('changes only the limits that were edited, also if the form was filled in for another user', () => {
+  for (const untouched of [{}, { reads: '5', 'reads-was': '5' }])
+    expect(read({ change: 'quota', user: 'ann', writes: '10', ...untouched })).toMatch(
+      /Current New produce rate no limit 10 MB\/s Quotas apply/,
+    )
+})
+
+it.each(['0', '-1', 'fast'])('refuses the limit %s', (writes) => {
+  const text = read({ change: 'quota', user: 'ann', writes })
+  expect(text).toContain('Produce rate must be more than 0.')
+  expect(text).not.toContain('Current New')
+})
+
 it('shows no difference where none was typed', () => {
   const quotas = [{ entity: { user: 'ann' }, quotas: { producer_byte_rate: 1_001_000 } }]
-  const query = { change: 'quota', user: 'ann', set: '1', writes: '1.001' }
+  const query = { change: 'quota', user: 'ann', writes: '1.001' }
   expect(textOf(buildView({ traffic: null, quotas }, requestFor(snapshot(), { query })))).not.toContain('Current New')
 })
 

@@ -155,10 +155,10 @@ async function changeRules({ pageClient, topic }: CheckContext): Promise<string 
 }
 
 async function changeQuota({ pageClient, topic }: CheckContext): Promise<void> {
-  const address = `/clients?change=quota&set=1&client=${topic}`
+  const address = `/clients?change=quota&client=${topic}`
   await pageClient.press(`${address}&writes=5`, 'Set the quota')
   await pageWith(pageClient, '/clients', new RegExp(`Quotas .*${topic}`))
-  await pageClient.press(address, 'Set the quota')
+  await pageClient.press(`${address}&writes-was=5`, 'Set the quota')
 }
 
 async function openPages({ pageClient, topic, group }: CheckContext): Promise<void> {

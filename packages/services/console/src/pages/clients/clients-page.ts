@@ -98,7 +98,7 @@ function clientsTable({ spanMs, silent }: Traffic, found: readonly ClientTraffic
     rowHeader('Client', quotaLink),
     ...trafficColumns(spanMs),
     column('Requests', ({ requests }) => spanMs > 0 && requestRate((1_000 * requests) / spanMs), 'r wide'),
-    column('Latency', (client) => client.timed > 0 && `${latencyMs(client).toPrecision(2)} ms`, 'r wide'),
+    column('Latency', (client) => client.timed > 0 && `${Number(latencyMs(client).toPrecision(2))} ms`, 'r wide'),
     column('Throttled', renderThrottled, 'r'),
   ])
   return html`${table} ${renderFooter('clients', query, { found: found.length, shown: shown.length })}

@@ -16,6 +16,7 @@ const FIELDS = [
   { name: 'request_percentage', field: 'threads', text: 'Request time', unit: '% of a thread', size: 1 },
 ] as const
 
+type Field = (typeof FIELDS)[number]
 type Quotas = ClientQuotas['quotas']
 /** The limits to change. A null value removes its limit. */
 type Difference = Readonly<Record<string, number | null>>
@@ -32,12 +33,16 @@ export function typedEntity({ user, clientId }: QuotaEntity): { readonly user?: 
 export function quotaPanel(all: readonly ClientQuotas[], { query, visitor }: PageRequest): Markup {
   const entity = parseEntity(query)
   const now = all.find((quota) => isSame(quota.entity, entity))?.quotas ?? {}
-  // Empty fields are omitted from the URL, so the `set` parameter is needed to tell whether the form was submitted.
-  // Until it is submitted, the form shows the current quotas.
-  const wanted = query['set'] === '1' ? typedQuotas(query) : null
-  const difference = wanted === null ? {} : diffQuotas(now, wanted)
-  const isWhole = Object.keys(entity).length > 0 && Object.keys(difference).length > 0
-  return html`${renderForm(query, wanted ?? now)}
+  const edited = FIELDS.filter((field) => isEdited(field, query))
+  const invalid = edited.find((field) => Number.isNaN(typedLimit(field, query)))
+  const difference = Object.fromEntries(
+    edited
+      .map((field) => [field.name, typedLimit(field, query)] as const)
+      .filter(([name, value]) => value !== (now[name] ?? null)),
+  )
+  const isWhole = invalid === undefined && Object.keys(entity).length > 0 && Object.keys(difference).length > 0
+  return html`${renderForm(query, now)}
+  ${invalid !== undefined && html`<p class="note err" role="alert">${invalid.text} must be more than 0. For no limit, leave it empty.</p>`}
   ${
     isWhole &&
     changePanel(
@@ -62,20 +67,23 @@ export function quotaPanel(all: readonly ClientQuotas[], { query, visitor }: Pag
   }`
 }
 
-function renderForm({ user = '', client = '' }: PageRequest['query'], quotas: Quotas): Markup {
+/** Renders the current limits of the chosen user or client, except in the fields that were edited. */
+function renderForm(query: PageRequest['query'], now: Quotas): Markup {
+  const { user = '', client = '' } = query
   return html`<form class="ask here" action="/clients" data-live-form aria-labelledby="quota-title">
     <h2 id="quota-title">Quota</h2>
     <input type="hidden" name="change" value="quota" />
-    <input type="hidden" name="set" value="1" />
     <p class="bar">
       <label for="quota-user">User</label><input id="quota-user" name="user" value="${user}" autocomplete="off" />
       <label for="quota-client">Client ID</label
       ><input id="quota-client" name="client" value="${client}" autocomplete="off" />
     </p>
     <p class="soft">Enter a user, a client ID or both. * sets the default quota.</p>
-    ${FIELDS.map(({ name, field, text, unit, size }) => {
-      const value = quotas[name]
+    ${FIELDS.map((each) => {
+      const { name, field, text, unit, size } = each
+      const current = now[name] === undefined ? '' : now[name] / size
       return html`<p class="bar">
+        <input type="hidden" name="${field}-was" value="${current}" />
         <label for="quota-${field}">${text}</label>
         <input
           id="quota-${field}"
@@ -83,7 +91,8 @@ function renderForm({ user = '', client = '' }: PageRequest['query'], quotas: Qu
           type="number"
           min="0"
           step="any"
-          value="${value === undefined ? '' : value / size}"
+          value="${isEdited(each, query) ? (query[field] ?? '') : current}"
+          placeholder="no limit"
         />
         ${unit}
       </p>`
@@ -100,17 +109,18 @@ function parseEntity({ user = '', client = '' }: PageRequest['query']): QuotaEnt
   }
 }
 
-function typedQuotas(query: PageRequest['query']): Quotas {
-  // Round away floating-point error, so that 1.001 MB is 1,001,000 bytes and not 1,000,999.9999999999.
-  const exact = (value: number): number => Number(value.toPrecision(15))
-  const typed = FIELDS.map(({ name, field, size }) => [name, exact(Number(query[field] ?? 0) * size)] as const)
-  return Object.fromEntries(typed.filter(([, value]) => value > 0))
+/** Whether a field differs from what the form had put there, which may have been the limit of another user. */
+function isEdited({ field }: Field, query: PageRequest['query']): boolean {
+  return (query[field] ?? '') !== (query[`${field}-was`] ?? '')
 }
 
-/** Returns the changed limits. Limits that the form has no field for are left alone. */
-function diffQuotas(now: Quotas, wanted: Quotas): Difference {
-  const changed = FIELDS.filter(({ name }) => now[name] !== wanted[name])
-  return Object.fromEntries(changed.map(({ name }) => [name, wanted[name] ?? null]))
+/** Returns the limit in a field: null if the field is empty, and NaN if it is not a valid limit. */
+function typedLimit({ field, size }: Field, query: PageRequest['query']): number | null {
+  const text = query[field]?.trim() ?? ''
+  if (text === '') return null
+  // Round away floating-point error, so that 1.001 MB is 1,001,000 bytes and not 1,000,999.9999999999.
+  const limit = Number((Number(text) * size).toPrecision(15))
+  return limit > 0 && Number.isFinite(limit) ? limit : Number.NaN
 }
 
 function formatCommand(entity: QuotaEntity, difference: Difference): string {
