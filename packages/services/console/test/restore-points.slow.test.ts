@@ -1,13 +1,13 @@
 import { createClient } from '@millrace/client'
 import { createTestCluster } from '@millrace/testing'
 import { afterAll, expect, test, vi } from 'vitest'
+import { changesPage } from '../src/pages/changes/changes-page.ts'
 import { restorePointsPage } from '../src/pages/restore-points/restore-points-page.ts'
 import { undeleteTopic } from '../src/pages/restore-points/undelete.ts'
 import { deleteTopic } from '../src/pages/topic/partitions/delete-topic.ts'
-import { partitionsPage } from '../src/pages/topic/partitions/partitions-page.ts'
 import { Visitor } from '../src/visitors/visitor.ts'
 import { requestFor, textOf } from './pages.ts'
-import { snapshot, topic } from './snapshot.ts'
+import { snapshot } from './snapshot.ts'
 
 const cluster = await createTestCluster({
   tieredStorage: true,
@@ -49,6 +49,9 @@ test('a topic that the console has deleted is listed, and comes back with its re
   await undeleteTopic.make({ ...request, form: { topic: 'orders' } })
   expect(await open()).toContain('Undeleted topic orders')
   expect(await open()).not.toContain('Recently deleted')
+  await expect
+    .poll(async () => textOf(await changesPage.show(request)))
+    .toContain('undeleted topic orders from the restore point of 20')
   expect(await cluster.records('orders')).toHaveLength(1)
   expect(await admin.groups.offsets('billing')).toMatchObject([{ offset: 1 }])
 })
@@ -58,6 +61,7 @@ test('without a restore point, a topic is deleted only after a second confirmati
   expect(await open()).toMatch(/Topic scratch was not deleted.*Delete it without a restore point/)
   await remove('scratch', { point: 'skip' })
   await expect(admin.describeTopic('scratch')).rejects.toThrow('scratch')
+  expect(await open()).not.toContain('was not deleted')
 })
 
 test('the page says why an undelete is not possible, or has failed', async () => {
@@ -68,15 +72,8 @@ test('the page says why an undelete is not possible, or has failed', async () =>
 
 test('a user without permissions sees neither the points nor the jobs of others', async () => {
   await using client = createClient(cluster.login('ann').connection)
-  const text = await open({}, new Visitor({ name: 'ann', client, mayChange: true }))
-  expect(text).toMatch(/^No restore points are available. You are not authorized/)
-})
-
-test('a protected topic has no button that deletes it', async () => {
-  const safe = { ...topic('safe'), settings: new Map([['delete.protection', 'true']]) }
-  const view = await partitionsPage.show(
-    requestFor(snapshot({ topics: [safe] }), { params: { topic: 'safe' }, query: { change: 'topic' } }),
+  const text = await open({ undelete: 'orders' }, new Visitor({ name: 'ann', client, mayChange: true }))
+  expect(text).toMatch(
+    /^The restore points cannot be listed. You are not authorized.* Undelete topic orders .*Not possible:/,
   )
-  expect(textOf(view)).toContain('Not possible: the topic has delete.protection=true')
-  expect(view.main.text).not.toContain('method="post"')
 })

@@ -42,6 +42,8 @@ function describeError(error: unknown): Problem {
     if (UNKNOWN.has(error.code)) return { status: 404, message, fix }
     return { status: isRetriable(error) ? 503 : 409, message, fix }
   }
+  if (error instanceof MillraceError && error.code === 'REQUEST_REFUSED' && !error.retriable)
+    return { status: 409, message, fix }
   // Fastify rejects some requests itself, such as one that is too large.
   if (typeof statusCode === 'number') return { status: statusCode, message, fix }
   return { status: isRetriable(error) ? 503 : 500, message, fix }

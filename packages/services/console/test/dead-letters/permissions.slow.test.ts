@@ -62,7 +62,9 @@ test("a user who may only read cannot send back, not even with another user's dr
   const { action, fields } = formWith(preview, 'Send 1 record back')
   expect((await reader.post(action, fields)).status).toBe(409)
   const own = await reader.press(await reader.open(PAGE), 'Dry run for this cause')
-  expect((await reader.press(own, 'Send 1 record back')).text).toMatch(/The run failed .*authoriz/i)
+  expect((await reader.press(own, 'Send 1 record back', { 'all-groups': 'on' })).text).toMatch(
+    /The run failed .*authoriz/i,
+  )
   expect((await admin.open(PAGE)).text).not.toContain('The run failed')
   expect(await cluster.client.admin.partitionOffsets([{ topic: 'orders', partition: 0 }], 'latest')).toEqual([0])
 })

@@ -1,7 +1,7 @@
 import { count, streams } from '@millrace/streams'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { Change, ChangeResult, Page } from '../../src/pages/page.ts'
+import { type Change, type ChangeResult, nameLink, type Page } from '../../src/pages/page.ts'
 import { createTopic, newTopicPage } from '../../src/pages/topic/create/new-topic-page.ts'
 import { deleteRecords } from '../../src/pages/topic/partitions/delete-records.ts'
 import { deleteTopic } from '../../src/pages/topic/partitions/delete-topic.ts'
@@ -10,7 +10,7 @@ import { raisePartitions } from '../../src/pages/topic/partitions/raise-partitio
 import { changeSetting, settingsPage } from '../../src/pages/topic/settings/settings-page.ts'
 import { Visitor } from '../../src/visitors/visitor.ts'
 import { requestFor, textOf } from '../pages.ts'
-import { snapshot } from '../snapshot.ts'
+import { partition, snapshot, topic } from '../snapshot.ts'
 
 type Fields = Readonly<Record<string, string>>
 
@@ -21,19 +21,19 @@ beforeAll(async () => {
 })
 afterAll(() => cluster.close())
 
-function requestOf(topic: string, query: Fields, mayChange = true) {
+function requestOf(name: string, query: Fields, mayChange = true) {
   const visitor = new Visitor({ name: null, client: cluster.client, mayChange })
-  return requestFor(snapshot(), { params: { topic }, query, visitor, nowMs: Date.now() })
+  return requestFor(snapshot(), { params: { topic: name }, query, visitor, nowMs: Date.now() })
 }
 
-async function openPage(page: Page, topic: string, query: Fields = {}): Promise<{ text: string; fields: Fields }> {
-  const view = await page.show(requestOf(topic, query))
+async function openPage(page: Page, topicName: string, query: Fields = {}): Promise<{ text: string; fields: Fields }> {
+  const view = await page.show(requestOf(topicName, query))
   const fields = view.main.text.matchAll(/type="hidden" name="([^"]*)" value="([^"]*)"/g)
   return { text: textOf(view), fields: Object.fromEntries(Array.from(fields, ([, name, value]) => [name, value])) }
 }
 
-function make(change: Change, topic: string, form: Fields): Promise<ChangeResult> {
-  return change.make({ ...requestOf(topic, {}), form })
+function make(change: Change, name: string, form: Fields): Promise<ChangeResult> {
+  return change.make({ ...requestOf(name, {}), form })
 }
 
 it('names a streams application that added partitions would stop', async () => {
@@ -49,7 +49,8 @@ describe('a setting', () => {
   it('is changed after its effect was shown, with the value that the person has seen', async () => {
     await cluster.client.admin.createTopic({ name: 'kept' })
     const { text, fields } = await openPage(settingsPage, 'kept', { change: 'retention.ms', to: '3d' })
-    expect(text).toMatch(/retention.ms 7 days 3 days Records that are older than 3 days are deleted within minutes/)
+    expect(text).toMatch(/retention.ms 7 days 3 days Records older than 3 days are deleted \(about 0 records now\)/)
+    expect(text).toMatch(/the newest segment stays until it has 1.* GB \(segment.bytes\) or is 7 days old/)
     expect(text).toContain('millrace topic alter kept --config retention.ms=259200000')
     expect((await make(changeSetting, 'kept', fields)).message).toBe('retention.ms of kept is 3 days now.')
     expect((await openPage(settingsPage, 'kept')).text).toMatch(/retention.ms 3 days 7 days Change/)
@@ -57,6 +58,24 @@ describe('a setting', () => {
     const { fields: reset } = await openPage(settingsPage, 'kept', { change: 'retention.ms', reset: '1' })
     await make(changeSetting, 'kept', reset)
     expect((await openPage(settingsPage, 'kept')).text).toContain('This topic has no overrides')
+  })
+
+  it('of a compacted topic deletes records only together with the policy delete', async () => {
+    await cluster.client.admin.createTopic({ name: 'table', configs: { 'cleanup.policy': 'compact' } })
+    await cluster.send('table', [{ key: 'k', value: 'v', timestamp: 1 }])
+    const shorter = await openPage(settingsPage, 'table', { change: 'retention.ms', to: '1h' })
+    expect(shorter.text).toContain('1 h The topic is only compacted, so this deletes nothing')
+    const both = await openPage(settingsPage, 'table', { change: 'cleanup.policy', to: 'compact,delete' })
+    expect(both.text).toContain('are deleted (about 1 record now). That includes the latest record of a key.')
+  })
+
+  it('protects a topic from deletion at once', async () => {
+    await cluster.client.admin.createTopic({ name: 'safe' })
+    const { fields } = await openPage(settingsPage, 'safe', { change: 'delete.protection', to: 'true' })
+    await make(changeSetting, 'safe', fields)
+    const view = await partitionsPage.show(requestOf('safe', { change: 'topic' }))
+    expect(textOf(view)).toContain('Not possible: the topic has delete.protection=true')
+    expect(view.main.text).not.toContain('method="post"')
   })
 
   it('of the topic can be removed although the default is the same', async () => {
@@ -122,6 +141,19 @@ describe('a topic', () => {
     expect((await openPage(newTopicPage, '', typed)).text).toContain('Not possible:')
   })
 
+  it.each([
+    ['7', 'has no unit. Do you mean 7 days, or 7 hours?'],
+    ['1 month', 'Write it in days or hours'],
+    ['forever', 'Retention: no limit. millrace topic create later --config retention.ms=-1'],
+  ])('with the retention %s says: %s', async (kept, text) => {
+    expect((await openPage(newTopicPage, '', { name: 'later', kept })).text).toContain(text)
+  })
+
+  it('named new is linked to its records, and not to the form for a new topic', async () => {
+    expect((await make(createTopic, '', { name: 'new' })).to).toBe('/topics/new/messages')
+    expect(nameLink('topics', 'new').text).toContain('href="/topics/new/messages"')
+  })
+
   it('is deleted only if its name is typed, and not if it has been recreated', async () => {
     const { admin } = cluster.client
     await admin.createTopic({ name: 'gone' })
@@ -135,10 +167,25 @@ describe('a topic', () => {
     await expect(admin.describeTopic('gone')).rejects.toThrow('gone')
   })
 
-  it('whose records have not been counted yet is not called empty before it is deleted', async () => {
-    await cluster.client.admin.createTopic({ name: 'young' })
-    await cluster.send('young', [{ value: 'v' }])
-    expect((await openPage(partitionsPage, 'young', { change: 'topic' })).text).toContain('Its records are deleted')
+  it('is previewed with the records that it has now, and is not deleted if more have come since', async () => {
+    await cluster.client.admin.createTopic({ name: 'young', partitions: 1 })
+    const { topicId: id } = await cluster.client.admin.describeTopic('young')
+    const empty = topic('young', {
+      id,
+      recordsPerSecond: 0,
+      partitions: [partition(0, { startOffset: 0, endOffset: 0 })],
+    })
+    await cluster.send('young', [{ value: 'a' }, { value: 'b' }])
+    const view = await partitionsPage.show({
+      ...requestOf('young', { change: 'topic' }),
+      snapshot: snapshot({ topics: [empty] }),
+    })
+    expect(textOf(view)).toContain('It is deleted with its 2 records.')
+    const { fields } = await openPage(partitionsPage, 'young', { change: 'topic' })
+    await cluster.send('young', [{ value: 'c' }])
+    await expect(make(deleteTopic, 'young', { ...fields, name: 'young' })).rejects.toThrow(
+      'has got 1 record since the preview',
+    )
   })
 
   it('cannot be changed in a read-only console without a login', async () => {

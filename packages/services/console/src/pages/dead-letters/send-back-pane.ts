@@ -155,7 +155,7 @@ function describeEffect(
 function formatCommand({ topic, selection, result }: SendBackJob): string {
   const { origin, cause, until, at, except = [], overwrite = false } = selection
   return [
-    `millrace dead-letters send-back ${commandText(topic)} --origin ${commandText(origin)} --cause ${cause}`,
+    `millrace dead-letters send-back ${commandText(topic)} --origin ${commandText(origin)} --cause ${commandText(cause)}`,
     ...(until === undefined ? [] : [`--until ${isoTime(until)}`]),
     ...(at === undefined ? [] : [`--at ${positionText(at)}`]),
     ...except.map((position) => `--except ${positionText(position)}`),
@@ -206,7 +206,9 @@ function problemText(error: unknown): string {
 
 /** A progress bar, with a link for browsers that do not refresh the page. */
 export function renderProgress({ progress: { read, total } }: DeadLetterJob<unknown>): Markup {
-  return html`<progress aria-label="Read" value="${read}" max="${Math.max(1, total)}"></progress>
-    ${total > 0 && `${countText(read)} of ${pluralize(total, 'offset')} read.`}
+  // Reading runs ahead of sending, so a job that has read everything has an unknown amount of work left.
+  const isReading = read < total
+  return html`<progress aria-label="Read" ${isReading && html`value="${read}" max="${total}"`}></progress>
+    ${isReading && `${countText(read)} of ${pluralize(total, 'offset')} read.`}
     <noscript><a href="">Refresh</a></noscript>`
 }

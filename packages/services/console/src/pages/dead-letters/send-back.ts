@@ -5,7 +5,7 @@ import type { ConsoleCluster } from '../../cluster.ts'
 import type { Visitor } from '../../visitors/visitor.ts'
 import { VisitorJobs } from '../jobs/visitor-jobs.ts'
 import { buildUrl, type Change, type ChangeRequest, type PageRequest, PageError } from '../page.ts'
-import { sameTopic } from '../topic/same-topic.ts'
+import { sameTopic } from '../topic/live-topic.ts'
 import { DeadLetterJob } from './job.ts'
 import { parsePosition } from './positions.ts'
 

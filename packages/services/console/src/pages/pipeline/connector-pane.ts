@@ -16,7 +16,7 @@ export function connectorPane(chosen: Chosen, request: PageRequest): Markup {
   const first = connector.state === 'FAILED' ? null : (failedTasks(connector)[0] ?? null)
   const shown = { ...chosen, task: task ?? first }
   const failing = shown.task ?? (connector.state === 'FAILED' ? connector : null)
-  return html`<aside class="pane" aria-labelledby="connector">
+  return html`<aside class="pane" data-panel aria-labelledby="connector">
     <h2 id="connector">${name}${task !== null && `, task ${task.id}`}</h2>
     <p class="soft">${[outside, kind === 'unknown' ? '' : kind].filter((part) => part !== '').join(', ')}</p>
     ${connector.detail?.split('\n').map((warning) => html`<p class="foot">${warning}</p>`) ?? null}

@@ -1,6 +1,6 @@
-import { countText, html, type Markup, speedText } from '@millrace/base'
+import { countText, html, type Markup, pluralize, speedText } from '@millrace/base'
 import type { ClusterSnapshot } from '@millrace/diagnostics'
-import { buildUrl } from '../page.ts'
+import { buildUrl, messagesPath } from '../page.ts'
 import { type Box, BOX_HEIGHT, computeLayout, type EdgeRoute } from './layout.ts'
 import type { Program } from './program.ts'
 
@@ -153,9 +153,9 @@ function topicBox({ id, column, y, isRepeated }: Box, { topics }: ClusterSnapsho
     writtenPerSecond === null
       ? recordsPerSecond === null
         ? ''
-        : `${countText(Math.round(recordsPerSecond))} records/s`
+        : `${pluralize(Math.round(recordsPerSecond), 'record')}/s`
       : speedText(writtenPerSecond)
-  return html`<a href="${buildUrl(['topics', name])}"
+  return html`<a href="${buildUrl(messagesPath(name))}"
     ><g class="topic">
       <title>${name}</title>
       <rect rx="12" x="${left(column)}" y="${y + TOP - BOX_HEIGHT / 2}" width="${BOX_WIDTH}" height="${BOX_HEIGHT}" />

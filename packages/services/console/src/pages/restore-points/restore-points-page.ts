@@ -12,7 +12,7 @@ import { jobsOf } from './topic-job.ts'
 import { undeletePanel, undeleteUrl } from './undelete.ts'
 
 const TITLE = 'Restore points'
-const MAX_CHANGES = 1_000
+const NEEDS_BUCKET = 'Restore points need Millrace nodes with a bucket (remote.log.storage.url).'
 const MAX_DELETED = 20
 /** The page refreshes rarely, because every page load has to list the objects in the bucket. */
 const REFRESH_MS = 60_000
@@ -21,10 +21,13 @@ const REFRESH_MS = 60_000
 export const restorePointsPage: Page = { path: '/restore-points', menuItem: 'restore-points', show }
 
 async function show(request: PageRequest): Promise<PageView> {
-  const { visitor, query, snapshot } = request
+  const { visitor, query, snapshot, signal } = request
   const jobs = jobsOf(visitor)
-  const notes = jobs.map((job) => job.render())
-  if (jobs.some(({ isRunning }) => isRunning))
+  // The topics are listed after a job has ended, so that its outcome is compared with its effect.
+  const isRunning = jobs.some((job) => job.isRunning)
+  const existing = new Set((await visitor.client.admin.listTopics({ signal })).map(({ name }) => name))
+  const notes = jobs.filter((job) => job.isRunning === isRunning).map((job) => job.render(existing))
+  if (isRunning)
     return {
       title: TITLE,
       main: html`<h1>${TITLE}</h1>
@@ -33,23 +36,24 @@ async function show(request: PageRequest): Promise<PageView> {
       refreshMs: 1_000,
     }
   const points = await readPoints(request)
+  const wanted = query['undelete']?.trim() ?? ''
+  const top = html`<div class="gap">${wanted === '' ? notes : await undeletePanel(wanted, request)}</div>`
   if (!isKnown(points))
     return {
       title: TITLE,
-      main: html`<h1>No restore points are available.</h1>
-        ${notes}
-        <p class="gap">${points.why}</p>`,
+      main: html`<h1>The restore points cannot be listed.</h1>
+        <p class="below">${points.why}</p>
+        ${top}`,
       data: { isRunning: false, ...points },
       refreshMs: REFRESH_MS,
     }
-  const deleted = await readDeleted(request)
-  const wanted = query['undelete']?.trim() ?? ''
+  const deleted = await readDeleted(request, existing)
   const { backup = null } = snapshot
   return {
     title: TITLE,
     main: html`<h1>The bucket has ${pluralize(points.length, 'restore point')}.</h1>
       ${backup !== null && html`<p>${backupText(backup)} ${backup.failure !== null && `The last attempt failed: ${backup.failure}`}</p>`}
-      <div class="gap">${wanted === '' ? notes : await undeletePanel(wanted, request)}</div>
+      ${top}
       <form class="bar gap" action="/restore-points">
         <label for="undelete">Undelete a topic</label>
         <input id="undelete" name="undelete" class="grow" placeholder="Its name" required />
@@ -62,7 +66,7 @@ async function show(request: PageRequest): Promise<PageView> {
 }
 
 /** Reads the restore points, newest first. */
-async function readPoints({ visitor, signal }: PageRequest): Promise<ReadResult<RestorePoint>> {
+async function readPoints({ visitor, snapshot, signal }: PageRequest): Promise<ReadResult<RestorePoint>> {
   try {
     return await tryRead(
       visitor.client.admin.listRestorePoints({ signal }).then((points) => points.toReversed()),
@@ -70,7 +74,7 @@ async function readPoints({ visitor, signal }: PageRequest): Promise<ReadResult<
     )
   } catch (error) {
     if (!isFailure(error)) throw error
-    return { why: `${error.message} Restore points need Millrace nodes with a bucket (remote.log.storage.url).` }
+    return { why: `${error.message} ${snapshot.backup === undefined ? NEEDS_BUCKET : (error.fix ?? '')}` }
   }
 }
 
@@ -78,14 +82,15 @@ async function readPoints({ visitor, signal }: PageRequest): Promise<ReadResult<
  * Searches the audit log for the latest deletion of each topic that no longer exists. Returns an empty list if the
  * audit log is unavailable, so that the rest of the page still works.
  */
-async function readDeleted({ visitor, signal }: PageRequest): Promise<readonly ChangeRow[]> {
-  const read = await readChanges(visitor.client, { max: MAX_CHANGES, beforeMs: null, signal })
+async function readDeleted(
+  { visitor, signal }: PageRequest,
+  existing: ReadonlySet<string>,
+): Promise<readonly ChangeRow[]> {
+  const matches = ({ change: { type, action, name } }: ChangeRow): boolean =>
+    type === 'topic' && action === 'delete' && !existing.has(name)
+  const read = await readChanges(visitor.client, { max: MAX_DELETED, matches, beforeMs: null, signal })
   if ('why' in read) return []
-  const existing = new Set((await visitor.client.admin.listTopics({ signal })).map(({ name }) => name))
-  const rows = read.changes.filter(
-    ({ change: { type, action, name } }) => type === 'topic' && action === 'delete' && !existing.has(name),
-  )
-  return [...Map.groupBy(rows, ({ change }) => change.name).values()]
+  return [...Map.groupBy(read.changes, ({ change }) => change.name).values()]
     .flatMap(([latest]) => latest ?? [])
     .slice(0, MAX_DELETED)
 }

@@ -13,6 +13,11 @@ const JOBS = new VisitorJobs<TopicJob>({
   keptMs: 0,
 })
 
+interface TopicChange {
+  readonly action: 'Deleting' | 'Undeleting'
+  readonly topic: string
+}
+
 /** Performs the change, and resolves with the message to show. */
 type Work = (onProgress: (progress: string) => void) => Promise<Markup>
 
@@ -23,11 +28,16 @@ type Work = (onProgress: (progress: string) => void) => Promise<Markup>
 export class TopicJob implements Job {
   /** The job's heading, such as `Deleting topic orders`. */
   readonly title: string
+  private readonly topic: string
   private progress = ''
   private outcome: Markup | null = null
+  /** Whether the topic existed when the outcome was first shown. */
+  private existed: boolean | null = null
 
-  constructor(title: string, work: Work) {
+  constructor(change: TopicChange, work: Work) {
+    const title = titleOf(change)
     this.title = title
+    this.topic = change.topic
     void work((progress) => (this.progress = progress)).then(
       (outcome) => (this.outcome = outcome),
       (error: unknown) => {
@@ -46,21 +56,27 @@ export class TopicJob implements Job {
   /** Does nothing, because the change must finish even if nobody is watching. */
   stop(): void {}
 
-  render(): Markup {
-    return (
-      this.outcome ??
-      html`<p class="note">
+  /** Renders the progress, or the outcome for as long as it is true of the topics that exist. */
+  render(existing: ReadonlySet<string>): Markup | null {
+    if (this.outcome === null)
+      return html`<p class="note">
         <progress aria-label="${this.title}"></progress> ${this.title}. ${this.progress}
         <noscript><a href="">Refresh</a></noscript>
       </p>`
-    )
+    this.existed ??= existing.has(this.topic)
+    return this.existed === existing.has(this.topic) ? this.outcome : null
   }
 }
 
+function titleOf({ action, topic }: TopicChange): string {
+  return `${action} topic ${topic}`
+}
+
 /** Starts a job, unless the same job is already running. That happens if a form is submitted twice. */
-export function startJob(visitor: Visitor, title: string, work: Work): void {
+export function startJob(visitor: Visitor, change: TopicChange, work: Work): void {
+  const title = titleOf(change)
   if (jobsOf(visitor).some((job) => job.isRunning && job.title === title)) return
-  JOBS.add(visitor, title, new TopicJob(title, work))
+  JOBS.add(visitor, title, new TopicJob(change, work))
 }
 
 /** Returns a user's running jobs and their most recent job, newest first. */

@@ -32,7 +32,7 @@ export const undeleteTopic: Change = {
   path: '/restore-points/undelete',
   async make({ form: { topic = '' }, visitor }) {
     checkName(topic)
-    startJob(visitor, `Undeleting topic ${topic}`, async (onProgress) => {
+    startJob(visitor, { action: 'Undeleting', topic }, async (onProgress) => {
       const report = await visitor.client.admin.undeleteTopic(topic, { onProgress })
       return html`<p class="note" role="status">
         Undeleted topic <a href="${buildUrl(['topics', topic, 'partitions'])}">${topic}</a>. ${describeReport(report)}

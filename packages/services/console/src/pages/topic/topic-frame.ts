@@ -4,13 +4,14 @@ import {
   html,
   type Markup,
   nearestName,
+  restoreCount,
   scheduleTarget,
   scheduleTopic,
   sizeText,
   speedText,
 } from '@millrace/base'
 import type { ClusterSnapshot, TopicState } from '@millrace/diagnostics'
-import { buildUrl, type PageRequest, type PageView, PageError } from '../page.ts'
+import { buildUrl, messagesPath, type PageRequest, type PageView, PageError } from '../page.ts'
 import { keptText } from '../topics/topics-page.ts'
 import { remoteText } from './remote-size.ts'
 
@@ -29,10 +30,13 @@ export type TopicTab = keyof typeof TABS
  * Returns the state of the topic that the URL names. A topic that was created after the snapshot is looked up in the
  * cluster.
  */
-export async function resolveTopic({ params, snapshot, visitor }: PageRequest): Promise<TopicState> {
+export async function resolveTopic(request: PageRequest): Promise<TopicState> {
+  return request.snapshot.topics.get(request.params['topic'] ?? '') ?? lookUpTopic(request)
+}
+
+/** Asks the cluster for the topic that the URL names. The result has only what the topic's metadata tells. */
+export async function lookUpTopic({ params, snapshot, visitor }: PageRequest): Promise<TopicState> {
   const { topic: name = '' } = params
-  const known = snapshot.topics.get(name)
-  if (known !== undefined) return known
   // Do not describe a schedule topic, because that request would create it.
   const found = scheduleTarget(name) === null ? await visitor.client.admin.describeTopic(name).catch(() => null) : null
   if (found === null) throw unknownTopic(name, snapshot)
@@ -40,6 +44,7 @@ export async function resolveTopic({ params, snapshot, visitor }: PageRequest): 
     name,
     id: found.topicId,
     isInternal: found.internal,
+    restores: restoreCount(found),
     partitions: found.partitions.map(({ partition, leader, replicas, isr }) => ({
       partition,
       leader: leader < 0 ? null : leader,
@@ -67,14 +72,6 @@ function unknownTopic(name: string, { topics, findings }: ClusterSnapshot): Page
   const similar = nearestName(name, topics.keys())
   const fix = similar === null ? 'All topics are in the list of topics.' : `Did you mean ${similar}?`
   return new PageError(404, `There is no topic ${name}, or you may not see it.`, fix)
-}
-
-/**
- * Returns the URL path of a topic's messages page. A topic named `new` needs the suffix `/messages`, because
- * `/topics/new` is the page for creating topics.
- */
-export function messagesPath(topic: string): readonly string[] {
-  return topic === 'new' ? ['topics', topic, 'messages'] : ['topics', topic]
 }
 
 /** Wraps a tab's content with the topic's name, statistics and tab bar. */
@@ -110,7 +107,7 @@ function formatStats(topic: TopicState): string {
       ? writtenPerSecond === null
         ? null
         : `${speedText(writtenPerSecond)} written`
-      : `${countText(Math.round(recordsPerSecond))} records/s`,
+      : `${pluralize(Math.round(recordsPerSecond), 'record')}/s`,
     kept === 'default' ? null : `retention ${kept}`,
   ]
     .filter((part) => part !== null)

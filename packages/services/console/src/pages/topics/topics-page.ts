@@ -117,7 +117,7 @@ function renderRisk({ risk }: TopicState): Markup | null {
 
 function formatWritten({ writtenPerSecond, recordsPerSecond }: TopicState): string {
   if (writtenPerSecond !== null) return speedText(writtenPerSecond)
-  return recordsPerSecond === null ? '' : `${countText(Math.round(recordsPerSecond))} records/s`
+  return recordsPerSecond === null ? '' : `${pluralize(Math.round(recordsPerSecond), 'record')}/s`
 }
 
 /** The retention as displayed: `7 days`, `compacted`. */

@@ -5,6 +5,7 @@ import { rejectionReason } from '../../failures.ts'
 import { selectOptions } from '../../forms.ts'
 import {
   buildUrl,
+  messagesPath,
   type Change,
   type ChangeResult,
   type ChangeRequest,
@@ -13,6 +14,7 @@ import {
   type PageView,
   PageError,
 } from '../../page.ts'
+import { settingText } from '../settings/setting-text.ts'
 
 /** The fields of the form for a new topic. An empty field means the broker default. */
 interface TopicForm {
@@ -38,14 +40,17 @@ export const newTopicPage: Page = { path: '/topics/new', menuItem: 'topics', sho
 
 async function view(request: PageRequest): Promise<PageView> {
   const typed = parseForm(request.query)
-  const topic = typed.name === '' || request.query['edit'] === '1' ? null : topicFrom(typed)
+  const problem = formProblem(typed)
+  const topic = typed.name === '' || request.query['edit'] === '1' || problem !== null ? null : topicFrom(typed)
   const panel = topic === null ? null : await renderPanel(topic, request)
   return {
     title: 'Create topic',
     path: html`<a href="/topics">Topics</a> / new`,
     main: html`<h1>Create topic</h1>
+      ${problem !== null && html`<p class="note err below" role="alert">${problem}</p>`}
       <div class="gap">${panel ?? renderForm(typed)}</div>`,
-    data: { topic },
+    data: { topic, problem },
+    ...(problem !== null && { status: 400 }),
     refreshMs: Infinity,
   }
 }
@@ -61,29 +66,42 @@ function parseForm(given: Readonly<Record<string, string | undefined>>): TopicFo
   }
 }
 
+/** Converts a form that has no problem. */
 function topicFrom({ name, partitions, replicas, kept, policy }: TopicForm): NewTopic {
-  const retention = kept === '' ? null : settingValue('retention.ms', kept)
-  if (typeof retention === 'object' && retention !== null)
-    throw new PageError(400, `${kept} ${retention.problem}.`, retention.fix)
+  const retention = retentionOf(kept)
   return {
     name,
-    ...(partitions !== '' && { partitions: parseInteger('Partitions', partitions, MAX_PARTITIONS) }),
-    ...(replicas !== '' && { replicationFactor: parseInteger('Replication factor', replicas, MAX_REPLICAS) }),
+    ...(partitions !== '' && { partitions: Number(partitions) }),
+    ...(replicas !== '' && { replicationFactor: Number(replicas) }),
     configs: {
       ...(policy !== '' && { 'cleanup.policy': policy }),
-      ...(retention !== null && { 'retention.ms': retention }),
+      ...(kept !== '' && typeof retention === 'string' && { 'retention.ms': retention }),
     },
   }
 }
 
-function parseInteger(field: string, text: string, max: number): number {
-  const number = Number(text)
-  if (Number.isInteger(number) && number > 0 && number <= max) return number
-  throw new PageError(
-    400,
-    `${field}: “${text}” is not a number from 1 to ${countText(max)}.`,
-    'Go back and correct it.',
+function formProblem({ partitions, replicas, kept }: TopicForm): string | null {
+  const retention = retentionOf(kept)
+  if (typeof retention !== 'string') return `Retention: “${kept}” ${retention.problem}. ${retention.fix}`
+  return (
+    countProblem('Partitions', partitions, MAX_PARTITIONS) ?? countProblem('Replication factor', replicas, MAX_REPLICAS)
   )
+}
+
+function countProblem(field: string, text: string, max: number): string | null {
+  const number = Number(text)
+  const isValid = text === '' || (Number.isInteger(number) && number > 0 && number <= max)
+  return isValid ? null : `${field}: “${text}” is not a number from 1 to ${countText(max)}.`
+}
+
+/** Reads a retention as milliseconds. Nothing in the form suggests milliseconds, so a number needs a unit. */
+function retentionOf(text: string): ReturnType<typeof settingValue> {
+  if (text === '') return text
+  if (/^(-1|forever|unlimited|no limit)$/i.test(text)) return '-1'
+  if (/^[\d.]+$/.test(text)) return { problem: 'has no unit', fix: `Do you mean ${text} days, or ${text} hours?` }
+  const value = settingValue('retention.ms', text)
+  if (typeof value !== 'string' || /^\d+$/.test(value)) return value
+  return { problem: 'is not an exact duration', fix: 'Write it in days or hours, such as 30 days, or write forever.' }
 }
 
 function renderForm({ name, partitions, replicas, kept, policy }: TopicForm): Markup {
@@ -99,7 +117,7 @@ function renderForm({ name, partitions, replicas, kept, policy }: TopicForm): Ma
       ${selectOptions(Object.entries(POLICIES), policy)}
     </select>
     <label for="kept">Retention</label>
-    <input id="kept" name="kept" value="${kept}" placeholder="broker default; 7 days" />
+    <input id="kept" name="kept" value="${kept}" placeholder="broker default; 7 days, forever" />
     <div class="bar"><button class="go">Preview</button> <a class="b" data-close href="/topics">Cancel</a></div>
   </form>`
 }
@@ -110,6 +128,7 @@ async function renderPanel(topic: NewTopic, { visitor, query }: PageRequest): Pr
     partitions === undefined ? 'the default number of partitions' : pluralize(partitions, 'partition'),
     replicationFactor === undefined ? 'the default number of replicas' : pluralize(replicationFactor, 'replica'),
   ]
+  const kept = configs['retention.ms']?.toString()
   const fields = parseForm(query)
   const options = [
     ...(partitions === undefined ? [] : [`--partitions ${partitions}`]),
@@ -120,7 +139,7 @@ async function renderPanel(topic: NewTopic, { visitor, query }: PageRequest): Pr
   return changePanel(
     {
       title: `Create topic ${name}`,
-      effect: `It gets ${counts.join(' and ')}.`,
+      effect: `It gets ${counts.join(' and ')}.${kept === undefined ? '' : ` Retention: ${settingText('retention.ms', kept)}.`}`,
       command: ['millrace topic create', commandText(name), ...options].join(' '),
       refusal,
       action: { address: '/topics/new', text: `Create ${name}`, fields: { ...fields } },
@@ -133,7 +152,10 @@ async function renderPanel(topic: NewTopic, { visitor, query }: PageRequest): Pr
 export const createTopic: Change = { path: '/topics/new', make: create }
 
 async function create({ form, visitor }: ChangeRequest): Promise<ChangeResult> {
-  const topic = topicFrom(parseForm(form))
+  const typed = parseForm(form)
+  const problem = formProblem(typed)
+  if (problem !== null) throw new PageError(400, problem, 'Go back and correct it.')
+  const topic = topicFrom(typed)
   await visitor.client.admin.createTopic(topic)
-  return { message: `Created topic ${topic.name}.`, to: buildUrl(['topics', topic.name]) }
+  return { message: `Created topic ${topic.name}.`, to: buildUrl(messagesPath(topic.name)) }
 }

@@ -20,7 +20,7 @@ import {
   type PageRequest,
   PageError,
 } from '../../page.ts'
-import { sameTopic } from '../same-topic.ts'
+import { sameTopic } from '../live-topic.ts'
 import { deletionRefusal, usersText } from './deletion-limits.ts'
 
 /** With more partitions than this, the preview shows only the total. */

@@ -1,5 +1,5 @@
 import { EventEmitter, once } from 'node:events'
-import { commandText, ErrorCode, html, type Markup, pluralize, scheduleTopic, sizeText } from '@millrace/base'
+import { commandText, ErrorCode, html, type Markup, pluralize, scheduleTopic } from '@millrace/base'
 import { type DeletionReport, KafkaError } from '@millrace/client'
 import type { TopicState } from '@millrace/diagnostics'
 import { changePanel } from '../../change-panel.ts'
@@ -15,21 +15,21 @@ import { startJob } from '../../restore-points/topic-job.ts'
 import { undeleteUrl } from '../../restore-points/undelete.ts'
 import { countRecords } from '../record-count.ts'
 import { sumRemoteBytes } from '../remote-size.ts'
-import { sameTopic } from '../same-topic.ts'
-import { deletionRefusal, usersText } from './deletion-limits.ts'
+import { sameTopic } from '../live-topic.ts'
+import { deletionRefusal, isWritten, usersText } from './deletion-limits.ts'
 
 /** Shows what deleting a topic would lose. The user must type its name to confirm. */
 export function deletionPanel(topic: TopicState, { visitor, snapshot, query }: PageRequest): Markup {
-  const { name, id, bytesOnDisks } = topic
+  const { name, id } = topic
   const skipsPoint = query['point'] === 'skip'
   const records = countRecords(topic)
-  const remoteBytes = sumRemoteBytes(topic)
-  const remote = remoteBytes === null ? '' : ` and ${sizeText(remoteBytes)} in tiered storage`
-  const size = bytesOnDisks === null ? '' : `, ${sizeText(bytesOnDisks)} on disk${remote},`
+  const remote = sumRemoteBytes(topic) === null ? '' : ', also those in tiered storage'
+  // If the preview says that producers are writing, more records are no surprise.
+  const expected = records !== null && !isWritten(topic) && { records }
   return changePanel(
     {
       title: `Delete topic ${name}`,
-      effect: html`Its ${records === null ? 'records' : pluralize(records, 'record')}${size} are deleted.
+      effect: html`It is deleted with its ${records === null ? 'records' : pluralize(records, 'record')}${remote}.
       ${snapshot.topics.get(scheduleTopic(name))?.isInternal === true && 'So are the records that are scheduled for it.'}
       ${usersText(topic)} ${recoveryText(snapshot, { skipsPoint })}`,
       command: `millrace topic delete ${commandText(name)}${skipsPoint ? ' --skip-backup' : ''}`,
@@ -37,7 +37,7 @@ export function deletionPanel(topic: TopicState, { visitor, snapshot, query }: P
       action: {
         address: buildUrl(['topics', name, 'delete']),
         text: 'Delete topic',
-        fields: { id, ...(skipsPoint && { point: 'skip' }) },
+        fields: { id, ...expected, ...(skipsPoint && { point: 'skip' }) },
         asks: html`<div class="bar">
           <label for="name">Type the topic name to confirm</label>
           <input id="name" name="name" class="grow mono" autocomplete="off" required autofocus />
@@ -60,7 +60,8 @@ function recoveryText({ backup }: PageRequest['snapshot'], { skipsPoint }: { rea
 export const deleteTopic: Change = { path: '/topics/:topic/delete', make: remove }
 
 async function remove(request: ChangeRequest): Promise<ChangeResult> {
-  const { name, id, isInternal } = await sameTopic(request)
+  const topic = await sameTopic(request)
+  const { name, id, isInternal } = topic
   const { form, visitor } = request
   if (isInternal) throw new PageError(409, `${name} is an internal topic.`)
   if (form['name']?.trim() !== name)
@@ -68,6 +69,13 @@ async function remove(request: ChangeRequest): Promise<ChangeResult> {
       409,
       `The name that you typed is not ${name}, so the topic was not deleted.`,
       'Go back and type it again.',
+    )
+  const added = (countRecords(topic) ?? 0) - Number(form['records'] ?? Infinity)
+  if (added > 0)
+    throw new PageError(
+      409,
+      `Topic ${name} has got ${pluralize(added, 'record')} since the preview, so it was not deleted.`,
+      'Find out who writes to it, or preview the deletion again.',
     )
   const skipBackup = form['point'] === 'skip'
   if (!skipBackup && (await startSafeDeletion(request, { name, id }))) return { message: null, to: '/restore-points' }
@@ -77,7 +85,7 @@ async function remove(request: ChangeRequest): Promise<ChangeResult> {
     if (!(error instanceof KafkaError) || error.code !== ErrorCode.UNSUPPORTED_VERSION) throw error
     return admin.deleteTopic(name, { skipBackup })
   })
-  return { message: `Deleted topic ${name}. It disappears from lists within 10 seconds.`, to: '/topics' }
+  return { message: `Deleted topic ${name}.`, to: '/topics' }
 }
 
 /**
@@ -98,7 +106,7 @@ async function startSafeDeletion(
     once(progress, 'progress').then(() => true),
   ])
   if (hasBucket)
-    startJob(visitor, `Deleting topic ${name}`, (show) => {
+    startJob(visitor, { action: 'Deleting', topic: name }, (show) => {
       progress.on('progress', show)
       return deletion.then(describeDeletion)
     })

@@ -12,8 +12,13 @@ export function deletionRefusal({ isInternal, settings }: TopicState): string | 
 }
 
 /** Describes a topic's current consumers and producers, or returns an empty string if it has none. */
-export function usersText({ groups, recordsPerSecond }: TopicState): string {
+export function usersText(topic: TopicState): string {
+  const { groups } = topic
   const names = [...groups.slice(0, MAX_GROUPS), ...(groups.length > MAX_GROUPS ? ['others'] : [])].join(', ')
   const readers = `${countText(groups.length)} ${groups.length === 1 ? 'group reads' : 'groups read'} the topic: ${names}. `
-  return (groups.length > 0 ? readers : '') + ((recordsPerSecond ?? 0) > 0 ? 'Producers are writing to it.' : '')
+  return (groups.length > 0 ? readers : '') + (isWritten(topic) ? 'Producers are writing to it.' : '')
+}
+
+export function isWritten({ recordsPerSecond }: TopicState): boolean {
+  return (recordsPerSecond ?? 0) > 0
 }

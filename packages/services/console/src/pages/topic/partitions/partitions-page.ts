@@ -1,8 +1,9 @@
 import { countText, durationText, html, type Markup, type MarkupPart, pluralize, sizeText } from '@millrace/base'
 import type { ClusterSnapshot, PartitionState, TopicState } from '@millrace/diagnostics'
 import { renderFooter, parseRowLimit } from '../../lists.ts'
-import { buildUrl, type Page, type PageRequest, type PageView } from '../../page.ts'
+import { buildUrl, messagesPath, type Page, type PageRequest, type PageView } from '../../page.ts'
 import { column, type Column, dataTable, rowHeader } from '../../tables.ts'
+import { liveTopic } from '../live-topic.ts'
 import { sumRemoteBytes } from '../remote-size.ts'
 import { resolveTopic, topicView } from '../topic-frame.ts'
 import { deletionPanel } from './delete-topic.ts'
@@ -25,9 +26,9 @@ const PANELS = new Map<string, (topic: TopicState, request: PageRequest) => Mark
 export const partitionsPage: Page = { path: '/topics/:topic/partitions', menuItem: 'topics', show: view }
 
 async function view(request: PageRequest): Promise<PageView> {
-  const topic = await resolveTopic(request)
   const { query, snapshot } = request
   const panel = PANELS.get(query['change'] ?? '')
+  const topic = await (panel === undefined ? resolveTopic(request) : liveTopic(request))
   const sorted = topic.partitions.toSorted((a, b) => needOf(b) - needOf(a) || a.partition - b.partition)
   const rows = sorted.slice(0, parseRowLimit(query))
   const counts = { found: sorted.length, shown: rows.length }
@@ -69,7 +70,7 @@ function renderTable(topic: TopicState, rows: readonly PartitionState[], { broke
     cell: (row) => replicaCell(row, id),
   })
   const link = (partition: number): Markup =>
-    html`<a href="${buildUrl(['topics', topic.name], { partition })}">${partition}</a>`
+    html`<a href="${buildUrl(messagesPath(topic.name), { partition })}">${partition}</a>`
   const note = stateOf(topic.partitions)
   return dataTable({ style: hasColumns ? 'map' : '', caption: 'Replica assignment', note }, rows, [
     rowHeader('Partition', ({ partition }) => link(partition)),

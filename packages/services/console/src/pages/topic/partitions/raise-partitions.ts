@@ -12,7 +12,7 @@ import {
   PageError,
 } from '../../page.ts'
 import { MAX_PARTITIONS } from '../create/new-topic-page.ts'
-import { sameTopic } from '../same-topic.ts'
+import { sameTopic } from '../live-topic.ts'
 
 const EFFECT =
   'New records of a key can go to another partition than before, so a consumer may see them before older ones of that key. Partitions cannot be removed.'
@@ -68,11 +68,11 @@ export async function growthPanel(topic: TopicState, request: PageRequest): Prom
 export const raisePartitions: Change = { path: '/topics/:topic/partitions', make: raise }
 
 async function raise(request: ChangeRequest): Promise<ChangeResult> {
-  const { name } = await sameTopic(request)
+  const { name, partitions } = await sameTopic(request)
   const { visitor, form } = request
   const { admin } = visitor.client
   const total = Number(form['to'])
-  const now = (await admin.describeTopic(name)).partitions.length
+  const now = partitions.length
   if (now !== Number(form['from']))
     throw new PageError(409, `${name} has ${pluralize(now, 'partition')} now.`, 'Go back and preview the change again.')
   if (!(total > now && total <= MAX_PARTITIONS))

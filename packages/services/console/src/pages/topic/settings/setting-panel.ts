@@ -1,6 +1,7 @@
 import { commandText, html, type Markup, settingValue } from '@millrace/base'
 import type { Client, ConfigEntry } from '@millrace/client'
 import type { TopicState } from '@millrace/diagnostics'
+import { describeTopicRisks } from '@millrace/operations'
 import type { Visitor } from '../../../visitors/visitor.ts'
 import { changePanel } from '../../change-panel.ts'
 import { rejectionReason } from '../../failures.ts'
@@ -59,7 +60,13 @@ async function renderPreview(setting: ConfigEntry, to: string | null, options: P
   const { topic, client, visitor, isAll } = options
   const { name, value, documentation } = setting
   const then = to ?? inheritedValue(setting) ?? ''
-  const change = { name, from: value ?? '', to: then, replicas: topic.partitions[0]?.replicas.length ?? 1 }
+  const change = {
+    name,
+    from: value ?? '',
+    to: then,
+    replicas: topic.partitions[0]?.replicas.length ?? 1,
+    settings: topic.settings,
+  }
   // Removing an override counts as a change even if its value equals the default. Without the override, the topic
   // follows future changes to the default.
   const isUnchanged = to === null ? setting.source !== 'topic' : to === value
@@ -67,12 +74,13 @@ async function renderPreview(setting: ConfigEntry, to: string | null, options: P
     ? 'It has this value already.'
     : (describeRisk(change) ??
       (await rejectionReason(client.admin.alterTopicConfigs(topic.name, { [name]: to }, { validateOnly: true }))))
+  const losses = refusal === null ? await describeTopicRisks(client.admin, topic.name, { changes: { [name]: to } }) : []
   const argument = to === null ? `--delete-config ${name}` : `--config ${commandText(`${name}=${to}`)}`
   return changePanel(
     {
       title: to === null ? `Reset ${name} of ${topic.name} to the default` : `Set ${name} of ${topic.name}`,
       rows: [{ name, from: settingText(name, value), to: settingText(name, then) }],
-      effect: describeEffect(change) ?? documentation,
+      effect: describeEffect(change, losses) ?? documentation,
       command: `millrace topic alter ${commandText(topic.name)} ${argument}`,
       refusal,
       action: {

@@ -30,29 +30,47 @@ interface Change {
   readonly from: string
   readonly to: string
   readonly replicas: number
+  /** All settings of the topic before the change. */
+  readonly settings: ReadonlyMap<string, string>
 }
 
-/** Describes the effects of a change that the setting's documentation does not cover. */
-export function describeEffect({ name, from, to, replicas }: Change): string | null {
-  const isLess = parseLimit(to) < parseLimit(from)
-  if (name === 'retention.ms')
-    return isLess
-      ? `Records that are older than ${settingText(name, to)} are deleted within minutes. This cannot be undone.`
-      : 'Records are retained longer. Deleted records are not restored.'
-  if (name === 'retention.bytes')
-    return isLess
-      ? `In each partition, the oldest records beyond ${settingText(name, to)} are deleted within minutes. This cannot be undone.`
-      : 'Records are retained longer. Deleted records are not restored.'
-  if (name === 'cleanup.policy' && to.includes('compact') && !from.includes('compact'))
-    return 'Only the latest record of each key is retained, and records without a key are rejected.'
-  if (name === 'cleanup.policy' && to === 'delete' && from.includes('compact'))
-    return 'Records are deleted when their retention expires, even the latest record of a key.'
+/**
+ * Describes the effects of a change that the setting's documentation does not cover. `losses` says what it deletes, in
+ * the words of the CLI.
+ */
+export function describeEffect(change: Change, losses: readonly string[]): string | null {
+  const { name } = change
+  const isRetention = name.startsWith('retention.') || name === 'cleanup.policy'
+  const rest = isRetention ? describeRetention(change, { isLoss: losses.length > 0 }) : describeOther(change)
+  const sentences = losses.map((loss) => `${loss.charAt(0).toUpperCase()}${loss.slice(1)}.`)
+  return rest === null && losses.length === 0 ? null : [...sentences, rest ?? ''].join(' ').trim()
+}
+
+function describeRetention(
+  { name, from, to, settings }: Change,
+  { isLoss }: { readonly isLoss: boolean },
+): string | null {
+  const isPolicy = name === 'cleanup.policy'
+  const adds = (policy: string): boolean => isPolicy && to.includes(policy) && !from.includes(policy)
+  if (adds('compact')) return 'Records without a key are rejected. This cannot be undone.'
+  if (!isPolicy && settings.get('cleanup.policy')?.includes('delete') === false)
+    return 'The topic is only compacted, so this deletes nothing unless cleanup.policy gets delete too.'
+  if (!isLoss) return isPolicy ? null : 'Records are retained longer. Deleted records are not restored.'
+  const limit = (key: string): string => settingText(key, settings.get(key) ?? null)
+  return [
+    ...(adds('delete') ? ['That includes the latest record of a key.'] : []),
+    'Whole segments are deleted, within minutes, and this cannot be undone.',
+    `In a partition that is being written, the newest segment stays until it has ${limit('segment.bytes')} (segment.bytes) or is ${limit('segment.ms')} old (segment.ms).`,
+  ].join(' ')
+}
+
+function describeOther({ name, to, replicas }: Change): string | null {
   if (name === 'min.insync.replicas' && Number(to) === replicas && replicas > 1)
     return 'When one broker stops, writes with acks=all are rejected until it is back.'
   if (name === 'remote.storage.enable')
     return to.trim().toLowerCase() === 'true'
       ? 'Sealed segments are uploaded. To free disk space, also set local.retention.ms or local.retention.bytes.'
-      : 'All records that are only in tiered storage are deleted. This cannot be undone.'
+      : 'This cannot be undone.'
   if (name.endsWith('.schema.validation') && to.trim().toLowerCase() === 'true')
     return 'New records without a registered schema of this topic are refused, unless schema.validation.mode is report. In both modes, the Messages tab names their writers.'
   if (name === 'compression.type') return 'It applies to new records only.'
@@ -64,9 +82,4 @@ export function describeRisk({ name, to, replicas }: Change): string | null {
   return name === 'min.insync.replicas' && Number(to) > replicas
     ? `Not possible: the topic has ${pluralize(replicas, 'replica')}, so all writes with acks=all would be rejected.`
     : null
-}
-
-function parseLimit(value: string): number {
-  const number = Number(value)
-  return number < 0 ? Infinity : number
 }

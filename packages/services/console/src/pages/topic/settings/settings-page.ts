@@ -1,7 +1,7 @@
 import { countText, html, Markup } from '@millrace/base'
 import type { ConfigEntry } from '@millrace/client'
 import type { TopicState } from '@millrace/diagnostics'
-import { TOPIC_KEYS, VALIDATION_SETTINGS } from '@millrace/settings'
+import { DELETE_PROTECTION, TOPIC_KEYS, VALIDATION_SETTINGS } from '@millrace/settings'
 import {
   buildUrl,
   type Change,
@@ -14,17 +14,20 @@ import {
 } from '../../page.ts'
 import { column, dataTable, rowHeader } from '../../tables.ts'
 import { problemNote } from '../problem-note.ts'
-import { sameTopic } from '../same-topic.ts'
+import { liveTopic, sameTopic } from '../live-topic.ts'
 import { resolveTopic, topicView } from '../topic-frame.ts'
 import { settingPanel } from './setting-panel.ts'
 import { inheritedValue, settingText } from './setting-text.ts'
+
+/** The settings that brokers list only for a topic that has them. */
+const LISTED_IF_SET = [...VALIDATION_SETTINGS, DELETE_PROTECTION]
 
 /** Shows a topic's overrides next to their defaults, or all settings on request. */
 export const settingsPage: Page = { path: '/topics/:topic/settings', menuItem: 'topics', show: view }
 
 async function view(request: PageRequest): Promise<PageView> {
-  const topic = await resolveTopic(request)
   const { query, visitor } = request
+  const topic = await (query['change'] === undefined ? resolveTopic(request) : liveTopic(request))
   const settings = await readSettings(request, topic).catch((error: unknown) =>
     problemNote(error, 'describe-configs', request),
   )
@@ -48,8 +51,7 @@ async function view(request: PageRequest): Promise<PageView> {
 async function readSettings({ visitor }: PageRequest, topic: TopicState): Promise<readonly ConfigEntry[]> {
   const { configs } = visitor.client.admin
   const [settings = []] = await configs.describe([{ type: 'topic', name: topic.name }], { synonyms: true })
-  // Brokers list the settings of schema validation only for a topic that has one of them.
-  const unlisted = VALIDATION_SETTINGS.filter((name) => !settings.some((setting) => setting.name === name))
+  const unlisted = LISTED_IF_SET.filter((name) => !settings.some((setting) => setting.name === name))
   return [...settings, ...unlisted.map(defaultEntry)].toSorted((a, b) => (a.name < b.name ? -1 : 1))
 }
 
