@@ -12,10 +12,7 @@ export function copy(text: string): void {
   if (focused instanceof HTMLElement) focused.focus()
 }
 
-/**
- * Returns the text to copy for the copy button that contains `target`, or null if `target` is not in a copy button. A
- * button with an empty `data-copy-address` copies the current page's URL.
- */
+/** Returns the text to copy for the copy button that contains `target`, or null if `target` is not in a copy button. */
 export function copiedAt(target: Element): string | null {
   const { copy: text, copyAddress: address } =
     target.closest<HTMLElement>('[data-copy], [data-copy-address]')?.dataset ?? {}

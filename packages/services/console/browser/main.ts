@@ -1,8 +1,8 @@
 // The console's browser script. The pages also work without this script, but then do not refresh automatically.
 import { copiedAt, copy } from './copy.ts'
 import { addKeys } from './shortcuts.ts'
-import { refreshAgain } from './refresh.ts'
-import { visit } from './visit.ts'
+import { refresh, refreshAgain } from './refresh.ts'
+import { revealPanel, visit } from './visit.ts'
 
 const TYPING_MS = 250
 let typing = 0
@@ -37,13 +37,16 @@ addEventListener('input', ({ target }) => {
   const { form } = target
   if (form === null || !(form.matches('[data-live-form]') || target.matches('[data-live-field]'))) return
   clearTimeout(typing)
-  typing = setTimeout(() => void visit(addressOf(form, null), 'replace'), TYPING_MS)
+  typing = setTimeout(() => void visit(addressOf(form, null), 'edit'), TYPING_MS)
 })
 
 addEventListener('popstate', () => void visit(location.href, 'keep'))
 document.addEventListener('shown', watchEnd)
 document.addEventListener('shown', () => refreshAgain())
+// A hidden tab is not refreshed, so what it shows may be hours old.
+document.addEventListener('visibilitychange', () => void refresh())
 addKeys()
+revealPanel()
 watchEnd()
 refreshAgain()
 

@@ -11,13 +11,17 @@ let timer = 0
 /** Refreshes at the page's interval, while the page is visible and no change form is being filled in. */
 export function refreshAgain(tookMs = 0): void {
   clearTimeout(timer)
-  const every = Number(document.getElementById('main')?.dataset['refresh'])
-  if (every > 0) timer = setTimeout(() => void refresh(), Math.max(every, PAUSE * tookMs))
+  if (intervalMs() > 0) timer = setTimeout(() => void refresh(), Math.max(intervalMs(), PAUSE * tookMs))
 }
 
-async function refresh(): Promise<void> {
+/** The page's refresh interval, or 0 if it must not be refreshed. */
+function intervalMs(): number {
+  return Number(document.getElementById('main')?.dataset['refresh'] ?? 0)
+}
+
+export async function refresh(): Promise<void> {
   const begunMs = performance.now()
-  if (!document.hidden && !isBusy()) await visit(location.href, 'refresh')
+  if (intervalMs() > 0 && !document.hidden && !isBusy()) await visit(location.href, 'refresh')
   refreshAgain(performance.now() - begunMs)
 }
 

@@ -36,7 +36,9 @@ function readCookie(request: CookieRequest): string | undefined {
 /** Builds the session cookie. Over HTTPS it is marked `Secure`, so that it is never sent in plain text. */
 export function cookieWith({ secret, nodeId }: SessionCookie, request: CookieRequest): string {
   const value = nodeId === undefined ? secret : `${secret}.${nodeId}`
-  return `${nameFor(request)}=${value}; ${ATTRIBUTES}${request.protocol === 'https' ? '; Secure' : ''}`
+  // Behind a proxy that ends HTTPS, only the origin of the login form tells what the browser uses.
+  const isSecure = request.protocol === 'https' || request.headers.origin?.startsWith('https:') === true
+  return `${nameFor(request)}=${value}; ${ATTRIBUTES}${isSecure ? '; Secure' : ''}`
 }
 
 export function clearedCookie(request: CookieRequest): string {

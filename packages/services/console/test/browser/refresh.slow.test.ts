@@ -1,26 +1,20 @@
-import { execFileSync } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import fastify from 'fastify'
 import type { Browser, Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { Assets } from '../../src/server/assets.ts'
-import { startBrowser } from './start-browser.ts'
-
-const hasBrowser = (() => {
-  try {
-    return (process.env['CHROMIUM'] ?? execFileSync('which', ['chromium'], { encoding: 'utf8' })) !== ''
-  } catch {
-    return false
-  }
-})()
+import { HAS_BROWSER, startBrowser } from './start-browser.ts'
 
 /** The HTML of a page that refreshes continuously, and shows the number of responses so far. */
-const pageUrl = (count: number, script: string, end: string): string => `<!doctype html>
+const pageUrl = (count: number, script: string, end: string, user: string): string => `<!doctype html>
   <html><body>
-    <nav id="nav"></nav>
+    <nav id="nav"></nav><p class="user">${user}</p>
     <main id="main" data-refresh="20">
       <p class="top"><span>Topic</span><span id="count">${count}</span></p>
       <form><input id="time" name="at" value=""><input id="filter" name="filter" value="old"></form>
+      <h1>Healthy</h1>
+      <form><select id="of" name="of" data-live-field><option>a</option><option>b</option></select></form>
+      <a id="action" href="/?${count}">Action ${count}</a>
       <a id="clear" href="/?clear">Clear</a>
       <button id="address" data-copy-address="/query?sql=1">Copy URL</button>
       <form method="post" data-changes-nothing><textarea id="sql">select 1</textarea></form>
@@ -29,13 +23,14 @@ const pageUrl = (count: number, script: string, end: string): string => `<!docty
     <script type="module" src="${script}"></script>
   </body></html>`
 
-describe.skipIf(!hasBrowser)('a page that is refreshed', () => {
+describe.skipIf(!HAS_BROWSER)('a page that is refreshed', () => {
   let browser: Browser
   let page: Page
   let count = 0
   let isStarting = false
   let isSilent = false
   let end = ''
+  let user = 'ann'
   let tookMs = 0
   let answeredMs = 0
   const pausesMs: number[] = []
@@ -49,7 +44,7 @@ describe.skipIf(!hasBrowser)('a page that is refreshed', () => {
     if (tookMs > 0) await sleep(tookMs)
     answeredMs = performance.now()
     if (isStarting) return reply.code(502).send('<h1>Bad gateway</h1>')
-    return reply.send(pageUrl(++count, await assets.scriptUrl(), url === '/?more' ? '' : end))
+    return reply.send(pageUrl(++count, await assets.scriptUrl(), url === '/?more' ? '' : end, user))
   })
 
   beforeAll(async () => {
@@ -90,6 +85,34 @@ describe.skipIf(!hasBrowser)('a page that is refreshed', () => {
     expect(await page.inputValue('#sql')).toBe('select 23')
   })
 
+  it('keeps a statement when a field of another form changes the page', async () => {
+    await page.fill('#sql', 'select 4')
+    await page.focus('#of')
+    await page.selectOption('#of', 'b')
+    await page.waitForURL('**/?of=b')
+    expect(await page.inputValue('#sql')).toBe('select 4')
+  })
+
+  it('changes the text of a focused link together with its target', async () => {
+    await page.focus('#action')
+    await refreshed()
+    const link = await page.evaluate(`{ const { text, search } = document.getElementById('action'); [text, search] }`)
+    const [text, search] = link as [string, string]
+    expect(text).toBe(`Action ${search.slice(1)}`)
+  })
+
+  it('shows the name of a user who has logged in from another tab', async () => {
+    user = 'bob'
+    await page.waitForSelector('.user:has-text("bob")')
+  })
+
+  it('scrolls to a panel that a link opens', async () => {
+    end = '<p style="height: 3000px"></p><section class="ask here">Preview</section>'
+    await page.click('#clear')
+    await page.waitForFunction(`document.querySelector('.ask')?.getBoundingClientRect().top < innerHeight`)
+    await page.evaluate('scrollTo(0, 0)')
+  })
+
   it('requests more rows only once, however often it was refreshed before', async () => {
     end = '<p style="height: 10000px"></p><a id="more" data-more href="/?more">More</a>'
     for (let times = 0; times < 3; times++) await refreshed()
@@ -118,12 +141,14 @@ describe.skipIf(!hasBrowser)('a page that is refreshed', () => {
     }
   })
 
-  it('stays visible while a proxy returns errors, and refreshes again afterwards', async () => {
+  it('says that it is disconnected while a proxy returns errors, and refreshes again afterwards', async () => {
     isStarting = true
-    await page.waitForSelector('#count.warn')
+    await page.waitForSelector('.lost [role=alert]')
+    expect(await page.textContent('[role=alert]')).toMatch(/^Disconnected\. The console has not answered since \d\d:/)
     isStarting = false
     await refreshed()
-    expect(await page.locator('h1').count()).toBe(0)
+    expect(await page.locator('h1').allTextContents()).toEqual(['Healthy'])
+    expect(await page.locator('[role=alert]').count()).toBe(0)
   })
 
   it('times out a request that hangs, and refreshes again afterwards', async () => {
@@ -132,11 +157,11 @@ describe.skipIf(!hasBrowser)('a page that is refreshed', () => {
     )
     await page.waitForFunction('window.limit !== undefined')
     isSilent = true
-    await page.waitForSelector('#count.warn')
+    await page.waitForSelector('.lost')
     isSilent = false
     await page.evaluate('AbortSignal.timeout = () => new AbortController().signal')
     await refreshed()
-    expect(await page.locator('#count.warn').count()).toBe(0)
+    expect(await page.locator('.lost').count()).toBe(0)
   })
 
   it('is refreshed less often if it is slow', async () => {
