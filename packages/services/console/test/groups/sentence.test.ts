@@ -49,6 +49,10 @@ test('the headline says whether a group has lag, and whether it has members', ()
     'billing has no members, and 2 records wait for it.',
   )
   expect(headline(details({ members: [], partitions: [] }), NOTHING)).toBe('billing has neither members nor offsets.')
+  const unstarted = [topicPartition(0, 0), { ...topicPartition(1, 0), offset: null, lag: null }]
+  expect(headline(details({ partitions: unstarted }), NOTHING)).toBe(
+    'The lag of billing is unknown: it has committed no offset in 1 partition.',
+  )
   const late = { finding: null, state: group('billing', { behindMs: 48_000, because: 'is catching up' }) }
   expect(headline(details({ partitions: [topicPartition(0, 20)] }), late)).toBe(
     'billing is 48 s behind: it has not read 20 records.',

@@ -31,6 +31,9 @@ export function headline(group: GroupDetails, { finding, state }: GroupDiagnosis
     return members.length === 0
       ? `${name} has neither members nor offsets.`
       : `${name} has ${pluralize(members.length, 'member')}.`
+  const unstarted = partitions.filter(({ offset, end }) => offset === null && (end ?? 0) > 0).length
+  if (unread === 0 && unstarted > 0)
+    return `The lag of ${name} is unknown: it has committed no offset in ${pluralize(unstarted, 'partition')}.`
   if (members.length === 0)
     return unread === 0
       ? `${name} has no members. It has ${read} all records.`
