@@ -36,8 +36,14 @@ export interface ClusterView {
   /** The reason why refreshes are failing, or null if the snapshot is current. */
   readonly problem: { readonly sinceMs: number; readonly message: string } | null
   readonly history: History
-  /** Signals that a page is being viewed. Without viewers, the snapshot is refreshed less often. Returns whether there were viewers before. */
+  /**
+   * Signals that a page is being viewed. Without viewers, the snapshot is refreshed less often. Returns whether there
+   * were viewers before.
+   */
   markViewed(): boolean
-  /** Reads everything again, as after a change. Resolves when a snapshot that began after the call is there, or has failed. */
+  /**
+   * Reads everything again, as after a change. Resolves when a snapshot that began after the call is there, or has
+   * failed.
+   */
   refreshAll(): Promise<void>
 }

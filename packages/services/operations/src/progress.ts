@@ -1,5 +1,5 @@
 /** The first moments say little about the rate, so an estimate waits for this share of the bytes, or for this long. */
-const ESTIMATE_AFTER = { share: 0.1, ms: 60_000 }
+const ESTIMATE_AFTER = { share: 0.1, ms: 10_000 }
 
 /** Counts what a `Mover` has moved, and estimates how long the rest takes. */
 export class MoveProgress {

@@ -1,6 +1,6 @@
 // Tests the console's pages and forms with 10,000 topics (--size), with a million records in a topic (--million), or
-// against Apache Kafka (--kafka), and measures SQL (--sql). Takes ten minutes for --size, a few for --million and --sql,
-// and one for --kafka. Needs Linux, and for --kafka a running Apache Kafka cluster.
+// against Apache Kafka (--kafka), and measures SQL (--sql). Takes ten minutes for --size, a few for --million and
+// --sql, and one for --kafka. Needs Linux, and for --kafka a running Apache Kafka cluster.
 import { exitWith, program } from '../../harness/program.ts'
 import { useBesideKafka } from './kafka.ts'
 import { searchMillion } from './million.ts'

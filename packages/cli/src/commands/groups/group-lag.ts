@@ -66,7 +66,9 @@ export async function groupLag(names: readonly string[], options: LagOptions): P
   }
 }
 
-/** Reads the retries and recorded failures of groups. With `--http`, only failures that a coordinator knows are shown. */
+/**
+ * Reads the retries and recorded failures of groups. With `--http`, only failures that a coordinator knows are shown.
+ */
 async function completer(
   endpoints: readonly HttpEndpoint[],
   names: readonly string[],

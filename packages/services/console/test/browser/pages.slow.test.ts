@@ -137,6 +137,7 @@ describe.skipIf(!HAS_BROWSER)('the console behind an HTTPS proxy', () => {
     await page.goto('/')
     await logIn(await context.newPage(), 'bob')
     await page.waitForSelector('.user:has-text("bob")')
+    expect(await page.textContent('.user')).not.toContain('ann')
   })
 
   it('says that it is disconnected, and no longer shows its verdict', async () => {

@@ -104,12 +104,14 @@ describe.skipIf(!HAS_BROWSER)('a page that is refreshed', () => {
   it('shows the name of a user who has logged in from another tab', async () => {
     user = 'bob'
     await page.waitForSelector('.user:has-text("bob")')
+    expect(await page.locator('.user').count()).toBe(1)
   })
 
   it('scrolls to a panel that a link opens', async () => {
     end = '<p style="height: 3000px"></p><section class="ask here">Preview</section>'
     await page.click('#clear')
     await page.waitForFunction(`document.querySelector('.ask')?.getBoundingClientRect().top < innerHeight`)
+    expect(await page.evaluate('scrollY')).toBeGreaterThan(2_000)
     await page.evaluate('scrollTo(0, 0)')
   })
 

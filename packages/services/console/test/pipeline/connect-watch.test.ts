@@ -48,6 +48,39 @@ it('reports when a task failed only if it saw the task running, even across work
   expect(await poll(['FAILED', 'FAILED'])).toMatchObject([{ sinceMs: expect.any(Number) as number }, {}])
 })
 
+it('names a worker that has timed out, until it is back', async () => {
+  const worker = createServer((_, answer) => answer.end('{}'))
+  await new Promise<void>((resolve) => void worker.listen(0, '127.0.0.1', resolve))
+  onTestFinished(() => void worker.close())
+  const url = `http://127.0.0.1:${(worker.address() as AddressInfo).port}`
+  const metadata = Buffer.from([0, 0, 0, url.length, ...Buffer.from(url)])
+  let ids: readonly string[] = []
+  const groups = {
+    describe: async () => [
+      { coordinator: { host: '127.0.0.1' }, members: ids.map((memberId) => ({ memberId, host: '127.0.0.1' })) },
+    ],
+    memberMetadata: async () => new Map(ids.map((id) => [id, metadata])),
+  }
+  let findings: readonly Finding[] = []
+  const watch = new ConnectWatch({
+    client: { admin: { groups } } as unknown as Client,
+    groups: () => ['workers'],
+    lostMember: () => (ids.includes('first') ? undefined : { memberId: 'first', clientId: 'connect', atMs: 1 }),
+    urls: [],
+    report: (found) => (findings = found),
+  })
+  const poll = async (...members: readonly string[]): Promise<readonly string[]> => {
+    ids = members
+    await watch.refresh()
+    return findings.map(({ message }) => message)
+  }
+  expect(await poll('first')).toEqual([])
+  expect(await poll()).toEqual([
+    `The Connect worker ${url} of group workers has died or hangs: it stopped sending heartbeats.`,
+  ])
+  expect(await poll('second')).toEqual([])
+})
+
 it('polls a limited number of worker groups, because users can create any number', async () => {
   const asked = new Set<string>()
   const groups = {

@@ -93,7 +93,9 @@ function checkFreeSpace(broker: BrokerFacts, { path, freeBytes, totalBytes }: Di
   }
 }
 
-/** Whether a topic causes so much of a disk's growth that limiting it would help. Other programs may use the disk too. */
+/**
+ * Whether a topic causes so much of a disk's growth that limiting it would help. Other programs may use the disk too.
+ */
 function explainsGrowth(growing: TopicGrowth | null, { growthBytesPerHour = null }: BrokerFacts): boolean {
   return (growing?.bytesPerHour ?? 0) >= MIN_GROWTH_SHARE * (growthBytesPerHour ?? Number.POSITIVE_INFINITY)
 }

@@ -58,7 +58,10 @@ export class GroupTracker {
   membership: GroupMembership | null = null
   timeouts: Timeouts | null = null
   lostMember: LostMember | null = null
-  /** The failure that a coordinator has reported. It is kept until the group commits, because a new one does not know it. */
+  /**
+   * The failure that a coordinator has reported. It is kept until the group commits, because a new one does not know
+   * it.
+   */
   failure: Finding | null = null
   hasFinished = false
   retries: WaitingRetries | undefined

@@ -6,7 +6,9 @@ import { partialResults } from './refresh-context.ts'
 
 const GROUPS_PER_REQUEST = 200
 
-/** Reads the failures that members have recorded with their offsets, by group. Groups that cannot be read are left out. */
+/**
+ * Reads the failures that members have recorded with their offsets, by group. Groups that cannot be read are left out.
+ */
 export async function readMarkedStops(
   admin: Admin,
   names?: ReadonlySet<string>,

@@ -1,5 +1,6 @@
 // Compares what the overview says with what the test has done to the cluster. The watch runs in real time, because the
 // time for which it may be wrong is what is tested.
+import { rejects } from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Draw } from '@millrace/base'
 import { createClient, type GroupConsumer } from '@millrace/client'
@@ -76,7 +77,7 @@ class Trial implements AsyncDisposable {
   /** Runs a new group twice, as a supervisor would. */
   async failConsumer(kind: string): Promise<void> {
     const failed = { group: `${kind}-${this.groups++}`, bad: this.draw.between(1, RECORDS - 2) }
-    for (const _ of [1, 2]) await expect(this.consume(failed, kind)).rejects.toThrow('bad record')
+    for (const _ of [1, 2]) await rejects(this.consume(failed, kind), /bad record/)
     this.failed = failed
     this.faultMs ??= Date.now()
   }

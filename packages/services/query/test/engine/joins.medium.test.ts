@@ -73,7 +73,7 @@ it(`lookups change nothing in the result of random joins (seed ${SEED})`, () => 
     const where = pick('1', condition('x', 'y'), `exists (select * from ${table()} s where ${condition('s', 'y')})`)
     const from = `${table()} x ${join('y', 'x')} ${pick('', '', join('z', pick('x', 'y')))}`
     const sql = `with c as (select key, max(value) as value from b group by 1) select ${pick('*', 'y.*, x.key', 'x.key')} from ${from} where ${where}`
-    expect(run(sql, SPELLINGS, 'with indexes').rows, sql).toEqual(run(sql, SPELLINGS, 'on all pairs').rows)
+    expect([sql, run(sql, SPELLINGS, 'with indexes').rows]).toEqual([sql, run(sql, SPELLINGS, 'on all pairs').rows])
   }
 })
 
@@ -84,5 +84,5 @@ it('a recursive table, the current time and merged columns are joined without a 
     "select a.key from a join b on a.key = b.key || substr(date('now'), 1, 0)",
     'select * from a left join (b join b c on c.key = b.key) on a.key = c.key',
   ])
-    expect(run(sql, SPELLINGS, 'with indexes').rows, sql).toEqual(run(sql, SPELLINGS, 'on all pairs').rows)
+    expect([sql, run(sql, SPELLINGS, 'with indexes').rows]).toEqual([sql, run(sql, SPELLINGS, 'on all pairs').rows])
 })

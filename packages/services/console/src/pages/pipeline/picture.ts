@@ -1,4 +1,4 @@
-import { countText, html, type Markup, pluralize, speedText } from '@millrace/base'
+import { html, type Markup, pluralize, speedText } from '@millrace/base'
 import type { ClusterSnapshot } from '@millrace/diagnostics'
 import { buildUrl, messagesPath } from '../page.ts'
 import { type Box, BOX_HEIGHT, computeLayout, type EdgeRoute } from './layout.ts'

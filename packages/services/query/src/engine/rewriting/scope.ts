@@ -94,7 +94,9 @@ export class Names {
     return scope.sources.find(matches) ?? null
   }
 
-  /** Returns the columns of a source, or null if they are unknown. `around` holds the queries that are being expanded. */
+  /**
+   * Returns the columns of a source, or null if they are unknown. `around` holds the queries that are being expanded.
+   */
   columnsOf(source: Source, around: readonly Scope[] = []): readonly string[] | null {
     if (this.topicOf(source) !== null) return COLUMNS
     const query = typeof source.table === 'string' ? (this.commonTables.get(source.table) ?? null) : source.table

@@ -44,7 +44,9 @@ const open: Change = {
   },
 }
 
-/** Stops this console's reassignment job. Partitions that are already moving finish first, unless they are cancelled. */
+/**
+ * Stops this console's reassignment job. Partitions that are already moving finish first, unless they are cancelled.
+ */
 const stopMoves: Change = {
   path: '/brokers/moves/stop',
   make: async ({ cluster, visitor, form }) => {

@@ -42,7 +42,9 @@ function renderBody(purpose: Purpose, planning: Planning, request: PageRequest):
     ${renderForm(made, request)}`
 }
 
-/** Says what a plan without moves means. It does not move replicas to brokers that cannot take them, nor elect leaders. */
+/**
+ * Says what a plan without moves means. It does not move replicas to brokers that cannot take them, nor elect leaders.
+ */
 export function balancedText({ view: { brokers, topics } }: ProposedPlan, snapshot: ClusterSnapshot): string {
   const isDown = (id: number): boolean => snapshot.brokers.some((broker) => broker.id === id && !broker.isRunning)
   const misled = topics

@@ -45,7 +45,7 @@ export async function searchResults(
 
 /** Explains why a search for text may have found nothing. Text that resembles a condition was probably meant as one. */
 function textHint(text: string): Markup {
-  const [, field, sign, value = ''] = /^"?([a-z_][\w.]*)"?\s*(:|[<>!=]=?|<>)\s*(\S.*?),?$/i.exec(text) ?? []
+  const [, field, sign = '', value = ''] = /^"?([a-z_][\w.]*)"?\s*(:|[<>!=]=?|<>)\s*(\S.*?),?$/i.exec(text) ?? []
   const exact = 'This searched for exactly that text, with its spaces and its upper and lower case.'
   if (field === undefined) return html`${exact}`
   const literal = /^(?:-?[\d.]+|true|false|null|'.*')$/.test(value)
