@@ -26,7 +26,7 @@ describe.skipIf(!HAS_BROWSER)('the console behind an HTTPS proxy', () => {
 
   beforeAll(async () => {
     const topics = { [LONG]: { partitions: 1, records: [{ value: 'a' }, { value: 'b' }] } }
-    cluster = started.use(await createTestCluster({ topics, properties: { 'changes.topic.enable': 'true' } }))
+    cluster = started.use(await createTestCluster({ topics, acls: [], properties: { 'changes.topic.enable': 'true' } }))
     const connect = () => createClient(cluster.connection)
     const client = connect()
     console = await startConsole({
@@ -128,7 +128,7 @@ describe.skipIf(!HAS_BROWSER)('the console behind an HTTPS proxy', () => {
     await cluster.client.admin.createTopic({ name: 'second' })
     await expect.poll(async () => (await page.goto('/query'))?.text()).toContain('second')
     await page.fill('textarea', 'select 1 from')
-    await page.selectOption('[data-live-field]', 'second')
+    await page.fill('#fields', 'second')
     await page.waitForURL(/second/)
     expect(await page.inputValue('textarea')).toBe('select 1 from')
   })

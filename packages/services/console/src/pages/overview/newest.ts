@@ -87,6 +87,8 @@ export function clientsPart({ traffic }: Newest): Markup {
     <p class="foot"><a href="/clients">All clients</a></p>`
 }
 
+/** The text of a chart cannot wrap. */
+const MAX_MARK_NAME = 24
 const MARKED: ReadonlySet<string> = new Set(['create', 'delete', 'alter'])
 
 /** Returns a chart mark for the latest topic change, whose effect may be visible in the throughput. */
@@ -96,5 +98,6 @@ export function changeMarks({ changes }: Newest): readonly Mark[] {
   if (found === undefined) return []
   const { name, action, settings: [first] = [] } = found.change
   const what = action === 'alter' ? `${first?.name ?? ''} changed` : `${action}d`
-  return [{ atMs: found.atMs, text: `${name} ${what}` }]
+  const short = name.length > MAX_MARK_NAME ? `${name.slice(0, MAX_MARK_NAME)}…` : name
+  return [{ atMs: found.atMs, text: `${short} ${what}` }]
 }
