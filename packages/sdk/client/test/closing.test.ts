@@ -1,4 +1,4 @@
-import { ProduceApi } from '@millrace/protocol'
+import { DescribeQuorumApi, ProduceApi } from '@millrace/protocol'
 import { describe, expect, it } from 'vitest'
 import { FakeCluster } from './fake-cluster.ts'
 import { ScriptedGroup } from './group/scripted-group.ts'
@@ -36,4 +36,20 @@ describe('a second close with a timeout cuts short an unlimited close', () => {
     await within(5_000, client.close({ timeoutMs: 50 }))
     await expect(within(1_000, first)).resolves.toBeUndefined()
   })
+})
+
+it('a request about the quorum that a broker holds blocks no other call, and its connection is closed too', async () => {
+  await using cluster = await FakeCluster.with(TOPIC)
+  const held = Promise.withResolvers<void>()
+  cluster.script(DescribeQuorumApi, () => {
+    held.resolve()
+    return 'silence'
+  })
+  const client = cluster.client()
+  const quorum = client.admin.quorum.describe().catch((error: Error) => error)
+  await held.promise
+  expect(await client.admin.listTopics()).toMatchObject([{ name: TOPIC }])
+  await client.close({ timeoutMs: 0 })
+  expect(await quorum).toMatchObject({ name: 'ClosedError' })
+  await expect.poll(() => cluster.connections).toBe(0)
 })

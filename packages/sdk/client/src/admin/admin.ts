@@ -105,6 +105,8 @@ export class Admin extends BackupAdmin {
   /** Open transactions and their producers. */
   readonly transactions: TransactionAdmin
   private readonly calls: AdminCalls
+  /** Without a controller, a broker holds requests about the quorum, which would block others on their connection. */
+  private readonly quorumPool: ConnectionPool
 
   constructor(cluster: Cluster) {
     requireCluster(cluster, 'client.admin')
@@ -120,8 +122,8 @@ export class Admin extends BackupAdmin {
     this.features = new FeatureAdmin(this.calls)
     this.health = new HealthAdmin(this.calls)
     this.integrity = new IntegrityAdmin(this.calls)
-    // A broker holds these requests while there is no controller, which would block all others on their connection.
-    this.quorum = new QuorumAdmin(new AdminCalls(cluster, new ConnectionPool(cluster.options)))
+    this.quorumPool = new ConnectionPool(cluster.options)
+    this.quorum = new QuorumAdmin(new AdminCalls(cluster, this.quorumPool))
     this.logDirs = new LogDirAdmin(this.calls)
     this.nodes = new NodeAdmin(this.calls)
     this.transactions = new TransactionAdmin(this.calls)
@@ -404,5 +406,6 @@ export class Admin extends BackupAdmin {
   /** Closes the connections. Later calls fail. */
   close(): void {
     this.calls.pool.close()
+    this.quorumPool.close()
   }
 }
