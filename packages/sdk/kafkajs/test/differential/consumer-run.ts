@@ -63,8 +63,9 @@ export class ConsumerRun {
       for (this.round of this.program.rounds) {
         await this.writeRecords()
         await this.consume()
+        // The stop mark is a documented difference, which `fetchOffsets` hides from applications.
         for (const { partition, offset, metadata } of await admin.groups.offsets(topic))
-          transcript.add(`partition ${partition}`, 'stored', { offset, metadata })
+          transcript.add(`partition ${partition}`, 'stored', { offset, metadata: metadata.replace(/^stopped=.*/, '') })
       }
     } finally {
       await this.consumer.disconnect()
