@@ -17,7 +17,7 @@ it('JSON keeps long integers, bytes and infinities', () => {
 it('JSON embeds only what is JSON or a number, and keeps other text as text', () => {
   const long = '12345678901234567890.5'
   const formats = ['json', 'json', 'plain', 'number', 'plain'] as const
-  expect(jsonRows({ columns: [...'abcde'], formats }, [['[1]', '[tea', '[1]', long, long]])).toBe(
+  expect(jsonRows({ columns: ['a', 'b', 'c', 'd', 'e'], formats }, [['[1]', '[tea', '[1]', long, long]])).toBe(
     `{"a":[1],"b":"[tea","c":"[1]","d":${long},"e":"${long}"}\n`,
   )
 })
