@@ -49,8 +49,9 @@ it('reads the same value as a reviver, and seldom needs one', async () => {
   const property = fc.property(json, (text) => {
     const parsed = parse(text)
     counts.all++
+    const expected = [byReviver(text)]
     if (parsed === null) counts.declined++
-    else expect(parsed[0]).toStrictEqual(byReviver(text))
+    expect(parsed ?? expected).toStrictEqual(expected)
   })
   await fc.assert(property, { numRuns: 3_000 * inject('depth') })
   expect(counts.declined).toBeLessThan(counts.all / 10)
@@ -62,8 +63,8 @@ it('accepts no invalid JSON, and reads damaged JSON as a reviver does', async ()
   const property = fc.asyncProperty(json, fc.nat(), damage, async (valid, position, inserted) => {
     const at = position % valid.length
     const text = valid.slice(0, at) + inserted + valid.slice(at + (position % 2))
-    const parsed = await attempt(() => parse(text))
-    if (parsed !== null) expect(parsed).toStrictEqual(await attempt(() => [byReviver(text)]))
+    const [parsed, expected] = [await attempt(() => parse(text)), await attempt(() => [byReviver(text)])]
+    expect(parsed ?? expected).toStrictEqual(expected)
   })
   await fc.assert(property, { numRuns: 3_000 * inject('depth') })
 })
