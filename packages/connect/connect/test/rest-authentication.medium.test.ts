@@ -2,6 +2,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { SourceConnector } from '../src/connector.ts'
+import { RestServer } from '../src/rest/rest-server.ts'
+import type { RestWorker } from '../src/rest/rest-worker.ts'
 import { readWorkerConfig } from '../src/settings/worker-config.ts'
 import type { Worker } from '../src/worker/worker.ts'
 import { quickenHeartbeats } from './heartbeats.ts'
@@ -103,4 +105,21 @@ it("forwards REST requests and tasks' reconfiguration requests to the leader", a
 it('does not start a worker with rest.users that does not authenticate itself', () => {
   const properties = workerProperties(['127.0.0.1:9092'], { 'rest.users': 'ada' })
   expect(() => readWorkerConfig(properties)).toThrow(/rest.users needs a cluster with SASL authentication/)
+})
+
+it.each([
+  [{}, /Anyone who reaches the REST API on http:\/\/:0/],
+  [{ 'rest.allow.http': 'true' }, /Anyone who reaches/],
+  [{ 'rest.users': 'ada' }, /Passwords would reach the REST API on http:\/\/:0 without TLS/],
+  [{ 'rest.users': 'ada', 'rest.anonymous': 'true' }, /Passwords would reach/],
+  [{ 'rest.anonymous': 'true' }, null],
+  [{ 'rest.users': 'ada', 'rest.allow.http': 'true' }, null],
+])('a listener on a network address with %j is refused with %s', (settings, problem) => {
+  for (const key of ['listeners', 'admin.listeners']) {
+    const given = { ...settings, [key]: 'http://:0', 'security.protocol': 'SASL_PLAINTEXT' }
+    const { config } = readWorkerConfig(workerProperties(['127.0.0.1:9092'], given))
+    const create = (): unknown => new RestServer({ config } as RestWorker, null)
+    if (problem === null) expect(create).not.toThrow()
+    else expect(create).toThrow(problem)
+  }
 })

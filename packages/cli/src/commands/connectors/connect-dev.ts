@@ -31,6 +31,8 @@ export function withWorker(
         {
           'group.id': GROUP,
           listeners: `http://${formatAddress({ host, port })}`,
+          // A development cluster is open to everyone who reaches its host, and says so when it starts.
+          'rest.anonymous': 'true',
           'rest.advertised.host.name': ownHost(host),
           'config.storage.topic': 'connect-configs',
           'offset.storage.topic': 'connect-offsets',

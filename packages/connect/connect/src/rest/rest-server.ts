@@ -1,6 +1,6 @@
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify'
 import { hostname } from 'node:os'
-import { formatAddress, HTTP_CHALLENGE, MillraceError } from '@millrace/base'
+import { exposesSecrets, formatAddress, HTTP_CHALLENGE, MillraceError } from '@millrace/base'
 import { KafkaError } from '@millrace/client'
 import {
   handleBadUrl,
@@ -54,6 +54,7 @@ export class RestServer {
     this.worker = worker
     this.authenticator = authenticator
     this.listeners = configuredListeners(worker.config)
+    for (const { address } of this.listeners) checkExposure(address, worker.config)
     this.servers = this.listeners.map(({ routes }) => this.create(routes))
   }
 
@@ -216,6 +217,22 @@ function configuredListeners({ listeners, 'admin.listeners': admin }: RestWorker
   })
   const others = (admin ?? []).filter((address) => !listeners.includes(address))
   return [...own, ...others.map((address) => ({ address, routes: [addLoggerRoutes] }))]
+}
+
+/** Throws if a listener would give the network the worker's rights, or take passwords from it without TLS. */
+function checkExposure(address: string, config: RestWorker['config']): void {
+  if (!exposesSecrets({ hasTls: false, host: parseAddress(address).host })) return
+  const hasUsers = config['rest.users'].length > 0
+  if (hasUsers && !config['rest.allow.http'])
+    throw new MillraceError('CONFIG_INVALID', `Passwords would reach the REST API on ${address} without TLS.`, {
+      fix: 'Listen on 127.0.0.1. Behind a proxy that terminates HTTPS, set rest.allow.http=true.',
+    })
+  if (!hasUsers && !config['rest.anonymous'])
+    throw new MillraceError(
+      'CONFIG_INVALID',
+      `Anyone who reaches the REST API on ${address} could read the worker's topics, files and passwords.`,
+      { fix: 'Set rest.users, or listen on 127.0.0.1. On a trusted network, set rest.anonymous=true.' },
+    )
 }
 
 /** Whether a request is a health probe. Probes have no credentials, and load balancers send them with any hostname. */

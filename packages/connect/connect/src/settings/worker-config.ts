@@ -122,6 +122,16 @@ export const WORKER_CONFIG = {
     default: [],
     doc: 'Users of the cluster who may use the REST API. They must authenticate.',
   },
+  'rest.anonymous': {
+    type: 'BOOLEAN',
+    default: false,
+    doc: 'Serve the REST API on a network address without rest.users. Anyone who reaches it has the rights of the worker.',
+  },
+  'rest.allow.http': {
+    type: 'BOOLEAN',
+    default: false,
+    doc: 'Accept the passwords of rest.users on a network address without TLS, as behind a proxy that terminates HTTPS.',
+  },
   'admin.listeners': {
     type: 'LIST',
     default: null,
