@@ -15,6 +15,7 @@ export function addMigrate(program: Command): void {
   withSource(migrate.command('start [topics...]'))
     .description('start copying topics, such as "orders*" (default: all except __* and _confluent*); safe to rerun')
     .option('--prefix <text>', 'prefix for the names of the copied topics')
+    .option('--without-acls', 'copy from a cluster with ACLs even if this one has no authorizer')
     .action(async (topics, options) => (await load()).start(topics, options))
   withSource(migrate.command('status'))
     .description('show the progress of copies and groups, and the next step; exit code 1 if there is a problem')

@@ -56,9 +56,13 @@ export async function plan(topics: readonly string[], options: StartOptions): Pr
   })
 }
 
-export async function start(topics: readonly string[], options: StartOptions): Promise<void> {
+export async function start(
+  topics: readonly string[],
+  options: StartOptions & { readonly withoutAcls?: boolean },
+): Promise<void> {
   await withClusters(options, async (source, target) => {
-    const started = await startMove(source, target, { topics, ...prefixOption(options) })
+    const withoutAcls = options.withoutAcls === true
+    const started = await startMove(source, target, { topics, withoutAcls, ...prefixOption(options) })
     const { created, known, refused, leftOut } = started
     if (options.json === true) printJson(started)
     else {

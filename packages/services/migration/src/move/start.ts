@@ -1,10 +1,11 @@
 import { isRetryTopic, MillraceError, ownerOf, ZERO_UUID } from '@millrace/base'
-import type { Client, NewTopic } from '@millrace/client'
+import { AuthorizationError, type Client, type NewTopic } from '@millrace/client'
 import { firstProducerId, mirrorSourceText } from '@millrace/settings'
+import { listAcls } from '../authorization.ts'
 import { outcomes } from '../clusters.ts'
 import { translate } from '../follow/topic-settings.ts'
 import { chooseTopics } from './choose-topics.ts'
-import { brokerSettings, readClusterId, otherCluster, otherSource, SAME_CLUSTER } from './identity.ts'
+import { brokerSettings, isUnsupported, readClusterId, otherCluster, otherSource, SAME_CLUSTER } from './identity.ts'
 import { type MovedTopic, movedTopics, SOURCE_CLUSTER, type TopicWithSettings, toValueMap } from './moved-topics.ts'
 import { copyName } from './related-topics.ts'
 
@@ -13,6 +14,8 @@ export interface StartOptions {
   readonly topics: readonly string[]
   /** A prefix for the names of the mirror topics. */
   readonly prefix?: string
+  /** Copies topics from a cluster with ACLs even if this cluster has no authorizer, so that every client can read them. */
+  readonly withoutAcls?: boolean
 }
 
 /** The outcome for each topic, by its name in this cluster. */
@@ -46,12 +49,13 @@ const CHUNK_SIZE = 200
 
 /**
  * Creates a mirror for each topic, after which the brokers start copying records, ACLs and quotas. Existing mirrors are
- * kept, so the call is idempotent. Throws if the brokers are configured with a different source.
+ * kept, so the call is idempotent. Throws if the brokers are configured with a different source, or
+ * if the copies would lose their access control.
  */
 export async function startMove(
   source: Client,
   target: Client,
-  { topics, prefix = '' }: StartOptions,
+  { topics, prefix = '', withoutAcls = false }: StartOptions,
 ): Promise<StartResult> {
   const clusterId = await readClusterId(source)
   const wrong = otherSource(await brokerSettings(target), clusterId)
@@ -60,6 +64,7 @@ export async function startMove(
   const names = new Set((await target.admin.listTopics()).map(({ name }) => name))
   const all = chosen.map((topic) => ({ topic, name: copyName(topic.name, prefix) }))
   const missing = all.filter(({ name }) => !names.has(name))
+  if (missing.length > 0 && !withoutAcls) await checkAuthorizer(source, target)
   if (missing.length > 0) await raiseProducerIds(source, target)
   const failures = await createWithParents(target, { all, missing }, clusterId)
   const created = new Set(missing.map(({ name }) => name).filter((name) => !failures.has(name)))
@@ -74,6 +79,26 @@ export async function startMove(
     else refused.push({ topic, problem: failures.get(topic)?.message ?? (isRetryTopic(topic) ? RETRIES_TAKEN : TAKEN) })
   }
   return { created: [...created], known, refused, ...(leftOut.length === 0 ? {} : { leftOut }) }
+}
+
+async function checkAuthorizer(source: Client, target: Client): Promise<void> {
+  if ((await hasAuthorizer(target)) || !(await hasAuthorizer(source))) return
+  throw new MillraceError(
+    'CONFIG_INVALID',
+    'The source has an authorizer and this cluster has none, so every client could read the copies.',
+    { fix: 'Set authorizer.class.name on all nodes. To copy the topics without access control, add --without-acls.' },
+  )
+}
+
+/** A cluster that denies or does not support the request for its ACLs controls access too. */
+function hasAuthorizer(cluster: Client): Promise<boolean> {
+  return listAcls(cluster).then(
+    (acls) => acls !== null,
+    (error: unknown) => {
+      if (error instanceof AuthorizationError || isUnsupported(error)) return true
+      throw error
+    },
+  )
 }
 
 export function isCopyOf(copy: MovedTopic | undefined, topic: TopicWithSettings, clusterId: string): boolean {
