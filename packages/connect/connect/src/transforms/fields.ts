@@ -4,6 +4,7 @@ import { type Data, isNull } from '../record.ts'
 import type { Field, Schema } from '../schema.ts'
 import { isFields } from '../values/forms.ts'
 import { FIELD_SYNTAX, fieldPath } from './field-path.ts'
+import { refuseNested } from './nested-fields.ts'
 import {
   cacheBySchema,
   type Fields,
@@ -101,6 +102,7 @@ export const replaceField: TransformClass<typeof REPLACE_FIELD> = {
       const { schema } = data
       if (isNull(data)) return data
       const fields = requireFields(data, 'field replacement')
+      if (Object.hasOwn(fields, 'op') && isKept('after')) refuseNested('ReplaceField', exclude, schema, fields)
       if (schema === null) {
         const entries = Object.entries(fields).filter(([name]) => isKept(name))
         return { schema, value: uniqueFields(entries.map(([name, one]) => [nameOf(name), one])) }

@@ -3,6 +3,7 @@ import { DataError } from '../converters/data-error.ts'
 import { isDecimal, unscaledText } from '../converters/decimal.ts'
 import { isNull } from '../record.ts'
 import type { Schema } from '../schema.ts'
+import { refuseNested } from './nested-fields.ts'
 import {
   fieldValue,
   KAFKA,
@@ -35,6 +36,7 @@ export const maskField: TransformClass<typeof MASK_FIELD> = {
     return onKeyOrValue(part, (data) => {
       if (isNull(data)) return data
       const fields: Record<string, unknown> = { ...requireFields(data, 'mask fields') }
+      refuseNested('MaskField', masked, data.schema, fields)
       if (data.schema === null) {
         for (const name of masked) if (Object.hasOwn(fields, name)) fields[name] = mask(fields[name], null)
         return { schema: null, value: fields }
