@@ -21,7 +21,7 @@ export const CONFIG = {
   },
   'database.ssl.mode': {
     type: 'STRING',
-    default: 'preferred',
+    default: null,
     oneOf: [
       'preferred',
       'disabled',
@@ -35,7 +35,7 @@ export const CONFIG = {
       'verify-full',
     ],
     importance: 'MEDIUM',
-    doc: 'Whether connections use TLS (preferred: if the server supports it), and whether certificates are verified.',
+    doc: 'Whether connections use TLS (preferred: if the server supports it), and whether certificates are verified. Default: required, or preferred for a loopback address.',
   },
   'database.ssl.truststore': {
     type: 'STRING',

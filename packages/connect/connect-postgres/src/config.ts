@@ -10,9 +10,9 @@ export const CONFIG = {
   'database.dbname': { type: 'STRING', importance: 'HIGH', doc: 'The database to capture.' },
   'database.sslmode': {
     type: 'STRING',
-    default: 'prefer',
+    default: null,
     oneOf: ['disable', 'allow', 'prefer', 'require', 'verify-ca', 'verify-full'],
-    doc: 'Whether connections use TLS and certificates are verified, as in libpq.',
+    doc: 'Whether connections use TLS and certificates are verified, as in libpq. Default: require, or prefer for a loopback address.',
   },
   'database.sslrootcert': { type: 'STRING', default: null, doc: 'A file with the trusted CA certificates.' },
   'database.sslcert': { type: 'STRING', default: null, doc: 'A file with the client certificate.' },

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { pemText } from '@millrace/base'
+import { isLoopback, pemText } from '@millrace/base'
 import { withoutPasswords } from '@millrace/connect'
 
 /** The address of a database, and the credentials for it. */
@@ -72,14 +72,15 @@ export function parseConnectionUrl(given: string, credentials: Credentials = {})
   const parameters = new Map(parsed.searchParams)
   // Validate this parameter now. Later, an invalid value would look like a connection error.
   isTrue(parameters, 'allowPublicKeyRetrieval')
+  const host = parsed.hostname.replace(/^\[|\]$/g, '') || 'localhost'
   return {
     product,
-    host: parsed.hostname.replace(/^\[|\]$/g, '') || 'localhost',
+    host,
     port: parsed.port === '' ? PORTS[product] : Number(parsed.port),
     user: (credentials.user || parameters.get('user')) ?? percentDecode(parsed.username),
     password: (credentials.password || parameters.get('password')) ?? percentDecode(parsed.password),
     database: percentDecode(parsed.pathname.slice(1)),
-    tls: parseTls(product, parameters),
+    tls: parseTls(product, host, parameters),
     parameters,
   }
 }
@@ -126,8 +127,8 @@ const TLS_MODES: Readonly<Record<string, TlsMode | undefined>> = {
 
 type Parameters = ReadonlyMap<string, string>
 
-function parseTls(product: keyof typeof PORTS, parameters: Parameters): Tls | null {
-  const mode = parseTlsMode(parameters)
+function parseTls(product: keyof typeof PORTS, host: string, parameters: Parameters): Tls | null {
+  const mode = parseTlsMode(parameters) ?? (isLoopback(host) ? 'preferred' : 'encrypted')
   if (mode === 'none') return null
   const path = findParameter(parameters, 'sslrootcert') ?? findParameter(parameters, 'serverSslCert')
   // As in PostgreSQL's own clients, `sslrootcert=system` implies full verification, and `require` with a root
@@ -143,13 +144,14 @@ function parseTls(product: keyof typeof PORTS, parameters: Parameters): Tls | nu
   }
 }
 
-function parseTlsMode(parameters: Parameters): TlsMode {
+/** Returns null if the URL says nothing about TLS. */
+function parseTlsMode(parameters: Parameters): TlsMode | null {
   const named = findParameter(parameters, 'sslMode')
-  const isOn = ['ssl', 'useSSL', 'requireSSL'].map((name) => isTrue(parameters, name)).includes(true)
+  const switches = ['ssl', 'useSSL', 'requireSSL'].map((name) => isTrue(parameters, name))
   const isVerified = isTrue(parameters, 'verifyServerCertificate')
   const isTrusted = isTrue(parameters, 'trustServerCertificate') === true || isVerified === false
-  if (named === undefined && isOn) return isTrusted ? 'encrypted' : 'host'
-  if (named === undefined) return isVerified === true ? 'ca' : 'preferred'
+  if (named === undefined && switches.includes(true)) return isTrusted ? 'encrypted' : 'host'
+  if (named === undefined) return isVerified === true ? 'ca' : switches.includes(false) ? 'preferred' : null
   const mode = TLS_MODES[named.toLowerCase().replaceAll('_', '-')]
   if (mode === undefined) throw new Error(`It has the unknown sslmode "${named}".`)
   return mode

@@ -50,8 +50,12 @@ export class Session {
     try {
       return await driver.open(address)
     } catch (error) {
-      if (address.tls?.isOptional !== true || !driver.isTlsUnsupported(error)) throw error
-      return driver.open({ ...address, tls: null })
+      if (address.tls === null || !driver.isTlsUnsupported(error)) throw error
+      if (address.tls.isOptional) return driver.open({ ...address, tls: null })
+      throw new SetupError(
+        `${(error as Error).message}. Enable TLS there, or accept plaintext with sslmode=prefer in connection.url.`,
+        { cause: error },
+      )
     }
   }
 

@@ -2,10 +2,10 @@ import { readFileSync } from 'node:fs'
 import type { Duplex, Readable } from 'node:stream'
 import type { ConnectionOptions, SslOptions } from 'mysql2'
 import { type Connection, createConnection } from 'mysql2/promise'
-import { pemText } from '@millrace/base'
+import { isLoopback, pemText } from '@millrace/base'
 import { initialStatements } from '@millrace/cdc'
 import type { MySqlConfig } from '../config.ts'
-import { asLostConnection, LostConnection } from './errors.ts'
+import { asLostConnection, errorCode, LostConnection } from './errors.ts'
 
 export type Cell = Buffer | null
 type Value = string | number | null
@@ -202,15 +202,19 @@ async function openConnection(config: MySqlConfig, properties: Readonly<Record<s
   try {
     return await createConnection(ssl === null ? options : { ...options, ssl })
   } catch (error) {
-    const isWithout = (error as { readonly code?: string }).code === 'HANDSHAKE_NO_SSL_SUPPORT'
-    if (isWithout && config['database.ssl.mode'] === 'preferred') return createConnection(options)
-    throw error
+    if (errorCode(error) !== 'HANDSHAKE_NO_SSL_SUPPORT') throw error
+    const { 'database.ssl.mode': mode, 'database.hostname': host } = config
+    if (mode === 'preferred' || (mode === null && isLoopback(host))) return createConnection(options)
+    throw new Error(
+      `The server on ${host} does not support secure connections. Enable TLS there, or accept plaintext with database.ssl.mode=preferred.`,
+      { cause: error },
+    )
   }
 }
 
 /** Returns the TLS options, or null if TLS is disabled. */
 export function sslOptions(config: MySqlConfig): SslOptions | null {
-  const mode = config['database.ssl.mode']
+  const mode = config['database.ssl.mode'] ?? 'required'
   if (mode === 'disabled' || mode === 'disable') return null
   const isVerified = mode.startsWith('verify')
   const keys = config['database.ssl.keystore']

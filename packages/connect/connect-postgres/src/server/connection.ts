@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { pemText } from '@millrace/base'
+import { isLoopback, pemText } from '@millrace/base'
 import { initialStatements } from '@millrace/cdc'
 import { Client, type ClientConfig, type QueryConfig } from 'pg'
 import type { PostgresConfig } from '../config.ts'
@@ -66,9 +66,14 @@ async function negotiateTls(config: PostgresConfig, kind: ConnectionKind): Promi
   try {
     return await openClient(config, kind, ssl)
   } catch (error) {
-    const isWithoutTls = ssl !== false && (error as Error).message.includes('does not support SSL')
-    if ((mode === 'prefer' || mode === 'allow') && isWithoutTls) return openClient(config, kind, false)
-    throw error
+    if (ssl === false || !(error as Error).message.includes('does not support SSL')) throw error
+    const host = config['database.hostname']
+    const isLocal = isLoopback(host) || host.startsWith('/')
+    if (mode === 'prefer' || mode === 'allow' || (mode === null && isLocal)) return openClient(config, kind, false)
+    throw new Error(
+      `PostgreSQL on ${host} does not support SSL. Enable it there, or accept plaintext with database.sslmode=prefer.`,
+      { cause: error },
+    )
   }
 }
 
@@ -124,7 +129,7 @@ export function queryWithTimeout(text: string, values: readonly unknown[] = []):
 async function tlsOptions(config: PostgresConfig): Promise<ClientConfig['ssl']> {
   const read = async (path: string | null): Promise<string | undefined> =>
     path === null ? undefined : pemText(await readFile(path))
-  const mode = config['database.sslmode']
+  const mode = config['database.sslmode'] ?? 'require'
   const [ca, cert, key] = await Promise.all([
     read(config['database.sslrootcert']),
     read(config['database.sslcert']),
