@@ -9,15 +9,20 @@ import {
   type SourceMap,
   type SourcePosition,
   type SourceRecord,
+  type SourceRemoval,
   valueProblems,
 } from '@millrace/connect'
 import { ColumnRules, isRule } from './column-rules.ts'
 import { type EventConfig, SELECT_OVERRIDES } from './config.ts'
 import { Heartbeats } from './heartbeats.ts'
 import type { ClosedWindow } from './incremental-snapshot.ts'
-import { createFilter, compilePattern, topicName } from './names.ts'
+import type { NameLister } from './missing-tables.ts'
+import { createFilter, compilePattern, splitName, topicName } from './names.ts'
+import { ProtectedColumns } from './protected-columns.ts'
 import { SignalTable } from './signals.ts'
 import { TableEvents, type EventSettings, Clock } from './table-events.ts'
+import type { TableStates } from './table-states.ts'
+import { TopicNames } from './topic-names.ts'
 import { Transactions, type TransactionStart } from './transactions.ts'
 import type { Column, Row, Table } from './types.ts'
 
@@ -29,12 +34,19 @@ export interface EventOptions {
   readonly source: Schema
   readonly log: Logger
   /** The task's table states, which are told of each truncate event. */
-  readonly states?: EventSettings['states']
+  readonly states?: Pick<TableStates<unknown>, 'onTruncated' | 'mark' | 'saveWith'>
   /**
    * The task context, which decides whether to skip a change that cannot be converted. If there is no context,
    * conversion errors are always thrown.
    */
   readonly context?: Pick<SourceContext<unknown>, 'reject'> & LossContext
+}
+
+interface StartOptions {
+  readonly offsets: readonly SourcePosition[]
+  /** Lists the names of the database. The columns of a table must be in their order. */
+  readonly listNames: NameLister<'table' | 'column'>
+  readonly includes: (path: Table['path']) => boolean
 }
 
 /** Converts database changes to Debezium change events. Each task has one instance. */
@@ -45,6 +57,8 @@ export class ChangeEvents {
   private readonly options: EventOptions
   private readonly settings: EventSettings
   private readonly heartbeats: Heartbeats
+  private readonly topics: TopicNames
+  private readonly protectedColumns: ProtectedColumns
 
   /** Throws if a setting is invalid; `eventProblems` reports which one. */
   constructor(options: EventOptions) {
@@ -56,6 +70,8 @@ export class ChangeEvents {
     this.signals = signals
     this.includes = includes
     this.heartbeats = new Heartbeats(config)
+    this.topics = new TopicNames(config)
+    this.protectedColumns = new ProtectedColumns(config, properties)
     const transactionTopic = topicName([prefix, config['topic.transaction']].join(delimiter))
     this.settings = {
       config,
@@ -73,9 +89,34 @@ export class ChangeEvents {
     }
   }
 
-  /** Builds the schemas of a table. Cache the result until the table's structure changes. */
+  /** Restores what the offsets record about tables, and checks it against the database. Call this before `table`. */
+  async start({ offsets, listNames, includes }: StartOptions): Promise<void> {
+    const { topics, protectedColumns } = this
+    const { states, config } = this.options
+    for (const { records } of [topics, protectedColumns]) records.restore(offsets)
+    const tables = (await listNames('table', Number.MAX_SAFE_INTEGER)).map(splitName).filter(includes)
+    const hasRun = offsets.some(({ sourcePartition }) => sourcePartition['server'] === config['topic.prefix'])
+    for (const path of topics.start(tables))
+      if (hasRun) states?.mark(path.join('.'), 'unread', 'its topic name was also that of another table')
+    await protectedColumns.start(listNames)
+  }
+
+  /** Puts the offsets that record facts about tables before the items, as `TableStates.saveWith` does. */
+  saveWith<Item>(items: readonly Item[]): readonly (Item | SourcePosition | SourceRemoval)[] {
+    if (items.length === 0) return items
+    const facts = [this.topics, this.protectedColumns].flatMap(({ records }) => records.takeChanges())
+    const rest = this.options.states?.saveWith(items) ?? items
+    return facts.length === 0 ? rest : [...facts, ...rest]
+  }
+
+  /**
+   * Builds the schemas of a table. Cache the result until the table's structure changes. Throws if its records could
+   * expose a masked or excluded column.
+   */
   table(table: Table): TableEvents {
-    return new TableEvents(table, this.settings)
+    const columns = table.columns.map(({ name }) => name)
+    if (columns.length > 0) this.protectedColumns.check(table.path.join('.'), columns)
+    return new TableEvents(table, this.topics.of(table.path), this.settings)
   }
 
   /**

@@ -96,6 +96,11 @@ export function isRule(key: string): boolean {
   return [TRUNCATED, MASKED, HASHED].some((pattern) => pattern.test(key))
 }
 
+/** Whether a configuration key defines a rule that masks or hashes values. */
+export function isMaskRule(key: string): boolean {
+  return MASKED.test(key) || HASHED.test(key)
+}
+
 function parseRule(key: string): Omit<Rule, 'matches'> | null {
   const [, limit] = TRUNCATED.exec(key) ?? []
   if (limit !== undefined) return { order: PRECEDENCE.truncation, apply: truncateRule(Number(limit)) }

@@ -59,6 +59,11 @@ export const EVENT_KEYS = {
     importance: 'MEDIUM',
     doc: 'Regular expressions for the columns to exclude from record values, such as public.users.password.',
   },
+  'column.rules.optional': {
+    type: 'BOOLEAN',
+    default: false,
+    doc: 'Continue if a mask or column.exclude.list matches no column, or its column may have been renamed.',
+  },
   'column.propagate.source.type': {
     type: 'LIST',
     default: [],

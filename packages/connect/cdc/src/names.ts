@@ -46,6 +46,12 @@ function parseRegex(text: string): RegExp {
   }
 }
 
+/** Splits a name such as `public.orders` into its schema and its table. */
+export function splitName(name: string): readonly [string, string] {
+  const dot = name.indexOf('.')
+  return [name.slice(0, dot), name.slice(dot + 1)]
+}
+
 /** A filter made of an optional include list and an exclude list. */
 export function createFilter(included: readonly string[], excluded: readonly string[]): Pattern {
   if (included.length > 0) return compilePattern(included)
@@ -53,9 +59,11 @@ export function createFilter(included: readonly string[], excluded: readonly str
   return (name) => !isExcluded(name)
 }
 
+export const MAX_TOPIC_LENGTH = 249
+
 /** Converts a name to a valid Kafka topic name, replacing illegal characters with `_`. */
 export function topicName(name: string): string {
-  return name.replaceAll(/[^\w.-]/g, '_').slice(0, 249)
+  return name.replaceAll(/[^\w.-]/g, '_').slice(0, MAX_TOPIC_LENGTH)
 }
 
 type Adjustment = EventConfig['schema.name.adjustment.mode']

@@ -7,7 +7,7 @@ import {
   type Losses,
   type ReportLoss,
 } from '@millrace/connect'
-import { adjustFieldName, adjustSchemaName, topicName, type Pattern } from './names.ts'
+import { adjustFieldName, adjustSchemaName, type Pattern } from './names.ts'
 import { isSame, type CapturedColumn, rowMaker } from './rows.ts'
 import { envelopeSchema, struct } from './schemas.ts'
 import type { Change, Column, Operation, Row, Table } from './types.ts'
@@ -57,11 +57,10 @@ export class TableEvents {
   private required: readonly string[] = []
   private readonly columnCount: number
 
-  constructor(table: Table, settings: EventSettings) {
-    const { config } = settings
+  constructor(table: Table, topic: string, settings: EventSettings) {
     this.settings = settings
     this.name = table.path.join('.')
-    this.topic = topicName([config['topic.prefix'], ...table.path].join(config['topic.delimiter']))
+    this.topic = topic
     this.columnCount = table.columns.length
     this.keyColumns = settings.keyOf(table)
     for (const column of this.keyColumns) settings.rules.checkKey(table.path, column)
@@ -105,6 +104,11 @@ export class TableEvents {
   }
 
   private buildSchemas(captured: readonly CapturedColumn[]): void {
+    for (const [field, own] of Map.groupBy(captured, (part) => part.field))
+      if (own.length > 1)
+        throw new Error(
+          `The columns ${own.map(({ column }) => column).join(' and ')} of ${this.name} would share the field ${field}. Set field.name.adjustment.mode=avro_unicode.`,
+        )
     const row = struct(this.schemaName('Value'), toFields(captured), { optional: true })
     this.captured = captured
     this.envelope = envelopeSchema(this.schemaName('Envelope'), row, this.settings.source)

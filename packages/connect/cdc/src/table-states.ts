@@ -1,5 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import type { Logger, SourceMap, SourcePosition, SourceRemoval } from '@millrace/connect'
+import { PROTECTED } from './protected-columns.ts'
+import { NAMED } from './topic-names.ts'
 import type { Signal } from './signals.ts'
 
 /** The signal that a repair has found a topic equal to its table. Its data is `{ "table": NAME, "id": MARK_ID }`. */
@@ -101,7 +103,7 @@ export class TableStates<Position> {
 
   /** Whether a source partition stores the state of a table, rather than a position in the log. */
   static isState(sourcePartition: SourceMap): boolean {
-    return MARK in sourcePartition || READ in sourcePartition
+    return [MARK, READ, NAMED, PROTECTED].some((field) => field in sourcePartition)
   }
 
   /** The tables whose read has begun and not finished. After a restart, the connector resumes or abandons each. */

@@ -132,7 +132,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     try {
       const { value, done } = await this.items.next()
       if (done !== true)
-        return this.states.saveWith(this.lists.length === 0 ? value : [...value, ...this.lists.splice(0)])
+        return this.events.saveWith(this.lists.length === 0 ? value : [...value, ...this.lists.splice(0)])
       await pause(Infinity, { signal: this.context.signal, ref: false })
       return []
     } catch (error) {
@@ -199,6 +199,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
       (await readTables(this.queries as Database, path))[0]?.shape ?? null
     const versions = (this.versions ??= new TableVersions({ charsets, includes, current, partition, offsets }))
     states.restore(offsets)
+    await this.events.start({ offsets, listNames: nameLister(database), includes })
     const position = offset && parsePosition(offset)
     const deps = { ...this.rowsDeps(), versions }
     const lists = await markNewlyIncluded(deps, offsets, position && toCoordinates(position))

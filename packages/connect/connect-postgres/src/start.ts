@@ -15,6 +15,7 @@ import {
   describeBlockers,
   type CreatedSlot,
   createSlot,
+  enableFailover,
   findSlot,
   gapAfter,
   identifySystem,
@@ -63,6 +64,7 @@ export async function prepareStart(deps: StartDeps): Promise<Start | Gap> {
     const slot = await findSlot(deps.sql, config['slot.name'])
     checkSlot(config, slot)
     if (slot?.isPending === true) throw await stillPending(deps, slot)
+    if (slot !== null) await enableFailover(replication, config, slot)
     const offset = deps.last === null ? deps.offset : null
     const before = deps.last ?? knownPosition(offset, slot, deps.context)
     const position = before === null ? null : await usablePosition(before, slot, { deps, server, replication })

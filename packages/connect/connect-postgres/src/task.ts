@@ -22,7 +22,7 @@ import { findSlot, keepSlot } from './replication/slot.ts'
 import { closeClient, connect, queryWithTimeout } from './server/connection.ts'
 import { batchBytes } from './server/copy-reader.ts'
 import { awaitResponse, asLostConnection, LostConnection } from './server/errors.ts'
-import { committingTransactions, untilVisible } from './server/visibility.ts'
+import { committingTransactions, isInRecovery, untilVisible } from './server/visibility.ts'
 import { PostgresChunks } from './snapshot/chunk-source.ts'
 import { AddedTables } from './snapshot/added-tables.ts'
 import type { PendingSnapshot } from './snapshot/pending-snapshot.ts'
@@ -59,6 +59,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   private partition: SourceMap = {}
   private sql: Client | null = null
   private isPrepared = false
+  private isOnStandby = false
   /** Recognizes the offset whose commit the task waits for. */
   private isAwaited: ((offset: SourceMap) => boolean) | null = null
   private pending: PendingSnapshot | null = null
@@ -98,7 +99,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   async poll(): Promise<readonly (SourceItem | SourceRemoval)[]> {
     const items = await this.next()
     this.lastOffset = items.at(-1)?.sourceOffset ?? this.lastOffset
-    return this.states.saveWith(items)
+    return this.events.saveWith(items)
   }
 
   private async next(): Promise<readonly SourceItem[]> {
@@ -135,7 +136,10 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   private async prepare(sql: Client): Promise<readonly SourceItem[]> {
     const { context, events, partition, states } = this
     const includes = tableFilter(context.config, events)
-    states.restore(await context.offsets())
+    const offsets = await context.offsets()
+    states.restore(offsets)
+    await events.start({ offsets, listNames: nameLister(sql), includes })
+    this.isOnStandby = await isInRecovery(sql)
     await setIdentities(sql, context.config, includes)
     const publications = await preparePublications(sql, context, includes)
     const earlier = {
@@ -217,6 +221,8 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     await this.chunks?.checkWatermarks(log.snapshot, log.position.committed)
     const hasNext = log.hasWaiting || log.isAtLimit
     const chunks = hasNext ? [] : await replication.next(IDLE_MS)
+    // The changes after a promotion belong to a new timeline, which their offsets must name.
+    if (this.isOnStandby && !(await isInRecovery(sql))) throw new LostConnection('The standby was promoted.')
     if (!hasNext && chunks.length === 0) await this.checkSilence(replication, sql)
     const items = [...(await log.read(chunks))]
     // Throw a conversion error only after the records before it have been returned.

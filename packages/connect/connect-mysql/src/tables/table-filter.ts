@@ -27,7 +27,7 @@ export function missingTables(config: MySqlConfig): MissingTables<keyof typeof L
 const NAMES = {
   database: `SELECT SCHEMA_NAME AS name FROM information_schema.SCHEMATA WHERE ${IS_USER_TABLE.replace('TABLE_SCHEMA', 'SCHEMA_NAME')} ORDER BY 1`,
   table: `SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) AS name FROM information_schema.TABLES WHERE ${IS_USER_TABLE} ORDER BY 1`,
-  column: `SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME, '.', COLUMN_NAME) AS name FROM information_schema.COLUMNS WHERE ${IS_USER_TABLE} ORDER BY 1`,
+  column: `SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME, '.', COLUMN_NAME) AS name FROM information_schema.COLUMNS WHERE ${IS_USER_TABLE} ORDER BY TABLE_SCHEMA, TABLE_NAME, ORDINAL_POSITION`,
 }
 
 /** The fully qualified names of all databases, tables or columns, such as `shop.orders.total`. */

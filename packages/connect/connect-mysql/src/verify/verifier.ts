@@ -18,7 +18,7 @@ import { commitsInProgress } from '../server/visibility.ts'
 import { amongKeys } from '../snapshot/chunk-query.ts'
 import { MySqlChunks } from '../snapshot/chunk-source.ts'
 import { readTables } from '../tables/catalog.ts'
-import { tableFilter } from '../tables/table-filter.ts'
+import { nameLister, tableFilter } from '../tables/table-filter.ts'
 
 type Context = SourceContext<MySqlConfig>
 
@@ -61,6 +61,7 @@ export class MySqlVerifier implements SourceVerifier {
     const states = new TableStates({ server: context.config['topic.prefix'], log: context.log, isBefore: isReached })
     if (this.repairProblem === null) states.restore(await context.offsets())
     const includes = tableFilter(context.config, events)
+    await events.start({ offsets: await context.offsets(), listNames: nameLister(database), includes })
     const read = (await readTables(database)).filter(({ path }) => includes(path) && !events.signals.has(path))
     const byName = new Map(read.map((table) => [table.path.join('.'), table]))
     const info = new SourceInfo(this.connector, context.config['topic.prefix'])

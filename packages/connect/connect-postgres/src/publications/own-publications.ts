@@ -3,10 +3,11 @@ import type { PostgresConfig } from '../config.ts'
 import { queryWithTimeout } from '../server/connection.ts'
 import { INSUFFICIENT_PRIVILEGE } from '../server/errors.ts'
 import { IDLE_TIMEOUT, unlessLocked } from '../server/locks.ts'
+import { isInRecovery } from '../server/visibility.ts'
 import { IS_USER_TABLE } from '../tables/catalog.ts'
 import { leafPartitionsSql, fromClause } from '../tables/published-tables.ts'
 import { HAS_IDENTITY } from '../tables/replica-identity.ts'
-import { runTableDdl } from '../tables/table-ddl.ts'
+import { inBatches, runTableDdl } from '../tables/table-ddl.ts'
 import {
   changeUnread,
   readComment,
@@ -72,7 +73,7 @@ export class OwnPublications {
 
   async create(sql: Client): Promise<void> {
     const [whole, inserts] = this.names.map((name) => escapeIdentifier(name))
-    const root = this.config['publish.via.partition.root'] ? ['publish_via_partition_root = true'] : []
+    const root = await publicationOptions(sql, this.config)
     await sql.query('BEGIN')
     await sql.query(`CREATE PUBLICATION ${whole}${root.length > 0 ? ` WITH (${root.join()})` : ''}`)
     await sql.query(`DROP PUBLICATION IF EXISTS ${inserts}`)
@@ -86,15 +87,19 @@ export class OwnPublications {
     await recordStart(sql, this.names[0], lsn)
   }
 
-  /** Applies `publish.via.partition.root`, which may have changed. */
-  async setRoot(sql: Client): Promise<void> {
+  /** Applies `publish.via.partition.root`, which may have changed, and the options of a newer server version. */
+  async setOptions(sql: Client): Promise<void> {
     const root = this.config['publish.via.partition.root']
     const { rows } = await sql.query<{ name: string }>(
-      "SELECT pubname AS name FROM pg_publication p WHERE pubname = ANY ($1) AND (to_jsonb(p) ->> 'pubviaroot')::boolean <> $2",
+      `SELECT pubname AS name FROM pg_publication p WHERE pubname = ANY ($1)
+       AND ((to_jsonb(p) ->> 'pubviaroot')::boolean <> $2 OR to_jsonb(p) ->> 'pubgencols' <> 's')`,
       [this.names, root],
     )
-    for (const { name } of rows)
-      await sql.query(`ALTER PUBLICATION ${escapeIdentifier(name)} SET (publish_via_partition_root = ${root})`)
+    const options = [
+      ...(root ? [] : ['publish_via_partition_root = false']),
+      ...(await publicationOptions(sql, this.config)),
+    ]
+    for (const { name } of rows) await sql.query(`ALTER PUBLICATION ${escapeIdentifier(name)} SET (${options.join()})`)
   }
 
   /** The tables that are not in the right publication, and those whose rows were not read. */
@@ -122,9 +127,10 @@ export class OwnPublications {
     const isAdded = ({ wanted }: Placement): boolean => wanted !== null
     if (marksUnread) await changeUnread(sql, this.names[0], () => all.filter(isAdded).map(({ id }) => id))
     try {
-      if (await this.assign(sql, all)) return all.filter(isAdded)
       const assigned: Placement[] = []
-      for (const table of all) if (await this.assign(sql, [table])) assigned.push(table)
+      for (const batch of inBatches(all))
+        if (await this.assign(sql, batch)) assigned.push(...batch)
+        else for (const table of batch) if (await this.assign(sql, [table])) assigned.push(table)
       return assigned.filter(isAdded)
     } catch (error) {
       throw withAdvice(error)
@@ -188,11 +194,22 @@ export async function findOwnPublications(
   const chosen = mine ?? found.find(({ comment }) => !isOwnComment(comment))
   if (chosen === undefined || (mine === undefined && chosen.comment !== undefined)) return null
   const own = new OwnPublications(chosen.name, config, includes)
-  const { rows } = await sql.query<{ standby: boolean }>('SELECT pg_is_in_recovery() AS standby')
-  const isStandby = rows[0]?.standby === true
+  const isStandby = await isInRecovery(sql)
   const isNew = mine === undefined && !isStandby
-  if (!isStandby) await (isNew ? own.create(sql) : own.setRoot(sql))
+  if (!isStandby) await (isNew ? own.create(sql) : own.setOptions(sql))
   return { names: own.names, own: isStandby ? null : own, isNew, since: await readCreationLsn(sql, chosen.name) }
+}
+
+/**
+ * Returns the options of a publication that the connector creates. PostgreSQL 18 rejects the updates and deletes of a
+ * table whose replica identity has a generated column, unless that column is published.
+ */
+export async function publicationOptions(sql: Client, config: PostgresConfig): Promise<readonly string[]> {
+  const { rowCount } = await sql.query("SELECT WHERE current_setting('server_version_num')::integer >= 180000")
+  return [
+    ...(config['publish.via.partition.root'] ? ['publish_via_partition_root = true'] : []),
+    ...(rowCount === 1 ? ['publish_generated_columns = stored'] : []),
+  ]
 }
 
 /** Adds advice to the error if the user lacks the privilege to publish a table. */

@@ -1,13 +1,12 @@
 import type { SourceContext } from '@millrace/connect'
 import { type Client, escapeIdentifier } from 'pg'
 import type { PostgresConfig } from '../config.ts'
-import { IDLE_TIMEOUT } from '../server/locks.ts'
 import { IS_USER_TABLE } from '../tables/catalog.ts'
 import { qualifiedName } from '../tables/published-tables.ts'
-import { runTableDdl, type TableRef } from '../tables/table-ddl.ts'
+import { commitTableDdl, inBatches, type TableRef } from '../tables/table-ddl.ts'
 import { missingTables, nameLister } from '../tables/table-filter.ts'
 import { HAS_IDENTITY } from '../tables/replica-identity.ts'
-import { findOwnPublications, type Publications, withAdvice } from './own-publications.ts'
+import { findOwnPublications, publicationOptions, type Publications, withAdvice } from './own-publications.ts'
 import { readComment, readCreationLsn, isOwnComment, recordCreation } from './publication-comment.ts'
 
 /** Creates any missing publications, according to `publication.autocreate.mode`. */
@@ -62,22 +61,15 @@ async function ensurePublication(
     throw new Error(
       `The database has no table that passes the include and exclude lists${await missingTables(config).search(nameLister(sql))}.`,
     )
-  if (exists) {
-    await setTables(sql, name, tables)
-    return false
+  if (!exists) {
+    const options = await publicationOptions(sql, config)
+    const content = `${mode === 'all_tables' ? ' FOR ALL TABLES' : ''}${options.length > 0 ? ` WITH (${options.join()})` : ''}`
+    await sql.query(`BEGIN; CREATE PUBLICATION ${escapeIdentifier(name)}${content}`)
+    await recordCreation(sql, name, 'Made by the connector')
+    await sql.query('COMMIT')
   }
-  const content =
-    mode === 'all_tables'
-      ? ' FOR ALL TABLES'
-      : mode === 'filtered'
-        ? ` FOR TABLE ${tables.map(qualifiedName).join(', ')}`
-        : ''
-  const root = config['publish.via.partition.root'] ? ' WITH (publish_via_partition_root = true)' : ''
-  await sql.query(`BEGIN; ${IDLE_TIMEOUT}`)
-  await runTableDdl(sql, tables, `CREATE PUBLICATION ${escapeIdentifier(name)}${content}${root}`)
-  await recordCreation(sql, name, 'Made by the connector')
-  await sql.query('COMMIT')
-  return true
+  await addTables(sql, name, tables)
+  return !exists
 }
 
 /** Returns the published tables that lack a replica identity. Updates and deletes on them fail. */
@@ -91,18 +83,17 @@ async function tablesWithoutIdentity(sql: Client, publication: string): Promise<
   return rows.map(({ name }) => name)
 }
 
-async function setTables(sql: Client, name: string, tables: readonly TableRef[]): Promise<void> {
+async function addTables(sql: Client, name: string, tables: readonly TableRef[]): Promise<void> {
   const { rows } = await sql.query<{ id: number }>(
     'SELECT prrelid AS id FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid WHERE pubname = $1',
     [name],
   )
   const present = new Set(rows.map(({ id }) => id))
   const missing = tables.filter(({ id }) => !present.has(id))
-  if (missing.length === 0) return
-  const names = missing.map(qualifiedName).join(', ')
-  await sql.query(`BEGIN; ${IDLE_TIMEOUT}`)
-  await runTableDdl(sql, missing, `ALTER PUBLICATION ${escapeIdentifier(name)} ADD TABLE ${names}`)
-  await sql.query('COMMIT')
+  for (const batch of inBatches(missing)) {
+    const names = batch.map(qualifiedName).join(', ')
+    await commitTableDdl(sql, batch, `ALTER PUBLICATION ${escapeIdentifier(name)} ADD TABLE ${names}`)
+  }
 }
 
 async function includedTables(

@@ -18,6 +18,8 @@ export interface Slot {
   readonly isPending: boolean
   /** Whether the server has removed WAL that the slot needs. */
   readonly isLost: boolean
+  /** Whether the slot is synchronized to standbys, or null before PostgreSQL 17. */
+  readonly hasFailover: boolean | null
   /** For a lost slot, the name of the server setting whose limit it exceeded. */
   readonly limit: string
   /** How many more bytes of WAL can be written before the slot is lost, or null if there is no limit. */
@@ -34,7 +36,7 @@ const IDLE_LIMIT = 'idle_replication_slot_timeout'
 
 export async function findSlot(sql: Client, name: string): Promise<Slot | null> {
   // Select `*`, because the columns differ between PostgreSQL versions.
-  const { rows } = await sql.query<Record<string, string | number | null>>(
+  const { rows } = await sql.query<Record<string, string | number | boolean | null>>(
     queryWithTimeout('SELECT * FROM pg_replication_slots WHERE slot_name = $1', [name]),
   )
   const [row] = rows
@@ -47,6 +49,7 @@ export async function findSlot(sql: Client, name: string): Promise<Slot | null> 
     restart: parseLsn(String(row['restart_lsn'] ?? '0/0')),
     isPending: row['confirmed_flush_lsn'] === null && row['active_pid'] !== null,
     isLost: row['wal_status'] === 'lost',
+    hasFailover: (row['failover'] ?? null) as boolean | null,
     limit: row['invalidation_reason'] === 'idle_timeout' ? IDLE_LIMIT : 'max_slot_wal_keep_size',
     safeBytes: typeof row['safe_wal_size'] === 'string' ? Number(row['safe_wal_size']) : null,
   }
@@ -104,6 +107,16 @@ export async function createSlot(
   const [row] = rows
   if (row === undefined) throw new Error(`PostgreSQL did not create the replication slot ${own}.`)
   return { start: parseLsn(row.consistent_point), snapshot: row.snapshot_name }
+}
+
+/** Applies `slot.failover=true` to a slot that was created without it. */
+export async function enableFailover(replication: Client, config: PostgresConfig, slot: Slot): Promise<void> {
+  const name = config['slot.name']
+  if (!config['slot.failover'] || slot.hasFailover === true || slot.isLost) return
+  if (slot.hasFailover === null) throw new Error('slot.failover needs PostgreSQL 17 or later. Remove the setting.')
+  if (slot.activePid !== null)
+    throw new LostConnection(`slot.failover cannot be applied while pid ${slot.activePid} uses the slot ${name}.`)
+  await replication.query(`ALTER_REPLICATION_SLOT "${name}" (FAILOVER true)`)
 }
 
 /** Describes the transactions that block a backend process, or returns null if it is not blocked. */

@@ -51,6 +51,10 @@ export async function holdsLock(sql: Client, { transactions, table, mode }: Lock
   return rowCount === 1
 }
 
+export async function isInRecovery(sql: Client): Promise<boolean> {
+  return (await sql.query(queryWithTimeout('SELECT WHERE pg_is_in_recovery()'))).rowCount === 1
+}
+
 /** Waits until the catalog shows the DDL that a streamed transaction ran on a table. */
 export async function untilVisible(sql: Client, transaction: number, table: number): Promise<void> {
   if (!(await unseenTransactions(sql))(transaction)) return

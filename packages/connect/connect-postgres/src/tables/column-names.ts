@@ -20,7 +20,7 @@ const LOGGED = `
   SELECT string_agg(coalesce(CASE WHEN existed THEN ${HASH('($2::text[])[place]')} END, '${DROPPED}'), '' ORDER BY attnum) AS hashes
   FROM (SELECT attnum, existed, count(*) FILTER (WHERE existed) OVER (ORDER BY attnum) AS place
     FROM (SELECT attnum, CASE WHEN attisdropped THEN age(xmin) BETWEEN 0 AND age($3::text::xid) - 1
-      ELSE attgenerated = '' END AS existed
+      ELSE attgenerated = '' OR attname = ANY ($2::text[]) END AS existed
       FROM pg_attribute WHERE attrelid = $1 AND attnum > 0) a) numbered`
 
 export async function currentNames(sql: Client, ids: readonly number[]): Promise<ColumnNames> {

@@ -1,9 +1,8 @@
 import { type Pattern, compilePattern } from '@millrace/cdc'
 import { type Client, escapeIdentifier } from 'pg'
 import type { PostgresConfig } from '../config.ts'
-import { IDLE_TIMEOUT } from '../server/locks.ts'
 import { qualifiedName } from './published-tables.ts'
-import { runTableDdl, type TableRef } from './table-ddl.ts'
+import { commitTableDdl, type TableRef } from './table-ddl.ts'
 
 const IDENTITIES: Readonly<Record<string, string>> = { DEFAULT: 'd', FULL: 'f', NOTHING: 'n', INDEX: 'i' }
 
@@ -40,8 +39,6 @@ export async function setIdentities(
     const rule = includes(table.path) ? rules.find(({ fits }) => fits(table.path.join('.'))) : undefined
     if (rule === undefined || IDENTITIES[rule.identity.split(' ')[0] as string] === table.identity) continue
     const identity = rule.identity.replace(/^INDEX/, 'USING INDEX')
-    await sql.query(`BEGIN; ${IDLE_TIMEOUT}`)
-    await runTableDdl(sql, [table], `ALTER TABLE ${qualifiedName(table)} REPLICA IDENTITY ${identity}`)
-    await sql.query('COMMIT')
+    await commitTableDdl(sql, [table], `ALTER TABLE ${qualifiedName(table)} REPLICA IDENTITY ${identity}`)
   }
 }

@@ -1,6 +1,7 @@
 import { type Client, DatabaseError, type QueryConfig } from 'pg'
 import { queryWithTimeout } from '../server/connection.ts'
 import { isMissing, LostConnection } from '../server/errors.ts'
+import { IDLE_TIMEOUT, unlessLocked } from '../server/locks.ts'
 import { qualifiedName, type PublishedTable } from './published-tables.ts'
 
 /** A table and the name that it had when the catalog was read. */
@@ -11,6 +12,26 @@ export class StaleTableName extends LostConnection {
   constructor(detail: string, options?: ErrorOptions) {
     super(`A table was renamed or dropped while the connector was preparing it: ${detail}.`, options)
   }
+}
+
+/** A transaction locks each table that it alters, and all sessions share the server's limited lock table. */
+const TABLES_PER_TRANSACTION = 100
+
+export function inBatches<Table>(tables: readonly Table[]): readonly (readonly Table[])[] {
+  return Object.values(Object.groupBy(tables, (_, at) => Math.floor(at / TABLES_PER_TRANSACTION))) as Table[][]
+}
+
+/**
+ * Runs DDL in a transaction of its own. If a table is locked, rejects with a retriable error instead of waiting,
+ * because other sessions would queue behind the statement.
+ */
+export async function commitTableDdl(sql: Client, tables: readonly TableRef[], statement: string): Promise<void> {
+  const isDone = await unlessLocked(sql, async () => {
+    await sql.query(queryWithTimeout(IDLE_TIMEOUT))
+    await runTableDdl(sql, tables, statement)
+    return true
+  })
+  if (isDone === null) throw new LostConnection(`Another session holds a lock that blocks ${statement.slice(0, 200)}.`)
 }
 
 /**

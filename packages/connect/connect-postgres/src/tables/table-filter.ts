@@ -47,7 +47,7 @@ const NAMES = {
   schema: `SELECT DISTINCT nspname AS name ${FROM} ${WHERE} ORDER BY 1`,
   table: `SELECT nspname || '.' || relname AS name ${FROM} ${WHERE} ORDER BY 1`,
   column: `SELECT nspname || '.' || relname || '.' || attname AS name ${FROM} JOIN pg_attribute ON attrelid = pg_class.oid
-    ${WHERE} AND attnum > 0 AND NOT attisdropped ORDER BY 1`,
+    ${WHERE} AND attnum > 0 AND NOT attisdropped ORDER BY nspname, relname, attnum`,
 }
 
 export function missingTables(config: PostgresConfig): MissingTables<keyof typeof LISTS> {

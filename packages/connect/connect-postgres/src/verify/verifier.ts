@@ -10,7 +10,7 @@ import { closeClient, connect, queryWithTimeout } from '../server/connection.ts'
 import { PostgresChunks } from '../snapshot/chunk-source.ts'
 import { markLog } from '../snapshot/table-snapshot.ts'
 import { IS_USER_TABLE } from '../tables/catalog.ts'
-import { tableFilter } from '../tables/table-filter.ts'
+import { nameLister, tableFilter } from '../tables/table-filter.ts'
 import { publishedTables } from '../tables/published-tables.ts'
 import { tableKey, TopicTables } from '../tables/topic-tables.ts'
 
@@ -58,6 +58,8 @@ export class PostgresVerifier implements SourceVerifier {
 
   async tables(): Promise<readonly SourceTable[]> {
     if (this.repairProblem === null) this.states.restore(await this.context.offsets())
+    const { context, events, includes, sql } = this
+    await events.start({ offsets: await context.offsets(), listNames: nameLister(sql), includes })
     const publications = await this.publications()
     const published = (await publishedTables(this.sql, publications)).filter(({ path }) => this.isRead(path))
     const names = new Set(published.map(({ path }) => path.join('.')))
