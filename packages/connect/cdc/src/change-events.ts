@@ -146,17 +146,20 @@ export class ChangeEvents {
 
   /** Converts a chunk of an incremental snapshot to records. Call it when the chunk's window has closed. */
   *windowRecords(
-    { path, events, rows, errors = [], isRemoval = false }: ClosedWindow,
+    { path, events, rows, errors = [], surplus = [] }: ClosedWindow,
     { source, sourcePartition, offsetWith }: WindowPosition,
   ): Generator<SourceRecord, void, void> {
     // Report errors before emitting any row, so that the offset never moves past a row that fails the task.
     for (const error of errors) this.failed(error, { sourcePartition, sourceOffset: { table: path.join('.') } })
+    for (const key of surplus) {
+      const sourceOffset = offsetWith({})
+      yield* events.removal(key, { source, sourcePartition, sourceOffset, previousOffset: sourceOffset })
+    }
     for (const { row, progress } of rows) {
       const sourceOffset = offsetWith(progress)
       const position = { sourcePartition, sourceOffset, previousOffset: sourceOffset }
       try {
-        if (isRemoval) yield* events.records({ operation: 'd', before: row, after: null, source, ...position })
-        else yield* events.records({ operation: 'r', before: null, after: row, source, ...position })
+        yield* events.records({ operation: 'r', before: null, after: row, source, ...position })
       } catch (error) {
         this.failed(error, position)
       }
@@ -214,6 +217,7 @@ export function eventProblems(config: EventConfig, properties: Properties): read
         message: `${excluded} and ${included} are mutually exclusive. Set only one of them.`,
       })
   }
+  check('reread.exclude.list', () => compilePattern(config['reread.exclude.list']))
   check('message.key.columns', () => keyColumns(config['message.key.columns']))
   check('signal.data.collection', () => new SignalTable(config))
   for (const [key, list] of Object.entries(properties))

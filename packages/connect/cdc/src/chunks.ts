@@ -4,10 +4,15 @@ import { isRetriable } from '@millrace/base'
 import type { Logger } from '@millrace/connect'
 import type { EventConfig } from './config.ts'
 import type { Chunk, ChunkRequest, IncrementalSnapshot } from './incremental-snapshot.ts'
-import type { DescribedTable } from './removals.ts'
 import { type Signal, type TableToRead, WINDOW_CLOSE, WINDOW_OPEN } from './signals.ts'
 import type { TableEvents } from './table-events.ts'
 import type { Table } from './types.ts'
+
+/** The current structure of a table, and the converter for its records. */
+export interface DescribedTable {
+  readonly table: Table
+  readonly events: TableEvents
+}
 
 /**
  * The database-specific operations of an incremental snapshot. If one throws a `retriable` error, the connection is
@@ -26,7 +31,10 @@ export interface ChunkSource {
   readChunk(request: ChunkRequest): Promise<Chunk | null>
 }
 
-/** Thrown when a table is locked. The read is retried later, because waiting for the lock would block streaming. */
+/**
+ * Thrown when a table is locked, or the server is read-only. The read is retried later, because waiting would block
+ * streaming.
+ */
 export class TableLocked extends Error {}
 
 export interface ChunkOptions {
@@ -47,7 +55,6 @@ export async function readNextChunk(
   source: ChunkSource,
   { config, log }: ChunkOptions,
 ): Promise<void> {
-  await snapshot.removals.prepare((name) => source.describe(name))
   const { table } = snapshot
   if (snapshot.request === null || performance.now() < snapshot.notBefore) return
   if (snapshot.wasTooEarly) await sleep(TOO_EARLY_MS)
@@ -56,7 +63,7 @@ export async function readNextChunk(
   } catch (error) {
     if (isRetriable(error)) throw error
     if (error instanceof TableLocked) {
-      log.info({ table }, 'the incremental snapshot is waiting for a locked table')
+      log.info({ table, reason: error.message }, 'the incremental snapshot is waiting for a locked table')
       snapshot.notBefore = performance.now() + LOCKED_MS
       return
     }

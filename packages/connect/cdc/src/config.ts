@@ -86,9 +86,14 @@ export const EVENT_KEYS = {
   },
   'skipped.operations': {
     type: 'LIST',
-    default: ['t'],
+    default: null,
     oneOf: ['c', 'u', 'd', 't', 'r', 'none'],
-    doc: 'Operations to skip: c(reate), u(pdate), d(elete), t(runcate), or none.',
+    doc: 'Operations to skip: c(reate), u(pdate), d(elete), t(runcate), or none. Default: the rows of a truncated table get delete events, and only a table without a key gets a truncate event.',
+  },
+  'reread.exclude.list': {
+    type: 'LIST',
+    default: [],
+    doc: 'Regular expressions for the tables whose topics are not repaired automatically. The status warns about them instead.',
   },
   'skip.messages.without.change': {
     type: 'BOOLEAN',
@@ -201,6 +206,11 @@ export const EVENT_KEYS = {
 } as const satisfies ConfigKeys
 
 export type EventConfig = ConfigOf<typeof EVENT_KEYS>
+
+/** Whether the topics of all tables get truncate events. By default, only those of tables without a key do. */
+export function writesTruncates(config: EventConfig): boolean {
+  return config['skipped.operations']?.includes('t') === false
+}
 
 /** Parses `database.initial.statements`: semicolons separate the statements, and two semicolons are a literal one. */
 export function initialStatements(text: string | null): readonly string[] {

@@ -1,9 +1,8 @@
 import { isSameList } from '@millrace/base'
-import type { Logger, SourceMap } from '@millrace/connect'
-import { Removals } from './removals.ts'
+import type { Data, Logger, SourceMap } from '@millrace/connect'
 import { type Signal, stoppedTables, type TableToRead, tablesToRead, WINDOW_CLOSE, WINDOW_OPEN } from './signals.ts'
 import type { TableEvents } from './table-events.ts'
-import { TABLE_REPAIRED, type TableStates } from './table-states.ts'
+import type { TableStates } from './table-states.ts'
 import type { Operation, Row, Table } from './types.ts'
 
 /** The values of a row's sort columns, in the database's text format. Only the database compares them. */
@@ -55,6 +54,10 @@ export interface ChunkRequest {
   readonly order?: string
   /** The number of rows, overriding `incremental.snapshot.chunk.size`. */
   readonly size?: number
+  /** The keys of the rows to read. Default: all rows. */
+  readonly keys?: readonly RowKey[]
+  /** Whether to read from the table's entry in `snapshot.select.statement.overrides`, if it has one. */
+  readonly withOverride?: boolean
 }
 
 /**
@@ -62,8 +65,8 @@ export interface ChunkRequest {
  * have been dropped.
  */
 export interface ClosedWindow extends Pick<Chunk, 'path' | 'events' | 'errors'> {
-  /** Whether the rows are keys to delete from the topic, because the table does not contain them. */
-  readonly isRemoval?: boolean
+  /** The keys to delete from the topic, because the table does not have them. */
+  readonly surplus?: readonly Data[]
   /** The rows, each with the snapshot progress to store in its record's offset. */
   readonly rows: readonly { readonly row: Row; readonly progress: SourceMap }[]
 }
@@ -95,7 +98,7 @@ interface Window {
   isOpen: boolean
 }
 
-type States = Pick<TableStates<unknown>, 'onRepaired' | 'markId' | 'onRowsRead'>
+type States = Pick<TableStates<unknown>, 'markId' | 'onRowsRead'>
 
 const IDLE: State = { tables: [], after: null, until: null, isPaused: false }
 const NOTHING: SourceMap = Object.freeze({})
@@ -124,7 +127,6 @@ const NO_WATERMARKS_MS = 5_000
  * | `stop-snapshot`, or the table cannot be read | the table is skipped |
  */
 export class IncrementalSnapshot {
-  readonly removals: Removals
   private readonly log: Logger
   private readonly states: States | undefined
   private state: State
@@ -146,7 +148,6 @@ export class IncrementalSnapshot {
     this.state = parseState(offset)
     this.log = log
     this.states = states
-    this.removals = new Removals(log)
   }
 
   /** The offset fields from which a restart resumes the snapshot. Empty if there is nothing to read. */
@@ -192,11 +193,6 @@ export class IncrementalSnapshot {
     this.state = { ...this.state, tables: [...this.state.tables, table] }
   }
 
-  /** Skips a table, without a signal. */
-  cancel(name: string): void {
-    this.removeTables((table) => table === name)
-  }
-
   /**
    * Opens a window without watermarks, for a chunk that already reflects all changes so far. Rows that change before
    * `closeWindow` are dropped.
@@ -217,7 +213,7 @@ export class IncrementalSnapshot {
    */
   signal(signal: Signal, known: readonly string[]): ClosedWindow | null {
     try {
-      return Removals.handles(signal) ? this.remove(signal, known) : this.applySignal(signal, known)
+      return this.applySignal(signal, known)
     } catch (error) {
       this.log.warn({ signal: signal.id, type: signal.type, reason: (error as Error).message }, 'a signal was ignored')
       return null
@@ -259,7 +255,6 @@ export class IncrementalSnapshot {
 
   /** Called when the log reports a row change or a table truncation. */
   change(path: Table['path'], operation: Operation, { before, after, unavailableIn, isSkipped }: ChangedRow): void {
-    this.removals.onRowWritten(path, after)
     const { window } = this
     if (window === null || !window.isOpen || !isSameList(window.chunk.path, path)) return
     // Keep the snapshot row if the change is skipped, because no change record will replace it.
@@ -277,16 +272,9 @@ export class IncrementalSnapshot {
     window.rows.set(name, { key: read.key, row: { ...after, ...kept } })
   }
 
-  /** Called when a table's columns may have changed. A pending chunk of that table is read again. */
+  /** Called when a table may have been altered or replaced. A pending chunk of that table is read again. */
   onTableAltered(path: Table['path']): void {
-    this.removals.onTableAltered(path)
     if (this.window !== null && isSameList(this.window.chunk.path, path)) this.window = null
-  }
-
-  /** Called when both the columns and the rows of a table may have changed. */
-  onTableReplaced(path: Table['path']): void {
-    this.removals.onTableReplaced(path)
-    this.onTableAltered(path)
   }
 
   private applySignal(signal: Signal, known: readonly string[]): ClosedWindow | null {
@@ -306,22 +294,12 @@ export class IncrementalSnapshot {
         return null
       case WINDOW_CLOSE:
         return this.window !== null && signal.id.startsWith(this.window.id) ? this.close(this.window) : null
-      case TABLE_REPAIRED:
-        this.states?.onRepaired(signal)
-        return null
       case 'log':
         this.log.info({ signal: signal.id }, String((JSON.parse(signal.data || '{}') as { message?: string }).message))
         return null
       default:
         throw new Error('its type is unknown')
     }
-  }
-
-  private remove(signal: Signal, known: readonly string[]): ClosedWindow | null {
-    const removed = this.removals.signal(signal, known)
-    if (removed === null) return null
-    const rows = removed.rows.map((row) => ({ row, progress: this.progress }))
-    return { path: removed.table.path, events: removed.events, rows, isRemoval: true }
   }
 
   private add(signal: Signal, known: readonly string[]): void {

@@ -13,6 +13,11 @@ export interface Signal {
 export const WINDOW_OPEN = 'snapshot-window-open'
 export const WINDOW_CLOSE = 'snapshot-window-close'
 
+/** Whether a signal needs the names of the captured tables. */
+export function namesTables({ type }: Signal): boolean {
+  return type === 'execute-snapshot'
+}
+
 /** A table that a signal requests a snapshot of. */
 export interface TableToRead {
   /** The qualified table name, such as `public.orders`. */

@@ -56,12 +56,15 @@ export class TableEvents {
   /** The NOT NULL columns. */
   private required: readonly string[] = []
   private readonly columnCount: number
+  /** Whether the table has no key, so that only a truncate event can remove its rows. */
+  private readonly isKeyless: boolean
 
   constructor(table: Table, topic: string, settings: EventSettings) {
     this.settings = settings
     this.name = table.path.join('.')
     this.topic = topic
     this.columnCount = table.columns.length
+    this.isKeyless = table.key.length === 0
     this.keyColumns = settings.keyOf(table)
     for (const column of this.keyColumns) settings.rules.checkKey(table.path, column)
     this.capturedKey = this.keyColumns.map((column) => this.captureColumn(column, column.schema))
@@ -92,6 +95,16 @@ export class TableEvents {
     if (this.hasNewKey(before, after)) return this.primaryKeyUpdate(this.buildKey(before), key, change)
     if (this.settings.config['skip.messages.without.change'] && this.isUnchanged(before, after)) return []
     return this.event('u', key, change)
+  }
+
+  /** The records that delete a key, which may be one from before a change of the table's key. */
+  removal(key: Data, change: Omit<Change, 'operation' | 'before' | 'after'>): readonly SourceRecord[] {
+    const fields = key.value as Row
+    const isCurrent = key.schema === this.keySchema || isSame(key.schema, this.keySchema)
+    const before = Object.fromEntries(
+      this.captured.map(({ column, field }) => [column, isCurrent ? fields[field] : undefined]),
+    )
+    return this.deletion(key, { ...change, operation: 'd', before, after: null })
   }
 
   /** Returns the reporter for a column's inexact values, if the column appears in the records of a task. */
@@ -166,6 +179,7 @@ export class TableEvents {
   }
 
   private truncation(change: Change): readonly SourceRecord[] {
+    if (this.settings.config['skipped.operations'] === null && !this.isKeyless) return []
     const records = this.event('t', NOTHING, change)
     if (records.length > 0) this.settings.states?.onTruncated(this.name)
     return records

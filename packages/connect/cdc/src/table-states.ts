@@ -2,39 +2,27 @@ import { randomUUID } from 'node:crypto'
 import type { Logger, SourceMap, SourcePosition, SourceRemoval } from '@millrace/connect'
 import { PROTECTED } from './protected-columns.ts'
 import { NAMED } from './topic-names.ts'
-import type { Signal } from './signals.ts'
-
-/** The signal that a repair has found a topic equal to its table. Its data is `{ "table": NAME, "id": MARK_ID }`. */
-export const TABLE_REPAIRED = 'table-repaired'
+import type { EventConfig } from './config.ts'
+import { compilePattern, type Pattern } from './names.ts'
+import { REQUEST } from './repair-requests.ts'
 
 /** The offset field that marks an unfinished snapshot as the recovery from a gap in the database's log. */
 export const AFTER_GAP = 'snapshot_after_gap'
 
-const REPAIR = 'run millrace connector verify --repair'
-const NO_TRUNCATE = 'because skipped.operations contains t'
-
-/** The warning for each reason why a topic is not a whole copy. Offsets store the keys. */
+/** The warning for each reason why a topic is not a whole copy, if it cannot be repaired. Offsets store the keys. */
 const WARNINGS = {
-  former: (names: string) => `rows of a former table or partition stay in the topic of ${names}, ${NO_TRUNCATE}`,
-  partition: (names: string) => `rows of a dropped or emptied partition stay in the topic of ${names}, ${NO_TRUNCATE}`,
-  gap: (names: string) => `deleted rows may stay in the topic of ${names}, ${NO_TRUNCATE}`,
-  missed: (names: string) => `the topic of ${names} may lack changes: ${REPAIR}`,
-  unread: (names: string) => `the topic of ${names} lacks rows that no snapshot has read: ${REPAIR}`,
-  altered: (names: string) => `the topic of ${names} may lack changes that ALTER TABLE made to its rows: ${REPAIR}`,
-  rekeyed: (names: string) =>
-    `the topic of ${names} has rows under a former key: recreate the topic, and take a new snapshot`,
-  doubled: (names: string) =>
-    `the topic of ${names} may have rows twice, because the table has no key and a snapshot has repeated rows: recreate the topic, and take a new snapshot`,
-  cascaded: (names: string) =>
-    `the topic of ${names} may lack changes of foreign keys with CASCADE or SET NULL, which the binlog omits: ${REPAIR}`,
-  unlogged: (names: string) =>
-    `the topic of ${names} gets no changes, because of binlog-do-db or binlog-ignore-db: remove that option, and ${REPAIR}`,
-  prepared: (names: string) =>
-    `the topic of ${names} may lack changes of XA transactions that stayed prepared: when they have ended, ${REPAIR}`,
-  uncommitted: (names: string) =>
-    `the topic of ${names} has uncommitted rows, because too many XA transactions were prepared at once: end those that XA RECOVER lists, and ${REPAIR}`,
-  merged: (names: string) =>
-    `the topic of ${names} got a snapshot instead of its first changes, whose columns are unknown without binlog_row_metadata=FULL`,
+  former: (names: string) => `rows of a former table or partition stay in the topic of ${names}`,
+  partition: (names: string) => `rows of a dropped or emptied partition stay in the topic of ${names}`,
+  gap: (names: string) => `deleted rows may stay in the topic of ${names}`,
+  missed: (names: string) => `the topic of ${names} may lack changes`,
+  unread: (names: string) => `the topic of ${names} lacks rows that no snapshot has read`,
+  altered: (names: string) => `the topic of ${names} may lack changes that ALTER TABLE made to its rows`,
+  rekeyed: (names: string) => `the topic of ${names} has rows under a former key`,
+  doubled: (names: string) => `the topic of ${names} may have rows twice`,
+  cascaded: (names: string) => `the topic of ${names} may lack changes of foreign keys with CASCADE or SET NULL`,
+  prepared: (names: string) => `the topic of ${names} may lack changes of XA transactions that stayed prepared`,
+  uncommitted: (names: string) => `the topic of ${names} has uncommitted rows of XA transactions`,
+  requested: (names: string) => `the topic of ${names} differs from the table`,
 }
 
 /** Why a topic is not a whole copy of its table. */
@@ -42,6 +30,9 @@ export type Reason = keyof typeof WARNINGS
 
 /** A read replaces missing and outdated rows. The other reasons can leave rows that the table no longer has. */
 const ENDED_BY_READ: ReadonlySet<string> = new Set<Reason>(['unread', 'altered'])
+
+/** The reasons that leave nothing but rows that were removed with their table or partition. */
+const ONLY_SURPLUS: ReadonlySet<string> = new Set<Reason>(['former', 'partition', 'gap'])
 
 /** The maximum number of tables in one part of the status. The offsets list all of them. */
 const MAX_NAMES = 50
@@ -58,9 +49,8 @@ export type TableState<Position> =
 
 /** What `TableStates` needs from its connector. A position is a number or an object that survives JSON. */
 export interface TableStatesOptions<Position> {
-  /** The value of `topic.prefix`. */
-  readonly server: string
-  readonly log: Pick<Logger, 'warn'>
+  readonly config: EventConfig & { readonly 'snapshot.mode': string }
+  readonly log: Pick<Logger, 'info' | 'warn'>
   /** Whether a change at `change` is contained in a read at `read`. */
   readonly isBefore: (change: Position, read: Position) => boolean
 }
@@ -95,15 +85,21 @@ export class TableStates<Position> {
   private readonly marks = new Map<string, Mark>()
   private readonly reads = new Map<string, Position | typeof READING>()
   private readonly unsaved = { [MARK]: new Set<string>(), [READ]: new Set<string>() }
+  /** Why the last repair of a table has failed. */
+  private readonly failures = new Map<string, string>()
+  private readonly server: string
+  private readonly isExcluded: Pattern
   private isRestored = false
 
   constructor(options: TableStatesOptions<Position>) {
     this.options = options
+    this.server = options.config['topic.prefix']
+    this.isExcluded = compilePattern(options.config['reread.exclude.list'])
   }
 
   /** Whether a source partition stores the state of a table, rather than a position in the log. */
   static isState(sourcePartition: SourceMap): boolean {
-    return [MARK, READ, NAMED, PROTECTED].some((field) => field in sourcePartition)
+    return [MARK, READ, REQUEST, NAMED, PROTECTED].some((field) => field in sourcePartition)
   }
 
   /** The tables whose read has begun and not finished. After a restart, the connector resumes or abandons each. */
@@ -119,11 +115,29 @@ export class TableStates<Position> {
   /** A suffix for the task status that names the tables that are not whole. It is empty if all are whole. */
   get status(): string {
     const { reading } = this
-    const warnings = Object.entries(WARNINGS).map(([reason, warning]) => {
-      const tables = [...this.marks].filter(([, { reasons }]) => reasons.includes(reason as Reason))
-      return tables.length === 0 ? '' : `; warning: ${warning(formatNames(tables.map(([table]) => table)))}`
+    const texts = [...this.marks].flatMap(([table, { reasons }]) => {
+      const problem = this.excuse(table, reasons) ?? this.failures.get(table)
+      return problem === undefined
+        ? { table, key: '' }
+        : reasons.map((reason) => ({ table, key: `${reason} ${problem}` }))
     })
-    return `${reading.length === 0 ? '' : `; not completely read yet: ${formatNames(reading)}`}${warnings.join('')}`
+    const parts = Array.from(
+      Map.groupBy(texts, ({ key }) => key),
+      ([key, own]) => {
+        const [names, space] = [formatNames(own.map(({ table }) => table)), key.indexOf(' ')]
+        if (key === '') return `; repairing the topic of ${names}`
+        return `; warning: ${WARNINGS[key.slice(0, space) as Reason](names)}: ${key.slice(space + 1)}`
+      },
+    )
+    const unread = reading.length === 0 ? '' : `; not completely read yet: ${formatNames(reading)}`
+    return unread + parts.slice(0, MAX_NAMES).join('')
+  }
+
+  /** The tables whose topics are to be repaired, the longest unchanged mark first. */
+  get repairable(): readonly string[] {
+    return [...this.marks]
+      .filter(([table, { reasons }]) => this.reads.get(table) !== READING && this.excuse(table, reasons) === null)
+      .map(([table]) => table)
   }
 
   /** Takes over the committed states. Only the first call has an effect. */
@@ -133,7 +147,7 @@ export class TableStates<Position> {
     for (const { sourcePartition, sourceOffset } of offsets) {
       const { server, [MARK]: marked, [READ]: read } = sourcePartition
       const { id, reasons, since } = sourceOffset
-      if (server !== this.options.server) continue
+      if (server !== this.server) continue
       if (typeof marked === 'string') this.marks.set(marked, { id: String(id), reasons: parseReasons(reasons) })
       if (typeof read === 'string')
         this.reads.set(read, typeof since === 'string' ? (JSON.parse(since) as Position) : READING)
@@ -157,7 +171,7 @@ export class TableStates<Position> {
   mark(table: string, reason: Reason, cause?: string): void {
     const reasons = new Set(this.marks.get(table)?.reasons)
     if (cause !== undefined || !reasons.has(reason))
-      this.options.log.warn({ table, ...(cause !== undefined && { reason: cause }) }, WARNINGS[reason](table))
+      this.options.log.info({ table, ...(cause !== undefined && { reason: cause }) }, WARNINGS[reason](table))
     this.setMark(table, { id: randomUUID(), reasons: [...reasons.add(reason)] })
   }
 
@@ -192,6 +206,10 @@ export class TableStates<Position> {
     this.setMark(table, null)
   }
 
+  reasonsOf(table: string): readonly Reason[] {
+    return this.marks.get(table)?.reasons ?? []
+  }
+
   /** Identifies the table's current reasons. A new event changes it. */
   markId(table: string): string | undefined {
     return this.marks.get(table)?.id
@@ -205,15 +223,31 @@ export class TableStates<Position> {
     this.setMark(table, reasons.length === 0 ? null : { id: mark.id, reasons })
   }
 
-  /** Returns the signal that ends a table's current reasons, or null if it has none. */
-  repairSignal(table: string): Signal | null {
-    const id = this.markId(table)
-    return id === undefined ? null : { id: randomUUID(), type: TABLE_REPAIRED, data: JSON.stringify({ table, id }) }
+  /** Ends the reasons that a table had when its repair began, unless an event has followed `markId`. */
+  onRepaired(table: string, markId: string | undefined): void {
+    if (this.failures.delete(table)) this.version++
+    if (this.markId(table) === markId) this.setMark(table, null)
   }
 
-  onRepaired({ data }: Signal): void {
-    const { table, id } = JSON.parse(data ?? '') as { readonly table: string; readonly id: string }
-    if (this.marks.get(table)?.id === id) this.setMark(table, null)
+  /** Makes the status warn about a table until a later repair succeeds. */
+  onRepairFailed(table: string, problem: string): void {
+    if (this.failures.get(table) === problem || !this.marks.has(table)) return
+    this.options.log.warn({ table, reason: problem }, 'a topic cannot be repaired')
+    this.failures.set(table, problem)
+    this.version++
+  }
+
+  /** Returns the setting that keeps a table from being repaired, or null. A requested repair overrides them all. */
+  private excuse(table: string, reasons: readonly Reason[]): string | null {
+    if (reasons.includes('requested')) return null
+    const { config } = this.options
+    const skipped = config['skipped.operations'] ?? []
+    const isSkipped = (operation: string): boolean =>
+      operation === 't' ? reasons.every((reason) => ONLY_SURPLUS.has(reason)) : 'cur'.includes(operation)
+    const operation = skipped.find(isSkipped)
+    if (operation !== undefined) return `skipped.operations contains ${operation}`
+    if (config['snapshot.mode'] === 'initial_only') return 'snapshot.mode is initial_only'
+    return this.isExcluded(table) ? 'reread.exclude.list matches it, so run millrace connector verify --repair' : null
   }
 
   /**
@@ -235,20 +269,21 @@ export class TableStates<Position> {
   }
 
   private markOffset(table: string): SourcePosition | SourceRemoval {
-    const [mark, sourcePartition] = [this.marks.get(table), { server: this.options.server, [MARK]: table }]
+    const [mark, sourcePartition] = [this.marks.get(table), { server: this.server, [MARK]: table }]
     if (mark === undefined) return { sourcePartition, sourceOffset: null }
     return { sourcePartition, sourceOffset: { id: mark.id, reasons: mark.reasons.join() } }
   }
 
   private readOffset(table: string): SourcePosition | SourceRemoval {
-    const [read, sourcePartition] = [this.reads.get(table), { server: this.options.server, [READ]: table }]
+    const [read, sourcePartition] = [this.reads.get(table), { server: this.server, [READ]: table }]
     if (read === undefined) return { sourcePartition, sourceOffset: null }
     return { sourcePartition, sourceOffset: read === READING ? { reading: true } : { since: JSON.stringify(read) } }
   }
 
   private setMark(table: string, mark: Mark | null): void {
     if (!this.marks.delete(table) && mark === null) return
-    if (mark !== null) this.marks.set(table, mark)
+    if (mark === null) this.failures.delete(table)
+    else this.marks.set(table, mark)
     this.unsaved[MARK].add(table)
     this.version++
   }
@@ -262,7 +297,7 @@ export class TableStates<Position> {
   }
 }
 
-/** A reason of a later release counts as missed changes, so that the status still names the table. */
+/** A reason of another release counts as missed changes, so that the status still names the table. */
 function parseReasons(text: SourceMap[string] | undefined): readonly Reason[] {
   return String(text)
     .split(',')

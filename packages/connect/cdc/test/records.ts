@@ -1,4 +1,4 @@
-import type { SourceRecord } from '@millrace/connect'
+import type { SourceRecord, SourceRun } from '@millrace/connect'
 
 type ChangedRow = Readonly<Record<string, unknown>> | null
 
@@ -21,4 +21,36 @@ export function changeOf(record: SourceRecord): readonly [string, ChangedRow] {
 
 export function idsOf(records: readonly SourceRecord[]): readonly unknown[] {
   return records.map((record) => changeOf(record)[1]?.['id'])
+}
+
+/** Replays the records of a topic, and returns its rows in the order of their IDs. */
+export function replay(records: readonly SourceRecord[], topic: string): readonly ChangedRow[] {
+  const rows = new Map<string | number, ChangedRow>()
+  for (const [at, record] of records.entries()) {
+    const [change, key] = [valueOf(record), record.key?.value ? JSON.stringify(record.key.value) : at]
+    if (record.topic !== topic) continue
+    if (change?.op === 't') rows.clear()
+    else if (change?.after) rows.set(key, change.after)
+    else rows.delete(key)
+  }
+  return [...rows.values()].toSorted((one, other) => Number(one?.['id']) - Number(other?.['id']))
+}
+
+/** Takes and commits the records that have arrived, and returns the task's status. */
+export async function drain(run: SourceRun): Promise<string> {
+  const takeOne = (): Promise<number> =>
+    run.take(1, 50).then(
+      ({ length }) => length,
+      (error: Error) => (error.message.startsWith('only 0') ? 0 : Promise.reject(error)),
+    )
+  while ((await takeOne()) > 0);
+  await run.commit()
+  return run.reports.statuses[0] ?? ''
+}
+
+/** Describes the change events of a topic, such as `r1` for a read of the row with the ID 1. */
+export function eventsIn(records: readonly SourceRecord[], topic: string): readonly string[] {
+  return records
+    .filter((record) => record.topic === topic && valueOf(record) !== null)
+    .map((record) => `${changeOf(record)[0]}${(record.key?.value as { id?: number } | null)?.id ?? ''}`)
 }

@@ -27,6 +27,8 @@ export function useDatabase(flavour: Flavour, options: readonly string[] = []): 
 export class TestDatabase {
   /** The settings for the user that `createReader` creates. */
   readonly reader: Properties = { 'database.user': 'least', 'database.password': 'secret' }
+  /** The records that all runs of the connector have written since the last call of `empty`. */
+  topics: SourceRecord[] = []
   private readonly flavour: Flavour
   private readonly connector: SourceConnector<typeof mysql.config>
   private started: TestServer | null = null
@@ -102,6 +104,7 @@ export class TestDatabase {
 
   /** Drops and recreates a database. */
   async empty(name: string): Promise<void> {
+    this.topics = []
     await this.run(`DROP DATABASE IF EXISTS ${name}`, `CREATE DATABASE ${name} CHARACTER SET utf8mb4`)
   }
 
@@ -120,7 +123,7 @@ export class TestDatabase {
   }
 
   source(name: string, more: Properties = {}, options: SourceRunOptions = {}): Promise<SourceRun> {
-    return runSource(this.connector, this.config(name, more), options)
+    return runSource(this.connector, this.config(name, more), { topics: this.topics, ...options })
   }
 }
 

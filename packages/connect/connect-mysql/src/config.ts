@@ -37,6 +37,11 @@ export const CONFIG = {
     importance: 'MEDIUM',
     doc: 'Whether connections use TLS (preferred: if the server supports it), and whether certificates are verified. Default: required, or preferred for a loopback address.',
   },
+  'database.local.writes.only': {
+    type: 'BOOLEAN',
+    default: false,
+    doc: 'Accept a replica or Galera node that does not log replicated changes, because all captured tables are written on it.',
+  },
   'database.ssl.truststore': {
     type: 'STRING',
     default: null,
@@ -66,7 +71,7 @@ export const CONFIG = {
   'database.exclude.list': { type: 'LIST', default: [], doc: 'Regular expressions for the databases to exclude.' },
   'snapshot.mode': {
     type: 'STRING',
-    default: 'initial',
+    default: 'when_needed',
     oneOf: [
       'initial',
       'always',

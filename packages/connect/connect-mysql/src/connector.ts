@@ -6,7 +6,7 @@ import type { ConnectorName } from './changes/source-info.ts'
 import { CONFIG, type MySqlConfig } from './config.ts'
 import { Database, DRIVER_KEYS, sslOptions } from './server/connection.ts'
 import { serverProblems } from './server/server-state.ts'
-import { replicaProblems, tableProblems } from './server/unlogged-changes.ts'
+import { findUnloggedChanges } from './server/unlogged-changes.ts'
 import { storesLists } from './tables/included-tables.ts'
 import { tableFilter } from './tables/table-filter.ts'
 import { MySqlTask } from './task.ts'
@@ -63,7 +63,8 @@ async function validate(config: MySqlConfig, { properties }: ConfigContext): Pro
     const settings = await serverProblems(database)
     if (settings.length > 0 || config['snapshot.mode'] === 'initial_only') return settings
     const includes = tableFilter(config, capturedNames(config))
-    return [...(await replicaProblems(database)), ...(await tableProblems(database, includes))]
+    const unlogged = await findUnloggedChanges(database, config, includes)
+    return unlogged === null ? [] : [{ key: unlogged.key, message: unlogged.message }]
   } catch (error) {
     return [{ key: 'database.hostname', message: `The database cannot be used: ${(error as Error).message}` }]
   }

@@ -3,20 +3,15 @@ import {
   AFTER_GAP,
   ChangeEvents,
   hasElapsed,
+  IncrementalSnapshot,
   progressFields,
   readNextChunk,
+  Repairs,
   runHeartbeatQuery,
   type SourceItem,
   TableStates,
 } from '@millrace/cdc'
-import {
-  checkProblems,
-  pause,
-  type SourceContext,
-  type SourceMap,
-  type SourceRemoval,
-  type SourceTask,
-} from '@millrace/connect'
+import { pause, type SourceContext, type SourceMap, type SourceRemoval, type SourceTask } from '@millrace/connect'
 import type { Charsets } from './binlog/charsets.ts'
 import { filterCommitted, type RereadBinlog } from './binlog/committed.ts'
 import { dump, type DumpOptions } from './binlog/dump.ts'
@@ -28,6 +23,7 @@ import {
   isReached,
   isWithinSnapshot,
   parsePosition,
+  toOffset,
   wholeTransactions,
 } from './binlog/position.ts'
 import { PreparedTransactions } from './binlog/prepared.ts'
@@ -35,7 +31,7 @@ import { withTicks } from './binlog/ticks.ts'
 import { ChangeReader, type Items } from './changes/change-reader.ts'
 import type { LogCursor } from './changes/cursor.ts'
 import { ReplacedTables } from './changes/replaced-tables.ts'
-import { Rereads, rereadFields } from './changes/rereads.ts'
+import { MySqlRepairSource } from './changes/repair-source.ts'
 import { SchemaChanges } from './changes/schema-changes.ts'
 import { type ConnectorName, SourceInfo, SOURCES } from './changes/source-info.ts'
 import type { MySqlConfig } from './config.ts'
@@ -43,7 +39,7 @@ import { Database } from './server/connection.ts'
 import { MissingChanges, withAdvice } from './server/errors.ts'
 import { ForeignKeys } from './server/foreign-keys.ts'
 import { firstPosition, gtidsBefore, readCharsets, usesGtids } from './server/server-state.ts'
-import { filteredTables, replicaProblems } from './server/unlogged-changes.ts'
+import { checkLostTransactions, findUnloggedChanges } from './server/unlogged-changes.ts'
 import { MySqlChunks } from './snapshot/chunk-source.ts'
 import { afterFirstCommit } from './snapshot/first-commit.ts'
 import { Snapshot } from './snapshot/snapshot.ts'
@@ -62,7 +58,8 @@ type Context = SourceContext<MySqlConfig>
 interface StreamContext {
   readonly charsets: Charsets
   readonly start: BinlogPosition
-  readonly rereads: Rereads
+  readonly repairs: Repairs
+  readonly tableNames: () => Promise<readonly string[]>
   readonly foreignKeys: ForeignKeys
   readonly setStatus: (activity: string | null) => Promise<void>
 }
@@ -102,9 +99,9 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
   private due: DueSnapshot | null = null
   /** The offset with the include and exclude lists, while it waits for the first position. */
   private lists: (SourceItem | SourceRemoval)[] = []
-  private serverCheck = { dueMs: 0, status: '' }
+  private serverCheckMs = 0
   private lastSnapshot: Snapshot | null = null
-  /** The offset fields that track an incremental snapshot and the rereads of replaced tables. */
+  /** The offset fields that track an incremental snapshot. */
   private progress: SourceMap = {}
   private items: Items | null = null
   private readonly open = new Set<Database>()
@@ -118,7 +115,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     const { config, properties, log, signal } = context
     this.context = context
     this.partition = { server: config['topic.prefix'] }
-    const states = new TableStates({ server: config['topic.prefix'], log, isBefore: isReached })
+    const states = new TableStates({ config, log, isBefore: isReached })
     this.states = states
     this.events = new ChangeEvents({ config, properties, source: SOURCES[this.connector], log, context, states })
     this.source = new SourceInfo(this.connector, config['topic.prefix'])
@@ -221,7 +218,10 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
       for (const { path, shape } of await tables()) versions.add(path, shape, position)
     else await versions.takeOver(async () => (await tables()).map(({ path }) => path), position)
     this.position = position
-    this.progress = { ...progressFields(offset), ...rereadFields(offset) }
+    this.progress = progressFields(offset)
+    // Earlier releases listed the replaced tables that they had not finished reading.
+    const unread = JSON.parse(String(offset['replaced_tables'] ?? '{}')) as SourceMap
+    for (const name of new IncrementalSnapshot(unread, context.log).tables) states.mark(name, 'unread')
   }
 
   private rowsDeps(): RowsDeps {
@@ -256,18 +256,32 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     const start = this.position as BinlogPosition
     const hasGtids = await usesGtids(database)
     if (hasGtids && start.gtids === null) context.log.warn({ file: start.file }, WITHOUT_GTIDS)
-    await this.checkServer(database)
+    if (hasGtids) await checkLostTransactions(database, start)
+    yield* this.checkServer(database)
     const missing = missingTables(config)
     const reading = `reading changes since position ${start.pos} of ${start.file}`
-    const rereads = new Rereads({ ...this.rowsDeps(), includes: this.includes }, this.progress)
-    let shownVersion = 0
+    const tableNames = async (): Promise<readonly string[]> =>
+      (await readTables(database))
+        .filter(({ path }) => this.includes(path) && !events.signals.has(path))
+        .map(({ path }) => path.join('.'))
+    const position = (): BinlogPosition => reader.reached.position
+    const repairs = new Repairs({
+      context,
+      states,
+      source: new MySqlRepairSource({ ...this.rowsDeps(), tableNames, position }),
+    })
+    await using _ = { [Symbol.asyncDispose]: () => repairs.close() }
+    // A read that a restart has interrupted is finished by a repair.
+    for (const name of states.reading) states.abandonRead(name)
+    let shown = { version: 0, progress: '' }
     const setStatus = async (activity: string | null = null): Promise<void> => {
-      shownVersion = states.version
-      const notes = `${rereads.takeStatus()}${await missing.status(nameLister(database))}${states.status}`
-      context.status(`${activity ?? reading}${notes}${this.serverCheck.status}`)
+      shown = { version: states.version, progress: repairs.status }
+      context.status(
+        `${activity ?? reading}${await missing.status(nameLister(database))}${states.status}${repairs.status}`,
+      )
     }
     const foreignKeys = await new ForeignKeys(database, this.includes).load()
-    const reader = this.changeReader(database, { charsets, start, rereads, foreignKeys, setStatus })
+    const reader = this.changeReader(database, { charsets, start, repairs, tableNames, foreignKeys, setStatus })
     const chunks = events.signals.path === null ? null : new MySqlChunks({ context, events, database })
     const readRows = async (): Promise<void> => {
       if (chunks !== null) await readNextChunk(reader.snapshot, chunks, context)
@@ -282,18 +296,19 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
       onOverflow: (path) => (this.includes(path) ? states.mark(path.join('.'), 'uncommitted') : undefined),
     })
     const batches = prepared.defer(this.transactionsFrom(start, { hasGtids, serverId: config['database.server.id'] }))
-    for await (const batch of withTicks(batches, () => rereads.waitMs ?? (chunks && chunkWaitMs(reader)))) {
+    for await (const batch of withTicks(batches, () =>
+      Math.min(repairs.waitMs, (chunks && chunkWaitMs(reader)) ?? Infinity),
+    )) {
       const { heartbeats } = reader
       for await (const items of reader.read(batch)) {
         this.position = reader.reached.position
         this.progress = reader.reached.progress
-        if (states.version !== shownVersion) await setStatus()
+        if (states.version !== shown.version) await setStatus()
         yield items
       }
       if (reader.heartbeats > heartbeats) await runHeartbeatQuery(context, (query) => database.run(query))
-      const isCheckDue = hasElapsed(this.serverCheck.dueMs, SERVER_CHECK_MS)
-      if (isCheckDue) await this.checkServer(database)
-      if (isCheckDue || missing.isDue || rereads.hasNewStatus || states.version !== shownVersion) await setStatus()
+      if (hasElapsed(this.serverCheckMs, SERVER_CHECK_MS)) yield* this.checkServer(database)
+      if (missing.isDue || repairs.status !== shown.progress || states.version !== shown.version) await setStatus()
       await readRows()
     }
   }
@@ -310,12 +325,20 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     yield* filterCommitted(binlog, { isMariaDb, file, rereadBinlog: this.rereadBinlog })
   }
 
-  /** Repeats checks of the validation, because a failover can lead to a server with other settings. */
-  private async checkServer(database: Database): Promise<void> {
-    for (const path of await filteredTables(database, this.includes)) this.states.mark(path.join('.'), 'unlogged')
-    const warnings = checkProblems(await replicaProblems(database), this.context.properties)
-    const status = warnings.map((warning) => `; warning: ${warning}`).join('')
-    this.serverCheck = { dueMs: Date.now() + SERVER_CHECK_MS, status }
+  /**
+   * Repeats a check of the validation, because a failover can lead to a server with other settings. The tables are
+   * marked before the task fails, so that they are repaired once the server logs their changes again.
+   */
+  private async *checkServer(database: Database): Items {
+    this.serverCheckMs = Date.now() + SERVER_CHECK_MS
+    const unlogged = await findUnloggedChanges(database, this.context.config, this.includes)
+    if (unlogged === null) return
+    for (const { path } of await readTables(database))
+      if (unlogged.affects(path)) this.states.mark(path.join('.'), 'missed', unlogged.message)
+    const origin = { serverId: 0, seconds: Math.floor(Date.now() / 1000) }
+    const sourceOffset = { ...toOffset(this.position as BinlogPosition, origin), ...this.progress }
+    yield [{ sourcePartition: this.partition, sourceOffset, endsTransaction: true }]
+    throw new Error(unlogged.message)
   }
 
   private async gainGtids(cursor: LogCursor): Promise<void> {
@@ -334,14 +357,13 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     return config['include.schema.changes'] ? new SchemaChanges(deps) : null
   }
 
-  private changeReader(database: Database, { charsets, start, foreignKeys, ...reading }: StreamContext): ChangeReader {
+  private changeReader(
+    database: Database,
+    { charsets, start, foreignKeys, repairs, tableNames, setStatus }: StreamContext,
+  ): ChangeReader {
     const { context, events, source, partition, includes, progress, states } = this
     const { config, log } = context
     const { isMariaDb, runsComment, hasLowercaseNames } = database
-    const tableNames = async (): Promise<readonly string[]> =>
-      (await readTables(database))
-        .filter(({ path }) => includes(path) && !events.signals.has(path))
-        .map(({ path }) => path.join('.'))
     const versions = this.versions as TableVersions
     const tables = { config, events, charsets, versions, includes, tableNames, schemaChanges: this.schemaChanges() }
     const dialect = { runsComment, hasLowercaseNames }
@@ -350,12 +372,11 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     const replaced = new ReplacedTables({
       ...this.rowsDeps(),
       ...dialect,
-      ...reading,
+      setStatus,
       rereadBinlog: this.rereadBinlog,
       versions,
       isMissedBySnapshot,
     })
-    const { rereads } = reading
     return new ChangeReader(
       {
         ...tables,
@@ -367,7 +388,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
         foreignKeys,
         onCascade: (path) => states.mark(path.join('.'), 'cascaded'),
         replaced,
-        rereads,
+        repairs,
         progress,
         log,
         gainGtids: (cursor) => this.gainGtids(cursor),

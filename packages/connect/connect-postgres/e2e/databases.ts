@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { runSource, type SourceMap, type SourceRun, type SourceRunOptions } from '@millrace/connect'
+import { runSource, type SourceMap, type SourceRecord, type SourceRun, type SourceRunOptions } from '@millrace/connect'
 import { startServer, type TestServer } from '@millrace/test-servers'
 import { Client } from 'pg'
 import { onTestFinished, vi } from 'vitest'
@@ -12,6 +12,8 @@ export interface Database extends AsyncDisposable {
   readonly sql: Client
   /** The settings of a connector that captures this database, with the topic prefix `t`. */
   readonly properties: Readonly<Record<string, string>>
+  /** The records that all runs of the connector have written. */
+  readonly topics: readonly SourceRecord[]
   /** Runs the connector. */
   read(more?: Readonly<Record<string, string>>, options?: SourceRunOptions): Promise<SourceRun>
   /** Returns the slot's confirmed LSN. Transactions committed before it are not sent again. */
@@ -53,11 +55,13 @@ export async function createDatabase(server: TestServer, statements: string): Pr
     'database.dbname': name,
     'slot.name': name,
   }
+  const topics: SourceRecord[] = []
   return {
     sql,
     properties,
+    topics,
     async read(more = {}, options = {}) {
-      const run = await runSource(postgres, { ...properties, ...more }, options)
+      const run = await runSource(postgres, { ...properties, ...more }, { topics, ...options })
       const [take, stop] = [run.take.bind(run), run.stop.bind(run)]
       // A worker commits the start of a snapshot by itself, so a test that only watches the status need not.
       const timer = setInterval(() => {

@@ -58,10 +58,10 @@ export const CONFIG = {
   'schema.exclude.list': { type: 'LIST', default: [], doc: 'Regular expressions for the schemas to exclude.' },
   'snapshot.mode': {
     type: 'STRING',
-    default: 'initial',
+    default: 'when_needed',
     oneOf: ['initial', 'always', 'initial_only', 'no_data', 'never', 'when_needed'],
     importance: 'MEDIUM',
-    doc: 'When to take a snapshot: at the first start, at every start, once and then stop, never, or when changes are missing.',
+    doc: 'When to take a snapshot: at the first start, at every start, once and then stop, never, or at the first start and when changes are missing.',
   },
   'snapshot.select.statement.overrides': {
     type: 'STRING',

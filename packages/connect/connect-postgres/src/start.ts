@@ -1,5 +1,5 @@
 import { AFTER_GAP } from '@millrace/cdc'
-import { hasStrictGuards, type Logger, pause, type SourceMap } from '@millrace/connect'
+import { type Logger, pause, type SourceMap } from '@millrace/connect'
 import type { PostgresConfig } from './config.ts'
 import type { Publications } from './publications/own-publications.ts'
 import {
@@ -175,11 +175,11 @@ async function usablePosition(
   const { config, log } = deps.context
   const mode = config['snapshot.mode']
   if (mode === 'initial_only') return position
-  const gap =
-    (await gapAfter(position, slot, link)) ??
-    unpublishedAfter(position, slot, deps.publications) ??
-    (await unprovenSlot(position, slot, deps))
-  if (gap === null) return position
+  const gap = (await gapAfter(position, slot, link)) ?? unpublishedAfter(position, slot, deps.publications)
+  if (gap === null) {
+    await checkUnprovenSlot(position, slot, deps)
+    return position
+  }
   if (mode !== 'when_needed' && (mode !== 'always' || deps.last !== null))
     throw new Error(
       `Changes are missing: ${gap}. Take a new snapshot with snapshot.mode=when_needed, or reset the offsets of the connector.`,
@@ -190,30 +190,25 @@ async function usablePosition(
 
 /**
  * Handles a slot that is ahead of Debezium's offset. It may be a new slot, but Debezium also advances its own slot
- * while the tables are idle. So this counts as a gap only with strict guards, and otherwise leaves a warning.
+ * while the tables are idle. A comparison of all tables tells which.
  */
-async function unprovenSlot(position: Position, slot: Slot | null, deps: StartDeps): Promise<string | null> {
+async function checkUnprovenSlot(position: Position, slot: Slot | null, deps: StartDeps): Promise<void> {
   const reached = Math.max(position.committed, position.change)
   // The restart LSN of Debezium's own slot stays behind the offset for much longer than the confirmed LSN does.
-  if (position.identity !== null || slot === null || slot.restart <= reached) return null
+  if (position.identity !== null || slot === null || slot.restart <= reached) return
   const reason = `the slot begins at ${formatLsn(slot.confirmed)}, after Debezium's offset ${formatLsn(reached)}, and may have been recreated`
-  if (hasStrictGuards(deps.context.properties)) return reason
   await markAll(deps, reason)
-  return null
 }
 
 /**
- * Handles a slot that has advanced although the connector has no offset and takes no snapshot. After a restore of the
- * Kafka cluster the topics lack changes, but after a reset of the offsets they do not.
+ * Handles a slot that has advanced although the connector has no offset. After a restore of the Kafka cluster the topics
+ * lack changes. After a reset of the offsets, nothing tells which tables were replaced or unpublished before it.
  */
 async function checkLostOffset(deps: StartDeps, { confirmed }: Slot): Promise<void> {
-  const { context, offset, publications } = deps
+  const { offset, publications } = deps
   if (offset !== null || publications.own === null || confirmed <= publications.since) return
   const reason = `the connector has no offset, but has advanced its slot to ${formatLsn(confirmed)}, as after a restore of the Kafka cluster`
-  if (!hasStrictGuards(context.properties)) return markAll(deps, reason)
-  throw new Error(
-    `Changes may be missing: ${reason}. Take a snapshot with snapshot.mode=when_needed, or drop the slot to stream only new changes.`,
-  )
+  await markAll(deps, reason)
 }
 
 async function markAll({ context, events, publications, sql, states }: StartDeps, reason: string): Promise<void> {
@@ -280,7 +275,7 @@ async function freshStart(
   const isUsable = slot !== null && !slot.isLost
   const hasChanges = isUsable && (last?.committed ?? slot.confirmed) >= publications.since
   const resumed = hasChanges ? { ...(last ?? startAt(slot.confirmed)), ...state } : null
-  if (hasChanges && !isWanted) await checkLostOffset(deps, slot)
+  if (hasChanges) await checkLostOffset(deps, slot)
   if (resumed !== null && !isWanted) return { position: resumed, snapshot: null }
   if (slot?.isLost === true) await sql.query('SELECT pg_drop_replication_slot($1)', [config['slot.name']])
   if (isWanted) await pause(config['snapshot.delay.ms'], { signal: context.signal })

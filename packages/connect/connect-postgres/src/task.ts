@@ -4,13 +4,16 @@ import {
   ChangeEvents,
   hasElapsed,
   readNextChunk,
+  type Repairs,
   runHeartbeatQuery,
   type SourceItem,
+  splitName,
   type TableStates,
 } from '@millrace/cdc'
 import type { SourceContext, SourceMap, SourcePosition, SourceRemoval, SourceTask } from '@millrace/connect'
 import { type Client, DatabaseError } from 'pg'
-import { ChangeReader, type ReaderDeps } from './changes/change-reader.ts'
+import type { ChangeReader } from './changes/change-reader.ts'
+import { openReader } from './changes/open-reader.ts'
 import { SOURCE } from './changes/source-info.ts'
 import type { PostgresConfig } from './config.ts'
 import type { Publications } from './publications/own-publications.ts'
@@ -22,23 +25,21 @@ import { findSlot, keepSlot } from './replication/slot.ts'
 import { closeClient, connect, queryWithTimeout } from './server/connection.ts'
 import { batchBytes } from './server/copy-reader.ts'
 import { awaitResponse, asLostConnection, LostConnection } from './server/errors.ts'
-import { committingTransactions, isInRecovery, untilVisible } from './server/visibility.ts'
+import { committingTransactions, isInRecovery } from './server/visibility.ts'
 import { PostgresChunks } from './snapshot/chunk-source.ts'
 import { AddedTables } from './snapshot/added-tables.ts'
 import type { PendingSnapshot } from './snapshot/pending-snapshot.ts'
 import type { Snapshot } from './snapshot/snapshot.ts'
 import { slotLostError, prepareStart } from './start.ts'
-import { readableTable } from './tables/catalog.ts'
-import { loggedNames } from './tables/column-names.ts'
 import { missingTables, nameLister, tableFilter } from './tables/table-filter.ts'
-import { isRepublished, originOf, slotHorizon, tablesBefore } from './tables/current-tables.ts'
-import { publishedTables } from './tables/published-tables.ts'
+import { slotHorizon, tablesBefore } from './tables/current-tables.ts'
 import { setIdentities } from './tables/identity-autoset.ts'
 import { KnownTables } from './tables/known-tables.ts'
-import { TopicTables } from './tables/topic-tables.ts'
+import { tableKey, TopicTables } from './tables/topic-tables.ts'
 
 /** The longest that `poll` waits for changes, so that heartbeats and offsets are still sent while tables are idle. */
 const IDLE_MS = 1_000
+const MIN_WAIT_MS = 10
 const RETRY_MS = 1_000
 const COMMIT_CHECK_MS = 50
 /** How many status updates may go unanswered before the task checks on the server. */
@@ -77,6 +78,9 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   private chunks: PostgresChunks | null = null
   private publications: Publications = { names: [], own: null, isNew: false, since: 0 }
   private later: AddedTables | null = null
+  private repairs: Repairs | null = null
+  /** The offsets that tell `millrace connector verify` how far its repair is. They wait for the next items. */
+  private reports: (SourcePosition | SourceRemoval)[] = []
   private newTables: readonly number[] = []
   private lastIdleMs = 0
   /**
@@ -99,7 +103,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   async poll(): Promise<readonly (SourceItem | SourceRemoval)[]> {
     const items = await this.next()
     this.lastOffset = items.at(-1)?.sourceOffset ?? this.lastOffset
-    return this.events.saveWith(items)
+    return this.events.saveWith(this.reports.length === 0 ? items : [...this.reports.splice(0), ...items])
   }
 
   private async next(): Promise<readonly SourceItem[]> {
@@ -217,10 +221,12 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
       this.position = log.position
       return rows
     }
+    const repaired = await this.repair(log)
+    if (repaired !== null) return repaired
     if (this.chunks !== null) await readNextChunk(log.snapshot, this.chunks, this.context)
     await this.chunks?.checkWatermarks(log.snapshot, log.position.committed)
     const hasNext = log.hasWaiting || log.isAtLimit
-    const chunks = hasNext ? [] : await replication.next(IDLE_MS)
+    const chunks = hasNext ? [] : await replication.next(Math.max(MIN_WAIT_MS, this.repairs?.waitMs ?? IDLE_MS))
     // The changes after a promotion belong to a new timeline, which their offsets must name.
     if (this.isOnStandby && !(await isInRecovery(sql))) throw new LostConnection('The standby was promoted.')
     if (!hasNext && chunks.length === 0) await this.checkSilence(replication, sql)
@@ -234,13 +240,26 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     return items
   }
 
+  /** Runs the next step of a repair. Returns null if it has nothing to write. */
+  private async repair(log: ChangeReader): Promise<readonly SourceItem[] | null> {
+    const step = log.isBetweenTransactions && this.later?.isReading === false ? await this.repairs?.step() : null
+    if (!step) return null
+    if (step.reloaded !== undefined) {
+      log.tables.topics.release(tableKey(splitName(step.reloaded)))
+      log.noteTables()
+    }
+    this.reports.push(...step.offsets)
+    this.position = log.position
+    return log.repairItems(step.window)
+  }
+
   /** Returns any due heartbeats, and an offset that moves past changes that produced no records. */
   private async idleItems(log: ChangeReader, sql: Client): Promise<readonly SourceItem[]> {
     const items: SourceItem[] = []
     if (hasElapsed(this.lastIdleMs + IDLE_MS, IDLE_MS)) {
       this.lastIdleMs = Date.now()
       const rows = log.snapshot.table === null ? '' : `, and the rows of ${log.snapshot.table}`
-      const more = `${rows}${this.states.status}${this.later?.waiting ?? ''}${await this.missing.status(nameLister(sql))}`
+      const more = `${rows}${this.states.status}${this.repairs?.status ?? ''}${this.later?.waiting ?? ''}${await this.missing.status(nameLister(sql))}`
       const activity = this.pending === null ? 'reading changes' : 'snapshot: reading the earlier changes'
       this.context.status(`${activity} at ${formatLsn(log.position.committed)}${more}`)
       const idle = log.idlePosition()
@@ -265,16 +284,17 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     const position = { ...last, horizon, known }
     this.replication = await this.openSlot(sql, position)
     if (this.replication === null) return []
-    const log = this.changeReader(position)
+    const deps = { context, events, partition, publications, states, sql }
+    const chunks = new PostgresChunks({ ...deps, earlier: await committingTransactions(sql) })
+    const { log, repairs } = openReader(deps, { position, chunks, readsIncluded: isPublisher || pending !== null })
     this.log = log
     await log.tables.keys.findGone(sql)
     log.stopAt(pending?.open.lsn ?? Infinity)
     if (pending !== null) return []
-    const earlier = await committingTransactions(sql)
     const items = await this.nextChanges(sql)
-    if (events.signals.path !== null) this.chunks = new PostgresChunks({ context, events, publications, sql, earlier })
-    const start = { newTables, startPosition: position }
-    this.later = new AddedTables({ context, events, partition, publications, states, sql, log, ...start })
+    if (events.signals.path !== null) this.chunks = chunks
+    this.later = new AddedTables({ ...deps, log, newTables, startPosition: position })
+    this.repairs = repairs
     return items
   }
 
@@ -314,31 +334,6 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     return this.publications.own !== null || this.context.config['publication.autocreate.mode'] === 'filtered'
   }
 
-  private changeReader(position: Position): ChangeReader {
-    const { context, events, partition, publications, states } = this
-    const { config, log } = context
-    const describe: ReaderDeps['describe'] = async (table, transaction, earlier) => {
-      if (transaction !== null) await untilVisible(this.sql as Client, transaction, table.id)
-      return readableTable(this.sql as Client, config, table, earlier)
-    }
-    const origin: ReaderDeps['originOf'] = (id) =>
-      originOf(this.sql as Client, id, { horizon: this.log?.position.horizon ?? null, publications })
-    const readsIncluded = this.isPublisher || this.pending !== null
-    const includes = tableFilter(config, events)
-    const tables = async (): Promise<readonly string[]> => {
-      const published = await publishedTables(this.sql as Client, this.publications)
-      return published
-        .filter(({ path }) => includes(path) && !events.signals.has(path))
-        .map(({ path }) => path.join('.'))
-    }
-    const names: ReaderDeps['loggedNames'] = (table, transaction) => loggedNames(this.sql as Client, table, transaction)
-    const republished: ReaderDeps['isRepublished'] = (id, transaction) =>
-      isRepublished(this.sql as Client, id, { transaction, publications })
-    const lookups = { describe, loggedNames: names, originOf: origin, isRepublished: republished }
-    const catalog = { ...lookups, includes, tables, readsIncluded }
-    return new ChangeReader({ config, events, states, partition, position, log, ...catalog })
-  }
-
   /**
    * If the server has stopped replying to status updates, checks whether the replication session is still alive. A
    * silent server is either unreachable, or busy decoding a very large transaction.
@@ -358,12 +353,13 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   }
 
   private async stopStreaming(): Promise<void> {
-    const { later, replication } = this
+    const { later, repairs, replication } = this
+    this.repairs = null
     this.replication = null
     this.log = null
     this.chunks = null
     this.later = null
-    await Promise.all([later?.close(), replication?.close()])
+    await Promise.all([later?.close(), repairs?.close(), replication?.close()])
   }
 
   private async disconnect(): Promise<void> {

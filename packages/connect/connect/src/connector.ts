@@ -9,7 +9,7 @@ import type {
   SourceRemoval,
   TopicPartition,
 } from './record.ts'
-import type { SinkVerifier, SourceVerifier } from './verifier.ts'
+import type { CompareOptions, SinkVerifier, SourceVerifier, TableComparison } from './verifier.ts'
 
 /** A configuration as Kafka Connect's REST API represents it. */
 export type Properties = Readonly<Record<string, string>>
@@ -151,6 +151,11 @@ export interface SourceContext<Config> extends TaskContext<Config> {
   offset(partition: SourceMap): Promise<SourceMap | null>
   /** Returns all committed offsets of the connector. Recent commits from other workers may not be visible yet. */
   offsets(): Promise<readonly SourcePosition[]>
+  /**
+   * Compares a table of the connector's `verifier` with its topic, or rejects with the reason why that is impossible.
+   * The comparison waits for the task to catch up, so `poll` must not wait for it.
+   */
+  compare(table: string, options: CompareOptions): Promise<TableComparison>
 }
 
 /**

@@ -45,8 +45,8 @@ export type { Field, Schema, SchemaType } from './schema.ts'
 export type {
   Cell,
   ComparedColumn,
+  CompareOptions,
   KeyedRow,
-  KeyWatch,
   OpenSourceTable,
   RowChange,
   RowImage,
@@ -55,5 +55,6 @@ export type {
   SourceRow,
   SourceTable,
   SourceVerifier,
+  TableComparison,
   Wait,
 } from './verifier.ts'

@@ -1,4 +1,4 @@
-import type { Data, SinkRecord, SourceRecord } from './record.ts'
+import type { Data, SinkRecord, SourcePosition, SourceRecord } from './record.ts'
 
 /**
  * A condition that the worker polls until it holds. The function returns null once the condition holds. Until then, it
@@ -17,11 +17,14 @@ export interface SourceVerifier {
   visibility(): Promise<Wait>
   /**
    * Returns a {@link Wait} that ends when the committed offsets cover all changes that are visible now, and no snapshot
-   * is in progress.
+   * is in progress. If a table is given, the snapshots of other tables do not matter.
    */
-  delivery(): Promise<Wait>
-  /** The reason why the connector cannot repair its topics, or null if it can. */
-  readonly repairProblem: string | null
+  delivery(table?: string): Promise<Wait>
+  /**
+   * Returns the offset that asks the task to repair the topics of these tables. The worker stores it. The task reports
+   * its progress in the field `progress`, and removes the offset when it is done.
+   */
+  repairRequest?(tables: readonly string[]): SourcePosition
   /**
    * The placeholder for a column value that the database did not send because it was unchanged. Default:
    * `__debezium_unavailable_value`.
@@ -46,11 +49,11 @@ export interface SourceTable {
 /** A table row, converted to the record that a snapshot would emit. */
 export interface SourceRow {
   readonly record: SourceRecord
-  /** The row's locator: a string that identifies the row in a call to `reread`. */
+  /** The row's locator: a string that tells the connector which row to read again. */
   readonly place: string
 }
 
-/** Reads and repairs a table of a source. */
+/** Reads a table of a source. */
 export interface OpenSourceTable {
   /** The record of an arbitrary row, synthesized if the table is empty. */
   readonly example: SourceRecord
@@ -58,23 +61,30 @@ export interface OpenSourceTable {
   deletion(key?: Data): readonly SourceRecord[]
   /** Reads all rows, one key range at a time. Each key is read once. */
   rows(): AsyncIterable<readonly SourceRow[]>
-  /** Signals the task to emit the given rows again, or all rows if `locators` is null. */
-  reread(locators: readonly string[] | null): Promise<void>
-  /**
-   * Signals the task to start tracking which keys change. Tracking begins at the current position of the database's
-   * log.
-   */
-  watch(): Promise<KeyWatch>
-  /** Called at the end of a repair if the topic equals the table, so that the task can clear its warnings. */
-  confirm?(): Promise<void>
 }
 
-/** Controls a watch, during which the task tracks which keys of a table change. */
-export interface KeyWatch {
-  /** Requests delete events for the given keys, except those that have changed since the watch began. */
-  remove(keys: readonly Data[]): Promise<void>
-  /** Signals the task to stop tracking the keys. */
-  end(): Promise<void>
+/** Options of `SourceContext.compare`. */
+export interface CompareOptions {
+  readonly signal: AbortSignal
+  /** Whether the table's key has changed, so that equal values in other key fields are not the same key. */
+  readonly hasNewKey: boolean
+  /** Called about once a second with the number of rows and records that have been read. */
+  readonly onProgress: (count: number) => void
+}
+
+/** How a topic differs from its table. The differences are kept in temporary files until this is disposed. */
+export interface TableComparison extends AsyncDisposable {
+  /** The number of rows in the table. */
+  readonly rows: number
+  /** The number of keys that only the topic has, that only the table has, and whose values differ. */
+  readonly counts: Readonly<Record<'surplus' | 'missing' | 'changed', number>>
+  /**
+   * Yields the keys that only the topic has. A key whose row was written after the comparison is left out. This holds
+   * only if each batch is requested in `poll` between two transactions, and that call returns its delete events.
+   */
+  surplusKeys(): AsyncIterable<readonly Data[]>
+  /** Yields the locators of the changed rows, and of the missing ones if they are wanted. */
+  locators(options: { readonly withMissing: boolean }): AsyncIterable<readonly string[]>
 }
 
 /** A column value as canonical text, or `false` if the record marks it as unchanged. */

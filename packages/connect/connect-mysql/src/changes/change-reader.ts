@@ -6,8 +6,10 @@ import {
   namesTables,
   type Pattern,
   progressFields,
+  type Repairs,
   type Row,
   type SourceItem,
+  splitName,
   type TableStates,
 } from '@millrace/cdc'
 import type { Logger, SourceMap, SourceRecord, SourceRemoval } from '@millrace/connect'
@@ -20,12 +22,11 @@ import { type Dialect, parseQueryEvent } from '../statements/statement.ts'
 import type { Path } from '../statements/alter-table.ts'
 import { type CapturedTable, type Rows, toRows } from '../tables/captured-table.ts'
 import { currentChange } from '../tables/hidden-columns.ts'
-import type { BinlogCoordinates } from '../tables/schema-history.ts'
+import { type BinlogCoordinates, toCoordinates } from '../tables/schema-history.ts'
 import type { TableChange } from '../tables/versions.ts'
 import { LogCursor } from './cursor.ts'
 import { type KnownTable, LoggedTables, type LoggedTablesDeps } from './logged-tables.ts'
 import type { ReplacedTables } from './replaced-tables.ts'
-import { toOffsetFields, type Rereads } from './rereads.ts'
 import type { SchemaChange, SchemaChanges } from './schema-changes.ts'
 import { formatPosition, SessionSettings } from './session-settings.ts'
 import type { CommitInfo, SourceInfo } from './source-info.ts'
@@ -35,7 +36,7 @@ export interface ReaderDeps extends LoggedTablesDeps, Dialect {
   readonly partition: SourceMap
   readonly states: TableStates<BinlogCoordinates>
   readonly replaced: ReplacedTables
-  readonly rereads: Rereads
+  readonly repairs: Repairs
   /** Builds the schema change records. Null unless `include.schema.changes` is enabled. */
   readonly schemaChanges: SchemaChanges | null
   /** The incremental snapshot fields of the last offset. */
@@ -134,9 +135,9 @@ export class ChangeReader {
     }
     const last = events.at(-1)
     if (last !== undefined) this.advanceTo(last.header)
-    await this.reread()
     const items = this.take()
     if (items.length > 0) yield items
+    yield* this.repair()
   }
 
   /** Advances the offset, even over changes to tables that are not captured. */
@@ -152,24 +153,28 @@ export class ChangeReader {
     this.heartbeats += beats.length
   }
 
-  private async reread(): Promise<void> {
-    const { cursor, snapshot } = this
-    const { rereads, events, partition: sourcePartition } = this.deps
-    const before = rereads.progress
-    const window = await rereads.step(cursor.isWithinTransaction ? null : cursor.position)
-    if (window === null && rereads.progress === before) return
-    if (window !== null) {
-      const header = { serverId: 0, end: cursor.position.pos, size: 0 }
-      const source = this.buildSource(header, { path: window.path, snapshot: 'incremental', row: 0 })
-      const offsetWith = (at: SourceMap): SourceMap => ({
-        ...this.offsetWith(snapshot.progress),
-        ...toOffsetFields(at),
-      })
-      for (const record of events.windowRecords(window, { source, sourcePartition, offsetWith }))
-        this.items.push(record)
+  /** Runs the next step of a repair. All earlier records must have been returned. */
+  private async *repair(): Items {
+    const { cursor } = this
+    const { repairs, replaced, events, partition: sourcePartition } = this.deps
+    const step = cursor.isBetweenTransactions ? await repairs.step() : null
+    if (step === null) return
+    const position = { sourcePartition, sourceOffset: this.offset }
+    const header = { serverId: 0, end: cursor.position.pos, size: 0 }
+    const source = (path: Path): Row => this.buildSource(header, { path, snapshot: 'incremental', row: 0 })
+    if (step.window !== undefined) {
+      const at = { source: source(step.window.path), sourcePartition, offsetWith: () => this.offset }
+      for (const record of events.windowRecords(step.window, at)) this.items.push(record)
     }
-    this.offset = this.offsetWith(snapshot.progress)
-    this.items.push({ sourcePartition, sourceOffset: this.offset, endsTransaction: true })
+    if (step.reloaded !== undefined) {
+      const cause = { coordinates: toCoordinates(cursor.position), position, source }
+      for await (const records of replaced.reload(splitName(step.reloaded), cause)) {
+        this.items.push(...asTransaction(records))
+        yield this.take()
+      }
+      this.tables.forget()
+    }
+    yield [...this.take(), ...step.offsets, { ...position, endsTransaction: true }]
   }
 
   private note({ serverId }: EventHeader): void {
@@ -179,13 +184,13 @@ export class ChangeReader {
   }
 
   private offsetWith(progress: SourceMap): SourceMap {
-    return { ...toOffset(this.noted, this.origin), ...progress, ...this.deps.rereads.progress }
+    return { ...toOffset(this.noted, this.origin), ...progress }
   }
 
   private take(): readonly (SourceItem | SourceRemoval)[] {
     const items = [...this.deps.versions.changes(), ...this.items]
     this.items = []
-    this.taken = { position: this.noted, progress: { ...this.snapshot.progress, ...this.deps.rereads.progress } }
+    this.taken = { position: this.noted, progress: this.snapshot.progress }
     return items
   }
 
@@ -249,6 +254,7 @@ export class ChangeReader {
     const hasChanges = cursor.position.event > 0
     const wasWithin = cursor.isWithinTransaction
     cursor.commit(header.end, xa)
+    this.tables.onCommit()
     this.hasExactTime = false
     const isNumbered = wasWithin && deps.config['provide.transaction.metadata']
     if (!hasChanges && !isNumbered) return
@@ -267,7 +273,7 @@ export class ChangeReader {
     const tables = statement === null ? [] : await this.tables.applyDdl(statement, coordinates)
     const emptied = await this.tables.truncatedTable(statement, coordinates)
     for (const { path } of emptied === null ? tables : [emptied])
-      for (const snapshot of [this.snapshot, deps.rereads.snapshot]) snapshot.onTableReplaced(path)
+      for (const snapshot of [this.snapshot, deps.repairs.snapshot]) snapshot.onTableAltered(path)
     if (cursor.isWithinTransaction) {
       yield* this.replace(tables, header, coordinates)
       cursor.next()
@@ -418,7 +424,7 @@ export class ChangeReader {
       const records = table.events.records({ ...changed, ...position, previousOffset, source })
       const seen = { ...changed, isSkipped: records.length === 0 }
       this.snapshot.change(table.path, changed.operation, seen)
-      this.deps.rereads.snapshot.change(table.path, changed.operation, seen)
+      this.deps.repairs.snapshot.change(table.path, changed.operation, seen)
       return records
     } catch (error) {
       events.failed(error, position)

@@ -53,6 +53,11 @@ export class LogCursor {
     return this.event !== null
   }
 
+  /** Whether no transaction has begun, and none waits to be resumed. */
+  get isBetweenTransactions(): boolean {
+    return this.event === null && this.gtid === null && this.partial === null
+  }
+
   /** Whether a part of the transaction was delivered before a restart. */
   get isResumed(): boolean {
     return this.skipped !== NOTHING

@@ -56,6 +56,16 @@ export class LoggedTables {
     return this.byId.get(id)?.known ?? null
   }
 
+  /** Called when a transaction ends. The server describes its tables again for each statement, often with new IDs. */
+  onCommit(): void {
+    this.byId.clear()
+  }
+
+  /** Discards the cached tables, because their versions have changed. */
+  forget(): void {
+    this.described.clear()
+  }
+
   checkCascades(event: RowsEvent): void {
     this.byId.get(event.table)?.watch?.(event)
   }

@@ -1,4 +1,4 @@
-import { type Row, snapshotFilter } from '@millrace/cdc'
+import { type Row, snapshotFilter, writesTruncates } from '@millrace/cdc'
 import type { SourcePosition, SourceRecord } from '@millrace/connect'
 import type { RereadBinlog } from '../binlog/committed.ts'
 import { type RowsDeps, tableRows } from '../snapshot/table-rows.ts'
@@ -10,12 +10,10 @@ import { hasRows, lockMetadata, readTables } from '../tables/catalog.ts'
 import type { BinlogCoordinates } from '../tables/schema-history.ts'
 import type { TableChange, TableVersions } from '../tables/versions.ts'
 import { lookAhead } from './look-ahead.ts'
-import type { Rereads } from './rereads.ts'
 
 export interface ReplacedDeps extends RowsDeps, Dialect {
   readonly versions: TableVersions
   readonly rereadBinlog: RereadBinlog
-  readonly rereads: Rereads
   readonly isMissedBySnapshot: (path: Path, statement: BinlogCoordinates) => boolean
   /** Sets the task status to the current activity. Pass null when streaming resumes. */
   readonly setStatus: (activity: string | null) => Promise<void>
@@ -36,13 +34,16 @@ export interface Cause {
 
 const EXCLUDED = 'a statement replaced its rows, and snapshot.include.collection.list excludes it'
 
+const UNREADABLE = 'its first changes were skipped, because their columns are unknown without binlog_row_metadata=FULL'
+
+type ReadTable = Pick<TableChange, 'path' | 'shape' | 'isRepeated'>
 type Records = AsyncGenerator<readonly SourceRecord[], void, void>
 
 /**
  * Resynchronizes a topic with its table after a statement changed rows without logging row events. It emits a truncate
  * event, then the table's current rows.
  *
- * The rows are normally read in chunks while streaming continues. Streaming pauses only if the table has no key, or if
+ * The rows are normally left to a repair, while streaming continues. Streaming pauses only if the table has no key, or if
  * the preceding snapshot missed the table.
  */
 export class ReplacedTables {
@@ -53,30 +54,29 @@ export class ReplacedTables {
   }
 
   async *resync(change: TableChange, cause: Cause): Records {
-    const { context, events, states, rereads } = this.deps
+    const { context, events, states } = this.deps
     const { kind, path, hadTable } = change
     const table = path.join('.')
     if (events.signals.has(path)) return
-    if (kind === 'gone' || kind === 'created') rereads.cancel(path)
     if (kind === 'gone') {
       // No repair could end the warnings about a missing table. The schema history tells if its name is reused.
       states.onTruncated(table)
       states.forgetRead(table)
     }
-    if (kind === 'altered') yield* this.onAltered(change, cause)
+    if (kind === 'altered') await this.onAltered(change)
     if (kind === 'gone' || kind === 'altered') return
     if (change.isEmpty) {
       states.beginRead(table)
       states.finishRead(table, cause.coordinates)
     }
-    const isSkipped = context.config['skipped.operations'].includes('t')
+    const isSkipped = !writesTruncates(context.config)
     const isChosen = snapshotFilter(context.config, events)(change)
-    // If rows were only removed and truncate events are skipped, rereading is useless: it would not reveal which rows
-    // are gone.
+    // If rows were only removed, a repair finds them. Only a truncate event makes it necessary to read the others again.
     const needsRows = kind !== 'created' && (kind !== 'reduced' || !isSkipped)
     if (hadTable && isSkipped) states.mark(table, kind === 'reduced' ? 'partition' : 'former')
     if (needsRows && !isChosen) states.mark(table, hadTable ? 'missed' : 'unread', EXCLUDED)
-    const truncates = hadTable && (isChosen || !needsRows)
+    // A truncate event must not empty the topic of a table that still has rows, unless they are read again.
+    const truncates = hadTable && (needsRows ? isChosen : kind === 'created')
     const withRows = needsRows && isChosen
     if (withRows || change.shape === null) yield* this.read(change, cause, { truncates, withRows })
     else if (truncates) yield this.truncation(path, change.shape, cause)
@@ -86,25 +86,26 @@ export class ReplacedTables {
   /** Called for `TRUNCATE TABLE`, before its event. */
   onTruncated(path: Path): void {
     const { context, events, states } = this.deps
-    if (context.config['skipped.operations'].includes('t') && !events.signals.has(path))
-      states.mark(path.join('.'), 'gap')
+    if (!writesTruncates(context.config) && !events.signals.has(path)) states.mark(path.join('.'), 'gap')
   }
 
-  private async *onAltered(change: TableChange, cause: Cause): Records {
-    const { catalog, context, events, states, rereads } = this.deps
-    const { path, rows } = change
-    const table = path.join('.')
-    const isReading = rereads.has(path)
-    // After an interrupted snapshot, older changes are replayed over the rows of the next one, and undo the statement.
-    const isUndone = states.isOutdated(table, cause.coordinates) && snapshotFilter(context.config, events)(change)
-    const needsRows = rows === 'altered' && (isReading || isUndone)
-    const isKeyless = (isReading || needsRows) && (await this.isKeyless(path))
-    if (needsRows && !isKeyless) rereads.request(path)
-    else if (rows !== null && (rows !== 'altered' || (await hasRows(catalog, path)))) states.mark(table, rows)
-    if (!isReading || !isKeyless) return
-    // Chunks need a key, so a table that loses its key is read again from the start, in one pass.
-    yield* this.read(change, cause, { truncates: true, withRows: true })
+  /** Empties the topic of a table without a key, and writes all its rows again. */
+  async *reload(path: Path, cause: Cause): Records {
+    const shape = await this.deps.versions.last(path, cause.coordinates)
+    yield* this.read({ path, shape, isRepeated: false }, cause, { truncates: true, withRows: true })
     await this.deps.setStatus(null)
+  }
+
+  private async onAltered({ path, rows }: TableChange): Promise<void> {
+    const { catalog, states } = this.deps
+    if (rows !== null && (rows !== 'altered' || (await hasRows(catalog, path)))) states.mark(path.join('.'), rows)
+  }
+
+  /** Leaves the rows of a table with a key to a repair, which reads them in chunks while streaming continues. */
+  private markUnread(path: Path): void {
+    const { states } = this.deps
+    states.forgetRead(path.join('.'))
+    states.mark(path.join('.'), 'unread', 'a statement replaced its rows')
   }
 
   private async isKeyless(path: Path): Promise<boolean> {
@@ -116,19 +117,18 @@ export class ReplacedTables {
   }
 
   private async *read(
-    change: TableChange,
+    change: ReadTable,
     cause: Cause,
     { truncates, withRows }: { readonly truncates: boolean; readonly withRows: boolean },
   ): Records {
-    const { catalog, context, events, versions, states, rereads, setStatus } = this.deps
+    const { catalog, context, events, versions, states, setStatus } = this.deps
     const { path } = change
     if (withRows) states.beginRead(path.join('.'))
     const isKeyless = await this.isKeyless(path)
     const isBlocking = isKeyless || this.deps.isMissedBySnapshot(path, cause.coordinates)
     if (!isBlocking && change.shape !== null) {
       if (truncates) yield this.truncation(path, change.shape, cause)
-      rereads.request(path)
-      return
+      return this.markUnread(path)
     }
     await setStatus(`reading ${path.join('.')}, because a statement replaced its rows`)
     // Lock the table only if it has no key. Reading such a table without duplicates requires the exact binlog position
@@ -144,14 +144,10 @@ export class ReplacedTables {
     // duplicated.
     if (truncates || (withRows && isKeyless && change.isRepeated))
       yield this.truncation(path, change.shape ?? view.tables[0]?.shape ?? versions.known(path), cause)
-    // Warn only now, because a truncate event clears the table's warnings.
-    if (isUnreadable) states.mark(path.join('.'), 'merged')
+    // Mark the table only now, because a truncate event clears its marks.
+    if (isUnreadable) states.mark(path.join('.'), 'missed', UNREADABLE)
     if (!withRows && !(isCovered && snapshotFilter(context.config, events)(change))) return
-    if (!isBlocking && view.tables[0]?.shape.key.length !== 0) {
-      rereads.request(path)
-      return
-    }
-    rereads.cancel(path)
+    if (!isBlocking && view.tables[0]?.shape.key.length !== 0) return this.markUnread(path)
     states.beginRead(path.join('.'))
     for await (const rows of tableRows(view.database, path, this.deps)) {
       const source = cause.source(path, 'incremental')
@@ -169,7 +165,7 @@ export class ReplacedTables {
    * - The table has no key, so consumers could not detect duplicates.
    */
   private async storeColumns(
-    { path, shape: known }: TableChange,
+    { path, shape: known }: ReadTable,
     {
       view,
       coordinates,

@@ -29,11 +29,6 @@ export class ForeignKeys {
     this.includes = includes
   }
 
-  /** The captured tables that have such a key. */
-  get children(): readonly Path[] {
-    return unique(this.keys.map(({ child }) => child)).filter(this.includes)
-  }
-
   async load(): Promise<this> {
     // Since MySQL 9.6, the server rather than InnoDB applies foreign keys, and logs their changes.
     this.isLogged = (await globalVariable(this.database, 'innodb_native_foreign_keys')) === 'OFF'

@@ -1,38 +1,73 @@
 // Checks for changes to captured tables that the server does not write to its binlog. They need no privilege beyond
 // those for streaming.
+import { MillraceError } from '@millrace/base'
 import type { ConfigProblem } from '@millrace/connect'
+import type { BinlogPosition } from '../binlog/position.ts'
+import type { MySqlConfig } from '../config.ts'
 import type { Path } from '../statements/alter-table.ts'
 import { listTables } from '../tables/catalog.ts'
 import type { Database } from './connection.ts'
-import { errorCode, orNull } from './errors.ts'
-import { ForeignKeys } from './foreign-keys.ts'
+import { errorCode, MissingChanges, orNull } from './errors.ts'
 import { globalVariable, logStatus } from './server-state.ts'
 
 type Includes = (path: Path) => boolean
 
-const MAX_NAMES = 10
-
-/**
- * Reports a replica that does not log what it replicates. That is an error if the replica is running and read-only.
- * Otherwise the captured tables may be written locally, so it is a warning.
- */
-export async function replicaProblems(database: Database): Promise<readonly ConfigProblem[]> {
-  const name =
-    (await globalVariable(database, 'log_replica_updates')) === null ? 'log_slave_updates' : 'log_replica_updates'
-  if ((await globalVariable(database, name)) !== 'OFF') return []
-  const { isReplica, isRunning } = await replicaState(database)
-  if (!isReplica) return galeraProblems(database, name)
-  const isCertain = isRunning && (await globalVariable(database, 'read_only')) !== 'OFF'
-  const message = `The server is a replica with ${name}=OFF, so its binlog lacks the changes of its primary. Restart it with ${name}=ON and take a new snapshot, or connect to the primary.`
-  return [{ key: 'database.hostname', message, severity: isCertain ? 'error' : 'warning' }]
+/** A reason why the binlog lacks changes. */
+export interface UnloggedChanges extends ConfigProblem {
+  /** Selects the tables whose changes are missing. */
+  readonly affects: Includes
 }
 
-/** A Galera node has no replica status. It gets only a warning, because it may be the node that takes all writes. */
-async function galeraProblems(database: Database, name: string): Promise<readonly ConfigProblem[]> {
+const MAX_NAMES = 10
+const LOCAL_WRITES = 'If all captured tables are written on this server, set database.local.writes.only=true.'
+
+export async function findUnloggedChanges(
+  database: Database,
+  config: MySqlConfig,
+  includes: Includes,
+): Promise<UnloggedChanges | null> {
+  const message = config['database.local.writes.only'] ? null : await replicaProblem(database)
+  if (message !== null) return { key: 'database.hostname', message: `${message} ${LOCAL_WRITES}`, affects: includes }
+  const names = (await filteredTables(database, includes)).map((path) => path.join('.'))
+  if (names.length === 0) return null
+  const text = `${names.slice(0, MAX_NAMES).join(', ')}${names.length > MAX_NAMES ? ' and others' : ''}`
+  return {
+    key: 'table.include.list',
+    message: `The binlog lacks the changes of ${text}, because of the server's binlog-do-db or binlog-ignore-db. Remove that option, or exclude the tables.`,
+    affects: (path) => names.includes(path.join('.')),
+  }
+}
+
+/** Reports a replica or Galera node that does not log what it replicates. */
+async function replicaProblem(database: Database): Promise<string | null> {
+  const name =
+    (await globalVariable(database, 'log_replica_updates')) === null ? 'log_slave_updates' : 'log_replica_updates'
+  if ((await globalVariable(database, name)) !== 'OFF') return null
+  if ((await replicaState(database)).isReplica)
+    return `The server is a replica with ${name}=OFF, so its binlog lacks the changes of its primary. Restart it with ${name}=ON, or connect to the primary.`
   const provider = (await globalVariable(database, 'wsrep_provider')) || 'none'
-  if (provider === 'none' || (await globalVariable(database, 'wsrep_on')) === 'OFF') return []
-  const message = `The server is a Galera node with ${name}=OFF, so its binlog lacks the changes that are made on other nodes. Restart it with ${name}=ON and take a new snapshot.`
-  return [{ key: 'database.hostname', message, severity: 'warning' }]
+  if (provider === 'none' || (await globalVariable(database, 'wsrep_on')) === 'OFF') return null
+  return `The server is a Galera node with ${name}=OFF, so its binlog lacks the changes that are made on other nodes. Restart it with ${name}=ON.`
+}
+
+/**
+ * Throws if the server lacks transactions of another server that the connector has delivered, as after a failover to a
+ * lagging replica. MySQL would stream on regardless, while MariaDB refuses such a position itself.
+ */
+export async function checkLostTransactions(database: Database, { gtids, gtid }: BinlogPosition): Promise<void> {
+  if (database.isMariaDb || gtids === null) return
+  // The server sends its own transactions before it lists them as executed, and checks those itself.
+  const { lost } = await database.one<{ lost: string }>(
+    `SELECT GTID_SUBTRACT(GTID_SUBTRACT(?, @@GLOBAL.gtid_executed), CONCAT(@@server_uuid, ':1-9223372036854775806')) AS lost`,
+    [gtid === null ? gtids : `${gtids},${gtid}`],
+  )
+  const foreign = String(lost).trim()
+  if (foreign === '') return
+  if ((await replicaState(database)).isRunning)
+    throw new MillraceError('UNREACHABLE', `the replica has not applied the transactions ${foreign} yet`, {
+      retriable: true,
+    })
+  throw new MissingChanges(`It lacks the transactions ${foreign}, which the topics have.`)
 }
 
 async function replicaState(database: Database): Promise<{ isReplica: boolean; isRunning: boolean }> {
@@ -54,30 +89,8 @@ async function replicaState(database: Database): Promise<{ isReplica: boolean; i
   }
 }
 
-/** Warns about captured tables that the binlog's database filters exclude, or that foreign keys change. */
-export async function tableProblems(database: Database, includes: Includes): Promise<readonly ConfigProblem[]> {
-  const warning = (paths: readonly Path[], message: (names: string) => string): readonly ConfigProblem[] => {
-    if (paths.length === 0) return []
-    const names = paths.slice(0, MAX_NAMES).map((path) => path.join('.'))
-    const text = `${names.join(', ')}${paths.length > MAX_NAMES ? ' and others' : ''}`
-    return [{ key: 'table.include.list', message: message(text), severity: 'warning' }]
-  }
-  return [
-    ...warning(
-      await filteredTables(database, includes),
-      (names) =>
-        `The binlog lacks the changes of ${names}, because of the server's binlog-do-db or binlog-ignore-db. Remove that option, or exclude the tables.`,
-    ),
-    ...warning(
-      (await new ForeignKeys(database, includes).load()).children,
-      (names) =>
-        `The binlog lacks the changes that foreign keys with CASCADE or SET NULL make in ${names}. Make these changes in the application or in a trigger, and use RESTRICT.`,
-    ),
-  ]
-}
-
 /** The captured tables in the databases that the binlog excludes. */
-export async function filteredTables(database: Database, includes: Includes): Promise<readonly Path[]> {
+async function filteredTables(database: Database, includes: Includes): Promise<readonly Path[]> {
   const { Binlog_Do_DB: logged = '', Binlog_Ignore_DB: ignored = '' } = (await orNull(logStatus(database))) ?? {}
   if (logged === '' && ignored === '') return []
   const tables = await listTables(database, "TABLES WHERE TABLE_TYPE <> 'VIEW'")

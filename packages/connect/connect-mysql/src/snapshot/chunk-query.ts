@@ -1,7 +1,7 @@
 import type { ChunkRequest, RowKey } from '@millrace/cdc'
 import { parseType } from '../tables/sql-type.ts'
 import { quotedName } from '../tables/catalog.ts'
-import type { ColumnShape, TableShape } from '../tables/shape.ts'
+import type { ColumnShape } from '../tables/shape.ts'
 import { selectList } from './columns.ts'
 
 /**
@@ -40,13 +40,6 @@ function keyColumn({ name, type }: ColumnShape): KeyColumn {
   if (kind === 'float') return { compared: column, text: `${column} + 0E0`, literal: numberLiteral }
   if (BYTES.test(kind)) return { compared: column, text: `HEX(${column})`, literal: (value) => toHex(value, 'hex') }
   return { compared: column, text: column, literal: (value) => `_utf8mb4 ${toHex(value, 'utf8')}` }
-}
-
-/** Builds an SQL condition that matches the rows with these keys. */
-export function amongKeys({ columns, key }: TableShape, keys: readonly RowKey[]): string {
-  const parts = key.flatMap((name) => columns.find((column) => column.name === name) ?? []).map(keyColumn)
-  const rows = keys.map((values) => `(${parts.map(({ literal }, at) => literal(values[at] ?? '')).join()})`)
-  return `(${parts.map(({ compared }) => compared).join()}) IN (${rows.join()})`
 }
 
 /**
@@ -112,6 +105,13 @@ export class ChunkQuery {
 
   private from(conditions: readonly string[]): string {
     const { filter } = this.request.table
-    return `FROM ${this.table} WHERE ${[...(filter === null ? [] : [`(${filter})`]), ...conditions].join(' AND ')}`
+    const { keys } = this.request
+    const all = [...(filter === null ? [] : [`(${filter})`]), ...(keys === undefined ? [] : [this.isAmong(keys)])]
+    return `FROM ${this.table} WHERE ${[...all, ...conditions].join(' AND ')}`
+  }
+
+  private isAmong(keys: readonly RowKey[]): string {
+    const rows = keys.map((values) => `(${this.order.map(({ literal }, at) => literal(values[at] ?? '')).join()})`)
+    return `(${this.order.map(({ compared }) => compared).join()}) IN (${rows.join()})`
   }
 }

@@ -26,17 +26,18 @@ export interface ChunkDeps {
   readonly context: SourceContext<MySqlConfig>
   readonly events: ChangeEvents
   readonly database: Database
-  /** Whether `snapshot.select.statement.overrides` applies. */
-  readonly withOverrides?: boolean
 }
 
 /** The lock timeout. It is short because streaming is blocked while a chunk waits for its table. */
-export const LOCK_SECONDS = 1
+const LOCK_SECONDS = 1
 /**
  * The errors for conflicts with other sessions, after which the chunk is retried. Any other error makes the snapshot
  * skip the rest of the table.
  */
 const RETRIABLE: ReadonlySet<string> = new Set(['ER_LOCK_WAIT_TIMEOUT', 'ER_LOCK_DEADLOCK', 'ER_TABLE_DEF_CHANGED'])
+
+/** The errors of a server that is read-only, as a primary is during a switchover. */
+const READ_ONLY: ReadonlySet<string> = new Set(['ER_OPTION_PREVENTS_STATEMENT', 'ER_READ_ONLY_MODE'])
 
 /** The database access of incremental snapshots: writes to the signaling table, and reads chunks of rows. */
 export class MySqlChunks implements ChunkSource {
@@ -54,14 +55,21 @@ export class MySqlChunks implements ChunkSource {
   }
 
   async insertSignal({ id, type, data }: Signal): Promise<void> {
-    await this.deps.database.rows(`INSERT INTO ${this.signals} VALUES (?, ?, ?)`, [id, type, data])
+    await this.write(`INSERT INTO ${this.signals} VALUES (?, ?, ?)`, [id, type, data])
     // Wait until earlier commits are visible, because a chunk must include all changes that precede its low watermark
     // in the binlog.
     await awaitEarlierCommits(this.deps.database, this.deps.context)
   }
 
   async deleteSignal(id: string): Promise<void> {
-    await this.deps.database.rows(`DELETE FROM ${this.signals} WHERE id = ?`, [id])
+    await this.write(`DELETE FROM ${this.signals} WHERE id = ?`, [id])
+  }
+
+  private async write(statement: string, values: readonly (string | null)[]): Promise<void> {
+    await this.deps.database.rows(statement, values).catch((error: unknown) => {
+      const isTemporary = READ_ONLY.has(errorCode(error)) || RETRIABLE.has(errorCode(error))
+      throw isTemporary ? new TableLocked((error as Error).message) : error
+    })
   }
 
   async describe(name: string): Promise<DescribedTable> {
@@ -95,7 +103,7 @@ export class MySqlChunks implements ChunkSource {
     const { order, identity } = chunkColumns(described, events, request.table)
     const ordered = await describeOrder(this.deps.database, path, order)
     const rest = (request.order ?? ordered) === ordered ? request : { ...request, after: null, until: null }
-    const from = this.deps.withOverrides === true ? selectOverride(this.deps.context.properties, path) : null
+    const from = request.withOverride === true ? selectOverride(this.deps.context.properties, path) : null
     const query = new ChunkQuery({ path, columns: shape.columns, from }, order, rest)
     const until = rest.until ?? (await this.highestKey(query))
     if (until === null) return null

@@ -8,6 +8,7 @@ import {
   selectOverride,
   snapshotFilter,
   type SourceItem,
+  writesTruncates,
 } from '@millrace/cdc'
 import type { SourceMap, SourceRecord } from '@millrace/connect'
 import type { RereadBinlog } from '../binlog/committed.ts'
@@ -206,11 +207,12 @@ export class Snapshot {
       const { path, shape } = table
       if (events.signals.has(path)) continue
       if (!read.has(table) || selectOverride(properties, path) !== null) states.mark(path.join('.'), 'missed')
-      else if (config['skipped.operations'].includes('t')) states.mark(path.join('.'), 'gap')
-      else
-        yield asTransaction(
-          this.records({ table: capturedTable(path, shape, { config, events }), row: null, mark: 'true' }),
-        )
+      else {
+        // A truncate event ends this mark. By default, only a table without a key gets one.
+        if (!writesTruncates(config)) states.mark(path.join('.'), 'gap')
+        const captured = capturedTable(path, shape, { config, events })
+        yield asTransaction(this.records({ table: captured, row: null, mark: 'true' }))
+      }
     }
   }
 

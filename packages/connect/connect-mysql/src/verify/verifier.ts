@@ -1,21 +1,12 @@
-import {
-  ChangeEvents,
-  progressFields,
-  findRepairProblem,
-  sourceTable,
-  TableStates,
-  type VerifiedDatabase,
-} from '@millrace/cdc'
-import type { SourceContext, SourceTable, SourceVerifier, Wait } from '@millrace/connect'
+import { ChangeEvents, progressFields, repairRequest, sourceTable, type VerifiedDatabase } from '@millrace/cdc'
+import type { SourceContext, SourcePosition, SourceTable, SourceVerifier, Wait } from '@millrace/connect'
 import { comparedJson } from '../binlog/json.ts'
 import { isReached, isWithinSnapshot, parsePosition } from '../binlog/position.ts'
-import { rereadsAt } from '../changes/rereads.ts'
 import { type ConnectorName, SourceInfo, SOURCES } from '../changes/source-info.ts'
 import type { MySqlConfig } from '../config.ts'
 import { Database } from '../server/connection.ts'
 import { currentPosition } from '../server/server-state.ts'
 import { commitsInProgress } from '../server/visibility.ts'
-import { amongKeys } from '../snapshot/chunk-query.ts'
 import { MySqlChunks } from '../snapshot/chunk-source.ts'
 import { readTables } from '../tables/catalog.ts'
 import { nameLister, tableFilter } from '../tables/table-filter.ts'
@@ -26,7 +17,6 @@ const LOCK_SECONDS = 60
 
 /** Reads the connector's tables for `millrace connector verify`. */
 export class MySqlVerifier implements SourceVerifier {
-  readonly repairProblem: string | null
   readonly comparedJson = comparedJson
   private readonly connector: ConnectorName
   private readonly context: Context
@@ -39,7 +29,6 @@ export class MySqlVerifier implements SourceVerifier {
     this.context = context
     this.database = database
     this.events = new ChangeEvents({ config, properties, source: SOURCES[connector], log })
-    this.repairProblem = findRepairProblem(this.events)
   }
 
   static async open(connector: ConnectorName, context: Context): Promise<MySqlVerifier> {
@@ -58,27 +47,21 @@ export class MySqlVerifier implements SourceVerifier {
 
   async tables(): Promise<readonly SourceTable[]> {
     const { context, events, database } = this
-    const states = new TableStates({ server: context.config['topic.prefix'], log: context.log, isBefore: isReached })
-    if (this.repairProblem === null) states.restore(await context.offsets())
     const includes = tableFilter(context.config, events)
     await events.start({ offsets: await context.offsets(), listNames: nameLister(database), includes })
     const read = (await readTables(database)).filter(({ path }) => includes(path) && !events.signals.has(path))
-    const byName = new Map(read.map((table) => [table.path.join('.'), table]))
     const info = new SourceInfo(this.connector, context.config['topic.prefix'])
     const moment = { micros: 0, gtid: null, thread: null, query: null }
     const verified: VerifiedDatabase = {
       chunks: new MySqlChunks({ context, events, database }),
       signal: context.signal,
-      states,
       source: (path) => info.at(moment, { path, snapshot: 'true', serverId: 0, file: '', pos: 0, row: 0 }),
-      among: ({ path }, keys) => amongKeys(byName.get(path.join('.'))?.shape ?? { columns: [], key: [] }, keys),
     }
-    const offset = await context.offset({ server: context.config['topic.prefix'] })
-    const unread = rereadsAt(offset ?? {}, context.log).tables
-    const refuse = (): Promise<never> => Promise.reject(new Error('it was replaced and is still being read again'))
-    return Array.from(byName.keys(), (name) =>
-      unread.includes(name) ? { name, open: refuse } : sourceTable(name, verified),
-    )
+    return read.map(({ path }) => sourceTable(path.join('.'), verified))
+  }
+
+  repairRequest(tables: readonly string[]): SourcePosition {
+    return repairRequest(this.context.config, tables)
   }
 
   /**
@@ -95,17 +78,15 @@ export class MySqlVerifier implements SourceVerifier {
     return async () => ((await haveEnded()) ? null : awaited)
   }
 
-  async delivery(): Promise<Wait> {
+  async delivery(table?: string): Promise<Wait> {
     const end = await currentPosition(this.database)
     return async () => {
       const offset = await this.context.offset({ server: this.context.config['topic.prefix'] })
       if (offset === null || isWithinSnapshot(offset)) return 'the first snapshot is not complete'
       const position = parsePosition(offset)
       const location = `position ${position.pos} of ${position.file}`
-      if (Object.keys(progressFields(offset)).length > 0) return `an incremental snapshot is at ${location}`
-      const { request } = rereadsAt(offset, this.context.log)
-      if (request !== null)
-        return `the replaced table ${request.table.name} is being read again, ${request.after === null ? `with the changes at ${location}` : `after the key ${request.after.join()}`}`
+      if (table === undefined && Object.keys(progressFields(offset)).length > 0)
+        return `an incremental snapshot is at ${location}`
       return isReached(end, position) ? null : `the connector is at ${location}`
     }
   }

@@ -34,6 +34,8 @@ export interface ReaderDeps extends LoggedTablesDeps {
   /** The names of the captured tables. */
   readonly tables: () => Promise<readonly string[]>
   readonly log: Logger
+  /** The chunk of the current repair. */
+  readonly repair: IncrementalSnapshot
 }
 
 /**
@@ -169,6 +171,21 @@ export class ChangeReader {
     this.cursor.move({ progress: this.snapshot.progress })
   }
 
+  /** Discards the pending chunks of a table that may have been altered or replaced. */
+  onTableAltered(path: ClosedWindow['path']): void {
+    for (const snapshot of [this.snapshot, this.deps.repair]) snapshot.onTableAltered(path)
+  }
+
+  /** Returns the records of a repair, and the current offset. Call this only between transactions. */
+  repairItems(window: ClosedWindow | undefined): readonly SourceItem[] {
+    const { committed } = this.position
+    const records = window === undefined ? [] : this.windowRecords(window, committed, () => this.cursor.offset)
+    return [
+      ...records,
+      { sourcePartition: this.deps.partition, sourceOffset: this.cursor.offset, endsTransaction: true },
+    ]
+  }
+
   private async readAll({ bytes, start, ends }: Chunk): Promise<void> {
     const { reader } = this
     let from = start
@@ -195,7 +212,7 @@ export class ChangeReader {
   private async describeTable(): Promise<void> {
     const table = readTable(this.reader)
     const isRead = await this.tables.describe(table, this.commitInfo?.transaction ?? null)
-    if (isRead) this.snapshot.onTableAltered(table.path)
+    if (isRead) this.onTableAltered(table.path)
   }
 
   private describeType(): void {
@@ -234,6 +251,7 @@ export class ChangeReader {
     const { cursor } = this
     const { timeMicros, transaction } = readBegin(this.reader)
     this.snapshot.begin(transaction)
+    this.deps.repair.begin(transaction)
     this.commitInfo = toCommitInfo(timeMicros, transaction)
     cursor.begin(transaction)
     const start = { id: `${transaction}:${lsn}`, timestampMs: Math.floor(timeMicros / 1000) }
@@ -300,17 +318,20 @@ export class ChangeReader {
 
   private closeWindow(window: ClosedWindow, lsn: number): void {
     this.release()
-    const { events, partition } = this.deps
     const { position } = this
-    const origin = { path: window.path, committed: position.committed, lsn, snapshot: 'incremental' }
-    const records = events.windowRecords(window, {
-      // As in Debezium, incremental snapshot rows have no LSN.
-      source: { ...this.info.at(toCommitInfo(Date.now() * 1000, null), origin), lsn: null },
-      sourcePartition: partition,
-      offsetWith: (progress) => toOffset({ ...position, progress }),
-    })
-    this.emit(records)
+    this.emit(this.windowRecords(window, lsn, (progress) => toOffset({ ...position, progress })))
     this.cursor.move({ progress: this.snapshot.progress })
+  }
+
+  private windowRecords(
+    window: ClosedWindow,
+    lsn: number,
+    offsetWith: (progress: SourceMap) => SourceMap,
+  ): Iterable<SourceRecord> {
+    const origin = { path: window.path, committed: this.position.committed, lsn, snapshot: 'incremental' }
+    // As in Debezium, incremental snapshot rows have no LSN.
+    const source = { ...this.info.at(toCommitInfo(Date.now() * 1000, null), origin), lsn: null }
+    return this.deps.events.windowRecords(window, { source, sourcePartition: this.deps.partition, offsetWith })
   }
 
   private truncate(lsn: number): void {
@@ -331,7 +352,9 @@ export class ChangeReader {
       const whole = { operation, before, after, oldKey, source, ...offsets }
       const records = deferrableKey === null ? events.records(whole) : this.tables.deferred.records(table, whole)
       const unavailableIn = rows.unavailableIn.bind(rows)
-      this.snapshot.change(path, operation, { before, after, unavailableIn, isSkipped: records.length === 0 })
+      const changed = { before, after, unavailableIn, isSkipped: records.length === 0 }
+      this.snapshot.change(path, operation, changed)
+      this.deps.repair.change(path, operation, changed)
       return records
     })
   }

@@ -1,4 +1,11 @@
-import type { ChangeEvents, TableEvents, Column, Row, TableStates } from '@millrace/cdc'
+import {
+  type ChangeEvents,
+  type TableEvents,
+  type Column,
+  type Row,
+  type TableStates,
+  writesTruncates,
+} from '@millrace/cdc'
 import type { PostgresConfig } from '../config.ts'
 import type { Position } from '../replication/position.ts'
 import { RowReader, textReader } from '../replication/rows.ts'
@@ -6,7 +13,7 @@ import { type EarlierKey, type LoggedTable, marksKey, type ReadableTable } from 
 import type { Origin } from '../tables/current-tables.ts'
 import { KnownTables } from '../tables/known-tables.ts'
 import { TableFiles } from '../tables/table-files.ts'
-import { hasTruncations, wantsRows } from '../tables/table-filter.ts'
+import { wantsRows } from '../tables/table-filter.ts'
 import { StoredKeys } from '../tables/table-keys.ts'
 import { tableKey, type NamedTable, TopicTables } from '../tables/topic-tables.ts'
 import { DeferredKeys } from './deferred-keys.ts'
@@ -79,7 +86,7 @@ export class LoggedTables {
     this.files = new TableFiles(files)
     this.known = new KnownTables(known ?? KnownTables.textOf([]))
     this.deferred = new DeferredKeys(this.topics)
-    this.hasTruncations = hasTruncations(deps.config)
+    this.hasTruncations = writesTruncates(deps.config)
   }
 
   /** Returns the table for a change, given its OID. Null if the change must be skipped. */
@@ -166,6 +173,8 @@ export class LoggedTables {
     const table = includes(path) ? await this.capture(logged, transaction) : null
     const name = table === null || isForSignals ? null : tableKey(path)
     const needsRead = name === null || this.topics.has(name) ? () => true : await this.arrivalOf(logged, transaction)
+    if (name !== null && hasOtherKey(this.tables.get(id)?.table ?? null, table, logged))
+      this.deps.states.mark(path.join('.'), 'rekeyed')
     this.tables.set(id, { logged, transaction, table, name, needsRead })
     if (name !== null && transaction !== null)
       this.files.onDescribed(id, await this.deps.loggedNames(logged, transaction))
@@ -224,6 +233,14 @@ export class LoggedTables {
     if (columns === undefined || transaction === null) return undefined
     return { columns, transaction, isFirst: !this.tables.has(id) }
   }
+}
+
+/** Whether a table's key has changed, and not only its names. A catalog search misses a key that is soon replaced. */
+function hasOtherKey(before: CapturedTable | null, after: CapturedTable | null, { columns }: LoggedTable): boolean {
+  const [former, current] = [before, after].map((table) => table?.events.keyColumns.map(({ name }) => name))
+  if (former === undefined || current === undefined) return false
+  const isLeft = (name: string): boolean => !current.includes(name) && columns.some((column) => column.name === name)
+  return former.length !== current.length || former.some(isLeft)
 }
 
 /**

@@ -1,4 +1,4 @@
-import { type EventConfig, progressFields, TableStates } from '@millrace/cdc'
+import { type TableStatesOptions, progressFields, TableStates } from '@millrace/cdc'
 import type { Logger, SourceMap } from '@millrace/connect'
 
 /** Identifies the database that a position's LSNs belong to. */
@@ -142,10 +142,10 @@ export function tableStates({
   config,
   log,
 }: {
-  readonly config: EventConfig
+  readonly config: TableStatesOptions<number>['config']
   readonly log: Logger
 }): TableStates<number> {
-  return new TableStates({ server: config['topic.prefix'], log, isBefore: (change, read) => change < read })
+  return new TableStates({ config, log, isBefore: (change, read) => change < read })
 }
 
 /** An LSN in PostgreSQL's text format, such as `16/B374D848`. */

@@ -1,4 +1,4 @@
-import { hasElapsed, inSnapshotOrder, selectOverride, type SourceItem } from '@millrace/cdc'
+import { hasElapsed, inSnapshotOrder, selectOverride, type SourceItem, writesTruncates } from '@millrace/cdc'
 import { type Client, DatabaseError } from 'pg'
 import type { Placement } from '../publications/own-publications.ts'
 import { toOffset } from '../replication/position.ts'
@@ -8,7 +8,7 @@ import { isMissing } from '../server/errors.ts'
 import { SHORT_LOCK_MS, unlessLocked } from '../server/locks.ts'
 import { countColumns, currentNames } from '../tables/column-names.ts'
 import { StaleTableName } from '../tables/table-ddl.ts'
-import { hasTruncations, wantsRows } from '../tables/table-filter.ts'
+import { wantsRows } from '../tables/table-filter.ts'
 import { listPartitions } from '../tables/current-tables.ts'
 import { ForeignKeys } from '../tables/foreign-keys.ts'
 import { type PublishedTable, publishedTables, fromClause } from '../tables/published-tables.ts'
@@ -128,6 +128,11 @@ export class AddedTables {
     this.unread = this.inOrder(this.search.unread(findings, wanted).filter(({ table }) => this.isDue(table.id)))
     await this.openNext()
     return null
+  }
+
+  /** Whether streaming is about to stop for a search or a snapshot. */
+  get isReading(): boolean {
+    return this.open !== null || this.found !== null
   }
 
   /** The status text for locked, rejected and unpublished tables; empty if there are none. */
@@ -335,12 +340,12 @@ export class AddedTables {
     log.tables.files.onRead(table.id, columnCount)
     const [hadRows, repeated] = [topics.has(name), topics.followed]
     topics.expectRows(table)
-    if (topics.hasFormerRows(name) && !hasTruncations(context.config)) states.mark(table.path.join('.'), 'former')
+    if (topics.hasFormerRows(name) && !writesTruncates(context.config)) states.mark(table.path.join('.'), 'former')
     // A pending incremental snapshot chunk may have come from the table that was replaced.
-    log.snapshot.onTableReplaced(table.path)
+    log.onTableAltered(table.path)
     // In a downstream database with the same foreign keys, the truncate event also deletes rows of dependent tables, so
     // reread those tables too. Skip tables with a custom SELECT, which may not return all rows.
-    if (hadRows && hasTruncations(context.config))
+    if (hadRows && writesTruncates(context.config))
       for (const path of this.foreignKeys.dependents(table.id))
         if (selectOverride(context.properties, path) === null) topics.release(tableKey(path))
     log.noteTables()

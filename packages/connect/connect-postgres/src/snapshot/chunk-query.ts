@@ -10,13 +10,20 @@ export class ChunkQuery {
   private readonly published: PublishedTable
   private readonly order: readonly string[]
   private readonly request: ChunkRequest
+  /** The FROM expression that replaces the table, or null. */
+  private readonly override: string | null
   /** The select list that returns the key values as text. */
   private readonly keys: string
 
-  constructor(published: PublishedTable, order: readonly string[], request: ChunkRequest) {
+  constructor(
+    { override, ...published }: PublishedTable & { readonly override: string | null },
+    order: readonly string[],
+    request: ChunkRequest,
+  ) {
     this.published = published
     this.order = order.map((name) => escapeIdentifier(name))
     this.request = request
+    this.override = override
     this.keys = this.order.map((name, at) => `${name}::text AS chunk_key_${at}`).join(', ')
   }
 
@@ -35,12 +42,19 @@ export class ChunkQuery {
   }
 
   private keyComparison(operator: string, key: RowKey): string {
-    return `(${this.order.join(', ')}) ${operator} (${key.map((value) => escapeLiteral(value)).join(', ')})`
+    return `(${this.order.join(', ')}) ${operator} ${rowLiteral(key)}`
   }
 
   private from(conditions: readonly string[]): string {
     const { filter } = this.request.table
-    const all = [whereClause(this.published), filter].flatMap((clause) => (clause === null ? [] : `(${clause})`))
-    return `FROM ${fromClause(this.published)} WHERE ${[...all, ...conditions].join(' AND ')}`
+    const { keys } = this.request
+    const among = keys === undefined ? null : `(${this.order.join(', ')}) IN (${keys.map(rowLiteral).join(', ')})`
+    const published = this.override === null ? whereClause(this.published) : null
+    const all = [published, filter, among].flatMap((clause) => (clause === null ? [] : `(${clause})`))
+    return `FROM ${this.override ?? fromClause(this.published)} WHERE ${[...all, ...conditions].join(' AND ')}`
   }
+}
+
+function rowLiteral(key: RowKey): string {
+  return `(${key.map((value) => escapeLiteral(value)).join(', ')})`
 }

@@ -9,11 +9,12 @@ import {
   type DescribedTable,
   type IncrementalSnapshot,
   type RowKey,
+  selectOverride,
   type Signal,
   type TableEvents,
   TableLocked,
 } from '@millrace/cdc'
-import { type Client, escapeIdentifier } from 'pg'
+import { type Client, DatabaseError, escapeIdentifier } from 'pg'
 import { parseLsn } from '../replication/position.ts'
 import { RowReader, textReader } from '../replication/rows.ts'
 import { queryWithTimeout } from '../server/connection.ts'
@@ -66,6 +67,7 @@ const PUBLICATION_VERSIONS = `
   SELECT xmin::text FROM pg_publication WHERE pubname = ANY ($1)
   UNION ALL SELECT xmin::text FROM pg_publication_rel WHERE prrelid = $2 ORDER BY 1`
 
+const READ_ONLY = '25006'
 const TAB = 0x09
 const WAIT_MS = 1_000
 const LOCK_MS = 200
@@ -84,11 +86,17 @@ export class PostgresChunks implements ChunkSource {
   }
 
   async insertSignal({ id, type, data }: Signal): Promise<void> {
-    await awaitResponse(this.deps.sql.query(`INSERT INTO ${this.signals} VALUES ($1, $2, $3)`, [id, type, data]))
+    await this.write(`INSERT INTO ${this.signals} VALUES ($1, $2, $3)`, [id, type, data])
   }
 
   async deleteSignal(id: string): Promise<void> {
-    await awaitResponse(this.deps.sql.query(`DELETE FROM ${this.signals} WHERE id = $1`, [id]))
+    await this.write(`DELETE FROM ${this.signals} WHERE id = $1`, [id])
+  }
+
+  private async write(statement: string, values: unknown[]): Promise<void> {
+    await awaitResponse(this.deps.sql.query(statement, values)).catch((error: unknown) => {
+      throw error instanceof DatabaseError && error.code === READ_ONLY ? new TableLocked(error.message) : error
+    })
   }
 
   /**
@@ -130,7 +138,8 @@ export class PostgresChunks implements ChunkSource {
     const open = await this.openTable(sql, request.table.name)
     const { table, events, published } = open
     const { order, identity } = chunkColumns(table, events, request.table)
-    const query = new ChunkQuery(published, order, request)
+    const override = request.withOverride === true ? selectOverride(this.deps.context.properties, published.path) : null
+    const query = new ChunkQuery({ ...published, override }, order, request)
     const { earlier: transactions = [] } = this.deps
     if (await holdsLock(sql, { transactions, table: published.id, mode: 'RowExclusiveLock' })) throw new TableLocked()
     const mayLack = await unseenTransactions(sql)

@@ -1,4 +1,11 @@
-import { AFTER_GAP, type ChangeEvents, selectOverride, snapshotFilter, type TableStates } from '@millrace/cdc'
+import {
+  AFTER_GAP,
+  type ChangeEvents,
+  selectOverride,
+  snapshotFilter,
+  type TableStates,
+  writesTruncates,
+} from '@millrace/cdc'
 import type { SourceContext, SourceMap } from '@millrace/connect'
 import type { Client } from 'pg'
 import type { PostgresConfig } from '../config.ts'
@@ -8,7 +15,7 @@ import { batchBytes } from '../server/copy-reader.ts'
 import { type CurrentTable, currentTables, slotHorizon } from '../tables/current-tables.ts'
 import { KnownTables } from '../tables/known-tables.ts'
 import { TableFiles, truncatedSince } from '../tables/table-files.ts'
-import { capturedTables, hasTruncations, tableFilter } from '../tables/table-filter.ts'
+import { capturedTables, tableFilter } from '../tables/table-filter.ts'
 import { partitionId, tableKey, TopicTables } from '../tables/topic-tables.ts'
 import { Snapshot } from './snapshot.ts'
 
@@ -138,7 +145,7 @@ export async function topicsAt(
   const during = topics.text
   for (const table of replaced) {
     topics.follow(table)
-    if (!hasTruncations(config)) states.mark(table.path.join('.'), hasMissed(table) ? 'gap' : 'former')
+    if (!writesTruncates(config)) states.mark(table.path.join('.'), hasMissed(table) ? 'gap' : 'former')
   }
   const files = await new TableFiles(reached.files ?? null).afterSnapshot(sql, captured, replaced)
   const after = { tables: topics.text, files, known: KnownTables.textOf(all) }

@@ -10,6 +10,7 @@ import {
   type SourceItem,
   type TableEvents,
   type TableStates,
+  writesTruncates,
 } from '@millrace/cdc'
 import type { Logger, Properties, SourceMap, SourceRecord } from '@millrace/connect'
 import { type Client, escapeIdentifier } from 'pg'
@@ -35,7 +36,6 @@ import {
   publishedTables,
   fromClause,
 } from '../tables/published-tables.ts'
-import { hasTruncations } from '../tables/table-filter.ts'
 
 interface CommonDeps {
   readonly config: PostgresConfig
@@ -138,7 +138,7 @@ export class Snapshot {
       this.table = await this.open(next)
       if (this.table === null) return this.unlock()
       const isDoubled = this.doublesRows(next, this.table)
-      if (isDoubled && !hasTruncations(this.deps.config)) this.deps.states.mark(next.path.join('.'), 'doubled')
+      if (isDoubled && !writesTruncates(this.deps.config)) this.deps.states.mark(next.path.join('.'), 'doubled')
       if (isDoubled || this.deps.truncated.includes(next.id)) return this.truncation(this.table)
     }
     const { table } = this
@@ -220,7 +220,7 @@ export class Snapshot {
     const { config, events, includes, publications, sql } = deps
     const included = (await publishedTables(sql, publications)).filter(({ path }) => includes(path))
     const tables = inSnapshotOrder(included.filter(snapshotFilter(config, events)), config)
-    if (deps.truncated.length === 0 || !hasTruncations(config)) return [...tables]
+    if (deps.truncated.length === 0 || !writesTruncates(config)) return [...tables]
     return (await ForeignKeys.read(sql)).parentsFirst(tables, ({ id }) => id)
   }
 

@@ -1,3 +1,4 @@
+import { writesTruncates } from '@millrace/cdc'
 import { escapeIdentifier } from 'pg'
 import type { ChangeReader } from '../changes/change-reader.ts'
 import { type Arrival, NEWLY_PUBLISHED } from '../changes/logged-tables.ts'
@@ -6,7 +7,7 @@ import type { Horizon, Position } from '../replication/position.ts'
 import { queryWithTimeout } from '../server/connection.ts'
 import { isMissing } from '../server/errors.ts'
 import { unlessLocked } from '../server/locks.ts'
-import { capturedTables, hasTruncations, wantsRows } from '../tables/table-filter.ts'
+import { capturedTables, wantsRows } from '../tables/table-filter.ts'
 import {
   nonEmptyPartitions,
   type CurrentTable,
@@ -118,8 +119,9 @@ export class TableSearch {
       const [key, name, arrival] = [tableKey(table.path), table.path.join('.'), arrivals.get(table)]
       const reason = changed?.get(table)
       // Without a truncate event, a read does not remove the rows that DDL has removed.
-      const keepsRows = reason === 'missed' && arrival === undefined && !hasTruncations(this.deps.context.config)
+      const keepsRows = reason === 'missed' && arrival === undefined && !writesTruncates(this.deps.context.config)
       if (keepsRows && this.topics.needsSnapshot(key)) states.mark(name, 'gap')
+      if (reason === 'rekeyed' && this.topics.has(key)) states.mark(name, reason)
       if (!this.topics.has(key) || this.topics.needsSnapshot(key)) continue
       if (arrival === 'streamed' && reason === undefined) log.tables.files.setUnused(table.id)
       // The next search then checks whether a partition was attached with rows.
@@ -130,7 +132,7 @@ export class TableSearch {
       // A table that was not published for a while can have lost all its rows, so only a new topic may be empty.
       if (isRepublished ? publications.own === null : arrival === 'reported' && nonEmpty.has(table.id))
         states.mark(name, 'missed', NEWLY_PUBLISHED)
-      else if (reason !== undefined && arrival !== 'ignored')
+      else if (reason !== undefined && reason !== 'rekeyed' && arrival !== 'ignored')
         states.mark(name, reason, 'ALTER TABLE has filled or rewritten its rows, or a partition was truncated')
     }
     known.update(all, gone)
@@ -169,7 +171,7 @@ export class TableSearch {
     const present = new Set(all.map(({ id }) => id))
     return {
       filled,
-      hasTruncations: hasTruncations(context.config),
+      hasTruncations: writesTruncates(context.config),
       needsRead: (table) => arrivals.get(table) === 'read',
       isNewer: (id) => log.tables.known.has(id) && !present.has(id) && !gone.has(id),
     }
@@ -225,7 +227,7 @@ export class TableSearch {
     const hasNewKey = misplaced.some(({ present, wanted }) => present === inserts && wanted === whole)
     const publish = async (): Promise<void> => {
       await own.publish(sql, table.id, misplaced)
-      if (hasNewKey && !hasTruncations(context.config) && !events.signals.has(table.path))
+      if (hasNewKey && !writesTruncates(context.config) && !events.signals.has(table.path))
         states.mark(table.path.join('.'), 'gap', 'its deletes were not published while it had no key')
       await this.noteEntries(table.id)
     }

@@ -4,6 +4,7 @@ import { queryWithTimeout } from '../server/connection.ts'
 import { isMissing } from '../server/errors.ts'
 import { unlessLocked } from '../server/locks.ts'
 import { type ColumnNames, countColumns, currentNames, findReused, withNames } from './column-names.ts'
+import { keyNumbers } from './table-keys.ts'
 import { type NamedTable, packJson, partitionId, unpackJson } from './topic-tables.ts'
 
 /** A table's data file, its tablespace, and the number of the last column that was added with a constant default. */
@@ -14,6 +15,8 @@ interface Catalog {
   readonly files: Readonly<Record<number, FileState>>
   /** Absent in the offsets of earlier releases. */
   readonly columns?: ColumnNames
+  /** The column numbers of each table's record key, unless it is the first column. Absent before version 0.5. */
+  readonly keys?: Readonly<Record<number, string>>
 }
 
 /** A moment at which a table was empty or read: its number of columns then, and the transaction of a truncation. */
@@ -39,6 +42,8 @@ interface FileChange {
   /** Whether a new file may have other rows than the former one. */
   readonly isReplaced: boolean
 }
+
+type FileReason = 'altered' | 'missed' | 'rekeyed'
 
 export interface FileFindings extends Required<Catalog> {
   readonly tables: readonly NamedTable[]
@@ -130,14 +135,23 @@ export class TableFiles {
    */
   async afterSnapshot(sql: Client, tables: readonly NamedTable[], truncated: readonly NamedTable[]): Promise<string> {
     const { files: former = {}, columns: seen = {}, emptied } = this.stored ?? {}
-    const { files: current, columns } = await readCatalog(sql, tables)
+    const { files: current, columns, keys } = await readCatalog(sql, tables)
     const files = { ...current }
     for (const table of tables.filter((one) => one.id in seen && !truncated.includes(one)))
       for (const id of storageIds(table).filter((one) => one in current)) {
         const [file, tablespace] = former[id] ?? [id, 0]
         files[id] = [file, tablespace, current[id]?.[2] ?? 0]
       }
-    return packJson({ files, columns, truncated: [], ...(emptied && { emptied }) } satisfies Stored)
+    const kept = tables.filter((one) => one.id in seen && !truncated.includes(one)).map(({ id }) => id)
+    const formerKeys = this.stored?.keys ?? keys
+    const merged = Object.fromEntries(tables.map(({ id }) => [id, (kept.includes(id) ? formerKeys : keys)[id]]))
+    return packJson({
+      files,
+      columns,
+      keys: merged as typeof keys,
+      truncated: [],
+      ...(emptied && { emptied }),
+    } satisfies Stored)
   }
 
   /** Called before a table's rows are read. They have the defaults of its first `columns` columns. */
@@ -178,9 +192,10 @@ export class TableFiles {
     const { stored } = this
     this.justEmptied = {}
     this.justLogged = {}
-    const { files, columns } = await readCatalog(sql, tables)
-    if (stored === null) return { tables, files, columns, changes: [] }
-    if (JSON.stringify({ files, columns: this.named(columns), truncated: [] }) === JSON.stringify(stored)) return null
+    const { files, columns, keys } = await readCatalog(sql, tables)
+    if (stored === null) return { tables, files, columns, keys, changes: [] }
+    if (JSON.stringify({ files, columns: this.named(columns), keys, truncated: [] }) === JSON.stringify(stored))
+      return null
     const changes: FileFindings['changes'][number][] = []
     for (const table of tables)
       for (const id of storageIds(table)) {
@@ -189,16 +204,16 @@ export class TableFiles {
         const change = await findChange(sql, id, { isPartition: id !== table.id, before, after, knownColumns, horizon })
         if (change !== null) changes.push({ ...change, table })
       }
-    return { tables, files, columns, changes }
+    return { tables, files, columns, keys, changes }
   }
 
   /**
    * Stores findings once streaming has passed them. Returns the tables whose changes the stream did not explain, each
    * with the reason why its topic is not whole.
    */
-  apply({ tables, files, columns, changes }: FileFindings): ReadonlyMap<NamedTable, 'altered' | 'missed'> {
+  apply({ tables, files, columns, keys, changes }: FileFindings): ReadonlyMap<NamedTable, FileReason> {
     const { truncated = [], emptied = {}, columns: seen = {}, logged = {} } = this.stored ?? {}
-    const reasons = new Map<NamedTable, 'altered' | 'missed'>()
+    const reasons = new Map<NamedTable, FileReason>()
     for (const table of tables) {
       const { id } = table
       if (findReused(columns[id] ?? '', { seen: seen[id] ?? '', logged: logged[id] ?? '' }) > 0)
@@ -210,11 +225,15 @@ export class TableFiles {
       if (truncation === null ? isReplaced : (rewrite ?? truncation) !== truncation) reasons.set(table, 'missed')
       else if (filledColumn > count && !reasons.has(table)) reasons.set(table, 'altered')
     }
+    const formerKeys = this.stored?.keys ?? keys
+    for (const table of tables)
+      if (table.id in seen && formerKeys[table.id] !== keys[table.id] && !this.unused.has(table.id))
+        reasons.set(table, 'rekeyed')
     const intact = new Set(tables.filter((table) => !reasons.has(table)).map(({ id }) => id))
     for (const id of this.unused) if (!intact.has(id)) this.unused.delete(id)
     const newer = Object.entries({ emptied: { ...this.justEmptied }, logged: { ...this.justLogged } })
     const kept = Object.fromEntries(newer.filter(([, byTable]) => Object.keys(byTable).length > 0))
-    this.store({ files, columns: this.named(columns), truncated: [], ...kept })
+    this.store({ files, columns: this.named(columns), keys, truncated: [], ...kept })
     return reasons
   }
 
@@ -263,6 +282,10 @@ async function readCatalog(sql: Client, tables: readonly NamedTable[]): Promise<
   return {
     files: Object.fromEntries(files.rows.filter(({ id }) => ids.has(id)).map(({ id, state }) => [id, state])),
     columns: await currentNames(
+      sql,
+      tables.map(({ id }) => id),
+    ),
+    keys: await keyNumbers(
       sql,
       tables.map(({ id }) => id),
     ),

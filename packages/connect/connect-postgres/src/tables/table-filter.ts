@@ -24,11 +24,6 @@ export function capturedTables(
   return tables.filter(({ path, hasTopic }) => hasTopic && includes(path) && !events.signals.has(path))
 }
 
-/** Whether topics get truncate events. */
-export function hasTruncations(config: PostgresConfig): boolean {
-  return !config['skipped.operations'].includes('t')
-}
-
 /** Whether `snapshot.mode` asks for the rows that a table has when the connector begins to capture it. */
 export function wantsRows(config: PostgresConfig): boolean {
   return config['snapshot.mode'] !== 'no_data' && config['snapshot.mode'] !== 'never'

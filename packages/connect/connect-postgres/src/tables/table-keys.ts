@@ -1,5 +1,6 @@
 import type { Client } from 'pg'
 import { parseLsn } from '../replication/position.ts'
+import { queryWithTimeout } from '../server/connection.ts'
 import { IDENTITY_INDEX } from './replica-identity.ts'
 
 /** A table's current key in the catalog. */
@@ -29,6 +30,21 @@ const KEYS = `
 export async function readKeys(sql: Client, tables: readonly number[]): Promise<ReadonlyMap<number, CatalogKey>> {
   const { rows } = await sql.query<CatalogKey & { readonly id: number }>(KEYS, [tables])
   return new Map(rows.map(({ id, ...key }) => [id, key]))
+}
+
+/** Selects the columns of each table's record key. Unlike in `KEYS`, a replica identity index comes first. */
+const NUMBERS = `
+  SELECT id, coalesce((SELECT array_to_string((indkey::smallint[])[:indnkeyatts - 1], ' ') FROM pg_index
+    WHERE indrelid = id AND indisunique AND indisvalid AND indexprs IS NULL AND indpred IS NULL
+      AND NOT EXISTS (SELECT FROM pg_attribute
+        WHERE attrelid = id AND attnum = ANY ((indkey::smallint[])[:indnkeyatts - 1]) AND NOT attnotnull)
+    ORDER BY indisreplident DESC, indisprimary DESC, indexrelid LIMIT 1), '') AS numbers
+  FROM unnest($1::oid[]) AS id`
+
+/** Returns the column numbers of the keys, which survive renames. The usual key, the first column, is left out. */
+export async function keyNumbers(sql: Client, tables: readonly number[]): Promise<Readonly<Record<number, string>>> {
+  const { rows } = await sql.query<{ id: number; numbers: string }>(queryWithTimeout(NUMBERS, [tables]))
+  return Object.fromEntries(rows.filter(({ numbers }) => numbers !== '1').map(({ id, numbers }) => [id, numbers]))
 }
 
 type Keys = Readonly<Record<string, readonly string[]>>

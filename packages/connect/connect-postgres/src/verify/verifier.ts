@@ -1,11 +1,11 @@
-import { ChangeEvents, findRepairProblem, sourceTable, type TableStates, type VerifiedDatabase } from '@millrace/cdc'
-import type { SourceContext, SourceTable, SourceVerifier, Wait } from '@millrace/connect'
-import { type Client, escapeIdentifier, escapeLiteral } from 'pg'
+import { ChangeEvents, repairRequest, sourceTable, type VerifiedDatabase } from '@millrace/cdc'
+import type { SourceContext, SourcePosition, SourceTable, SourceVerifier, Wait } from '@millrace/connect'
+import type { Client } from 'pg'
 import { toCommitInfo, SOURCE, SourceInfo } from '../changes/source-info.ts'
 import type { PostgresConfig } from '../config.ts'
 import { OwnPublications, type Publications } from '../publications/own-publications.ts'
 import { readComment, belongsToSlot } from '../publications/publication-comment.ts'
-import { isPartOfSnapshot, formatLsn, parsePosition, tableStates } from '../replication/position.ts'
+import { isPartOfSnapshot, formatLsn, parsePosition } from '../replication/position.ts'
 import { closeClient, connect, queryWithTimeout } from '../server/connection.ts'
 import { PostgresChunks } from '../snapshot/chunk-source.ts'
 import { markLog } from '../snapshot/table-snapshot.ts'
@@ -31,22 +31,18 @@ type Context = SourceContext<PostgresConfig>
 
 /** Reads the connector's tables for `millrace connector verify`. It does not modify the slot or the publications. */
 export class PostgresVerifier implements SourceVerifier {
-  readonly repairProblem: string | null
   readonly placeholder: string
   private readonly context: Context
   private readonly sql: Client
   private readonly events: ChangeEvents
-  private readonly states: TableStates<number>
   private readonly includes: (path: readonly [string, string]) => boolean
   private ids: readonly number[] = []
 
   private constructor(context: Context, events: ChangeEvents, sql: Client) {
     this.context = context
     this.events = events
-    this.states = tableStates(context)
     this.sql = sql
     this.includes = tableFilter(context.config, events)
-    this.repairProblem = findRepairProblem(events)
     this.placeholder = context.config['unavailable.value.placeholder']
   }
 
@@ -57,7 +53,6 @@ export class PostgresVerifier implements SourceVerifier {
   }
 
   async tables(): Promise<readonly SourceTable[]> {
-    if (this.repairProblem === null) this.states.restore(await this.context.offsets())
     const { context, events, includes, sql } = this
     await events.start({ offsets: await context.offsets(), listNames: nameLister(sql), includes })
     const publications = await this.publications()
@@ -83,15 +78,20 @@ export class PostgresVerifier implements SourceVerifier {
     }
   }
 
-  async delivery(): Promise<Wait> {
+  repairRequest(tables: readonly string[]): SourcePosition {
+    return repairRequest(this.context.config, tables)
+  }
+
+  async delivery(table?: string): Promise<Wait> {
     const end = await markLog(this.sql)
     return async () => {
       const offset = await this.context.offset({ server: this.context.config['topic.prefix'] })
       if (offset === null || isPartOfSnapshot(offset)) return 'the first snapshot is not complete'
       const { committed, progress, tables = null } = parsePosition(offset)
-      const unread = await this.unreadTable(new TopicTables(tables))
+      const unread = await this.unreadTable(new TopicTables(tables), table)
       if (unread !== null) return `the connector has not read the rows of ${unread} yet`
-      if (Object.keys(progress).length > 0) return `an incremental snapshot is at ${formatLsn(committed)}`
+      if (table === undefined && Object.keys(progress).length > 0)
+        return `an incremental snapshot is at ${formatLsn(committed)}`
       return committed >= end ? null : `the connector is at ${formatLsn(committed)}`
     }
   }
@@ -104,13 +104,18 @@ export class PostgresVerifier implements SourceVerifier {
    * Returns a new or replaced table whose rows are not in its topic yet, or null. The stream does not reveal such
    * tables.
    */
-  private async unreadTable(topics: TopicTables): Promise<string | null> {
+  private async unreadTable(topics: TopicTables, only: string | undefined): Promise<string | null> {
     const publications = await this.publications()
-    const misplaced = (await publications.own?.misplaced(this.sql))?.find(({ wanted }) => wanted !== null)
+    const isWanted = (path: readonly [string, string]): boolean => only === undefined || only === path.join('.')
+    const misplaced = (await publications.own?.misplaced(this.sql))?.find(
+      ({ wanted, path }) => wanted !== null && isWanted(path),
+    )
     const published = await publishedTables(this.sql, publications)
     const replaced = published.find(
       ({ id, path }) =>
-        this.isRead(path) && (topics.needsSnapshot(tableKey(path)) || topics.hasOther(tableKey(path), id)),
+        this.isRead(path) &&
+        isWanted(path) &&
+        (topics.needsSnapshot(tableKey(path)) || topics.hasOther(tableKey(path), id)),
     )
     return (misplaced ?? replaced)?.path.join('.') ?? null
   }
@@ -137,14 +142,8 @@ export class PostgresVerifier implements SourceVerifier {
     const info = new SourceInfo(context.config['topic.prefix'], context.config['database.dbname'])
     return {
       chunks,
-      states: this.states,
       signal: context.signal,
       source: (path) => info.at(toCommitInfo(0, null), { path, committed: null, lsn: 0, snapshot: 'true' }),
-      among(table, keys) {
-        const columns = table.key.map((column) => escapeIdentifier(column))
-        const rows = keys.map((key) => `(${key.map((value) => escapeLiteral(value)).join()})`)
-        return `(${columns.join()}) IN (${rows.join()})`
-      },
     }
   }
 }

@@ -5,11 +5,18 @@ import type { SourceMap, SourcePosition, SourceRecord } from '../record.ts'
 import { mapKey } from '../settings/map-key.ts'
 import { Positions } from '../tasks/source-delivery.ts'
 import { type Delivery, isRecord, runSourceTask, type SourceItem } from '../tasks/source-loop.ts'
+import { compareTable } from '../verify/table-comparison.ts'
+import { memoryTopics } from './memory-topics.ts'
 import { errorHandling, type HarnessOptions, taskContexts, type TaskReports } from './task-contexts.ts'
 
 export interface SourceRunOptions extends HarnessOptions {
   /** The committed offsets at the start, such as `offsets` of an earlier run. */
   readonly offsets?: readonly SourcePosition[]
+  /**
+   * The records in the connector's topics, which `context.compare` needs. The run appends its records, and removes
+   * those that were not taken when it stops.
+   */
+  readonly topics?: SourceRecord[]
 }
 
 /** A source connector that runs without a cluster. */
@@ -50,12 +57,13 @@ export async function runSource<Keys extends ConfigKeys>(
 ): Promise<SourceRun> {
   const stopController = new AbortController()
   const { contexts, reports } = await taskContexts(connector, properties, { ...options, signal: stopController.signal })
-  const run = new HarnessedSource(stopController, reports, options.offsets ?? [])
+  const run = new HarnessedSource(stopController, reports, options)
   for (const context of contexts) run.start(connector, context)
   return run
 }
 
 const AHEAD = 1_000
+const COMPARISON_TIMEOUT_MS = 60_000
 
 interface Taken {
   readonly item: SourceItem
@@ -71,13 +79,15 @@ class HarnessedSource implements SourceRun {
   readonly rejected: SourceRun['rejected'][number][] = []
   private readonly stopController: AbortController
   private readonly committedOffsets = new Map<string, SourcePosition>()
+  private readonly topics: SourceRecord[] | undefined
   private readonly ready: Taken[] = []
   private taken: Taken[] = []
   private readonly tasks: Promise<void>[] = []
   private failure: { readonly error: unknown } | null = null
   private wake: (() => void)[] = []
 
-  constructor(stopController: AbortController, reports: TaskReports, offsets: readonly SourcePosition[]) {
+  constructor(stopController: AbortController, reports: TaskReports, { offsets = [], topics }: SourceRunOptions) {
+    this.topics = topics
     this.stopController = stopController
     this.reports = reports
     for (const position of offsets) this.committedOffsets.set(mapKey(position.sourcePartition), position)
@@ -99,6 +109,23 @@ class HarnessedSource implements SourceRun {
       reject: (position, error, mode) => {
         errors.rejectInput(position, error, mode)
         this.rejected.push({ position, error })
+      },
+      compare: async (table, options) => {
+        if (this.topics === undefined) throw new Error('the test has not given the run its topics')
+        // A comparison waits for offsets, but must not depend on when the test commits them.
+        const offset = async (partition: SourceMap): Promise<SourceMap | null> => {
+          const isOwn = ({ item }: Taken): boolean => mapKey(item.sourcePartition) === mapKey(partition)
+          return (
+            (this.ready.findLast(isOwn) ?? this.taken.findLast(isOwn))?.item.sourceOffset ?? source.offset(partition)
+          )
+        }
+        return compareTable(table, options, {
+          ...memoryTopics(this.topics),
+          openVerifier: (signal) => connector.verifier?.({ ...source, offset, signal }),
+          foreignTopics: new Map(),
+          flush: async () => undefined,
+          timeoutMs: COMPARISON_TIMEOUT_MS,
+        })
       },
     }
     const running = runSourceTask({ task, context: source, delivery, graceMs: 5_000 })
@@ -148,7 +175,12 @@ class HarnessedSource implements SourceRun {
   async stop(): Promise<void> {
     this.stopController.abort()
     this.notifyChange()
-    await Promise.all(this.tasks)
+    try {
+      await Promise.all(this.tasks)
+    } finally {
+      const untaken = new Set(this.ready.map(({ item }) => item))
+      for (const record of this.topics?.splice(0) ?? []) if (!untaken.has(record)) this.topics?.push(record)
+    }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -157,6 +189,7 @@ class HarnessedSource implements SourceRun {
 
   /** Queues a task's items, and blocks the task while too many records are waiting for the test. */
   private async deliver(items: readonly SourceItem[], of: TaskOfRun): Promise<void> {
+    this.topics?.push(...items.filter(isRecord))
     this.ready.push(...items.map((item) => ({ item, of })))
     this.notifyChange()
     while (this.ready.length > AHEAD && !this.stopController.signal.aborted) await this.waitForChange()

@@ -45,7 +45,7 @@ export function addVerifyRoutes({ server, worker }: RouteDeps): void {
     }
     const isReconfigured = (): boolean => !isDeepStrictEqual(worker.configs.get(name)?.config ?? config, config)
     const { clients, registries } = connection
-    const session = new Session({ clients, signal: stopController.signal, timeoutMs, rest, isReconfigured })
+    const session = new Session({ signal: stopController.signal, timeoutMs, rest, isReconfigured })
     const answer = new PassThrough()
     const formatLine = (line: VerifyLine): string => `${JSON.stringify(line, hidden)}\n`
     // Redact only error texts. Row keys are user data, and could match a secret by coincidence.
@@ -69,6 +69,7 @@ export function addVerifyRoutes({ server, worker }: RouteDeps): void {
       offsets,
       foreignTopics,
       session,
+      clients,
       log,
       repairs,
     })

@@ -48,6 +48,14 @@ export class ExactlyOnceDelivery implements Delivery {
     })
   }
 
+  /** Commits the records that were delivered, before their boundary. */
+  flush(): Promise<void> {
+    return this.enqueue(() => this.commit()).catch((error: unknown) => {
+      this.deps.fail(error)
+      throw error
+    })
+  }
+
   /**
    * Ends the open transaction. With `transaction.boundary=interval`, it is committed. In the other modes it has not
    * reached its boundary, so it is aborted, and the next task reads its records again.

@@ -96,6 +96,12 @@ export class AtLeastOnceDelivery implements Delivery {
     }
   }
 
+  /** Resolves when all records that were delivered are written. */
+  async flush(): Promise<void> {
+    await Promise.all(this.sending)
+    if (this.failure !== null) throw this.failure.error
+  }
+
   async finish(): Promise<void> {
     this.closeController.abort()
     await this.commitLoop

@@ -16,6 +16,8 @@ export interface TopicChange {
  */
 export interface Sides {
   readonly copy: 'topic' | 'table'
+  /** Whether a row is a suspect if its last record predates a column in which it has a value. */
+  readonly wantsNewColumns?: boolean
   /** Reads the records added to the topics since the last call. */
   records(): AsyncIterable<readonly TopicChange[]>
   tables(): readonly string[]
@@ -35,8 +37,8 @@ export interface Sides {
 
 /** A key whose rows in the topic and the table have not been confirmed equal. */
 export interface Suspect extends Pick<KeyVerdict, 'table' | 'key' | 'place'> {
-  /** Whether the row is known to be in the topic but not in the table. */
-  readonly isOnlyInTopic: boolean
+  /** Whether only the topic is known to have the row, or only the table. Otherwise its values may differ. */
+  readonly kind: 'surplus' | 'missing' | 'changed'
 }
 
 interface TableState {
@@ -92,14 +94,6 @@ export class Comparison {
     }
   }
 
-  /**
-   * Reads the topics to their end, and calls `changed` with each record's table and key. The key is null for a
-   * truncation.
-   */
-  async follow(changed: (table: string, key: string | null) => void): Promise<void> {
-    await this.readRecords('early', changed)
-  }
-
   /** The suspects of the last round. */
   async *suspects(): AsyncGenerator<readonly Suspect[]> {
     for await (const lines of this.suspectLines.read()) yield lines.map((line) => JSON.parse(line) as Suspect)
@@ -136,11 +130,10 @@ export class Comparison {
     }
   }
 
-  private async readRecords(when: 'early' | 'late', changed?: Parameters<Comparison['follow']>[0]): Promise<void> {
+  private async readRecords(when: 'early' | 'late'): Promise<void> {
     for await (const records of this.sides.records()) {
       for (const { change, at } of records) {
         const state = this.stateOf(change.table)
-        changed?.(change.table, change.kind === 'truncate' ? null : change.key)
         if (change.kind === 'truncate') state[when].set(at.stream, at)
         else if (this.wants(state, change.key))
           this.round.record(when, change, { ...at, row: change.kind === 'write' ? change.row : null })
@@ -195,7 +188,7 @@ export class Comparison {
     const { tally, newColumns } = this.stateOf(table)
     if (verdict.kind === 'equal') {
       for (const name of verdict.newColumns) newColumns.set(name, (newColumns.get(name) ?? 0) + 1)
-      return 'equal'
+      return verdict.lacksValues === true && this.sides.wantsNewColumns === true ? 'doubtful' : 'equal'
     }
     const key = this.sides.formatKey(table, judged.key)
     const reason = stall ?? (verdict.kind === 'doubtful' ? verdict.reason : this.sides.uncertaintyReason(judged))
@@ -216,8 +209,9 @@ export class Comparison {
     if (kept >= MAX_KEYS_IN_MEMORY) state.keys = null
     state.keys?.add(key)
     this.round.suspect(judged)
-    const isOnlyInTopic = finding === 'different' && verdict.kind === 'onlyInTopic'
-    this.suspectLines.add(JSON.stringify({ table, key, place, isOnlyInTopic } satisfies Suspect))
+    const isSurplus = finding === 'different' && verdict.kind === 'onlyInTopic'
+    const kind = isSurplus ? 'surplus' : verdict.kind === 'onlyInTable' ? 'missing' : 'changed'
+    this.suspectLines.add(JSON.stringify({ table, key, place, kind } satisfies Suspect))
   }
 
   private stateOf(table: string): TableState {

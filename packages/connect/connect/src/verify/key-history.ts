@@ -14,7 +14,7 @@ export interface Version extends RecordPosition {
 }
 
 export type Verdict =
-  | { readonly kind: 'equal'; readonly newColumns: readonly string[] }
+  | { readonly kind: 'equal'; readonly newColumns: readonly string[]; readonly lacksValues?: true }
   | { readonly kind: 'onlyInTable' | 'onlyInTopic' | 'changing' }
   | { readonly kind: 'changed'; readonly columns: readonly string[] }
   | { readonly kind: 'doubtful'; readonly reason: string }
@@ -139,5 +139,7 @@ function compareRows(inTopic: RowImage | null, inTable: RowImage | null): Verdic
   }
   if (columns.length > 0) return { kind: 'changed', columns }
   if (newColumns.length === inTable.columns.length) reason = 'the last record has none of the columns of the table'
-  return reason === null ? { kind: 'equal', newColumns } : { kind: 'doubtful', reason }
+  if (reason !== null) return { kind: 'doubtful', reason }
+  const lacksValues = newColumns.some((name) => findCell(inTable, name) !== null)
+  return { kind: 'equal', newColumns, ...(lacksValues && { lacksValues }) }
 }

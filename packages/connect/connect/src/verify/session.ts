@@ -1,11 +1,11 @@
+import { addAbortListener } from 'node:events'
 import { errorMessage } from '@millrace/base'
-import { type Client, isAccessError } from '@millrace/client'
+import { isAccessError } from '@millrace/client'
 import { pause } from '../pause.ts'
 import type { Wait } from '../verifier.ts'
 import type { VerifyProgress } from './report.ts'
 
 export interface SessionDeps {
-  readonly clients: { readonly admin: Client; readonly consumer: Client }
   readonly signal: AbortSignal
   /** How long a wait may go without progress. */
   readonly timeoutMs: number
@@ -23,18 +23,18 @@ const MAX_TIMEOUTS = 30
  * The state that all parts of one verification share: progress counters, the abort signal, and the logic for waiting.
  */
 export class Session {
-  readonly clients: SessionDeps['clients']
   readonly signal: AbortSignal
   readonly timeoutMs: number
   readonly counts = { records: 0, rows: 0 }
+  /** Why a wait has failed, or null if none has. */
+  stall: string | null = null
   private readonly rest: SessionDeps['rest']
   private readonly isReconfigured: () => boolean
   private text = 'connecting'
   /** Waits that have timed out. They are not repeated. */
   private readonly givenUp = new Set<string>()
 
-  constructor({ clients, signal, timeoutMs, rest, isReconfigured }: SessionDeps) {
-    this.clients = clients
+  constructor({ signal, timeoutMs, rest, isReconfigured }: SessionDeps) {
     this.signal = signal
     this.timeoutMs = timeoutMs
     this.rest = rest
@@ -56,8 +56,33 @@ export class Session {
     return this.await(wait, this.rest)
   }
 
+  /** Waits for the task to finish a repair, for as long as it makes progress. */
+  awaitRepair(wait: Wait): Promise<string | null> {
+    return this.poll(wait, this.rest, Infinity)
+  }
+
   async await(wait: Wait, rest: SessionDeps['rest'] = () => null): Promise<string | null> {
-    const endMs = performance.now() + MAX_TIMEOUTS * this.timeoutMs
+    const reason = await this.poll(wait, rest)
+    this.stall ??= reason
+    return reason
+  }
+
+  /** Opens a verifier, and closes it as soon as the session is aborted. That aborts its pending database calls. */
+  async open<Verifier extends { close(): Promise<void> }>(
+    stack: AsyncDisposableStack,
+    opening: Promise<Verifier> | undefined,
+  ): Promise<Verifier> {
+    if (opening === undefined) throw new Error('This connector cannot be verified.')
+    const verifier = await opening
+    const close = (): Promise<void> => verifier.close().catch(() => undefined)
+    stack.use(addAbortListener(this.signal, () => void close()))
+    stack.defer(close)
+    this.signal.throwIfAborted()
+    return verifier
+  }
+
+  private async poll(wait: Wait, rest: SessionDeps['rest'], timeouts = MAX_TIMEOUTS): Promise<string | null> {
+    const endMs = performance.now() + timeouts * this.timeoutMs
     let last = { awaited: '', sinceMs: 0 }
     for (let awaited = await wait(); awaited !== null; awaited = await wait()) {
       this.step(`waiting: ${awaited}`)

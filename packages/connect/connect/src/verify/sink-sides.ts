@@ -6,9 +6,9 @@ import type { SinkChange, SinkVerifier } from '../verifier.ts'
 import type { Sides, TopicChange } from './comparison.ts'
 import type { KeyVerdict, TableRow } from './round.ts'
 import type { Session } from './session.ts'
-import { Topics } from './topics.ts'
+import { Topics, type TopicsDeps } from './topics.ts'
 
-export interface SinkDeps {
+export interface SinkDeps extends Pick<TopicsDeps, 'clients'> {
   readonly verifier: SinkVerifier
   readonly conversion: ConversionDeps
   readonly group: string
@@ -34,7 +34,7 @@ export class SinkSides implements Sides {
   constructor(session: Session, deps: SinkDeps) {
     this.session = session
     this.deps = deps
-    this.topics = new Topics(session, deps.reads, () => deps.topics)
+    this.topics = new Topics({ session, clients: deps.clients }, deps.reads, () => deps.topics)
   }
 
   tables(): readonly string[] {
@@ -47,7 +47,7 @@ export class SinkSides implements Sides {
 
   tablesCaughtUp(): Promise<string | null> {
     return this.session.awaitConnector(async () => {
-      const committed = await this.session.clients.admin.admin.groups.offsets(this.deps.group)
+      const committed = await this.deps.clients.admin.admin.groups.offsets(this.deps.group)
       const offsets = new Map(committed.map(({ topic, partition, offset }) => [`${topic} ${partition}`, offset]))
       let behind = 0
       for (const { topic, partition, offset } of this.ends.values())

@@ -1,4 +1,3 @@
-import type { ConsumedRecord } from '@millrace/client'
 import { isDecimal } from '../converters/decimal.ts'
 import { parseExactly } from '../converters/long-numbers.ts'
 import { anyJson, decodeValue } from '../converters/json-values.ts'
@@ -8,15 +7,26 @@ import type { ConversionDeps } from '../tasks/conversion-deps.ts'
 import { transformed } from '../transforms/chain.ts'
 import type { ConnectRecord, Fields } from '../transforms/transformation.ts'
 import type { Cell, ComparedColumn, KeyedRow, OpenSourceTable, RowChange, RowImage } from '../verifier.ts'
+import type { StoredRecord } from './topics.ts'
 import { cellMaker, columnUncertainty, comparableType, type ValueForms } from './cells.ts'
 
-type SourceFormatDeps = Pick<ConversionDeps, 'transforms' | 'converters'> & { readonly forms: ValueForms }
+/** The transformations and converters through which a source's records pass. */
+export interface Conversion extends Pick<ConversionDeps, 'transforms'> {
+  readonly converters: Pick<ConversionDeps['converters'], 'key' | 'value'>
+}
+
+interface SourceFormatDeps extends Conversion {
+  readonly forms: ValueForms
+  /** Whether keys with different field names differ. Otherwise a key stays the same when its column is renamed. */
+  readonly hasNewKey: boolean
+}
 
 interface Shape {
   readonly columns: readonly ComparedColumn[]
   readonly makers: readonly ((row: Fields) => Cell)[]
 }
 
+const MAX_KEY_SCHEMAS = 100
 const CANNOT_FOLLOW = 'its transformations cannot be followed'
 
 /**
@@ -38,6 +48,8 @@ export class SourceFormat {
   private readonly rowSchema: Schema | null
   /** Fields that describe the change instead of the row, such as `__op`. */
   private metadata: ReadonlySet<string> = new Set()
+  /** The schema of the keys in the topic, for each list of field names. */
+  private readonly keySchemas = new Map<string, Schema | null>()
   private readonly shapes = new Map<string, Shape>()
   private bySchema = new WeakMap<Schema, Shape>()
 
@@ -73,12 +85,15 @@ export class SourceFormat {
   }
 
   /** Converts a topic record to a row change, or null if it identifies no row. */
-  async toChange({ topic, key, value, headers }: ConsumedRecord): Promise<RowChange | null> {
+  async toChange({ topic, key, value, headers }: StoredRecord): Promise<RowChange | null> {
     const { table, deps } = this
     const data = await deps.converters.value.decode(topic, value, headers)
     if (this.isEnvelope && toFields(data.value)['op'] === 't') return { kind: 'truncate', table }
     if (key === null) return null
-    const text = keyText(await deps.converters.key.decode(topic, key, headers))
+    const decoded = await deps.converters.key.decode(topic, key, headers)
+    const text = this.keyText(decoded)
+    if (this.keySchemas.size < MAX_KEY_SCHEMAS)
+      this.keySchemas.set(Object.keys(toFields(decoded.value)).join('\0'), decoded.schema)
     const row = this.extractRow(data)
     if (row === null) return { kind: 'delete', table, key: text }
     return { kind: 'write', table, key: text, row: this.toRowImage(row, null) }
@@ -88,7 +103,7 @@ export class SourceFormat {
   async toKeyedRow(record: SourceRecord, wants: (key: string) => boolean): Promise<KeyedRow | null> {
     const made = this.transform(record)
     if (made?.topic !== this.topic) throw new Error(`${CANNOT_FOLLOW}: the topic depends on the row or the change`)
-    const key = keyText(await this.roundTrip('key', made.key))
+    const key = this.keyText(await this.roundTrip('key', made.key))
     if (!wants(key)) return null
     const row = this.extractRow(await this.roundTrip('value', made.value))
     if (row === null) throw new Error(`${CANNOT_FOLLOW}: a row has a record without a value`)
@@ -103,22 +118,34 @@ export class SourceFormat {
    * Returns null if none is found.
    */
   async toSourceKey(key: string, open: OpenSourceTable): Promise<Data | null> {
-    const schema = this.example.key?.schema ?? null
     const values = parseExactly(key) as readonly unknown[]
+    const current = this.example.key?.schema ?? null
+    const forms = [[current?.fields?.map(({ name }) => name).join('\0') ?? '', current] as const, ...this.keySchemas]
     // Try both encodings of decimals. A decoded key has plain digits if the converter keeps schemas, and Base64 if it
-    // does not.
-    for (const hasDigits of [true, false])
-      try {
-        const fields = (schema?.fields ?? []).map(({ name, schema: own }, at) => {
-          return [name, hasDigits && isDecimal(own) ? values[at] : decodeValue(own, values[at])] as const
-        })
-        const candidate = { schema, value: Object.fromEntries(fields) }
-        const made = open.deletion(candidate).flatMap((record) => this.transform(record) ?? [])
-        if (made[0] !== undefined && keyText(await this.roundTrip('key', made[0].key)) === key) return candidate
-      } catch {
-        // The values do not fit this form, so try the next.
-      }
+    // does not. The schemas of the topic's own keys serve for the rows from before a change of the table's key.
+    for (const [names, schema] of forms)
+      for (const hasDigits of [true, false])
+        try {
+          const fields = names.split('\0').map((name, at) => {
+            const own = fieldSchema(schema, name)
+            return [
+              name,
+              hasDigits && own !== null && isDecimal(own) ? values[at] : decodeValue(own, values[at]),
+            ] as const
+          })
+          const candidate = { schema, value: Object.fromEntries(fields) }
+          const [made] = open.deletion(candidate).flatMap((record) => this.transform(record) ?? [])
+          if (made?.topic === this.topic && this.keyText(await this.roundTrip('key', made.key)) === key)
+            return candidate
+        } catch {
+          // The values do not fit this form, so try the next.
+        }
     return null
+  }
+
+  private keyText({ value }: Data): string {
+    const fields = toFields(value)
+    return anyJson(this.deps.hasNewKey ? [...Object.values(fields), Object.keys(fields)] : Object.values(fields))
   }
 
   formatKey(key: string): string {
@@ -210,11 +237,6 @@ function toFields(value: unknown): Fields {
     }
   const isStruct = typeof value === 'object' && value !== null && !Array.isArray(value) && !ArrayBuffer.isView(value)
   return isStruct ? (value as Fields) : { value }
-}
-
-/** Serializes a key without its field names, so that the text stays the same when a column is renamed. */
-function keyText({ value }: Data): string {
-  return anyJson(Object.values(toFields(value)))
 }
 
 /** The fields that identify the table of a change. */

@@ -1,11 +1,9 @@
-import type { ConsumedRecord } from '@millrace/client'
-import type { ConversionDeps } from '../tasks/conversion-deps.ts'
 import type { OpenSourceTable, SourceTable, SourceVerifier } from '../verifier.ts'
 import type { Sides, TopicChange } from './comparison.ts'
 import type { KeyVerdict, TableRow } from './round.ts'
 import type { Session } from './session.ts'
-import { SourceFormat } from './source-format.ts'
-import { Topics } from './topics.ts'
+import { type Conversion, SourceFormat } from './source-format.ts'
+import type { StoredRecord, TopicReader } from './topics.ts'
 
 /** A table with the mapping to its topic. */
 export interface FollowedTable {
@@ -16,7 +14,11 @@ export interface FollowedTable {
 
 export interface SourceDeps {
   readonly verifier: SourceVerifier
-  readonly conversion: ConversionDeps
+  readonly conversion: Conversion
+  /** Opens a reader for the topics that `named` lists. */
+  readonly openTopics: (named: ReadonlyMap<string, unknown>) => TopicReader
+  /** The table to repair. Without it, all tables are compared. */
+  readonly repaired?: { readonly table: string; readonly hasNewKey: boolean }
   /** For each topic that other source connectors write to, the name of one of those connectors. */
   readonly foreignTopics: ReadonlyMap<string, string>
 }
@@ -24,34 +26,39 @@ export interface SourceDeps {
 /** The two sides of a source's verification: its tables, and the topics that it writes them to. */
 export class SourceSides implements Sides {
   readonly copy = 'topic'
+  readonly wantsNewColumns: boolean
   readonly followed = new Map<string, FollowedTable>()
   private readonly session: Session
   private readonly verifier: SourceVerifier
-  private readonly topics: Topics
+  private readonly repaired: string | undefined
+  private readonly topics: TopicReader
   private readonly names: string[] = []
   private readonly byTopic = new Map<string, FollowedTable>()
   private readonly problems = new Map<string, string>()
   private readonly withKeyless = new Set<string>()
   /** The name of a table that could not be opened, and whose topic is therefore unknown. */
-  private unopened: string | null = null
+  unopened: string | null = null
 
-  private constructor(session: Session, verifier: SourceVerifier) {
+  private constructor(session: Session, { verifier, openTopics, repaired }: SourceDeps) {
     this.session = session
     this.verifier = verifier
-    this.topics = new Topics(
-      session,
-      (topic) => this.byTopic.has(topic),
-      () => this.byTopic.keys(),
-    )
+    this.repaired = repaired?.table
+    this.wantsNewColumns = repaired !== undefined
+    this.topics = openTopics(this.byTopic)
   }
 
   static async of(session: Session, deps: SourceDeps): Promise<SourceSides> {
-    const { verifier } = deps
-    const sides = new SourceSides(session, verifier)
+    const sides = new SourceSides(session, deps)
     // Wait for any running snapshot, because the topics are incomplete until it finishes. Ignore the result: if the
     // connector is stalled, the comparison reports that later.
     await sides.topicsCaughtUp()
-    for (const table of await verifier.tables()) await sides.add(table, deps)
+    const { compared = [], others = [] } = Object.groupBy(await deps.verifier.tables(), ({ name }) =>
+      name === (sides.repaired ?? name) ? 'compared' : 'others',
+    )
+    for (const table of compared) await sides.add(table, deps)
+    // Only transformations can send the rows of another table to the same topic.
+    if (sides.followed.values().some(({ format }) => format.isRouted))
+      for (const table of others) await sides.add(table, deps)
     return sides
   }
 
@@ -68,7 +75,7 @@ export class SourceSides implements Sides {
   }
 
   async topicsCaughtUp(): Promise<string | null> {
-    return this.session.awaitConnector(await this.verifier.delivery())
+    return this.session.awaitConnector(await this.verifier.delivery(this.repaired))
   }
 
   async *records(): AsyncGenerator<readonly TopicChange[]> {
@@ -118,22 +125,28 @@ export class SourceSides implements Sides {
     return this.followed.get(table)?.format.formatKey(key) ?? key
   }
 
-  private async add(table: SourceTable, { conversion, foreignTopics }: SourceDeps): Promise<void> {
+  private async add(table: SourceTable, { conversion, foreignTopics, repaired }: SourceDeps): Promise<void> {
     const { name } = table
     this.session.step(`looking at ${name}`)
-    this.names.push(name)
+    const isCompared = name === (repaired?.table ?? name)
+    if (isCompared) this.names.push(name)
     try {
       const open = await table.open().catch((error: unknown) => {
         this.unopened = name
         throw error
       })
-      const format = await SourceFormat.of(name, open, { ...conversion, forms: this.verifier })
+      const format = await SourceFormat.of(name, open, {
+        ...conversion,
+        forms: this.verifier,
+        hasNewKey: repaired?.hasNewKey === true,
+      })
       // Refuse a topic shared with another connector, whose rows would look surplus and be removed by a repair.
       const writer = foreignTopics.get(format.topic)
       if (writer !== undefined) throw new Error(`it shares the topic ${format.topic} with the connector ${writer}`)
       const other = this.byTopic.get(format.topic)
       for (const tableName of other === undefined ? [] : [name, other.name])
         this.problems.set(tableName, `it shares the topic ${format.topic} with another table`)
+      if (!isCompared) return
       this.followed.set(name, { name, open, format })
       this.byTopic.set(format.topic, { name, open, format })
     } catch (error) {
@@ -141,7 +154,7 @@ export class SourceSides implements Sides {
     }
   }
 
-  private unreadable(table: string, { topic, partition, offset }: ConsumedRecord, error: unknown): null {
+  private unreadable(table: string, { topic, partition, offset }: StoredRecord, error: unknown): null {
     const reason = this.session.describeError(error)
     this.problems.set(table, `offset ${offset} of ${topic}-${partition} cannot be read: ${reason}`)
     return null

@@ -6,18 +6,35 @@ import type { Session } from './session.ts'
 
 const PREFETCH_BYTES = 4 << 20
 
+export interface TopicsDeps {
+  readonly session: Session
+  readonly clients: { readonly admin: Client; readonly consumer: Client }
+}
+
 interface Stream {
   readonly number: number
   readonly topicId: string
   next: number
 }
 
-/** Reads the committed records of topics incrementally, returning each record once. */
-export class Topics {
+export type StoredRecord = Pick<
+  ConsumedRecord,
+  'topic' | 'partition' | 'offset' | 'timestamp' | 'key' | 'value' | 'headers'
+>
+
+/** Reads topics incrementally, returning each record once. */
+export interface TopicReader {
   /** The topics whose oldest records were deleted by something other than compaction. */
+  readonly shortened: ReadonlySet<string>
+  read(): AsyncIterable<readonly StoredRecord[]>
+  recordPosition(record: StoredRecord): RecordPosition
+}
+
+/** Reads the committed records of a cluster's topics. */
+export class Topics implements TopicReader {
   readonly shortened = new Set<string>()
   private readonly session: Session
-  private readonly client: Client
+  private readonly clients: TopicsDeps['clients']
   private readonly isWanted: (topic: string) => boolean
   private readonly named: () => Iterable<string>
   private readonly streams = new Map<string, Stream>()
@@ -26,14 +43,23 @@ export class Topics {
    * The `named` callback lists the topics that are expected to exist. If the brokers do not list one of them, this
    * class checks whether an ACL hides it.
    */
-  constructor(session: Session, isWanted: (topic: string) => boolean, named: () => Iterable<string>) {
+  constructor({ session, clients }: TopicsDeps, isWanted: (topic: string) => boolean, named: () => Iterable<string>) {
     this.named = named
     this.session = session
-    this.client = session.clients.consumer
+    this.clients = clients
     this.isWanted = isWanted
   }
 
-  recordPosition({ topic, partition, offset, timestamp }: ConsumedRecord): RecordPosition {
+  /** Returns a reader for the topics in a map, which may still grow. */
+  static of(deps: TopicsDeps, named: ReadonlyMap<string, unknown>): Topics {
+    return new Topics(
+      deps,
+      (topic) => named.has(topic),
+      () => named.keys(),
+    )
+  }
+
+  recordPosition({ topic, partition, offset, timestamp }: StoredRecord): RecordPosition {
     return { stream: this.streams.get(`${topic} ${partition}`)?.number ?? 0, offset, timestamp }
   }
 
@@ -50,7 +76,7 @@ export class Topics {
     const timer = setTimeout(() => late.abort(), 2 * session.timeoutMs)
     const signal = AbortSignal.any([session.signal, late.signal])
     // Do not use `until: 'end'`. It would stop before an open transaction, whose records the next call would then skip.
-    const consumer = this.client.consumer({ assign, prefetchBytes: PREFETCH_BYTES, signal })
+    const consumer = this.clients.consumer.consumer({ assign, prefetchBytes: PREFETCH_BYTES, signal })
     try {
       for await (const records of consumer.batches()) {
         session.counts.records += records.length
@@ -71,7 +97,7 @@ export class Topics {
   }
 
   private async unread() {
-    const { admin } = this.session.clients.admin
+    const { admin } = this.clients.admin
     const topics = (await admin.listTopics()).filter(({ name }) => this.isWanted(name))
     // Check for topics that ACLs hide. They would look empty, and all their rows would be reported as missing.
     const listed = new Set(topics.map(({ name }) => name))
@@ -95,7 +121,7 @@ export class Topics {
   }
 
   private async deletes(topic: string): Promise<boolean> {
-    const configs = await this.session.clients.admin.admin.topicConfigs(topic)
+    const configs = await this.clients.admin.admin.topicConfigs(topic)
     return configs.find(({ name }) => name === 'cleanup.policy')?.value !== 'compact'
   }
 }

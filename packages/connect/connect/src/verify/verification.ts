@@ -1,6 +1,7 @@
 import type { Logger } from '@millrace/base'
 import type { Connector, Properties, SinkConnector, SourceConnector, SourceContext } from '../connector.ts'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
+import type { SourcePosition } from '../record.ts'
 import { sinkGroupId } from '../settings/client-options.ts'
 import { COMMON_KEYS, SINK_KEYS } from '../settings/common-keys.ts'
 import { validConfig } from '../settings/config-values.ts'
@@ -9,14 +10,13 @@ import type { OffsetStore } from '../state/offset-store.ts'
 import { type ConversionDeps, conversionDeps } from '../tasks/conversion-deps.ts'
 import { javaRegex } from '../transforms/java-regex.ts'
 import { Comparison } from './comparison.ts'
-import { Repair } from './repair.ts'
-import { overallResult, type TableReport, type VerifyReport } from './report.ts'
-import type { Session } from './session.ts'
+import { overallResult, type VerifyReport } from './report.ts'
 import { SinkSides } from './sink-sides.ts'
 import { type SourceDeps, SourceSides } from './source-sides.ts'
 import { ON_DISK } from './spill.ts'
+import { Topics, type TopicsDeps } from './topics.ts'
 
-export interface VerificationDeps {
+export interface VerificationDeps extends TopicsDeps {
   readonly name: string
   /** The connector's configuration, with secret references resolved. */
   readonly properties: Properties
@@ -24,7 +24,6 @@ export interface VerificationDeps {
   readonly registries: Registries
   readonly offsets: OffsetStore
   readonly foreignTopics: SourceDeps['foreignTopics']
-  readonly session: Session
   readonly log: Logger
   readonly repairs: boolean
 }
@@ -32,8 +31,6 @@ export interface VerificationDeps {
 type Outcome = Pick<VerifyReport, 'tables' | 'advice'>
 
 const BUFFER_BYTES = 32 << 20
-/** A repair may need several attempts, because the signals that it sends to the task can be lost in a task restart. */
-const REPAIR_ATTEMPTS = 3
 
 /** Compares the topics of a connector with its tables. Rejects if it cannot start or continue. */
 export async function verify(connector: Connector, deps: VerificationDeps): Promise<VerifyReport> {
@@ -46,46 +43,62 @@ export async function verify(connector: Connector, deps: VerificationDeps): Prom
 const NOTHING_OF = { source: 'tables', sink: 'records in its topics' } as const
 
 async function verifySource(connector: SourceConnector, deps: VerificationDeps): Promise<Outcome> {
+  const { session, foreignTopics } = deps
   await using stack = new AsyncDisposableStack()
-  const verifier = await openVerifier(stack, deps, connector.verifier?.(createContext(connector, deps)))
-  const { foreignTopics } = deps
-  const sides = await SourceSides.of(deps.session, { verifier, conversion: createConversion(deps), foreignTopics })
+  const verifier = await session.open(stack, connector.verifier?.(createContext(connector, deps)))
+  const openTopics: SourceDeps['openTopics'] = (named) => Topics.of(deps, named)
+  const sides = await SourceSides.of(session, {
+    verifier,
+    conversion: createConversion(deps),
+    foreignTopics,
+    openTopics,
+  })
   const comparison = stack.adopt(new Comparison(sides, ON_DISK), (resource) => resource.close())
   await comparison.run()
   const found = comparison.report()
-  if (!deps.repairs) return { tables: found, advice: [] }
-  const isEqual = overallResult(found) === 'equal'
-  if (verifier.repairProblem !== null) return { tables: found, advice: isEqual ? [] : [verifier.repairProblem] }
-  const repair = new Repair(deps.session, sides, comparison)
-  if (isEqual) {
-    await repair.confirm(found)
-    return { tables: found, advice: [] }
-  }
-  let tables = found
-  for (let left = REPAIR_ATTEMPTS; left > 0 && (await repair.attempt()); left--) {
-    await comparison.run()
-    tables = comparison.report()
-    if (overallResult(tables) !== 'different') break
-  }
-  await repair.confirm(tables)
-  if (overallResult(tables) === 'different' && repair.advice.size === 0)
-    repair.advice.add('Differences remain. Look for warnings in the log of the worker, and run the repair again.')
-  const withBefore = (table: TableReport, at: number): TableReport => ({
-    ...table,
-    beforeRepair: (found[at] ?? table).differences,
+  const stale = found.filter(
+    (report) => overallResult([report]) !== 'equal' && sides.tableProblem(report.table) === null,
+  )
+  if (!deps.repairs || stale.length === 0) return { tables: found, advice: [] }
+  const request = verifier.repairRequest?.(stale.map(({ table }) => table))
+  if (request === undefined) return { tables: found, advice: ['Nothing was repaired: the connector cannot do that.'] }
+  const stall = await requestRepair(request, deps)
+  if (stall === null) await comparison.run()
+  const tables = comparison.report().map((table, at) => ({ ...table, beforeRepair: (found[at] ?? table).differences }))
+  if (stall !== null)
+    return { tables, advice: [`The repair is not complete, because ${stall}. It continues when the task runs.`] }
+  const advice = `Differences remain. The status of the task says why: millrace connector status ${deps.name}`
+  return { tables, advice: overallResult(tables) === 'different' ? [advice] : [] }
+}
+
+/** Asks the task for a repair, which may run on another worker. Resolves with the reason if it has not finished. */
+async function requestRepair(
+  request: SourcePosition,
+  { name, offsets, session }: VerificationDeps,
+): Promise<string | null> {
+  await offsets.topic.write(offsets.toRecords(name, [request]))
+  return session.awaitRepair(async () => {
+    const offset = offsets.get(name, request.sourcePartition)
+    return offset && String(offset['progress'] ?? 'the task has not begun the repair')
   })
-  return { tables: tables.map(withBefore), advice: [...repair.advice] }
 }
 
 async function verifySink(connector: SinkConnector, deps: VerificationDeps): Promise<Outcome> {
   const { name, properties, session } = deps
   await using stack = new AsyncDisposableStack()
-  const verifier = await openVerifier(stack, deps, connector.verifier?.(createContext(connector, deps)))
+  const verifier = await session.open(stack, connector.verifier?.(createContext(connector, deps)))
   const { topics, 'topics.regex': regex } = validConfig(SINK_KEYS, properties)
   const pattern = regex === '' ? null : javaRegex(regex, 'topics.regex')
   const reads = (topic: string): boolean => pattern?.test(topic) ?? topics.includes(topic)
   const group = sinkGroupId(name, properties)
-  const sides = new SinkSides(session, { verifier, conversion: createConversion(deps), group, topics, reads })
+  const sides = new SinkSides(session, {
+    clients: deps.clients,
+    verifier,
+    conversion: createConversion(deps),
+    group,
+    topics,
+    reads,
+  })
   const comparison = stack.adopt(new Comparison(sides, ON_DISK), (resource) => resource.close())
   await comparison.run()
   const tables = comparison.report()
@@ -94,24 +107,6 @@ async function verifySink(connector: SinkConnector, deps: VerificationDeps): Pro
 
 function sinkAdvice(name: string): string {
   return `A repair changes nothing in the tables of a sink. Delete surplus rows with SQL. For missing and changed rows, use insert.mode=upsert and trigger an incremental snapshot at the source. Or, if the topics still have all rows: stop the connector, empty all its tables, send DELETE /connectors/${encodeURIComponent(name)}/offsets to a worker, and resume it.`
-}
-
-/**
- * Opens a verifier, and closes it as soon as the REST client disconnects. Closing aborts the verifier's pending
- * database calls.
- */
-async function openVerifier<Verifier extends { close(): Promise<void> }>(
-  stack: AsyncDisposableStack,
-  { session: { signal } }: VerificationDeps,
-  opening: Promise<Verifier> | undefined,
-): Promise<Verifier> {
-  if (opening === undefined) throw new Error('This connector cannot be verified.')
-  const verifier = await opening
-  const close = (): Promise<void> => verifier.close().catch(() => undefined)
-  signal.addEventListener('abort', () => void close(), { once: true })
-  stack.defer(close)
-  signal.throwIfAborted()
-  return verifier
 }
 
 function createConversion({
@@ -141,6 +136,7 @@ function createContext(connector: Connector, deps: VerificationDeps): SourceCont
     requestTaskConfigs: () => undefined,
     offset: (partition) => offsets.readToEnd().then(() => offsets.get(name, partition)),
     offsets: () => offsets.readToEnd().then(() => offsets.all(name)),
+    compare: () => Promise.reject(new Error('Only a task can compare its tables.')),
     // Never skip an unconvertible row, because the comparison must be complete.
     reject: (_position: unknown, error: unknown) => {
       throw error

@@ -1,7 +1,6 @@
 import { isAccessError, type Producer, type ProducerOptions } from '@millrace/client'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import type { SourceConnector, SourceContext, SourceTask, TaskContext } from '../connector.ts'
-import type { SourceMap, SourcePosition } from '../record.ts'
 import { producerOptions } from '../settings/client-options.ts'
 import { SOURCE_KEYS, type SourceSettings } from '../settings/common-keys.ts'
 import { validConfig } from '../settings/config-values.ts'
@@ -12,6 +11,8 @@ import { withGracePeriod } from '../tasks/grace-period.ts'
 import { SourceConversion } from '../tasks/source-conversion.ts'
 import { AtLeastOnceDelivery, type DeliveryDeps } from '../tasks/source-delivery.ts'
 import { runSourceTask } from '../tasks/source-loop.ts'
+import { compareTable } from '../verify/table-comparison.ts'
+import { Topics } from '../verify/topics.ts'
 import type { RunResources, TaskRunDeps } from './task-context.ts'
 import { TopicCreation } from './topic-creation.ts'
 
@@ -20,6 +21,9 @@ const BUFFER_BYTES = 2 << 20
 
 /** The default for `transaction.timeout.ms`. */
 const TRANSACTION_TIMEOUT_MS = 60_000
+
+/** How long a comparison waits for the task to make progress, in addition to the interval of its offset commits. */
+const COMPARISON_TIMEOUT_MS = 60_000
 
 /** One run of a source task, which writes its records at least once or exactly once. */
 export class SourceRun<Keys extends ConfigKeys> {
@@ -77,7 +81,7 @@ export class SourceRun<Keys extends ConfigKeys> {
       const graceMs = config['task.shutdown.graceful.timeout.ms']
       await runSourceTask({
         task,
-        context: this.sourceContext(deps.errors),
+        context: this.sourceContext(connector, deps.errors, () => delivery.flush()),
         delivery,
         graceMs,
         started: this.deps.started,
@@ -139,16 +143,35 @@ export class SourceRun<Keys extends ConfigKeys> {
     })
   }
 
-  private sourceContext(errors: ErrorHandling): SourceContext<ConfigOf<Keys>> {
+  private sourceContext(
+    plugin: SourceConnector<Keys>,
+    errors: ErrorHandling,
+    flush: () => Promise<void>,
+  ): SourceContext<ConfigOf<Keys>> {
     const { connector } = this.deps
-    const offset = async (partition: SourceMap): Promise<SourceMap | null> =>
-      this.resources.offsets.get(connector, partition)
-    const all = async (): Promise<readonly SourcePosition[]> => this.resources.offsets.all(connector)
-    return Object.assign(Object.create(this.context) as TaskContext<ConfigOf<Keys>>, {
-      offset,
-      offsets: all,
+    const { clients, config, offsets } = this.resources
+    const own: Omit<SourceContext<unknown>, keyof TaskContext<unknown>> = {
+      offset: async (partition) => offsets.get(connector, partition),
+      offsets: async () => offsets.all(connector),
       reject: errors.rejectInput.bind(errors),
-    })
+      compare: (table, options) =>
+        compareTable(table, options, {
+          openVerifier: (signal) => plugin.verifier?.({ ...this.context, ...own, signal }),
+          openTopics: (session, named) => Topics.of({ session, clients }, named),
+          conversion: this.createConversionDeps(),
+          foreignTopics: this.foreignTopics(),
+          flush,
+          timeoutMs: COMPARISON_TIMEOUT_MS + config['offset.flush.interval.ms'],
+        }),
+    }
+    return Object.assign(Object.create(this.context) as TaskContext<ConfigOf<Keys>>, own)
+  }
+
+  /** Maps each topic of another source connector to its name. Only sources have offsets. */
+  private foreignTopics(): ReadonlyMap<string, string> {
+    const { configs, offsets, statuses } = this.resources
+    const others = [...configs.names].filter((name) => name !== this.deps.connector && offsets.all(name).length > 0)
+    return new Map(others.flatMap((name) => [...statuses.topicsOf(name)].map((topic) => [topic, name] as const)))
   }
 
   private deliveryDeps(task: SourceTask<ConfigOf<Keys>>): Omit<DeliveryDeps, 'producer' | 'offsetProducer'> {

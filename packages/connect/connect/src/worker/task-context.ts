@@ -27,7 +27,7 @@ export interface WorkerServices {
 export interface TaskResources extends WorkerServices {
   /** The worker's own client. */
   readonly client: Client
-  readonly configs: Pick<ConfigStore, 'lastReset'>
+  readonly configs: Pick<ConfigStore, 'lastReset' | 'names'>
   readonly offsets: OffsetStore
   readonly statuses: Pick<StatusStore, 'topicsOf'>
   readonly budget: MemoryBudget

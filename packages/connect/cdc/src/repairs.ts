@@ -1,0 +1,284 @@
+import { errorMessage } from '@millrace/base'
+import type { SourceContext, SourcePosition, SourceRemoval, TableComparison } from '@millrace/connect'
+import { type ChunkSource, type DescribedTable, TableLocked } from './chunks.ts'
+import type { EventConfig } from './config.ts'
+import { type ChunkRequest, type ClosedWindow, IncrementalSnapshot, type RowKey } from './incremental-snapshot.ts'
+import { createFilter } from './names.ts'
+import { RepairRequests } from './repair-requests.ts'
+import type { Reason, TableStates } from './table-states.ts'
+
+/** The database's part of a repair. A chunk must reflect all changes that were streamed, or say which it may miss. */
+export interface RepairSource extends Pick<ChunkSource, 'describe' | 'readChunk'> {
+  /** Whether `snapshot.mode` asks for the rows that a table had before it was captured. */
+  readonly wantsRows: boolean
+  /** The names of the captured tables. */
+  tables(): Promise<readonly string[]>
+  /** Returns a predicate that becomes true when streaming has passed the current end of the log. */
+  markLog(): Promise<() => boolean>
+  /** Rejects with the reason if a repair would be premature. */
+  check?(reasons: readonly Reason[]): Promise<void>
+}
+
+/** What a connector must write for its repairs, followed by its current offset. */
+export interface RepairStep {
+  readonly window?: ClosedWindow
+  /** A table without a key. The connector writes a truncate event, and then all rows as of one log position. */
+  readonly reloaded?: string
+  readonly offsets: readonly (SourcePosition | SourceRemoval)[]
+}
+
+export interface RepairsDeps {
+  readonly context: Pick<SourceContext<EventConfig>, 'config' | 'log' | 'signal' | 'compare' | 'offsets'>
+  readonly states: Pick<
+    TableStates<unknown>,
+    'version' | 'repairable' | 'mark' | 'markId' | 'reasonsOf' | 'onRepaired' | 'onRepairFailed' | 'onRowsRead'
+  >
+  readonly source: RepairSource
+}
+
+/** The steps of one repair. A number is the time to wait before the next step, while streaming continues. */
+type Steps<Result = void> = AsyncGenerator<Omit<RepairStep, 'offsets'> | number, Result, void>
+
+interface Job {
+  readonly table: string
+  readonly reasons: readonly Reason[]
+}
+
+/** The time after a table's repair. */
+interface Pause {
+  readonly untilMs: number
+  readonly backoffMs: number
+  /** The ID of a mark that no further repair can end. */
+  readonly settledId?: string | undefined
+}
+
+const IDLE_MS = 1_000
+const WAIT_MS = 50
+const LOCKED_MS = 3_000
+const LOCKED_ATTEMPTS = 20
+const MANY_ROWS = 1_000
+/** After a repair, its table rests this many times as long as it took. Events in between share the next repair. */
+const PAUSE_FACTOR = 2
+const MAX_BACKOFF_MS = 300_000
+
+/**
+ * Makes the topics that `TableStates` has marked equal to their tables again, one at a time and while streaming
+ * continues:
+ *
+ * 1. The worker compares the table with its topic, as `millrace connector verify` does.
+ * 2. The keys that only the topic has get delete events. They come first, because in a sink they may hold a unique
+ *    value that another row needs.
+ * 3. The missing and changed rows are read in chunks. A chunk is held back until streaming has passed the end that the
+ *    log had after the read, and rows that change meanwhile are dropped from it.
+ *
+ * The mark is all that is stored. After a restart, a new comparison finds what is left to do.
+ */
+export class Repairs {
+  /** Holds the current chunk. The connector must notify it of transactions, changed rows and altered tables. */
+  readonly snapshot: IncrementalSnapshot
+  private readonly deps: RepairsDeps
+  private readonly requests: RepairRequests
+  private readonly stopController = new AbortController()
+  private steps: Steps | null = null
+  private dueMs = 0
+  private requestsDueMs = 0
+  private progress = ''
+  private readonly pauses = new Map<string, Pause>()
+
+  constructor(deps: RepairsDeps) {
+    this.deps = deps
+    this.snapshot = new IncrementalSnapshot({}, deps.context.log)
+    this.requests = new RepairRequests(deps.context)
+  }
+
+  /** How long the next step can wait if no changes arrive. */
+  get waitMs(): number {
+    return Math.min(IDLE_MS, Math.max(0, this.dueMs - performance.now()))
+  }
+
+  /** A suffix for the task status that says how far the current repair is. */
+  get status(): string {
+    return this.progress && `; ${this.progress}`
+  }
+
+  /** Runs the next step if it is due. Call this between transactions, when all records have been returned. */
+  async step(): Promise<RepairStep | null> {
+    const now = performance.now()
+    if (now < this.dueMs) return null
+    let offsets: RepairStep['offsets'] = []
+    const { states } = this.deps
+    const { version } = states
+    if (now >= this.requestsDueMs) {
+      this.requestsDueMs = now + IDLE_MS
+      // A truncate event ends a mark, so it is set again until the request is served.
+      for (const table of await this.requests.openTables())
+        if (!states.reasonsOf(table).includes('requested')) states.mark(table, 'requested')
+      offsets = this.requests.report(this.progress)
+    }
+    this.steps ??= this.repairNext()
+    const { value = 0, done } = await this.steps.next()
+    if (done === true) this.steps = null
+    this.dueMs = typeof value === 'number' ? performance.now() + value : 0
+    if (typeof value !== 'number') return { ...value, offsets }
+    return offsets.length > 0 || states.version !== version ? { offsets } : null
+  }
+
+  async close(): Promise<void> {
+    this.stopController.abort()
+    await this.steps?.return().catch(() => undefined)
+  }
+
+  private async *repairNext(): Steps {
+    const { pauses, requests } = this
+    const { states } = this.deps
+    const startMs = performance.now()
+    for (const [table, { untilMs }] of pauses)
+      if (untilMs < startMs && states.markId(table) === undefined) pauses.delete(table)
+    const isDue = (name: string): boolean => {
+      const { untilMs = 0, settledId } = pauses.get(name) ?? {}
+      return requests.has(name) || (untilMs <= startMs && settledId !== states.markId(name))
+    }
+    const table = states.repairable.find(isDue)
+    if (table === undefined) return yield IDLE_MS
+    const [markId, ended] = [states.markId(table), requests.begin(table)]
+    let pause: Omit<Pause, 'untilMs'> = { backoffMs: IDLE_MS }
+    try {
+      if (yield* this.repair({ table, reasons: states.reasonsOf(table) })) states.onRepaired(table, markId)
+    } catch (error) {
+      this.deps.context.signal.throwIfAborted()
+      states.onRepairFailed(table, errorMessage(error))
+      const backoffMs = Math.min(MAX_BACKOFF_MS, 2 * (pauses.get(table)?.backoffMs ?? IDLE_MS))
+      pause = error instanceof KeptRows ? { ...pause, settledId: markId } : { backoffMs }
+    }
+    const endMs = performance.now()
+    pauses.set(table, { ...pause, untilMs: endMs + Math.max(pause.backoffMs, PAUSE_FACTOR * (endMs - startMs)) })
+    this.snapshot.skip()
+    this.progress = ''
+    ended()
+  }
+
+  /** Returns false if the connector finishes the repair. */
+  private async *repair(job: Job): Steps<boolean> {
+    const { context, source } = this.deps
+    const { table, reasons } = job
+    if (!(await source.tables()).includes(table)) return true
+    await source.check?.(reasons)
+    const described = yield* whenUnlocked(() => source.describe(table))
+    const skipsTruncates = context.config['skipped.operations']?.includes('t') === true
+    if (described.table.key.length === 0) {
+      if (skipsTruncates) throw new KeptRows()
+      yield { reloaded: table }
+      return false
+    }
+    await using comparison = yield* this.compare(job)
+    const { surplus } = comparison.counts
+    const keepsSurplus = surplus > 0 && skipsTruncates && !reasons.includes('requested')
+    if (!keepsSurplus) yield* this.deleteSurplus(comparison, described)
+    yield* this.rereadDifferences(comparison, job)
+    if (keepsSurplus) throw new KeptRows()
+    context.log.info({ table, reasons, ...comparison.counts }, 'a topic was repaired')
+    return true
+  }
+
+  private async *compare(job: Job): Steps<TableComparison> {
+    const { context, states } = this.deps
+    const { table, reasons } = job
+    const markId = states.markId(table)
+    const onProgress = (count: number): void => {
+      this.progress = `comparing ${table} with its topic (${count} rows and records read)`
+    }
+    onProgress(0)
+    const signal = AbortSignal.any([context.signal, this.stopController.signal])
+    const comparing = context.compare(table, { signal, hasNewKey: reasons.includes('rekeyed'), onProgress })
+    const state = { isSettled: false, isTaken: false }
+    void Promise.allSettled([comparing]).then(() => (state.isSettled = true))
+    try {
+      while (!state.isSettled) yield WAIT_MS
+      state.isTaken = true
+      return await comparing
+    } catch (error) {
+      // Rows that the topic has never had need no comparison.
+      if (!reasons.includes('unread') || !this.wantsMissing(job)) throw error
+      yield* this.reread(job)
+      states.onRowsRead(table, markId)
+      throw error
+    } finally {
+      if (!state.isTaken) comparing.then((unused) => unused[Symbol.asyncDispose]()).catch(() => undefined)
+    }
+  }
+
+  private async *deleteSurplus(comparison: TableComparison, { table: { path }, events }: DescribedTable): Steps {
+    const name = path.join('.')
+    let count = 0
+    for await (const surplus of comparison.surplusKeys()) {
+      this.progress = `deleting surplus keys of ${name} (${(count += surplus.length)} of ${comparison.counts.surplus})`
+      yield { window: { path, events, rows: [], surplus } }
+    }
+  }
+
+  private async *rereadDifferences(comparison: TableComparison, job: Job): Steps {
+    const { rows, counts } = comparison
+    const withMissing = this.wantsMissing(job)
+    // A sink may still have the former key, so that its delete events also remove rows that have the new one.
+    const hasFormerKeys = job.reasons.includes('rekeyed') && counts.surplus > 0
+    const count = counts.changed + counts.missing
+    // Reading in key order is faster, and mostly puts parent rows before their children.
+    if (withMissing && (hasFormerKeys || (count > MANY_ROWS && 2 * count > rows))) return yield* this.reread(job)
+    let done = 0
+    for await (const locators of comparison.locators({ withMissing })) {
+      this.progress = `reading differing rows of ${job.table} (${done} of ${count})`
+      yield* this.reread(
+        job,
+        locators.map((locator) => JSON.parse(locator) as RowKey),
+      )
+      done += locators.length
+    }
+  }
+
+  /** Whether the configuration asks for the rows that the topic lacks. */
+  private wantsMissing({ table, reasons }: Job): boolean {
+    const { context, source } = this.deps
+    if (reasons.includes('requested')) return true
+    const isChosen = createFilter(context.config['snapshot.include.collection.list'], [])(table)
+    return isChosen && (source.wantsRows || reasons.includes('unread') || reasons.includes('rekeyed'))
+  }
+
+  /** Reads the rows with these keys, or all rows. */
+  private async *reread({ table, reasons }: Job, keys?: readonly RowKey[]): Steps {
+    const { snapshot } = this
+    const { source } = this.deps
+    const options: Partial<ChunkRequest> = { withOverride: !reasons.includes('requested'), ...(keys && { keys }) }
+    let count = 0
+    snapshot.enqueue({ name: table, filter: null, surrogateKey: null, signal: null })
+    for (let request = snapshot.request; request !== null; request = snapshot.request) {
+      if (keys === undefined) this.progress = `reading ${table} again (${count} rows)`
+      const chunk = yield* whenUnlocked(() => source.readChunk({ ...request, ...options }))
+      if (chunk === null) return snapshot.skip()
+      snapshot.openWindow(chunk)
+      const isPassed = await source.markLog()
+      while (!isPassed()) yield WAIT_MS
+      const window = snapshot.closeWindow()
+      count += window?.rows.length ?? 0
+      yield window === null ? WAIT_MS : { window }
+    }
+  }
+}
+
+/** The settings keep the surplus rows in the topic, so another attempt would change nothing. */
+class KeptRows extends Error {
+  constructor() {
+    super('skipped.operations contains t')
+  }
+}
+
+/** Retries a read while its table is locked. The limit lets other tables have their turn. */
+async function* whenUnlocked<Result>(read: () => Promise<Result>): Steps<Result> {
+  for (let attempt = 1; ; attempt++)
+    try {
+      return await read()
+    } catch (error) {
+      if (!(error instanceof TableLocked)) throw error
+      if (attempt === LOCKED_ATTEMPTS) throw new Error(error.message || 'the table is locked', { cause: error })
+      yield Math.min(LOCKED_MS, WAIT_MS * 2 ** attempt)
+    }
+}

@@ -1,0 +1,106 @@
+import type { SourceRun } from '@millrace/connect'
+import { HAS_SERVERS } from '@millrace/test-servers'
+import { describe, expect, it } from 'vitest'
+import { drain, eventsIn, replay } from '../../cdc/test/records.ts'
+import { type TestDatabase, useDatabase } from './databases.ts'
+
+const TOPIC = 'shop.shop.orders'
+
+async function expectRepaired(database: TestDatabase, run: SourceRun): Promise<void> {
+  const rows = await database.run('SELECT * FROM shop.orders ORDER BY id')
+  await expect.poll(() => drain(run).then(() => replay(database.topics, TOPIC))).toEqual(rows)
+  await expect.poll(() => drain(run)).toMatch(/^reading changes [^;]*$/)
+  expect(replay(database.topics, TOPIC)).toEqual(rows)
+}
+
+async function createShop(database: TestDatabase, constraints: string): Promise<void> {
+  await database.empty('shop')
+  await database.run(
+    'USE shop',
+    'CREATE TABLE users (id int PRIMARY KEY)',
+    `CREATE TABLE orders (id int NOT NULL, owner int${constraints})`,
+    'INSERT INTO users VALUES (1), (2)',
+    'INSERT INTO orders VALUES (10, 1), (20, 2)',
+  )
+}
+
+const KEY = ', PRIMARY KEY (id)'
+const OWNED = `${KEY}, FOREIGN KEY (owner) REFERENCES users (id)`
+
+describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its MariaDB table', () => {
+  const database = useDatabase('mariadb')
+
+  it.each([
+    [`${OWNED} ON DELETE CASCADE`, 'DELETE FROM users WHERE id = 1', 'd10'],
+    [`${OWNED} ON DELETE SET NULL`, 'DELETE FROM users WHERE id = 1', 'r10'],
+    [`${OWNED} ON DELETE RESTRICT ON UPDATE CASCADE`, 'UPDATE users SET id = 3 WHERE id = 1', 'r10'],
+    [KEY, 'TRUNCATE orders; INSERT INTO orders VALUES (20, 1)', 'c20 d10'],
+    [KEY, 'ALTER TABLE orders ADD size int DEFAULT 5', 'r r'],
+    [KEY, 'ALTER TABLE orders DROP PRIMARY KEY, ADD PRIMARY KEY (owner, id)', 'd d r r'],
+    [
+      KEY,
+      'CREATE TABLE x.next LIKE orders; INSERT INTO x.next VALUES (20, 2), (30, 3); RENAME TABLE orders TO x.old, x.next TO orders',
+      'd10 r30',
+    ],
+    ['', 'ALTER TABLE orders ADD size int DEFAULT 5', 't r r'],
+    ['', 'TRUNCATE orders; INSERT INTO orders VALUES (20, 1)', 't c'],
+  ])('with (%s) after %s, by the events %s', async (constraints, statements, expected) => {
+    await database.empty('x')
+    await createShop(database, constraints)
+    await using run = await database.source('shop')
+    await run.take(4)
+    await database.run('USE shop', ...statements.split('; '))
+    const events = (): string => eventsIn(database.topics, TOPIC).slice(2).join(' ')
+    await expect
+      .poll(() => drain(run).then(events))
+      .toMatch(new RegExp(`^${expected.replaceAll(/\b([a-z])\b/g, '$1\\d*')}$`))
+    await expectRepaired(database, run)
+  })
+
+  it('after a restart during the repair', async () => {
+    await createShop(database, `${OWNED} ON DELETE CASCADE`)
+    const first = await database.source('shop', { 'reread.exclude.list': '.*' })
+    await first.take(4)
+    await database.run('DELETE FROM shop.users WHERE id = 1')
+    await expect
+      .poll(() => drain(first))
+      .toContain('warning: the topic of shop.orders may lack changes of foreign keys')
+    await drain(first)
+    await first.stop()
+    await using second = await database.source('shop', {}, { offsets: first.offsets })
+    await expectRepaired(database, second)
+  })
+})
+
+describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (flavour) => {
+  const primary = useDatabase(flavour)
+  const replica = useDatabase(flavour, ['--server-id=2', '--log-slave-updates'])
+
+  it('repairs its topics after a failover to a replica that lacks delivered transactions', async () => {
+    const { HOST, PORT, USER, PASSWORD } = primary.server.settings
+    const [role, more] =
+      flavour === 'mysql'
+        ? ['SOURCE', 'SOURCE_AUTO_POSITION = 1, GET_SOURCE_PUBLIC_KEY = 1']
+        : ['MASTER', 'MASTER_USE_GTID = slave_pos']
+    await replica.run(
+      `CHANGE ${flavour === 'mysql' ? 'REPLICATION SOURCE' : 'MASTER'} TO ${role}_HOST = '${HOST}', ${role}_PORT = ${PORT},
+        ${role}_USER = '${USER}', ${role}_PASSWORD = '${PASSWORD}', ${more}`,
+      'START REPLICA',
+    )
+    await createShop(primary, KEY)
+    await expect.poll(() => replica.run('SELECT * FROM shop.orders').catch(() => [])).toHaveLength(2)
+    await replica.run('STOP REPLICA')
+    const first = await primary.source('shop')
+    await first.take(4)
+    await primary.run('INSERT INTO shop.orders VALUES (30, 1)', 'DELETE FROM shop.orders WHERE id = 10')
+    await first.take(3)
+    await drain(first)
+    await first.stop()
+    await primary.server.kill()
+
+    await replica.run('RESET REPLICA ALL', 'INSERT INTO shop.orders VALUES (40, 1)')
+    replica.topics = primary.topics
+    await using second = await replica.source('shop', {}, { offsets: first.offsets })
+    await expectRepaired(replica, second)
+  })
+})

@@ -1,0 +1,127 @@
+import type { SourceRun } from '@millrace/connect'
+import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { drain, eventsIn, replay } from '../../cdc/test/records.ts'
+import { createDatabase, type Database, recordsAfterSearches, startServer, streaming } from './databases.ts'
+
+const TOPIC = 't.public.items'
+const COLUMNS = '(id integer PRIMARY KEY, price integer NOT NULL)'
+const ITEMS = `CREATE TABLE items ${COLUMNS}; INSERT INTO items VALUES (1, 0), (2, 20)`
+
+async function expectRepaired(database: Database, run: SourceRun): Promise<void> {
+  const { rows } = await database.sql.query('SELECT * FROM items ORDER BY id')
+  await expect.poll(() => drain(run).then(() => replay(database.topics, TOPIC))).toEqual(rows)
+  await expect.poll(() => drain(run)).toMatch(/^reading changes at [^;]*$/)
+  expect(replay(database.topics, TOPIC)).toEqual(rows)
+}
+
+describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its table', () => {
+  let server: TestServer
+  beforeAll(async () => {
+    server = await startServer('postgres')
+  })
+  afterAll(() => server[Symbol.asyncDispose]())
+
+  it.each([
+    ['TRUNCATE items; INSERT INTO items VALUES (2, 21)', 'c2 d1'],
+    [
+      `CREATE TABLE fresh ${COLUMNS}; INSERT INTO fresh VALUES (2, 21); DROP TABLE items; ALTER TABLE fresh RENAME TO items`,
+      'r2 d1',
+    ],
+    ['ALTER TABLE items ALTER price TYPE integer USING price * 100', 'r2'],
+    ['ALTER TABLE items ADD size integer DEFAULT 5', 'r1 r2'],
+    ['ALTER TABLE items DROP CONSTRAINT items_pkey, ADD PRIMARY KEY (price, id)', 'd1 d2 r1 r2'],
+    [
+      'ALTER TABLE items DROP CONSTRAINT items_pkey, ADD PRIMARY KEY (price); DELETE FROM items WHERE id = 1',
+      'd d1 d2 r',
+    ],
+    ['CREATE UNIQUE INDEX i ON items (price, id); ALTER TABLE items REPLICA IDENTITY USING INDEX i', 'd1 d2 r1 r2'],
+  ])('after %s, with the events %s', async (migration, expected) => {
+    await using database = await createDatabase(server, ITEMS)
+    await using run = await streaming(await database.read())
+    await database.sql.query(migration)
+    const events = (): readonly string[] => eventsIn(database.topics, TOPIC).slice(2)
+    await expect.poll(() => drain(run).then(() => events().toSorted())).toEqual(expected.split(' ').toSorted())
+    await expectRepaired(database, run)
+    expect(events().map(([operation]) => operation)).toEqual(expected.split(' ').map(([operation]) => operation))
+  })
+
+  it.each(['TRUNCATE items; INSERT INTO items VALUES (3, 30)', 'ALTER TABLE items ADD size integer DEFAULT 5'])(
+    'without a key, after %s',
+    async (migration) => {
+      await using database = await createDatabase(server, ITEMS.replace(' PRIMARY KEY', ''))
+      await using run = await streaming(await database.read())
+      await database.sql.query(migration)
+      await expectRepaired(database, run)
+    },
+  )
+
+  it('after its slot was lost', async () => {
+    await using database = await createDatabase(server, ITEMS)
+    const first = await streaming(await database.read())
+    await first.stop()
+    const drop = 'SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT active'
+    await expect.poll(async () => (await database.sql.query(drop)).rowCount).toBe(1)
+    await database.sql.query('DELETE FROM items WHERE id = 1')
+    await using second = await database.read({}, { offsets: first.offsets })
+    await expectRepaired(database, second)
+  })
+
+  it('while deleted keys return and rows change during the repair of many rows', async () => {
+    await using database = await createDatabase(
+      server,
+      `${ITEMS}; INSERT INTO items SELECT n, n FROM generate_series(3, 3000) n`,
+    )
+    await using run = await streaming(await database.read())
+    await database.sql.query('TRUNCATE items; INSERT INTO items SELECT n, n FROM generate_series(1, 1500) n')
+    await database.sql.query('ALTER TABLE items ALTER price TYPE integer USING price + 1')
+    let [id, hasBegun] = [1_500, false]
+    for (let status = ''; !hasBegun || status.includes('repairing'); status = await drain(run)) {
+      hasBegun ||= status.includes('repairing')
+      await database.sql.query(
+        `INSERT INTO items VALUES (${++id}, 0); UPDATE items SET price = -1 WHERE id = ${id - 1_500}`,
+      )
+    }
+    await expectRepaired(database, run)
+    const events = eventsIn(database.topics, TOPIC)
+    for (let key = 1_501; key <= id; key++)
+      expect(events.lastIndexOf(`d${key}`)).toBeLessThan(events.lastIndexOf(`c${key}`))
+  })
+
+  it.each([
+    'VACUUM FULL items',
+    'ALTER TABLE items ADD note text',
+    'ALTER TABLE items RENAME id TO code',
+    'REINDEX TABLE CONCURRENTLY items',
+  ])('without any record after %s', async (statement) => {
+    await using database = await createDatabase(server, ITEMS)
+    await using run = await streaming(await database.read())
+    await database.sql.query(statement)
+    await recordsAfterSearches(run)
+    await expect.poll(() => drain(run)).toMatch(/^reading changes at [^;]*$/)
+    expect(eventsIn(database.topics, TOPIC)).toEqual(['r1', 'r2'])
+  })
+
+  it.each([
+    [{ 'skipped.operations': 't' }, 'skipped.operations contains t'],
+    [{ 'reread.exclude.list': 'public.items' }, 'reread.exclude.list matches it'],
+  ])('unless it has %j', async (settings, problem) => {
+    await using database = await createDatabase(server, ITEMS)
+    await using run = await streaming(await database.read(settings))
+    await database.sql.query('TRUNCATE items')
+    await expect
+      .poll(() => drain(run))
+      .toContain(`warning: deleted rows may stay in the topic of public.items: ${problem}`)
+    expect(eventsIn(database.topics, TOPIC)).toEqual(['r1', 'r2'])
+  })
+
+  it('without the rows that snapshot.mode=no_data has left out', async () => {
+    await using database = await createDatabase(server, ITEMS)
+    await using run = await streaming(await database.read({ 'snapshot.mode': 'no_data' }))
+    await database.sql.query('INSERT INTO items VALUES (3, 30)')
+    await database.sql.query('ALTER TABLE items ADD size integer DEFAULT 5')
+    await expect
+      .poll(() => drain(run).then(() => replay(database.topics, TOPIC)))
+      .toEqual([{ id: 3, price: 30, size: 5 }])
+  })
+})
