@@ -80,7 +80,12 @@ const RETRIES: readonly Grant[] = [
   ['topic', '__scheduled.{retryTopic}', ['write'], 'Delayed retries, on Apache Kafka'],
 ]
 const TRANSACTIONS: Grant = ['transactional-id', '{transactionalId}', ['write'], 'Transactions']
-const SOURCE: Grant = ['topic', '{outputs}', ['create', 'write'], 'The output of a source']
+const SOURCE: Grant = [
+  'topic',
+  '{outputs}',
+  ['create', 'write', 'read', 'describe-configs'],
+  'The output of a source, which a repair reads',
+]
 const SINK: readonly Grant[] = [
   ['topic', '{topics}', ['read'], 'The input of a sink'],
   ['group', 'connect-{name}', ['read'], 'Membership and offsets of a sink'],
