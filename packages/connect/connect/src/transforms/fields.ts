@@ -4,7 +4,8 @@ import { type Data, isNull } from '../record.ts'
 import type { Field, Schema } from '../schema.ts'
 import { isFields } from '../values/forms.ts'
 import { FIELD_SYNTAX, fieldPath } from './field-path.ts'
-import { refuseNested } from './nested-fields.ts'
+import { nestedFieldCheck } from './nested-fields.ts'
+import { isEnvelope } from './new-record-state.ts'
 import {
   cacheBySchema,
   type Fields,
@@ -87,6 +88,7 @@ export const replaceField: TransformClass<typeof REPLACE_FIELD> = {
     const names = new Map(renames.map(parsePair))
     const isKept = (name: string): boolean =>
       !exclude.includes(name) && (include.length === 0 || include.includes(name))
+    const checkNested = nestedFieldCheck('ReplaceField', exclude)
     const nameOf = (name: string): string => names.get(name) ?? name
     const changed = cacheBySchema((schema) => {
       const kept = (schema.fields ?? []).filter(({ name }) => isKept(name))
@@ -102,7 +104,8 @@ export const replaceField: TransformClass<typeof REPLACE_FIELD> = {
       const { schema } = data
       if (isNull(data)) return data
       const fields = requireFields(data, 'field replacement')
-      if (Object.hasOwn(fields, 'op') && isKept('after')) refuseNested('ReplaceField', exclude, schema, fields)
+      // Outside of change events, `exclude` mostly trims records, and a nested field with the same name is another one.
+      if (isChangeEvent(schema, fields) && isKept('after')) checkNested(schema, fields)
       if (schema === null) {
         const entries = Object.entries(fields).filter(([name]) => isKept(name))
         return { schema, value: uniqueFields(entries.map(([name, one]) => [nameOf(name), one])) }
@@ -113,6 +116,10 @@ export const replaceField: TransformClass<typeof REPLACE_FIELD> = {
       return { schema: after, value: Object.fromEntries(kept.map((field) => [nameOf(field.name), valueOf(field)])) }
     })
   },
+}
+
+function isChangeEvent(schema: Schema | null, fields: object): boolean {
+  return schema === null ? 'op' in fields && 'before' in fields && 'after' in fields : isEnvelope(schema)
 }
 
 function parsePair(text: string): readonly [string, string] {

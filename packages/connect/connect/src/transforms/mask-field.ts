@@ -3,7 +3,7 @@ import { DataError } from '../converters/data-error.ts'
 import { isDecimal, unscaledText } from '../converters/decimal.ts'
 import { isNull } from '../record.ts'
 import type { Schema } from '../schema.ts'
-import { refuseNested } from './nested-fields.ts'
+import { nestedFieldCheck } from './nested-fields.ts'
 import {
   fieldValue,
   KAFKA,
@@ -33,10 +33,11 @@ export const maskField: TransformClass<typeof MASK_FIELD> = {
     if (masked.length === 0) throw new Error('Invalid value [] for configuration fields: Empty list')
     const mask = (value: unknown, schema: Schema | null): unknown =>
       replacement === null ? zeroValue(value, schema) : parseReplacement(value, schema, replacement)
+    const checkNested = nestedFieldCheck('MaskField', masked)
     return onKeyOrValue(part, (data) => {
       if (isNull(data)) return data
       const fields: Record<string, unknown> = { ...requireFields(data, 'mask fields') }
-      refuseNested('MaskField', masked, data.schema, fields)
+      checkNested(data.schema, fields)
       if (data.schema === null) {
         for (const name of masked) if (Object.hasOwn(fields, name)) fields[name] = mask(fields[name], null)
         return { schema: null, value: fields }

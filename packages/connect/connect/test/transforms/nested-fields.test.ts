@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest'
 import { NOTHING } from '../../src/record.ts'
+import type { Schema } from '../../src/schema.ts'
 import { transformChain, transformed } from '../../src/transforms/chain.ts'
 
 function apply(type: string, key: string, value: object): unknown {
@@ -16,4 +17,20 @@ it.each([
   expect(() => apply(type, key, { op: 'd', before: row, after: null })).toThrow('cannot hide the field ssn')
   expect(apply(type, key, row)).toEqual(hidden)
   expect(apply(type, key, { op: 'c', after: { id: 1 } })).toEqual({ op: 'c', after: { id: 1 } })
+})
+
+it('MaskField refuses by the schema, even while the nested struct is null', () => {
+  const row: Schema = { type: 'struct', optional: true, fields: [{ name: 'ssn', schema: { type: 'string' } }] }
+  const value = {
+    schema: { type: 'struct', fields: [{ name: 'after', schema: row }] } as const,
+    value: { after: null },
+  }
+  const { transforms } = transformChain({
+    transforms: 'x',
+    'transforms.x.type': 'MaskField$Value',
+    'transforms.x.fields': 'ssn',
+  })
+  expect(() => transformed(transforms, { topic: 't', key: NOTHING, value, headers: [] })).toThrow(
+    'cannot hide the field ssn',
+  )
 })
