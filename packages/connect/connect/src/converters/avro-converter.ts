@@ -6,7 +6,7 @@ import { type NullOptions, orDefault, type Schema, structValue } from '../schema
 import { avroFieldNames } from './avro-names.ts'
 import { type AvroSchema, toAvroSchema, fromAvroSchema } from './avro-schema.ts'
 import { isUnionSchema, findUnionMember, RECURSIVE } from './avro-unions.ts'
-import { defaultProblem, type Converter } from './converter.ts'
+import { type Converter } from './converter.ts'
 import { parseExactly } from './long-numbers.ts'
 import { anyJson } from './json-values.ts'
 import { checkFields } from './missing-fields.ts'
@@ -60,7 +60,6 @@ export function avroConverter(
       await format.prepareEncode?.(value, { topic, part })
       return format.encode(toAvro(known, value, nullOptions), { topic, part })
     },
-    nullProblem: (field) => (nullOptions.nullIsDefault ? defaultProblem(field) : null),
     async decode(topic, bytes, headers = []): Promise<Data> {
       if (bytes === null) return NOTHING
       await reading.prepareDecode?.(bytes, { topic, part, headers })

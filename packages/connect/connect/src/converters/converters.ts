@@ -133,7 +133,6 @@ function preservingNull(converter: Converter): Converter {
   return {
     encode: (topic, data) => (isNull(data) ? null : converter.encode(topic, data)),
     decode: (...given) => converter.decode(...given),
-    nullProblem: (field) => converter.nullProblem?.(field) ?? null,
   }
 }
 

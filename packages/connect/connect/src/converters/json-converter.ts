@@ -1,7 +1,7 @@
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import { type Data, NOTHING } from '../record.ts'
 import type { Schema } from '../schema.ts'
-import { defaultProblem, type Converter, type Encoded } from './converter.ts'
+import { type Converter, type Encoded } from './converter.ts'
 import { DataError } from './data-error.ts'
 import { schemaFromJson, schemaJson } from './json-schema.ts'
 import { parseExactly } from './long-numbers.ts'
@@ -28,7 +28,7 @@ export const JSON_CONFIG = {
   },
   'replace.null.with.default': {
     type: 'BOOLEAN',
-    default: true,
+    default: false,
     doc: 'Write the default of a field instead of a null.',
   },
 } as const satisfies ConfigKeys
@@ -70,17 +70,12 @@ export class JsonConverter implements Converter {
     return `${PREFIX}${schema === null ? 'null' : schemaJson(schema)}${MIDDLE}${payload}}`
   }
 
-  nullProblem(field: Schema): string | null {
-    return this.options.nullIsDefault ? defaultProblem(field, 'replace.null.with.default=false') : null
-  }
-
-  decode(...[, bytes, , checkNulls]: Parameters<Converter['decode']>): Data {
+  decode(_topic: string, bytes: Uint8Array | null): Data {
     if (bytes === null) return NOTHING
     const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString()
     if (!this.hasSchemas) return text === '' ? NOTHING : { schema: null, value: decodeValue(null, parse(text)) }
     const { schema, value } = this.parseKnown(text) ?? this.parseWhole(text)
     if (schema === null) return { schema, value: decodeValue(null, value) }
-    checkNulls?.({ schema, value })
     return { schema, value: decodeValue(schema, value, this.options) }
   }
 

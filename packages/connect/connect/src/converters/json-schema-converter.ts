@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import { type Data, isNull, NOTHING } from '../record.ts'
 import type { Schema } from '../schema.ts'
-import { defaultProblem, type Converter, type Encoded } from './converter.ts'
+import { type Converter, type Encoded } from './converter.ts'
 import { DataError } from './data-error.ts'
 import { JSON_CONFIG } from './json-converter.ts'
 import { jsonDocument } from './json-documents.ts'
@@ -64,17 +64,12 @@ export class JsonSchemaConverter implements Converter {
     return bytes
   }
 
-  nullProblem(field: Schema): string | null {
-    return this.options.nullIsDefault ? defaultProblem(field) : null
-  }
-
-  async decode(...[, bytes, headers = [], checkNulls]: Parameters<Converter['decode']>): Promise<Data> {
+  async decode(...[, bytes, headers = []]: Parameters<Converter['decode']>): Promise<Data> {
     if (bytes === null) return NOTHING
     const { key: id, bytes: buffer } = framed(bytes, { part: this.ids.part, headers })
     const reader = this.readers.get(id) ?? (await this.reader(id))
     this.readers.set(id, reader)
     const json = parseWithNonFinite(buffer.toString('utf8', PREFIX_BYTES), parseExactly)
-    checkNulls?.({ schema: reader.schema, value: json })
     return { schema: reader.schema, value: reader.read(json) }
   }
 

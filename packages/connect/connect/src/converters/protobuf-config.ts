@@ -5,8 +5,8 @@ export const PROTOBUF_CONFIG = {
   ...REGISTRY_CONFIG,
   'optional.for.nullables': {
     type: 'BOOLEAN',
-    default: false,
-    doc: 'Declare nullable fields as optional. Otherwise a null becomes 0, false or an empty string.',
+    default: null,
+    doc: 'Declare nullable fields as optional. With false, a null becomes 0, false or an empty string. Default: declare them so, except those that the subject already has without the label, and reject a null there.',
   },
   'wrapper.for.nullables': {
     type: 'BOOLEAN',
@@ -16,7 +16,7 @@ export const PROTOBUF_CONFIG = {
   'zero.for.null.elements': {
     type: 'BOOLEAN',
     default: false,
-    doc: 'Write a null in a list as 0, false or an empty value. Otherwise the record fails.',
+    doc: 'Write a null list or map as an empty one, and a null in a list as 0, false or an empty value. Otherwise the record fails.',
   },
   'wrapper.for.raw.primitives': {
     type: 'BOOLEAN',

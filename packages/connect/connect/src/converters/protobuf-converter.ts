@@ -18,11 +18,11 @@ import {
 import type Protobuf from 'protobufjs'
 import { type Data, isNull, NOTHING } from '../record.ts'
 import type { Schema } from '../schema.ts'
-import { defaultProblem, type Converter, type Encoded } from './converter.ts'
+import { type Converter, type Encoded } from './converter.ts'
 import { DataError } from './data-error.ts'
 import type { ProtobufConfig } from './protobuf-config.ts'
 import { type Reader, rootReader } from './protobuf-reader.ts'
-import { buildProto, isScalar, type ProtoText } from './protobuf-schema.ts'
+import { buildProto, type ProtoText } from './protobuf-schema.ts'
 import { messageWriter } from './protobuf-writer.ts'
 import { type ConvertedKey, inferSchema, SchemaIds, type WrittenSchema } from './schema-ids.ts'
 import { SchemaCache } from './schema-cache.ts'
@@ -63,15 +63,6 @@ export class ProtobufConverter implements Converter {
     return encode(value)
   }
 
-  nullProblem(field: Schema): string | null {
-    const { config } = this
-    if (field.type === 'array' || field.type === 'map')
-      return 'A null list or map becomes an empty one. Use another converter than Protobuf.'
-    if (isScalar(field) && !config['optional.for.nullables'] && !config['wrapper.for.nullables'])
-      return 'A null becomes 0, false or an empty value. Set optional.for.nullables=true on the converter.'
-    return config['ignore.default.for.nullables'] ? null : defaultProblem(field)
-  }
-
   async decode(_topic: string, bytes: Uint8Array | null, headers: readonly RecordHeader[] = []): Promise<Data> {
     if (bytes === null) return NOTHING
     const { key: id, bytes: buffer } = framed(bytes, { part: this.ids.part, headers })
@@ -108,6 +99,7 @@ export class ProtobufConverter implements Converter {
     const wrapped: Schema = isValue ? { type: 'struct', fields: [{ name: 'value', schema }] } : schema
     const write = messageWriter(wrapped, type, {
       nullIsDefault: !this.config['ignore.default.for.nullables'],
+      zeroForNulls: this.config['optional.for.nullables'] === false,
       zeroForNullElements: this.config['zero.for.null.elements'],
     })
     return (value) => type.encode(write(isValue ? { value } : value), protobuf.Writer.create().raw(prefix)).finish()

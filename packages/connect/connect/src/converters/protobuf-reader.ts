@@ -116,7 +116,7 @@ class MessageReaders {
   private isOptional(field: Field): boolean {
     if (field.required) return false
     const { options } = this
-    return this.isNullable(field) || (!options['optional.for.nullables'] && !options['wrapper.for.nullables'])
+    return this.isNullable(field) || (options['optional.for.nullables'] !== true && !options['wrapper.for.nullables'])
   }
 
   private value(field: Field): Reader {

@@ -140,7 +140,8 @@ class ProtoWriter {
     const type = this.fieldType(name, schema, scope)
     if (schema.optional !== true || !isScalar(schema) || oneof !== null) return `${type} ${name}`
     const wrapper = this.settings['wrapper.for.nullables'] ? WRAPPERS[type] : undefined
-    if (wrapper === undefined) return `${this.settings['optional.for.nullables'] ? 'optional ' : ''}${type} ${name}`
+    const hasLabel = this.settings['optional.for.nullables'] ?? scope.known?.fields[name]?.hasPresence ?? true
+    if (wrapper === undefined) return `${hasLabel ? 'optional ' : ''}${type} ${name}`
     this.imports.add('google/protobuf/wrappers.proto')
     return `google.protobuf.${wrapper} ${name}`
   }
@@ -207,7 +208,7 @@ class ProtoWriter {
 }
 
 /** Whether a single value is written without a message of its own. */
-export function isScalar({ type, name = '' }: Schema): boolean {
+function isScalar({ type, name = '' }: Schema): boolean {
   return type !== 'struct' && LOGICAL[name] === undefined
 }
 

@@ -9,6 +9,8 @@ import { LOGICAL_MESSAGES } from './protobuf-times.ts'
 export interface WriteOptions extends NullOptions {
   /** Whether a null list element becomes its type's zero value, instead of failing the record. */
   readonly zeroForNullElements: boolean
+  /** Whether a null becomes the zero value of a field that cannot be absent, instead of failing the record. */
+  readonly zeroForNulls: boolean
 }
 
 /** Converts a Connect value to the form that protobufjs encodes. */
@@ -19,25 +21,40 @@ type Write = (value: unknown) => unknown
  * field that the message type lacks.
  */
 export function messageWriter(schema: Schema, type: Type, nullOptions: WriteOptions): (value: unknown) => object {
-  const members = messageMembers(schema).map((member) => ({
-    ...member,
-    write: memberWriter(member, type, nullOptions),
-  }))
+  const members = messageMembers(schema).map((member) => {
+    // In a change event, only the nulls of the new row are values. Elsewhere they mean that nothing is known.
+    const { name = '' } = schema
+    const isUnknown = name.startsWith('io.debezium.') || (name.endsWith('.Envelope') && member.name !== 'after')
+    const options = isUnknown ? { ...nullOptions, zeroForNulls: true } : nullOptions
+    const problem = options.zeroForNulls ? null : nullProblem(type.fields[member.name], options)
+    return { ...member, problem, write: memberWriter(member, type, options) }
+  })
   return (value) => {
     if (typeof value !== 'object' || value === null || Array.isArray(value) || value instanceof Uint8Array)
       throw new DataError(`${describeValue(value)} is not a struct`)
     const message: Record<string, unknown> = {}
-    for (const { name, schema: own, oneof, path, write } of members) {
+    for (const { name, schema: own, oneof, path, problem, write } of members) {
       const part = orDefault(own, valueAt(value, path), nullOptions)
       try {
         if (part !== null) message[name] = write(part)
         else if (own.optional !== true && oneof === null) throw new DataError('null, but its schema is not optional')
+        else if (problem !== null) throw new DataError(problem)
       } catch (error) {
         throw withFieldName(path.join('.'), error)
       }
     }
     return message
   }
+}
+
+/** Returns why a field cannot hold a null, or null if it can. */
+function nullProblem(field: Field | undefined, { zeroForNullElements }: WriteOptions): string | null {
+  if (field?.repeated === true || field?.map === true)
+    return zeroForNullElements
+      ? null
+      : 'Protobuf has no null list or map. Use another converter, or set zero.for.null.elements=true on this one to write an empty one.'
+  if (field === undefined || field.hasPresence || messageType(field) !== null) return null
+  return 'null, but the registered field is not optional. Set optional.for.nullables=true on the converter, or false to write 0, false or an empty value.'
 }
 
 function valueAt(struct: object, path: readonly string[]): unknown {

@@ -22,7 +22,7 @@ export const REGISTRY_CONFIG = {
   },
   'ignore.default.for.nullables': {
     type: 'BOOLEAN',
-    default: false,
+    default: true,
     doc: 'Keep a null in an optional field instead of replacing it with the default.',
   },
   'auto.register.schemas': { type: 'BOOLEAN', default: true, doc: 'Register the schemas of records that are written.' },

@@ -3,11 +3,9 @@ import type { LeaderEpochs } from '@millrace/client/internal'
 import type { FailureMode } from '../connector.ts'
 import type { Data, Header, SinkRecord, TopicPartition } from '../record.ts'
 import { transformed } from '../transforms/chain.ts'
-import { type LossContext, Losses } from '../values/losses.ts'
 import type { ConversionDeps } from './conversion-deps.ts'
 import type { DeadLetters } from './dead-letters.ts'
 import { runStage } from './error-handling.ts'
-import { ReplacedNulls } from './replaced-nulls.ts'
 
 export interface SinkConversionDeps extends ConversionDeps {
   readonly deadLetters: DeadLetters
@@ -22,13 +20,11 @@ export interface ReadPartition {
 /** Turns consumed records into sink records, by applying the converters and then the transformations. */
 export class SinkConversion {
   private readonly deps: SinkConversionDeps
-  private readonly nulls: ReplacedNulls
   /** The original consumed records, for writing to the dead letter queue. */
   private readonly originals = new WeakMap<SinkRecord, ConsumedRecord>()
 
-  constructor(deps: SinkConversionDeps, context: LossContext) {
+  constructor(deps: SinkConversionDeps) {
     this.deps = deps
-    this.nulls = new ReplacedNulls(deps.converters.value, Losses.of(context))
   }
 
   /** Converts a record. Returns null if a transformation drops it, or if it is skipped after an error. */
@@ -77,9 +73,7 @@ export class SinkConversion {
     const { topic } = record
     const parts = [
       runStage('KEY_CONVERTER', 'key.converter', () => key.decode(topic, record.key, record.headers)),
-      runStage('VALUE_CONVERTER', 'value.converter', () =>
-        value.decode(topic, record.value, record.headers, (data) => this.nulls.check(topic, data)),
-      ),
+      runStage('VALUE_CONVERTER', 'value.converter', () => value.decode(topic, record.value, record.headers)),
       ...record.headers.map((entry) =>
         runStage('HEADER_CONVERTER', 'header.converter', () => header.decode(topic, entry.value)),
       ),

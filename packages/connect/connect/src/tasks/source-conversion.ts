@@ -5,10 +5,8 @@ import { COPIED_FROM, COPIED_TO, NOTHING, type SourceRecord } from '../record.ts
 import { STRING } from '../schema.ts'
 import { transformed } from '../transforms/chain.ts'
 import type { ConnectRecord } from '../transforms/transformation.ts'
-import { type LossContext, Losses } from '../values/losses.ts'
 import type { ConversionDeps } from './conversion-deps.ts'
 import { runStage } from './error-handling.ts'
-import { ReplacedNulls } from './replaced-nulls.ts'
 
 /**
  * Maps an authorization error from the schema registry to the record that caused it. The record is not a field of the
@@ -19,11 +17,9 @@ const DENIED = new WeakMap<object, SourceRecord>()
 /** Turns source records into producer records, by applying the transformations and then the converters. */
 export class SourceConversion {
   private readonly deps: ConversionDeps
-  private readonly nulls: ReplacedNulls
 
-  constructor(deps: ConversionDeps, context: LossContext) {
+  constructor(deps: ConversionDeps) {
     this.deps = deps
-    this.nulls = new ReplacedNulls(deps.converters.value, Losses.of(context))
   }
 
   /**
@@ -80,10 +76,7 @@ export class SourceConversion {
     // Check the topic name first, or the converters would register a schema for an invalid name.
     runStage('KAFKA_PRODUCE', 'topic', () => checkTopicName(topic))
     const key = runStage('KEY_CONVERTER', 'key.converter', () => converters.key.encode(topic, changed.key))
-    const value = runStage('VALUE_CONVERTER', 'value.converter', () => {
-      this.nulls.check(topic, changed.value)
-      return converters.value.encode(topic, changed.value)
-    })
+    const value = runStage('VALUE_CONVERTER', 'value.converter', () => converters.value.encode(topic, changed.value))
     const headers = changed.headers.map(
       (header) =>
         header.raw ?? runStage('HEADER_CONVERTER', 'header.converter', () => converters.header.encode(topic, header)),

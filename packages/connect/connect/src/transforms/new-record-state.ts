@@ -37,7 +37,7 @@ const NEW_RECORD_STATE = {
   'route.by.field': { type: 'STRING', default: null, doc: 'The column with the name of the topic.' },
   'replace.null.with.default': {
     type: 'BOOLEAN',
-    default: true,
+    default: false,
     doc: 'In the rewrite modes, write the default of a column instead of a null.',
   },
   'drop.fields.header.name': { type: 'STRING', default: null, doc: 'The header that lists the columns to drop.' },

@@ -100,7 +100,7 @@ export function fieldValue(value: unknown, { schema }: Pick<Field, 'schema'>): u
 /** The setting `replace.null.with.default`. */
 export const NULL_IS_DEFAULT = {
   type: 'BOOLEAN',
-  default: true,
+  default: false,
   importance: 'MEDIUM',
   doc: 'Read a null field as the default of its schema, if there is one.',
 } as const

@@ -100,7 +100,7 @@ export class SourceRun<Keys extends ConfigKeys> {
    * record.
    */
   private async checkSchema(lastError: Error): Promise<void> {
-    const conversion = new SourceConversion(this.createConversionDeps(), this.context)
+    const conversion = new SourceConversion(this.createConversionDeps())
     const denial = await withGracePeriod(() => conversion.recheck(lastError), {
       signal: this.deps.stopController.signal,
       graceMs: 0,
@@ -190,7 +190,7 @@ export class SourceRun<Keys extends ConfigKeys> {
       offsets,
       budget,
       errors: conversion.errors,
-      conversion: new SourceConversion(conversion, this.context),
+      conversion: new SourceConversion(conversion),
       signal,
       mayWrite,
       topic: (name) => creation.prepare(name),
