@@ -4,7 +4,7 @@ import type { Config } from './config.ts'
 import { type Document, DocumentFormat, documentId, InvalidRecordError } from './document.ts'
 import type { Indices } from './indices.ts'
 import type { OffsetIds } from './offset-ids.ts'
-import type { Target, Targets } from './targets.ts'
+import { type Target, type Targets, writesStreams } from './targets.ts'
 import { timestampVersion, type Version, versionAfter, type Versions } from './versions.ts'
 
 /**
@@ -164,7 +164,7 @@ export class Changes {
   }
 
   private deletes({ key }: SinkRecord): boolean {
-    const behavior = this.config['behavior.on.null.values']
+    const behavior = this.config['behavior.on.null.values'] ?? (writesStreams(this.config) ? 'fail' : 'delete')
     if (behavior === 'fail')
       throw new InvalidRecordError(
         `The record ${key.value === null ? 'has no value' : 'deletes its key'}. Set behavior.on.null.values to delete or ignore.`,

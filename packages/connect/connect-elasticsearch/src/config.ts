@@ -98,11 +98,11 @@ export const CONFIG = {
   },
   'behavior.on.null.values': {
     type: 'STRING',
-    default: 'fail',
+    default: null,
     oneOf: ['ignore', 'delete', 'fail'],
     importance: 'LOW',
     group: 'Documents',
-    doc: 'How to handle a tombstone (a record with a key and a null value): ignore it, delete the document, or treat it as invalid.',
+    doc: 'How to handle a tombstone (a record with a key and a null value): ignore it, delete the document, or treat it as invalid. Default: delete, or fail for a data stream.',
   },
   'drop.invalid.message': {
     type: 'BOOLEAN',

@@ -65,7 +65,6 @@ export async function validateConfig(
   ])
   if (problems.length === 0) problems.push(...(await connectionProblems(worker, connector, properties)))
   if (problems.length === 0) problems.push(...(await connectorProblems(connector, properties)))
-  problems.push(...transformChain(properties).warnings)
   const errors = problems.filter((problem) => isError(problem, properties))
   const warnings = problems.filter((problem) => !isError(problem, properties))
   const messages = (list: readonly ConfigProblem[], name: string): readonly string[] =>

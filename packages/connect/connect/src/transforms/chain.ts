@@ -75,21 +75,19 @@ export function classNames({
 export interface Chain {
   readonly transforms: readonly Transform[]
   readonly problems: readonly ConfigProblem[]
-  readonly warnings: readonly ConfigProblem[]
 }
 
 /** The transformations of a connector, with their predicates, in order. */
 export function transformChain(properties: Properties): Chain {
   const problems: ConfigProblem[] = []
-  const warnings: ConfigProblem[] = []
   const tests = new Map<string, Predicate>()
   for (const alias of aliases(properties['predicates'])) {
-    const test = instantiate(PREDICATES, { prefix: `predicates.${alias}.`, properties, problems, warnings })
+    const test = instantiate(PREDICATES, { prefix: `predicates.${alias}.`, properties, problems })
     if (test !== null) tests.set(alias, test)
   }
   const transforms = aliases(properties['transforms']).flatMap((alias) => {
     const prefix = `transforms.${alias}.`
-    const transform = instantiate(TRANSFORMATIONS, { prefix, properties, problems, warnings })
+    const transform = instantiate(TRANSFORMATIONS, { prefix, properties, problems })
     if (transform === null) return []
     const predicate = properties[`${prefix}predicate`]
     if (predicate === undefined) return [transform]
@@ -100,7 +98,7 @@ export function transformChain(properties: Properties): Chain {
       problems.push({ key: `${prefix}predicate`, message: `Predicate '${predicate}' was not found in 'predicates'` })
     return []
   })
-  return { transforms, problems, warnings }
+  return { transforms, problems }
 }
 
 export function aliases(list: string | undefined): readonly string[] {
@@ -118,12 +116,11 @@ interface ChainContext {
   readonly prefix: string
   readonly properties: Properties
   readonly problems: ConfigProblem[]
-  readonly warnings: ConfigProblem[]
 }
 
 function instantiate<Made>(
   classes: readonly TransformClass<ConfigKeys, Made>[],
-  { prefix, properties, problems, warnings }: ChainContext,
+  { prefix, properties, problems }: ChainContext,
 ): Made | null {
   const name = properties[`${prefix}type`]
   const found = name === undefined ? null : findClass(classes, name)
@@ -142,8 +139,6 @@ function instantiate<Made>(
   if (parsed.problems.length > 0) return null
   const entries = Object.entries(parsed.values).map(([key, value]) => [key.slice(prefix.length), value] as const)
   const config = Object.fromEntries(entries) as ConfigOf<ConfigKeys>
-  for (const { key, message } of transformation.warnings?.(config) ?? [])
-    warnings.push({ key: prefix + key, message, severity: 'warning' })
   try {
     return transformation.create(config, part)
   } catch (error) {

@@ -17,7 +17,7 @@ const NEW_RECORD_STATE = {
     type: 'STRING',
     default: null,
     oneOf: ['drop', 'tombstone', 'rewrite', 'rewrite-with-tombstone', 'delete-to-tombstone'],
-    doc: 'How to handle a delete event and the tombstone after it: drop both, keep one tombstone, keep the deleted row with __deleted=true, or keep that and the tombstone. Default: drop, with a warning.',
+    doc: 'How to handle a delete event and the tombstone after it: drop both, keep one tombstone, keep the deleted row with __deleted=true, or keep that and the tombstone. Default: tombstone.',
   },
   'drop.tombstones': { type: 'BOOLEAN', default: null, doc: 'Older form of delete.tombstone.handling.mode.' },
   'delete.handling.mode': {
@@ -78,13 +78,6 @@ export const newRecordState: TransformClass<typeof NEW_RECORD_STATE> = {
   package: 'io.debezium.transforms',
   hasParts: false,
   config: NEW_RECORD_STATE,
-  warnings(config) {
-    // With the older settings, a user has either chosen how to handle deletes, or gets their tombstones.
-    if (config[MODE] !== null || config['delete.handling.mode'] !== null || config['drop.tombstones'] === false)
-      return []
-    const message = `ExtractNewRecordState drops deletes, so deleted rows stay in topics and sinks. Set ${MODE} to tombstone, which is Debezium's default, or to drop if you want no deletes.`
-    return [{ key: MODE, message }]
-  },
   create(config) {
     const deletions = deleteHandling(config)
     const fields = parseAdditions(config['add.fields'], config['add.fields.prefix'])
@@ -128,7 +121,7 @@ export const newRecordState: TransformClass<typeof NEW_RECORD_STATE> = {
 
 function deleteHandling(config: Config): DeleteHandling {
   const { 'delete.handling.mode': mode, 'drop.tombstones': isDropped } = config
-  if (config[MODE] !== null) return MODES[config[MODE]]
+  if (config[MODE] !== null || (mode === null && isDropped === null)) return MODES[config[MODE] ?? 'tombstone']
   const ofDeletion = ({ drop: 'drop', rewrite: 'rewrite', none: 'tombstone' } as const)[mode ?? 'drop']
   return { keepsTombstones: isDropped === false, ofDeletion }
 }

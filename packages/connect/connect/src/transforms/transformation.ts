@@ -1,6 +1,5 @@
 import { getOrInsert } from '@millrace/base'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
-import type { ConfigProblem } from '../connector.ts'
 import { DataError } from '../converters/data-error.ts'
 import type { Data, Header } from '../record.ts'
 import type { Field, Schema } from '../schema.ts'
@@ -32,8 +31,6 @@ export interface TransformClass<Keys extends ConfigKeys = ConfigKeys, Made = Tra
   readonly config: Keys
   /** Creates an instance. Throws if the configuration is invalid. */
   create(config: ConfigOf<Keys>, part: 'key' | 'value'): Made
-  /** Returns the risks of a valid configuration. Their keys have no prefix. */
-  warnings?(config: ConfigOf<Keys>): readonly ConfigProblem[]
 }
 
 export const KAFKA = 'org.apache.kafka.connect.transforms'

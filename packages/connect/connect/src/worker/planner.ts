@@ -8,7 +8,6 @@ import { checkProblems } from '../settings/guards.ts'
 import type { ConfigStore, StoredConnector } from '../state/config-store.ts'
 import type { Status, StatusStore } from '../state/status-store.ts'
 import { backoffAfter } from '../tasks/retry.ts'
-import { transformChain } from '../transforms/chain.ts'
 import { connectorClassName } from '../plugins.ts'
 import type { WorkerServices } from './task-context.ts'
 import { formatTrace } from './task-runner.ts'
@@ -186,7 +185,7 @@ export class Planner {
 /** Returns the warnings about a configuration. Throws if it is invalid. */
 async function validate(connector: Connector, properties: Properties, signal: AbortSignal): Promise<readonly string[]> {
   const own = (await connector.validate?.(validConfig(connector.config, properties), { properties, signal })) ?? []
-  return checkProblems([...own, ...transformChain(properties).warnings], properties)
+  return checkProblems(own, properties)
 }
 
 /** Returns each task's additional settings. Throws if the configuration is invalid. */
