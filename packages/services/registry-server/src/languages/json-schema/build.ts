@@ -294,7 +294,12 @@ function within(part: Part): readonly Part[] {
 
 function text(schema: Json): StringPart {
   const { pattern } = schema
-  return { kind: 'text', limits: readLimits(schema, OF_TEXT), pattern: typeof pattern === 'string' ? pattern : null }
+  const limits = readLimits(schema, OF_TEXT)
+  return { kind: 'text', limits, pattern: typeof pattern === 'string' ? pattern : null, ...connectType(schema) }
+}
+
+function connectType(schema: Json): Pick<StringPart, 'isBytes'> {
+  return schema['connect.type'] === 'bytes' ? { isBytes: true } : {}
 }
 
 /** Reads the numeric limits, including the draft 4 form in which `exclusiveMinimum: true` makes `minimum` exclusive. */
@@ -310,6 +315,7 @@ function numbers(schema: Json, whole: boolean): Omit<NumberPart, 'hasIntegers'> 
     whole,
     limits: readLimits(limits, OF_NUMBERS),
     multipleOf: typeof multipleOf === 'number' ? multipleOf : null,
+    ...connectType(schema),
   }
 }
 

@@ -39,7 +39,8 @@ function comparePlain(comparison: PartComparison, reader: Part, writer: Part, pa
     if (compare(comparison, writer.part, reader.part, `${path}/not`).length === 0) return NONE
     return [problem('NOT_TYPE_EXTENDED', `${path}/not`, 'the reader rejects values that the writer allows')]
   }
-  if (reader.kind === writer.kind) return NONE
+  // Converters read a decimal in either form, whichever their schema declares.
+  if (reader.kind === writer.kind || ('isBytes' in reader && 'isBytes' in writer)) return NONE
   return [
     problem('TYPE_CHANGED', path, `the reader expects ${NAMES[reader.kind]}, the writer has ${NAMES[writer.kind]}`),
   ]

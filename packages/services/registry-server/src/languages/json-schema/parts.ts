@@ -30,13 +30,18 @@ interface Nothing {
 /** Limits by keyword, such as `maxLength`. */
 export type Limits = Readonly<Record<string, number | bigint>>
 
-export interface StringPart {
+/** A type of a Kafka Connect converter. A decimal has `bytes` in both of its forms, a Base64 string and a number. */
+interface ConnectType {
+  readonly isBytes?: true
+}
+
+export interface StringPart extends ConnectType {
   readonly kind: 'text'
   readonly limits: Limits
   readonly pattern: string | null
 }
 
-export interface NumberPart {
+export interface NumberPart extends ConnectType {
   readonly kind: 'numbers'
   readonly whole: boolean
   /**
