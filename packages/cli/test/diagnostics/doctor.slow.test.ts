@@ -4,7 +4,6 @@ import { join } from 'node:path'
 import { streams } from '@millrace/streams'
 import { createTestCluster, freePorts, type TestCluster } from '@millrace/testing'
 import { describe, expect, it } from 'vitest'
-import { create, startTestWorker } from '../../../connect/connect/test/workers.ts'
 import { connectTo, jsonLines, run } from '../command.ts'
 
 async function asMonitor(cluster: TestCluster): Promise<readonly string[]> {
@@ -52,18 +51,6 @@ describe('millrace doctor', () => {
     await expect
       .poll(async () => jsonLines(await run(at)).filter(({ check }) => check === 'guards'))
       .toMatchObject(messages.map((message) => ({ message: expect.stringMatching(message) })))
-  })
-
-  it('lists the connectors that a strict worker runs without strict guards', async () => {
-    await using cluster = await createTestCluster()
-    await using worker = await startTestWorker(cluster, { properties: { 'strict.guards.enable': 'true' } })
-    const at = ['doctor', '--json', ...(await asMonitor(cluster))]
-    const guards = async () => jsonLines(await run(at)).filter(({ check }) => check === 'guards')
-    const notes = { 'connector.class': 'file-source', file: join(tmpdir(), 'millrace-absent'), topic: 'notes' }
-    await create(worker, 'strict', notes)
-    await expect.poll(guards).toMatchObject([{ message: expect.stringMatching(/^No running streams/) }])
-    await create(worker, 'lenient', { ...notes, 'strict.guards.enable': 'false' })
-    await expect.poll(guards).toMatchObject([{ message: expect.stringMatching(/off for connector lenient,/) }])
   })
 
   it('checks who owns the bucket, also without an HTTP endpoint', async () => {

@@ -3,40 +3,25 @@ import type { Admin, GroupDescription, GroupMember } from '@millrace/client'
 import { decodeSubscription } from '@millrace/client/internal'
 import { type CheckResult, orOk } from './check-result.ts'
 
-const SETTING = 'strict.guards.enable'
-
-/** What a streams or Connect worker tells its group about its guards.  */
+/** What a streams worker tells its group about its guards. */
 interface WorkerGuards {
   readonly strict?: boolean
-  /** The connectors without strict guards. */
-  readonly lenient?: readonly string[]
 }
 
-/** Lists the running streams applications and connectors that only warn where data can be lost. */
+/** Lists the running streams applications that only warn where data can be lost. */
 export async function checkGuards(admin: Admin): Promise<readonly CheckResult[]> {
   const ids = (await admin.groups.list({ describableOnly: true }))
-    .filter(({ protocolType, type }) => ['streams', 'connect'].includes(protocolType) && type !== 'streams')
+    .filter(({ protocolType, type }) => protocolType === 'streams' && type !== 'streams')
     .map(({ groupId }) => groupId)
   const groups = ids.length === 0 ? [] : await admin.groups.describe(ids, { raw: true })
-  return orOk(
-    'guards',
-    groups.flatMap(checkWorkers),
-    'No running streams application or connector lacks strict guards.',
-  )
+  return orOk('guards', groups.flatMap(checkWorkers), 'No running streams application lacks strict guards.')
 }
 
 function checkWorkers({ groupId, protocolType, members }: GroupDescription): readonly CheckResult[] {
   const workers = members.map(readGuards)
   if (workers.some(({ strict }) => strict === false))
     return lenient('streams application', [groupId], 'Run it with strictGuards: true.')
-  const connectors = [...new Set(workers.flatMap((worker) => worker.lenient ?? []))]
-  if (connectors.length > 0)
-    return lenient(
-      'connector',
-      connectors,
-      `Set ${SETTING}=true for the workers of group ${groupId}, and do not override it.`,
-    )
-  if (workers.every((worker) => (worker.strict ?? worker.lenient) !== undefined)) return []
+  if (workers.every((worker) => worker.strict !== undefined)) return []
   const message = `Not checked: the ${protocolType} workers of group ${groupId} are rebalancing, or do not report their guards.`
   return [{ check: 'guards', severity: 'warning', message, fix: null }]
 }
@@ -46,7 +31,7 @@ function readGuards({ raw }: GroupMember): WorkerGuards {
     const { userData } = decodeSubscription(raw?.metadata ?? new Uint8Array())
     return { ...(JSON.parse(asBuffer(userData ?? new Uint8Array()).toString()) as WorkerGuards) }
   } catch {
-    // Kafka Connect has another format, and a rebalancing group has no metadata.
+    // A rebalancing group has no metadata.
     return {}
   }
 }
