@@ -1,8 +1,7 @@
 import {
   type ConfigProblem,
   type Logger,
-  type LossContext,
-  Losses,
+  exactTypes,
   type Properties,
   type Schema,
   type SourceContext,
@@ -39,7 +38,7 @@ export interface EventOptions {
    * The task context, which decides whether to skip a change that cannot be converted. If there is no context,
    * conversion errors are always thrown.
    */
-  readonly context?: Pick<SourceContext<unknown>, 'reject'> & LossContext
+  readonly context?: Pick<SourceContext<unknown>, 'reject'>
 }
 
 interface StartOptions {
@@ -54,6 +53,9 @@ export class ChangeEvents {
   readonly signals: SignalTable
   /** Whether `table.include.list` and `table.exclude.list` capture a table. The signaling table is always captured. */
   readonly includes: (path: Table['path']) => boolean
+  /** Whether settings without a value stand for exact types. Topics from before version 0.5 keep their types. */
+  hasExactTypes = true
+  private typesOffset: SourcePosition | null = null
   private readonly options: EventOptions
   private readonly settings: EventSettings
   private readonly heartbeats: Heartbeats
@@ -85,7 +87,7 @@ export class ChangeEvents {
       hasTombstones: config['tombstones.on.delete'],
       transactions: config['provide.transaction.metadata'] ? new Transactions(transactionTopic) : null,
       clock: new Clock(),
-      losses: options.context && Losses.of(options.context),
+      properties,
     }
   }
 
@@ -95,9 +97,13 @@ export class ChangeEvents {
     const { states, config } = this.options
     for (const { records } of [topics, protectedColumns]) records.restore(offsets)
     const tables = (await listNames('table', Number.MAX_SAFE_INTEGER)).map(splitName).filter(includes)
-    const hasRun = offsets.some(({ sourcePartition }) => sourcePartition['server'] === config['topic.prefix'])
+    const server = config['topic.prefix']
+    const own = offsets.filter(({ sourcePartition }) => sourcePartition['server'] === server)
+    const types = exactTypes(own, { server })
+    this.hasExactTypes = types !== null
+    this.typesOffset = own.length === 0 ? types : null
     for (const path of topics.start(tables))
-      if (hasRun) states?.mark(path.join('.'), 'unread', 'its topic name was also that of another table')
+      if (own.length > 0) states?.mark(path.join('.'), 'unread', 'its topic name was also that of another table')
     await protectedColumns.start(listNames)
   }
 
@@ -105,6 +111,8 @@ export class ChangeEvents {
   saveWith<Item>(items: readonly Item[]): readonly (Item | SourcePosition | SourceRemoval)[] {
     if (items.length === 0) return items
     const facts = [this.topics, this.protectedColumns].flatMap(({ records }) => records.takeChanges())
+    if (this.typesOffset !== null) facts.unshift(this.typesOffset)
+    this.typesOffset = null
     const rest = this.options.states?.saveWith(items) ?? items
     return facts.length === 0 ? rest : [...facts, ...rest]
   }

@@ -4,7 +4,8 @@ import {
   NOTHING,
   type Schema,
   type SourceRecord,
-  type Losses,
+  lossReporter,
+  type Properties,
   type ReportLoss,
 } from '@millrace/connect'
 import { adjustFieldName, adjustSchemaName, type Pattern } from './names.ts'
@@ -36,7 +37,7 @@ export interface EventSettings {
   readonly hasTombstones: boolean
   readonly transactions: Transactions | null
   readonly clock: Clock
-  readonly losses: Losses | undefined
+  readonly properties: Properties
 }
 
 /** Converts the changes of one table version to records. Its schemas are built once. */
@@ -109,7 +110,7 @@ export class TableEvents {
 
   /** Returns the reporter for a column's inexact values, if the column appears in the records of a task. */
   lossReporter(column: string): ReportLoss | undefined {
-    return this.columns.has(column) ? this.settings.losses?.reporter(`${this.name}.${column}`) : undefined
+    return this.columns.has(column) ? lossReporter(this.settings.properties, `${this.name}.${column}`) : undefined
   }
 
   private schemaName(end: string): string {

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import type { Logger, SourceMap, SourcePosition, SourceRemoval } from '@millrace/connect'
+import { EXACT_TYPES, type Logger, type SourceMap, type SourcePosition, type SourceRemoval } from '@millrace/connect'
 import { PROTECTED } from './protected-columns.ts'
 import { NAMED } from './topic-names.ts'
 import type { EventConfig } from './config.ts'
@@ -99,7 +99,7 @@ export class TableStates<Position> {
 
   /** Whether a source partition stores the state of a table, rather than a position in the log. */
   static isState(sourcePartition: SourceMap): boolean {
-    return [MARK, READ, REQUEST, NAMED, PROTECTED].some((field) => field in sourcePartition)
+    return [MARK, READ, REQUEST, NAMED, PROTECTED, EXACT_TYPES].some((field) => field in sourcePartition)
   }
 
   /** The tables whose read has begun and not finished. After a restart, the connector resumes or abandons each. */

@@ -84,6 +84,7 @@ type TimeMode = EventConfig['time.precision.mode']
 
 const DEBEZIUM = 'io.debezium.time'
 const DAY_MICROS = 86_400_000_000
+const MODE = 'time.precision.mode'
 const LOST_MICROS = 'A time loses its microseconds. Set time.precision.mode=microseconds.'
 
 /** Converts dates that are given as days since the epoch. */
@@ -99,7 +100,7 @@ export function timeType(mode: TimeMode, digits: number): ValueType<number> {
   if (mode === 'nanoseconds')
     return { schema: logical('int64', `${DEBEZIUM}.NanoTime`), convert: (micros) => micros * 1000 }
   const inMillis = (micros: number, report?: ReportLoss): number => {
-    if (micros % 1000 !== 0) report?.(LOST_MICROS)
+    if (micros % 1000 !== 0) report?.(LOST_MICROS, MODE)
     return Math.floor(micros / 1000)
   }
   if (mode === 'connect') return { schema: logical('int32', TIME), convert: inMillis }
@@ -125,7 +126,8 @@ export function timestampType(mode: TimeMode, digits: number): ValueType<number 
       convert: (micros, report) => withinLong(BigInt(micros) * 1000n, report),
     }
   const inMillis = (micros: number | bigint, report?: ReportLoss): number | bigint => {
-    if (digits > 3 && (typeof micros === 'number' ? micros % 1000 !== 0 : micros % 1000n !== 0n)) report?.(LOST_MICROS)
+    if (digits > 3 && (typeof micros === 'number' ? micros % 1000 !== 0 : micros % 1000n !== 0n))
+      report?.(LOST_MICROS, MODE)
     return typeof micros === 'number' ? Math.floor(micros / 1000) : narrowInteger(floorDiv(micros, 1000n))
   }
   if (mode === 'connect') return { schema: logical('int64', TIMESTAMP), convert: inMillis }

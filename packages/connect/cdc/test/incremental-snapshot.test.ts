@@ -128,7 +128,11 @@ describe('an incremental snapshot', () => {
     { event: 'a later mark', kind: 'not-whole' },
     { event: 'an error', kind: 'not-whole' },
   ])('leaves a table with unread rows $kind after $event, across a restart', async ({ event, kind }) => {
-    const states = new TableStates({ server: 'shop', log, isBefore: () => false })
+    const states = new TableStates({
+      config: { ...parsed({ 'topic.prefix': 'shop' }), 'snapshot.mode': 'initial' },
+      log,
+      isBefore: () => false,
+    })
     states.mark('public.orders', 'unread')
     const conditions = event === 'a filter' ? [{ 'data-collection': 'public.orders', filter: 'id > 0' }] : []
     const data = JSON.stringify({ 'data-collections': ['public.orders'], 'additional-conditions': conditions })
@@ -145,7 +149,11 @@ describe('an incremental snapshot', () => {
   it(`ends a warning exactly if it has read all rows since, whatever happens meanwhile (seed ${SEED})`, async () => {
     const draw = drawOf(SEED)
     const name = 'public.orders'
-    const states = new TableStates({ server: 'shop', log, isBefore: () => false })
+    const states = new TableStates({
+      config: { ...parsed({ 'topic.prefix': 'shop' }), 'snapshot.mode': 'initial' },
+      log,
+      isBefore: () => false,
+    })
     let snapshot = new IncrementalSnapshot({}, log, states)
     const ids = [1, 2, 3]
     const rows = new Rows({ [name]: ids })

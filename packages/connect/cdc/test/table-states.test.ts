@@ -1,15 +1,16 @@
-import type { SourceMap, SourcePosition } from '@millrace/connect'
+import type { Properties, SourceMap, SourcePosition } from '@millrace/connect'
 import { describe, expect, inject, it } from 'vitest'
 import { drawOf } from '../../connect/test/draw.ts'
 import { type Reason, TableStates } from '../src/table-states.ts'
+import { parsed } from './configs.ts'
 
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 const TABLES = ['shop.a', 'shop.b']
 
-function restored(offsets: readonly SourcePosition[] = []): TableStates<number> {
+function restored(offsets: readonly SourcePosition[] = [], settings: Properties = {}): TableStates<number> {
   const states = new TableStates<number>({
-    server: 't',
-    log: { warn: () => undefined },
+    config: { ...parsed({ 'topic.prefix': 't', ...settings }), 'snapshot.mode': 'initial' },
+    log: { info: () => undefined, warn: () => undefined },
     isBefore: (change, read) => change < read,
   })
   states.restore(offsets)
@@ -45,9 +46,9 @@ function eventsOf(states: TableStates<number>, table: string, topic: Topic, now:
   }
   const mark = (reason: Reason) => () => states.mark(table, reason)
   const repair = (between?: Reason) => (): void => {
-    const signal = states.repairSignal(table)
+    const markId = states.markId(table)
     if (between !== undefined) states.mark(table, between)
-    if (signal !== null) states.onRepaired(signal)
+    states.onRepaired(table, markId)
   }
   const ifReading = (effect: Partial<Topic>): Partial<Topic> => (topic.isBeingRead ? effect : {})
   const corrected = { hasExtraRows: false, lacksRows: false }
@@ -96,6 +97,29 @@ describe('the states of tables', () => {
     expect(states.of('shop.a')).toEqual({ kind: 'not-whole', reasons: ['former', 'missed'] })
     expect(states.of('shop.b')).toEqual({ kind: 'whole', since: null })
     expect(states.saveWith(['item'])).toEqual(['item'])
+  })
+
+  it.each<[Properties, Reason, string]>([
+    [{}, 'gap', '; repairing the topic of shop.a'],
+    [{ 'skipped.operations': 't' }, 'altered', '; repairing the topic of shop.a'],
+    [{ 'skipped.operations': 't' }, 'gap', 'of shop.a: skipped.operations contains t'],
+    [{ 'skipped.operations': 'u' }, 'altered', 'to its rows: skipped.operations contains u'],
+    [{ 'reread.exclude.list': 'shop.a' }, 'missed', 'may lack changes: reread.exclude.list matches it'],
+    [{ 'reread.exclude.list': 'shop.a' }, 'requested', '; repairing the topic of shop.a'],
+  ])('with %j say for the reason %s: %s', (settings, reason, status) => {
+    const states = restored([], settings)
+    states.mark('shop.a', reason)
+    expect(states.status).toContain(status)
+    expect(states.repairable).toEqual(status.includes('repairing') ? ['shop.a'] : [])
+  })
+
+  it('warn after a failed repair until one succeeds', () => {
+    const states = restored()
+    states.mark('shop.a', 'missed')
+    states.onRepairFailed('shop.a', 'it is locked')
+    expect(states.status).toBe('; warning: the topic of shop.a may lack changes: it is locked')
+    states.onRepaired('shop.a', states.markId('shop.a'))
+    expect(states.status).toBe('')
   })
 
   it('wait for an item to be saved with', () => {

@@ -12,7 +12,6 @@ import { openServer, type ServerDatabase } from './servers.ts'
 const MODES = ['incrementing', 'timestamp', 'timestamp+incrementing']
 const INSERT = 'INSERT INTO orders (at) VALUES (DEFAULT)'
 const ELSEWHERE = 'INSERT INTO other (note) VALUES (1)'
-const PASSED = /warning: the source stopped waiting for the transaction of (pid|connection) \d+/
 
 async function ids(run: SourceRun, count: number): Promise<readonly number[]> {
   return (await run.take(count)).map(({ value }) => Number((value.value as { readonly id: unknown }).id))
@@ -123,36 +122,18 @@ describe.skipIf(!HAS_SERVERS).each(['postgres', 'mysql', 'mariadb'] as const)('%
     expect(await ids(run, 1)).toEqual([1])
   })
 
-  it.each(MODES)('waits for a minute in the mode %s, and longer only with strict guards', async (mode) => {
+  it.each(MODES)('waits for a long transaction in the mode %s, and warns after a minute', async (mode) => {
     const long = await connect()
-    await long.execute(`BEGIN; ${ELSEWHERE}`)
+    await long.execute(`BEGIN; ${INSERT}`)
     await database.query(INSERT)
     await using run = await runSource(jdbcSource, settings(mode))
-    await using strict = await runSource(jdbcSource, { ...settings(mode), 'strict.guards.enable': 'true' })
-    for (const one of [run, strict]) await expect.poll(() => one.reports.statuses[0]).toContain('; newer rows wait')
-    const { now } = Date
-    using _ = vi.spyOn(Date, 'now').mockImplementation(() => now() + 61_000)
-    expect(await ids(run, 2)).toEqual([1, 2])
-    await database.query(INSERT)
-    expect(await ids(run, 1)).toEqual([3])
-    await expect.poll(() => strict.reports.statuses[0]).toContain('warning: newer rows wait')
-    await expect(strict.take(2, 100)).rejects.toThrow(/only [01] of 2/)
-    await long.execute(`COMMIT; ${INSERT}`)
-    expect(await ids(run, 1)).toEqual([4])
-    expect(run.reports.statuses[0]).toMatch(PASSED)
-  })
-
-  it('does not wait for the same transaction again in another table', async () => {
-    await database.query('CREATE TABLE quiet (id SERIAL)')
-    await database.query('GRANT SELECT ON quiet TO reader')
-    await (await connect()).execute(`BEGIN; ${ELSEWHERE}`)
-    await using run = await runSource(jdbcSource, { ...settings('incrementing'), 'table.whitelist': 'orders,quiet' })
     await expect.poll(() => run.reports.statuses[0]).toContain('; newer rows wait')
     const { now } = Date
     using _ = vi.spyOn(Date, 'now').mockImplementation(() => now() + 61_000)
-    expect(await ids(run, 1)).toEqual([1])
-    await database.query('INSERT INTO quiet VALUES (7)')
-    expect(await run.take(1, 30_000)).toMatchObject([{ topic: 't-quiet' }])
+    await expect.poll(() => run.reports.statuses[0]).toContain('warning: newer rows wait')
+    await long.execute('COMMIT')
+    expect(await ids(run, 3)).toEqual([1, 2, 3])
+    await expect.poll(() => run.reports.statuses[0]).not.toContain('warning')
   })
 
   it('does not wait with open.transactions.wait=false', async () => {
@@ -162,28 +143,24 @@ describe.skipIf(!HAS_SERVERS).each(['postgres', 'mysql', 'mariadb'] as const)('%
     expect(await ids(run, 2)).toEqual([1, 3])
   })
 
-  it('waits for a transaction that has not written yet, but only for a minute', async ({ skip }) => {
+  it('waits for a transaction that has not written yet', async ({ skip }) => {
     skip(!isPostgres, 'only PostgreSQL fixes the time when a transaction begins')
-    await (await connect()).execute('BEGIN')
+    const idle = await connect()
+    await idle.execute('BEGIN')
     await database.query(INSERT)
     await using run = await runSource(jdbcSource, settings('timestamp', null))
     await expect.poll(() => run.reports.statuses[0]).toContain('rows wait for the transaction')
-    const { now } = Date
-    using _ = vi.spyOn(Date, 'now').mockImplementation(() => now() + 61_000)
-    expect(await ids(run, 2)).toEqual([1, 2])
-    expect(run.reports.statuses[0]).toMatch(PASSED)
+    await idle.execute(`${INSERT}; COMMIT`)
+    expect(await ids(run, 3)).toEqual([1, 3, 2])
   })
 
-  it('warns if the user cannot see transactions, and fails with strict guards', async ({ skip }) => {
+  it('fails if the user cannot see transactions', async ({ skip }) => {
     skip(isPostgres, 'PostgreSQL shows its locks to every user')
-    await using run = await runSource(jdbcSource, settings('timestamp', 'blind'))
-    expect(await ids(run, 1)).toEqual([1])
-    expect(run.reports.statuses[0]).toMatch(/warning: Rows that commit late .*PROCESS.*timestamp\.delay\.interval\.ms/)
-    const strict = { ...settings('timestamp', 'blind'), 'strict.guards.enable': 'true' }
-    const refused = await runSource(jdbcSource, strict)
-    await expect(refused.take(1)).rejects.toThrow('Rows that commit late')
+    const blind = settings('timestamp', 'blind')
+    const refused = await runSource(jdbcSource, blind)
+    await expect(refused.take(1)).rejects.toThrow(/Rows that commit late .*PROCESS.*timestamp\.delay\.interval\.ms/)
     await refused.stop().catch(() => undefined)
-    await using delayed = await runSource(jdbcSource, { ...strict, 'timestamp.delay.interval.ms': '1' })
+    await using delayed = await runSource(jdbcSource, { ...blind, 'timestamp.delay.interval.ms': '1' })
     expect(await ids(delayed, 1)).toEqual([1])
   })
 })

@@ -76,15 +76,13 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
       await run.stop()
       return run.reports.statuses.join()
     }
-    const strict = { 'strict.guards.enable': 'true' }
-    expect((await outcome({})).includes('warning: The sequence')).toBe(isCached)
     expect(
-      await outcome(strict).then(
+      await outcome({}).then(
         () => false,
         (error) => String(error).includes('CACHE 1'),
       ),
     ).toBe(isCached)
-    expect(await outcome({ ...strict, 'open.transactions.wait': 'false' })).not.toContain('warning')
+    expect(await outcome({ 'open.transactions.wait': 'false' })).not.toContain('warning')
   })
 
   it('fails at a row that it cannot convert, or skips only that row', async () => {

@@ -134,13 +134,13 @@ export const CONFIG = {
   'time.precision.mode': { ...EVENT_KEYS['time.precision.mode'], default: 'adaptive_time_microseconds' },
   'bigint.unsigned.handling.mode': {
     type: 'STRING',
-    default: 'long',
+    default: null,
     oneOf: ['long', 'precise'],
-    doc: 'Represent BIGINT UNSIGNED as int64, where values from 2^63 become negative, or as Decimal, which is exact.',
+    doc: 'Represent BIGINT UNSIGNED as int64, where values from 2^63 become negative, or as Decimal, which is exact. Default: precise, or for a connector that began with long, a rejection of such values.',
   },
   'enable.time.adjuster': {
     type: 'BOOLEAN',
-    default: true,
+    default: false,
     doc: 'Convert two-digit years: 0 to 69 become 2000 to 2069, and 70 to 99 become 1970 to 1999.',
   },
   'unavailable.value.placeholder': {

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest'
+import type { MySqlConfig } from '../src/config.ts'
 import type { Database } from '../src/server/connection.ts'
-import { replicaProblems } from '../src/server/unlogged-changes.ts'
+import { findUnloggedChanges } from '../src/server/unlogged-changes.ts'
 
 const GALERA = { log_slave_updates: 'OFF', wsrep_on: 'ON', wsrep_provider: '/usr/lib/libgalera_smm.so' }
 
@@ -11,10 +12,19 @@ function server(variables: Readonly<Record<string, string>>): Database {
   return { isMariaDb: true, rows } as unknown as Database
 }
 
-it('warns about a Galera node that does not log the changes of other nodes', async () => {
-  expect(await replicaProblems(server(GALERA))).toMatchObject([
-    { severity: 'warning', message: expect.stringContaining('Galera node with log_slave_updates=OFF') },
-  ])
+function problemOf(variables: Readonly<Record<string, string>>, writesLocally = false): Promise<unknown> {
+  return findUnloggedChanges(
+    server(variables),
+    { 'database.local.writes.only': writesLocally } as MySqlConfig,
+    () => true,
+  )
+}
+
+it('refuses a Galera node that does not log the changes of other nodes, unless it takes all writes', async () => {
+  expect(await problemOf(GALERA)).toMatchObject({
+    message: expect.stringContaining('Galera node with log_slave_updates=OFF'),
+  })
+  expect(await problemOf(GALERA, true)).toBeNull()
 })
 
 it.each([
@@ -22,5 +32,5 @@ it.each([
   ['wsrep_on', 'OFF'],
   ['wsrep_provider', 'none'],
 ])('accepts a server with %s=%s', async (name, value) => {
-  expect(await replicaProblems(server({ ...GALERA, [name]: value }))).toEqual([])
+  expect(await problemOf({ ...GALERA, [name]: value })).toBeNull()
 })

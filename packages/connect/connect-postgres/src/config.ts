@@ -76,9 +76,9 @@ export const CONFIG = {
   },
   'interval.handling.mode': {
     type: 'STRING',
-    default: 'numeric',
+    default: null,
     oneOf: ['numeric', 'string'],
-    doc: 'Represent intervals in microseconds, at 30.4375 days per month, or as exact strings, such as P1Y2M3DT4H5M6.78S.',
+    doc: 'Represent intervals in microseconds, at 30.4375 days per month, or as exact strings, such as P1Y2M3DT4H5M6.78S. Default: string, or for a connector that began with numeric, a rejection of months.',
   },
   'money.fraction.digits': { type: 'SHORT', default: 2, min: 0, doc: 'The scale of money values.' },
   'unavailable.value.placeholder': {

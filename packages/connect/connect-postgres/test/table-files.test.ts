@@ -28,7 +28,7 @@ it(`a new default is reported exactly if rows in the topic lack it, in any order
       search() {
         const filledColumn = state.hasRows && state.columns > state.searchedColumns ? state.columns : 0
         const changes = [{ table: TABLE, filledColumn, rewrite: null, isReplaced: false }]
-        if (files.apply({ tables: [TABLE], files: {}, columns: {}, changes }).has(TABLE)) state.isNamed = true
+        if (files.apply({ tables: [TABLE], files: {}, columns: {}, keys: {}, changes }).has(TABLE)) state.isNamed = true
         state.searchedColumns = state.columns
       },
     }

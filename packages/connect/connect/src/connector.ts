@@ -19,8 +19,8 @@ export interface ConfigProblem {
   readonly key: string
   readonly message: string
   /**
-   * A warning appears in the validation result and in the connector's status, but the connector runs, unless it has
-   * `strict.guards.enable=true`. Default: `error`.
+   * A warning appears in the validation result and in the connector's status, but the connector runs.
+   * Default: `error`.
    */
   readonly severity?: 'error' | 'warning'
 }

@@ -43,7 +43,6 @@ describe.each(['AvroConverter', 'JsonSchemaConverter', 'ProtobufConverter'])('a 
         worker: {},
         registries: { value: { url, retries: 0 } },
       }),
-      { properties, warn: () => undefined },
     )
     const schema = { type: 'struct', name: 'Order', fields: [{ name: 'id', schema: STRING }] } as const
     const record = { topic: 'orders', value: { schema, value: { id: 'a' } }, sourcePartition: {}, sourceOffset: {} }

@@ -1,10 +1,8 @@
 import { converterOf } from '../../../../packages/connect/connect/src/converters/converters.ts'
-import { Losses, type Properties, withAllDigits } from '../../../../packages/connect/connect/src/index.ts'
-import { ReplacedNulls } from '../../../../packages/connect/connect/src/tasks/replaced-nulls.ts'
-import { field, type Outcomes, type Sample, schemaId, STRICT, toRecordValue } from './samples.ts'
+import { type Properties, withAllDigits } from '../../../../packages/connect/connect/src/index.ts'
+import { field, type Outcomes, type Sample, schemaId, toRecordValue } from './samples.ts'
 
-const KEEP_NULLS = { 'ignore.default.for.nullables': 'true', 'optional.for.nullables': 'true' }
-const NUMERIC = { 'decimal.format': 'NUMERIC', 'replace.null.with.default': 'false' }
+const NUMERIC = { 'decimal.format': 'NUMERIC' }
 
 const CONVERTERS: Readonly<Record<string, readonly [string, Properties]>> = {
   json: ['JsonConverter', {}],
@@ -13,7 +11,7 @@ const CONVERTERS: Readonly<Record<string, readonly [string, Properties]>> = {
   'plain-numeric': ['JsonConverter', { 'schemas.enable': 'false', ...NUMERIC }],
   avro: ['AvroConverter', {}],
   'json-schema': ['JsonSchemaConverter', {}],
-  protobuf: ['ProtobufConverter', KEEP_NULLS],
+  protobuf: ['ProtobufConverter', {}],
 }
 
 const COLUMN = 'sampled'
@@ -26,23 +24,16 @@ export function createConverters(
     const own = Object.entries({ ...settings, 'schema.registry.url': registryUrl })
     const properties = Object.fromEntries(own.map(([key, value]) => [`value.converter.${key}`, value]))
     const create = () => converterOf('value', { 'value.converter': className, ...properties }, {}).converter!
-    const writer = create()
-    return {
-      name,
-      writer,
-      reader: create(),
-      nulls: new ReplacedNulls(writer, Losses.of({ properties: STRICT, warn: () => undefined })),
-    }
+    return { name, writer: create(), reader: create() }
   })
   return async (samples, outcomes) => {
     const converted: Sample[] = []
     for (const sample of samples)
-      for (const { name, writer, reader, nulls } of pairs) {
+      for (const { name, writer, reader } of pairs) {
         const data = toRecordValue(sample, 1, COLUMN)
         const topic = `${name}-${schemaId(data.schema)}`
         let bytes: Buffer
         try {
-          nulls.check(topic, data)
           bytes = Buffer.from((await writer.encode(topic, data)) ?? '')
         } catch (error) {
           outcomes.refuse(sample, name, { error, column: COLUMN })

@@ -1,11 +1,9 @@
 import { jdbcSink } from '../../../../packages/connect/connect-jdbc/src/index.ts'
 import { type RecordToPut, runSink } from '../../../../packages/connect/connect/src/index.ts'
 import { type Database, readColumn } from './database.ts'
-import { type Outcomes, type Sample, schemaId, STRICT, toRecordValue } from './samples.ts'
+import { type Outcomes, type Sample, schemaId, toRecordValue } from './samples.ts'
 
 const SETTINGS = {
-  ...STRICT,
-  'rounding.enabled': 'false',
   'auto.create': 'true',
   'insert.mode': 'upsert',
   'pk.mode': 'record_value',

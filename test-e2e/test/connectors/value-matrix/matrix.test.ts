@@ -1,5 +1,5 @@
-// Sends each column type's extreme values through each source, converter and sink, on real servers. With strict guards,
-// a value must arrive equal, or be refused with its column and the fix.
+// Sends each column type's extreme values through each source, converter and sink, on real servers.
+// A value must arrive equal, or be refused with its column and the fix.
 import { HAS_SERVERS, startServer, type TestServer } from '@millrace/test-servers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { TestBucket } from '../../../../packages/connect/connect-s3/e2e/bucket.ts'

@@ -4,8 +4,6 @@ import { roundNumbers } from '../../../../packages/connect/connect/src/converter
 import type { Data, Schema } from '../../../../packages/connect/connect/src/index.ts'
 import type { Cell } from './values.ts'
 
-export const STRICT = { 'strict.guards.enable': 'true' }
-
 export type Fields = Readonly<Record<string, unknown>>
 
 /** A value on its way. Routes that yield the same record share one sample, which is what makes the matrix cheap. */

@@ -7,11 +7,10 @@ import {
   type Properties,
   runSource,
   type SourceRun,
-  type SourceRunOptions,
 } from '../../../../packages/connect/connect/src/index.ts'
 import { connectionSettings } from '../../../src/harness/databases/connection.ts'
 import { type Database, insertRows, LAST_ID } from './database.ts'
-import { field, type Fields, type Outcomes, type Sample, STRICT } from './samples.ts'
+import { field, type Outcomes, type Sample } from './samples.ts'
 import type { Cell } from './values.ts'
 
 const TOLERANT = { 'topic.prefix': 'matrix', 'errors.tolerance': 'all' }
@@ -21,9 +20,6 @@ const CDC_SETTINGS: Readonly<Record<string, Properties>> = {
   text: {
     'decimal.handling.mode': 'string',
     'time.precision.mode': 'isostring',
-    'interval.handling.mode': 'string',
-    'bigint.unsigned.handling.mode': 'precise',
-    'enable.time.adjuster': 'false',
   },
   millis: { 'time.precision.mode': 'connect', 'hstore.handling.mode': 'map' },
   nanos: { 'time.precision.mode': 'nanoseconds' },
@@ -54,39 +50,32 @@ export class Sources {
   async read(): Promise<readonly Sample[]> {
     const samples: Sample[] = []
     for (const [name, settings] of Object.entries(JDBC_SETTINGS)) {
-      await using table = await this.poll({ ...STRICT, ...settings, ...TABLE })
-      await using query = await this.poll({ ...STRICT, ...settings, ...QUERY })
+      await using table = await this.poll({ ...settings, ...TABLE })
+      await using query = await this.poll({ ...settings, ...QUERY })
       samples.push(...this.alike(await this.take(table, `table ${name}`), await this.take(query, `query ${name}`)))
     }
     for (const [name, settings] of Object.entries(CDC_SETTINGS)) {
-      await using run = await this.capture({ ...STRICT, ...settings })
+      await using run = await this.capture(settings)
       const snapshot = await this.take(run, `snapshot ${name}`)
       await this.database.sql.query('TRUNCATE TABLE matrix')
       await insertRows(this.database.sql, this.cells)
       samples.push(...this.alike(snapshot, await this.take(run, `log ${name}`)))
     }
-    await this.checkWarnings('table default', (options) => this.poll(TABLE, options))
-    await this.checkWarnings('snapshot default', (options) => this.capture({}, options))
     return samples
   }
 
-  private poll(settings: Properties, options: SourceRunOptions = {}): Promise<SourceRun> {
+  private poll(settings: Properties): Promise<SourceRun> {
     const mode = { mode: 'incrementing', 'incrementing.column.name': 'id' }
-    return runSource(jdbcSource, { 'connection.url': this.database.url, ...TOLERANT, ...mode, ...settings }, options)
+    return runSource(jdbcSource, { 'connection.url': this.database.url, ...TOLERANT, ...mode, ...settings })
   }
 
-  private capture(settings: Properties, options: SourceRunOptions = {}): Promise<SourceRun> {
+  private capture(settings: Properties): Promise<SourceRun> {
     const { name, server } = this.database
     const tables = { 'table.include.list': '.*[.]matrix', 'skipped.operations': 't' }
     const all = { ...connectionSettings(server), ...TOLERANT, ...tables, ...settings }
-    if (name !== 'postgres')
-      return runSource({ mysql, mariadb }[name], { ...all, 'include.schema.changes': 'false' }, options)
+    if (name !== 'postgres') return runSource({ mysql, mariadb }[name], { ...all, 'include.schema.changes': 'false' })
     const slot = `matrix_${this.runs++}`
-    return runSource(
-      postgres,
-      { ...all, 'database.dbname': 'test', 'slot.name': slot, 'publication.name': slot },
-      options,
-    )
+    return runSource(postgres, { ...all, 'database.dbname': 'test', 'slot.name': slot, 'publication.name': slot })
   }
 
   private async take(run: SourceRun, route: string): Promise<readonly Sample[]> {
@@ -113,18 +102,6 @@ export class Sources {
       this.outcomes.compare(sample, 'source', { actual, expected })
     }
     return [...first, ...second]
-  }
-
-  /** Checks that without strict guards, a source warns about exactly the columns whose values it now lets pass. */
-  private async checkWarnings(route: string, start: (options: SourceRunOptions) => Promise<SourceRun>): Promise<void> {
-    let log = ''
-    await using run = await start({
-      log: (_level, _event, fields) => void (log += String((fields as Fields)['warning'])),
-    })
-    const rows = await takeRows(run)
-    const passed = this.outcomes.refusals.filter((one) => one.route.startsWith(route) && rows.has(one.cell.id))
-    assert.deepEqual<unknown>(log.match(/c\d+_/g), [...new Set(passed.map(({ cell }) => cell.column))])
-    assert.include(run.reports.statuses[0] ?? '', `warning: ${passed[0]?.message}`)
   }
 }
 

@@ -42,6 +42,7 @@ export function checkManual(heading: string, samples: readonly Sample[], { refus
   const byProblem = Map.groupBy(losses, ({ message }) =>
     message
       .replace(/^\S+ /, '')
+      .replace(/ To accept the nearest value.*/, '')
       .replace(/^-?Infinity/, 'NaN')
       .replace(/[\w.]+\.\w+(=\w+)?/g, (word) => (/^\d/.test(word) ? word : `\`${word}\``)),
   )
@@ -53,7 +54,7 @@ export function checkManual(heading: string, samples: readonly Sample[], { refus
       ([record, own]) => `| ${list(own.map(({ type }) => code(type)))} | ${record} |`,
     ),
     '',
-    '| Column | Source | Warning or error |',
+    '| Column | Source | Error |',
     '|---|---|---|',
     ...Array.from(
       byProblem,

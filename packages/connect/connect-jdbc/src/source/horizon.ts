@@ -1,11 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { hasStrictGuards, type SourceContext } from '@millrace/connect'
 import { type Database, type Selection, SetupError } from '../database/database.ts'
 import type { OpenTransaction } from '../database/open-transactions.ts'
 import { isTimestampMode, type SourceConfig } from './source-config.ts'
 import type { TransactionWaits, Wait } from './transaction-waits.ts'
 
-/** How long a transaction may delay rows. With strict guards the wait goes on, and the status warns about it. */
+/** How long a transaction may delay rows before the status warns about it. */
 const LONG_MS = 60_000
 
 interface Known {
@@ -26,21 +25,15 @@ export class Horizon {
   note: string | null = null
   private readonly selection: Selection
   private readonly config: SourceConfig
-  private readonly isStrict: boolean
   private readonly isTime: boolean
   private readonly waits: TransactionWaits
   private known = new Map<string, Known>()
   private previous: bigint | null = null
 
-  constructor(
-    selection: Selection,
-    { config, properties }: Pick<SourceContext<SourceConfig>, 'config' | 'properties'>,
-    waits: TransactionWaits,
-  ) {
+  constructor(selection: Selection, config: SourceConfig, waits: TransactionWaits) {
     this.waits = waits
     this.selection = selection
     this.config = config
-    this.isStrict = hasStrictGuards(properties)
     this.isTime = isTimestampMode(config)
   }
 
@@ -55,14 +48,11 @@ export class Horizon {
     this.waits.update(open)
     this.known = new Map(open.map((one) => [one.id, this.known.get(one.id) ?? this.discover(one, current)]))
     this.previous = current
-    const delay = BigInt(this.isTime ? this.config['timestamp.delay.interval.ms'] : 0)
     let horizon: bigint | null = current
     for (const { id, name } of open) {
       const { floor, wait } = this.known.get(id) as Known
       const isLong = Date.now() - wait.sinceMs > LONG_MS
-      if (isLong && !this.isStrict) {
-        if (floor === null || floor < current - delay) this.waits.reportPassed(wait, name)
-      } else if (horizon !== null && (floor === null || floor < horizon)) {
+      if (horizon !== null && (floor === null || floor < horizon)) {
         horizon = floor
         this.note = `${isLong ? 'warning: ' : ''}newer rows wait for ${name} to end`
       }
@@ -95,9 +85,8 @@ export class Horizon {
     const fix = this.isTime
       ? 'set timestamp.delay.interval.ms higher than the duration of the longest transaction'
       : 'set open.transactions.wait=false if rows commit in the order of their numbers'
-    const problem = `Rows that commit late are missed: open transactions are not visible, because ${open.hiddenBecause}. Change that, or ${fix}`
-    if (this.isStrict) throw new SetupError(`${problem}.`)
-    this.note = `warning: ${problem}`
-    return []
+    throw new SetupError(
+      `Rows that commit late would be missed: open transactions are not visible, because ${open.hiddenBecause}. Change that, or ${fix}.`,
+    )
   }
 }

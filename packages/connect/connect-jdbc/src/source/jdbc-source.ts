@@ -1,6 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MillraceError, VERSION } from '@millrace/base'
-import type { SourceConnector, SourceContext, SourcePosition, SourceRecord, SourceTask } from '@millrace/connect'
+import {
+  exactTypes,
+  type SourceConnector,
+  type SourceContext,
+  type SourcePosition,
+  type SourceRecord,
+  type SourceTask,
+} from '@millrace/connect'
 import { parseAddress, authenticationProblems } from '../connection-config.ts'
 import { isTable, type Selection } from '../database/database.ts'
 import { Session } from '../database/session.ts'
@@ -18,14 +25,7 @@ import {
   toOffset,
   toSourcePartition,
 } from './position.ts'
-import {
-  isIncrementingMode,
-  isTimestampMode,
-  SOURCE_KEYS,
-  type SourceConfig,
-  sourceProblems,
-  sourceWarnings,
-} from './source-config.ts'
+import { isIncrementingMode, isTimestampMode, SOURCE_KEYS, type SourceConfig, sourceProblems } from './source-config.ts'
 import { selectTables, missingTables, tablesOfTask, taskTables } from './table-filter.ts'
 import { TableReader } from './table-reader.ts'
 import { TransactionWaits } from './transaction-waits.ts'
@@ -42,7 +42,7 @@ export const jdbcSource: SourceConnector<typeof SOURCE_KEYS> = {
   config: SOURCE_KEYS,
   async validate(config, { properties }) {
     const problems = sourceProblems(config, properties)
-    return problems.length > 0 ? problems : [...(await authenticationProblems(config)), ...sourceWarnings(config)]
+    return problems.length > 0 ? problems : authenticationProblems(config)
   },
   exactlyOnce: isIncrementingMode,
   checkPosition,
@@ -84,7 +84,9 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
     const selections: readonly Selection[] =
       config.query === '' ? tablesOfTask(properties) : [{ query: config.query.trim().replace(/;$/, '') }]
     const schedule: ScheduledReader[] = []
-    const starts: SourcePosition[] = []
+    const types = exactTypes(await context.offsets())
+    const granularity = config['timestamp.granularity'] ?? (types && 'adaptive')
+    const starts: SourcePosition[] = types === null ? [] : [types]
     const isFromNow = config['timestamp.initial'] === -1 && isTimestampMode(config)
     const first = isFromNow ? await this.firstStart() : configuredStart(config)
     if (isFromNow && context.task === 0 && config.query === '')
@@ -95,7 +97,7 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
       const start = committed ?? { position: first, landmarks: NO_LANDMARKS }
       const queryOffset = isTable(selection) ? null : await context.offset(toSourcePartition(selection, false))
       const optional = new OptionalColumns(queryOffset)
-      const reader = new TableReader(selection, context, { ...start, waits, optional })
+      const reader = new TableReader(selection, context, { ...start, waits, optional, granularity })
       schedule.push({ reader, dueMs: 0 })
       if (committed === null && isFromNow) starts.push(reader.start)
     }

@@ -1,4 +1,4 @@
-import { narrowInteger, type SourceContext, type SourceMap } from '@millrace/connect'
+import { EXACT_TYPES, narrowInteger, type SourceContext, type SourceMap } from '@millrace/connect'
 import { isTable, type Selection } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
 import type { Instant } from '../times.ts'
@@ -59,6 +59,7 @@ export function checkPosition({
   sourceOffset: SourceMap
 }): void {
   const { table, query, start } = sourcePartition
+  if (EXACT_TYPES in sourcePartition) return
   if (typeof table !== 'string' && query !== 'query' && start !== FIRST_START['start'])
     throw new Error(
       'A partition of this connector is { "protocol": "1", "table": "SCHEMA.TABLE" } or { "query": "query" }.',

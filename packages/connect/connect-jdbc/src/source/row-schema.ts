@@ -6,7 +6,8 @@ import {
   DECIMAL,
   fitsDouble,
   LEADING_ZERO_BITS,
-  type Losses,
+  lossReporter,
+  type Properties,
   parseClock,
   parseInt64,
   type ReportLoss,
@@ -44,10 +45,19 @@ export function rowSchema(name: string | null, declared: readonly Column[], deps
   }
 }
 
-function withVariants(name: string | null, columns: readonly Column[], { config, losses }: RowSchemaDeps): RowSchema {
+function withVariants(
+  name: string | null,
+  columns: readonly Column[],
+  { config, properties }: RowSchemaDeps,
+): RowSchema {
   const fields = columns.map((column): ReadField => {
     const qualifiedName = name === null ? column.name : `${name}.${column.name}`
-    return { column, qualifiedName, conversion: conversion(column, config), report: losses.reporter(qualifiedName) }
+    return {
+      column,
+      qualifiedName,
+      conversion: conversion(column, config),
+      report: lossReporter(properties, qualifiedName),
+    }
   })
   const usual = buildStruct(name, fields)
   const variants = fields.flatMap(widerVariants)
@@ -63,7 +73,7 @@ function withVariants(name: string | null, columns: readonly Column[], { config,
 
 interface RowSchemaDeps {
   readonly config: SourceConfig
-  readonly losses: Losses
+  readonly properties: Properties
   readonly optional: OptionalColumns
 }
 
@@ -153,9 +163,11 @@ function conversion(column: Column, config: SourceConfig): Conversion {
         decode: (value, report) => toEpochDays(toInstant(value, 'UTC', report)),
       }
     case 'time':
+      if (hasMicros(column, config)) return LONG_TIME.conversion
       return { type: 'int32', name: TIME, version: 1, decode: timeOfDay, larger: LONG_TIME }
     case 'timestamp':
     case 'instant':
+      if (hasMicros(column, config)) return MICRO_TIMESTAMP
       return timestampConversion(kind === 'instant' ? 'UTC' : config['db.timezone'], config)
     case 'array':
       return arrayConversion(column.element as Column, config)
@@ -192,7 +204,7 @@ const DECIMAL_AS_DOUBLE: Conversion = {
   type: 'float64',
   decode: (value, report) => {
     if (!fitsDouble(String(value)))
-      report('A decimal with more digits than a double is rounded. Set numeric.mapping=none.')
+      report('A decimal with more digits than a double is rounded. Set numeric.mapping=none.', 'numeric.mapping')
     return Number(value)
   },
 }
@@ -233,7 +245,7 @@ function toEpochDays({ ms }: Instant): number {
 /** Returns milliseconds since midnight. In MySQL, the result can be negative or exceed one day. */
 function timeOfDay(value: ReadValue, report: ReportLoss): number {
   const micros = parseClock(String(value))
-  if (micros % 1_000 !== 0) report(`A time loses its microseconds. ${AS_TEXT}`)
+  if (micros % 1_000 !== 0) report(`A time loses its microseconds. ${AS_EXACT}`, GRANULARITY)
   return Math.trunc(micros / 1_000)
 }
 
@@ -261,15 +273,36 @@ export function toInstant(value: ReadValue, zone: string, report?: ReportLoss): 
   return instant ?? { ms: 0, nanos: 0 }
 }
 
+const GRANULARITY = 'timestamp.granularity'
+const AS_EXACT = `Set ${GRANULARITY}=adaptive.`
+
+/** Whether a column has more digits than Kafka Connect's types, and the settings ask for Debezium's type then. */
+function hasMicros({ scale = 0 }: Column, config: SourceConfig): boolean {
+  return scale > 3 && config[GRANULARITY] === 'adaptive'
+}
+
+/** As in Debezium, a timestamp without a zone is counted as if it were in UTC. Infinity is the largest 64-bit value. */
+const MICRO_TIMESTAMP: Conversion = {
+  type: 'int64',
+  name: 'io.debezium.time.MicroTimestamp',
+  version: 1,
+  decode(value, report) {
+    if (value === 'infinity' || value === '-infinity') return value === 'infinity' ? 2n ** 63n - 1n : -(2n ** 63n)
+    const instant = toInstant(value, 'UTC', report)
+    if (isRounded(instant)) report(`A timestamp after the year 287395 is rounded. ${AS_TEXT}`)
+    return int64(toEpochUnits(instant, 1_000))
+  },
+}
+
 const AS_ISO = 'Set timestamp.granularity=micros_iso_datetime_string.'
 
 function timestampConversion(zone: string, config: SourceConfig): Conversion {
-  const granularity = config['timestamp.granularity']
-  const perMs = granularity === 'connect_logical' ? 1 : granularity.startsWith('micros') ? 1_000 : 1_000_000
+  const granularity = config[GRANULARITY] ?? 'connect_logical'
+  const perMs = granularity.startsWith('micros') ? 1_000 : granularity.startsWith('nanos') ? 1_000_000 : 1
   const parse = (value: ReadValue, report: ReportLoss): Instant => {
     const instant = toInstant(value, zone, report)
     if (isRounded(instant)) report(`A timestamp after the year 287395 is rounded. ${AS_TEXT}`)
-    if (perMs === 1 && instant.nanos !== 0) report(`A timestamp loses its microseconds. ${AS_ISO}`)
+    if (perMs === 1 && instant.nanos !== 0) report(`A timestamp loses its microseconds. ${AS_EXACT}`, GRANULARITY)
     return instant
   }
   const units: Conversion['decode'] = (value, report) => toEpochUnits(parse(value, report), perMs)

@@ -39,7 +39,7 @@ export const SOURCE_KEYS = {
     type: 'BOOLEAN',
     default: true,
     group: 'Mode',
-    doc: 'Read a row only when no open transaction can still commit a row with an earlier timestamp or a lower number. Without strict guards, the wait for a transaction ends after a minute.',
+    doc: 'Read a row only when no open transaction can still commit a row with an earlier timestamp or a lower number.',
   },
   'validate.non.null': {
     type: 'BOOLEAN',
@@ -132,8 +132,9 @@ export const SOURCE_KEYS = {
   },
   'timestamp.granularity': {
     type: 'STRING',
-    default: 'connect_logical',
+    default: null,
     oneOf: [
+      'adaptive',
       'connect_logical',
       'micros_long',
       'micros_string',
@@ -143,7 +144,7 @@ export const SOURCE_KEYS = {
       'nanos_iso_datetime_string',
     ],
     group: 'Connector',
-    doc: "How timestamps are written: as Kafka Connect's Timestamp, which has millisecond precision, or more precisely as a number or string.",
+    doc: "How timestamps are written: as Kafka Connect's Timestamp, which has millisecond precision, or more precisely as a number or string. adaptive uses Debezium's microsecond types for the columns that need them. Default: adaptive, or for a connector that began with connect_logical, a rejection of microseconds.",
   },
   'max.buffer.size': ignored('INT', 'rows are read when there is room for them'),
   'poll.linger.ms': ignored('LONG', 'records are written as soon as they are read'),
@@ -190,15 +191,12 @@ export function sourceProblems(config: SourceConfig, properties: Properties): re
       if (tryParseRegex(pattern) === null) problem(key, `"${pattern}" is not a valid regular expression.`)
   for (const [key, fix] of Object.entries(UNSUPPORTED))
     if ((properties[key] ?? '').trim() !== '') problem(key, `This connector does not support ${key}: ${fix}.`)
+  if (config.mode === 'timestamp' && /\b(limit|fetch)\b/i.test(config['query.suffix']))
+    problem(
+      'query.suffix',
+      'With mode=timestamp, a limit loses the rows that share their timestamp with the last row of a query. Remove it, or use mode=timestamp+incrementing.',
+    )
   return problems
-}
-
-/** Warns about settings that can lose rows. */
-export function sourceWarnings(config: SourceConfig): readonly ConfigProblem[] {
-  if (config.mode !== 'timestamp' || !/\b(limit|fetch)\b/i.test(config['query.suffix'])) return []
-  const message =
-    'With mode=timestamp, a limit loses the rows that share their timestamp with the last row of a query. Remove it, or use mode=timestamp+incrementing.'
-  return [{ key: 'query.suffix', message, severity: 'warning' }]
 }
 
 /** Compiles a case-insensitive pattern that must match the whole name. Returns null if it is invalid. */

@@ -1,12 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import {
-  hasStrictGuards,
-  Losses,
-  type SourceContext,
-  type SourceMap,
-  type SourcePosition,
-  type SourceRecord,
-} from '@millrace/connect'
+import { type SourceContext, type SourceMap, type SourcePosition, type SourceRecord } from '@millrace/connect'
 import {
   type Column,
   type Database,
@@ -50,6 +43,7 @@ import type { TransactionWaits } from './transaction-waits.ts'
 
 interface ReaderOptions extends Start {
   readonly waits: TransactionWaits
+  readonly granularity: SourceConfig['timestamp.granularity']
   readonly optional: OptionalColumns
 }
 
@@ -66,6 +60,7 @@ export class TableReader {
   private readonly config: SourceConfig
   private readonly context: SourceContext<SourceConfig>
   private readonly waits: TransactionWaits
+  private readonly granularity: SourceConfig['timestamp.granularity']
   private readonly optional: OptionalColumns
   private position: Position
   private landmarks!: Landmarks
@@ -82,13 +77,14 @@ export class TableReader {
   constructor(
     selection: Selection,
     context: SourceContext<SourceConfig>,
-    { position, landmarks, waits, optional }: ReaderOptions,
+    { position, landmarks, waits, optional, granularity }: ReaderOptions,
   ) {
     this.selection = selection
     this.config = context.config
     this.context = context
-    this.horizon = new Horizon(selection, context, waits)
+    this.horizon = new Horizon(selection, context.config, waits)
     this.waits = waits
+    this.granularity = granularity
     this.optional = optional
     this.position = position
     this.mark(landmarks)
@@ -117,8 +113,8 @@ export class TableReader {
     const sql = await this.sql(database, version)
     const pages = database.read({ sql, columns, pageRows: this.config['batch.max.rows'] })
     const toData = rowSchema(isTable(selection) ? selection.name : null, columns, {
-      config: this.config,
-      losses: Losses.of(this.context),
+      config: { ...this.config, 'timestamp.granularity': this.granularity },
+      properties: this.context.properties,
       optional: this.optional,
     })
     return this.records(pages, toData, { ...version, moved, database })
@@ -142,7 +138,7 @@ export class TableReader {
 
   /** What the task status says about rows that are delayed or can be missed. */
   get notes(): readonly string[] {
-    return [this.waits.warning, this.warning, this.horizon.note].filter((note) => note !== null)
+    return [this.warning, this.horizon.note].filter((note) => note !== null)
   }
 
   /**
@@ -167,8 +163,8 @@ export class TableReader {
   /** Runs at each poll, because a migration can make a column nullable or change its sequence. */
   private checkOffsetColumns(offsetColumns: OffsetColumns): void {
     const problem = isTable(this.selection) ? missedRowsProblem(offsetColumns, this.config, this.name) : null
-    if (problem !== null && hasStrictGuards(this.context.properties)) throw new SetupError(problem)
-    this.warning = problem && `warning: ${problem}`
+    if (problem !== null) throw new SetupError(problem)
+    this.warning = null
   }
 
   private mark(landmarks: Landmarks): void {
@@ -225,7 +221,7 @@ export class TableReader {
     this.mark(landmarks)
     // The numbers that the horizon has seen may be used again.
     if (goOn !== 'position' && offsetColumns.times.length === 0)
-      this.horizon = new Horizon(this.selection, this.context, this.waits)
+      this.horizon = new Horizon(this.selection, this.config, this.waits)
     if (goOn === 'landmark')
       this.position = positionAt(landmarks.last as Landmark, comparisonZone(offsetColumns, this.config))
     if (goOn === 'beginning') {

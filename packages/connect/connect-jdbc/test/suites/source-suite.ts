@@ -189,13 +189,12 @@ export function describeSource(open: () => Promise<TestDatabase>): void {
       await database.query('DROP TABLE relaxed')
       await expect.poll(() => run.reports.statuses[0]).toMatch(/warning: \S*relaxed does not exist/)
       await database.query('CREATE TABLE relaxed (id INTEGER)')
-      await expect.poll(() => run.reports.statuses[0]).toMatch(/warning: The column id of \S*relaxed may be null/)
+      await expect(run.take(1)).rejects.toThrow(/The column id of \S*relaxed may be null/)
     })
 
-    it('refuses a limit that can split a timestamp only with strict guards', async () => {
+    it('refuses a limit that can split a timestamp', async () => {
       const given = config('none', { mode: 'timestamp', 'timestamp.column.name': 'at', 'query.suffix': 'LIMIT 10' })
-      await (await runSource(jdbcSource, given)).stop()
-      await expect(runSource(jdbcSource, { ...given, 'strict.guards.enable': 'true' })).rejects.toThrow('a limit loses')
+      await expect(runSource(jdbcSource, given)).rejects.toThrow('a limit loses')
     })
 
     it('resumes where the Java connector has stopped', async () => {

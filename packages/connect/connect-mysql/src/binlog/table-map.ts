@@ -160,8 +160,8 @@ interface OptionalMetadata {
 function readOptionalMetadata(reader: ByteReader, columns: readonly Typed[], isMariaDb: boolean): OptionalMetadata {
   const columnIndexes = (types: readonly number[]): readonly number[] =>
     columns.flatMap(({ type }, at) => (types.includes(type) ? [at] : []))
-  // MariaDB counts geometry columns as character columns.
-  const texts = columnIndexes(isMariaDb ? [...TEXT, TYPE.geometry] : TEXT)
+  // MariaDB counts geometry columns as character columns, and MySQL vectors.
+  const texts = columnIndexes(isMariaDb ? [...TEXT, TYPE.geometry] : [...TEXT, TYPE.vector])
   const choices = columnIndexes([TYPE.enum, TYPE.set])
   const details: OptionalMetadata = {
     unsigned: new Map(),

@@ -1,3 +1,4 @@
+import { UnreadableChanges } from '../server/errors.ts'
 import type { ByteReader } from './byte-reader.ts'
 import type { Decode } from './charsets.ts'
 import { decompressColumn } from './compression.ts'
@@ -69,7 +70,7 @@ export function valueReader(column: MappedColumn, { isUnsigned, text, labels }: 
     case TYPE.bit:
       return (from) => from.slice((meta >> 8) + ((meta & 0xff) > 0 ? 1 : 0))
     case TYPE.enum:
-      return (from) => labels[from.uint(meta) - 1] ?? ''
+      return enumReader(meta, labels)
     case TYPE.set:
       return setReader(meta, labels)
     default:
@@ -77,9 +78,27 @@ export function valueReader(column: MappedColumn, { isUnsigned, text, labels }: 
   }
 }
 
+/** Hidden columns have no labels. The number 0 stands for the empty string of an invalid value. */
+function enumReader(size: number, labels: readonly string[]): ValueReader {
+  return (from) => {
+    const number = from.uint(size)
+    if (number > labels.length && labels.length > 0) throw unknownLabel()
+    return labels[number - 1] ?? ''
+  }
+}
+
+function unknownLabel(): Error {
+  return new UnreadableChanges(
+    'An ENUM or SET value has a label that was added without the binlog. Set binlog_row_metadata=FULL on the server.',
+  )
+}
+
 function setReader(size: number, labels: readonly string[]): ValueReader {
   return (from) => {
     const bits = from.slice(size)
+    const isUnknown = (byte: number, at: number): boolean =>
+      byte >> Math.min(8, Math.max(0, labels.length - 8 * at)) !== 0
+    if (labels.length > 0 && bits.some(isUnknown)) throw unknownLabel()
     return labels.filter((_, at) => (((bits[at >> 3] ?? 0) >> (at & 7)) & 1) === 1).join()
   }
 }

@@ -26,7 +26,9 @@ export function capturedTable(
   shape: TableShape,
   { config, events }: { readonly config: MySqlConfig; readonly events: ChangeEvents },
 ): CapturedTable {
-  const values = shape.columns.map((column) => columnValues(column, config))
+  const mode = config['bigint.unsigned.handling.mode'] ?? (events.hasExactTypes ? 'precise' : 'long')
+  const typed = { ...config, 'bigint.unsigned.handling.mode': mode }
+  const values = shape.columns.map((column) => columnValues(column, typed))
   const table = { path, columns: values.map(({ column }) => column), key: shape.key }
   const own = events.table(table)
   return { path, shape, events: own, values, reporters: shape.columns.map(({ name }) => own.lossReporter(name)) }

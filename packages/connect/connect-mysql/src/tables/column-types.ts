@@ -44,7 +44,8 @@ export function columnValues(shape: ColumnShape, config: MySqlConfig): ColumnVal
   const typed: Schema = Object.freeze({ ...plain, ...(shape.isOptional && { optional: true }) })
   const toValue = (raw: unknown, report?: ReportLoss): unknown => {
     if (raw !== INVALID_DATE) return raw === null ? null : convert(raw, report)
-    report?.('An invalid date, such as 0000-00-00, becomes null or the default. Replace it with NULL or a valid date.')
+    if (!shape.isOptional)
+      report?.('An invalid date, such as 0000-00-00, becomes the default. Allow NULL in the column.')
     return null
   }
   const byDefault = defaultValue(type, shape.default, (text) => toValue(parse(text)))
@@ -143,15 +144,13 @@ function timeValueType({ name, sizes }: SqlType, config: MySqlConfig): ValueType
       return { schema: logical('int32', 'io.debezium.time.Year'), convert: isAdjusted ? adjustYear : same }
     case 'date': {
       const { schema, convert } = dateType(mode)
-      return { schema, convert: isAdjusted ? (days: number, report) => convert(adjustDays(days, report)) : convert }
+      return { schema, convert: isAdjusted ? (days: number) => convert(adjustDays(days)) : convert }
     }
     case 'datetime': {
       const { schema, convert } = timestampType(mode, digits)
       return {
         schema,
-        convert: isAdjusted
-          ? (micros: number | bigint, report) => convert(adjustMicros(micros, report), report)
-          : convert,
+        convert: isAdjusted ? (micros: number | bigint, report) => convert(adjustMicros(micros), report) : convert,
       }
     }
     case 'time': {
@@ -199,7 +198,10 @@ function unsignedBigint(config: MySqlConfig): ValueType<number | bigint> {
     schema: Object.freeze({ type: 'int64' }),
     convert: (raw, report) => {
       if (typeof raw !== 'bigint' || raw < 2n ** 63n) return raw
-      report?.('A number from 2^63 up becomes negative. Set bigint.unsigned.handling.mode=precise.')
+      report?.(
+        'A number from 2^63 up becomes negative. Set bigint.unsigned.handling.mode=precise.',
+        'bigint.unsigned.handling.mode',
+      )
       return BigInt.asIntN(64, raw)
     },
   }
@@ -229,21 +231,20 @@ const FIRST_DAY_OF_YEAR_100 = -683_003
 /**
  * Implements `enable.time.adjuster`: maps two-digit years, which applications write by mistake, to the range 1970–2069.
  */
-function adjustYear(year: number, report?: ReportLoss): number {
+function adjustYear(year: number): number {
   if (year >= 100) return year
-  report?.('A year below 100 is moved to between 1970 and 2069. Set enable.time.adjuster=false.')
   return year < 70 ? year + 2000 : year + 1900
 }
 
-function adjustDays(days: number, report?: ReportLoss): number {
+function adjustDays(days: number): number {
   if (days >= FIRST_DAY_OF_YEAR_100) return days
   const date = new Date(days * DAY_MS)
-  return date.setUTCFullYear(adjustYear(date.getUTCFullYear(), report)) / DAY_MS
+  return date.setUTCFullYear(adjustYear(date.getUTCFullYear())) / DAY_MS
 }
 
-function adjustMicros(micros: number | bigint, report?: ReportLoss): number | bigint {
+function adjustMicros(micros: number | bigint): number | bigint {
   const days = Math.floor(Number(micros) / DAY_MICROS)
   if (days >= FIRST_DAY_OF_YEAR_100) return micros
-  const added = BigInt(adjustDays(days, report) - days) * BigInt(DAY_MICROS)
+  const added = BigInt(adjustDays(days) - days) * BigInt(DAY_MICROS)
   return Number(BigInt(micros) + added)
 }

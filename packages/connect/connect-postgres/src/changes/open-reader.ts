@@ -53,7 +53,7 @@ export function openReader(
     repair: repairs.snapshot,
     async describe(table, transaction, earlier) {
       if (transaction !== null) await untilVisible(sql, transaction, table.id)
-      return readableTable(sql, config, table, earlier)
+      return readableTable(sql, { config, events }, table, earlier)
     },
     loggedNames: (table, transaction) => loggedNames(sql, table, transaction),
     originOf: (id) => originOf(sql, id, { horizon: log.position.horizon ?? null, publications }),

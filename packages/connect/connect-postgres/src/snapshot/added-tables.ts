@@ -351,7 +351,9 @@ export class AddedTables {
     log.noteTables()
     const after = new TopicTables(topics.text)
     after.follow(table)
-    return { truncated: [table.id], repeated, tablesAfter: after.text }
+    // By default a new table gets no truncate event, which a sink cannot apply to a topic with several partitions.
+    const isTruncated = writesTruncates(context.config) || topics.hasFormerRows(name)
+    return { truncated: isTruncated ? [table.id] : [], repeated, tablesAfter: after.text }
   }
 
   private createSnapshot({ reader, table }: OpenTable, { tablesAfter, ...selection }: Selection): Snapshot {

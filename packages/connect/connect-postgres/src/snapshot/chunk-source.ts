@@ -159,7 +159,7 @@ export class PostgresChunks implements ChunkSource {
     const { context, events } = this.deps
     const known = this.open?.published.path.join('.') === name && (await this.isSame(sql, this.open)) ? this.open : null
     const { published, shape } = known ?? (await this.lockTable(sql, name))
-    const table = await readableTable(sql, context.config, await describeTable(sql, published))
+    const table = await readableTable(sql, { config: context.config, events }, await describeTable(sql, published))
     if (known !== null && isDeepStrictEqual([table.key, table.columns], [known.table.key, known.table.columns]))
       return known
     this.open = { published, shape, table, events: events.table(table) }

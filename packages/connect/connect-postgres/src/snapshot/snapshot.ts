@@ -251,7 +251,7 @@ export class Snapshot {
     const { path } = chosen
     this.activity = `snapshot: reading ${path.join('.')} after ${this.marked.count} rows`
     const described = await describeTable(present, chosen)
-    const table = await readableTable(present, config, described)
+    const table = await readableTable(present, { config, events }, described)
     const own = events.table(table)
     // If the table was rewritten after the snapshot began, the snapshot cannot see its rows, so read the current rows
     // instead. Streaming later replays the changes made since the snapshot.

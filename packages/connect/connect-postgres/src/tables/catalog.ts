@@ -1,4 +1,4 @@
-import type { Column, Table } from '@millrace/cdc'
+import type { ChangeEvents, Column, Table } from '@millrace/cdc'
 import type { Client } from 'pg'
 import type { PostgresConfig } from '../config.ts'
 import { type ColumnType, columnType, type PostgresType } from './column-types.ts'
@@ -103,10 +103,12 @@ interface TypeRow {
  */
 export async function readableTable(
   sql: Client,
-  config: PostgresConfig,
+  { config, events }: { readonly config: PostgresConfig; readonly events: Pick<ChangeEvents, 'hasExactTypes'> },
   logged: LoggedTable,
   earlier?: EarlierKey,
 ): Promise<ReadableTable> {
+  const intervals = config['interval.handling.mode'] ?? (events.hasExactTypes ? 'string' : 'numeric')
+  const typed = { ...config, 'interval.handling.mode': intervals }
   const [columns, keys, types] = [
     await sql.query<ColumnRow>(COLUMNS, [logged.id]),
     await readKeys(sql, [logged.id]),
@@ -121,7 +123,7 @@ export async function readableTable(
     const row = known.get(column.name)
     const same = row?.type === column.typeId ? row : undefined
     const { type, modifier } = resolveType(typesById, column)
-    const own = columnType(config, type, modifier)
+    const own = columnType(typed, type, modifier)
     return { type: own, column: toColumn(column.name, type, own, { now: same, isKey: key.includes(column.name) }) }
   })
   const hasDeferrableKey = logged.identity === 'f' && now.key?.isDeferrable === true

@@ -117,7 +117,8 @@ export function zonedTime(text: string): string {
 const INTERVAL = /^P(?:(-?\d+)Y)?(?:(-?\d+)M)?(?:(-?\d+)D)?(?:T(?:(-?\d+)H)?(?:(-?\d+)M)?(?:(-?[\d.]+)S)?)?$/
 const MONTH_DAYS = 365.25 / 12
 const LONG = 2n ** 63n
-const AS_STRING = 'Set interval.handling.mode=string.'
+const MODE = 'interval.handling.mode'
+const AS_STRING = `Set ${MODE}=string.`
 
 /**
  * Converts an interval to microseconds, using the average month length and clamping to 64 bits. Infinite intervals
@@ -126,14 +127,15 @@ const AS_STRING = 'Set interval.handling.mode=string.'
 export function intervalMicros(text: string, report?: ReportLoss): number | bigint {
   if (text.endsWith('infinity')) return text.startsWith('-') ? -LONG : LONG - 1n
   const [years = 0, months = 0, days = 0, hours = 0, minutes = 0, seconds = 0] = parseInterval(text).map(Number)
-  if (years !== 0 || months !== 0) report?.(`The months of an interval become ${MONTH_DAYS} days each. ${AS_STRING}`)
+  if (years !== 0 || months !== 0)
+    report?.(`The months of an interval become ${MONTH_DAYS} days each. ${AS_STRING}`, MODE)
   const wholeMinutes = ((years * 12 + months) * MONTH_DAYS + days) * 1_440 + hours * 60 + minutes
   const rest = Math.round(seconds * 1_000_000)
   const micros = wholeMinutes * 60_000_000 + rest
   if (Number.isSafeInteger(micros)) return micros
   const exact = BigInt(wholeMinutes) * 60_000_000n + BigInt(rest)
   if (exact < LONG - 1n && exact > -LONG) return exact
-  report?.(`An interval beyond 64 bits of microseconds becomes infinity. ${AS_STRING}`)
+  report?.(`An interval beyond 64 bits of microseconds becomes infinity. ${AS_STRING}`, MODE)
   return exact > 0 ? LONG - 1n : -LONG
 }
 

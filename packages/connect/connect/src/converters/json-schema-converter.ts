@@ -85,7 +85,7 @@ export class JsonSchemaConverter implements Converter {
   private async resolveSchemaId(schema: Schema, topic: string): Promise<number> {
     const required = this.config['use.optional.for.nonrequired']
     const options = { additionalProperties: this.config['object.additional.properties'], required }
-    const json = toJsonSchema(schema, options)
+    const json = toJsonSchema(schema, { ...options, numericDecimals: this.options.numericDecimals })
     const subject = this.ids.subject(topic, schema.name ?? null)
     const chosen = await this.ids.configuredSchema(subject)
     if (chosen !== null) {

@@ -10,6 +10,8 @@ export interface ObjectOptions {
   readonly additionalProperties: boolean
   /** Whether non-nullable fields are listed in `required`. */
   readonly required: boolean
+  /** Whether decimals are numbers. Otherwise they are Base64 strings. */
+  readonly numericDecimals?: boolean
 }
 
 const TYPES: Readonly<Record<string, string>> = {
@@ -44,11 +46,14 @@ function withoutNull(schema: Schema, options: ObjectOptions): object {
     ...(version !== undefined && { 'connect.version': version }),
     ...(doc !== undefined && { description: doc }),
     ...(parameters.length > 0 && { 'connect.parameters': Object.fromEntries(parameters) }),
-    ...(given !== undefined && given !== null && { default: parseToWrite(valueJson(schema, given, DEFAULTS)) }),
+    ...(given !== undefined &&
+      given !== null && {
+        default: parseToWrite(
+          valueJson(schema, given, { numericDecimals: options.numericDecimals === true, nullIsDefault: true }),
+        ),
+      }),
   }
 }
-
-const DEFAULTS: ValueOptions = { numericDecimals: false, nullIsDefault: true }
 
 function unionBranches({ fields = [] }: Schema, options: ObjectOptions): readonly object[] {
   return fields.map(({ schema }, at) => toJsonSchema({ ...schema, optional: false }, options, at))
@@ -67,7 +72,7 @@ function typeSchema(schema: Schema, options: ObjectOptions): object {
   }
   const symbols = enumSymbols(schema)
   if (symbols.length > 0) return { enum: symbols }
-  const json = name === DECIMAL ? 'number' : TYPES[type]
+  const json = name === DECIMAL && options.numericDecimals === true ? 'number' : TYPES[type]
   return { type: json, ...(!SELF_EVIDENT.has(type) && { 'connect.type': type }) }
 }
 

@@ -6,7 +6,7 @@ import type { StoredRecord, TopicReader } from '../verify/topics.ts'
 
 /** Lets a comparison read a list of records as it would read their topics, with `JsonConverter`. */
 export function memoryTopics(records: readonly SourceRecord[]): Pick<TableComparisonDeps, 'conversion' | 'openTopics'> {
-  const json = new JsonConverter(validConfig(JSON_CONFIG, { 'replace.null.with.default': 'false' }))
+  const json = new JsonConverter(validConfig(JSON_CONFIG, {}))
   const encode = (topic: string, data: Data): Buffer | null => {
     const text = json.encode(topic, data)
     return text === null ? null : Buffer.from(text as string)

@@ -3,7 +3,7 @@ import type { ConfigKeys, ConfigOf } from '../config.ts'
 import type { Connector, Properties, TaskContext } from '../connector.ts'
 import { COMMON_KEYS } from '../settings/common-keys.ts'
 import { validConfig } from '../settings/config-values.ts'
-import { checkProblems } from '../settings/guards.ts'
+import { checkProblems } from '../settings/problems.ts'
 import { ErrorHandling } from '../tasks/error-handling.ts'
 import { taskStatus } from '../tasks/task-status.ts'
 
@@ -42,7 +42,7 @@ export async function taskContexts<Keys extends ConfigKeys>(
 ): Promise<{ readonly contexts: readonly TaskContext<ConfigOf<Keys>>[]; readonly reports: TaskReports }> {
   const config = validConfig(connector.config, properties)
   const problems = (await connector.validate?.(config, { properties, signal })) ?? []
-  for (const warning of checkProblems(problems, properties)) write('warn', warning, {})
+  for (const warning of checkProblems(problems)) write('warn', warning, {})
   const configs = (await connector.taskConfigs?.(config, { properties, signal, most: tasksMax })) ?? [{}]
   const reports = { statuses: [] as string[], gauges: new Map<string, number>(), taskConfigRequests: 0 }
   const log = logger(write)

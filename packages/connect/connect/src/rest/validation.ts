@@ -5,7 +5,6 @@ import { converterOf } from '../converters/converters.ts'
 import { REGISTRY_URL } from '../converters/schema-ids.ts'
 import { SINK_KEYS, SOURCE_KEYS } from '../settings/common-keys.ts'
 import { parseConfig } from '../settings/config-values.ts'
-import { isError } from '../settings/guards.ts'
 import { problemsOf } from '../settings/problems.ts'
 import { aliases, transformChain } from '../transforms/chain.ts'
 import { javaRegex } from '../transforms/java-regex.ts'
@@ -65,8 +64,8 @@ export async function validateConfig(
   ])
   if (problems.length === 0) problems.push(...(await connectionProblems(worker, connector, properties)))
   if (problems.length === 0) problems.push(...(await connectorProblems(connector, properties)))
-  const errors = problems.filter((problem) => isError(problem, properties))
-  const warnings = problems.filter((problem) => !isError(problem, properties))
+  const errors = problems.filter(({ severity }) => severity !== 'warning')
+  const warnings = problems.filter(({ severity }) => severity === 'warning')
   const messages = (list: readonly ConfigProblem[], name: string): readonly string[] =>
     list.filter(({ key }) => key === name).map(({ message }) => worker.secrets.redact(message))
   const names = [...new Set([...Object.keys(keys), ...problems.map(({ key }) => key)])]

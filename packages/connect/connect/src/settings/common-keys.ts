@@ -84,11 +84,19 @@ export const COMMON_KEYS = {
   },
   'strict.guards.enable': {
     type: 'BOOLEAN',
-    default: false,
-    importance: 'MEDIUM',
+    default: true,
+    importance: 'LOW',
     group: 'Common',
     displayName: 'Strict guards',
-    doc: 'Refuse settings that can lose data, instead of only warning about them. The default is that of the worker.',
+    doc: 'It has no effect: a connector always refuses what can lose data.',
+  },
+  'inexact.columns': {
+    type: 'LIST',
+    default: [],
+    importance: 'LOW',
+    group: 'Common',
+    displayName: 'Inexact columns',
+    doc: 'The columns whose values may become the nearest one that a record or table can hold, or * for all. Otherwise such a record is rejected.',
   },
   'errors.retry.timeout': {
     type: 'LONG',

@@ -175,8 +175,8 @@ export const WORKER_CONFIG = {
   },
   'strict.guards.enable': {
     type: 'BOOLEAN',
-    default: false,
-    doc: 'Let all connectors refuse what can lose data, unless a connector sets this itself. Specific to Millrace.',
+    default: true,
+    doc: 'It has no effect: connectors always refuse what can lose data.',
   },
   'topic.creation.enable': {
     type: 'BOOLEAN',
@@ -279,7 +279,6 @@ const RESTRICTIVE: readonly string[] = [
   'admin.listeners',
   'connector.client.config.override.policy',
   'plugin.discovery',
-  'strict.guards.enable',
   'topic.creation.enable',
   'topic.tracking.allow.reset',
 ]

@@ -10,7 +10,6 @@ import {
 import type { Properties } from '../connector.ts'
 import { DENIED_RETRY_MS, type WorkerDenials } from '../denials.ts'
 import { pause } from '../pause.ts'
-import { hasStrictGuards, withWorkerGuards } from '../settings/guards.ts'
 import type { WorkerConfig } from '../settings/worker-config.ts'
 import type { ConfigStore } from '../state/config-store.ts'
 import type { TaskRunner } from './task-runner.ts'
@@ -21,11 +20,7 @@ interface MemberData {
   readonly url: string
   /** The worker has read the config topic up to this offset, and runs no task with an outdated configuration. */
   readonly seen: number
-  /** The first connectors that run without strict guards on this worker. `millrace doctor` reads the list. */
-  readonly lenient?: readonly string[]
 }
-
-const MAX_LISTED = 100
 
 export interface AssignmentDeps {
   readonly client: Client
@@ -87,7 +82,7 @@ export class Assignments {
       start: (tasks) => this.take(tasks),
       stop: async (tasks) => void (await Promise.all(tasks.map((task) => this.revoke(task)))),
       drop: (tasks) => tasks.forEach((task) => this.drop(task)),
-      memberData: () => JSON.stringify({ url, seen: this.seen, lenient: this.lenient } satisfies MemberData),
+      memberData: () => JSON.stringify({ url, seen: this.seen } satisfies MemberData),
       onAssigned: (members, { memberId, generation }) => this.assigned(members, { memberId, generation }),
       onFailed: (error) => this.groupFailed(error),
     })
@@ -167,13 +162,6 @@ export class Assignments {
 
   private get lowestSeen(): number {
     return this.members.length === 0 ? -1 : Math.min(...this.members.map(({ seen }) => seen))
-  }
-
-  private get lenient(): readonly string[] {
-    const { config, configs } = this.deps
-    const isLenient = (name: string): boolean =>
-      !hasStrictGuards(withWorkerGuards(configs.get(name)?.config ?? {}, config.properties))
-    return configs.names.filter(isLenient).slice(0, MAX_LISTED)
   }
 
   private async refreshOnce(): Promise<void> {

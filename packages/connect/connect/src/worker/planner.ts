@@ -4,7 +4,7 @@ import type { Connector, Properties } from '../connector.ts'
 import { DENIED_BACKOFF_MAX_MS, type WorkerDenials } from '../denials.ts'
 import { COMMON_KEYS, keysWithoutEffect } from '../settings/common-keys.ts'
 import { validConfig } from '../settings/config-values.ts'
-import { checkProblems } from '../settings/guards.ts'
+import { checkProblems } from '../settings/problems.ts'
 import type { ConfigStore, StoredConnector } from '../state/config-store.ts'
 import type { Status, StatusStore } from '../state/status-store.ts'
 import { backoffAfter } from '../tasks/retry.ts'
@@ -185,7 +185,7 @@ export class Planner {
 /** Returns the warnings about a configuration. Throws if it is invalid. */
 async function validate(connector: Connector, properties: Properties, signal: AbortSignal): Promise<readonly string[]> {
   const own = (await connector.validate?.(validConfig(connector.config, properties), { properties, signal })) ?? []
-  return checkProblems(own, properties)
+  return checkProblems(own)
 }
 
 /** Returns each task's additional settings. Throws if the configuration is invalid. */

@@ -48,7 +48,7 @@ export class SinkRun<Keys extends ConfigKeys> {
       deadLetters,
       task: connector.createTask(),
       abort: () => stopController.abort(),
-      conversion: new SinkConversion({ ...conversion, deadLetters }, context),
+      conversion: new SinkConversion({ ...conversion, deadLetters }),
       reading: {
         ...sinkSubscription(name, properties, config),
         prefetchBytes: Math.min(MAX_PREFETCH_BYTES, context.bufferBytes),

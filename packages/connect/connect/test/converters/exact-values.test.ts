@@ -2,11 +2,8 @@ import { expect, it } from 'vitest'
 import { converterOf } from '../../src/converters/converters.ts'
 import type * as LongNumbers from '../../src/converters/long-numbers.ts'
 import { NOTHING } from '../../src/record.ts'
-import { ReplacedNulls } from '../../src/tasks/replaced-nulls.ts'
-import { taskStatus } from '../../src/tasks/task-status.ts'
 import { transformChain, transformed } from '../../src/transforms/chain.ts'
-import { Losses } from '../../src/values/losses.ts'
-import { LOG } from '../logs.ts'
+import { lossReporter } from '../../src/values/losses.ts'
 
 const plain = converterOf(
   'value',
@@ -41,19 +38,10 @@ it.each([
   expect(plain.encode('t', transformed(transforms, record)!.value)).toBe(expected)
 })
 
-it('warns once, and for the rest of the run, when Protobuf writes a null as zero', () => {
-  const properties = {
-    'value.converter': 'ProtobufConverter',
-    'value.converter.schema.registry.url': 'http://127.0.0.1:1',
-  }
-  const statuses: string[] = []
-  const { status, warn } = taskStatus((text) => statuses.push(text), LOG)
-  const nulls = new ReplacedNulls(converterOf('value', properties, {}).converter!, Losses.of({ properties, warn }))
-  const schema = { type: 'struct', fields: [{ name: 'age', schema: { type: 'int32', optional: true } }] } as const
-  for (const age of [1, null, null]) nulls.check('people', { schema, value: { age } })
-  status('reading')
-  expect(statuses).toEqual([
-    expect.stringMatching(/^warning: people.age: .*optional.for.nullables/),
-    `reading; ${statuses[0]}`,
-  ])
+it('rejects a value that would change, unless its column or its setting accepts that', () => {
+  const properties = { 'inexact.columns': 'ratio, rate', 'time.precision.mode': 'connect' }
+  expect(() => lossReporter(properties, 'price')('NaN would become null.')).toThrow('add price to inexact.columns')
+  expect(() => lossReporter({}, 'at')('It would be cut.', 'time.precision.mode')).toThrow('It would be cut.')
+  expect(() => lossReporter(properties, 'at')('It would be cut.', 'time.precision.mode')).not.toThrow()
+  expect(() => lossReporter(properties, 'rate')('NaN would become null.')).not.toThrow()
 })

@@ -31,15 +31,15 @@ it('the older delete settings apply only without a mode', () => {
   expect(flatten('d', chain({ 'delete.handling.mode': 'rewrite' }))).toEqual(rewritten)
 })
 
-it('drops deletes by default, and warns unless that was chosen', () => {
-  expect(flatten('d', chain({}))).toBe('dropped')
-  expect(chain({}).warnings).toMatchObject([{ key: `transforms.x.${MODE}` }])
-  expect(chain({ 'drop.tombstones': 'true' }).warnings).toHaveLength(1)
-  expect(chain({ [MODE]: 'drop' }).warnings).toEqual([])
+it('turns a delete into a tombstone, unless a setting drops it', () => {
+  expect(flatten('d', chain({}))).toBeNull()
+  for (const settings of [{ [MODE]: 'drop' }, { 'delete.handling.mode': 'drop' }, { 'drop.tombstones': 'true' }])
+    expect(flatten('d', chain(settings))).toBe('dropped')
 })
 
-it('replaces a null with its default only in the rewrite modes', () => {
-  expect(flatten('c', chain({}))).toEqual({ note: null })
-  expect(flatten('c', chain({ [MODE]: 'rewrite' }))).toMatchObject({ note: 'none' })
-  expect(flatten('c', chain({ [MODE]: 'rewrite', 'replace.null.with.default': 'false' }))).toMatchObject({ note: null })
+it('replaces a null with its default only on request, and only in the rewrite modes', () => {
+  const replacing = { 'replace.null.with.default': 'true' }
+  expect(flatten('c', chain(replacing))).toEqual({ note: null })
+  expect(flatten('c', chain({ [MODE]: 'rewrite' }))).toMatchObject({ note: null })
+  expect(flatten('c', chain({ [MODE]: 'rewrite', ...replacing }))).toMatchObject({ note: 'none' })
 })

@@ -36,12 +36,17 @@ export interface Outcome {
   readonly crash?: string
 }
 
+/** Java replaces nulls by default. */
+const JAVA_DEFAULTS = { 'replace.null.with.default': 'true' }
+
 export function ownOutcome({ type, settings, record }: Case): Outcome {
   const kind = type.includes('.predicates.') ? 'predicates' : 'transforms'
   const { transforms, problems } = transformChain({
     ...(kind === 'predicates' && { transforms: 'f', 'transforms.f.type': 'Filter', 'transforms.f.predicate': 'x' }),
     [kind]: 'x',
-    ...Object.fromEntries(Object.entries({ type, ...settings }).map(([key, value]) => [`${kind}.x.${key}`, value])),
+    ...Object.fromEntries(
+      Object.entries({ type, ...JAVA_DEFAULTS, ...settings }).map(([key, value]) => [`${kind}.x.${key}`, value]),
+    ),
   })
   if (problems.length > 0) return { error: problems.map(({ message }) => message).join() }
   const input = decode(record)

@@ -8,7 +8,9 @@ import { datePattern } from '../../src/transforms/java-dates.ts'
 import type { ConnectRecord } from '../../src/transforms/transformation.ts'
 import { GOLDEN, type GoldenRecord, type TransformCase } from '../golden.ts'
 
-const json = new JsonConverter(validConfig(JSON_CONFIG, {}))
+/** The recorded results are those of Kafka, which replaces nulls by default. */
+const KAFKA_DEFAULTS = { 'replace.null.with.default': 'true' }
+const json = new JsonConverter(validConfig(JSON_CONFIG, KAFKA_DEFAULTS))
 
 function read(envelope: unknown): Data {
   return json.decode('t', envelope === null || envelope === undefined ? null : Buffer.from(JSON.stringify(envelope)))
@@ -38,7 +40,7 @@ function recordOf({ topic = 't', key, value, headers = [], sink }: GoldenRecord)
  */
 function run({ type, config, record }: TransformCase): GoldenRecord | null {
   const kind = type.includes('.predicates.') ? 'predicates' : 'transforms'
-  const own = Object.entries(config).map(([key, value]) => [`${kind}.x.${key}`, value])
+  const own = Object.entries({ ...KAFKA_DEFAULTS, ...config }).map(([key, value]) => [`${kind}.x.${key}`, value])
   const filter =
     kind === 'predicates' ? { transforms: 'f', 'transforms.f.type': 'Filter', 'transforms.f.predicate': 'x' } : {}
   const { transforms, problems } = transformChain({
