@@ -70,22 +70,21 @@ it('skips no record because of a broken trigger', async () => {
   expect(run.rejected).toEqual([])
 })
 
-it.each([false, true])('reports a truncate event for a table with two topics (strict: %s)', async (isStrict) => {
+it.each([false, true])('truncates a table with two topics only on request (%s)', async (isAsked) => {
   await using database = await openFile()
   await database.query('CREATE TABLE merged (n INTEGER)')
   await using run = await runSink(jdbcSink, {
     'connection.url': database.url,
     'table.name.format': 'merged',
-    'truncate.enabled': 'true',
-    'strict.guards.enable': String(isStrict),
+    'truncate.shared.tables': String(isAsked),
   })
   const event = (topic: string, op: string) => ({
     topic,
     value: { schema: null, value: { op, before: null, after: { n: 1 }, source: {} } },
   })
   await run.put([event('east', 'c'), event('east', 't'), event('west', 'c'), event('east', 't')])
-  expect(await database.query('SELECT n FROM merged')).toHaveLength(isStrict ? 1 : 0)
-  expect(isStrict ? run.rejected[0]?.error.message : run.reports.statuses.join()).toContain('rows that west has')
+  expect(await database.query('SELECT n FROM merged')).toHaveLength(isAsked ? 0 : 1)
+  expect(run.rejected.map(({ error }) => error.message.includes('rows that west has'))).toEqual(isAsked ? [] : [true])
 })
 
 it('rejects a plain row when the table name needs a change event', async () => {

@@ -1,4 +1,4 @@
-import { type Data, isFields, isTombstone, type Schema, withAllDigits } from '@millrace/connect'
+import { type Data, isFields, isTombstone, type Schema, type SinkRecord, withAllDigits } from '@millrace/connect'
 import { RefusedError } from '../database/database.ts'
 
 export type Fields = Readonly<Record<string, unknown>>
@@ -33,6 +33,21 @@ export function changeEvent(data: Data): ChangeEvent {
   return isEnvelope(schema, value)
     ? unwrapEnvelope(schema, value)
     : { ...PLAIN, operation: 'write', row: value, schema }
+}
+
+export type RecordKind = 'keyed-change' | 'other'
+
+/**
+ * Tells change events with a key from other records. Flattened events and tombstones show their origin only in the
+ * names of their schemas, so a tombstone without such a name has the kind of the record before it.
+ */
+export function recordKind(record: SinkRecord, before: RecordKind): RecordKind {
+  const { key, value } = record
+  if ((key.value ?? null) === null) return 'other'
+  const hasKeyName = /(^|\.)Key$/.test(key.schema?.name ?? '')
+  if (isTombstone(record)) return hasKeyName ? 'keyed-change' : before
+  const isFlattened = hasKeyName && /(^|\.)Value$/.test(value.schema?.name ?? '')
+  return isFlattened || (isFields(value.value) && isEnvelope(value.schema, value.value)) ? 'keyed-change' : 'other'
 }
 
 function unwrapEnvelope(envelope: Schema | null, event: Fields): ChangeEvent {

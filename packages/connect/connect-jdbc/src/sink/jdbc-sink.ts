@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { SinkConnector, SinkContext, SinkOffset, SinkRecord, SinkTask, TopicPartition } from '@millrace/connect'
 import { parseAddress, authenticationProblems } from '../connection-config.ts'
 import { Session } from '../database/session.ts'
+import { type RecordKind, recordKind } from './change-event.ts'
 import { isOldKeyHalf, incompleteKeyChanges } from './key-changes.ts'
 import { Progress } from './progress.ts'
 import { RecordWriter } from './record-writer.ts'
@@ -51,7 +52,9 @@ class JdbcSinkTask implements SinkTask<SinkConfig> {
   private settings!: SinkSettings
   private session: Session | null = null
   private progress: Progress | null = null
-  private writer!: RecordWriter
+  private writers!: Readonly<Record<RecordKind, RecordWriter>>
+  /** The kind of each partition's last record. */
+  private readonly kinds = new WeakMap<TopicPartition, RecordKind>()
   /**
    * The offset after the last stored record of each partition. The map is keyed by object identity, because all records
    * of a partition share one `TopicPartition` object.
@@ -64,13 +67,17 @@ class JdbcSinkTask implements SinkTask<SinkConfig> {
   private isWriting = false
 
   start(context: SinkContext<SinkConfig>): void {
-    const settings = sinkSettings(context.config, context.properties)
+    const settings = sinkSettings(context.config, context.properties, 'keyed-change')
     const session = new Session(parseAddress(sinkConnection(context.config)))
     this.context = context
     this.settings = settings
     this.session = session
     this.progress = settings.progressTable === null ? null : new Progress(settings.progressTable, session, context)
-    this.writer = new RecordWriter(settings, { session, context, progress: this.progress })
+    const deps = { session, context, progress: this.progress }
+    const forOthers = sinkSettings(context.config, context.properties, 'other')
+    const writer = new RecordWriter(settings, deps)
+    const isSame = (['mode', 'keyMode', 'deletes'] as const).every((key) => forOthers[key] === settings[key])
+    this.writers = { 'keyed-change': writer, other: isSame ? writer : new RecordWriter(forOthers, deps) }
   }
 
   async put(records: readonly SinkRecord[]): Promise<void> {
@@ -114,12 +121,29 @@ class JdbcSinkTask implements SinkTask<SinkConfig> {
   }
 
   private async store(records: readonly SinkRecord[], whole: ReadonlySet<TopicPartition>): Promise<void> {
-    this.isWriting = true
-    await this.writer.store(records, whole).finally(() => (this.isWriting = false))
-    for (const { source, offset } of records) {
-      this.stored.set(source, offset + 1)
-      this.held.delete(source)
+    for (const [writer, own] of this.splitByWriter(records)) {
+      this.isWriting = true
+      await writer.store(own, whole).finally(() => (this.isWriting = false))
+      for (const record of own) {
+        this.stored.set(record.source, record.offset + 1)
+        this.held.delete(record.source)
+        this.done.add(record)
+      }
     }
+  }
+
+  /** Splits records where their writer changes, and keeps their order. */
+  private splitByWriter(records: readonly SinkRecord[]): readonly (readonly [RecordWriter, readonly SinkRecord[]])[] {
+    const { kinds, writers } = this
+    if (writers.other === writers['keyed-change']) return [[writers.other, records]]
+    const runs: [RecordWriter, SinkRecord[]][] = []
+    for (const record of records) {
+      const kind = recordKind(record, kinds.get(record.source) ?? 'other')
+      kinds.set(record.source, kind)
+      if (runs.at(-1)?.[0] !== writers[kind]) runs.push([writers[kind], []])
+      runs.at(-1)?.[1].push(record)
+    }
+    return runs
   }
 
   /**

@@ -2,7 +2,6 @@
 // can do permanent harm: a delete cascades to newer rows, a large value is lost, or a constraint is violated. So the
 // sink stores a checkpoint in the same transaction as the rows, and uses it to skip duplicates.
 import {
-  hasStrictGuards,
   type Schema,
   type SinkContext,
   type SinkRecord,
@@ -25,6 +24,7 @@ import {
 } from './applied.ts'
 import { ChangeHistory, MAX_PAGES } from './change-history.ts'
 import type { ParsedRecord } from './key-changes.ts'
+import type { SinkConfig } from './sink-config.ts'
 import { isBefore, type LogPosition, parseLogPosition } from './source-position.ts'
 
 interface Checkpoint {
@@ -56,10 +56,9 @@ const KEY_LENGTH = 3
 export class Progress {
   private readonly table: TableName
   private readonly session: Session
-  private readonly context: SinkContext<unknown>
+  private readonly context: SinkContext<SinkConfig>
   /** The columns of the progress table, or null while it does not exist. */
   private columns: readonly Column[] | null = null
-  private isRefused = false
   private known = new WeakMap<TopicPartition, Checkpoint>()
   /** Checkpoints written for a different topic with the same name. They stay here until `inherit` examines them. */
   private readonly foreign = new Map<TopicPartition, Checkpoint & { readonly applied: Applied }>()
@@ -73,7 +72,7 @@ export class Progress {
   /** The partitions for which this task has reported that it skips changes older than the history. */
   private readonly unproved = new WeakSet<TopicPartition>()
 
-  constructor(table: TableName, session: Session, context: SinkContext<unknown>) {
+  constructor(table: TableName, session: Session, context: SinkContext<SinkConfig>) {
     this.table = table
     this.session = session
     this.context = context
@@ -81,7 +80,7 @@ export class Progress {
 
   /** Whether the progress table still has to be created. */
   get isMissing(): boolean {
-    return this.columns === null && !this.isRefused
+    return this.columns === null
   }
 
   /** Looks up the topics of the partitions. This queries the cluster, so it runs outside the database retry loop. */
@@ -93,8 +92,8 @@ export class Progress {
   /** Reads the checkpoints of new partitions, outside of a transaction. */
   async load(database: Database, sources: readonly TopicPartition[]): Promise<void> {
     const unknown = sources.filter((source) => !this.known.has(source))
-    if (unknown.length > 0 && !this.isRefused)
-      await this.unlessRefused(async () => {
+    if (unknown.length > 0)
+      await this.withAdvice(async () => {
         this.columns = await database.target(this.table)
         for (const source of unknown) this.known.set(source, await this.read(database, source))
       })
@@ -133,7 +132,7 @@ export class Progress {
     )
     const key = Object.keys(COLUMNS).slice(0, KEY_LENGTH).join()
     const sql = `CREATE TABLE IF NOT EXISTS ${tableSql(database, this.table)} (${columns.join(', ')}, PRIMARY KEY (${key}))`
-    await this.unlessRefused(async () => {
+    await this.withAdvice(async () => {
       // Another task may be creating the table at the same time.
       await database.execute(sql).catch(async (error: unknown) => {
         if ((await database.target(this.table)) === null) throw error
@@ -212,7 +211,7 @@ export class Progress {
 
   /**
    * Whether a change with an old log position has arrived before. Beyond the history, its position is the only
-   * evidence, which suffices without strict guards: applying a long replay could cascade deletes to newer rows.
+   * evidence, which suffices with `old.changes=skip`: applying a long replay could cascade deletes to newer rows.
    */
   private async isRepeated(record: SinkRecord, position: LogPosition, history: ChangeHistory): Promise<boolean> {
     const { source, offset } = record
@@ -222,9 +221,9 @@ export class Progress {
     // Another consumer's dead letter was in the topic before, however long ago.
     if (isSentBack(record) || (await history.has(record, position))) return true
     const problem = `the change at offset ${offset} of ${source.topic} partition ${source.partition} precedes changes that are already stored`
-    if (mayHaveExpired && hasStrictGuards(this.context.properties))
+    if (mayHaveExpired && this.context.config['old.changes'] === 'fail')
       throw new SetupError(
-        `Cannot tell whether a record is a duplicate: ${problem}, and may be older than the history in ${plainName(this.table)}. To apply it, delete the connector's rows in that table. To skip it, alter the connector's offsets.`,
+        `Cannot tell whether a record is a duplicate: ${problem}, and may be older than the history in ${plainName(this.table)}. To apply it, delete the connector's rows in that table. To skip such changes, set old.changes=skip.`,
       )
     if (mayHaveExpired) {
       this.unproved.add(source)
@@ -356,23 +355,15 @@ export class Progress {
     return found
   }
 
-  /**
-   * Runs a step on the progress table. If the table is unusable, for example for lack of privileges, duplicate
-   * detection is turned off instead of failing the task. Sinks that were set up before the table was introduced thus
-   * keep working, unless they have strict guards.
-   */
-  private async unlessRefused(step: () => Promise<void>): Promise<void> {
+  /** Runs a step on the progress table. Without that table, a crash would make the sink apply records twice. */
+  private async withAdvice(step: () => Promise<void>): Promise<void> {
     try {
       await step()
     } catch (error) {
-      if (/lost|conflict/.test(this.session.classifyError(error)) || hasStrictGuards(this.context.properties))
-        throw error
-      this.isRefused = true
-      this.columns = null
-      const table = plainName(this.table)
-      this.context.log.warn({ table, error }, 'progress table cannot be used')
-      this.context.status(
-        `storing records, but duplicates after a crash are not detected, because the table ${table} cannot be used: ${(error as Error).message}. Grant privileges on it, or set progress.table`,
+      if (/lost|conflict/.test(this.session.classifyError(error))) throw error
+      throw new SetupError(
+        `The progress table ${plainName(this.table)} cannot be used: ${(error as Error).message}. Grant privileges on it, or name another in progress.table. An empty value accepts duplicates after a crash.`,
+        { cause: error },
       )
     }
   }

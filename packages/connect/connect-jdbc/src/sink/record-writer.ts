@@ -1,5 +1,5 @@
 import { getOrInsert } from '@millrace/base'
-import { isUnavailable, Losses, type SinkContext, type SinkRecord, type TopicPartition } from '@millrace/connect'
+import { isUnavailable, type SinkContext, type SinkRecord, type TopicPartition } from '@millrace/connect'
 import {
   type Constraints,
   type Database,
@@ -144,8 +144,12 @@ export class RecordWriter {
     return routed
   }
 
-  private hasEffect({ operation }: ChangeEvent): boolean {
-    const { deletes, truncates } = this.settings
+  private hasEffect({ operation, before }: ChangeEvent): boolean {
+    const { deletes, truncates, refusesUnkeyed, keyMode } = this.settings
+    if (refusesUnkeyed && before !== null && (operation === 'delete' || keyMode === 'none'))
+      throw new RefusedError(
+        'The sink cannot tell which row this change event updates or deletes. Give the records a key and set pk.mode=record_key. To skip deletes and append updates, set delete.enabled=false.',
+      )
     return operation === 'write' || (operation === 'delete' && deletes) || (operation === 'truncate' && truncates)
   }
 
@@ -156,14 +160,10 @@ export class RecordWriter {
         `The table ${plainName(table)} cannot be truncated, because the topic ${topic} has ${partitions} partitions: which rows of the others came before the truncation is unknown. Use a topic with one partition, or set truncate.enabled=false and remove the former rows yourself.`,
       )
     const other = [...(this.topics.get(table) ?? [])].find((name) => name !== topic)
-    if (other === undefined) return table
-    const problem = `A truncate event in ${topic} also deletes the rows that ${other} has in the table ${plainName(table)}. Give each topic its own table, or set truncate.enabled=false.`
-    try {
-      Losses.of(this.context).reporter(plainName(table))(problem)
-    } catch (cause) {
-      throw new RefusedError(problem, { cause })
-    }
-    return table
+    if (other === undefined || this.settings.truncatesShared) return table
+    throw new RefusedError(
+      `A truncate event in ${topic} would delete the rows that ${other} has in the table ${plainName(table)}. Give each topic its own table, or set truncate.shared.tables=true.`,
+    )
   }
 
   private async attempt(database: Database, batch: Batch): Promise<void> {
@@ -242,7 +242,10 @@ export class RecordWriter {
       if (columns === null && !settings.creates)
         throw new SetupError(`The table ${plainName(table)} does not exist. Create it, or set auto.create=true.`)
       if (columns !== null) constraints.set(table, await database.constraints(table))
-      targets.set(table, new Target(table, columns, { settings, rounded, wasTried, losses: Losses.of(this.context) }))
+      targets.set(
+        table,
+        new Target(table, columns, { settings, rounded, wasTried, properties: this.context.properties }),
+      )
     }
     return { targets, order: new WriteOrder(constraints) }
   }

@@ -2,6 +2,7 @@ import { type ConfigKeys, type ConfigOf, type ConfigProblem, problemsOf, type Pr
 import { parseAddress, CONNECTION_KEYS, connectionProblems, ignored } from '../connection-config.ts'
 import type { TableName } from '../database/database.ts'
 import { splitName, PROGRESS_TABLE, toTableName } from '../database/table-name.ts'
+import type { RecordKind } from './change-event.ts'
 
 const KEY_MODES = ['none', 'kafka', 'record_key', 'record_value'] as const
 
@@ -9,11 +10,11 @@ export const SINK_KEYS = {
   ...CONNECTION_KEYS,
   'insert.mode': {
     type: 'STRING',
-    default: 'insert',
+    default: null,
     oneOf: ['insert', 'upsert', 'update'],
     importance: 'HIGH',
     group: 'Writes',
-    doc: 'insert adds a row for each record. upsert updates the row with the same key, or adds one. update changes rows that exist.',
+    doc: 'insert adds a row for each record. upsert updates the row with the same key, or adds one. update changes rows that exist. Default: upsert for change events with a key, and otherwise insert.',
   },
   'batch.size': {
     type: 'INT',
@@ -24,15 +25,35 @@ export const SINK_KEYS = {
   },
   'delete.enabled': {
     type: 'BOOLEAN',
-    default: false,
+    default: null,
     group: 'Writes',
-    doc: 'Delete the row for a tombstone or a delete event. Requires pk.mode=record_key. If false, such records are skipped.',
+    doc: 'Delete the row for a tombstone or a delete event. Requires pk.mode=record_key. If false, such records are skipped. Default: true if rows are upserted or updated by their record key.',
   },
   'truncate.enabled': {
     type: 'BOOLEAN',
+    default: null,
+    group: 'Writes',
+    doc: 'Delete all rows on a truncate event. The topic must have one partition. Default: true, unless the table is a log of records.',
+  },
+  'truncate.shared.tables': {
+    type: 'BOOLEAN',
     default: false,
     group: 'Writes',
-    doc: 'Delete all rows on a truncate event. The topic must have one partition.',
+    doc: 'Apply a truncate event even if that deletes the rows of other topics. Otherwise the event is rejected.',
+  },
+  'old.changes': {
+    type: 'STRING',
+    default: 'fail',
+    oneOf: ['fail', 'skip'],
+    group: 'Writes',
+    doc: 'What to do with a change that precedes stored ones, and is too old for the progress table to tell whether it is a duplicate.',
+  },
+  'time.unit': {
+    type: 'STRING',
+    default: null,
+    oneOf: ['seconds', 'milliseconds', 'microseconds', 'nanoseconds'],
+    group: 'Data Mapping',
+    doc: 'The unit of a number that has no logical type and goes into a time or timestamp column. Default: milliseconds, and an ambiguous number is rejected.',
   },
   'progress.table': {
     type: 'STRING',
@@ -42,7 +63,7 @@ export const SINK_KEYS = {
   },
   'rounding.enabled': {
     type: 'BOOLEAN',
-    default: true,
+    default: false,
     group: 'Data Mapping',
     doc: 'Let the database round numbers and fractions of seconds that have more digits than their column, with a warning, unless auto.evolve widens the column. Otherwise the record is rejected.',
   },
@@ -54,11 +75,11 @@ export const SINK_KEYS = {
   },
   'pk.mode': {
     type: 'STRING',
-    default: 'none',
+    default: null,
     oneOf: KEY_MODES,
     importance: 'HIGH',
     group: 'Data Mapping',
-    doc: 'Where the columns of the primary key come from: the key of the record, its value, or its topic, partition and offset (kafka).',
+    doc: 'Where the columns of the primary key come from: the key of the record, its value, or its topic, partition and offset (kafka). Default: record_key for change events with a key, upserts and deletes, and otherwise none.',
   },
   'pk.fields': {
     type: 'LIST',
@@ -160,7 +181,11 @@ export interface SinkSettings {
   readonly keyFields: readonly string[]
   readonly deletes: boolean
   readonly truncates: boolean
+  /** Whether a change of a row that the sink cannot identify is rejected, because no setting asks to skip or append it. */
+  readonly refusesUnkeyed: boolean
+  readonly truncatesShared: boolean
   readonly rounds: boolean
+  readonly timeUnit: SinkConfig['time.unit']
   readonly progressTable: TableName | null
   readonly tableFormat: string
   /**
@@ -180,17 +205,32 @@ export interface SinkSettings {
   readonly retries: { readonly max: number; readonly backoffMs: number }
 }
 
-export function sinkSettings(config: SinkConfig, properties: Properties): SinkSettings {
+/** How records change their tables. The defaults differ for change events with a key, whose table is a copy. */
+type WriteSettings = Pick<SinkSettings, 'mode' | 'keyMode' | 'deletes' | 'truncates' | 'refusesUnkeyed'>
+
+function writeSettings(config: SinkConfig, kind: RecordKind): WriteSettings {
+  const { 'insert.mode': givenMode, 'delete.enabled': givenDeletes } = config
+  const givenKeyMode = config['primary.key.mode'] ?? config['pk.mode']
+  const needsKey = givenMode === null ? kind === 'keyed-change' : givenMode !== 'insert'
+  const keyMode = givenKeyMode ?? (needsKey || givenDeletes === true ? 'record_key' : 'none')
+  const hasRowKey = keyMode === 'record_key' || keyMode === 'record_value'
+  const mode = givenMode ?? (kind === 'keyed-change' && hasRowKey ? 'upsert' : 'insert')
+  const isLog = givenMode === 'insert' || givenKeyMode === 'none' || keyMode === 'kafka'
+  const deletes = givenDeletes ?? (keyMode === 'record_key' && mode !== 'insert')
+  const refusesUnkeyed = !isLog && !deletes && givenDeletes === null
+  return { mode, keyMode, deletes, truncates: config['truncate.enabled'] ?? !isLog, refusesUnkeyed }
+}
+
+export function sinkSettings(config: SinkConfig, properties: Properties, kind: RecordKind = 'other'): SinkSettings {
   const isDebezium = isDebeziumConfig(properties)
   const isPostgres = parseAddress(sinkConnection(config)).product === 'postgresql'
   const evolution = config['schema.evolution'] === 'basic'
   const quotes = config['quote.identifiers'] ?? (isDebezium ? false : config['quote.sql.identifiers'] === 'always')
   return {
-    mode: config['insert.mode'],
-    keyMode: config['primary.key.mode'] ?? config['pk.mode'],
+    ...writeSettings(config, kind),
     keyFields: config['primary.key.fields'].length > 0 ? config['primary.key.fields'] : config['pk.fields'],
-    deletes: config['delete.enabled'],
-    truncates: config['truncate.enabled'],
+    truncatesShared: config['truncate.shared.tables'],
+    timeUnit: config['time.unit'],
     rounds: config['rounding.enabled'],
     progressTable: config['progress.table'] === '' ? null : toTableName(splitName(config['progress.table'])),
     tableFormat: config['collection.name.format'] ?? config['table.name.format'],

@@ -19,8 +19,11 @@ export interface ConversionOptions {
   /** Whether the values come from a change event. */
   readonly isChangeEvent?: boolean
   readonly report?: ReportLoss
+  /** The unit of numbers without a logical type, if the settings give it. */
+  readonly timeUnit?: keyof typeof PER_MS | 'seconds' | null
 }
 
+const PER_MS = { milliseconds: 1, microseconds: 1_000, nanoseconds: 1_000_000 } as const
 const DAY_MS = 86_400_000
 const MIDNIGHT = /(?<=\d) 00:00:00(?:\.0+)?(?![\d.])/
 
@@ -98,14 +101,16 @@ function plainTime(column: Column, options: ConversionOptions): Convert {
     if (hasOffset(text)) return isUtc && isRounded(instant) && text.endsWith('Z') ? isoText(text) : write(instant)
     if (text.endsWith('Z')) return isoText(text)
     if (column.kind === 'instant' && options.zone !== 'UTC' && text.includes(':'))
-      options.report?.('A timestamp without a UTC offset is read as UTC, not in db.timezone. Use text with an offset.')
+      options.report?.(
+        'A timestamp without a UTC offset would be read as UTC, not in db.timezone. Use text with an offset.',
+      )
     return text
   }
 }
 
 const WITH_UNIT =
-  'Use Avro or JSON with schemas, which specify the unit, or send times as text, such as with time.precision.mode=isostring.'
-const UNKNOWN_UNIT = `A number without a unit is read as milliseconds, but may have another unit. ${WITH_UNIT}`
+  'Set time.unit, use Avro or JSON with schemas, which specify the unit, or send times as text, such as with time.precision.mode=isostring.'
+const UNKNOWN_UNIT = `A number without a unit may not be milliseconds. ${WITH_UNIT}`
 
 /** Just above MySQL's maximum TIME value, 838:59:59. */
 const LONG_TIME_MS = 839 * 3_600_000
@@ -120,8 +125,11 @@ const YEAR_10000_MS = 253_402_300_800_000
  */
 function numberOfTime(column: Column, options: ConversionOptions): Convert {
   if (column.kind === 'date') return (value) => dateText(Number(value))
+  const write = column.kind === 'time' ? timeText : instantText(column, options.zone)
+  const { timeUnit = null } = options
+  if (timeUnit === 'seconds') return (value) => write(fromEpochUnits(Math.round(Number(value) * 1000), 1))
+  if (timeUnit !== null) return (value) => write(fromEpochUnits(value as number | bigint, PER_MS[timeUnit]))
   if (column.kind === 'time') return numberOfClock(column, options)
-  const write = instantText(column, options.zone)
   // By default, change events have microseconds for columns that can hold them.
   const expectsMicros = options.isChangeEvent === true && (column.scale ?? 6) > 3
   return (value) => {

@@ -1,15 +1,19 @@
+import { getOrInsert } from '@millrace/base'
 import { isTombstone, type SinkRecord } from '@millrace/connect'
 import { RefusedError, SetupError, type TableName } from '../database/database.ts'
-import { splitName, toTableName } from '../database/table-name.ts'
+import { plainName, splitName, toTableName } from '../database/table-name.ts'
 import type { Fields } from './change-event.ts'
 import type { SinkSettings } from './sink-config.ts'
 
 const SOURCE = /\$\{source\.(\w+)\}/g
+const POSTGRES_NAME_BYTES = 63
 
 /** Finds the table for a topic, by `table.name.format`. */
 export class TableNames {
   private readonly settings: SinkSettings
   private readonly known = new Map<string, TableName>()
+  /** The name from which each table's name was derived, before its case, dots and length were adjusted. */
+  private readonly origins = new Map<string, string>()
 
   constructor(settings: SinkSettings) {
     this.settings = settings
@@ -23,7 +27,7 @@ export class TableNames {
     const { topic } = record
     const { tableFormat, joinsTopic } = this.settings
     const named = tableFormat.replaceAll('${topic}', joinsTopic ? topic.replaceAll('.', '_') : topic)
-    if (!named.includes('${source.')) return this.parse(named)
+    if (!named.includes('${source.')) return this.parse(named, tableFormat.replaceAll('${topic}', topic))
     if (source === null) {
       if (isTombstone(record)) return null
       throw new RefusedError(
@@ -40,8 +44,8 @@ export class TableNames {
     )
   }
 
-  private parse(text: string): TableName {
-    const known = this.known.get(text)
+  private parse(text: string, origin = text): TableName {
+    const known = this.known.get(origin)
     if (known !== undefined) return known
     const parts = splitName(this.settings.lowercasesNames ? text.toLowerCase() : text)
     const table = toTableName(parts)
@@ -51,7 +55,21 @@ export class TableNames {
       throw new SetupError(
         `"${text}" has too many parts for the name of a table. Set table.name.format, for example to a plain name or to \${source.table}.`,
       )
-    this.known.set(text, table)
+    this.claim(table, origin)
+    this.known.set(origin, table)
     return table
+  }
+
+  /** Throws if two different names lead to one table, where their keys would collide. */
+  private claim(table: TableName, origin: string): void {
+    // PostgreSQL silently cuts a name that is too long.
+    const name = this.settings.hasSchemas
+      ? Buffer.from(table.name).toString('latin1', 0, POSTGRES_NAME_BYTES)
+      : table.name
+    const other = getOrInsert(this.origins, JSON.stringify({ ...table, name }), () => origin)
+    if (other === origin) return
+    throw new SetupError(
+      `${other} and ${origin} would share the table ${plainName(table)}. Give their topics other names with the transformation RegexRouter, or one name to merge them.`,
+    )
   }
 }

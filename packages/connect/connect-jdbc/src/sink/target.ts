@@ -1,4 +1,4 @@
-import type { Losses } from '@millrace/connect'
+import { lossReporter, type Properties } from '@millrace/connect'
 import { type Column, RefusedError, type SqlValue, type TableName } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
 import { type Change, NO_ROW } from './change-writer.ts'
@@ -39,7 +39,7 @@ export class NeedsChange extends Error {
 export interface TargetDeps {
   readonly settings: SinkSettings
   readonly rounded: RoundedColumns
-  readonly losses: Losses
+  readonly properties: Properties
   /** Whether a table change was already attempted for this batch. */
   readonly wasTried: (change: TableChange) => boolean
 }
@@ -110,12 +110,18 @@ export class Target {
         isKey,
         convert: toSql(field.schema, column, {
           zone: settings.zone,
+          timeUnit: settings.timeUnit,
           isChangeEvent: layout.isChangeEvent,
-          report: this.deps.losses.reporter(`${plainName(table)}.${column.name}`),
+          report: lossReporter(this.deps.properties, `${plainName(table)}.${column.name}`),
         }),
         fit: createRangeCheck(field.schema, column),
       }
     })
+    for (const [{ name }, own] of Map.groupBy(fields, ({ column }) => column))
+      if (own.length > 1)
+        throw new RefusedError(
+          `The fields ${own.map(({ field }) => field.name).join(' and ')} would share the column ${name} of ${plainName(table)}. Rename one with the transformation ReplaceField.`,
+        )
     const binding = { fields, columns: fields.map(({ column }) => column) }
     this.bindings.set(layout, binding)
     return binding

@@ -11,7 +11,7 @@ import {
 } from '../database/database.ts'
 import { Session } from '../database/session.ts'
 import { plainName } from '../database/table-name.ts'
-import { type ChangeEvent, changeEvent } from './change-event.ts'
+import { type ChangeEvent, changeEvent, type RecordKind, recordKind } from './change-event.ts'
 import { type Layout, type LayoutField, Layouts } from './layout.ts'
 import { type SinkConfig, sinkConnection, type SinkSettings, sinkSettings } from './sink-config.ts'
 import { advancePosition, isBefore, type LogPosition, parseLogPosition } from './source-position.ts'
@@ -45,6 +45,9 @@ const RANGE_BYTES = 4 << 20
 /** Computes the rows that the sink should have written, and reads its tables for comparison. */
 export class JdbcVerifier implements SinkVerifier {
   private readonly settings: SinkSettings
+  /** Whether records other than change events have a primary key. */
+  private readonly hasKeys: boolean
+  private kind: RecordKind = 'other'
   private readonly session: Session
   private readonly database: Database
   private readonly names: TableNames
@@ -58,7 +61,9 @@ export class JdbcVerifier implements SinkVerifier {
    */
   private readonly partitions = new Map<string, { position: LogPosition | null; repeated: string | null }>()
 
-  private constructor(settings: SinkSettings, session: Session, database: Database) {
+  private constructor({ config, properties }: TaskContext<SinkConfig>, session: Session, database: Database) {
+    const settings = sinkSettings(config, properties, 'keyed-change')
+    this.hasKeys = sinkSettings(config, properties, 'other').keyMode !== 'none'
     this.settings = settings
     this.session = session
     this.database = database
@@ -66,20 +71,22 @@ export class JdbcVerifier implements SinkVerifier {
     this.layouts = new Layouts(settings)
   }
 
-  static async open({ config, properties }: TaskContext<SinkConfig>): Promise<JdbcVerifier> {
-    const session = new Session(parseAddress(sinkConnection(config)))
-    return new JdbcVerifier(sinkSettings(config, properties), session, await session.open())
+  static async open(context: TaskContext<SinkConfig>): Promise<JdbcVerifier> {
+    const session = new Session(parseAddress(sinkConnection(context.config)))
+    return new JdbcVerifier(context, session, await session.open())
   }
 
   async changesOf(record: SinkRecord): Promise<readonly SinkChange[]> {
     const { deletes, truncates, keyMode, mode } = this.settings
+    this.kind = recordKind(record, this.kind)
     const event = changeEvent(record.value)
     const hasEffect = { write: true, delete: deletes, truncate: truncates, none: false }[event.operation]
     const name = hasEffect ? this.names.of(record, event.source) : null
     if (name === null) return []
     const table = plainName(name)
     this.notePosition(record, event, table)
-    if (keyMode === 'none') return [{ kind: 'unknown', table, reason: 'its rows have no key (pk.mode=none)' }]
+    if (keyMode === 'none' || (this.kind === 'other' && !this.hasKeys))
+      return [{ kind: 'unknown', table, reason: 'its rows have no key (pk.mode=none)' }]
     if (mode === 'update')
       return [{ kind: 'unknown', table, reason: 'the topics do not say which rows it has (insert.mode=update)' }]
     if (event.operation === 'truncate') return [{ kind: 'truncate', table }]

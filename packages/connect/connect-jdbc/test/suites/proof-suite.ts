@@ -142,25 +142,25 @@ export function describeProofs(open: () => Promise<TestDatabase>, seeds: number)
       }
     }
 
-    it('cannot exist beyond the history, where a replay is skipped unless guards are strict', async () => {
+    it('cannot exist beyond the history, where a replay is skipped only on request', async () => {
       const records = inserts('expired', 901)
       await outgrowHistory('expired', records)
-      await expect(store(inLog(records, 900), { 'strict.guards.enable': 'true' })).rejects.toThrow('Cannot tell')
-      expect(await store(inLog(records, 900))).toBe(899)
+      await expect(store(inLog(records, 900))).rejects.toThrow('Cannot tell')
+      expect(await store(inLog(records, 900), { 'old.changes': 'skip' })).toBe(899)
       expect((await rowsOf('expired')).size).toBe(901)
     })
 
-    it.each(['false', 'true'])('is missing for a late change within a full history (strict: %s)', async (strict) => {
-      const table = `full_history_${strict}`
+    it.each(['fail', 'skip'])('is missing for a late change within a full history (old.changes=%s)', async (old) => {
+      const table = `full_history_${old}`
       const records = inserts(table, 901)
       await outgrowHistory(table, records.toSpliced(500, 1))
-      expect(await store(inLog(records.slice(400), 900), { 'strict.guards.enable': strict })).toBe(100)
+      expect(await store(inLog(records.slice(400), 900), { 'old.changes': old })).toBe(100)
       expect((await rowsOf(table)).size).toBe(901)
     })
 
-    it('needs a progress table, which strict guards insist on', async () => {
+    it('needs a progress table', async () => {
       await database.query(proofSql('untracked'))
-      const settings = { 'progress.table': 'nowhere.progress', 'strict.guards.enable': 'true' }
+      const settings = { 'progress.table': 'nowhere.progress' }
       await expect(store(inserts('untracked', 1), settings)).rejects.toThrow('nowhere')
     })
 
