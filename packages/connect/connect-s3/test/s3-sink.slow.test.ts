@@ -464,16 +464,13 @@ describe('the S3 sink', () => {
     ])
   })
 
-  it('stores records without checking earlier ones if it has no permission to, and says so', async () => {
+  it('needs the permission to check earlier objects, unless that check is turned off', async () => {
     server.intercept = (method, url) => (method === 'GET' && url.searchParams.has('list-type') ? 403 : null)
-    const events: string[] = []
-    const log = (_: string, event: string): void => void events.push(event)
-    await using run = await runSink(s3Sink, config({ 'flush.size': '1' }), { log })
+    await using refused = await runSink(s3Sink, config({}))
+    await expect(refused.put(records(1))).rejects.toThrow('needs s3:ListBucket')
+    await using run = await runSink(s3Sink, config({ 'flush.size': '1', 'topic.id.check': 'false' }))
     await run.put(records(1))
     await expect.poll(() => server.keys).toEqual(['topics/orders/partition=0/orders+0+0000000000.json'])
-    expect(events).toContain('cannot check for objects of an earlier topic')
-    await using strict = await runSink(s3Sink, config({ 'strict.guards.enable': 'true' }))
-    await expect(strict.put(records(1))).rejects.toThrow('needs s3:ListBucket')
   })
 
   it('gives objects tags with their offsets', async () => {

@@ -29,8 +29,6 @@ export interface Archive {
 
 export interface ArchiveDeps extends BucketDeps {
   readonly log: Logger
-  /** Whether to fail if the objects of an earlier topic cannot be searched. */
-  readonly isStrict: boolean
   /** The task's results of `needsRestoreMark`, which the partitions of a topic share. */
   readonly searches: Map<string, Promise<boolean | null>>
 }
@@ -98,11 +96,15 @@ export function objectMark({ topicId, restores, mark, reuses }: Archive, record:
   return epoch < 0 ? mark : topicIdMark(`${topicId} ${restores} ${epoch}`)
 }
 
-function warnOrThrow(error: unknown, { source }: SinkRecord, { isStrict, log }: ArchiveDeps): void {
+function warnOrThrow(error: unknown, { source }: SinkRecord, { config, log }: ArchiveDeps): void {
   if (isRetriable(error) || !isDeniedOrUnsupported(error as S3Error)) throw requestError(error)
   const fix =
     "the sink needs s3:ListBucket and s3:GetObject, and s3:PutObject in the topic's directory, to keep the objects of a recreated or truncated topic"
-  if (isStrict) throw new Error(`S3 rejected a request: ${describeError(error)}; ${fix}`, { cause: error })
+  if (config['topic.id.check'])
+    throw new Error(
+      `S3 rejected a request: ${describeError(error)}; ${fix}. To accept that they can be overwritten, set topic.id.check=false.`,
+      { cause: error },
+    )
   log.warn({ topic: source.topic, error, fix }, 'cannot check for objects of an earlier topic')
 }
 

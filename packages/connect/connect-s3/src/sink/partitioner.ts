@@ -53,8 +53,20 @@ function fieldPartitioner(config: SinkConfig, delimiter: string): Partitioner {
     )
   const isNamed = config['partition.field.format.path']
   return ({ value: { value } }) => ({
-    path: fields.map((name) => (isNamed ? `${name}=` : '') + directoryName(name, value)).join(delimiter),
+    path: fields
+      .map((name) => (isNamed ? `${name}=` : '') + escapeDirectory(directoryName(name, value), delimiter, isNamed))
+      .join(delimiter),
   })
+}
+
+/** Escapes what would make a value a path or equal to another value, as Hive does. */
+function escapeDirectory(text: string, delimiter: string, isNamed: boolean): string {
+  if (!isNamed && text === '') return '__HIVE_DEFAULT_PARTITION__'
+  const isRelative = !isNamed && /^\.\.?$/.test(text)
+  const isSpecial = (char: string): boolean =>
+    isRelative || char < ' ' || '%/\\\u007F'.includes(char) || delimiter.includes(char)
+  const escape = (char: string): string => Buffer.from(char).toString('hex').toUpperCase().replaceAll(/../g, '%$&')
+  return Array.from(text, (char) => (isSpecial(char) ? escape(char) : char)).join('')
 }
 
 function directoryName(name: string, record: unknown): string {

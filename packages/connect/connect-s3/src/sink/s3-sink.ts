@@ -1,7 +1,6 @@
 import { VERSION } from '@millrace/base'
 import type { S3Client } from '@aws-sdk/client-s3'
 import {
-  hasStrictGuards,
   isTombstone,
   type SinkClosing,
   type SinkConnector,
@@ -98,8 +97,7 @@ class S3SinkTask implements SinkTask<SinkConfig> {
       stored: () => context.requestCommit(),
     }
     const { creation } = this.deps.objects
-    const isStrict = hasStrictGuards(context.properties)
-    this.archiveDeps = { client, config, creation, log: context.log, isStrict, searches: new Map() }
+    this.archiveDeps = { client, config, creation, log: context.log, searches: new Map() }
     context.status(`writing to ${location}`)
   }
 

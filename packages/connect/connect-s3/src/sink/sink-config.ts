@@ -188,9 +188,15 @@ const NAMING_KEYS = {
     group: 'Names',
     doc: 'The time span of a directory of TimeBasedPartitioner.',
   },
+  'topic.id.check': {
+    type: 'BOOLEAN',
+    default: true,
+    group: 'Names',
+    doc: 'Fail if the sink may not look for the objects of an earlier topic with the same name, which it could overwrite.',
+  },
   'timestamp.extractor': {
     type: 'STRING',
-    default: 'Wallclock',
+    default: 'Record',
     group: 'Names',
     doc: 'The source of the timestamp: Wallclock (when it is written), Record (its timestamp) or RecordField (timestamp.field).',
   },
