@@ -96,6 +96,13 @@ export const CONFIG = {
     group: 'Documents',
     doc: 'Write maps with string keys as objects, not as arrays of objects with the fields key and value.',
   },
+  'topic.id.check': {
+    type: 'BOOLEAN',
+    default: true,
+    importance: 'LOW',
+    group: 'Documents',
+    doc: 'Fail if topic IDs cannot be stored in the index. Without them, records of a recreated topic can be lost.',
+  },
   'behavior.on.null.values': {
     type: 'STRING',
     default: null,

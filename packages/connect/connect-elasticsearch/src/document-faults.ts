@@ -21,6 +21,8 @@ export const FAULT_TYPES: readonly string[] = [
   'parse_exception',
   'x_content_parse_exception',
   'action_request_validation_exception',
+  // The timestamp is unreadable, or outside of the writable indices of a time series data stream.
+  'timestamp_error',
   ...PROCESSOR_TYPES,
 ]
 

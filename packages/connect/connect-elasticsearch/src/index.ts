@@ -17,7 +17,7 @@ export const elasticsearchSink: SinkConnector<typeof CONFIG> = {
   ],
   version: VERSION,
   config: CONFIG,
-  validate: (config, { signal }) => validateConfig(config, signal),
+  validate: validateConfig,
   createTask() {
     let task: SearchSinkTask | null = null
     return {

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { hasStrictGuards, type Schema, type SinkContext } from '@millrace/connect'
+import type { Schema, SinkContext } from '@millrace/connect'
 import type { Config } from './config.ts'
 import { mergeProperties, missingProperties, type Properties, toProperties } from './mapping.ts'
 import { type SearchResponse, ClusterBusyError, failureReason, type SearchServer } from './search-server.ts'
@@ -88,9 +88,9 @@ export class Indices {
     if (response.status === 404) throw new ClusterBusyError(`The index ${name} was deleted.`)
     const known = this.known.get(name) as IndexState
     if (response.status === 200) known.notes = notes.map(() => _meta)
-    else if (hasStrictGuards(this.context.properties))
+    else if (this.context.config['topic.id.check'])
       throw new Error(
-        `Topic IDs cannot be stored in ${name}: ${failureReason(response)}. Allow the user to update the index mapping.`,
+        `Topic IDs cannot be stored in ${name}: ${failureReason(response)}. Allow the user to update the index mapping. To accept that records of a recreated topic can be lost, set topic.id.check=false.`,
       )
     else {
       this.refused.add(name)

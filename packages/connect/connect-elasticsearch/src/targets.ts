@@ -35,6 +35,8 @@ export class Targets {
   private readonly config: Config
   private readonly given: ReadonlyMap<string, string>
   private readonly byTopic = new Map<string, Target>()
+  /** The topic from which each name was derived. */
+  private readonly origins = new Map<string, string>()
 
   constructor(config: Config) {
     this.config = config
@@ -49,9 +51,12 @@ export class Targets {
     const { config } = this
     const given = this.given.get(topic)
     if (given !== undefined) return { name: given, isStream: config['external.resource.usage'].endsWith('datastream') }
-    return hasStreams(config)
-      ? { name: streamName(config, topic), isStream: true }
-      : { name: indexName(topic), isStream: false }
+    const isStream = hasStreams(config)
+    const name = isStream ? streamName(config, topic) : indexName(topic)
+    const isDerived = !isStream || config['data.stream.namespace'].includes('${topic}')
+    const other = isDerived ? getOrInsert(this.origins, name, () => topic) : topic
+    if (other === topic) return { name, isStream }
+    throw new Error(`The topics ${other} and ${topic} would share ${name}. Name their indices in topic.index.map.`)
   }
 }
 

@@ -1,20 +1,23 @@
-import { type ConfigProblem, problemsOf } from '@millrace/connect'
+import { type ConfigContext, type ConfigProblem, problemsOf } from '@millrace/connect'
 import type { Config } from './config.ts'
 import { parseUrls, ClusterBusyError, failureReason, SearchServer } from './search-server.ts'
-import { namesByTopic, writesStreams } from './targets.ts'
+import { namesByTopic, Targets, writesStreams } from './targets.ts'
 import { tlsProblems } from './tls.ts'
 
 /**
  * Runs the checks that go beyond individual settings. An unreachable cluster is not an error, because the sink waits
  * for it at runtime.
  */
-export async function validateConfig(config: Config, signal: AbortSignal): Promise<readonly ConfigProblem[]> {
+export async function validateConfig(
+  config: Config,
+  { properties, signal }: ConfigContext,
+): Promise<readonly ConfigProblem[]> {
   const problems = [
     ...urlProblems(config),
     ...credentialProblems(config),
     ...unsupported(config),
     ...streamProblems(config),
-    ...nameProblems(config),
+    ...nameProblems(config, properties['topics'] ?? ''),
     ...tlsProblems(config),
   ]
   return problems.length > 0 ? problems : serverProblems(config, signal)
@@ -73,9 +76,12 @@ function streamProblems(config: Config): readonly ConfigProblem[] {
   return problems
 }
 
-function nameProblems(config: Config): readonly ConfigProblem[] {
+function nameProblems(config: Config, topics: string): readonly ConfigProblem[] {
   const keys = ['topic.index.map', 'topic.to.external.resource.mapping'] as const
-  return keys.flatMap((key) => problemsOf(key, () => namesByTopic(config[key])))
+  const problems = keys.flatMap((key) => problemsOf(key, () => namesByTopic(config[key])))
+  if (problems.length > 0) return problems
+  const targets = new Targets(config)
+  return problemsOf('topics', () => topics.split(',').map((topic) => targets.of(topic.trim())))
 }
 
 /** How long validation waits for the cluster. */

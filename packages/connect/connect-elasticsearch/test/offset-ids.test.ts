@@ -140,9 +140,9 @@ it('replaces the keyed document of a record that an unclean election has lost', 
   expect(stored()).toEqual(['a 2', 'b 1'])
 })
 
-it('writes nothing with strict guards if the topic ID cannot be stored', async () => {
+it('writes nothing if the topic ID cannot be stored', async () => {
   cluster.intercept = (method) => (method === 'PUT' ? 403 : null)
-  const config = { 'connection.url': cluster.url, 'key.ignore': 'true', 'strict.guards.enable': 'true' }
+  const config = { 'connection.url': cluster.url, 'key.ignore': 'true' }
   await using run = await runSink(elasticsearchSink, config)
   await expect(put(run, 'a')).rejects.toThrow('update the index mapping')
   expect(stored()).toEqual([])
