@@ -12,7 +12,6 @@ status.storage.topic=${group}-status
 status.storage.partitions=1
 # The cluster file declares the topics. A source must not replace a deleted one, which can be undeleted.
 topic.creation.enable=false
-strict.guards.enable=true
 listeners=http://127.0.0.1:${port}
 key.converter=JsonConverter
 key.converter.schemas.enable=false

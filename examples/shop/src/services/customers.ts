@@ -12,9 +12,6 @@ export function customersConnector(database: URL): Record<string, string> {
     'slot.name': name,
     'table.include.list': 'public.customers',
     'topic.prefix': 'shop',
-    // After a restore or failover, the cluster may have lost changes that PostgreSQL no longer retains. In that case,
-    // take a new snapshot instead of stopping.
-    'snapshot.mode': 'when_needed',
     // Unwrap each change event to a plain row, and route it to the topic `customers` instead of
     // `shop.public.customers`.
     transforms: 'row,route',
