@@ -7,7 +7,7 @@ const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 const SEEDS = Array.from({ length: 4 * inject('depth') }, (_, at) => SEED + at)
 
 it.skipIf(!HAS_SERVERS).each(DATABASE_NAMES)(
-  `each topic equals its table unless the status names it, and harmless changes go unremarked: %s, from seed ${SEED}`,
+  `each topic equals its table again by itself, and harmless changes cause no repair: %s, from seed ${SEED}`,
   async (database) => {
     const outcomes: Outcome[] = []
     const onOutcome = (outcome: Outcome): void => void outcomes.push(outcome)

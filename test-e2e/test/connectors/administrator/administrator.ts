@@ -1,10 +1,10 @@
-// Drives one seed: rounds of random steps, each followed by a comparison and by the repairs that the status asks for.
+// Drives one seed: rounds of random steps, each followed by a comparison.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Properties, SourcePosition } from '../../../../packages/connect/connect/src/index.ts'
 import { Connector } from './connector.ts'
 import { type Database, type Dialect, insert, isPlain, type Session, type Step, topicNames } from './dialect.ts'
 import { MARKERS, type Model, PARTITION_SUFFIX, SIGNALS, type Table } from './model.ts'
-import { type Comparison, Fault, Oracle } from './oracle.ts'
+import { Fault, Oracle } from './oracle.ts'
 import { drawSettings } from './settings.ts'
 import { COMMON_STEPS, drawTable, fill, TRAFFIC } from './steps.ts'
 import { Topics } from './topics.ts'
@@ -14,9 +14,6 @@ const PREFIX = 't'
 const CRASH_MS = 2_000
 /** More rows than the harness buffers, so that a snapshot waits for the topics in the middle of the table. */
 const BULK_IDS = Array.from({ length: 1_300 }, (_, at) => 1_000 + at)
-
-/** Removes log positions from a status. */
-const withoutNumbers = (status: string): string => status.replaceAll(/[0-9A-F]/g, '')
 
 export interface AdministratorDeps {
   readonly dialect: Dialect
@@ -30,7 +27,6 @@ export interface AdministratorDeps {
 export class Administrator implements Session {
   readonly model: Model
   readonly database: Database
-  readonly hasTruncateEvents: boolean
   readonly note: (line: string) => void
   readonly connector: Connector
   readonly oracle: Oracle
@@ -55,10 +51,9 @@ export class Administrator implements Session {
     const { topics, connector } = this
     this.oracle = new Oracle({ model, database, topics, connector, quietMs: dialect.quietMs, patienceMs })
     this.hasBulk = model.oneIn(5)
-    this.hasTruncateEvents = model.oneIn(2)
     this.listKind = model.pick(['include', 'exclude'])
-    const { hasBulk, hasTruncateEvents } = this
-    this.drawnSettings = drawSettings(model, database, { hasBulk, hasTruncateEvents })
+    this.drawnSettings = drawSettings(model, database, this.hasBulk)
+    this.topics.mayLackRows = this.readsNoRows
     // Each seed uses few kinds of steps, so that they meet often, and many tables see only harmless ones.
     const harmfulOdds = model.pick([3, 6, 6, Infinity])
     this.steps = [...COMMON_STEPS, ...dialect.steps, ...this.connectorSteps()].filter(({ isHarmful }) =>
@@ -137,7 +132,8 @@ export class Administrator implements Session {
     this.announce('start with settings that reject a row')
     await this.connector.start({ ...this.settings, ...settings })
     await this.signal(name)
-    await this.oracle.compare()
+    await this.oracle.catchUp()
+    await sleep(CRASH_MS)
     await this.end('stop')
     await this.run(`INSERT INTO ${SIGNALS} VALUES ('signal ${this.model.next()}', 'stop-snapshot', '{}')`)
   }
@@ -264,7 +260,8 @@ export class Administrator implements Session {
     this.announce('reset the offsets and empty the topics')
     this.connector.offsets = []
     this.topics.clear()
-    if (this.readsNoRows) this.drawnSettings['snapshot.mode'] = 'initial'
+    this.topics.mayLackRows = false
+    if (this.readsNoRows) delete this.drawnSettings['snapshot.mode']
     this.topics.mayOverlap = true
     this.settled.clear()
   }
@@ -317,75 +314,22 @@ export class Administrator implements Session {
     connector.isCommitLate = false
     this.announce('compare')
     const comparisons = await this.oracle.compare()
-    if (connector.failure !== null) return this.recover(connector.failure, comparisons)
+    if (connector.failure !== null) return this.recover(connector.failure)
     this.isLogLost = this.topics.mayRepeat = this.topics.mayOverlap = false
-    for (const { name, rows, difference, isNamed } of comparisons) {
-      const outcome = difference !== null ? 'excused by the status' : isNamed ? 'exact, but named' : 'exact'
-      this.count(`comparison: ${outcome}`)
-      if (outcome === 'exact' && rows.length > 0) this.settled.add(name)
+    for (const { name, rows } of comparisons) {
+      this.count('comparison: exact')
+      if (rows.length > 0) this.settled.add(name)
     }
-    const named = comparisons.filter(({ isNamed }) => isNamed)
-    if (named.length === 0) return
-    this.note(`-- status: ${connector.status}`)
-    await (this.model.oneIn(4) ? this.startOver() : this.repair(named, 'first'))
   }
 
-  /** Accepts a failed task only if its log was lost or its error names a harmed table, and follows its advice. */
-  private async recover(failure: string, comparisons: readonly Comparison[]): Promise<void> {
-    const isForGap =
-      this.isLogLost && failure.includes('when_needed') && this.settings['snapshot.mode'] !== 'when_needed'
-    const isForTable = comparisons.some(({ name, isNamed }) => isNamed && this.model.allows('warning', name))
-    if (!isForGap && !isForTable) throw new Fault('failed task', failure)
-    for (const _ of comparisons) this.count('comparison: excused by a failed task')
-    if (!isForGap || this.model.oneIn(3)) return this.startOver()
+  /** Accepts a failed task only if its log was lost and its settings forbid a new snapshot, and follows its advice. */
+  private async recover(failure: string): Promise<void> {
+    const isForbidden = 'snapshot.mode' in this.drawnSettings
+    if (!this.isLogLost || !isForbidden || !failure.includes('when_needed')) throw new Fault('failed task', failure)
+    this.count('comparison: excused by snapshot.mode')
     await this.end('stop')
-    this.announce('set snapshot.mode=when_needed')
-    this.drawnSettings['snapshot.mode'] = 'when_needed'
+    this.announce('remove snapshot.mode')
+    delete this.drawnSettings['snapshot.mode']
     await this.check()
-  }
-
-  private async startOver(): Promise<void> {
-    await this.resetOffsets()
-    this.note('  -- the log is discarded too')
-    await this.database.loseLog()
-    await this.start()
-    await this.expectWhole(topicNames(this))
-  }
-
-  /**
-   * Does by hand what `millrace connector verify --repair` does: it removes surplus keys, has the rows read again, and
-   * dismisses the warning in the documented way.
-   */
-  private async repair(tables: readonly Comparison[], attempt: 'first' | 'second'): Promise<void> {
-    const { topics, connector, database } = this
-    const names = tables.map(({ name }) => name)
-    const advice = withoutNumbers(connector.status)
-    this.announce(`${attempt} repair`)
-    for (const { name, rows } of tables) {
-      for (const id of topics.surplus(name, rows)) topics.copyOf(name).delete(id)
-      await this.signal(name)
-    }
-    await this.oracle.compare({ equal: names })
-    if (connector.failure !== null) throw new Fault('failed repair', connector.failure)
-    await this.end('stop')
-    this.announce('dismiss the warnings')
-    connector.offsets = connector.offsets.filter(
-      ({ sourcePartition }) => !names.some((name) => sourcePartition['stale_table'] === `${database.schema}.${name}`),
-    )
-    await this.start()
-    // A table can be named while a read is only pending. The warning that follows the read calls for another repair.
-    const left = (await this.oracle.compare({ equal: names })).filter(
-      (each) => each.isNamed && names.includes(each.name),
-    )
-    if (left.length > 0 && attempt === 'first' && withoutNumbers(connector.status) !== advice)
-      return this.repair(left, 'second')
-    await this.expectWhole(names)
-  }
-
-  private async expectWhole(names: readonly string[]): Promise<void> {
-    await this.oracle.compare({ equal: names, unnamed: names })
-    if (this.connector.failure !== null) throw new Fault('failed repair', this.connector.failure)
-    for (const _ of names) this.count('comparison: exact after a repair')
-    this.isLogLost = false
   }
 }

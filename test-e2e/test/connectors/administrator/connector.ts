@@ -51,7 +51,12 @@ export class Connector {
       if (event === READ_LATE && 'table' in fields) this.topics.readLate.add(String(fields.table))
       if (level === 'warn' || level === 'error') this.note(`-- log: ${event} ${JSON.stringify(fields)}`)
     }
-    const run = await this.database.runSource(settings, { offsets: this.offsets, log, bufferBytes: BUFFER_BYTES })
+    const run = await this.database.runSource(settings, {
+      offsets: this.offsets,
+      topics: this.topics.records,
+      log,
+      bufferBytes: BUFFER_BYTES,
+    })
     // The harness commits whenever records are taken, but a worker commits only now and then. Unless it is about to
     // crash, it commits its first batch at once, for which a snapshot may wait with its locks.
     const commit = run.commit.bind(run)

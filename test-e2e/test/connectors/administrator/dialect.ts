@@ -23,7 +23,6 @@ export interface Session {
   readonly database: Database
   readonly settings: Properties
   readonly oracle: Waits
-  readonly hasTruncateEvents: boolean
   /** Whether the user has asked for no existing rows, with `snapshot.mode=no_data`. */
   readonly readsNoRows: boolean
   /** Adds a line to the steps that a failure prints. */
@@ -40,7 +39,7 @@ export interface Session {
   interruptFirstSnapshot(): Promise<void>
   /** Lets the stopped connector run until it has acted on the catalog, and kills it before it commits an offset. */
   startAndCrash(): Promise<void>
-  /** Compares all tables, and makes those whole that the connector has named. */
+  /** Waits until each topic equals its table. */
   check(): Promise<void>
   /** Requests an incremental snapshot under settings that make it fail, and stops the connector and the snapshot. */
   failSnapshot(name: string, settings: Properties): Promise<void>
@@ -53,7 +52,7 @@ export interface Session {
 /** A kind of change to one table. */
 export interface Step {
   readonly name: string
-  /** Whether the step can entitle the connector to a warning or a reread. Fewer seeds use such a step. */
+  /** Whether the step can entitle the connector to a repair or a reread. Fewer seeds use such a step. */
   readonly isHarmful: boolean
   /** Whether the step is possible. Default: always. */
   fits?(table: Table, session: Session): boolean
@@ -85,6 +84,8 @@ export interface Database extends AsyncDisposable {
   /** The statements that let the connector read a new table. */
   publish(name: string): readonly string[]
   rename(...pairs: readonly (readonly [string, string])[]): readonly string[]
+  /** The clause that drops a table's primary key. */
+  dropKey(name: string): Promise<string>
   /** The clause that turns an `INSERT` into an update if the key exists. */
   onConflict(assignments: string): string
   /** Ends the connector's sessions on the server. */
@@ -133,12 +134,6 @@ export function upsert({ model, database }: Session, table: Table): string {
 /** Returns a column of a kind. The first two columns of a table are a number and a text, and are never dropped. */
 export function columnOf(model: Model, { columns }: Table, kind: Column['kind']): string {
   return (model.pick(columns.filter((column) => column.kind === kind)) as Column).name
-}
-
-/** Notes that rows have left a table without delete events. Only a truncate event and a reread can remove them. */
-export function loseRows({ model, hasTruncateEvents }: Session, table: Table): void {
-  if (hasTruncateEvents) model.harm(table)
-  else model.allow('warning', table.name)
 }
 
 export const isPartitioned = ({ partitions }: Table): boolean => partitions.length > 0

@@ -27,7 +27,7 @@ export const partitionName = ({ name }: Table, partition: number): string => `${
 const rootOf = (name: string): string => name.replace(new RegExp(`${PARTITION_SUFFIX}$`), '')
 
 /** What a change entitles the connector to do with a table. */
-export type Reaction = 'warning' | 'reread'
+export type Reaction = 'repair' | 'reread'
 
 /** What the administrator knows of a database. It has no rows, because the database itself is asked for those. */
 export class Model {
@@ -40,7 +40,7 @@ export class Model {
   /** The previous name of each renamed column, under which older records have its value. */
   readonly formerNames = new Map<string, string>()
   /** A permission never expires, because a connector may take any time to notice a change. */
-  private readonly allowed = { warning: new Set<string>(), reread: new Set<string>() }
+  private readonly allowed = { repair: new Set<string>(), reread: new Set<string>() }
   private readonly traces = { backfill: new Set<string>(), rebuild: new Set<string>() }
   private readonly unusedNames = [...TABLE_NAMES]
   private counter = 0
@@ -106,11 +106,11 @@ export class Model {
 
   /**
    * Notes a transaction that alters a column and updates rows, or a rebuild such as VACUUM FULL. In PostgreSQL, the two
-   * together leave the same traces as a conversion of the column, so they permit a warning.
+   * together leave the same traces as a conversion of the column, so they permit a repair.
    */
   trace(kind: 'backfill' | 'rebuild', name: string): void {
     this.traces[kind].add(name)
-    if (Object.values(this.traces).every((names) => names.has(name))) this.allow('warning', name)
+    if (Object.values(this.traces).every((names) => names.has(name))) this.allow('repair', name)
   }
 
   allows(reaction: Reaction, name: string): boolean {

@@ -13,7 +13,7 @@ import {
   hasOldPartition,
   insert,
   isPartitioned,
-  loseRows,
+  isPlain,
   type Row,
   type Session,
   type Step,
@@ -56,6 +56,22 @@ async function changeOnline(table: Table, session: Session): Promise<void> {
     `DROP TABLE IF EXISTS ${old}`,
   )
   table.columns.push(column)
+}
+
+/** Changes rows through a foreign key, which the binlog does not show. The key is dropped, so that it blocks no step. */
+async function cascade(table: Table, { model, migrate }: Session): Promise<void> {
+  const [parent, key] = [`_parents_${model.next()}`, `parent_${model.next()}`]
+  const rules = `ON DELETE ${model.pick(['CASCADE', 'SET NULL'])} ON UPDATE CASCADE`
+  model.harm(table)
+  await migrate(
+    `CREATE TABLE ${parent} (id integer PRIMARY KEY)`,
+    `INSERT INTO ${parent} VALUES (0), (1)`,
+    `ALTER TABLE ${table.name} ADD COLUMN ${key} integer`,
+    `UPDATE ${table.name} SET ${key} = id % 2`,
+    `ALTER TABLE ${table.name} ADD CONSTRAINT ${key} FOREIGN KEY (${key}) REFERENCES ${parent} (id) ${rules}`,
+    model.pick([`DELETE FROM ${parent} WHERE id = 1`, `UPDATE ${parent} SET id = 2 WHERE id = 1`]),
+    `ALTER TABLE ${table.name} DROP FOREIGN KEY ${key}`,
+  )
 }
 
 function createIfMissing(table: Table, { database, run }: Session): Promise<void> {
@@ -141,6 +157,7 @@ function stepsFor(flavour: Flavour): readonly Step[] {
           )
         },
       },
+      { name: 'let a foreign key cascade', fits: isPlain, run: cascade },
       { name: 'change a table online', run: changeOnline },
       {
         name: 'reset only the position',
@@ -166,7 +183,7 @@ function stepsFor(flavour: Flavour): readonly Step[] {
         name: 'drop a partition',
         fits: hasOldPartition,
         async run(table, session) {
-          loseRows(session, table)
+          session.model.harm(table)
           await session.migrate(`${alterPartitions(session.model, table)}DROP PARTITION p${table.partitions.shift()}`)
         },
       },
@@ -174,7 +191,7 @@ function stepsFor(flavour: Flavour): readonly Step[] {
         name: 'truncate a partition',
         fits: isPartitioned,
         async run(table, session) {
-          loseRows(session, table)
+          session.model.harm(table)
           await session.migrate(`ALTER TABLE ${table.name} TRUNCATE PARTITION p${session.model.pick(table.partitions)}`)
         },
       },
@@ -267,6 +284,7 @@ export function mysqlDialect(flavour: Flavour): Dialect {
       },
       publish: () => [],
       rename: (...pairs) => [`RENAME TABLE ${pairs.map(([from, to]) => `${from} TO ${to}`).join(', ')}`],
+      dropKey: async () => 'DROP PRIMARY KEY',
       onConflict: (assignments) => `ON DUPLICATE KEY UPDATE ${assignments}`,
       disconnect: () => disconnect(query),
       loseLog: () => purgeLogs(query),

@@ -28,12 +28,6 @@ export interface Comparison {
   readonly isNamed: boolean
 }
 
-/** The tables from which more is expected than "equal or named". */
-export interface Demands {
-  readonly equal?: readonly string[]
-  readonly unnamed?: readonly string[]
-}
-
 interface OracleDeps {
   readonly model: Model
   readonly database: Database
@@ -56,7 +50,7 @@ export class Oracle implements Waits {
    * Waits until the connector has caught up and come to rest, and compares each captured table with its topic. Throws a
    * `Fault` that outlasts the patience. If the task fails, this returns at once and leaves the judgment to the caller.
    */
-  async compare(demands: Demands = {}): Promise<readonly Comparison[]> {
+  async compare(): Promise<readonly Comparison[]> {
     const { database, topics, connector, quietMs, patienceMs } = this.deps
     const tables = new Map<string, readonly Row[]>()
     for (const name of topicNames(this.deps))
@@ -67,9 +61,10 @@ export class Oracle implements Waits {
       const comparisons = Array.from(tables, ([name, rows]) => this.compareTable(name, rows))
       for (const [name, what] of topics.needless) throw this.fault('needless reread', name, what)
       if (connector.failure !== null) return comparisons
+      this.checkStatus(comparisons)
       const state = `${topics.count} ${comparisons.map(({ isNamed }) => isNamed).join()}`
       if (state !== last.state) last = { state, sinceMs: performance.now() }
-      const fault = this.findFault(comparisons, demands) ?? (await this.findLeftover())
+      const fault = this.findFault(comparisons) ?? (await this.findLeftover())
       if (performance.now() - last.sinceMs < (fault === null ? quietMs : patienceMs)) continue
       if (fault !== null) throw fault
       return comparisons
@@ -86,21 +81,23 @@ export class Oracle implements Waits {
     return new RegExp(`\\b${database.schema}\\.${name}\\b`).test(connector.failure ?? connector.status)
   }
 
-  private findFault(comparisons: readonly Comparison[], { equal = [], unnamed = [] }: Demands): Fault | null {
-    const { model } = this.deps
+  private findFault(comparisons: readonly Comparison[]): Fault | null {
     for (const { name, difference, isNamed } of comparisons) {
-      if (difference !== null && equal.includes(name)) return this.fault('not repaired', name, difference)
-      if (difference !== null && !isNamed) return this.fault('silent difference', name, difference)
-      if (isNamed && unnamed.includes(name)) return this.fault('lasting warning', name, 'it is named after its repair')
+      if (difference !== null) return this.fault(isNamed ? 'not repaired' : 'silent difference', name, difference)
+      if (isNamed) return this.fault('lasting status', name, 'it is named although its topic is equal')
     }
-    const names = [
-      ...[...model.tables, ...comparisons].map(({ name }) => name),
-      ...model.plainPartitions,
-      MARKERS,
-      SIGNALS,
-    ]
-    const innocent = names.find((name) => this.isNamed(name) && !model.allows('warning', name))
-    return innocent === undefined ? null : this.fault('needless warning', innocent, 'nothing harmful happened to it')
+    return null
+  }
+
+  /** Throws if the connector repairs a table to which nothing harmful has happened. */
+  private checkStatus(comparisons: readonly Comparison[]): void {
+    const { model, connector, database } = this.deps
+    const repairing = /repairing the topic of ([^;]+)/.exec(connector.status)?.[1]?.split(', ') ?? []
+    const names = [...comparisons.map(({ name }) => name), ...model.plainPartitions, MARKERS, SIGNALS]
+    const innocent = names.find(
+      (name) => repairing.includes(`${database.schema}.${name}`) && !model.allows('repair', name),
+    )
+    if (innocent !== undefined) throw this.fault('needless repair', innocent, 'nothing harmful happened to it')
   }
 
   private async findLeftover(): Promise<Fault | null> {

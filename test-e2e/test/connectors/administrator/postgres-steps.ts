@@ -8,7 +8,6 @@ import {
   insert,
   isPartitioned,
   isPlain,
-  loseRows,
   type Session,
   upsert,
 } from './dialect.ts'
@@ -66,7 +65,7 @@ async function attach(table: Table, session: Session, rows: 'empty' | 'filled'):
 function retire(table: Table, session: Session): string {
   const name = partitionName(table, table.partitions.shift() ?? 0)
   session.model.plainPartitions.delete(name)
-  if (isViaRoot(session)) loseRows(session, table)
+  if (isViaRoot(session)) session.model.harm(table)
   return name
 }
 
@@ -94,7 +93,7 @@ export const STEPS = stepsOf(
         ])
         if (command === 'VACUUM FULL') model.trace('rebuild', table.name)
         // A rebuilt partition that has only recent rows looks like one that was truncated first.
-        if (command === 'VACUUM FULL' && isPartitioned(table) && isViaRoot(session)) model.allow('warning', table.name)
+        if (command === 'VACUUM FULL' && isPartitioned(table) && isViaRoot(session)) model.allow('repair', table.name)
         await session.run(`${command} ${table.name}`)
       },
     },
@@ -126,8 +125,7 @@ export const STEPS = stepsOf(
       name: 'rebuild a primary key',
       fits: isPlain,
       async run({ name }, { model, database, migrate }) {
-        const keys = `SELECT conname FROM pg_constraint WHERE conrelid = '${name}'::regclass AND contype = 'p'`
-        const drop = `DROP CONSTRAINT ${String((await database.query(keys))[0]?.['conname'])}`
+        const drop = await database.dropKey(name)
         await migrate(`ALTER TABLE ${name} ${drop}, ADD CONSTRAINT key_${model.next()} PRIMARY KEY (id)`)
       },
     },

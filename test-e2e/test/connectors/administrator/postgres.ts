@@ -124,6 +124,12 @@ async function createDatabase(server: Readonly<Record<string, string>>, name: st
     },
     publish: (table) => (mode === 'disabled' ? [`ALTER PUBLICATION ${PUBLICATION} ADD TABLE ${table}`] : []),
     rename: (...pairs) => pairs.map(([from, to]) => `ALTER TABLE ${from} RENAME TO ${to}`),
+    async dropKey(table) {
+      const [key] = await query(
+        `SELECT conname FROM pg_constraint WHERE conrelid = '${table}'::regclass AND contype = 'p'`,
+      )
+      return `DROP CONSTRAINT ${String(key?.['conname'])}`
+    },
     onConflict: (assignments) => `ON CONFLICT (id) DO UPDATE SET ${assignments}`,
     async disconnect() {
       const others = "datname = current_database() AND pid <> pg_backend_pid() AND backend_type <> 'autovacuum worker'"

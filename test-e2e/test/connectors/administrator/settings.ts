@@ -1,19 +1,14 @@
 import type { Database } from './dialect.ts'
 import type { Model } from './model.ts'
 
-interface Traits {
-  readonly hasBulk: boolean
-  readonly hasTruncateEvents: boolean
-}
-
-/** Draws the settings that all CDC sources have. */
-export function drawSettings(model: Model, database: Database, traits: Traits): Record<string, string> {
-  const mode = model.pick(['initial', 'initial', 'initial', 'when_needed', 'when_needed', 'always', 'no_data'])
+/** Draws the settings that all CDC sources have. Most seeds keep the default `snapshot.mode`. */
+export function drawSettings(model: Model, database: Database, hasBulk: boolean): Record<string, string> {
+  // A user who asks for no rows gets none of a table that is published late, which leaves nothing to compare.
+  const noData = database.needsRestartForNewTables ? null : 'no_data'
+  const mode = model.pick([null, null, null, null, 'initial', 'always', noData])
   return {
-    // A user who asks for no rows gets none of a table that is published late, which leaves nothing to compare.
-    'snapshot.mode': mode === 'no_data' && database.needsRestartForNewTables ? 'initial' : mode,
-    'skipped.operations': traits.hasTruncateEvents ? 'none' : 't',
+    ...(mode !== null && { 'snapshot.mode': mode }),
     'tombstones.on.delete': String(model.oneIn(2)),
-    'incremental.snapshot.chunk.size': traits.hasBulk ? '256' : model.pick(['4', '1024']),
+    'incremental.snapshot.chunk.size': hasBulk ? '256' : model.pick(['4', '1024']),
   }
 }

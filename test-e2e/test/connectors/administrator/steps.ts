@@ -1,6 +1,6 @@
 // The steps that are written alike for all databases.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { definition, insert, isPlain, loseRows, type Session, type Step, upsert } from './dialect.ts'
+import { definition, insert, isPlain, type Session, type Step, upsert } from './dialect.ts'
 import type { Column, Table } from './model.ts'
 
 /** Returns a statement that changes rows. */
@@ -148,9 +148,21 @@ const HARMFUL: readonly Omit<Step, 'isHarmful'>[] = [
     },
   },
   {
+    name: 'add a column to the primary key',
+    fits: isPlain,
+    async run(table, { model, database, migrate }) {
+      const column = `tenant_${model.next()}`
+      model.harm(table)
+      await migrate(
+        `ALTER TABLE ${table.name} ADD COLUMN ${column} integer NOT NULL DEFAULT 1, ADD UNIQUE (id)`,
+        `ALTER TABLE ${table.name} ${await database.dropKey(table.name)}, ADD PRIMARY KEY (${column}, id)`,
+      )
+    },
+  },
+  {
     name: 'truncate a table',
     async run(table, session) {
-      loseRows(session, table)
+      session.model.harm(table)
       await session.migrate(`TRUNCATE TABLE ${table.name}`, upsert(session, table))
     },
   },

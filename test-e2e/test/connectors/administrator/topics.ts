@@ -13,6 +13,10 @@ export class Topics {
   mayRepeat = false
   /** Whether a snapshot may be followed by changes that it already has, because it is not the first attempt. */
   mayOverlap = false
+  /** Whether the user has asked for no existing rows, so that a repair adds none. */
+  mayLackRows = false
+  /** All records, which the connector compares with its tables. */
+  readonly records: SourceRecord[] = []
   /** The tables (`schema.table`) that a snapshot read later than its position, so that changes repeat their rows. */
   readonly readLate = new Set<string>()
   /** The first needless record of each table. */
@@ -28,7 +32,7 @@ export class Topics {
   }
 
   /** Returns the rows that replaying a table's topic gives, by ID. */
-  copyOf(name: string): Map<number, Row> {
+  private copyOf(name: string): Map<number, Row> {
     const copy = this.copies.get(name) ?? new Map<number, Row>()
     this.copies.set(name, copy)
     return copy
@@ -47,13 +51,14 @@ export class Topics {
   /** Empties all topics. */
   clear(): void {
     this.copies.clear()
+    this.records.length = 0
   }
 
   apply(record: SourceRecord): void {
     const [, schema, name] = record.topic.split('.')
     if (schema !== this.schema) return
     const [operation, row] = changeOf(record)
-    const id = Number(row?.['id'])
+    const id = Number((row ?? (record.key?.value as Row | null))?.['id'])
     if (name === MARKERS && operation === 'c') this.marker = Math.max(this.marker, id)
     if (name === undefined || name === MARKERS || name === SIGNALS || operation === 'tombstone') return
     this.count++
@@ -77,8 +82,8 @@ export class Topics {
     const copy = this.copyOf(name)
     if (operation === 't' && copy.size > 0) needless.set(name, 'its topic was truncated')
     if (operation === 'r' && copy.has(id)) needless.set(name, `row ${id} was read again`)
-    // A topic that deserves a warning can still have a row that has left the table.
-    const mayExist = this.mayRepeat || this.readLate.has(`${this.schema}.${name}`) || model.allows('warning', name)
+    // A topic that needs a repair can still have a row that has left the table.
+    const mayExist = this.mayRepeat || this.readLate.has(`${this.schema}.${name}`) || model.allows('repair', name)
     if (operation === 'c' && copy.has(id) && !mayExist) needless.set(name, `row ${id} was created twice`)
   }
 
@@ -88,20 +93,16 @@ export class Topics {
     for (const row of rows) {
       const id = Number(row['id'])
       const copied = copy.get(id)
+      if (copied === undefined && this.mayLackRows && this.model.allows('repair', name)) continue
       if (copied === undefined) return `the topic lacks row ${id}`
       for (const [column, value] of Object.entries(row)) {
         const [found, wanted] = [canonical(this.valueOf(copied, column)), canonical(value)]
         if (found !== wanted) return `row ${id} has ${column} = ${found} in the topic, but ${wanted} in the table`
       }
     }
-    const [surplus] = this.surplus(name, rows)
-    return surplus === undefined ? null : `the topic has the surplus row ${surplus}`
-  }
-
-  /** Returns the IDs that a topic has and its table lacks. */
-  surplus(name: string, rows: readonly Row[]): readonly number[] {
     const ids = new Set(rows.map((row) => Number(row['id'])))
-    return [...this.copyOf(name).keys()].filter((id) => !ids.has(id))
+    const surplus = copy.keys().find((id) => !ids.has(id))
+    return surplus === undefined ? null : `the topic has the surplus row ${surplus}`
   }
 
   /** Returns a column's value. A record from before the column existed counts as having null. */
