@@ -2,6 +2,7 @@
 
 export function customersConnector(database: URL): Record<string, string> {
   const name = database.pathname.slice(1)
+  const sslMode = database.searchParams.get('sslmode')
   return {
     'connector.class': 'postgres',
     'database.hostname': database.hostname,
@@ -9,6 +10,7 @@ export function customersConnector(database: URL): Record<string, string> {
     'database.user': decodeURIComponent(database.username),
     'database.password': decodeURIComponent(database.password),
     'database.dbname': name,
+    ...(sslMode !== null && { 'database.sslmode': sslMode }),
     'slot.name': name,
     'table.include.list': 'public.customers',
     'topic.prefix': 'shop',
