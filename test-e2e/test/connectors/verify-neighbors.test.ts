@@ -141,15 +141,11 @@ describe.skipIf(!HAS_SERVERS)('the verification of a sink', () => {
 
     it('removes the surplus row before inserting its replacement, even if the source restarts', async () => {
       const { source, sink } = await staleCopy('members')
-      await fixture.sql.query(`
-        CREATE FUNCTION held() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_advisory_xact_lock(1); RETURN NEW; END';
-        CREATE TRIGGER held BEFORE INSERT ON signals FOR EACH ROW WHEN (NEW.type = 'remove-keys') EXECUTE FUNCTION held()`)
-      await fixture.sql.query('SELECT pg_advisory_lock(1)')
       const repair = await begin(source, 'repair=true')
-      const waiting = "SELECT 1 FROM pg_locks WHERE locktype = 'advisory' AND NOT granted"
-      await expect.poll(() => fixture.sql.query(waiting), { timeout: 60_000 }).toHaveLength(1)
+      const offsets = async (): Promise<string> =>
+        JSON.stringify(await worker.ask('GET', `/connectors/${source}/offsets`))
+      await expect.poll(offsets, { timeout: 60_000, interval: 10 }).toContain('repair_request')
       await worker.ask('POST', `/connectors/${source}/tasks/0/restart`)
-      await fixture.sql.query('SELECT pg_advisory_unlock(1)')
       expect(await findings(repair)).toEqual([])
       expect(await findings(begin(sink, 'timeout=10'))).toEqual([])
     })
@@ -165,19 +161,6 @@ describe.skipIf(!HAS_SERVERS)('the verification of a sink', () => {
 
 describe.skipIf(!HAS_SERVERS)('the verification of a source', () => {
   useDatabase('mariadb')
-
-  it('repairs no topic of another connector that reads the same signals', async () => {
-    for (const table of ['orders', 'items']) await fixture.sql.query(`CREATE TABLE ${table} (id int PRIMARY KEY)`)
-    await fixture.sql.query('INSERT INTO orders VALUES (1)')
-    const orders = await fixture.capture('orders')
-    const items = await fixture.capture('items', { 'database.server.id': '77' })
-    for (const sql of ['SET sql_log_bin = 0', 'DELETE FROM orders', 'SET sql_log_bin = 1']) await fixture.sql.query(sql)
-    expect(await findings(begin(orders, 'repair=true'))).toEqual([])
-    // Verifying also waits for the connector to catch up.
-    expect(await findings(begin(items))).toEqual([])
-    const topics = await fixture.client.admin.listTopics()
-    expect(topics.map(({ name }) => name)).not.toContain(`${items}.${fixture.schema}.orders`)
-  })
 
   it('reads records after an open transaction, and ignores that transaction once it aborts', async () => {
     await fixture.sql.query('CREATE TABLE carts (id int PRIMARY KEY); INSERT INTO carts VALUES (1)')

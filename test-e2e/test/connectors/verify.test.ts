@@ -73,6 +73,8 @@ function converters(name: string, more: Settings = {}): Settings {
   )
 }
 
+/** Leaves a topic as it is after a migration, so that the verification meets the old records. */
+const NO_REPAIRS = { 'reread.exclude.list': '.*' }
 const FLAT = { transforms: 'row', 'transforms.row.type': 'ExtractNewRecordState' }
 const FORMATS: Readonly<Record<string, () => Settings>> = {
   json: () => converters('JsonConverter'),
@@ -154,7 +156,11 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
       'CREATE TABLE altered (id int PRIMARY KEY, gone int, price decimal(6, 2), made date, amount int)',
       "INSERT INTO altered VALUES (1, 1, 1, '2024-01-01', 1)",
     )
-    const source = await fixture.capture('altered', { ...converters('JsonConverter'), 'skipped.operations': 'none' })
+    const source = await fixture.capture('altered', {
+      ...converters('JsonConverter'),
+      ...NO_REPAIRS,
+      'skipped.operations': 'none',
+    })
     const changes = [retype('price', 'decimal(12, 4)'), retype('made', time), retype('amount', 'bigint')]
     await run('TRUNCATE altered', "INSERT INTO altered VALUES (2, 1, 12.50, '2024-02-12', 3)")
     expect(findings(await verified(source))).toEqual([])
@@ -306,7 +312,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
         ...(isPostgres ? ['ALTER TABLE notes ALTER body SET STORAGE EXTERNAL'] : []),
         "INSERT INTO notes VALUES (1, 1.5, repeat('large ', 2000))",
       )
-      source = await fixture.capture('notes')
+      source = await fixture.capture('notes', NO_REPAIRS)
     })
 
     it('takes an unchanged large value from the previous record, even while a transaction is open', async () => {
@@ -361,7 +367,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
         'INSERT INTO drops VALUES (1)',
       )
       expect(findings(await verified(await fixture.capture('keyless')))).toEqual(['it has no primary key'])
-      const drops = await fixture.capture('drops', FLAT)
+      const drops = await fixture.capture('drops', { ...FLAT, 'transforms.row.delete.tombstone.handling.mode': 'drop' })
       await run('DELETE FROM drops')
       expect(findings(await verified(drops))).toEqual([expect.stringContaining('leave out deletions')])
     })

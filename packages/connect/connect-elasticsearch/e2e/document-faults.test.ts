@@ -10,6 +10,7 @@ import { FAULT_CASES, type FaultCase } from './fault-cases.ts'
 /** The entries that the test server does not produce, with the Java class that has each. */
 const SOURCES = {
   document_parsing_exception: 'org.elasticsearch.index.mapper.DocumentParsingException',
+  timestamp_error: 'org.elasticsearch.cluster.metadata.DataStream.TimestampError',
   'unable to find match': 'org.elasticsearch.dissect.DissectException',
   'ip string literal': 'org.elasticsearch.common.network.InetAddresses',
   'startoffset must': 'org.apache.lucene.index.IndexingChain',

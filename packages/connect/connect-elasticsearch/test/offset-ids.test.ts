@@ -22,10 +22,10 @@ describe.each<{ index: string; settings: Properties }>([
   { index: 'logs-shop-events', settings: { 'data.stream.type': 'logs', 'data.stream.dataset': 'shop' } },
   { index: 'events', settings: { 'key.ignore': 'true' } },
 ])('$index', ({ index, settings }) => {
-  const start = (id: string): Promise<SinkRun> =>
+  const start = (id: string, more: Properties = {}): Promise<SinkRun> =>
     runSink(
       elasticsearchSink,
-      { 'connection.url': cluster.url, ...settings },
+      { 'connection.url': cluster.url, ...settings, ...more },
       { topics: { events: { id, partitions: 1 } } },
     )
 
@@ -95,12 +95,11 @@ describe.each<{ index: string; settings: Properties }>([
     expect(stored()).toEqual(['events+0+1+second kept', 'events+0+0+second again'])
   })
 
-  it('is written by a user who may not change its mapping', async () => {
-    let refusals = 0
-    cluster.intercept = (method) => (method === 'PUT' && ++refusals > 0 ? 403 : null)
-    await using run = await start('first')
+  it('is written by a user who may not change its mapping, with topic.id.check=false', async () => {
+    cluster.intercept = (method) => (method === 'PUT' ? 403 : null)
+    await using run = await start('first', { 'topic.id.check': 'false' })
     for (const text of ['a', 'b']) await put(run, text)
-    expect({ stored: stored(), refusals }).toEqual({ stored: ['events+0+0 a', 'events+0+1 b'], refusals: 1 })
+    expect(stored()).toEqual(['events+0+0 a', 'events+0+1 b'])
   })
 })
 

@@ -24,6 +24,7 @@ it.each<[Properties, string]>([
   [{ ...STREAM, 'write.method': 'upsert' }, 'cannot be updated'],
   [{ ...STREAM, 'behavior.on.null.values': 'delete' }, 'cannot be deleted'],
   [{ 'topic.to.external.resource.mapping': 'a:b,a:c' }, 'The topic a has two names'],
+  [{ topics: 'Orders,orders' }, 'The topics Orders and orders would share orders'],
   [{ 'topic.index.map': 'a' }, 'topic:name'],
   [{ 'elastic.https.ssl.truststore.location': store }, 'keytool -list -rfc'],
   [{ 'elastic.https.ssl.keystore.location': store }, 'keytool -importkeystore'],

@@ -12,7 +12,7 @@ describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (name) =
 
   it('notices that a float is rounded to the scale of its column', async () => {
     await database.query('CREATE TABLE scaled_floats (f FLOAT(7,2), d DOUBLE(10,3))')
-    await using run = await runSink(jdbcSink, { 'connection.url': database.url, 'rounding.enabled': 'false' })
+    await using run = await runSink(jdbcSink, { 'connection.url': database.url })
     const rows = [{ f: Math.fround(19.99), d: 0.1 + 0.2 }, { f: 0 }, { f: 1.125 }, { d: 0.0001 }]
     await run.put(rows.map((value) => ({ topic: 'scaled_floats', value: { schema: null, value } })))
     expect(run.rejected.map(({ record }) => record.offset)).toEqual([2, 3])
@@ -183,7 +183,7 @@ describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (name) =
       return { topic: 'rescaled', value: { schema, value: { price } } }
     }
     const prices = ['1.25', '1.2345', `${'9'.repeat(61)}.0000`, '2.000001']
-    await using run = await runSink(jdbcSink, config)
+    await using run = await runSink(jdbcSink, { ...config, 'rounding.enabled': 'true' })
     for (const price of prices) await run.put([record(price)])
     const rows = await database.query('SELECT price FROM rescaled ORDER BY price')
     expect(rows.map(({ price }) => price)).toEqual(['1.2345', '1.2500', '2.0000', prices[2]])

@@ -13,7 +13,7 @@ import { keyed, struct, TEXT } from './suites/place.ts'
 
 describe('connection.url', () => {
   it('may be a JDBC URL or an ordinary one', () => {
-    const shop = { host: 'db', port: 5433, user: 'ada', password: 'a&b', database: 'shop', tls: { isOptional: true } }
+    const shop = { host: 'db', port: 5433, user: 'ada', password: 'a&b', database: 'shop', tls: { isOptional: false } }
     expect(parseConnectionUrl('jdbc:postgresql://db:5433/shop?user=ada&password=a%26b')).toMatchObject(shop)
     expect(parseConnectionUrl('postgres://ada:a%26b@db:5433/shop')).toMatchObject({ ...shop, product: 'postgresql' })
     expect(parseConnectionUrl('jdbc:postgresql:shop', { user: 'ada' })).toMatchObject({
@@ -84,7 +84,7 @@ describe('TLS in connection.url', () => {
     const withRoot = { isOptional: false, rejectUnauthorized: true, checksHost: false, ca: 'the root' }
     expect(tlsOf(`postgresql://db/shop?sslmode=require&sslrootcert=${path}`)).toEqual(withRoot)
     expect(tlsOf('postgresql://db/shop?sslmode=require')).toMatchObject({ rejectUnauthorized: false })
-    expect(tlsOf(`postgresql://db/shop?sslrootcert=${path}`)).toMatchObject({ isOptional: true })
+    expect(tlsOf(`postgresql://db/shop?sslrootcert=${path}&sslmode=prefer`)).toMatchObject({ isOptional: true })
     expect(tlsOf('postgresql://db/shop?sslrootcert=system')).toEqual(checked)
     rmSync(directory, { recursive: true })
   })
@@ -114,8 +114,10 @@ describe('the settings', () => {
   const sink = (more: Readonly<Record<string, string>>) => runSink(jdbcSink, { 'connection.url': url, ...more })
 
   it('of the sink are refused when rows would be lost or stored elsewhere', async () => {
-    await expect(sink({ 'delete.enabled': 'true' })).rejects.toThrow(/needs pk.mode=record_key/)
-    await expect(sink({ 'insert.mode': 'upsert' })).rejects.toThrow(/needs a primary key/)
+    await expect(sink({ 'delete.enabled': 'true', 'pk.mode': 'record_value' })).rejects.toThrow(
+      /needs pk.mode=record_key/,
+    )
+    await expect(sink({ 'insert.mode': 'upsert', 'pk.mode': 'none' })).rejects.toThrow(/needs a primary key/)
     await expect(sink({ 'column.naming.strategy': 'com.example.Mine' })).rejects.toThrow(/ReplaceField/)
     await expect(sink({ 'db.timezone': 'Mars/Olympus' })).rejects.toThrow(/db.timezone/)
   })

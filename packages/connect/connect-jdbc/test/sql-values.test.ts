@@ -34,7 +34,19 @@ it.each([
   [true, 37_800_000_000],
   [true, 1_800_000_000],
 ])('rejects a time that cannot be milliseconds (change event: %s): %i', (isChangeEvent, micros) => {
-  expect(() => toSql(null, column('time'), { zone: 'UTC', isChangeEvent })(micros)).toThrow(/column at\. Use Avro/)
+  expect(() => toSql(null, column('time'), { zone: 'UTC', isChangeEvent })(micros)).toThrow(
+    /column at\. Set time\.unit/,
+  )
+})
+
+it.each([
+  ['seconds', 1_707_732_672],
+  ['milliseconds', 1_707_732_672_000],
+  ['microseconds', 1_707_732_672_000_000],
+  ['nanoseconds', 1_707_732_672_000_000_000n],
+] as const)('reads a number as %s if time.unit says so', (timeUnit, value) => {
+  const report = () => expect.unreachable()
+  expect(toSql(null, column('timestamp'), { zone: 'UTC', timeUnit, report })(value)).toMatch(/^2024-02-12 10:11:12/)
 })
 
 it('reports a local time for a column with a time zone, unless local time is UTC', () => {

@@ -56,12 +56,9 @@ it('stores change events after ExtractNewRecordState, and reads the rows back in
     'connector.class': 'io.confluent.connect.jdbc.JdbcSinkConnector',
     topics: 'orders',
     'insert.mode': 'upsert',
-    'pk.mode': 'record_key',
-    'delete.enabled': 'true',
     'auto.create': 'true',
     transforms: 'unwrap',
     'transforms.unwrap.type': 'io.debezium.transforms.ExtractNewRecordState',
-    'transforms.unwrap.delete.tombstone.handling.mode': 'tombstone',
   })
   const database = new DatabaseSync(file)
   const rows = (): readonly object[] => {
@@ -86,7 +83,10 @@ it('stores change events after ExtractNewRecordState, and reads the rows back in
   const [record] = await cluster.records('copy-orders', { count: 1, timeoutMs: 30_000 })
   expect(JSON.parse(record?.value ?? '{}')).toMatchObject({ payload: second })
   const offsets = async (): Promise<unknown> => (await fetch(`${worker.url}/connectors/from-table/offsets`)).json()
-  await expect
-    .poll(offsets)
-    .toMatchObject({ offsets: [{ partition: { protocol: '1', table: 'orders' }, offset: { incrementing: 2 } }] })
+  await expect.poll(offsets).toMatchObject({
+    offsets: [
+      { partition: { exact_types: true } },
+      { partition: { protocol: '1', table: 'orders' }, offset: { incrementing: 2 } },
+    ],
+  })
 }, 100_000)

@@ -243,8 +243,10 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
       await using run = await start('unordered')
       await order('unordered', ['unordered.t'])
       expect(idsOf(await take(run, 1))).toEqual([1])
-      await database.run('RENAME TABLE unordered.t TO test.away', 'RENAME TABLE test.away TO unordered.t')
-      expect(idsOf(await take(run, 1))).toEqual([1])
+      const away = ['RENAME TABLE unordered.t TO test.away', 'INSERT INTO test.away VALUES (2)']
+      await database.run(...away, 'RENAME TABLE test.away TO unordered.t')
+      expect(idsOf(await take(run, 1))).toEqual([2])
+      await database.run('DELETE FROM unordered.t WHERE id = 2')
     }
     await database.run(...modes.toReversed(), 'SET GLOBAL gtid_mode = ON, GLOBAL binlog_order_commits = ON')
   })

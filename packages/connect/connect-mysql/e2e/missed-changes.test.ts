@@ -6,7 +6,8 @@ import { beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 
 import { changeOf, idsOf } from '../../cdc/test/records.ts'
 import { type Flavour, isPosition, stateOf, useDatabase } from './databases.ts'
 
-const STRICT = { 'strict.guards.enable': 'true' }
+/** Makes the status keep naming the tables that the connector has noticed. */
+const NO_REPAIRS = { 'reread.exclude.list': '.*' }
 const TRUNCATIONS = { 'skipped.operations': 'none' }
 
 describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour) => {
@@ -18,7 +19,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await sql('CREATE TABLE t (id int PRIMARY KEY)', 'INSERT INTO t VALUES (1), (2), (3)')
   })
   const source = (more: Properties, offsets: SourceRun['offsets'] = []) =>
-    database.source('shop', { ...database.reader, 'snapshot.mode': 'when_needed', ...more }, { offsets })
+    database.source('shop', { ...database.reader, ...NO_REPAIRS, ...more }, { offsets })
 
   /** Takes the expected records, such as `t r2`, and stops once the connector is streaming. */
   async function finish(run: SourceRun, expected: string) {
@@ -230,7 +231,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await sql(...filled('a', 'n decimal(3,1)', '0'))
     const { offsets } = await finish(await source({}), 'r1 r1 r2 r3')
     await sql('UPDATE a SET n = 1.5', 'ALTER TABLE a MODIFY n int')
-    await using run = await source({ 'snapshot.mode': 'always' }, offsets)
+    await using run = await source({ 'snapshot.mode': 'always', 'reread.exclude.list': '' }, offsets)
     expect((await run.take(6)).map(changeOf).at(-1)).toEqual(['r', { id: 1, n: 2 }])
     await expect.poll(() => run.reports.statuses[0]).not.toContain('shop.a')
   })
@@ -270,21 +271,10 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(await namedAfter(later, { 'table.exclude.list': 'shop.top.' })).toBe(areLogged ? '' : expected)
   })
 
-  it('warns about foreign keys whose changes the server does not log', async () => {
-    await sql('CREATE TABLE child (id int PRIMARY KEY, FOREIGN KEY (id) REFERENCES t (id) ON DELETE CASCADE)')
-    await finish(await source({}), 'r1')
-    await finish(await source({ ...STRICT, 'table.include.list': 'shop.t' }), 'r1')
-    const areLogged = (await sql("SHOW VARIABLES LIKE 'innodb_native_foreign_keys'")).length > 0
-    const outcome = await source(STRICT).then((run) => run.stop().then(() => 'accepted'), String)
-    expect(outcome).toMatch(areLogged ? 'accepted' : /CASCADE or SET NULL make in shop\.child/)
-  })
-
-  it('warns about a database that the binlog excludes', async () => {
+  it('refuses a database that the binlog excludes', async () => {
     await sql('CREATE DATABASE unlogged', 'CREATE TABLE unlogged.t (id int PRIMARY KEY)')
-    const settings = { ...STRICT, 'database.include.list': 'shop,unlogged' }
+    const settings = { 'database.include.list': 'shop,unlogged' }
     await expect(source(settings)).rejects.toThrow(/changes of unlogged\.t, because of the server's binlog-do-db/)
-    const { status } = await finish(await source({ 'database.include.list': 'shop,unlogged' }), 'r1 r2 r3')
-    expect(status).toMatch(/the topic of unlogged\.t gets no changes/)
   })
 
   it('warns if an XA transaction stays prepared while a snapshot begins', async ({ skip }) => {
@@ -300,15 +290,15 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
   })
 
   it('refuses a replica that does not log the changes of its primary', async () => {
-    const { offsets } = await finish(await source(STRICT), 'r1 r2 r3')
+    const { offsets } = await finish(await source({}), 'r1 r2 r3')
     // Only the applier is started, so the replica connects to nothing.
     const [primary, prefix] = flavour === 'mysql' ? ['REPLICATION SOURCE', 'SOURCE'] : ['MASTER', 'MASTER']
     await sql(`CHANGE ${primary} TO ${prefix}_HOST = '127.0.0.1', ${prefix}_PORT = ${database.server.settings['PORT']}`)
     onTestFinished(async () => void (await sql('STOP REPLICA', 'RESET REPLICA ALL', 'SET GLOBAL read_only = 0')))
     await sql('START REPLICA SQL_THREAD', 'INSERT INTO t VALUES (4)')
     const PROBLEM = /replica with log_(slave|replica)_updates=OFF/
-    expect((await finish(await source({}, offsets), 'c4')).status).toMatch(PROBLEM)
-    await expect(source(STRICT)).rejects.toThrow(PROBLEM)
+    await expect(source({})).rejects.toThrow(PROBLEM)
+    await finish(await source({ 'database.local.writes.only': 'true' }, offsets), 'c4')
     await sql('SET GLOBAL read_only = 1')
     await expect(source({})).rejects.toThrow(PROBLEM)
     await expect(database.source('shop')).rejects.toThrow(PROBLEM)

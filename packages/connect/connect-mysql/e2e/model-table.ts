@@ -1,8 +1,9 @@
+import type { SourceRecord } from '@millrace/connect'
 import { assert } from 'vitest'
 import type { ChangeValue } from '../../cdc/test/records.ts'
 import type { Draw } from '../../connect/test/draw.ts'
 
-type Row = Readonly<Record<string, unknown>>
+export type Row = Readonly<Record<string, unknown>>
 
 const KINDS = ['plain', 'keyless', 'listed', 'child'] as const
 const COLUMNS = 'id decimal(9, 2) NOT NULL, n decimal(9, 2) NOT NULL, part int NOT NULL, note varchar(9)'
@@ -21,14 +22,17 @@ export class ModelTable {
   /** The table that the foreign key of a child refers to. It is not captured. */
   private readonly parent: string
   private readonly draw: Draw
+  /** The records of all topics, which the connector compares with its tables. */
+  private readonly records: SourceRecord[]
   private readonly history: string[] = []
   private topic: Row[] = []
   private hasExisted = false
-  /** Whether something has happened since the last comparison that justifies a warning. */
+  /** Whether something has happened since the last comparison that justifies a repair. */
   private isHarmed = false
   private counter = 0
 
-  constructor(number: number, draw: Draw) {
+  constructor(number: number, draw: Draw, records: SourceRecord[]) {
+    this.records = records
     this.kind = KINDS[number % KINDS.length] ?? 'plain'
     this.name = `${this.kind}${number}`
     this.parent = `parent_${number}`
@@ -69,11 +73,13 @@ export class ModelTable {
   emptyTopic(): void {
     this.history.push('[topic emptied]')
     this.topic = []
+    const isOwn = ({ topic }: SourceRecord): boolean => topic.endsWith(`.${this.name}`)
+    this.records.push(...this.records.splice(0).filter((record) => !isOwn(record)))
   }
 
   /** Applies a change event as a consumer would. Without a key, it cannot tell that it already has a row. */
-  apply({ op, before, after }: ChangeValue): void {
-    const old = this.hasKey ? (before ?? after) : before
+  apply({ op, before, after }: ChangeValue, key: Row | null): void {
+    const old = key ?? before
     const at = this.topic.findIndex((row) => row['id'] === old?.['id'])
     if (op === 't') this.topic = []
     else if (at >= 0) this.topic.splice(at, 1)
@@ -81,23 +87,16 @@ export class ModelTable {
     this.history.push(`  ${op} ${format(after ?? before ?? {})}`)
   }
 
-  /** Checks the topic against the table's rows. `warning` is the status if it names the table, and otherwise null. */
-  judge(rows: readonly Row[], warning: string | null): void {
+  /** Checks the topic against the table's rows. */
+  judge(rows: readonly Row[], wasRepaired: boolean): void {
     const fail = (fault: string, detail: string): never =>
       assert.fail(`${fault}: ${this.name}: ${detail}\n${this.history.slice(-60).join('\n')}`)
     const [found, wanted] = [this.topic, rows].map((all) => all.map(format).toSorted().join(' '))
-    if (warning !== null && !this.exists) fail('warning about a missing table', warning)
-    if (warning !== null && !this.isHarmed) fail('needless warning', warning)
-    if (warning === null && this.exists && found !== wanted)
-      fail('silent difference', `the topic has [${found}], the table [${wanted}]`)
+    if (wasRepaired && !this.isHarmed) fail('needless repair', 'nothing harmful has happened')
+    if (this.exists && found !== wanted) fail('difference', `the topic has [${found}], the table [${wanted}]`)
   }
 
-  repair(rows: readonly Row[]): void {
-    this.history.push('[repaired]')
-    this.topic = rows.map((row) => ({ ...row, id: Number(row['id']) }))
-  }
-
-  /** Called when the connector has caught up, and all warnings about included tables are dismissed. */
+  /** Called when the connector has caught up, and has repaired all included tables. */
   settle(): void {
     this.history.push('[caught up]')
     this.isHarmed = this.wasExcluded = this.isExcluded

@@ -53,11 +53,10 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await database.run('INSERT INTO purged.t VALUES (3)', 'FLUSH BINARY LOGS', 'INSERT INTO purged.t VALUES (4)')
     await database.purgeLogs()
 
-    const second = await database.source('purged', {}, { offsets: first.offsets })
+    const second = await database.source('purged', { 'snapshot.mode': 'initial' }, { offsets: first.offsets })
     await expect(second.take(1)).rejects.toThrow(/no longer has the next changes.*snapshot\.mode=when_needed/)
     await second.stop().catch(() => undefined)
-    const more = { 'snapshot.mode': 'when_needed' }
-    await using third = await database.source('purged', more, { offsets: first.offsets })
+    await using third = await database.source('purged', {}, { offsets: first.offsets })
     const records = await third.take(4)
     expect(records.map((record) => valueOf(record)?.op)).toEqual(['r', 'r', 'r', 'r'])
     expect(idsOf(records)).toEqual([1, 2, 3, 4])

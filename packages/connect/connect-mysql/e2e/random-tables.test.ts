@@ -1,5 +1,5 @@
 // Many tables are created, changed and dropped at random, while the connector is stopped, interrupted, reconfigured and
-// made to lose its position. Each topic must equal its table unless the status names it, and the status may name only
+// made to lose its position. Each topic must equal its table again by itself, and the connector may repair only
 // a table that something harmful has happened to.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { TableStates } from '@millrace/cdc'
@@ -11,7 +11,7 @@ import { valueOf } from '../../cdc/test/records.ts'
 import { drawOf } from '../../connect/test/draw.ts'
 import { batchSeeds } from '../../connect/test/random-batches.ts'
 import { type Flavour, isPosition, type TestDatabase, useDatabase } from './databases.ts'
-import { ModelTable } from './model-table.ts'
+import { ModelTable, type Row } from './model-table.ts'
 
 const ROUNDS = 10
 const TABLES = 20
@@ -26,6 +26,8 @@ class Scenario {
   private readonly tables: readonly ModelTable[]
   private readonly settings: Properties
   private offsets: readonly SourcePosition[] = []
+  /** The tables that were marked for a repair since the last comparison. */
+  private readonly repaired = new Set<ModelTable>()
   private markers = { written: 0, arrived: 0 }
 
   constructor(database: TestDatabase, sql: Connection, seed: number) {
@@ -33,11 +35,10 @@ class Scenario {
     this.database = database
     this.sql = sql
     this.draw = draw
-    this.tables = Array.from({ length: TABLES }, (_, number) => new ModelTable(number, draw))
+    this.tables = Array.from({ length: TABLES }, (_, number) => new ModelTable(number, draw, database.topics))
     this.settings = {
-      'snapshot.mode': 'when_needed',
       'snapshot.locking.mode': ['minimal', 'none', 'extended'][seed % 3] as string,
-      'skipped.operations': seed % 2 === 0 ? 'none' : 't',
+      ...(seed % 2 === 0 && { 'skipped.operations': 'none' }),
       'decimal.handling.mode': 'double',
       'signal.data.collection': 'shop.signals',
     }
@@ -125,7 +126,8 @@ class Scenario {
     })
     const [name, change] = [record?.topic.split('.')[2], valueOf(record ?? undefined)]
     if (name === 'markers' && change?.op === 'c') this.markers.arrived = Number(change.after?.['id'])
-    if (change !== null) this.tables.find((table) => table.name === name)?.apply(change)
+    if (change !== null)
+      this.tables.find((table) => table.name === name)?.apply(change, record?.key?.value as Row | null)
     return record
   }
 
@@ -157,9 +159,12 @@ class Scenario {
     const pass = async (): Promise<void> => {
       await executing
       const first = markers.written + 1
-      const isReading = ({ sourceOffset }: SourcePosition): boolean =>
-        'incremental_snapshot_collections' in sourceOffset || 'replaced_tables' in sourceOffset
-      while (!reading.isDone && (markers.arrived < first || run.offsets.some(isReading))) {
+      const isReading = ({ sourcePartition: { stale_table: marked }, sourceOffset }: SourcePosition): boolean => {
+        const table = this.tables.find(({ name, isExcluded }) => !isExcluded && marked === `shop.${name}`)
+        if (table !== undefined) this.repaired.add(table)
+        return table !== undefined || 'reading' in sourceOffset || 'incremental_snapshot_collections' in sourceOffset
+      }
+      while (!reading.isDone && (run.offsets.filter(isReading).length > 0 || markers.arrived < first)) {
         await this.execute([`INSERT INTO markers VALUES (${++markers.written})`])
         await sleep(30)
       }
@@ -170,42 +175,41 @@ class Scenario {
     await run.commit()
   }
 
-  /** Compares the topics with their tables, and returns the tables that the status names. */
-  private async compare(run: SourceRun): Promise<readonly ModelTable[]> {
-    const status = run.reports.statuses[0]?.replace(/; table\.exclude\.list[^;]*/, '') ?? ''
-    const included = this.tables.filter(({ isExcluded }) => !isExcluded)
-    const named = included.filter(({ name }) => new RegExp(`shop\\.${name}\\b`).test(status))
-    for (const table of included) table.judge(await this.rowsOf(table), named.includes(table) ? status : null)
-    return named
+  private async compare(run: SourceRun): Promise<void> {
+    expect(run.reports.statuses[0]).not.toContain('warning')
+    for (const table of this.tables)
+      if (!table.isExcluded) table.judge(await this.rowsOf(table), this.repaired.has(table))
   }
 
   private async rowsOf({ name, exists }: ModelTable): Promise<readonly RowDataPacket[]> {
     return exists ? (await this.sql.query<RowDataPacket[]>(`SELECT * FROM ${name}`))[0] : []
   }
 
-  /** Lets the connector catch up. A named table gets an incremental snapshot, and a repair if that is not enough. */
+  /** Lets the connector catch up. Some tables then get an incremental snapshot, which must keep them equal. */
   private async check(changes: 'while running' | null): Promise<void> {
     await this.execute([`INSERT INTO markers VALUES (${++this.markers.written})`])
     await using run = await this.start()
     await this.writeNext(run, WAIT.timeout)
     await this.catchUp(run, changes === null ? [] : this.tables.flatMap((table) => table.change(changes)))
-    const keyed = (await this.compare(run)).filter(({ hasKey }) => hasKey).slice(0, 6)
+    await this.compare(run)
+    const keyed = this.tables.filter(
+      ({ hasKey, exists, isExcluded }) => this.oneIn(8) && hasKey && exists && !isExcluded,
+    )
     const data = JSON.stringify({ 'data-collections': keyed.map(({ name }) => `shop.${name}`) })
     for (const table of keyed) table.harm('incremental snapshot')
     if (keyed.length > 0)
       await this.catchUp(run, [`INSERT INTO signals VALUES (UUID(), 'execute-snapshot', '${data}')`])
-    for (const table of await this.compare(run)) table.repair(await this.rowsOf(table))
+    await this.compare(run)
     for (const table of this.tables) table.settle()
-    const isExcluded = (name: unknown): boolean =>
-      this.tables.some((table) => table.isExcluded && name === `shop.${table.name}`)
-    this.offsets = run.offsets.filter(({ sourcePartition: { stale_table: name } }) => !name || isExcluded(name))
+    this.repaired.clear()
+    this.offsets = run.offsets
   }
 }
 
 describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour) => {
   const database = useDatabase(flavour)
 
-  it.each(batchSeeds(3))('each topic equals its table unless the status names it (seed %i)', async (seed) => {
+  it.each(batchSeeds(3))('each topic equals its table (seed %i)', async (seed) => {
     expect.hasAssertions()
     await database.empty('shop')
     const sql = await database.connect()

@@ -68,9 +68,8 @@ describe.skipIf(!HAS_SERVERS)('mariadb', () => {
     'resumes from an offset of $release',
     ({ table, column, transaction, chunk, hasMarks, hasReads }) => {
       let start: SourceMap
-      /** The marks to store with the next offset, and the task's status after `changes`. */
+      /** The marks to store with the next offset. */
       let marks: readonly SourcePosition[]
-      let status: string | undefined
 
       beforeEach(async () => {
         marks = []
@@ -105,7 +104,6 @@ describe.skipIf(!HAS_SERVERS)('mariadb', () => {
         await using run = await database.source('shop', { ...settings, ...more }, { offsets })
         const records: SourceRecord[] = []
         while (records.length < count) records.push(...(await run.take(1)).filter(({ topic }) => topic.endsWith('.t')))
-        status = run.reports.statuses[0]
         return records.map((record) => changeOf(record).flatMap((part) => part ?? []))
       }
 
@@ -162,7 +160,7 @@ describe.skipIf(!HAS_SERVERS)('mariadb', () => {
         await sql("INSERT INTO t VALUES (3, 'x', 30)")
         const [later, row] = [[{ ...UNKNOWN, since }], { id: 3, a: 'x', b: 30 }]
         expect(await changes(1, since, later)).toEqual([['c', row]])
-        expect(await changes(3, before, later)).toEqual([['t'], ['c', row], ['r', row]])
+        expect(await changes(2, before, later)).toEqual([['t'], ['c', row]])
       })
 
       describe.each(hasMarks === true ? ['with its marks'] : [])('%s', () => {
@@ -174,9 +172,10 @@ describe.skipIf(!HAS_SERVERS)('mariadb', () => {
         it('with a table that is marked as stale', async () => {
           const sourceOffset = { id: '066e126e-40cc-461a-a10d-8cd2326a430c', reasons: 'altered' }
           marks = [{ sourcePartition: { server: 'shop', stale_table: 'shop.t' }, sourceOffset }]
-          await sql("INSERT INTO t VALUES (3, 'x')")
-          expect(await changes(1, start)).toEqual([['c', { id: 3, a: 'x' }]])
-          expect(status).toContain('the topic of shop.t may lack changes that ALTER TABLE made')
+          expect(await changes(2, start)).toEqual([
+            ['r', { id: 1, a: 'x' }],
+            ['r', { id: 2, a: 'y' }],
+          ])
         })
 
         it('after a prepared XA transaction and a later change', async () => {

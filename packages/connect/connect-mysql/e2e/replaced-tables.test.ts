@@ -1,16 +1,14 @@
 // Tests tables that are swapped in under an existing name, as migration tools do. The binlog has no column names here,
 // which is the default on both servers.
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Properties, SourceContext, SourcePosition, SourceRecord, SourceRun } from '@millrace/connect'
+import type { Properties, SourcePosition, SourceRecord, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { beforeAll, describe, expect, inject, it } from 'vitest'
 import { changeOf, idsOf, valueOf } from '../../cdc/test/records.ts'
-import { validConfig } from '../../connect/src/settings/config-values.ts'
 import { drawOf } from '../../connect/test/draw.ts'
-import type { MySqlConfig } from '../src/config.ts'
-import { mysql } from '../src/connector.ts'
-import { MySqlVerifier } from '../src/verify/verifier.ts'
 import { committedStatus, type Flavour, isPosition, stateOf, useDatabase } from './databases.ts'
+
+type Fields = Readonly<Record<string, number>> | null
 
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 const SETTINGS = { 'table.include.list': 'shop.t,shop.u,shop.marks', 'skipped.operations': 'none' }
@@ -18,6 +16,11 @@ const SWAP = ['RENAME TABLE t TO old, copy TO t', 'DROP TABLE old']
 const COPY = ['CREATE TABLE copy LIKE t', 'INSERT INTO copy VALUES (2, 20)']
 const PARTITIONS =
   'ALTER TABLE t PARTITION BY RANGE (id) (PARTITION p VALUES LESS THAN (2), PARTITION q VALUES LESS THAN (99))'
+
+async function isRepairing(run: SourceRun): Promise<boolean> {
+  const status = (await committedStatus(run)) ?? ''
+  return /"(stale_table|reading)"/.test(JSON.stringify(run.offsets)) && !status.includes('warning')
+}
 
 describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour) => {
   const database = useDatabase(flavour)
@@ -34,7 +37,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
       { offsets },
     )
 
-  /** Returns the records of all changes so far, including the last chunk of each replaced table. */
+  /** Returns the records of all changes so far, and of the repairs that they call for. */
   async function caughtUp(run: SourceRun): Promise<readonly SourceRecord[]> {
     await sql(`INSERT INTO marks VALUES (${++marks})`)
     const records: SourceRecord[] = []
@@ -42,7 +45,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
       const [record] = (await run.take(1)) as [SourceRecord]
       if (record.topic !== 'shop.shop.marks') records.push(record)
       else if (idsOf([record])[0] !== marks) continue
-      else if (record.sourceOffset['replaced_tables'] === undefined) return records
+      else if (!(await isRepairing(run))) return records
       else await sleep(100).then(() => sql(`INSERT INTO marks VALUES (${++marks})`))
     }
   }
@@ -69,7 +72,9 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
   }
 
   const words = (records: readonly SourceRecord[]): string =>
-    records.map((record) => `${valueOf(record)?.op}${(idsOf([record])[0] as number | undefined) ?? ''}`).join(' ')
+    records
+      .map((record) => `${valueOf(record)?.op}${((record.key?.value as Fields) ?? changeOf(record)[1])?.['id'] ?? ''}`)
+      .join(' ')
 
   const onlyMariaDb: readonly (readonly [string, readonly string[], string])[] = [
     ['CREATE OR REPLACE', ['CREATE OR REPLACE TABLE t (id int PRIMARY KEY) SELECT 2 AS id'], 't c2'],
@@ -91,7 +96,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     [
       'changes after a swap',
       [...COPY, ...SWAP, 'INSERT INTO t VALUES (3, 0)', 'DELETE FROM t WHERE id = 2'],
-      't c3 d2 r3',
+      't c3 d2',
     ],
     ['a swap with an empty table', ['CREATE TABLE copy LIKE t', ...SWAP], 't'],
     ['a swap through a third name', [...COPY, 'RENAME TABLE t TO x, copy TO t, x TO copy'], 't r2'],
@@ -129,16 +134,15 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     const { records, status } = await session(offsets, { 'skipped.operations': 't' })
     expect(words(records)).toBe('r2')
     expect(status).toMatch(
-      /^reading changes .*rows of a former table .* of shop\.t, .*emptied partition stay in the topic of shop\.t, /,
+      /^reading changes .*rows of a former table .* of shop\.t: .*emptied partition stay in the topic of shop\.t: skipped/,
     )
   })
 
-  it('neither empties nor reads a table that snapshots leave out, and says so', async () => {
+  it('deletes the former rows of a table that snapshots leave out, and reads none', async () => {
     const offsets = await begin()
     await sql(...COPY, ...SWAP, 'INSERT INTO t VALUES (3, 0)')
-    const { records, status } = await session(offsets, { 'snapshot.include.collection.list': 'shop.u' })
-    expect(words(records)).toBe('c3')
-    expect(status).toMatch(/the topic of shop\.t may lack changes/)
+    const { records } = await session(offsets, { 'snapshot.include.collection.list': 'shop.u' })
+    expect(words(records)).toBe('c3 d1')
   })
 
   it('knows after a restart that a database was dropped', async () => {
@@ -185,9 +189,8 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
   ])('never guesses the columns of a copy that is older than the connector: %j', async ({ isAltered, names, last }) => {
     const first = await begin(...COPY, 'ALTER TABLE copy ADD b bigint')
     await sql(metadata(names), ...SWAP, ...LATER.slice(0, isAltered ? 2 : 1), metadata('DEFAULT'))
-    const { changes, offsets, status } = await session(first)
+    const { changes, offsets } = await session(first)
     expect(changes.find(([, row]) => row?.['id'] === 3)).toEqual(last)
-    expect(status?.includes('instead of its first changes')).toBe(last[0] === 'r')
     await sql('INSERT INTO t (id, a, b) VALUES (4, 1, 2)')
     expect((await session(offsets)).changes).toEqual([['c', { id: 4, a: 1, b: 2 }]])
   })
@@ -219,18 +222,6 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     expect(words((await session(offsets)).records)).toBe(expected)
   })
 
-  it('is not verified before its last chunk', async () => {
-    const offset = (await halfRead()).find(isPosition)?.sourceOffset
-    const properties = database.config('shop', SETTINGS)
-    const config = validConfig(mysql.config, properties)
-    const context = { config, properties, offset: async () => offset } as unknown as SourceContext<MySqlConfig>
-    const verifier = await MySqlVerifier.open(flavour, context)
-    await using _ = { [Symbol.asyncDispose]: () => verifier.close() }
-    expect(await (await verifier.delivery())()).toBe('the replaced table shop.t is being read again, after the key 3')
-    const table = (await verifier.tables()).find(({ name }) => name === 'shop.t')
-    await expect(table?.open()).rejects.toThrow('still being read again')
-  })
-
   it('reads only the rows that the snapshot select override returns', async () => {
     const offsets = await begin()
     await sql(...filled(6), ...SWAP)
@@ -242,30 +233,27 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
   })
 
   it.each([
-    { cause: 'a lock', hold: ['LOCK TABLES t WRITE'], end: 'UNLOCK TABLES', reason: 'Lock wait', rest: 'r4 r5 r6' },
+    { cause: 'a lock', hold: ['LOCK TABLES t WRITE'], end: 'UNLOCK TABLES', rest: 'r4 r5 r6' },
     {
       cause: 'a deletion that is logged and not visible',
       hold: ["XA START 'x'", 'DELETE FROM t WHERE id = 5', "XA END 'x'", "XA PREPARE 'x'"],
       end: "XA COMMIT 'x'",
-      reason: 'a transaction in the binlog is not committed',
       rest: 'd5 r4 r6',
     },
-  ])('lets the changes go on while a chunk waits for $cause', async ({ hold, end, reason, rest }) => {
+  ])('lets the changes go on while a chunk waits for $cause', async ({ hold, end, rest }) => {
     const offsets = await halfRead()
     const other = await database.connect()
     using _ = { [Symbol.dispose]: () => other.destroy() }
     for (const statement of ['USE shop', ...hold]) await other.query(statement)
     await using run = await source(offsets)
-    await expect
-      .poll(() => run.reports.statuses[0])
-      .toContain(`shop.t again (0 rows in this run), waiting because ${reason}`)
+    await expect.poll(() => run.reports.statuses[0]).toContain('repairing the topic of shop.t')
     await sql(`INSERT INTO marks VALUES (${++marks})`)
     const records: SourceRecord[] = []
     while (records.at(-1)?.topic !== 'shop.shop.marks') records.push(...(await run.take(1)))
     await other.query(end)
     // The connector must retry the chunk by itself, with no further change to wake it.
     expect(words([...records.slice(0, -1), ...(await run.take(rest.split(' ').length))])).toBe(rest)
-    await expect.poll(() => run.reports.statuses[0]).not.toContain('again')
+    await expect.poll(() => run.reports.statuses[0]).not.toContain('repairing')
   })
 
   it(`has in each chunk the rows that the changes before it have left (seed ${SEED})`, async () => {

@@ -46,7 +46,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await database.run('SET GLOBAL binlog_row_image = MINIMAL')
     const session = await database.connect()
     await database.run('SET GLOBAL binlog_row_image = FULL')
-    const run = await database.source('image')
+    const run = await database.source('image', { 'snapshot.mode': 'initial' })
     await run.take(1)
     await session.query(sql)
     session.destroy()
@@ -54,9 +54,9 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await run.stop().catch(() => undefined)
   })
 
-  it('takes a new snapshot after such a change with snapshot.mode=when_needed', async () => {
+  it('takes a new snapshot after such a change by default', async () => {
     await create('again')
-    await using run = await database.source('again', { 'snapshot.mode': 'when_needed' })
+    await using run = await database.source('again')
     await run.take(1)
     await database.run("SET binlog_row_image = 'MINIMAL'", "UPDATE again.orders SET state = 'paid'")
     expect(rowsOf(await run.take(1))).toEqual([{ id: 1, state: 'paid', total: '12.50' }])
@@ -68,7 +68,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     'DELETE formats.orders FROM formats.orders JOIN formats.orders AS other USING (id)',
   ])('stops at a statement of a session that does not log rows: %s', async (sql) => {
     await create('formats')
-    const run = await database.source('formats', { 'table.include.list': 'formats.orders' })
+    const run = await database.source('formats', { 'table.include.list': 'formats.orders', 'snapshot.mode': 'initial' })
     await run.take(1)
     // Statement-based changes to tables that are not captured are harmless.
     await database.run('SET binlog_format = STATEMENT', 'INSERT INTO formats.other VALUES (1)')

@@ -16,7 +16,7 @@ function reader(): ChangeReader {
     runsComment: () => true,
     schemaChanges: null,
     progress: {},
-    rereads: { progress: {}, step: async () => null },
+    repairs: { step: async () => null },
     tableNames: async () => [],
     log: {},
     events: { heartbeat: () => [], signals: { has: () => false }, begin: () => [], end: () => [] },

@@ -143,7 +143,7 @@ it.skipIf(!HAS_SERVERS)('the connector reports that another connector consumed i
 
   const other = await read({ 'topic.prefix': 'other', 'snapshot.mode': 'never' })
   await expect.poll(() => other.reports.statuses.at(-1)).toMatch(/^reading changes/)
-  const again = await read({}, { offsets: first.offsets })
+  const again = await read({ 'snapshot.mode': 'initial' }, { offsets: first.offsets })
   await expect.poll(() => again.reports.statuses.at(-1)).toMatch(/^waiting for the slot/)
   await sql.query('INSERT INTO t VALUES (2)')
   await other.take(1)
@@ -204,7 +204,7 @@ describe.skipIf(!HAS_SERVERS)('a record', () => {
       ['integer DEFAULT 1024::bigint * 1024', undefined],
       ["date DEFAULT 'now'::text::date", 0],
       ["time DEFAULT 'now'::text::time", 0],
-      ["interval DEFAULT '30 days'::text::interval", 0],
+      ["interval DEFAULT '30 days'::text::interval", 'P0Y0M0DT0H0M0S'],
       ["interval DEFAULT interval '1 day' * 7", undefined],
       ["timestamptz(0) DEFAULT date '2020-01-02'", '1970-01-01T00:00:00Z'],
       ["varchar(9) DEFAULT 'a||b'::text", 'a||b'],

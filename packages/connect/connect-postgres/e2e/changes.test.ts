@@ -43,7 +43,7 @@ const VALUES: readonly (readonly [type: string, value: string, expected: unknown
   ['timestamp', 'infinity', 9_223_372_036_854_775_807n],
   ['timestamptz', '2024-02-29 12:34:56.7+02', '2024-02-29T10:34:56.700000Z'],
   ['timestamptz', '0044-03-15 12:00+00 BC', '-0043-03-15T12:00:00.000000Z'],
-  ['interval', '1 year 2 months 3 days 04:05:06.789', 37_091_106_789_000],
+  ['interval', '1 year 2 months 3 days 04:05:06.789', 'P1Y2M3DT4H5M6.789S'],
   ['integer[]', '{1,NULL,3}', [1, null, 3]],
   ['text[]', '{a,"b, \\"c\\"",NULL,"NULL",""}', ['a', 'b, "c"', null, 'NULL', '']],
   ['numeric(10, 2)[]', '{1.5,-2}', ['1.50', '-2.00']],

@@ -2,6 +2,7 @@
 import type { SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { changeOf, drain, eventsIn } from '../../cdc/test/records.ts'
 import { connectTo, createDatabase, recordsAfterSearches, startServer, streaming } from './databases.ts'
 
 const ALL_TABLES = { 'publication.autocreate.mode': 'all_tables' }
@@ -42,7 +43,7 @@ describe.skipIf(!HAS_SERVERS)('a harmless change', () => {
     expect(await recordsAfterSearches(run)).toEqual(['plans c1'])
     expect(statusOf(run)).toMatch(/^reading changes at \S+$/)
     await database.sql.query('ALTER TABLE plans ADD price integer DEFAULT 1')
-    await expect.poll(() => statusOf(run)).toContain('public.plans may lack changes')
+    expect((await run.take(1)).map(changeOf)).toEqual([['r', { id: 1, active: true, price: 1 }]])
   })
 
   it('that attaches an empty partition under a filtered publication gives that partition no topic', async () => {
@@ -77,10 +78,10 @@ describe.skipIf(!HAS_SERVERS)('a harmless change', () => {
     const report = await connectTo(server, database.sql.database)
     await report.query('BEGIN; SELECT count(*) FROM events')
     const detaching = database.sql.query('ALTER TABLE events DETACH PARTITION events_1 CONCURRENTLY')
-    const records = await recordsAfterSearches(run)
+    await recordsAfterSearches(run)
     await report.end()
     await detaching
-    expect([...records, ...(await recordsAfterSearches(run))]).toEqual([])
-    expect(statusOf(run)).toContain('partition stay in the topic of public.events')
+    const events = () => drain(run).then(() => eventsIn(database.topics, 't.public.events').slice(2))
+    await expect.poll(events).toEqual(['d1'])
   })
 })

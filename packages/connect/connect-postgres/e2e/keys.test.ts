@@ -49,7 +49,7 @@ it.skipIf(!HAS_SERVERS)('changes have the new key from the moment that it is the
   const first = await read()
   await commitUntil(first, () => first.reports.statuses.at(-1)?.startsWith('reading changes') === true)
   await first.stop()
-  expect(Object.keys(JSON.parse(String(first.offsets[0]?.sourceOffset['table_keys'])) as object)).toHaveLength(2)
+  expect(Object.keys(JSON.parse(String(offsetField(first, 'table_keys'))) as object)).toHaveLength(2)
   for (const statement of `INSERT INTO t VALUES (1, 7); ${NEW_KEY}; INSERT INTO t VALUES (1, 8);
     BEGIN; INSERT INTO t VALUES (2, 9); ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (id, number);
     INSERT INTO t VALUES (2, 10); COMMIT; DROP TABLE gone`.split(';'))
@@ -57,8 +57,7 @@ it.skipIf(!HAS_SERVERS)('changes have the new key from the moment that it is the
   await using second = await read({}, { offsets: first.offsets })
   const keys = (await second.take(4)).map(({ key }) => key?.value)
   expect([keys[0], keys[3]]).toEqual([{ id: 1 }, { id: 2, number: 10 }])
-  const remembered = (): unknown =>
-    Object.values(JSON.parse(String(second.offsets[0]?.sourceOffset['table_keys'])) as object)
+  const remembered = (): unknown => Object.values(JSON.parse(String(offsetField(second, 'table_keys'))) as object)
   await commitUntil(second, () => JSON.stringify(remembered()) === '[["id","number"]]')
   expect(remembered()).toEqual([['id', 'number']])
 })

@@ -14,9 +14,9 @@ import {
   startServer,
 } from './databases.ts'
 
-const READER = { 'database.user': 'reader', 'database.password': 'secret' }
-const WHEN_NEEDED = { ...READER, 'snapshot.mode': 'when_needed' }
-const TRUNCATIONS = { ...WHEN_NEEDED, 'skipped.operations': 'none' }
+/** Without repairs, the status keeps naming the tables that the connector has noticed. */
+const READER = { 'database.user': 'reader', 'database.password': 'secret', 'reread.exclude.list': '.*' }
+const TRUNCATIONS = { ...READER, 'skipped.operations': 'none' }
 const ITEMS = 'CREATE TABLE items (id integer PRIMARY KEY); INSERT INTO items VALUES (1), (2)'
 const REPLACE = `DROP TABLE items; ${ITEMS}; DELETE FROM items WHERE id = 1`
 const STALE = 'stay in the topic of public.items'
@@ -83,7 +83,8 @@ describe.skipIf(!HAS_SERVERS)('a topic that misses changes', () => {
 
   /** Returns an offset in Debezium's format, after which a delete and the slot are lost. */
   async function debeziumGap({ read, sql }: Database): Promise<SourceRun['offsets']> {
-    const lsn = (await runUntil(await read(READER)))[0]?.sourceOffset['lsn_commit'] ?? null
+    const offsets = await runUntil(await read(READER))
+    const lsn = offsets.map(({ sourceOffset }) => sourceOffset['lsn_commit']).find(Boolean) ?? null
     await expect
       .poll(() => sql.query('SELECT pg_drop_replication_slot(current_database())').then(Boolean, String))
       .toBe(true)
@@ -110,9 +111,6 @@ describe.skipIf(!HAS_SERVERS)('a topic that misses changes', () => {
     await using database = await open()
     const offsets = await debeziumGap(database)
     await database.sql.query("SELECT pg_create_logical_replication_slot(current_database(), 'pgoutput')")
-    const strict = await database.read({ ...READER, 'strict.guards.enable': 'true' }, { offsets })
-    await expect(strict.take(1)).rejects.toThrow(/after Debezium's offset .* may have been recreated/)
-    await strict.stop().catch(() => undefined)
     await runUntil(await database.read(READER, { offsets }), 'the topic of public.items may lack changes')
   })
 
@@ -133,7 +131,7 @@ describe.skipIf(!HAS_SERVERS)('a topic that misses changes', () => {
     await using run = await database.read(TRUNCATIONS, { offsets })
     await expect.poll(() => run.reports.statuses[0]).toContain(STALE)
     await database.sql.query('TRUNCATE items')
-    await commitUntil(run, () => run.offsets.length === 1)
+    await commitUntil(run, () => !JSON.stringify(run.offsets).includes('stale_table'))
     await expect.poll(() => run.reports.statuses[0]).not.toContain(STALE)
   })
 
@@ -180,7 +178,7 @@ describe.skipIf(!HAS_SERVERS)('a topic that misses changes', () => {
     await recordsAfterSearches(run)
     await runUntil(run, 'may lack changes')
     expect(new Set(marked())).toEqual(new Set(['items', ...Object.keys(CHANGING)].map((name) => `public.${name}`)))
-    // The stream explains a truncation, but these settings skip its event.
+    // The stream explains a truncation, but by default it gets no event.
     expect(new Set(marked(/gap/))).toEqual(
       new Set(['public.reloaded', 'public.reloaded_constant', 'public.parts_twice', 'public.parts_truncated']),
     )
@@ -237,36 +235,38 @@ describe.skipIf(!HAS_SERVERS)('a topic that misses changes', () => {
   it('is reported if the slot has advanced but the offsets are gone, and no snapshot is wanted', async () => {
     await using database = await open()
     const settings = { ...READER, 'snapshot.mode': 'no_data' }
-    const strict = { ...settings, 'strict.guards.enable': 'true' }
     // A task that stops before its first commit has not advanced the slot.
-    const first = await database.read(strict)
+    const first = await database.read(settings)
     await expect.poll(() => first.reports.statuses[0]).toMatch(/^reading changes/)
     await first.stop()
-    const [start, second] = [await database.confirmed(), await database.read(strict)]
+    const [start, second] = [await database.confirmed(), await database.read(settings)]
     await database.sql.query('INSERT INTO items VALUES (3)')
     await commitUntil(second, async () => (await database.confirmed()) !== start)
     await second.stop()
-    const refused = await database.read(strict)
-    await expect(refused.take(1)).rejects.toThrow('the connector has no offset, but has advanced its slot')
-    await refused.stop().catch(() => undefined)
     await runUntil(await database.read(settings), 'the topic of public.items may lack changes')
   })
 
-  it('is reported until a repair', async () => {
+  it.each([
+    ['by itself', {}],
+    ['by itself, with exactly-once delivery', { 'exactly.once.source.support': 'enabled' }],
+    ['on request, if it is excluded', null],
+  ])('is repaired in a worker %s', async (_, delivery) => {
     await using database = await open()
-    await database.sql.query('CREATE TABLE signals (id varchar(42) PRIMARY KEY, type varchar(32), data text)')
     await using cluster = await startCluster()
-    const properties = { 'key.converter': 'JsonConverter', 'value.converter': 'JsonConverter' }
+    const properties = { 'key.converter': 'JsonConverter', 'value.converter': 'JsonConverter', ...delivery }
     await using worker = await startTestWorker(cluster, { connectors: [postgres], properties })
-    const signals = { 'connector.class': 'postgres', 'signal.data.collection': 'public.signals' }
-    await create(worker, 'shop', { ...database.properties, ...READER, ...signals })
+    const own = { 'connector.class': 'postgres', 'reread.exclude.list': delivery === null ? '.*' : '' }
+    await create(worker, 'shop', { ...database.properties, ...READER, ...own })
     const get = (path: string) => async () => JSON.stringify(await ask(worker, 'GET', `/connectors/shop/${path}`))
+    const verify = async (query = ''): Promise<string> =>
+      (await fetch(`${worker.url}/connectors/shop/verify${query}`, { method: 'POST' })).text()
     await expect.poll(get('status'), { interval: 200 }).toContain('reading changes')
     await database.sql.query(REPLACE)
-    await expect.poll(get('offsets'), { interval: 200 }).toContain('stale_table')
-    const response = await fetch(`${worker.url}/connectors/shop/verify?repair=true`, { method: 'POST' })
-    expect(await response.text()).toContain('"result":"equal"')
+    if (delivery === null) {
+      await expect.poll(get('status'), { interval: 200 }).toContain(STALE)
+      expect(await verify('?repair=true')).toContain('"result":"equal"')
+    } else await expect.poll(() => verify(), { interval: 500 }).toContain('"result":"equal"')
     await expect.poll(get('offsets'), { interval: 200 }).not.toContain('stale_table')
-    await expect.poll(get('status'), { interval: 200 }).not.toContain(STALE)
+    await expect.poll(get('status'), { interval: 200 }).not.toContain('public.items')
   })
 })

@@ -123,7 +123,7 @@ it.skipIf(!HAS_SERVERS)('the position continues from an offset of Debezium', asy
   await first.take(2)
   await first.commit()
   await first.stop()
-  const own = first.offsets[0]?.sourceOffset ?? {}
+  const own = first.offsets.find(({ sourceOffset }) => 'lsn' in sourceOffset)?.sourceOffset ?? {}
   const { system_id: _, timeline: __, ...theirs } = own
   const offsets = [{ sourcePartition: { server: 't' }, sourceOffset: { ...theirs, messageType: 'INSERT' } }]
   await using second = await read({}, { offsets })
@@ -195,7 +195,7 @@ it.skipIf(!HAS_SERVERS)(
       .toBe('dropped')
     await sql.query('INSERT INTO items VALUES (2)')
     const outcome = async (changed = offsets): Promise<string> => {
-      const run = await read({}, { offsets: changed })
+      const run = await read({ 'snapshot.mode': 'initial' }, { offsets: changed })
       const message = await run.take(1).then(() => 'records', String)
       await run.stop().catch(() => undefined)
       return message
@@ -207,7 +207,7 @@ it.skipIf(!HAS_SERVERS)(
       offsets.map((entry) => ({ ...entry, sourceOffset: { ...entry.sourceOffset, ...more } }))
     expect(await outcome(with_({ lsn_commit: 2 ** 50 }))).toContain('before the offset')
     expect(await outcome(with_({ system_id: '1' }))).toContain('the offset is from the database system 1')
-    await using again = await read({ 'snapshot.mode': 'when_needed' }, { offsets })
+    await using again = await read({}, { offsets })
     expect((await again.take(2)).map(changeOf)).toMatchObject([
       ['r', { id: 1 }],
       ['r', { id: 2 }],
@@ -368,7 +368,7 @@ it.skipIf(!HAS_SERVERS)(
       ...entry,
       sourceOffset: { ...entry.sourceOffset, lsn_commit: Number(now[0]?.end) },
     }))
-    const third = await read({}, { offsets })
+    const third = await read({ 'snapshot.mode': 'initial' }, { offsets })
     await expect(third.take(1)).rejects.toThrow('the database was restored to a time before the offset')
     await third.stop().catch(() => undefined)
   },

@@ -60,6 +60,7 @@ it.skipIf(!HAS_SERVERS)('the status names the listed tables that do not exist, u
     'schema.include.list': 'public,pubic',
     'table.include.list': 'public.order,orders',
     'column.exclude.list': 'public.orders.idd,public.*.id',
+    'column.rules.optional': 'true',
   }
   await using run = await read(lists)
   const last = (): string | undefined => run.reports.statuses.at(-1)
@@ -356,12 +357,12 @@ describe.skipIf(!HAS_SERVERS)('a recreated publication lacks the earlier changes
       await sql.query(statement)
     const reason = creation === '' ? 'the publication dbz_publication was created at' : 'pg_drop_replication_slot'
     for (const _ of [1, 2]) {
-      const failing = await read({}, { offsets })
+      const failing = await read({ 'snapshot.mode': 'initial' }, { offsets })
       await expect(failing.take(1)).rejects.toThrow(reason)
       await failing.stop().catch(() => undefined)
     }
     if (creation !== '') await sql.query('SELECT pg_drop_replication_slot($1)', [properties['slot.name']])
-    await using again = await read({ 'snapshot.mode': 'when_needed' }, { offsets })
+    await using again = await read({}, { offsets })
     expect((await again.take(1)).map(changeOf)).toEqual([['r', { id: 1 }]])
     await sql.query('INSERT INTO t VALUES (2)')
     expect((await again.take(1)).map(changeOf)).toEqual([['c', { id: 2 }]])

@@ -88,7 +88,6 @@ interface Stop {
   /** The table states that the release has stored beside the position. */
   readonly states?: readonly SourcePosition[]
   /** A text that the task's status must have afterwards. */
-  readonly status?: string
 }
 
 const between = (lsn: number): SourceMap => ({ lsn_proc: lsn, lsn_commit: lsn, lsn })
@@ -177,8 +176,7 @@ const STOPS: Readonly<Record<string, Stop>> = {
         sourceOffset: { id: 'c561a2f6-ef72-4e67-8827-b605de8fe501', reasons: 'altered' },
       },
     ],
-    records: 'c4',
-    status: 'the topic of public.items may lack changes that ALTER TABLE made',
+    records: 'c4 r1 r2 r3',
   },
   'before the first chunk of an incremental snapshot': {
     statements: [],
@@ -216,7 +214,7 @@ async function take(run: SourceRun, count: number): Promise<string> {
 
 describe.skipIf(!HAS_SERVERS).each(Object.entries(RELEASES))('an offset of %s continues', (name, release) => {
   it.each(Object.entries(STOPS).filter(([, { only }]) => only?.test(name) ?? true))('%s', async (_, stop) => {
-    const { statements, offset, records, states = [], status = '' } = stop
+    const { statements, offset, records, states = [] } = stop
     await using database = await createDatabase(server, TABLES)
     const { sql, properties, read } = database
     const slot = properties['slot.name'] ?? ''
@@ -244,6 +242,5 @@ describe.skipIf(!HAS_SERVERS).each(Object.entries(RELEASES))('an offset of %s co
     expect(await take(run, records.split(' ').length)).toBe(records)
     await sql.query('INSERT INTO items VALUES (9)')
     expect(await take(run, 1)).toBe('c9')
-    expect(run.reports.statuses[0]).toContain(status)
   })
 })

@@ -22,6 +22,8 @@ const PUBLISH = 'CREATE PUBLICATION dbz_publication FOR TABLE items, others, eve
 const MISS_DELETE = 'ALTER PUBLICATION dbz_publication DROP TABLE items; DELETE FROM items WHERE id = 1'
 const ADD = 'ALTER PUBLICATION dbz_publication ADD TABLE items'
 const ALWAYS = { 'snapshot.mode': 'always' }
+/** Makes the status keep naming the tables that the connector has noticed. */
+const NO_REPAIRS = { 'reread.exclude.list': '.*' }
 
 interface Restart {
   readonly setUp?: readonly string[]
@@ -34,7 +36,7 @@ interface Restart {
 /** Returns the tables that the status names after the restart. */
 async function namedAfter({ setUp = [PUBLISH], first, meanwhile, second, offsets }: Restart): Promise<string> {
   await using database = await createDatabase(server, '')
-  const root = { 'publish.via.partition.root': 'true' }
+  const root = { 'publish.via.partition.root': 'true', ...NO_REPAIRS }
   for (const statement of [...TABLES, ...setUp]) await database.sql.query(statement)
   const before = await streaming(await database.read({ ...root, ...first }))
   await before.stop()
@@ -134,9 +136,9 @@ describe.skipIf(!HAS_SERVERS)('after a restart, the status', () => {
     await killed.take(1)
     await killed.stop()
     await database.sql.query('DROP TABLE items; CREATE TABLE items (id integer PRIMARY KEY)')
-    await using run = await database.read({}, { offsets: killed.offsets })
+    await using run = await database.read(NO_REPAIRS, { offsets: killed.offsets })
     await recordsAfterSearches(run)
-    expect(run.reports.statuses[0]).toContain('stay in the topic of public.items,')
+    expect(run.reports.statuses[0]).toContain('stay in the topic of public.items:')
   })
 
   it('names a table whose partition was truncated, refilled and rebuilt', async () => {

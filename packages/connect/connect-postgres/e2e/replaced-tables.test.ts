@@ -1,5 +1,5 @@
 // Tests tables that replace another under the same name. The topic must get a truncate event followed by the new rows.
-import type { SourceRecord, SourceRun, SourceRunOptions } from '@millrace/connect'
+import type { SourceRecord, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { changeOf } from '../../cdc/test/records.ts'
@@ -47,8 +47,8 @@ async function take(run: SourceRun, count: number): Promise<string> {
   return texts.join(' ')
 }
 
-async function started({ read }: Database, settings: Settings, options: SourceRunOptions = {}): Promise<SourceRun> {
-  const run = await read(settings, options)
+async function started({ read }: Database, settings: Settings): Promise<SourceRun> {
+  const run = await read(settings)
   await commitUntil(run, () => offsetField(run, 'lsn_commit') !== undefined && statusOf(run).startsWith('reading'))
   return run
 }
@@ -218,18 +218,12 @@ it.skipIf(!HAS_SERVERS)(
   'without truncations no change is left out, and a warning says that former rows stay',
   async () => {
     await using database = await createDatabase(server, `${ORDERS}; ${COPY}`)
-    const warnings: string[] = []
-    await using run = await started(
-      database,
-      {},
-      { log: (level, text) => void (level === 'warn' && warnings.push(text)) },
-    )
+    await using run = await started(database, { 'skipped.operations': 't' })
     await database.sql.query(`${SWAP}; DELETE FROM shop.orders WHERE id = 2`)
     expect(await take(run, 2)).toBe('d2 r3')
     await expect
       .poll(() => statusOf(run))
-      .toContain('rows of a former table or partition stay in the topic of shop.orders,')
-    expect(warnings).toEqual([expect.stringContaining('rows of a former table or partition stay in the topic')])
+      .toContain('rows of a former table or partition stay in the topic of shop.orders: skipped.operations contains t')
   },
 )
 
@@ -257,7 +251,7 @@ it.skipIf(!HAS_SERVERS)('the topic of a partitioned table follows partitions tha
 })
 
 describe.skipIf(!HAS_SERVERS)('a topic that has missed deletions', () => {
-  const STAY = 'deleted rows may stay in the topic of shop.orders,'
+  const STAY = 'deleted rows may stay in the topic of shop.orders:'
   const GAP = `INSERT INTO shop.orders VALUES (2), (3); DELETE FROM shop.orders WHERE id = 1;
     SELECT pg_drop_replication_slot(current_database())`
 
@@ -267,7 +261,7 @@ describe.skipIf(!HAS_SERVERS)('a topic that has missed deletions', () => {
     const active = 'SELECT FROM pg_replication_slots WHERE slot_name = current_database() AND active'
     await expect.poll(async () => (await database.sql.query(active)).rowCount).toBe(0)
     for (const statement of GAP.split(';')) await database.sql.query(statement)
-    return database.read({ ...settings, 'snapshot.mode': 'when_needed' }, { offsets: run.offsets })
+    return database.read(settings, { offsets: run.offsets })
   }
 
   it('with its slot gets a truncation before the rows', async () => {
@@ -280,7 +274,7 @@ describe.skipIf(!HAS_SERVERS)('a topic that has missed deletions', () => {
 
   it('with its slot is named in the status if it gets no truncations', async () => {
     await using database = await createDatabase(server, ORDERS)
-    await using run = await afterGap(database, {})
+    await using run = await afterGap(database, { 'skipped.operations': 't' })
     expect(await take(run, 2)).toBe('r2 r3')
     await expect.poll(() => statusOf(run)).toContain(STAY)
   })
@@ -301,13 +295,13 @@ describe.skipIf(!HAS_SERVERS)('a topic that has missed deletions', () => {
     return [{ sourcePartition, sourceOffset }]
   }
 
-  it('in a restore of the cluster stops the connector, which offers a snapshot', async () => {
+  it('in a restore of the cluster gets a snapshot, unless snapshot.mode forbids that', async () => {
     await using database = await createDatabase(server, `${ORDERS}, (2)`)
     const offsets = await restoredOffsets(database, 2)
-    const refused = await database.read(TRUNCATIONS, { offsets })
+    const refused = await database.read({ 'snapshot.mode': 'initial' }, { offsets })
     await expect(refused.take(1)).rejects.toThrow(/Changes are missing.*restore.*snapshot\.mode=when_needed/)
     await refused.stop().catch(() => undefined)
-    await using run = await database.read({ ...TRUNCATIONS, 'snapshot.mode': 'when_needed' }, { offsets })
+    await using run = await database.read(TRUNCATIONS, { offsets })
     expect(await take(run, 4)).toBe('t r2 r3 r4')
   })
 
@@ -320,7 +314,7 @@ describe.skipIf(!HAS_SERVERS)('a topic that has missed deletions', () => {
   it('while its table had no key is named in the status if it gets no truncations', async () => {
     await using database = await createDatabase(server, `${ORDERS}, (2)`)
     const { sql } = database
-    await using run = await started(database, {})
+    await using run = await started(database, { 'skipped.operations': 't' })
     await sql.query('ALTER TABLE shop.orders DROP CONSTRAINT orders_pkey')
     await expect.poll(() => sql.query('DELETE FROM shop.orders WHERE id = 1').then(Boolean, String)).toBe(true)
     await sql.query('ALTER TABLE shop.orders ADD PRIMARY KEY (id)')

@@ -46,7 +46,10 @@ describe.each(['bfbfe45b', '3521d7e3', '3bae461c', 'a2b24852', '2b69e8157', '86c
         const converter = createConverter(name, registry.url, ZERO_FOR_NULL)
         const { value } = await converter.decode('orders', Buffer.from(record, 'base64'))
         expect(value).toEqual({ ...SAMPLE_VALUES[0], ...(name === 'ProtobufConverter' && { tags: ['a', '', ''] }) })
-        expect(Buffer.from((await converter.encode('orders', SAMPLE[0]!))!).toString('base64')).toBe(record)
+        const expected = Buffer.from(record, 'base64')
+        // The schema of a Base64 decimal has become a string, which makes a second version of the subject.
+        if (name === 'JsonSchemaConverter') expected.writeInt32BE(2, 1)
+        expect(Buffer.from((await converter.encode('orders', SAMPLE[0]!))!)).toEqual(expected)
       },
     )
   },

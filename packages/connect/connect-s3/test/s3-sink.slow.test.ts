@@ -473,6 +473,19 @@ describe('the S3 sink', () => {
     await expect.poll(() => server.keys).toEqual(['topics/orders/partition=0/orders+0+0000000000.json'])
   })
 
+  it.each([
+    ['a/b', 'true', 'city=a%2Fb'],
+    ['a%2Fb', 'true', 'city=a%252Fb'],
+    ['..', 'false', '%2E%2E'],
+    ['', 'false', '__HIVE_DEFAULT_PARTITION__'],
+  ])('gives the field value "%s" one directory of its own', async (city, isNamed, directory) => {
+    const partitioner = { 'partitioner.class': 'FieldPartitioner', 'partition.field.name': 'city' }
+    const settings = { ...partitioner, 'partition.field.format.path': isNamed, 'flush.size': '1' }
+    await using run = await runSink(s3Sink, config(settings))
+    await run.put([{ topic: 'orders', value: { schema: null, value: { city } } }])
+    await expect.poll(() => server.keys).toEqual([`topics/orders/${directory}/orders+0+0000000000.json`])
+  })
+
   it('gives objects tags with their offsets', async () => {
     await using run = await runSink(s3Sink, config({ 'flush.size': '1', 's3.object.tagging': 'true' }))
     await run.put([{ topic: 'a', value: { schema: null, value: 1 }, offset: 7 }])

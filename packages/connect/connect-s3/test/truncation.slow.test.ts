@@ -96,7 +96,7 @@ it('publishes one uncommitted object at most after a truncation, also without pe
   await using server = await S3Server.start()
   server.intercept = (method) => (method === 'GET' ? 403 : null)
   {
-    await using run = await runSink(s3Sink, { ...server.config, ...SINGLE })
+    await using run = await runSink(s3Sink, { ...server.config, ...SINGLE, 'topic.id.check': 'false' })
     await run.put([0, 1, 2].map((offset) => written(0, offset)))
     await expect.poll(async () => (await run.flush())[0]?.offset).toBe(3)
     await run.put([0, 1, 2].map((offset) => written(1, offset, { reusesOffset: true })))

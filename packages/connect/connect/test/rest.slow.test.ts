@@ -140,7 +140,7 @@ interface Validated {
 /** Extracts the parts of each key definition that consoles use, skipping the keys that only one side has. */
 function definitions(all: readonly Definition[]): object {
   const shared = all.filter(
-    ({ name }) => !/plugin\.version$|^strict\.|^file\.charset$|^(key|value|header)\.converter/.test(name),
+    ({ name }) => !/plugin\.version$|^strict\.|^inexact\.|^file\.charset$|^(key|value|header)\.converter/.test(name),
   )
   return Object.fromEntries(
     shared.map(({ name, type, required, default_value: given, importance, group }) => [

@@ -55,7 +55,13 @@ const ONLY_BINARY_LOG: Readonly<Record<string, Capture['settings']>> = {
   'all-operations': { 'include.schema.changes': 'false' },
 }
 
-/** Returns the connector configurations for a database. The first reads all tables with only the required settings. */
+/** The defaults of Debezium that change values, and that Millrace has only on request. */
+const DEBEZIUM_DEFAULTS = {
+  postgres: { 'interval.handling.mode': 'numeric' },
+  binlog: { 'bigint.unsigned.handling.mode': 'long', 'enable.time.adjuster': 'true' },
+}
+
+/** Returns the connector configurations for a database. The first reads all tables with Debezium's defaults. */
 export function capturesOf(database: DatabaseName): readonly Capture[] {
   const more = database === 'postgres' ? ONLY_POSTGRES : ONLY_BINARY_LOG
   const captures = CAPTURES.map((capture) => ({ ...capture, settings: { ...capture.settings, ...more[capture.name] } }))
@@ -75,6 +81,10 @@ export function connectorSettings(
   const list = tables && [...tables, PROGRESS_TABLE].map((table) => `${schema}.${table}`).join()
   return {
     'topic.prefix': name,
+    ...DEBEZIUM_DEFAULTS[database === 'postgres' ? 'postgres' : 'binlog'],
+    'skipped.operations': 't',
+    'snapshot.mode': 'initial',
+    'inexact.columns': '*',
     ...connectionSettings({ settings }),
     ...(list === undefined ? {} : { 'table.include.list': list }),
     ...(database === 'postgres'

@@ -61,6 +61,7 @@ function settingsOf(bootstrap: readonly string[]): Readonly<Record<string, strin
     'offset.flush.interval.ms': String(OFFSET_FLUSH_INTERVAL_MS),
     'key.converter': JSON_CONVERTER,
     'value.converter': JSON_CONVERTER,
+    'value.converter.replace.null.with.default': 'true',
     'header.converter': JSON_CONVERTER,
   }
 }

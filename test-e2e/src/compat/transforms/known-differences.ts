@@ -201,7 +201,7 @@ const VALUES = [
   known('the month and day count beside YYYY', /TimestampConverter/, otherTime(/YYYY-MM/, /"2024-/)),
   known('the calendar is Gregorian before 1582, too', /TimestampConverter/, otherTime(/^/, /"24-01-02/)),
   known(
-    'without a mode, the older settings and their defaults apply',
+    'without a mode, the older settings apply',
     /NewRecordState/,
     (_, testCase) =>
       !('delete.tombstone.handling.mode' in testCase.settings) &&

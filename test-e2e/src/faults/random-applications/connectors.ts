@@ -17,7 +17,6 @@ export const CONVERTER: Settings = {
   'value.converter': 'JsonConverter',
   'value.converter.schemas.enable': 'true',
   'value.converter.decimal.format': 'NUMERIC',
-  'value.converter.replace.null.with.default': 'false',
 }
 
 /** Settings to vary at random. None of them may affect the final contents of the topics or the target. */

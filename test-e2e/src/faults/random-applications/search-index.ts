@@ -34,7 +34,6 @@ export class SearchIndex {
       'behavior.on.null.values': 'delete',
       transforms: 'row',
       'transforms.row.type': 'ExtractNewRecordState',
-      'transforms.row.delete.tombstone.handling.mode': 'tombstone',
     })
   }
 

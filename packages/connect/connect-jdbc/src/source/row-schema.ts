@@ -276,8 +276,8 @@ export function toInstant(value: ReadValue, zone: string, report?: ReportLoss): 
 const GRANULARITY = 'timestamp.granularity'
 const AS_EXACT = `Set ${GRANULARITY}=adaptive.`
 
-/** Whether a column has more digits than Kafka Connect's types, and the settings ask for Debezium's type then. */
-function hasMicros({ scale = 0 }: Column, config: SourceConfig): boolean {
+/** Whether a column can have more digits than Kafka Connect's types, and the settings ask for Debezium's type then. */
+function hasMicros({ scale = 6 }: Column, config: SourceConfig): boolean {
   return scale > 3 && config[GRANULARITY] === 'adaptive'
 }
 

@@ -107,7 +107,7 @@ export function describeMigrations(open: () => Promise<TestDatabase>): void {
       await expectWhole('awaited')
     })
 
-    it('refuses each value that a column would cut, if rounding is disabled', async () => {
+    it('refuses each value that a column would cut', async () => {
       await narrow('too_narrow')
       // SQLite loses data only for numbers with more digits than a float holds.
       const cut = isSqlite()
@@ -116,21 +116,21 @@ export function describeMigrations(open: () => Promise<TestDatabase>): void {
       const records = Object.entries(cut).map(([name, value], id) =>
         keyed('too_narrow', id, { schema: WIDE, value: { ...FITTING, [name]: value } }),
       )
-      await using run = await start({ 'rounding.enabled': 'false' })
+      await using run = await start()
       await run.put(records)
       expect(run.rejected.map(({ error }) => /^The column (\w+) .* too narrow/.exec(error.message)?.[1])).toEqual(
         Object.keys(cut),
       )
     })
 
-    it('rounds last digits and names their columns, but refuses a lost time of day, overflow and long text', async (test) => {
+    it('on request, rounds last digits and names their columns, but refuses a lost time of day, overflow and long text', async (test) => {
       test.skip(isSqlite(), 'its columns have no sizes')
       await narrow('rounded')
       await query(`ALTER TABLE rounded ADD COLUMN seen ${database.timestamp.replace(/(\(6\))?$/, '(0)')}`)
       const schema = { ...WIDE, fields: [...(WIDE.fields ?? []), { name: 'seen', schema: INSTANT }] }
       const digits = { ...FITTING, total: WIDER.total, price: WIDER.price, seen: WIDER.due }
       const others = [{}, { due: WIDER.due }, { price: '1234.5678' }, { total: 1e300 }, { name: 'abc  ' }, {}]
-      await using run = await start()
+      await using run = await start({ 'rounding.enabled': 'true' })
       await run.put(others.map((other, id) => keyed('rounded', id, { schema, value: { ...digits, ...other } })))
       expect(run.rejected.map(({ record }) => record.offset)).toEqual([1, 2, 3, 4])
       const row = { price: '1.23', seen: '2024-02-12 10:11:12' }
@@ -143,7 +143,8 @@ export function describeMigrations(open: () => Promise<TestDatabase>): void {
       if (database.url.includes('postgres')) await query('CREATE VIEW in_the_way AS SELECT * FROM unwidened')
       const long = `1.${'1'.repeat(70)}`
       const schema = struct({ id: TEXT, price: TEXT })
-      await using run = await start({ 'auto.evolve': 'true', 'pk.mode': 'record_value', 'pk.fields': 'id' })
+      const key = { 'pk.mode': 'record_value', 'pk.fields': 'id' }
+      await using run = await start({ 'auto.evolve': 'true', 'rounding.enabled': 'true', ...key })
       await run.put(['1', long].map((id) => ({ topic: 'unwidened', value: { schema, value: { id, price: long } } })))
       expect(run.rejected.map(({ record }) => record.offset)).toEqual([1])
       expect(await database.query('SELECT price FROM unwidened')).toEqual([{ price: expect.stringMatching(/^1\.11/) }])
@@ -370,7 +371,7 @@ export function describeMigrations(open: () => Promise<TestDatabase>): void {
       const isAtBeginning = async (): Promise<boolean> => {
         await first.take(1, 50).catch(() => undefined)
         await first.commit()
-        return first.offsets[0]?.sourceOffset?.['timestamp'] === undefined
+        return first.offsets.at(-1)?.sourceOffset?.['timestamp'] === undefined
       }
       await expect.poll(isAtBeginning).toBe(true)
       await first.stop()

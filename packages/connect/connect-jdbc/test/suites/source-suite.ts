@@ -62,7 +62,7 @@ export function describeSource(open: () => Promise<TestDatabase>): void {
       })
       await first.commit()
       await first.stop()
-      expect(first.offsets[0]).toMatchObject({
+      expect(first.offsets.at(-1)).toMatchObject({
         sourcePartition: { protocol: '1' },
         sourceOffset: { incrementing: 9007199254740993n },
       })
@@ -157,7 +157,7 @@ export function describeSource(open: () => Promise<TestDatabase>): void {
         await first.stop()
         const offsets = first.offsets.filter(({ sourcePartition }) => kind !== 'released' || 'table' in sourcePartition)
         const at = (ms: number): string =>
-          new Date(Number(offsets[0]?.sourceOffset['timestamp']) + ms).toISOString().slice(0, 23).replace('T', ' ')
+          new Date(Number(offsets.at(-1)?.sourceOffset['timestamp']) + ms).toISOString().slice(0, 23).replace('T', ' ')
         await database.query(`CREATE TABLE ${added} ${columns}`)
         await database.query(`INSERT INTO ${added} VALUES (1, '${at(-1)}'), (2, '${at(1)}')`)
         await using run = await runSource(jdbcSource, given, { offsets })
@@ -179,9 +179,9 @@ export function describeSource(open: () => Promise<TestDatabase>): void {
       await run.stop().catch(() => undefined)
     })
 
-    it('warns when its table is gone, or its column has become nullable', async () => {
+    it('warns when its table is gone, and fails when its column has become nullable', async () => {
       await database.query('CREATE TABLE relaxed (id INTEGER NOT NULL)')
-      await using run = await runSource(
+      const run = await runSource(
         jdbcSource,
         config('relaxed', { mode: 'incrementing', 'incrementing.column.name': 'id' }),
       )
@@ -190,6 +190,7 @@ export function describeSource(open: () => Promise<TestDatabase>): void {
       await expect.poll(() => run.reports.statuses[0]).toMatch(/warning: \S*relaxed does not exist/)
       await database.query('CREATE TABLE relaxed (id INTEGER)')
       await expect(run.take(1)).rejects.toThrow(/The column id of \S*relaxed may be null/)
+      await run.stop().catch(() => undefined)
     })
 
     it('refuses a limit that can split a timestamp', async () => {

@@ -74,7 +74,7 @@ it('describes the types of a table as Confluent’s converter does', async () =>
       id: { type: 'integer', 'connect.type': 'int8', 'connect.index': 0 },
       note: { oneOf: [{ type: 'null' }, { type: 'string' }], 'connect.index': 1 },
       price: {
-        type: 'number',
+        type: 'string',
         title: DECIMAL,
         'connect.type': 'bytes',
         'connect.version': 1,

@@ -40,7 +40,7 @@ const optional = (schema: Schema): Schema => ({ ...schema, optional: true })
 const STRING: Schema = { type: 'string' }
 const INT: Schema = { type: 'int32' }
 
-it('declares the types of a table as Confluent’s converter does', async () => {
+it('declares the types of a table as Confluent’s converter does with optional.for.nullables', async () => {
   const schema = struct('shop.db.Value', {
     id: { type: 'int64' },
     small: { type: 'int16' },
@@ -101,7 +101,7 @@ it('declares the types of a table as Confluent’s converter does', async () => 
       google.type.Date day = 4;
       google.type.TimeOfDay time = 5;
       google.protobuf.Timestamp at = 6;
-      string note = 7;
+      optional string note = 7;
       repeated string tags = 8;
       repeated ConnectDefault2Entry counts = 9;
       double unit_price = 10;
@@ -113,7 +113,7 @@ it('declares the types of a table as Confluent’s converter does', async () => 
     }
     "
   `)
-  expect(read.value).toEqual({ ...value, 'unit price': undefined, unit_price: 0.5, note: '' })
+  expect(read.value).toEqual({ ...value, 'unit price': undefined, unit_price: 0.5 })
   expect(read.schema).toMatchObject({ type: 'struct', name: 'Value' })
   expect(read.schema?.fields?.slice(0, 4)).toEqual([
     { name: 'id', schema: { type: 'int64', optional: true, parameters: { [TAG]: '1' } } },
@@ -274,7 +274,7 @@ it('reads and writes what other programs have declared', async () => {
     parameters: { [TAG]: '3', [ENUM]: 'Status', [`${ENUM}.NEW`]: '0', [`${ENUM}.PAID`]: '5' },
   })
   const again = await roundTrip('copied', read)
-  expect(again.value).toEqual({ ...(read.value as object), rank: 0 })
+  expect(again.value).toEqual(read.value)
   const settings = { 'auto.register.schemas': 'false', 'use.latest.version': 'true' }
   const { extra: _, parts: __, ...known } = read.value as Record<string, unknown>
   const fields = read.schema?.fields?.filter(({ name }) => name !== 'extra' && name !== 'parts') ?? []

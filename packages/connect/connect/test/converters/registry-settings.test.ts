@@ -35,17 +35,17 @@ it.each(['AvroConverter', 'JsonSchemaConverter'])('%s keeps all digits of a defa
 })
 
 it.each(['AvroConverter', 'JsonSchemaConverter', 'ProtobufConverter'])(
-  '%s keeps a null in a field with a default only if its settings say so',
+  '%s keeps a null in a field with a default unless its settings say otherwise',
   async (name) => {
     const fields = [{ name: 'discount', schema: { type: 'int32', optional: true, default: 10 } } as const]
     const schema: Schema = { type: 'struct', name: 'Sale', fields }
     const copied = async (settings: Readonly<Record<string, string>>): Promise<unknown> => {
-      const own = converter(name, { 'optional.for.nullables': 'true', ...settings })
+      const own = converter(name, settings)
       const bytes = await own.encode(`${name}-nulls`, { schema, value: { discount: null } })
       return (await own.decode(`${name}-nulls`, bytes as Uint8Array)).value
     }
-    expect(await copied({})).toEqual({ discount: 10 })
-    expect(await copied({ 'ignore.default.for.nullables': 'true' })).toEqual({ discount: null })
+    expect(await copied({})).toEqual({ discount: null })
+    expect(await copied({ 'ignore.default.for.nullables': 'false' })).toEqual({ discount: 10 })
   },
 )
 

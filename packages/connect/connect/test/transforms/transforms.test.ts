@@ -40,7 +40,13 @@ function recordOf({ topic = 't', key, value, headers = [], sink }: GoldenRecord)
  */
 function run({ type, config, record }: TransformCase): GoldenRecord | null {
   const kind = type.includes('.predicates.') ? 'predicates' : 'transforms'
-  const own = Object.entries({ ...KAFKA_DEFAULTS, ...config }).map(([key, value]) => [`${kind}.x.${key}`, value])
+  // The recorded version of Debezium drops deletes by default.
+  const isSet = Object.keys(config).some((key) => /^(delete|drop\.tombstones)/.test(key))
+  const deletes = isSet ? {} : { 'delete.tombstone.handling.mode': 'drop' }
+  const own = Object.entries({ ...KAFKA_DEFAULTS, ...deletes, ...config }).map(([key, value]) => [
+    `${kind}.x.${key}`,
+    value,
+  ])
   const filter =
     kind === 'predicates' ? { transforms: 'f', 'transforms.f.type': 'Filter', 'transforms.f.predicate': 'x' } : {}
   const { transforms, problems } = transformChain({

@@ -1,0 +1,96 @@
+import { mkdtempDisposableSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { DatabaseSync } from 'node:sqlite'
+import { type Properties, type RecordToPut, runSink, runSource, type SourcePosition } from '@millrace/connect'
+import { expect, it, onTestFinished } from 'vitest'
+import { jdbcSink, jdbcSource } from '../src/index.ts'
+
+type Row = { readonly id: number; readonly name?: string } | null
+
+function openFile(tables: string): { readonly url: string; readonly rows: () => string } {
+  const directory = mkdtempDisposableSync(join(tmpdir(), 'connect-jdbc-'))
+  const file = join(directory.path, 'test.db')
+  const database = new DatabaseSync(file, { timeout: 1_000 })
+  onTestFinished(() => {
+    database.close()
+    directory.remove()
+  })
+  database.exec(tables)
+  const select = "SELECT coalesce(group_concat(id || name, ' '), '') AS text FROM users"
+  return { url: `jdbc:sqlite:${file}`, rows: () => String(database.prepare(select).get()?.['text']) }
+}
+
+function event(op: string, before: Row, after: Row): RecordToPut {
+  const id = (after ?? before)?.id
+  const key = { schema: null, value: id === undefined ? null : { id } }
+  return { topic: 'users', key, value: { schema: null, value: { op, before, after, source: {} } } }
+}
+
+const USERS = 'CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT)'
+const CHANGES = [
+  event('c', null, { id: 1, name: 'a' }),
+  event('c', null, { id: 2, name: 'b' }),
+  event('u', { id: 2 }, { id: 2, name: 'c' }),
+  event('d', { id: 1 }, null),
+]
+
+it.each<[Properties, string, string]>([
+  [{}, USERS, '2c'],
+  [{ 'insert.mode': 'upsert', 'pk.mode': 'record_key' }, USERS, '2c'],
+  [{ 'delete.enabled': 'false' }, USERS, '1a 2c'],
+  [{ 'insert.mode': 'insert' }, 'CREATE TABLE users (id INTEGER, name TEXT)', '1a 2b 2c'],
+])('a sink with %j applies change events', async (settings, table, expected) => {
+  const { url, rows } = openFile(table)
+  await using run = await runSink(jdbcSink, { 'connection.url': url, ...settings })
+  await run.put(CHANGES)
+  expect([rows(), run.rejected]).toEqual([expected, []])
+})
+
+it('a sink applies a truncate event', async () => {
+  const { url, rows } = openFile(USERS)
+  await using run = await runSink(jdbcSink, { 'connection.url': url })
+  await run.put([...CHANGES, event('t', null, null), event('r', null, { id: 3, name: 'd' })])
+  expect(rows()).toBe('3d')
+})
+
+it('a sink rejects an update or delete without a key, instead of keeping the old row', async () => {
+  const { url, rows } = openFile('CREATE TABLE users (id INTEGER, name TEXT)')
+  await using run = await runSink(jdbcSink, { 'connection.url': url })
+  await run.put(CHANGES.map(({ topic, value }) => ({ topic, value })))
+  expect([rows(), run.rejected.map(({ record }) => record.offset)]).toEqual(['1a 2b', [2, 3]])
+})
+
+it('a sink refuses two fields for one column, and two topics for one table', async () => {
+  const { url } = openFile(`${USERS}; CREATE TABLE a_b (id INTEGER)`)
+  const settings = { 'connector.class': 'io.debezium.connector.jdbc.JdbcSinkConnector', 'connection.url': url }
+  await using run = await runSink(jdbcSink, settings)
+  const row = (topic: string, value: object): RecordToPut => ({ topic, value: { schema: null, value } })
+  await run.put([row('users', { id: 1, name: 'a', NAME: 'b' })])
+  expect(run.rejected[0]?.error.message).toContain('name and NAME would share the column name')
+  await expect(run.put([row('a.b', { id: 1 }), row('a_b', { id: 1 })])).rejects.toThrow('would share the table a_b')
+})
+
+it('a new source keeps microseconds, and one with older offsets keeps the types of its topics', async () => {
+  const { url } = openFile(`CREATE TABLE times (id INTEGER PRIMARY KEY, at TIMESTAMP(6));
+    INSERT INTO times VALUES (1, '1970-01-01 00:00:01.000001'), (2, '1970-01-01 00:00:02'), (3, '1970-01-01 00:00:03')`)
+  const settings = {
+    'connection.url': url,
+    mode: 'incrementing',
+    'incrementing.column.name': 'id',
+    'topic.prefix': 't',
+  }
+  const next = async (offsets: readonly SourcePosition[]) => {
+    await using run = await runSource(jdbcSource, settings, { offsets })
+    const [record] = await run.take(1)
+    await run.commit()
+    return { row: record?.value.value, offsets: run.offsets }
+  }
+  const { row, offsets } = await next([])
+  expect(row).toEqual({ id: 1, at: 1_000_001 })
+  expect((await next(offsets)).row).toEqual({ id: 2, at: 2_000_000 })
+  expect((await next(offsets.filter(({ sourcePartition }) => 'table' in sourcePartition))).row).toEqual({
+    id: 2,
+    at: 2_000,
+  })
+})
