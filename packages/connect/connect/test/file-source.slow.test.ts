@@ -1,4 +1,4 @@
-import { appendFileSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { appendFileSync, copyFileSync, mkdtempSync, renameSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -44,20 +44,41 @@ it('follows a file that is rotated or truncated', async () => {
   expect(await take(run, 1)).toEqual(['short'])
 })
 
-it.each([
-  ['another file from its start', 'a longer line\n', 'a longer line'],
-  ['a copy of its file from the offset', 'first\nsecond\n', 'second'],
-])('reads %s after a restart', async (_, content, next) => {
+/** Reads a file's first line, and returns a function that starts the task again. */
+async function afterFirstLine(): Promise<() => Promise<SourceRun>> {
+  for (const number of [1, 2]) rmSync(`${file}.${number}`, { force: true })
   writeFileSync(file, 'first\n')
-  const first = await runSource(fileSource, { file, topic: 'lines' })
+  await using first = await runSource(fileSource, { file, topic: 'lines' })
   await first.take(1)
   await first.commit()
-  await first.stop()
-  renameSync(file, `${file}.1`)
-  writeFileSync(file, content)
-  await using run = await runSource(fileSource, { file, topic: 'lines' }, { offsets: first.offsets })
-  expect(await take(run, 1)).toEqual([next])
-  expect(run.reports.statuses[0]?.includes('after byte 6 of the former file')).toBe(next !== 'second')
+  return () => runSource(fileSource, { file, topic: 'lines' }, { offsets: first.offsets })
+}
+
+it('reads a copy of its file from the offset after a restart', async () => {
+  const restart = await afterFirstLine()
+  rmSync(file)
+  writeFileSync(file, 'first\nsecond\n')
+  await using run = await restart()
+  expect(await take(run, 1)).toEqual(['second'])
+})
+
+it.each([renameSync, copyFileSync])('finishes a file that was rotated while it was stopped, by %o', async (rotate) => {
+  const restart = await afterFirstLine()
+  appendFileSync(file, 'rest\n')
+  rotate(file, `${file}.1`)
+  writeFileSync(file, 'a longer line\n')
+  await using run = await restart()
+  expect(await take(run, 2)).toEqual(['rest', 'a longer line'])
+})
+
+it('fails if its file was rotated twice while it was stopped', async () => {
+  const restart = await afterFirstLine()
+  renameSync(file, `${file}.2`)
+  utimesSync(`${file}.2`, 0, 0)
+  for (const path of [`${file}.1`, file]) writeFileSync(path, `a line of ${path}\n`)
+  const run = await restart()
+  await expect(run.take(1)).rejects.toThrow('its lines after byte 6 cannot be found')
+  await run.stop().catch(() => undefined)
 })
 
 it('follows a file that is truncated and outgrows the offset between two reads', async () => {
@@ -66,18 +87,17 @@ it('follows a file that is truncated and outgrows the offset between two reads',
   await run.take(1)
   writeFileSync(file, 'a longer line\n')
   expect(await take(run, 1)).toEqual(['a longer line'])
-  expect(run.reports.statuses[0]).not.toContain('former file')
 })
 
-it('warns about lines that were appended and truncated while backpressure held the task up', async () => {
+it('fails at lines that were appended and truncated while backpressure held the task up', async () => {
   writeFileSync(file, 'early\n'.repeat(1_500))
-  await using run = await runSource(fileSource, { file, topic: 'lines' })
+  const run = await runSource(fileSource, { file, topic: 'lines' })
   await run.take(1)
   appendFileSync(file, 'unread\n'.repeat(50_000))
   await sleep(2_500)
   writeFileSync(file, 'new\n')
-  expect((await take(run, 1_500)).at(-1)).toBe('new')
-  expect(run.reports.statuses[0]).toContain('former file')
+  await expect(take(run, 1_500)).rejects.toThrow('cannot be found')
+  await run.stop().catch(() => undefined)
 })
 
 const ENCODINGS = {

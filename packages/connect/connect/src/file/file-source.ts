@@ -1,5 +1,4 @@
 import { encodingName, type InvalidText, textDecoder, textEncoding, VERSION } from '@millrace/base'
-import { hash } from 'node:crypto'
 import { type FileHandle, open, stat } from 'node:fs/promises'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import type { SourceConnector, SourceContext, SourceTask } from '../connector.ts'
@@ -7,6 +6,7 @@ import { pause } from '../pause.ts'
 import type { SourcePosition, SourceRecord } from '../record.ts'
 import { STRING } from '../schema.ts'
 import { LineFinder } from './line-finder.ts'
+import { findRotated, fingerprintOf, hasFingerprint, isHole, readHead } from './rotated-files.ts'
 
 const CONFIG = {
   file: { type: 'STRING', importance: 'HIGH', doc: 'The file to read. New lines are read as they are written.' },
@@ -37,8 +37,6 @@ const MAX_LINE_BYTES = 100 * 2 ** 20
  * recognized as part of the same line ending.
  */
 const LOOKBEHIND_BYTES = 2
-/** How many bytes at the start of a file identify it. Inode numbers do not: they are reused, and differ in a copy. */
-const FINGERPRINT_BYTES = 4096
 const CHARSET_FIX = 'Set file.charset to its encoding, such as windows-1252.'
 
 /**
@@ -102,7 +100,8 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
     await pause(POLL_MS, { signal: this.context.signal })
     if (!(await this.isReplaced())) return []
     // Read the old file once more before switching, because lines may have been appended in the meantime.
-    return (await this.read()) ? this.lines() : [await this.restart()]
+    if (await this.read()) return this.lines()
+    return performance.now() - this.caughtUpMs > MAX_UNWATCHED_MS ? this.openRotated() : [await this.restart()]
   }
 
   async stop(): Promise<void> {
@@ -121,14 +120,25 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
     return named !== null && named.size > 0 && (named.ino !== opened.ino || named.dev !== opened.dev)
   }
 
+  /** Continues in the former file, which may have grown before a rotation that the task did not watch. */
+  private async openRotated(): Promise<[]> {
+    const { file: path } = this.context.config
+    const rotated = this.fingerprint === null ? null : await findRotated(path, this.fingerprint)
+    if (rotated === null)
+      throw new Error(
+        `${path} was rotated or rewritten while the task was stopped or behind, and its lines after byte ${this.position} cannot be found. Look for them in the rotated files. To read the present file from its start, reset the connector's offsets.`,
+      )
+    await this.file?.close()
+    this.file = await open(rotated)
+    this.isRewritten = false
+    this.caughtUpMs = performance.now()
+    return []
+  }
+
   private async restart(): Promise<SourcePosition> {
     const { file: filename } = this.context.config
     const fields = { file: filename, position: this.position, bytesWithoutNewline: this.readEnd - this.position }
     this.context.log.warn(fields, 'file was truncated or replaced, and is read from its start')
-    if (performance.now() - this.caughtUpMs > MAX_UNWATCHED_MS)
-      this.context.warn(
-        `${filename} was rotated or rewritten while the task was stopped or behind. Any lines after byte ${this.position} of the former file were not read: look for them in the rotated files.`,
-      )
     await this.file?.close()
     this.fingerprint = null
     this.isRewritten = false
@@ -159,7 +169,7 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
     const size = Math.max(CHUNK_BYTES, length)
     const { bytesRead, buffer } = await this.file.read(Buffer.alloc(size), 0, size, end)
     // The check follows the read, so that no bytes of a file that was rewritten in between are accepted.
-    this.isRewritten = !(await this.readHead(this.file))
+    this.isRewritten = !(await this.checkHead(this.file))
     if (this.isRewritten) return false
     this.buffer = Buffer.concat([this.buffer, buffer.subarray(0, bytesRead)])
     if (bytesRead > 0) this.caughtUpMs = bytesRead < size ? performance.now() : -Infinity
@@ -168,15 +178,13 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
   }
 
   /** Updates the fingerprint. Returns false if the file does not match the previous one. */
-  private async readHead(file: FileHandle): Promise<boolean> {
-    const { bytesRead, buffer } = await file.read(Buffer.alloc(FINGERPRINT_BYTES), 0, FINGERPRINT_BYTES, 0)
-    const head = buffer.subarray(0, bytesRead)
-    const known = this.fingerprint
-    // A writer without O_APPEND keeps its position after a truncation, and leaves a hole before it.
-    const isHole = bytesRead === FINGERPRINT_BYTES && head.every((byte) => byte === 0)
-    if (known !== null && !isHole && known !== fingerprint(head.subarray(0, Number.parseInt(known, 10)))) return false
-    if (!isHole) this.head = head
-    this.fingerprint = fingerprint(head)
+  private async checkHead(file: FileHandle): Promise<boolean> {
+    const head = await readHead(file)
+    if (!isHole(head)) {
+      if (this.fingerprint !== null && !hasFingerprint(head, this.fingerprint)) return false
+      this.head = head
+    }
+    this.fingerprint = fingerprintOf(head)
     return true
   }
 
@@ -224,8 +232,4 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
       throw new Error(`${file} cannot be read: ${(cause as Error).message}. ${CHARSET_FIX}`, { cause })
     }
   }
-}
-
-function fingerprint(head: Buffer): string {
-  return `${head.length}:${hash('sha256', head, 'base64url').slice(0, 16)}`
 }
