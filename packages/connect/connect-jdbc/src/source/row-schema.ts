@@ -277,8 +277,8 @@ const GRANULARITY = 'timestamp.granularity'
 const AS_EXACT = `Set ${GRANULARITY}=adaptive.`
 
 /** Whether a column can have more digits than Kafka Connect's types, and the settings ask for Debezium's type then. */
-function hasMicros({ scale = 6 }: Column, config: SourceConfig): boolean {
-  return scale > 3 && config[GRANULARITY] === 'adaptive'
+function hasMicros({ scale = 0, keepsDigits }: Column, config: SourceConfig): boolean {
+  return (scale > 3 || keepsDigits === true) && config[GRANULARITY] === 'adaptive'
 }
 
 /** As in Debezium, a timestamp without a zone is counted as if it were in UTC. Infinity is the largest 64-bit value. */
