@@ -62,7 +62,8 @@ async function sinkOf(topic: string, rows: readonly string[], more: Readonly<Rec
   await fixture.client.admin.createTopic({ name: topic, partitions: 1 })
   await fixture.client.producer().sendAll(rows.map((value) => ({ topic, value })))
   const key = { 'pk.mode': 'record_value', 'pk.fields': 'id', 'delete.enabled': 'false' }
-  return fixture.copy(topic, { topics: topic, 'table.name.format': '${topic}', ...key, ...more })
+  const table = { 'table.name.format': '${topic}', 'rounding.enabled': 'true' }
+  return fixture.copy(topic, { topics: topic, ...table, ...key, ...more })
 }
 
 describe.skipIf(!HAS_SERVERS)('the verification of a sink', () => {

@@ -22,6 +22,8 @@ it('migrate copies a topic from an imitation of MSK with IAM', async () => {
   await using source = await createTestCluster({ imitate: 'msk-iam', topics })
   const from = propertiesFile(source)
   await using target = await createTestCluster({ http: true, properties: { 'migration.source.config': from } })
-  expect(await run(['migrate', 'start', '--from', from, ...connectTo(target)])).toMatchObject({ code: 0 })
+  expect(await run(['migrate', 'start', '--without-acls', '--from', from, ...connectTo(target)])).toMatchObject({
+    code: 0,
+  })
   expect(await target.records('orders', { count: 1 })).toMatchObject([{ value: 'one' }])
 })

@@ -15,7 +15,7 @@ test('a node keeps to its rate limit, and reports what the source has deleted me
   const page = async (path: string): Promise<unknown> => (await fetch(`${target.http[0]}${path}`)).json()
   await source.client.admin.createTopic({ name: 'orders' })
   await source.send('orders', [{ value: 'It takes hours to pay for this record. '.repeat(500) }])
-  await startMove(source.client, target.client, { topics: [] })
+  await startMove(source.client, target.client, { topics: [], withoutAcls: true })
   await expect.poll(() => page('/migration'), LONG_TIMEOUT).toMatchObject({ copies: [{ endOffset: 1, warning: null }] })
 
   for (const value of ['lost', 'lost, too', 'kept']) await source.send('orders', [{ value }])

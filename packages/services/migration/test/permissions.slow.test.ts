@@ -157,7 +157,9 @@ test('a source that shows neither its brokers nor all groups can be copied, and 
   expect(notes).toContainEqual(
     expect.objectContaining({ kind: 'blocks', message: expect.stringContaining('of-others') }),
   )
-  expect(await startMove(mover, target.client, { topics: [] })).toMatchObject({ created: ['orders'] })
+  expect(await startMove(mover, target.client, { topics: [], withoutAcls: true })).toMatchObject({
+    created: ['orders'],
+  })
   const [entries = []] = await target.client.admin.configs.describe([{ type: 'broker' }])
   expect(Number(entries.find(({ name }) => name === 'producer.id.first')?.value)).toBeGreaterThanOrEqual(2 ** 41)
 })
