@@ -25,6 +25,9 @@ declare const SINK_KEYS: {
   readonly 'batch.size': { type: 'INT'; doc: string };
   readonly 'delete.enabled': { type: 'BOOLEAN'; doc: string };
   readonly 'truncate.enabled': { type: 'BOOLEAN'; doc: string };
+  readonly 'truncate.shared.tables': { type: 'BOOLEAN'; doc: string };
+  readonly 'old.changes': { type: 'STRING'; doc: string };
+  readonly 'time.unit': { type: 'STRING'; doc: string };
   readonly 'progress.table': { type: 'STRING'; doc: string };
   readonly 'rounding.enabled': { type: 'BOOLEAN'; doc: string };
   readonly 'table.name.format': { type: 'STRING'; doc: string };

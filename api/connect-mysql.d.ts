@@ -12,11 +12,13 @@ export declare const mariadb: SourceConnector<{
   readonly 'table.exclude.list': { type: 'LIST'; doc: string };
   readonly 'column.include.list': { type: 'LIST'; doc: string };
   readonly 'column.exclude.list': { type: 'LIST'; doc: string };
+  readonly 'column.rules.optional': { type: 'BOOLEAN'; doc: string };
   readonly 'column.propagate.source.type': { type: 'LIST'; doc: string };
   readonly 'datatype.propagate.source.type': { type: 'LIST'; doc: string };
   readonly 'message.key.columns': { type: 'STRING'; doc: string };
   readonly 'tombstones.on.delete': { type: 'BOOLEAN'; doc: string };
   readonly 'skipped.operations': { type: 'LIST'; doc: string };
+  readonly 'reread.exclude.list': { type: 'LIST'; doc: string };
   readonly 'skip.messages.without.change': { type: 'BOOLEAN'; doc: string };
   readonly 'provide.transaction.metadata': { type: 'BOOLEAN'; doc: string };
   readonly 'heartbeat.interval.ms': { type: 'INT'; doc: string };
@@ -56,6 +58,7 @@ export declare const mariadb: SourceConnector<{
   readonly 'database.password': { type: 'PASSWORD'; doc: string };
   readonly 'database.server.id': { type: 'LONG'; doc: string };
   readonly 'database.ssl.mode': { type: 'STRING'; doc: string };
+  readonly 'database.local.writes.only': { type: 'BOOLEAN'; doc: string };
   readonly 'database.ssl.truststore': { type: 'STRING'; doc: string };
   readonly 'database.ssl.truststore.password': { type: 'STRING'; doc: string };
   readonly 'database.ssl.keystore': { type: 'STRING'; doc: string };
@@ -118,11 +121,13 @@ export declare const mysql: SourceConnector<{
   readonly 'table.exclude.list': { type: 'LIST'; doc: string };
   readonly 'column.include.list': { type: 'LIST'; doc: string };
   readonly 'column.exclude.list': { type: 'LIST'; doc: string };
+  readonly 'column.rules.optional': { type: 'BOOLEAN'; doc: string };
   readonly 'column.propagate.source.type': { type: 'LIST'; doc: string };
   readonly 'datatype.propagate.source.type': { type: 'LIST'; doc: string };
   readonly 'message.key.columns': { type: 'STRING'; doc: string };
   readonly 'tombstones.on.delete': { type: 'BOOLEAN'; doc: string };
   readonly 'skipped.operations': { type: 'LIST'; doc: string };
+  readonly 'reread.exclude.list': { type: 'LIST'; doc: string };
   readonly 'skip.messages.without.change': { type: 'BOOLEAN'; doc: string };
   readonly 'provide.transaction.metadata': { type: 'BOOLEAN'; doc: string };
   readonly 'heartbeat.interval.ms': { type: 'INT'; doc: string };
@@ -162,6 +167,7 @@ export declare const mysql: SourceConnector<{
   readonly 'database.password': { type: 'PASSWORD'; doc: string };
   readonly 'database.server.id': { type: 'LONG'; doc: string };
   readonly 'database.ssl.mode': { type: 'STRING'; doc: string };
+  readonly 'database.local.writes.only': { type: 'BOOLEAN'; doc: string };
   readonly 'database.ssl.truststore': { type: 'STRING'; doc: string };
   readonly 'database.ssl.truststore.password': { type: 'STRING'; doc: string };
   readonly 'database.ssl.keystore': { type: 'STRING'; doc: string };

@@ -17,11 +17,13 @@ declare const CONFIG: {
   readonly 'table.exclude.list': { type: 'LIST'; doc: string };
   readonly 'column.include.list': { type: 'LIST'; doc: string };
   readonly 'column.exclude.list': { type: 'LIST'; doc: string };
+  readonly 'column.rules.optional': { type: 'BOOLEAN'; doc: string };
   readonly 'column.propagate.source.type': { type: 'LIST'; doc: string };
   readonly 'datatype.propagate.source.type': { type: 'LIST'; doc: string };
   readonly 'message.key.columns': { type: 'STRING'; doc: string };
   readonly 'tombstones.on.delete': { type: 'BOOLEAN'; doc: string };
   readonly 'skipped.operations': { type: 'LIST'; doc: string };
+  readonly 'reread.exclude.list': { type: 'LIST'; doc: string };
   readonly 'skip.messages.without.change': { type: 'BOOLEAN'; doc: string };
   readonly 'provide.transaction.metadata': { type: 'BOOLEAN'; doc: string };
   readonly 'heartbeat.interval.ms': { type: 'INT'; doc: string };

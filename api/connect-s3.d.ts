@@ -47,6 +47,7 @@ declare const SINK_CONFIG: {
   readonly 'partition.field.format.path': { type: 'BOOLEAN'; doc: string };
   readonly 'path.format': { type: 'STRING'; doc: string };
   readonly 'partition.duration.ms': { type: 'LONG'; doc: string };
+  readonly 'topic.id.check': { type: 'BOOLEAN'; doc: string };
   readonly 'timestamp.extractor': { type: 'STRING'; doc: string };
   readonly 'timestamp.field': { type: 'STRING'; doc: string };
   readonly timezone: { type: 'STRING'; doc: string };

@@ -8,6 +8,12 @@ export interface ComparedColumn {
   readonly doubt?: (inTopic: string | null, inTable: string | null) => string | null;
 }
 
+export interface CompareOptions {
+  readonly signal: AbortSignal;
+  readonly hasNewKey: boolean;
+  readonly onProgress: (count: number) => void;
+}
+
 export interface ConfigContext {
   readonly properties: Properties;
   readonly signal: AbortSignal;
@@ -84,11 +90,6 @@ export interface KeyedRow {
   readonly row: RowImage;
 }
 
-export interface KeyWatch {
-  remove(keys: readonly Data[]): Promise<void>;
-  end(): Promise<void>;
-}
-
 export interface Logger {
   debug(fields: LogFields, event: string): void;
   info(fields: LogFields, event: string): void;
@@ -103,9 +104,6 @@ export interface OpenSourceTable {
   readonly example: SourceRecord;
   deletion(key?: Data): readonly SourceRecord[];
   rows(): AsyncIterable<readonly SourceRow[]>;
-  reread(locators: readonly string[] | null): Promise<void>;
-  watch(): Promise<KeyWatch>;
-  confirm?(): Promise<void>;
 }
 
 export declare const OPTIONAL_STRING: Schema;
@@ -267,6 +265,7 @@ export interface SourceContext<Config> extends TaskContext<Config> {
   reject(position: SourcePosition, error: unknown, mode?: FailureMode | null): void;
   offset(partition: SourceMap): Promise<SourceMap | null>;
   offsets(): Promise<readonly SourcePosition[]>;
+  compare(table: string, options: CompareOptions): Promise<TableComparison>;
 }
 
 export type SourceMap = Readonly<Record<string, string | number | bigint | boolean | null>>;
@@ -312,6 +311,7 @@ export interface SourceRun extends AsyncDisposable {
 
 export interface SourceRunOptions extends HarnessOptions {
   readonly offsets?: readonly SourcePosition[];
+  readonly topics?: SourceRecord[];
 }
 
 export interface SourceTable {
@@ -329,14 +329,23 @@ export interface SourceTask<Config> {
 export interface SourceVerifier {
   tables(): Promise<readonly SourceTable[]>;
   visibility(): Promise<Wait>;
-  delivery(): Promise<Wait>;
-  readonly repairProblem: string | null;
+  delivery(table?: string): Promise<Wait>;
+  repairRequest?(tables: readonly string[]): SourcePosition;
   readonly placeholder?: string;
   readonly comparedJson?: (text: string) => string;
   close(): Promise<void>;
 }
 
 export declare const STRING: Schema;
+
+export interface TableComparison extends AsyncDisposable {
+  readonly rows: number;
+  readonly counts: Readonly<Record<'surplus' | 'missing' | 'changed', number>>;
+  surplusKeys(): AsyncIterable<readonly Data[]>;
+  locators(options: {
+    readonly withMissing: boolean;
+  }): AsyncIterable<readonly string[]>;
+}
 
 export interface TaskContext<Config> {
   readonly config: Config;

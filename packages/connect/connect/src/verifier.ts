@@ -65,6 +65,7 @@ export interface OpenSourceTable {
 
 /** Options of `SourceContext.compare`. */
 export interface CompareOptions {
+  /** Ends the comparison early. */
   readonly signal: AbortSignal
   /** Whether the table's key has changed, so that equal values in other key fields are not the same key. */
   readonly hasNewKey: boolean

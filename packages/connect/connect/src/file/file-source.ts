@@ -66,7 +66,7 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
   private context!: SourceContext<ConfigOf<typeof CONFIG>>
   private file: FileHandle | null = null
   /** The first bytes of the file. */
-  private head = Buffer.alloc(0)
+  private head: Buffer = Buffer.alloc(0)
   /** The length and hash of the file's start. Offsets of Kafka's connector and of earlier releases lack it. */
   private fingerprint: string | null = null
   /** Whether the open file no longer begins with the bytes that were read. */
