@@ -6,7 +6,7 @@ import { TableStates } from '@millrace/cdc'
 import type { Properties, SourcePosition, SourceRecord, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import type { Connection, RowDataPacket } from 'mysql2/promise'
-import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { assert, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { valueOf } from '../../cdc/test/records.ts'
 import { drawOf } from '../../connect/test/draw.ts'
 import { batchSeeds } from '../../connect/test/random-batches.ts'
@@ -176,7 +176,7 @@ class Scenario {
   }
 
   private async compare(run: SourceRun): Promise<void> {
-    expect(run.reports.statuses[0]).not.toContain('warning')
+    assert.notInclude(run.reports.statuses[0] ?? '', 'warning')
     for (const table of this.tables)
       if (!table.isExcluded) table.judge(await this.rowsOf(table), this.repaired.has(table))
   }

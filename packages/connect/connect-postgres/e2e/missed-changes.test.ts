@@ -111,7 +111,9 @@ describe.skipIf(!HAS_SERVERS)('a topic that misses changes', () => {
     await using database = await open()
     const offsets = await debeziumGap(database)
     await database.sql.query("SELECT pg_create_logical_replication_slot(current_database(), 'pgoutput')")
-    await runUntil(await database.read(READER, { offsets }), 'the topic of public.items may lack changes')
+    await using run = await database.read(READER, { offsets })
+    await commitUntil(run, () => run.reports.statuses[0]?.startsWith('reading changes') === true)
+    await expect.poll(() => run.reports.statuses[0]).toContain('the topic of public.items may lack changes')
   })
 
   it('gets the rows of a table that was created while the task was stopped, also with no_data', async () => {
@@ -258,14 +260,12 @@ describe.skipIf(!HAS_SERVERS)('a topic that misses changes', () => {
     const own = { 'connector.class': 'postgres', 'reread.exclude.list': delivery === null ? '.*' : '' }
     await create(worker, 'shop', { ...database.properties, ...READER, ...own })
     const get = (path: string) => async () => JSON.stringify(await ask(worker, 'GET', `/connectors/shop/${path}`))
-    const verify = async (query = ''): Promise<string> =>
-      (await fetch(`${worker.url}/connectors/shop/verify${query}`, { method: 'POST' })).text()
+    const verify = async (): Promise<string> =>
+      (await fetch(`${worker.url}/connectors/shop/verify?repair=${delivery === null}`, { method: 'POST' })).text()
     await expect.poll(get('status'), { interval: 200 }).toContain('reading changes')
     await database.sql.query(REPLACE)
-    if (delivery === null) {
-      await expect.poll(get('status'), { interval: 200 }).toContain(STALE)
-      expect(await verify('?repair=true')).toContain('"result":"equal"')
-    } else await expect.poll(() => verify(), { interval: 500 }).toContain('"result":"equal"')
+    await expect.poll(get('status'), { interval: 200 }).toContain(delivery === null ? STALE : '')
+    await expect.poll(verify, { interval: 500 }).toContain('"result":"equal"')
     await expect.poll(get('offsets'), { interval: 200 }).not.toContain('stale_table')
     await expect.poll(get('status'), { interval: 200 }).not.toContain('public.items')
   })

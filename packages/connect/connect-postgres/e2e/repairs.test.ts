@@ -53,6 +53,7 @@ describe.skipIf(!HAS_SERVERS)('with default settings, a topic equals its table',
       await using run = await streaming(await database.read())
       await database.sql.query(migration)
       await expectRepaired(database, run)
+      expect(eventsIn(database.topics, TOPIC)).toContain('t')
     },
   )
 

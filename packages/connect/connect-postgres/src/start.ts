@@ -201,8 +201,8 @@ async function checkUnprovenSlot(position: Position, slot: Slot | null, deps: St
 }
 
 /**
- * Handles a slot that has advanced although the connector has no offset. After a restore of the Kafka cluster the topics
- * lack changes. After a reset of the offsets, nothing tells which tables were replaced or unpublished before it.
+ * Handles a slot that has advanced although the connector has no offset. After a restore of the Kafka cluster the
+ * topics lack changes. After a reset of the offsets, nothing tells which tables were replaced or unpublished before it.
  */
 async function checkLostOffset(deps: StartDeps, { confirmed }: Slot): Promise<void> {
   const { offset, publications } = deps

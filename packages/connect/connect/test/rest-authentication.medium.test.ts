@@ -112,14 +112,13 @@ it.each([
   [{ 'rest.allow.http': 'true' }, /Anyone who reaches/],
   [{ 'rest.users': 'ada' }, /Passwords would reach the REST API on http:\/\/:0 without TLS/],
   [{ 'rest.users': 'ada', 'rest.anonymous': 'true' }, /Passwords would reach/],
-  [{ 'rest.anonymous': 'true' }, null],
-  [{ 'rest.users': 'ada', 'rest.allow.http': 'true' }, null],
-])('a listener on a network address with %j is refused with %s', (settings, problem) => {
+  [{ 'rest.anonymous': 'true' }, /^accepted$/],
+  [{ 'rest.users': 'ada', 'rest.allow.http': 'true' }, /^accepted$/],
+])('a listener on a network address with %j: %s', async (settings, outcome) => {
   for (const key of ['listeners', 'admin.listeners']) {
     const given = { ...settings, [key]: 'http://:0', 'security.protocol': 'SASL_PLAINTEXT' }
     const { config } = readWorkerConfig(workerProperties(['127.0.0.1:9092'], given))
-    const create = (): unknown => new RestServer({ config } as RestWorker, null)
-    if (problem === null) expect(create).not.toThrow()
-    else expect(create).toThrow(problem)
+    const creating = Promise.try(() => new RestServer({ config } as RestWorker, null))
+    expect(await creating.then(() => 'accepted', String)).toMatch(outcome)
   }
 })

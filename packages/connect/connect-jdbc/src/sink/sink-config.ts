@@ -181,7 +181,7 @@ export interface SinkSettings {
   readonly keyFields: readonly string[]
   readonly deletes: boolean
   readonly truncates: boolean
-  /** Whether a change of a row that the sink cannot identify is rejected, because no setting asks to skip or append it. */
+  /** Whether a change of an unidentified row is rejected, because no setting asks to skip or append it. */
   readonly refusesUnkeyed: boolean
   readonly truncatesShared: boolean
   readonly rounds: boolean

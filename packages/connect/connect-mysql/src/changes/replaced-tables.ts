@@ -43,8 +43,8 @@ type Records = AsyncGenerator<readonly SourceRecord[], void, void>
  * Resynchronizes a topic with its table after a statement changed rows without logging row events. It emits a truncate
  * event, then the table's current rows.
  *
- * The rows are normally left to a repair, while streaming continues. Streaming pauses only if the table has no key, or if
- * the preceding snapshot missed the table.
+ * The rows are normally left to a repair, while streaming continues. Streaming pauses only if the table has no key, or
+ * if the preceding snapshot missed the table.
  */
 export class ReplacedTables {
   private readonly deps: ReplacedDeps
@@ -71,7 +71,7 @@ export class ReplacedTables {
     }
     const isSkipped = !writesTruncates(context.config)
     const isChosen = snapshotFilter(context.config, events)(change)
-    // If rows were only removed, a repair finds them. Only a truncate event makes it necessary to read the others again.
+    // If rows were only removed, a repair finds them. Only after a truncate event must the others be read again.
     const needsRows = kind !== 'created' && (kind !== 'reduced' || !isSkipped)
     if (hadTable && isSkipped) states.mark(table, kind === 'reduced' ? 'partition' : 'former')
     if (needsRows && !isChosen) states.mark(table, hadTable ? 'missed' : 'unread', EXCLUDED)
@@ -101,7 +101,7 @@ export class ReplacedTables {
     if (rows !== null && (rows !== 'altered' || (await hasRows(catalog, path)))) states.mark(path.join('.'), rows)
   }
 
-  /** Leaves the rows of a table with a key to a repair, which reads them in chunks while streaming continues. */
+  /** Leaves the rows of a table with a key to a repair, which reads them while streaming continues. */
   private markUnread(path: Path): void {
     const { states } = this.deps
     states.forgetRead(path.join('.'))

@@ -14,7 +14,7 @@ export interface StartOptions {
   readonly topics: readonly string[]
   /** A prefix for the names of the mirror topics. */
   readonly prefix?: string
-  /** Copies topics from a cluster with ACLs even if this cluster has no authorizer, so that every client can read them. */
+  /** Copies topics from a cluster with ACLs even if this one has no authorizer, so that anyone can read them. */
   readonly withoutAcls?: boolean
 }
 
