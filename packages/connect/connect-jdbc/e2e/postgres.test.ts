@@ -27,7 +27,7 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
     await database.query("INSERT INTO guided VALUES (1, '2020-01-02 03:04:05.678901Z')")
     const own = { 'connection.url': database.url, 'table.whitelist': 'guided' }
     await using run = await runSource(jdbcSource, { ...settings, ...own })
-    expect(await run.take(1)).toMatchObject([{ value: { value: { updated_at: '2020-01-02T03:04:05.678901' } } }])
+    expect(await run.take(1)).toMatchObject([{ value: { value: { updated_at: 1_577_934_245_678_901 } } }])
   })
 
   it('adds a column with its default although a lock timeout has delayed it', async () => {

@@ -68,10 +68,7 @@ class SqliteDatabase implements Database {
   async target(table: TableName): Promise<readonly Column[] | null> {
     const columns = await this.describe(table)
     const loose = this.looseColumns(table)
-    return (
-      columns?.map((column) => ({ ...column, keepsDigits: true, ...(loose.has(column.name) && { isLoose: true }) })) ??
-      null
-    )
+    return columns?.map((column) => ({ ...column, ...(loose.has(column.name) && { isLoose: true }) })) ?? null
   }
 
   async constraints({ schema, name }: TableName): Promise<Constraints> {
@@ -290,6 +287,7 @@ function toColumn({ name, type, notnull, pk, hidden }: Record<string, unknown>):
     kind,
     isOptional: Number(notnull) === 0 && !isRowId,
     isAutomatic: isRowId,
+    keepsDigits: true as const,
     ...(Number(hidden) > HIDDEN && { isComputed: true as const }),
   }
   if (kind === 'decimal' && digits !== undefined) return { ...base, size: Number(digits), scale: Number(scale) }

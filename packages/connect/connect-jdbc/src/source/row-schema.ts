@@ -164,7 +164,7 @@ function conversion(column: Column, config: SourceConfig): Conversion {
       }
     case 'time':
       if (hasMicros(column, config)) return LONG_TIME.conversion
-      return { type: 'int32', name: TIME, version: 1, decode: timeOfDay, larger: LONG_TIME }
+      return { type: 'int32', name: TIME, version: 1, decode: timeOfDay(config), larger: LONG_TIME }
     case 'timestamp':
     case 'instant':
       if (hasMicros(column, config)) return MICRO_TIMESTAMP
@@ -243,10 +243,14 @@ function toEpochDays({ ms }: Instant): number {
 }
 
 /** Returns milliseconds since midnight. In MySQL, the result can be negative or exceed one day. */
-function timeOfDay(value: ReadValue, report: ReportLoss): number {
-  const micros = parseClock(String(value))
-  if (micros % 1_000 !== 0) report(`A time loses its microseconds. ${AS_EXACT}`, GRANULARITY)
-  return Math.trunc(micros / 1_000)
+function timeOfDay(config: SourceConfig): Conversion['decode'] {
+  // The other granularities ask for more digits, although they apply only to timestamps.
+  const chosenBy = config[GRANULARITY] === 'connect_logical' ? GRANULARITY : undefined
+  return (value, report) => {
+    const micros = parseClock(String(value))
+    if (micros % 1_000 !== 0) report(`A time loses its microseconds. ${AS_EXACT}`, chosenBy)
+    return Math.trunc(micros / 1_000)
+  }
 }
 
 /**
