@@ -44,8 +44,7 @@ export function columnValues(shape: ColumnShape, config: MySqlConfig): ColumnVal
   const typed: Schema = Object.freeze({ ...plain, ...(shape.isOptional && { optional: true }) })
   const toValue = (raw: unknown, report?: ReportLoss): unknown => {
     if (raw !== INVALID_DATE) return raw === null ? null : convert(raw, report)
-    if (!shape.isOptional)
-      report?.('An invalid date, such as 0000-00-00, becomes the default. Allow NULL in the column.')
+    report?.('An invalid date, such as 0000-00-00, becomes null or the default. Replace it with NULL or a valid date.')
     return null
   }
   const byDefault = defaultValue(type, shape.default, (text) => toValue(parse(text)))
