@@ -64,8 +64,7 @@ export async function readNextChunk(
     if (isRetriable(error)) throw error
     if (error instanceof TableLocked) {
       log.info({ table, reason: error.message }, 'the incremental snapshot is waiting for a locked table')
-      snapshot.notBefore = performance.now() + LOCKED_MS
-      return
+      return snapshot.postpone(LOCKED_MS)
     }
     log.warn({ table, reason: (error as Error).message }, 'the incremental snapshot skips a table')
     snapshot.skip()

@@ -175,12 +175,17 @@ export class IncrementalSnapshot {
 
   /** Discards the current chunk because its watermarks did not appear in the log. It is read again later. */
   missWatermarks(): void {
-    this.window = null
-    this.notBefore = performance.now() + NO_WATERMARKS_MS
+    this.postpone(NO_WATERMARKS_MS)
     this.log.warn(
       { table: this.table },
       'the incremental snapshot is waiting because its watermarks are missing from the log; the signaling table must be published, and needs a key with insert_delete',
     )
+  }
+
+  /** Reads the current chunk again later. Its window is dropped, because no high watermark may ever close it. */
+  postpone(ms: number): void {
+    this.window = null
+    this.notBefore = performance.now() + ms
   }
 
   /** The remaining tables, the current one first. */
