@@ -2,6 +2,7 @@
 
 export function customersConnector(database: URL): Record<string, string> {
   const name = database.pathname.slice(1)
+  const sslMode = database.searchParams.get('sslmode')
   return {
     'connector.class': 'postgres',
     'database.hostname': database.hostname,
@@ -9,12 +10,10 @@ export function customersConnector(database: URL): Record<string, string> {
     'database.user': decodeURIComponent(database.username),
     'database.password': decodeURIComponent(database.password),
     'database.dbname': name,
+    ...(sslMode !== null && { 'database.sslmode': sslMode }),
     'slot.name': name,
     'table.include.list': 'public.customers',
     'topic.prefix': 'shop',
-    // After a restore or failover, the cluster may have lost changes that PostgreSQL no longer retains. In that case,
-    // take a new snapshot instead of stopping.
-    'snapshot.mode': 'when_needed',
     // Unwrap each change event to a plain row, and route it to the topic `customers` instead of
     // `shop.public.customers`.
     transforms: 'row,route',

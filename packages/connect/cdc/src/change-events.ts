@@ -1,23 +1,27 @@
 import {
   type ConfigProblem,
   type Logger,
-  type LossContext,
-  Losses,
+  exactTypes,
   type Properties,
   type Schema,
   type SourceContext,
   type SourceMap,
   type SourcePosition,
   type SourceRecord,
+  type SourceRemoval,
   valueProblems,
 } from '@millrace/connect'
 import { ColumnRules, isRule } from './column-rules.ts'
 import { type EventConfig, SELECT_OVERRIDES } from './config.ts'
 import { Heartbeats } from './heartbeats.ts'
 import type { ClosedWindow } from './incremental-snapshot.ts'
-import { createFilter, compilePattern, topicName } from './names.ts'
+import type { NameLister } from './missing-tables.ts'
+import { createFilter, compilePattern, splitName, topicName } from './names.ts'
+import { ProtectedColumns } from './protected-columns.ts'
 import { SignalTable } from './signals.ts'
 import { TableEvents, type EventSettings, Clock } from './table-events.ts'
+import type { TableStates } from './table-states.ts'
+import { TopicNames } from './topic-names.ts'
 import { Transactions, type TransactionStart } from './transactions.ts'
 import type { Column, Row, Table } from './types.ts'
 
@@ -29,12 +33,19 @@ export interface EventOptions {
   readonly source: Schema
   readonly log: Logger
   /** The task's table states, which are told of each truncate event. */
-  readonly states?: EventSettings['states']
+  readonly states?: Pick<TableStates<unknown>, 'onTruncated' | 'mark' | 'saveWith'>
   /**
    * The task context, which decides whether to skip a change that cannot be converted. If there is no context,
    * conversion errors are always thrown.
    */
-  readonly context?: Pick<SourceContext<unknown>, 'reject'> & LossContext
+  readonly context?: Pick<SourceContext<unknown>, 'reject'>
+}
+
+interface StartOptions {
+  readonly offsets: readonly SourcePosition[]
+  /** Lists the names of the database. The columns of a table must be in their order. */
+  readonly listNames: NameLister<'table' | 'column'>
+  readonly includes: (path: Table['path']) => boolean
 }
 
 /** Converts database changes to Debezium change events. Each task has one instance. */
@@ -42,9 +53,14 @@ export class ChangeEvents {
   readonly signals: SignalTable
   /** Whether `table.include.list` and `table.exclude.list` capture a table. The signaling table is always captured. */
   readonly includes: (path: Table['path']) => boolean
+  /** Whether settings without a value stand for exact types. Topics from before version 0.5 keep their types. */
+  hasExactTypes = true
+  private typesOffset: SourcePosition | null = null
   private readonly options: EventOptions
   private readonly settings: EventSettings
   private readonly heartbeats: Heartbeats
+  private readonly topics: TopicNames
+  private readonly protectedColumns: ProtectedColumns
 
   /** Throws if a setting is invalid; `eventProblems` reports which one. */
   constructor(options: EventOptions) {
@@ -56,6 +72,8 @@ export class ChangeEvents {
     this.signals = signals
     this.includes = includes
     this.heartbeats = new Heartbeats(config)
+    this.topics = new TopicNames(config)
+    this.protectedColumns = new ProtectedColumns(config, properties)
     const transactionTopic = topicName([prefix, config['topic.transaction']].join(delimiter))
     this.settings = {
       config,
@@ -69,13 +87,44 @@ export class ChangeEvents {
       hasTombstones: config['tombstones.on.delete'],
       transactions: config['provide.transaction.metadata'] ? new Transactions(transactionTopic) : null,
       clock: new Clock(),
-      losses: options.context && Losses.of(options.context),
+      properties,
     }
   }
 
-  /** Builds the schemas of a table. Cache the result until the table's structure changes. */
+  /** Restores what the offsets record about tables, and checks it against the database. Call this before `table`. */
+  async start({ offsets, listNames, includes }: StartOptions): Promise<void> {
+    const { topics, protectedColumns } = this
+    const { states, config } = this.options
+    for (const { records } of [topics, protectedColumns]) records.restore(offsets)
+    const tables = (await listNames('table', Number.MAX_SAFE_INTEGER)).map(splitName).filter(includes)
+    const server = config['topic.prefix']
+    const own = offsets.filter(({ sourcePartition }) => sourcePartition['server'] === server)
+    const types = exactTypes(own, { server })
+    this.hasExactTypes = types !== null
+    this.typesOffset = own.length === 0 ? types : null
+    for (const path of topics.start(tables))
+      if (own.length > 0) states?.mark(path.join('.'), 'unread', 'its topic name was also that of another table')
+    await protectedColumns.start(listNames)
+  }
+
+  /** Puts the offsets that record facts about tables before the items, as `TableStates.saveWith` does. */
+  saveWith<Item>(items: readonly Item[]): readonly (Item | SourcePosition | SourceRemoval)[] {
+    if (items.length === 0) return items
+    const facts = [this.topics, this.protectedColumns].flatMap(({ records }) => records.takeChanges())
+    if (this.typesOffset !== null) facts.unshift(this.typesOffset)
+    this.typesOffset = null
+    const rest = this.options.states?.saveWith(items) ?? items
+    return facts.length === 0 ? rest : [...facts, ...rest]
+  }
+
+  /**
+   * Builds the schemas of a table. Cache the result until the table's structure changes. Throws if its records could
+   * expose a masked or excluded column.
+   */
   table(table: Table): TableEvents {
-    return new TableEvents(table, this.settings)
+    const columns = table.columns.map(({ name }) => name)
+    if (columns.length > 0) this.protectedColumns.check(table.path.join('.'), columns)
+    return new TableEvents(table, this.topics.of(table.path), this.settings)
   }
 
   /**
@@ -105,17 +154,20 @@ export class ChangeEvents {
 
   /** Converts a chunk of an incremental snapshot to records. Call it when the chunk's window has closed. */
   *windowRecords(
-    { path, events, rows, errors = [], isRemoval = false }: ClosedWindow,
+    { path, events, rows, errors = [], surplus = [] }: ClosedWindow,
     { source, sourcePartition, offsetWith }: WindowPosition,
   ): Generator<SourceRecord, void, void> {
     // Report errors before emitting any row, so that the offset never moves past a row that fails the task.
     for (const error of errors) this.failed(error, { sourcePartition, sourceOffset: { table: path.join('.') } })
+    for (const key of surplus) {
+      const sourceOffset = offsetWith({})
+      yield* events.removal(key, { source, sourcePartition, sourceOffset, previousOffset: sourceOffset })
+    }
     for (const { row, progress } of rows) {
       const sourceOffset = offsetWith(progress)
       const position = { sourcePartition, sourceOffset, previousOffset: sourceOffset }
       try {
-        if (isRemoval) yield* events.records({ operation: 'd', before: row, after: null, source, ...position })
-        else yield* events.records({ operation: 'r', before: null, after: row, source, ...position })
+        yield* events.records({ operation: 'r', before: null, after: row, source, ...position })
       } catch (error) {
         this.failed(error, position)
       }
@@ -173,6 +225,7 @@ export function eventProblems(config: EventConfig, properties: Properties): read
         message: `${excluded} and ${included} are mutually exclusive. Set only one of them.`,
       })
   }
+  check('reread.exclude.list', () => compilePattern(config['reread.exclude.list']))
   check('message.key.columns', () => keyColumns(config['message.key.columns']))
   check('signal.data.collection', () => new SignalTable(config))
   for (const [key, list] of Object.entries(properties))

@@ -4,10 +4,11 @@ import {
   NOTHING,
   type Schema,
   type SourceRecord,
-  type Losses,
+  lossReporter,
+  type Properties,
   type ReportLoss,
 } from '@millrace/connect'
-import { adjustFieldName, adjustSchemaName, topicName, type Pattern } from './names.ts'
+import { adjustFieldName, adjustSchemaName, type Pattern } from './names.ts'
 import { isSame, type CapturedColumn, rowMaker } from './rows.ts'
 import { envelopeSchema, struct } from './schemas.ts'
 import type { Change, Column, Operation, Row, Table } from './types.ts'
@@ -36,7 +37,7 @@ export interface EventSettings {
   readonly hasTombstones: boolean
   readonly transactions: Transactions | null
   readonly clock: Clock
-  readonly losses: Losses | undefined
+  readonly properties: Properties
 }
 
 /** Converts the changes of one table version to records. Its schemas are built once. */
@@ -56,13 +57,15 @@ export class TableEvents {
   /** The NOT NULL columns. */
   private required: readonly string[] = []
   private readonly columnCount: number
+  /** Whether the table has no key, so that only a truncate event can remove its rows. */
+  private readonly isKeyless: boolean
 
-  constructor(table: Table, settings: EventSettings) {
-    const { config } = settings
+  constructor(table: Table, topic: string, settings: EventSettings) {
     this.settings = settings
     this.name = table.path.join('.')
-    this.topic = topicName([config['topic.prefix'], ...table.path].join(config['topic.delimiter']))
+    this.topic = topic
     this.columnCount = table.columns.length
+    this.isKeyless = table.key.length === 0
     this.keyColumns = settings.keyOf(table)
     for (const column of this.keyColumns) settings.rules.checkKey(table.path, column)
     this.capturedKey = this.keyColumns.map((column) => this.captureColumn(column, column.schema))
@@ -95,9 +98,19 @@ export class TableEvents {
     return this.event('u', key, change)
   }
 
+  /** The records that delete a key, which may be one from before a change of the table's key. */
+  removal(key: Data, change: Omit<Change, 'operation' | 'before' | 'after'>): readonly SourceRecord[] {
+    const fields = key.value as Row
+    const isCurrent = key.schema === this.keySchema || isSame(key.schema, this.keySchema)
+    const before = Object.fromEntries(
+      this.captured.map(({ column, field }) => [column, isCurrent ? fields[field] : undefined]),
+    )
+    return this.deletion(key, { ...change, operation: 'd', before, after: null })
+  }
+
   /** Returns the reporter for a column's inexact values, if the column appears in the records of a task. */
   lossReporter(column: string): ReportLoss | undefined {
-    return this.columns.has(column) ? this.settings.losses?.reporter(`${this.name}.${column}`) : undefined
+    return this.columns.has(column) ? lossReporter(this.settings.properties, `${this.name}.${column}`) : undefined
   }
 
   private schemaName(end: string): string {
@@ -105,6 +118,11 @@ export class TableEvents {
   }
 
   private buildSchemas(captured: readonly CapturedColumn[]): void {
+    for (const [field, own] of Map.groupBy(captured, (part) => part.field))
+      if (own.length > 1)
+        throw new Error(
+          `The columns ${own.map(({ column }) => column).join(' and ')} of ${this.name} would share the field ${field}. Set field.name.adjustment.mode=avro_unicode.`,
+        )
     const row = struct(this.schemaName('Value'), toFields(captured), { optional: true })
     this.captured = captured
     this.envelope = envelopeSchema(this.schemaName('Envelope'), row, this.settings.source)
@@ -162,6 +180,7 @@ export class TableEvents {
   }
 
   private truncation(change: Change): readonly SourceRecord[] {
+    if (this.settings.config['skipped.operations'] === null && !this.isKeyless) return []
     const records = this.event('t', NOTHING, change)
     if (records.length > 0) this.settings.states?.onTruncated(this.name)
     return records

@@ -96,13 +96,20 @@ export const CONFIG = {
     group: 'Documents',
     doc: 'Write maps with string keys as objects, not as arrays of objects with the fields key and value.',
   },
+  'topic.id.check': {
+    type: 'BOOLEAN',
+    default: true,
+    importance: 'LOW',
+    group: 'Documents',
+    doc: 'Fail if topic IDs cannot be stored in the index. Without them, records of a recreated topic can be lost.',
+  },
   'behavior.on.null.values': {
     type: 'STRING',
-    default: 'fail',
+    default: null,
     oneOf: ['ignore', 'delete', 'fail'],
     importance: 'LOW',
     group: 'Documents',
-    doc: 'How to handle a tombstone (a record with a key and a null value): ignore it, delete the document, or treat it as invalid.',
+    doc: 'How to handle a tombstone (a record with a key and a null value): ignore it, delete the document, or treat it as invalid. Default: delete, or fail for a data stream.',
   },
   'drop.invalid.message': {
     type: 'BOOLEAN',

@@ -27,7 +27,7 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
     await database.query("INSERT INTO guided VALUES (1, '2020-01-02 03:04:05.678901Z')")
     const own = { 'connection.url': database.url, 'table.whitelist': 'guided' }
     await using run = await runSource(jdbcSource, { ...settings, ...own })
-    expect(await run.take(1)).toMatchObject([{ value: { value: { updated_at: '2020-01-02T03:04:05.678901' } } }])
+    expect(await run.take(1)).toMatchObject([{ value: { value: { updated_at: 1_577_934_245_678_901 } } }])
   })
 
   it('adds a column with its default although a lock timeout has delayed it', async () => {
@@ -76,15 +76,13 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
       await run.stop()
       return run.reports.statuses.join()
     }
-    const strict = { 'strict.guards.enable': 'true' }
-    expect((await outcome({})).includes('warning: The sequence')).toBe(isCached)
     expect(
-      await outcome(strict).then(
+      await outcome({}).then(
         () => false,
         (error) => String(error).includes('CACHE 1'),
       ),
     ).toBe(isCached)
-    expect(await outcome({ ...strict, 'open.transactions.wait': 'false' })).not.toContain('warning')
+    expect(await outcome({ 'open.transactions.wait': 'false' })).not.toContain('warning')
   })
 
   it('fails at a row that it cannot convert, or skips only that row', async () => {

@@ -21,7 +21,7 @@ export const CONFIG = {
   },
   'database.ssl.mode': {
     type: 'STRING',
-    default: 'preferred',
+    default: null,
     oneOf: [
       'preferred',
       'disabled',
@@ -35,7 +35,12 @@ export const CONFIG = {
       'verify-full',
     ],
     importance: 'MEDIUM',
-    doc: 'Whether connections use TLS (preferred: if the server supports it), and whether certificates are verified.',
+    doc: 'Whether connections use TLS (preferred: if the server supports it), and whether certificates are verified. Default: required, or preferred for a loopback address.',
+  },
+  'database.local.writes.only': {
+    type: 'BOOLEAN',
+    default: false,
+    doc: 'Accept a replica or Galera node that does not log replicated changes, because all captured tables are written on it.',
   },
   'database.ssl.truststore': {
     type: 'STRING',
@@ -66,7 +71,7 @@ export const CONFIG = {
   'database.exclude.list': { type: 'LIST', default: [], doc: 'Regular expressions for the databases to exclude.' },
   'snapshot.mode': {
     type: 'STRING',
-    default: 'initial',
+    default: 'when_needed',
     oneOf: [
       'initial',
       'always',
@@ -129,13 +134,13 @@ export const CONFIG = {
   'time.precision.mode': { ...EVENT_KEYS['time.precision.mode'], default: 'adaptive_time_microseconds' },
   'bigint.unsigned.handling.mode': {
     type: 'STRING',
-    default: 'long',
+    default: null,
     oneOf: ['long', 'precise'],
-    doc: 'Represent BIGINT UNSIGNED as int64, where values from 2^63 become negative, or as Decimal, which is exact.',
+    doc: 'Represent BIGINT UNSIGNED as int64, where values from 2^63 become negative, or as Decimal, which is exact. Default: precise, or for a connector that began with long, a rejection of such values.',
   },
   'enable.time.adjuster': {
     type: 'BOOLEAN',
-    default: true,
+    default: false,
     doc: 'Convert two-digit years: 0 to 69 become 2000 to 2069, and 70 to 99 become 1970 to 1999.',
   },
   'unavailable.value.placeholder': {

@@ -10,9 +10,9 @@ export const CONFIG = {
   'database.dbname': { type: 'STRING', importance: 'HIGH', doc: 'The database to capture.' },
   'database.sslmode': {
     type: 'STRING',
-    default: 'prefer',
+    default: null,
     oneOf: ['disable', 'allow', 'prefer', 'require', 'verify-ca', 'verify-full'],
-    doc: 'Whether connections use TLS and certificates are verified, as in libpq.',
+    doc: 'Whether connections use TLS and certificates are verified, as in libpq. Default: require, or prefer for a loopback address.',
   },
   'database.sslrootcert': { type: 'STRING', default: null, doc: 'A file with the trusted CA certificates.' },
   'database.sslcert': { type: 'STRING', default: null, doc: 'A file with the client certificate.' },
@@ -58,10 +58,10 @@ export const CONFIG = {
   'schema.exclude.list': { type: 'LIST', default: [], doc: 'Regular expressions for the schemas to exclude.' },
   'snapshot.mode': {
     type: 'STRING',
-    default: 'initial',
+    default: 'when_needed',
     oneOf: ['initial', 'always', 'initial_only', 'no_data', 'never', 'when_needed'],
     importance: 'MEDIUM',
-    doc: 'When to take a snapshot: at the first start, at every start, once and then stop, never, or when changes are missing.',
+    doc: 'When to take a snapshot: at the first start, at every start, once and then stop, never, or at the first start and when changes are missing.',
   },
   'snapshot.select.statement.overrides': {
     type: 'STRING',
@@ -76,9 +76,9 @@ export const CONFIG = {
   },
   'interval.handling.mode': {
     type: 'STRING',
-    default: 'numeric',
+    default: null,
     oneOf: ['numeric', 'string'],
-    doc: 'Represent intervals in microseconds, at 30.4375 days per month, or as exact strings, such as P1Y2M3DT4H5M6.78S.',
+    doc: 'Represent intervals in microseconds, at 30.4375 days per month, or as exact strings, such as P1Y2M3DT4H5M6.78S. Default: string, or for a connector that began with numeric, a rejection of months.',
   },
   'money.fraction.digits': { type: 'SHORT', default: 2, min: 0, doc: 'The scale of money values.' },
   'unavailable.value.placeholder': {

@@ -24,11 +24,6 @@ export function capturedTables(
   return tables.filter(({ path, hasTopic }) => hasTopic && includes(path) && !events.signals.has(path))
 }
 
-/** Whether topics get truncate events. */
-export function hasTruncations(config: PostgresConfig): boolean {
-  return !config['skipped.operations'].includes('t')
-}
-
 /** Whether `snapshot.mode` asks for the rows that a table has when the connector begins to capture it. */
 export function wantsRows(config: PostgresConfig): boolean {
   return config['snapshot.mode'] !== 'no_data' && config['snapshot.mode'] !== 'never'
@@ -47,7 +42,7 @@ const NAMES = {
   schema: `SELECT DISTINCT nspname AS name ${FROM} ${WHERE} ORDER BY 1`,
   table: `SELECT nspname || '.' || relname AS name ${FROM} ${WHERE} ORDER BY 1`,
   column: `SELECT nspname || '.' || relname || '.' || attname AS name ${FROM} JOIN pg_attribute ON attrelid = pg_class.oid
-    ${WHERE} AND attnum > 0 AND NOT attisdropped ORDER BY 1`,
+    ${WHERE} AND attnum > 0 AND NOT attisdropped ORDER BY nspname, relname, attnum`,
 }
 
 export function missingTables(config: PostgresConfig): MissingTables<keyof typeof LISTS> {

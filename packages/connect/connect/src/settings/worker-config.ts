@@ -122,6 +122,16 @@ export const WORKER_CONFIG = {
     default: [],
     doc: 'Users of the cluster who may use the REST API. They must authenticate.',
   },
+  'rest.anonymous': {
+    type: 'BOOLEAN',
+    default: false,
+    doc: 'Serve the REST API on a network address without rest.users. Anyone who reaches it has the rights of the worker.',
+  },
+  'rest.allow.http': {
+    type: 'BOOLEAN',
+    default: false,
+    doc: 'Accept the passwords of rest.users on a network address without TLS, as behind a proxy that terminates HTTPS.',
+  },
   'admin.listeners': {
     type: 'LIST',
     default: null,
@@ -165,8 +175,8 @@ export const WORKER_CONFIG = {
   },
   'strict.guards.enable': {
     type: 'BOOLEAN',
-    default: false,
-    doc: 'Let all connectors refuse what can lose data, unless a connector sets this itself. Specific to Millrace.',
+    default: true,
+    doc: 'It has no effect: connectors always refuse what can lose data.',
   },
   'topic.creation.enable': {
     type: 'BOOLEAN',
@@ -269,7 +279,6 @@ const RESTRICTIVE: readonly string[] = [
   'admin.listeners',
   'connector.client.config.override.policy',
   'plugin.discovery',
-  'strict.guards.enable',
   'topic.creation.enable',
   'topic.tracking.allow.reset',
 ]
