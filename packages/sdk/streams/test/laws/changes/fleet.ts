@@ -89,6 +89,13 @@ export class Fleet implements AsyncDisposable {
     if (own.length > 0) await groups.removeMembers(this.name, own)
   }
 
+  async abortTransactions(): Promise<void> {
+    const { transactions } = this.cluster.client.admin
+    const open = (await transactions.list({ states: ['Ongoing'] })).map(({ transactionalId }) => transactionalId)
+    const own = open.filter((id) => id.startsWith(`${this.name}-`))
+    if (own.length > 0) await transactions.fenceProducers(own)
+  }
+
   /** Returns the `seq` of each row in each worker's global table. */
   async globalRows(): Promise<string[]> {
     const rows: string[] = []

@@ -6,7 +6,8 @@ import { Random } from '../../model/random.ts'
 import { MemoryDisk } from '../../run/memory-disk.ts'
 import { Fleet, type SchemaName, type Version } from './fleet.ts'
 import { drawPlan, type Plan, planAsText, valueSchemaOf } from './plan.ts'
-import { PARTITIONERS, type Producer, Traffic } from './traffic.ts'
+import { GLOBAL } from './steps.ts'
+import { isStream, PARTITIONERS, type Producer, SPELLINGS, Traffic } from './traffic.ts'
 import { awaitResults, compareResults, type VerdictOptions } from './verdict.ts'
 import type { WorkerProcess } from './worker-process.ts'
 
@@ -50,6 +51,8 @@ export async function checkChanges(cluster: TestCluster, seed: number, options: 
     await admin.deleteTopics(topics.filter((topic) => topic.split(/[.-]/)[0] === `law${seed}`))
   }
 }
+
+type Change = () => Promise<void>
 
 /** Ends a run at its first violation. */
 class Violation extends Error {}
@@ -101,12 +104,13 @@ class Life {
       await this.startWorker()
       await this.settle()
       for (let left = ROUNDS; left > 0; left--) await this.round()
+      if (plan.traits.includes('transactions')) await this.holdTransaction()
       await this.finish()
     } catch (error) {
       report.violations.push(error instanceof Violation ? error.message : `${(error as Error).stack}`)
-      if (this.fleet.error?.includes('Rename the application')) await this.renameApplication()
     } finally {
       await this.fleet[Symbol.asyncDispose]()
+      await this.traffic[Symbol.asyncDispose]()
     }
     return report
   }
@@ -115,22 +119,77 @@ class Life {
   private async round(): Promise<void> {
     const { random, traffic, plan } = this
     const isStopped = random.chance(0.4)
+    const having = (trait: Plan['traits'][number], ...changes: Change[]): Change[] =>
+      plan.traits.includes(trait) ? changes : []
+    const [grow, evolve] = [() => this.addPartitions(), () => this.evolve()]
     const changes = [
-      ...(plan.traits.includes('partitions') ? [() => this.addPartitions(), () => this.addPartitions()] : []),
-      ...(plan.evolving.length > 0
-        ? [() => this.evolve(), () => this.evolve(), () => this.evolve(), () => this.rollBack()]
-        : []),
-      ...(plan.traits.includes('partitioners') ? [() => this.changePartitioner()] : []),
+      ...having('partitions', grow, grow, () => grow().then(grow)),
+      ...(plan.evolving.length > 0 ? [evolve, evolve, evolve, () => this.rollBack()] : []),
+      ...having('partitioners', () => this.changePartitioner()),
+      ...having('spellings', () => this.changeSpelling()),
+      ...having('clocks', () => this.useWrongClock()),
       () => this.replaceWorker(),
     ]
+    if (plan.traits.includes('resets') && random.chance(0.3)) await this.skipRecord()
     await traffic.send()
     if (isStopped) for (const process of this.fleet.processes) await this.end(process)
     for (let left = random.int(1, 3); left > 0; left--) {
       await random.pick(changes)()
       await traffic.send()
     }
-    if (isStopped) await this.startWorker()
+    if (isStopped && plan.traits.includes('resets')) await this.resetOffsets()
+    if (this.fleet.processes.length === 0) await this.startWorker()
     await this.settle()
+  }
+
+  /** Stops the application when it has processed everything, and makes it skip the next record of a stream. */
+  private async skipRecord(): Promise<void> {
+    if (this.traffic.streams.length === 0) return
+    const producer = this.random.pick(this.traffic.streams)
+    const topic = `${this.name}.${producer.topic}`
+    for (const process of this.fleet.processes) await this.end(process)
+    await this.traffic.sendUnwanted(producer)
+    const offset = this.traffic.ends.get(`${topic}/0`) ?? 0
+    this.tell(`an operator skips a record of ${producer.topic}`)
+    await this.cluster.client.admin.groups.alterOffsets(this.name, [{ topic, partition: 0, offset }])
+    await this.startWorker()
+  }
+
+  /** Replays a table from its beginning, or sets the offsets of a stream to those that the group shows. */
+  private async resetOffsets(): Promise<void> {
+    const { groups } = this.cluster.client.admin
+    const { topic: input } = this.random.pick(this.plan.producers)
+    // A worker that was killed may have left a transaction open, whose offsets would replace the new ones.
+    await this.fleet.abortTransactions()
+    const shown = (await groups.offsets(this.name)).filter(({ topic }) => topic === `${this.name}.${input}`)
+    if (shown.length === 0 || input === GLOBAL) return
+    this.tell(`an operator ${isStream(input) ? 'sets the present offsets of' : 'replays'} ${input}`)
+    await groups.alterOffsets(
+      this.name,
+      shown.map(({ topic, partition, offset }) => ({ topic, partition, offset: isStream(input) ? offset : 0 })),
+    )
+  }
+
+  private async useWrongClock(): Promise<void> {
+    if (this.traffic.streams.length === 0) return
+    const producer = this.random.pick(this.traffic.streams)
+    this.tell(`${producer.topic} gets records from a wrong clock`)
+    await this.traffic.sendWithWrongClock(producer)
+  }
+
+  private async holdTransaction(): Promise<void> {
+    if (this.traffic.streams.length === 0) return
+    const producer = this.random.pick(this.traffic.streams)
+    this.tell(`a transaction stays open in one partition of ${producer.topic}`)
+    await this.traffic.sendInLongTransaction(producer)
+    await this.settle()
+  }
+
+  private async changeSpelling(): Promise<void> {
+    const producer = this.random.pick(this.plan.producers)
+    producer.spelling = this.random.pick(SPELLINGS.filter((other) => other !== producer.spelling))
+    this.tell(`${producer.topic} now has ${producer.spelling} keys`)
+    await this.traffic.send()
   }
 
   private async addPartitions(): Promise<void> {
@@ -267,15 +326,6 @@ class Life {
     await fleet.readToEnd()
     const faults = compareResults(this.verdictOptions(true))
     if (faults.length > 0) throw new Violation(summarize(faults))
-  }
-
-  /** Follows the advice of a release that refuses added partitions, to show what it leads to. */
-  private async renameApplication(): Promise<void> {
-    await this.fleet[Symbol.asyncDispose]()
-    this.fleet = await this.openFleet(`${this.name}.renamed`)
-    await this.fleet.start(this.version, new MemoryDisk('renamed'))
-    const faults = await awaitResults(this.verdictOptions(false))
-    if (faults.length > 0) this.report.violations.push(`after the advised renaming: ${summarize(faults)}`)
   }
 
   private verdictOptions(isComplete: boolean): VerdictOptions {

@@ -13,6 +13,8 @@ export interface LineageOptions {
   readonly part: 'key' | 'value'
   /** The first names of the fields that hold the content. */
   readonly essential: readonly string[]
+  /** Whether the first of these fields is written as a 64-bit ID. Only for JSON keys. */
+  readonly hasLongIds?: boolean
 }
 
 /** A format whose values stand for a few positive integers, which are the same in every version. */
@@ -25,6 +27,7 @@ export interface Codec {
 }
 
 const PROPOSALS = 30
+const LONG_IDS = 2n ** 62n
 
 export class Lineage {
   readonly language: Language
@@ -76,7 +79,7 @@ export class Lineage {
   codec(registry: SchemaRegistry, version: number): Codec {
     const shape = this.shape(version)
     const essential = shape.fields.filter(({ id }) => id <= LAST_ESSENTIAL).toSorted((a, b) => a.id - b.id)
-    return {
+    const codec: Codec = {
       format: formatOf(registry, this.language, shape),
       write: (content, earlier) =>
         earlier === undefined ? this.record(shape.fields, content) : { ...earlier, ...this.record(essential, content) },
@@ -89,6 +92,7 @@ export class Lineage {
         )
       },
     }
+    return this.options.hasLongIds === true ? withLongIds(codec, (essential[0] as Field).name) : codec
   }
 
   private shape(version: number): Shape {
@@ -160,6 +164,17 @@ export class Lineage {
   private innerRecord({ id, type, hasAlternative }: Field, found: Data | undefined): unknown {
     if (type !== 'record') return found?.[type === 'list' ? 0 : 'entry']
     return hasAlternative && this.language === 'avro' ? found?.[`Part${id}`] : found
+  }
+}
+
+function withLongIds({ format, write, read }: Codec, field: string): Codec {
+  return {
+    format,
+    write: (content) => ({ ...write(content), [field]: LONG_IDS + BigInt(content[0] ?? 0) }),
+    read(data) {
+      const id = Number(BigInt(data[field] as bigint | number) - LONG_IDS)
+      return read({ ...data, [field]: write([id])[field] })
+    },
   }
 }
 

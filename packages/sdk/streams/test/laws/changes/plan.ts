@@ -5,13 +5,32 @@ import type { FleetOptions, SchemaName } from './fleet.ts'
 import { LANGUAGES } from './languages.ts'
 import { Lineage } from './lineage.ts'
 import { drawSteps, stepAsText, type Topic, topicsOf } from './steps.ts'
-import { isStream, PARTITIONERS, type Producer } from './traffic.ts'
+import { isStream, PARTITIONERS, type Producer, SPELLINGS } from './traffic.ts'
 
 /**
- * The chance of each thing that can happen in a run: added partitions, changed schemas of values and of keys, producers
- * with different partitioners, and killed workers. A seed gets only some of them, so that one fault hides no other.
+ * The chance of each thing that can happen in a run. A seed gets only some of them, so that one fault hides no other.
  */
-const CHANCES = { partitions: 0.55, values: 0.65, keys: 0.35, partitioners: 0.3, kills: 0.5 }
+const CHANCES = {
+  /** Inputs get partitions, and need not begin with the same number. */
+  partitions: 0.55,
+  /** The schemas of values change. */
+  values: 0.5,
+  /** The schemas of keys change. */
+  keys: 0.25,
+  /** Producers use different partitioners, or none. */
+  partitioners: 0.4,
+  /** Keys are JSON, which producers spell differently. */
+  spellings: 0.2,
+  /** Keys are JSON with 64-bit IDs. */
+  digits: 0.1,
+  /** Some event times are hours ahead. */
+  clocks: 0.25,
+  /** A transaction stays open for longer than the idle timeout. */
+  transactions: 0.15,
+  /** An operator changes the offsets of the group. */
+  resets: 0.35,
+  kills: 0.5,
+}
 type Trait = keyof typeof CHANCES
 export const TRAITS = Object.keys(CHANCES) as readonly Trait[]
 
@@ -44,7 +63,7 @@ export function drawPlan(options: PlanOptions): Plan {
   const evolving = used.filter((schema) => traits.includes(schema === 'key' ? 'keys' : 'values'))
   // Without transactions, a kill counts records twice by design.
   const guarantee = random.chance(0.3) && !traits.includes('kills') ? 'atLeastOnce' : 'exactlyOnce'
-  const run = { guarantee, standbys: random.pick([0, 0, 1]), strictGuards: random.chance(0.5) } as const
+  const run = { guarantee, standbys: random.pick([0, 0, 1]) } as const
   return { traits, steps, lineages, producers, used, evolving, run }
 }
 
@@ -52,9 +71,12 @@ export function valueSchemaOf(topic: Topic): SchemaName {
   return isStream(topic) ? 'event' : 'row'
 }
 
-export function planAsText({ steps, used, lineages, producers, run }: Plan): string[] {
-  const topics = producers.map(({ topic, partitions, partitioner }) => `${topic} ${partitions} by ${partitioner}`)
+export function planAsText({ traits, steps, used, lineages, producers, run }: Plan): string[] {
+  const topics = producers.map(
+    ({ topic, partitions, partitioner, spelling }) => `${topic} ${partitions} by ${partitioner} (${spelling})`,
+  )
   return [
+    `traits: ${traits.join(', ')}`,
     ...steps.map(stepAsText),
     `formats: ${used.map((schema) => `${schema} ${lineages[schema].language}`).join(', ')}`,
     `partitions: ${topics.join(', ')}`,
@@ -69,19 +91,22 @@ function drawLineage({ name, random, registry }: PlanOptions, schema: SchemaName
     subject: `${name}-${schema}`,
     language: random.pick([...withSchemas, ...(needsSchema ? [] : LANGUAGES)]),
   }
-  if (schema === 'key') return new Lineage(registry, random, { ...common, part: 'key', essential: ['id', 'zone'] })
-  return new Lineage(registry, random, { ...common, part: 'value', essential: ['seq', 'amount', 'ref'] })
+  if (schema !== 'key')
+    return new Lineage(registry, random, { ...common, part: 'value', essential: ['seq', 'amount', 'ref'] })
+  const hasLongIds = traits.includes('digits')
+  const language = hasLongIds || traits.includes('spellings') ? 'json' : common.language
+  return new Lineage(registry, random, { ...common, language, hasLongIds, part: 'key', essential: ['id', 'zone'] })
 }
 
 function drawProducers(
   { random, registry }: PlanOptions,
   { steps, lineages, traits }: Pick<Plan, 'steps' | 'lineages' | 'traits'>,
 ): Producer[] {
-  // Topics that are joined must start with the same number of partitions.
-  const [partitions, common] = [random.int(1, 3), random.pick(['murmur2', ...PARTITIONERS] as const)]
+  const [partitions, common] = [random.int(1, 3), random.pick(['murmur2', 'murmur2', 'crc32'] as const)]
   return [...new Set(steps.flatMap(topicsOf))].map((topic) => ({
     topic,
-    partitions,
+    partitions: traits.includes('partitions') && random.chance(0.3) ? random.int(1, 4) : partitions,
+    spelling: traits.includes('spellings') ? random.pick(SPELLINGS) : 'compact',
     partitioner: traits.includes('partitioners') ? random.pick(PARTITIONERS) : common,
     key: lineages.key.codec(registry, 0),
     value: lineages[valueSchemaOf(topic)].codec(registry, 0),

@@ -1,4 +1,5 @@
 // The steps of the generated applications, each beside the plain code that gives its results.
+import { type RecordHeader, text } from '@millrace/client'
 import {
   type App,
   count,
@@ -76,6 +77,8 @@ interface Kind {
 }
 
 export const MINUTE_MS = 60_000
+/** The header with the event time of a stream's record. */
+export const TIME_HEADER = 'time'
 
 export function keyContent(id: number): number[] {
   return [id, 1 + (id % 3)]
@@ -319,15 +322,17 @@ export function modelOf(step: Step, history: History): Result[] {
 /** Builds an application that writes the results of all steps to the topic `NAME.out`, with the step's name as key. */
 export function appOf(name: string, prefix: string, steps: readonly Step[], codecs: Codecs): App {
   const { key, event, row } = codecs
-  const app = streams(name, { idle: '1h' })
+  const app = streams(name)
   const idOf = (data: Data): number => key.read(data)[0] as number
   const keyOf = (id: number): Data => key.write(keyContent(id))
   const rows = { key: key.format, value: row.format }
   const table = once((topic: TableTopic) => app.table(`${prefix}.${topic}`, { ...rows, name: topic }))
   const global = once((topic: TableTopic) => app.globalTable(`${prefix}.${topic}`, rows))
+  const at = (_: Data, headers: readonly RecordHeader[]): number =>
+    Number(text.decode(headers.find((header) => header.key === TIME_HEADER)?.value ?? new Uint8Array()))
   const stream = once(
     (topic: StreamTopic) =>
-      app.stream(`${prefix}.${topic}`, { key: key.format, value: event.format }) as Stream<Data, Data>,
+      app.stream(`${prefix}.${topic}`, { key: key.format, value: event.format, at }) as Stream<Data, Data>,
   )
   for (const step of steps) {
     const input = (): Stream<Data, Data> => {
