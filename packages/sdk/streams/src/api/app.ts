@@ -1,3 +1,4 @@
+import { MillraceError } from '@millrace/base'
 import type { Format, RecordHeader } from '@millrace/client'
 import { text } from '@millrace/client'
 import { any, checkOptions, optionNames } from '../arguments.ts'
@@ -5,8 +6,8 @@ import { type Duration, positiveMs } from '../duration.ts'
 import { describeAsText, type Description } from '../graph/describe.ts'
 import { diagram } from '../graph/diagram.ts'
 import { buildTopology, type Topology } from '../graph/topology.ts'
-import type { TimestampExtractor, Input, SourceNode } from '../graph/node.ts'
-import { checkApp, type VersionCheck } from '../run/versions/check-version.ts'
+import { HASHES, type Input, type Partitioner, type SourceNode, type TimestampExtractor } from '../graph/node.ts'
+import { checkApp, type VersionCheck, withTopicCheck } from '../run/versions/check-version.ts'
 import { describeWithSchemas } from '../run/versions/schema-check.ts'
 import type { CheckOptions, RunOptions } from '../run/options.ts'
 import { PROCESS } from '../run/process-world.ts'
@@ -33,7 +34,21 @@ export interface TableOptions<K, V> {
   readonly value?: Format<V>
 }
 
-export interface NamedTableOptions<K, V> extends TableOptions<K, V> {
+/** The options of an input whose keys the tasks share. */
+export interface InputOptions<K, V> extends TableOptions<K, V> {
+  /**
+   * Declares how all producers of the topic choose partitions, so that each task reads only its own. By default, every
+   * worker reads all partitions, which is right for any producer.
+   *
+   * - `murmur2` (Java), `crc32` (librdkafka), `fnv1a` (Sarama), `kafkajs-legacy`: every key is checked. A key in
+   *   another partition, or an added partition, stops the worker until you remove the declaration.
+   * - `custom`: keys are not checked, and state is kept per partition. Added partitions get tasks of their own, or stop
+   *   the worker if the topic feeds state directly.
+   */
+  readonly partitioner?: Partitioner
+}
+
+export interface NamedTableOptions<K, V> extends InputOptions<K, V> {
   /**
    * The name of the table's state store. If you change the name, the table is reloaded from its topic. Default: the
    * topic's name.
@@ -41,7 +56,7 @@ export interface NamedTableOptions<K, V> extends TableOptions<K, V> {
   readonly name?: string
 }
 
-export interface StreamOptions<K, V> extends TableOptions<K, V> {
+export interface StreamOptions<K, V> extends InputOptions<K, V> {
   /**
    * The source of each record's event time: `timestamp` for the record's timestamp (the default), `arrival` for the
    * time of processing, or a function that extracts the time from the value.
@@ -53,8 +68,8 @@ export interface StreamOptions<K, V> extends TableOptions<K, V> {
 const AS_READ = { isRekeyed: false, hasKeyFormat: true }
 const APP = optionNames<AppOptions>({ idle: any })
 const TABLE = optionNames<TableOptions<unknown, unknown>>({ key: any, value: any })
-const NAMED_TABLE = optionNames<NamedTableOptions<unknown, unknown>>({ key: any, value: any, name: any })
-const STREAM = optionNames<StreamOptions<unknown, unknown>>({ key: any, value: any, at: any })
+const NAMED_TABLE = optionNames<NamedTableOptions<unknown, unknown>>({ key: any, value: any, name: any, partitioner: any })
+const STREAM = optionNames<StreamOptions<unknown, unknown>>({ key: any, value: any, at: any, partitioner: any })
 
 /**
  * Creates an application. Its name is the group ID of its workers and the prefix of its internal topics, so it must not
@@ -94,8 +109,9 @@ export class App {
   ): Stream<K | null, V> {
     checkOptions('app.stream', STREAM, options)
     const { key, value } = resolveFormats(options)
+    const { partitioner } = options
     const at = (options.at ?? 'timestamp') as TimestampExtractor
-    const inputs = [topic].flat().map((name) => this.source(name, 'stream', { key, value, at }))
+    const inputs = [topic].flat().map((name) => this.source(name, 'stream', { key, value, at, partitioner }))
     const [first] = inputs
     const [keyTopic] = [topic].flat()
     const input =
@@ -107,7 +123,7 @@ export class App {
   table<V = Uint8Array, K = string>(topic: string, options: NamedTableOptions<K, V> = {}): Table<K, V> {
     checkOptions('app.table', NAMED_TABLE, options)
     const formats = resolveFormats(options)
-    const input = this.source(topic, 'table', { ...formats, at: 'timestamp' })
+    const input = this.source(topic, 'table', { ...formats, at: 'timestamp', partitioner: options.partitioner })
     const origin = { ...AS_READ, ...formats, input, keyTopic: topic }
     return new Table(this.builder, storedTable(this.builder, origin, { name: options.name ?? topic, topic }))
   }
@@ -152,11 +168,13 @@ export class App {
   describe(as: 'svg'): string
   describe(as: 'json'): Description
   describe(as: 'text' | 'svg' | 'json' = 'text'): string | Description {
-    const description = describeWithSchemas(this.topology())
+    const topology = this.topology()
+    const description = withTopicCheck(describeWithSchemas(topology), topology)
     return as === 'json' ? description : as === 'svg' ? diagram(description) : describeAsText(description)
   }
 
-  private source(topic: string, role: SourceNode['role'], decoding: Pick<SourceNode, 'key' | 'value' | 'at'>): Input {
+  private source(topic: string, role: SourceNode['role'], decoding: Pick<SourceNode, 'key' | 'value' | 'at' | 'partitioner'>): Input {
+    checkPartitioner(topic, decoding)
     return this.builder.add({
       kind: 'source',
       name: this.builder.uniqueName(`read ${topic}`),
@@ -165,6 +183,21 @@ export class App {
       ...decoding,
     })
   }
+}
+
+function checkPartitioner(topic: string, { key, partitioner }: Pick<SourceNode, 'key' | 'partitioner'>): void {
+  if (partitioner === undefined || partitioner === 'custom') return
+  if (!HASHES.includes(partitioner))
+    throw new MillraceError(
+      'CONFIG_INVALID',
+      `the partitioner of ${topic} must be ${HASHES.join(', ')} or custom, not ${JSON.stringify(partitioner)}`,
+    )
+  if (key.schemaIds !== undefined)
+    throw new MillraceError(
+      'CONFIG_INVALID',
+      `the partitioner of ${topic} cannot be checked, because each schema gives a key other bytes`,
+      { fix: "Remove the option partitioner, or set it to 'custom' if the key schema never changes." },
+    )
 }
 
 function resolveFormats<K, V>({ key, value }: TableOptions<K, V>): Required<TableOptions<K, V>> {

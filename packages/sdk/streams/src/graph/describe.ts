@@ -160,7 +160,7 @@ function describeNode(node: Node): NodeDescription {
     type: node.kind === 'source' ? 'read' : 'write',
     topic: node.topic,
     inputs,
-    settings: {},
+    settings: node.kind === 'source' && node.partitioner ? { partitioner: node.partitioner } : {},
     stores,
     reads: [],
   }

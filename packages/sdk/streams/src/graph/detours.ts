@@ -7,6 +7,7 @@
 import type { Description } from './describe.ts'
 import type { Incompatibility } from './incompatibilities.ts'
 import type { Detour, Input, Node } from './node.ts'
+import { keyGroups } from './placement.ts'
 import { buildTopology, dependencies, type Topology } from './topology.ts'
 
 /** Removes the detours without which the stored version runs, and lists them in `bypassed`. */
@@ -61,22 +62,19 @@ function inOrder(nodes: readonly Node[]): Node[] {
   return [...sorted]
 }
 
-/** Returns the steps that run on several partitions without their detours. Those that may be right only warn. */
-export function findMisaligned(
-  { parts, bypassed = [] }: Topology,
-  counts: ReadonlyMap<string, number>,
-  { strictGuards = false }: { readonly strictGuards?: boolean },
-): Record<'refusals' | 'warnings', Incompatibility[]> {
-  const found = { refusals: [] as Incompatibility[], warnings: [] as Incompatibility[] }
+/** Refuses the steps that run on several partitions without their detours, unless the user vouches for the producers. */
+export function findMisaligned({ parts, bypassed = [] }: Topology, counts: ReadonlyMap<string, number>): Incompatibility[] {
+  const refusals: Incompatibility[] = []
   for (const [step, detours] of Map.groupBy(bypassed, (detour) => detour.step)) {
-    const { sources = [] } = parts.find(({ steps }) => steps.some(({ name }) => name === step)) ?? {}
+    const { sources = [] } = keyGroups(parts).find(({ steps }) => steps.some(({ name }) => name === step)) ?? {}
     if (sources.every(({ topic }) => counts.get(topic) === 1)) continue
     const isRequired = detours.some((detour) => detour.isRequired)
-    found[isRequired || strictGuards ? 'refusals' : 'warnings'].push({
+    if (!isRequired && sources.some(({ partitioner }) => partitioner === 'custom')) continue
+    refusals.push({
       step,
       why: `${step} ${isRequired ? 'misses' : 'may miss'} rows in other partitions: it was started by a release that did not repartition for different key formats or for the option key`,
-      fix: `Rename ${step} and the stateful steps after it, and add their old names to dropState: its input is then repartitioned.${isRequired ? '' : ' If both key formats write the same bytes, pass the same format object to both sides instead.'}`,
+      fix: `Rename ${step} and the stateful steps after it, and add their old names to dropState: its input is then repartitioned.${isRequired ? '' : " If both key formats write the same bytes, pass the same format object to both sides instead. If the producers put each record into the partition of its row, set partitioner: 'custom' for the inputs."}`,
     })
   }
-  return found
+  return refusals
 }

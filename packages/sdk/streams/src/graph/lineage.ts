@@ -1,5 +1,7 @@
 import type { Description, NodeDescription } from './describe.ts'
 
+const COMMUTATIVE: ReadonlySet<string> = new Set(['count', 'sum', 'avg', 'min', 'max'])
+
 /** Traces what the state of each step is computed from. */
 export class Lineage {
   /** The stateful steps, by name. */
@@ -71,6 +73,18 @@ export class Lineage {
       ...this.walk(changes, (node) => (isTable(node) ? [] : this.successors(node))),
     ])
     return [...reached].filter((node) => node.stores.length > 0 && !isTable(node))
+  }
+
+  /**
+   * Whether results depend on the order in which the records of a key are read from a topic. They do not if all records
+   * end in commutative aggregates, or in joins that pair them by their times.
+   */
+  dependsOnOrder(topic: string): boolean {
+    return this.downstream([topic], ({ stores }) => stores.length === 0).some((node) =>
+      node.stores.length === 0
+        ? node.type === 'write' && !this.repartitions.has(node.topic ?? '')
+        : node.type !== 'join' && node.kinds?.split(', ').every((kind) => COMMUTATIVE.has(kind)) !== true,
+    )
   }
 
   /**

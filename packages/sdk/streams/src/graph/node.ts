@@ -39,6 +39,12 @@ export type TimestampExtractor =
   | 'arrival'
   | ((value: unknown, headers: readonly RecordHeader[]) => number | Date)
 
+/** The hash functions of Java, librdkafka, Sarama and KafkaJS 1. */
+export const HASHES = ['murmur2', 'crc32', 'fnv1a', 'kafkajs-legacy'] as const
+
+/** How producers choose the partition of a key. With `custom`, a key belongs to whichever partition they choose. */
+export type Partitioner = (typeof HASHES)[number] | 'custom'
+
 export interface SourceNode {
   readonly kind: 'source'
   readonly name: string
@@ -55,6 +61,8 @@ export interface SourceNode {
   readonly key: Format<unknown>
   readonly value: Format<unknown>
   readonly at: TimestampExtractor
+  /** The partitioner that the application declares for the producers of an input topic. */
+  readonly partitioner?: Partitioner | undefined
   /** For a repartition topic: how long the steps upstream of it delay their results. */
   readonly delayMs?: number | undefined
 }

@@ -28,7 +28,8 @@ export function buildOutline({ application, parts, globalTables, internalTopics,
     const role = kind === 'repartition' ? kind : undefined
     const common = { name: node.name, topic, ...FORMATS, ...(node.detour && { detour: node.detour }) }
     const [input] = node.inputs
-    if (input === undefined) return { ...common, kind: 'source', role: role ?? 'stream', at: 'timestamp' }
+    const partitioner = node.settings['partitioner'] as SourceNode['partitioner']
+    if (input === undefined) return { ...common, kind: 'source', role: role ?? 'stream', at: 'timestamp', partitioner }
     return {
       ...common,
       kind: 'sink',

@@ -1,54 +1,45 @@
 // Which task has the state of a key. docs/internals/streams-partitions.md explains the design.
+import type { Partitioner, SinkNode, SourceNode, StepNode } from './node.ts'
 import { dependencies, connectedComponents, type SubTopology, storesOf, type Topology } from './topology.ts'
-import type { SinkNode, SourceNode, StepNode } from './node.ts'
-
-export const PARTITIONERS = ['murmur2', 'crc32', 'fnv1a', 'kafkajs-legacy'] as const
-export type Partitioner = (typeof PARTITIONERS)[number]
 
 /** The function that maps the keys of a topic to the tasks that have their state. Its fields are persisted. */
-export interface Placement {
-  /** The number of tasks that share the keys. It never changes. */
+export interface KeyFunction {
+  /** The number of tasks that share the keys. */
   readonly partitions: number
+  readonly partitioner: Partitioner
   /**
-   * Absent until the first key has been seen. With `unknown`, a key belongs to whichever partition its producer has
-   * chosen, so the topic cannot grow.
+   * What is hashed. By default, that is the key's own bytes.
+   *
+   * - `json`: these bytes without whitespace, and with their fields sorted by name.
+   * - `decoded`: the decoded key as a state store encodes it.
+   * - A number: the decoded key as the registry schema with this ID encodes it.
    */
-  readonly partitioner?: Partitioner | 'unknown'
-  /**
-   * What is hashed if the bytes of a key name their schema: the key as the schema with this ID encodes it, or as JSON.
-   * By default, the key's own bytes are hashed.
-   */
-  readonly encoding?: number | 'json'
-  /** A key with null for each value, if the order of its fields matters in that encoding and is not alphabetical. */
+  readonly encoding?: 'json' | 'decoded' | number
+  /** A key with null for each value, if the fields are hashed in its order instead. */
   readonly fields?: unknown
-  /** Whether keys can be outside the partitions of their tasks, so that each task reads all partitions. */
-  readonly isScattered?: boolean
-  /** Set if the topic was scattered only to keep its keys in order, so that no `encoding` was chosen. */
-  readonly isForOrder?: boolean
-  /** Set if this only records the partition count, so that growth is noticed. Any later proposal replaces it. */
-  readonly isProvisional?: boolean
+  /** Whether JSON is hashed as Python writes it, with spaces after separators and with only ASCII characters. */
+  readonly isSpaced?: boolean
+  readonly isAscii?: boolean
 }
 
-/** The placement of each topic that feeds state, or has once done so, by its `placedAs`. */
+/** What an application records about one topic. Its fields are persisted. */
+export interface Placement extends KeyFunction {
+  /** Counts the placements that the topic has had. Releases before 0.5 wrote none. */
+  readonly generation?: number
+  /** Set if the application has declared the partitioner, so that each task reads only its own partition. */
+  readonly isDeclared?: boolean
+}
+
+/** The placement of each topic that has or once had one, by its `placedAs`. */
 export type TopicPlacements = Readonly<Record<string, Placement>>
-
-/** Applies a worker's proposal. The first decision stays, so all workers agree however their proposals interleave. */
-export function withProposal(placements: TopicPlacements, proposal: TopicPlacements): TopicPlacements {
-  const merged = Object.entries(proposal).map(([topic, proposed]): [string, Placement] => {
-    const first = placementOf(placements, topic) ?? proposed
-    const isOpen =
-      first.partitioner === undefined && first.partitions === proposed.partitions && !proposed.isProvisional
-    const { isScattered: _, ...decided } = isOpen ? proposed : first
-    const isScattered = (first.isScattered ?? proposed.isScattered) === true && decided.partitioner !== 'unknown'
-    return [topic, isScattered ? { ...decided, isScattered } : decided]
-  })
-  return { ...placements, ...Object.fromEntries(merged) }
-}
 
 /** Looks up a topic, which may have a name such as `constructor`. */
 export function placementOf(placements: TopicPlacements | undefined, topic: string): Placement | undefined {
-  const found = placements !== undefined && Object.hasOwn(placements, topic) ? placements[topic] : undefined
-  return found?.isProvisional === true ? undefined : found
+  return placements !== undefined && Object.hasOwn(placements, topic) ? placements[topic] : undefined
+}
+
+export function keyFunctionOf({ generation: _, isDeclared: __, ...keyFunction }: Placement): KeyFunction {
+  return keyFunction
 }
 
 /** Topics whose equal keys must reach the same task, because the same steps keep or read state by these keys. */
@@ -116,4 +107,9 @@ export function placedSources(topology: Topology, group: KeyGroup, partitions: n
     return sink === undefined ? [] : { ...source, placedAs: `${source.topic} ${partitions} ${sink.keyFormat ?? ''}` }
   })
   return [...inputsOfGroup(group).map((source) => ({ ...source, placedAs: source.topic })), ...repartitioned]
+}
+
+/** Whether each partition of a topic has a task of its own, however many are added. */
+export function isPerPartition({ partitioner }: KeyFunction, group: KeyGroup | undefined): boolean {
+  return partitioner === 'custom' && (group?.steps.length ?? 0) === 0
 }

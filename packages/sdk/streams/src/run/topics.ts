@@ -14,31 +14,8 @@ import { incompatibleError } from '../graph/incompatibilities.ts'
 import type { RunSettings } from './options.ts'
 import { wasSetManually } from './resume/offset-metadata.ts'
 import { processedTopic } from './resume/processed-offsets.ts'
-import {
-  inputsOfGroup,
-  type KeyGroup,
-  keyGroups,
-  type PlacedSource,
-  placedSources,
-  type Placement,
-  placementOf,
-  topicsOf,
-  type TopicPlacements,
-} from '../graph/placement.ts'
-import { changelogTopic, readsTopic, type SubTopology, type Topology, writersOf, taskId } from '../graph/topology.ts'
-
-/** The advice for state that cannot continue. */
-const START_AGAIN =
-  'Rename the application, and run it with strictGuards: it then computes its state again, by key, from the records that its inputs still have.'
-
-/** How many partitions each topic has. In `counts`, an input has as many as the state that it feeds. */
-export type PartitionCounts = ReadonlyMap<string, number>
-
-interface TopicCounts {
-  readonly existing: PartitionCounts
-  /** The partition counts that the application needs. */
-  readonly counts: Map<string, number>
-}
+import { changelogTopic, type SubTopology, type Topology, taskId } from '../graph/topology.ts'
+import { checkCounts, countPartitions, type PartitionCounts, type Plan } from './partitions/counts.ts'
 
 /**
  * Describes the given topics, and skips those that do not exist. Rejects if the user is not authorized for a topic.
@@ -69,47 +46,24 @@ function throwUnless(code: ErrorCode, error: unknown): void {
   if (failure !== undefined) throw failure
 }
 
-/**
- * Checks the application's input topics. Rejects if an input does not exist, or if its partition count does not match
- * the existing state or the other inputs of a join. Returns the partition counts of the inputs, the internal topics and
- * the topics in `others`.
- */
-export async function checkTopics(
-  client: Client,
-  topology: Topology,
-  {
-    others = [],
-    placements,
-  }: { readonly others?: readonly string[]; readonly placements: TopicPlacements | undefined },
-): Promise<TopicCounts> {
+/** Returns the partition counts of those inputs, repartition topics and changelogs that exist. */
+export async function findSizes(client: Client, topology: Topology): Promise<PartitionCounts> {
   const sources = topology.nodes.flatMap((node) => (node.kind === 'source' ? [node.topic] : []))
   const changelogs = topology.parts.flatMap(({ stores }) => stores.map((store) => changelogTopic(topology.name, store)))
-  const found = await findTopics(client, [...sources, ...changelogs, ...others])
-  const existing = new Map(found.map(({ name, partitions }) => [name, partitions.length]))
-  const counts = partitionCounts(topology, existing, placements)
-  for (const group of keyGroups(topology.parts)) {
-    checkState(topology, group, { existing, counts })
-    checkPlacedAlike(
-      topology.name,
-      placedSources(topology, group, counts.get(topicsOf(group)[0] ?? '') ?? 1),
-      placements,
-    )
-    for (const { topic } of inputsOfGroup(group))
-      checkGrowth(topology.name, { topic, size: existing.get(topic) ?? 0, placement: placementOf(placements, topic) })
-  }
-  return { existing, counts }
+  const found = await findTopics(client, [...sources, ...changelogs])
+  return new Map(found.map(({ name, partitions }) => [name, partitions.length]))
 }
 
 /**
- * Creates the missing internal, output and dead letter topics. Rejects if `checkTopics` fails, or if a repartition
- * topic of the `stored` application version has been deleted.
+ * Creates the missing internal, output and dead letter topics. Rejects if a partition count does not fit, or if a
+ * repartition topic of the `stored` application version has been deleted.
  */
 export async function prepareTopics(
   client: Client,
   topology: Topology,
-  settings: Pick<RunSettings, 'deadLetterTopic' | 'strictGuards' | 'log'>,
-  { stored, placements }: { readonly stored: Description | undefined; readonly placements: TopicPlacements },
-): Promise<Map<string, number>> {
+  settings: Pick<RunSettings, 'deadLetterTopic' | 'log'>,
+  { stored, plan }: { readonly stored: Description | undefined; readonly plan: Plan },
+): Promise<void> {
   const { deadLetterTopic, log } = settings
   if (topology.nodes.some((node) => node.kind === 'source' && node.topic === deadLetterTopic))
     throw new MillraceError(
@@ -124,34 +78,36 @@ export async function prepareTopics(
       ? []
       : [{ name: deadLetterTopic, configs: { ...DEAD_LETTER_CONFIGS, ...ANY_TIME, ...LARGE } }]
   const outputs = [...resultTopics(topology), ...deadLetters]
-  const hasState = topology.parts.some(({ stores }) => stores.length > 0)
-  const others = [...outputs, ...(hasState ? [processedTopic(topology.name)] : [])].map(({ name }) => name)
-  const { existing, counts } = await checkTopics(client, topology, { others, placements })
-  const { refusals, warnings } = findMisaligned(topology, counts, settings)
+  const counts = countPartitions(topology, plan)
+  checkCounts(topology, counts, plan.sizes)
+  const refusals = findMisaligned(topology, counts)
   if (refusals.length > 0) throw incompatibleError(`The inputs of ${topology.name} are not co-partitioned`, refusals)
-  for (const { why, fix } of warnings) log.warn({}, `${why}. ${fix}`)
-  const missing = [...internalTopics(topology, counts), ...outputs].filter(
+  const needsBackups =
+    topology.parts.some(({ stores }) => stores.length > 0) ||
+    Object.entries(plan.placements).some(([topic, { isDeclared }]) => !isDeclared && (plan.sizes.get(topic) ?? 0) > 1)
+  const others = [...outputs, ...(needsBackups ? [processedTopic(topology.name)] : [])]
+  const found = await findTopics(client, others.map(({ name }) => name))
+  const existing = new Set([...plan.sizes.keys(), ...found.map(({ name }) => name)])
+  const missing = [...internalTopics(topology, counts), ...others].filter(
     ({ name }, at, all) => !existing.has(name) && all.findIndex((other) => other.name === name) === at,
   )
   if (stored !== undefined) await checkNotDeleted(client, stored, missing)
-  const awaited = stored === undefined ? [] : await findAwaited(client, stored, missing, settings)
+  const awaited = stored === undefined ? [] : await findAwaited(client, stored, missing, log)
   await createTopics(
     client,
     missing.filter(({ name }) => !awaited.includes(name)),
   )
-  return counts
 }
 
 /**
- * Returns the deleted changelogs and outputs for which the tasks must wait. A new topic would block the undelete of the
- * old one, so none is created if the cluster has backups. The standard ACLs do not reveal whether it has. In that case
- * only outputs are created, because tasks can continue with a new output, but refuse a new changelog.
+ * Returns the deleted changelogs and outputs for which the tasks must wait. A new topic would lack their records, and
+ * would block their undelete.
  */
 async function findAwaited(
   { admin }: Client,
   { application, parts, internalTopics }: Description,
   missing: readonly NewTopic[],
-  { strictGuards, log }: Pick<RunSettings, 'strictGuards' | 'log'>,
+  log: Logger,
 ): Promise<string[]> {
   const known = [
     ...internalTopics.map(({ name }) => name),
@@ -161,20 +117,13 @@ async function findAwaited(
   const commits = deleted.length === 0 ? [] : await admin.groups.offsets(application)
   // An operator who has also reset the offsets wants the application to start over.
   if (commits.every((commit) => commit.offset === 0 || wasSetManually(commit))) return []
-  const backups = await admin.backupStatus().then(
-    (status) => (status === null ? 'none' : 'some'),
-    () => 'unknown',
-  )
-  const awaited: string[] = []
   for (const topic of deleted) {
     const isInternal = internalTopics.some(({ name }) => name === topic)
-    const waits = strictGuards || backups === 'some' || (backups === 'unknown' && isInternal)
     const otherwise = isInternal ? 'rename its step and add the old name to dropState' : 'create it yourself'
     const advice = `its tasks wait for it: run "millrace topic undelete ${topic}", or ${otherwise}`
-    log.warn({}, `the topic ${topic} was deleted, and ${waits ? advice : 'is created again without its records'}`)
-    if (waits) awaited.push(topic)
+    log.warn({}, `the topic ${topic} was deleted, and ${advice}`)
   }
-  return awaited
+  return deleted
 }
 
 /**
@@ -254,164 +203,14 @@ function internalTopics(topology: Topology, counts: PartitionCounts): NewTopic[]
   for (const subTopology of topology.parts)
     for (const store of subTopology.stores)
       changelogs.set(changelogTopic(topology.name, store), countTasks(subTopology, counts))
-  const described = describe(topology).internalTopics.map(({ name, config }) => ({
+  return describe(topology).internalTopics.map(({ name, config }) => ({
     name,
     partitions: counts.get(name) ?? changelogs.get(name) ?? 1,
     configs: config,
   }))
-  return changelogs.size === 0 ? described : [...described, processedTopic(topology.name)]
 }
 
 function resultTopics({ nodes }: Topology): NewTopic[] {
   const names = nodes.flatMap((node) => (node.kind === 'sink' && node.role === 'topic' ? [node.topic] : []))
   return [...new Set(names)].map((name) => ({ name, configs: ANY_TIME }))
-}
-
-/**
- * Determines the partition count of every topic. A new repartition topic gets the same count as the topics that it must
- * be co-partitioned with. If none of these topics has a count yet, they all get the highest task count among the
- * sub-topologies that write to them.
- */
-function partitionCounts(
-  topology: Topology,
-  existing: PartitionCounts,
-  placements?: TopicPlacements,
-): Map<string, number> {
-  const counts = knownCounts(topology, existing)
-  const limit = (topic: string, count: number): void => void counts.set(topic, Math.min(counts.get(topic) ?? 0, count))
-  for (const [topic, { partitions, isScattered }] of Object.entries(placements ?? {}))
-    if (isScattered === true && topology.parts.some((part) => readsTopic(part, topic))) limit(topic, partitions)
-  for (const group of keyGroups(topology.parts)) {
-    const own = (topic: string): number | undefined => placementOf(placements, topic)?.partitions
-    const count = topicsOf(group).map(own).find(Boolean) ?? firstCount(topology.name, group, { existing, counts })
-    for (const { topic } of inputsOfGroup(group)) limit(topic, own(topic) ?? count)
-  }
-  const groups = keyGroups(topology.parts).map(topicsOf)
-  const decide = (topic: string): number => {
-    const known = counts.get(topic)
-    if (known !== undefined) return known
-    const joined = groups.find((group) => group.includes(topic)) ?? [topic]
-    const open = joined.filter((member) => !counts.has(member))
-    const fixed = Math.max(0, ...joined.map((member) => counts.get(member) ?? 0))
-    // A temporary count of 0 prevents infinite recursion if sub-topologies write to each other in a cycle.
-    for (const member of open) counts.set(member, 0)
-    const read = open.flatMap((member) => writersOf(topology, member)).flatMap(({ sources }) => sources)
-    const count = fixed > 0 ? fixed : Math.max(1, ...read.map((source) => decide(source.topic)))
-    for (const member of open) counts.set(member, count)
-    return count
-  }
-  for (const { sources } of topology.parts) for (const source of sources) decide(source.topic)
-  for (const group of groups) checkGroup(group, counts)
-  return counts
-}
-
-/**
- * Returns the partition counts that are already fixed: those of existing topics, and those that the application sets.
- */
-function knownCounts({ name, nodes }: Topology, existing: PartitionCounts): Map<string, number> {
-  const counts = new Map<string, number>()
-  for (const node of nodes) {
-    if (node.kind === 'step') continue
-    const chosen = node.kind === 'sink' ? node.partitions : undefined
-    const count = existing.get(node.topic) ?? chosen
-    if (count !== undefined) counts.set(node.topic, count)
-    else if (node.kind === 'source' && node.role !== 'repartition') missingInput(name, node.topic)
-  }
-  return counts
-}
-
-/** Returns the number of tasks for a key group without a placement: the lowest partition count among its topics. */
-function firstCount(application: string, group: KeyGroup, { existing, counts }: TopicCounts): number {
-  const changelogs = group.steps.flatMap(({ stores }) => stores.map((store) => changelogTopic(application, store)))
-  return Math.min(
-    ...topicsOf(group).flatMap((topic) => counts.get(topic) ?? []),
-    ...changelogs.flatMap((topic) => existing.get(topic) ?? []),
-  )
-}
-
-/** Throws if partitions were added to a repartition topic. Keys would then map to partitions that lack their state. */
-function checkState({ name }: Topology, group: KeyGroup, { existing, counts }: TopicCounts): void {
-  const tasks = counts.get(topicsOf(group)[0] ?? '') ?? 0
-  for (const store of group.steps.flatMap(({ stores }) => stores)) {
-    const before = existing.get(changelogTopic(name, store)) ?? tasks
-    if (before < tasks) throw stateLeftBehind(name, { before, after: tasks, topics: topicsOf(group).join(' and ') }, '')
-  }
-}
-
-/** Throws if a new version needs equal keys in one task, although their placements can put them in different ones. */
-function checkPlacedAlike(
-  application: string,
-  sources: readonly PlacedSource[],
-  placements: TopicPlacements | undefined,
-): void {
-  const [first, ...others] = sources.flatMap(({ topic, key, placedAs }) => {
-    const { partitioner = 'unknown', encoding, fields, isForOrder } = placementOf(placements, placedAs) ?? {}
-    if (isForOrder === true && key.schemaIds !== undefined)
-      throw misplaced(
-        `The tasks of ${application} divide ${topic} by the bytes of its keys, so a new key schema would split their state`,
-      )
-    return partitioner === 'unknown' ? [] : { topic, rule: JSON.stringify([partitioner, encoding, fields]) }
-  })
-  const other = others.find(({ rule }) => rule !== first?.rule)
-  if (first === undefined || other === undefined) return
-  throw misplaced(
-    `${application} joins ${first.topic} with ${other.topic}, whose state was placed by another partitioner or key schema, so the join would miss rows`,
-  )
-}
-
-function misplaced(problem: string): MillraceError {
-  return new MillraceError('CONFIG_INVALID', `${problem}.`, {
-    fix: `Give the new step its stream through a repartition(name) of its own. A join of two tables needs a new start. ${START_AGAIN}`,
-  })
-}
-
-/** Throws if partitions were added to an input whose keys cannot be followed. */
-export function checkGrowth(
-  application: string,
-  {
-    topic,
-    size,
-    placement,
-  }: { readonly topic: string; readonly size: number; readonly placement: Placement | undefined },
-): void {
-  if (placement?.partitioner !== 'unknown' || size <= placement.partitions) return
-  const counts = { before: placement.partitions, after: size, topics: topic }
-  throw stateLeftBehind(application, counts, ', and no known partitioner tells which partition that is')
-}
-
-function stateLeftBehind(
-  application: string,
-  { before, after, topics }: { readonly before: number; readonly after: number; readonly topics: string },
-  reason: string,
-): MillraceError {
-  return new MillraceError(
-    'CONFIG_INVALID',
-    `${application} has state for ${before} of the ${after} partitions of ${topics}: since partitions were added, keys are no longer in the partition that has their state${reason}.`,
-    { fix: START_AGAIN },
-  )
-}
-
-function missingInput(application: string, topic: string): never {
-  throw new MillraceError('CONFIG_INVALID', `The topic ${topic}, which ${application} reads, does not exist.`, {
-    fix: 'Create it, or correct its name.',
-  })
-}
-
-/** Throws if the application itself gives different partition counts to topics that are joined. */
-export function checkChosenCounts({ parts }: Topology): void {
-  const sinks = parts.flatMap((subTopology) => subTopology.sinks)
-  const counts = new Map(sinks.flatMap(({ topic, partitions }) => (partitions ? [[topic, partitions] as const] : [])))
-  for (const group of keyGroups(parts).map(topicsOf))
-    checkGroup(
-      group.filter((topic) => counts.has(topic)),
-      counts,
-    )
-}
-
-function checkGroup(group: readonly string[], counts: PartitionCounts): void {
-  if (new Set(group.map((topic) => counts.get(topic))).size <= 1) return
-  const each = group.map((topic) => `${topic} has ${counts.get(topic)}`).join(', ')
-  throw new MillraceError('CONFIG_INVALID', `Topics that are joined need the same number of partitions: ${each}.`, {
-    fix: 'Read one of them through `repartition(name, { partitions })`, or use a globalTable.',
-  })
 }

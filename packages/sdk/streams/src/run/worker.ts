@@ -19,14 +19,18 @@ import { inputTopics } from './input/logs.ts'
 import { Members, taskName } from './assignment/members.ts'
 import { metricsAsText, type StreamsMetrics, workerMetrics } from './metrics.ts'
 import { type RunOptions, runSettings } from './options.ts'
-import { type Plan, Placements, planPlacements } from './partitions/placements.ts'
+import { SharedReaders } from './input/shared-readers.ts'
+import { planPlacements } from './partitions/choose-placement.ts'
+import type { Plan } from './partitions/counts.ts'
+import { GroupOffsets, groupOffsetsMs } from './partitions/group-offsets.ts'
+import { Placements } from './partitions/placements.ts'
 import { Queries } from './state/queries.ts'
 import { RemovedTasks } from './versions/removed-tasks.ts'
 import { Rollout } from './versions/rollout.ts'
 import { Standby, Standbys } from './state/standby.ts'
 import { prepareSchemas } from './versions/schema-check.ts'
-import { checkNames, checkTopology, storeAgain, storedVersion, type Versions } from './versions/stored-topology.ts'
-import type { TaskDeps } from './tasks/task-loop.ts'
+import { checkNames, checkTopology, storeAgain, storedVersion, type Versions, withProposal } from './versions/stored-topology.ts'
+import type { LoopDeps, TaskDeps } from './tasks/task-loop.ts'
 import { TaskRunner, type TaskStatus } from './tasks/task-runner.ts'
 import { resolveStateDir } from './state/task-state.ts'
 import { checkTableAccess, completeConfigs, prepareTopics, taskIds } from './topics.ts'
@@ -48,19 +52,18 @@ export async function startWorker(
   let worker: Worker | null = null
   try {
     await checkNames(client, given, settings.log)
-    let counts = new Map<string, number>()
-    let plan: Plan = { placements: {}, sizes: counts }
+    let plan: Plan = { placements: {}, sizes: new Map() }
     let storeSchemas = async (): Promise<void> => {}
     const versions = await checkTopology(client, given, {
       ...settings,
       prepare: async (topology, stored) => {
         storeSchemas = await prepareSchemas(client, topology, 'worker')
-        plan = await planPlacements({ world, client, topology, settings }, stored?.placements)
-        counts = await prepareTopics(client, topology, settings, { stored, placements: plan.placements })
+        plan = await planPlacements({ client, topology, settings }, stored?.placements)
+        await prepareTopics(client, topology, settings, { stored, plan })
       },
     })
     const placements = new Placements({ world, client, topology: versions.topology, settings })
-    counts = await placements.adopt(plan, counts)
+    const counts = await placements.adopt(plan)
     await storeSchemas()
     await completeConfigs(client, versions.topology, settings.log)
     await checkTableAccess(client, given, settings.log)
@@ -94,6 +97,7 @@ export class Worker implements AsyncDisposable {
   private readonly assigned = Promise.withResolvers<void>()
   private readonly end = Promise.withResolvers<void>()
   private ended: Promise<void> = this.end.promise
+  private shared: NonNullable<LoopDeps['shared']>
   private globals: GlobalTables | null = null
   private failure: { readonly error: Error } | null = null
   private closing: Promise<void> | null = null
@@ -121,10 +125,8 @@ export class Worker implements AsyncDisposable {
       address,
       version,
       rollout: () => this.rollout.data(),
-      unplaced: () => placements.unplaced,
       directory: resolveStateDir(settings, topology.name),
       standbys,
-      strictGuards: settings.strictGuards,
       stateful: () => [...this.stateful.keys()],
       copies: () => this.changes,
     })
@@ -145,17 +147,14 @@ export class Worker implements AsyncDisposable {
       idleMs: deps.idleMs,
       client,
       partitionCount: (topic) =>
-        Math.min(
-          placements.of(topic) === undefined ? (counts.get(topic) ?? Infinity) : placements.size(topic),
-          this.globals?.partitionCount(topic) ?? Infinity,
-        ),
-      refresh: () => placements.refresh(),
+        Math.min(placements.of(topic) ? placements.size(topic) : (counts.get(topic) ?? Infinity), this.globals?.partitionCount(topic) ?? Infinity),
+      isOutdated: () => placements.isOutdated(),
       topics: [...[...topology.parts, topology.globals].flatMap(inputTopics), `${topology.name}-topology`],
       log: settings.log,
       changed: (change) => this.adapt(change),
     })
     this.group = this.createGroup()
-    placements.onScattered = () => this.restartAndShare()
+    this.shared = this.createShared()
     const { stallTimeoutMs } = settings
     this.monitor = client.monitorHealth({
       name: `application ${topology.name}`,
@@ -318,7 +317,7 @@ export class Worker implements AsyncDisposable {
     return Promise.all([...restarts, ...this.stopping.values()])
   }
 
-  /** Called when partitions were added to an input, or the cluster was restored from a backup. */
+  /** Called when an input has got partitions or a placement, or the cluster was restored from a backup. */
   private async adapt(change: 'grown' | 'restored'): Promise<void> {
     const { client, topology, counts, placements, settings } = this.deps
     const failed = (error: Error): never => {
@@ -334,15 +333,12 @@ export class Worker implements AsyncDisposable {
     // Read the stored version before looking up the topics. A version is stored only after its topics are created, so
     // `prepareTopics` can conclude that a missing topic was deleted.
     const stored = (await storedVersion(client, topology.name).catch(failed))?.description
-    const plan = await planPlacements(this.deps, stored?.placements).catch(failed)
-    const next = await prepareTopics(client, topology, settings, { stored, placements: plan.placements }).catch(failed)
+    const plan = await planPlacements(this.deps, withProposal(stored?.placements ?? {}, placements.all)).catch(failed)
+    await prepareTopics(client, topology, settings, { stored, plan }).catch(failed)
     if (change === 'restored') await storeAgain(client, this.deps).catch(failed)
     if (this.closing !== null) return
-    for (const [topic, count] of await placements.adopt(plan, next).catch(failed)) counts.set(topic, count)
-    this.restartAndShare()
-  }
-
-  private restartAndShare(): void {
+    for (const [topic, count] of await placements.adopt(plan).catch(failed)) counts.set(topic, count)
+    this.shared = this.createShared()
     if (this.closing !== null) return
     // Added partitions affect the existing tasks too, so restart them. A task may now have a partition in an input
     // where it had none, or must expect watermark markers from more upstream tasks.
@@ -350,6 +346,15 @@ export class Worker implements AsyncDisposable {
     // Report the new task counts to the group. Skip this while the global tables are loading, because the worker must
     // not join the group before they are ready.
     if (this.globals !== null) this.group.share(this.rollout.works)
+  }
+
+  /** Tasks share batches and offsets only as long as the placements and the cluster stay the same. */
+  private createShared(): NonNullable<LoopDeps['shared']> {
+    const { world, client, topology, placements, settings } = this.deps
+    return {
+      readers: new SharedReaders({ world, client, tasksOf: (topic, records) => placements.tasksOf(topic, records) }),
+      offsets: new GroupOffsets({ world, client, application: topology.name, intervalMs: groupOffsetsMs(settings) }),
+    }
   }
 
   private start(task: WorkPart): void {
@@ -366,6 +371,7 @@ export class Worker implements AsyncDisposable {
         partition: task.part,
         group: this.group,
         members: this.members,
+        share: () => this.shared,
         ready,
         watch: this.watch,
         turn: (signal) => this.rollout.awaitTurn(signal).then(() => globals.loaded(signal)),

@@ -29,7 +29,7 @@ export function isPlausible(time: number, realTime: number): boolean {
 }
 
 /** The default of `message.timestamp.after.max.ms`. */
-const MAX_AHEAD_MS = 3_600_000
+export const MAX_AHEAD_MS = 3_600_000
 
 /**
  * Returns the timestamp of a result that combines a record with stored data. It is the later of their times, unless the

@@ -16,6 +16,11 @@ export function isForeign(record: ConsumedRecord): record is ForeignRecord {
   return 'isForeign' in record
 }
 
+/** Names a partition of a merged input in the list of what is unread. Topic names have no spaces. */
+export function unreadPartition({ topic, partition }: Pick<ConsumedRecord, 'topic' | 'partition'>): string {
+  return `${topic} ${partition}`
+}
+
 /** The key under which the highest event time is stored beside the watermarks. */
 const HIGHEST = 'highest'
 
@@ -27,6 +32,8 @@ export class MergedWatermark extends InputWatermark {
   private readonly highest: InputWatermark
   private readonly partitions: { time: number; idleAt: number }[]
   private readonly timeoutMs: number
+  /** Whether each partition has unread records. Such a partition is not idle, however long it has delivered none. */
+  unread: readonly boolean[]
 
   constructor(partitions: number, options: PartitionOptions) {
     super(options)
@@ -37,6 +44,7 @@ export class MergedWatermark extends InputWatermark {
       return { time: restoredTime(time, now), idleAt: Math.min(idleAt ?? Infinity, now + idleMs) }
     })
     this.timeoutMs = idleMs
+    this.unread = this.partitions.map(() => true)
   }
 
   override record(eventTime: number, writtenAt: number, clock: Clock, partition = 0): void {
@@ -57,10 +65,9 @@ export class MergedWatermark extends InputWatermark {
     highest.update(clock, unread)
     let slowest = Infinity
     this.idleAt = highest.idleAt
-    for (const { time, idleAt } of this.partitions) {
-      if (idleAt <= clock.now) continue
-      slowest = Math.min(slowest, time)
-      this.idleAt = Math.min(this.idleAt, idleAt)
+    for (const [at, { time, idleAt }] of this.partitions.entries()) {
+      if (idleAt > clock.now || this.unread[at] === true) slowest = Math.min(slowest, time)
+      if (idleAt > clock.now) this.idleAt = Math.min(this.idleAt, idleAt)
     }
     if (slowest < Infinity) this.time = Math.max(this.time, slowest)
     // Downstream steps ignore the clock of an input that has no watermark.

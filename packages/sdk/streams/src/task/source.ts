@@ -6,7 +6,7 @@ import { SmallJson } from '../json/small-json.ts'
 import { isTime, Row } from '../row.ts'
 import { isJson } from './as-read.ts'
 import { type Clock, InputWatermark, isPlausible, type Marker, readMarker, RepartitionWatermark } from './event-time.ts'
-import { isForeign, MergedWatermark } from './merged-watermark.ts'
+import { isForeign, MergedWatermark, unreadPartition } from './merged-watermark.ts'
 import type { TaskOptions } from './task-options.ts'
 import { ownTime } from './topic-limits.ts'
 
@@ -51,7 +51,7 @@ export class Source {
   /** Caches the record that `eventTime` decoded, until `read` consumes it. */
   private head: { readonly record: ConsumedRecord; readonly row: Row | null } | null = null
 
-  constructor(node: SourceNode, { subTopology, now, idleMs, commitMs = 0, times, writers, scattered }: TaskOptions) {
+  constructor(node: SourceNode, { subTopology, now, idleMs, commitMs = 0, times, writers, merged }: TaskOptions) {
     // Make the idle timeout cover two commit intervals. A record reaches a repartition topic's readers only when it is
     // committed. With a shorter timeout, the input could be declared idle, and windows closed, while a record is still
     // waiting for that commit.
@@ -60,7 +60,7 @@ export class Source {
     const value = SmallJson.for(node.value, { keepsDigits: subTopology.stores.length > 0 })
     this.node = { ...node, key: SmallJson.for(node.key), value }
     this.keepMs = node.role === 'repartition' ? -Infinity : maxRetention(node, subTopology)
-    const partitions = scattered?.get(node.topic)
+    const partitions = merged?.get(node.topic)
     this.watermark =
       node.role === 'repartition'
         ? new RepartitionWatermark(writers[node.topic] ?? [], node.delayMs ?? 0, options)
@@ -76,7 +76,12 @@ export class Source {
 
   /** Advances the source's clock. `unread` lists the topics that have unprocessed records. */
   advance(clock: Clock, unread: readonly string[]): void {
-    this.partition.hasUnread = unread.includes(this.node.topic)
+    const { watermark, node: { topic } } = this
+    this.partition.hasUnread = unread.includes(topic)
+    if (watermark instanceof MergedWatermark) {
+      const all = new Set(unread)
+      watermark.unread = watermark.unread.map((_, partition) => all.has(unreadPartition({ topic, partition })))
+    }
     this.watermark.update(clock, this.partition)
   }
 
@@ -126,7 +131,7 @@ export class Source {
       watermark.marker(isPlausible(time ?? 0, clock.realTime) ? marker : { from, time: null, isIdle }, now)
     } else if (watermark instanceof MergedWatermark && isForeign(record)) {
       const time = node.at === 'arrival' ? now : this.eventTime(record, clock.realTime)
-      if (time > -Infinity) watermark.record(time, record.timestamp, clock, record.partition)
+      if (time > -Infinity && record.value !== null) watermark.record(time, record.timestamp, clock, record.partition)
     } else {
       this.head = null
       row = head?.record === record ? head.row : readRow(node, record, Math.max(now, watermark.time))

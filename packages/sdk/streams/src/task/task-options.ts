@@ -96,7 +96,7 @@ export interface TaskOptions {
   /** For each repartition topic that the sub-topology reads: the ids of the tasks that write to it. */
   readonly writers: Readonly<Record<string, readonly string[]>>
   /** The partition count of each input topic of which the task reads all partitions. */
-  readonly scattered?: ReadonlyMap<string, number>
+  readonly merged?: ReadonlyMap<string, number>
   /** Whether record keys such as `{ a, b }` and `{ b, a }`, which differ only in field order, count as equal. */
   readonly hasSortedKeys?: boolean | undefined
   /**

@@ -9,6 +9,7 @@ import { followedBy, Jobs } from './jobs.ts'
 import { KeyScan } from './key-scan.ts'
 import { keyText, withSortedFields } from './keys.ts'
 import { LongKeys } from './long-keys.ts'
+import { isForeign } from './merged-watermark.ts'
 import { Pending } from './pending.ts'
 import { sinkOperator } from './sink.ts'
 import { firstRecord, joinedFirst, Source } from './source.ts'
@@ -117,6 +118,9 @@ export class Task {
 
   /** Picks the record to process next. `heads` holds the next record of each topic that has one. */
   first(heads: readonly ConsumedRecord[]): ConsumedRecord | undefined {
+    // The end of another task's batch shows nothing about the next record of its topic.
+    const foreign = heads.find(isForeign)
+    if (foreign !== undefined) return foreign
     for (const source of this.sources) source.noteEnd(heads, this.clock)
     return heads.length > 1 ? firstRecord(this.ordering, heads, this.clock.realTime) : heads[0]
   }
@@ -157,7 +161,7 @@ export class Task {
     const monotonic = Math.max(this.clock.now, now)
     this.clock = { now: monotonic, realTime: Math.max(monotonic, wallClock) }
     this.wallClock = wallClock
-    for (const source of this.sources) source.advance(this.clock, this.isNew ? [source.node.topic] : unread)
+    for (const source of this.sources) source.advance(this.clock, this.isNew ? [source.node.topic, ...unread] : unread)
     this.isNew = false
     this.pending.advance(this.clock.now)
     if (!this.hasWallTimersLeft) this.wallTimers = wallClock

@@ -8,10 +8,8 @@ export interface MembersOptions {
   /** The application version. */
   readonly version: number
   readonly rollout: () => RolloutData
-  readonly unplaced: () => readonly string[]
   readonly directory: string
   readonly standbys: number
-  readonly strictGuards?: boolean
   readonly stateful: () => readonly string[]
   /** Returns, for each task, the number of changes applied to this worker's copy of the state. */
   readonly copies: () => Readonly<Record<string, number>>
@@ -20,10 +18,6 @@ export interface MembersOptions {
 /** The wire format of `MemberData`, in which `directory` is called `folder`. */
 type SentData = Omit<MemberData, 'directory'> & {
   readonly folder: string
-  /** A worker of 0.4 with a scattered input sends its `sharesTasksFrom` here, and a placeholder in that field. */
-  readonly sharesKeysFrom?: number
-  /** Whether the worker has strict guards, for `millrace doctor`. */
-  readonly strict: boolean
 }
 
 /** The name of a task: the first topic that it reads, and the partition. */
@@ -54,15 +48,14 @@ export class Members {
 
   /** Returns the member data that this worker sends to the other workers. */
   data(): string {
-    const { address, version, copies, rollout, unplaced } = this.options
+    const { address, version, copies, rollout } = this.options
     const data: SentData = {
       address,
       version,
       folder: this.directory,
       start: this.start,
-      strict: this.options.strictGuards === true,
+      canMerge: true,
       copies: copies(),
-      unplaced: unplaced(),
       ...rollout(),
     }
     return JSON.stringify(data)
@@ -118,13 +111,8 @@ export class Members {
     return (this.ownerOf(task)?.tasks.length ?? 0) >= (own?.tasks.length ?? Infinity) + 2
   }
 
-  /** Whether all workers leave the records of a topic to the tasks that have their keys. */
-  allFollowKeys(topic: string): boolean {
-    return this.all.every(({ unplaced, hasYielded }) => hasYielded === true || unplaced?.includes(topic) === false)
-  }
-
-  get isAlone(): boolean {
-    return this.all.length === 1
+  get allCanMerge(): boolean {
+    return this.all.every(({ canMerge }) => canMerge === true)
   }
 
   /** The address of the worker that owns a task; null while it is unassigned. */
@@ -153,9 +141,8 @@ export class Members {
     let found = this.decoded.get(data)
     // Workers of the first release send no data.
     if (found === undefined) {
-      const { folder: directory = data, sharesKeysFrom, ...sent } = JSON.parse(data || '{}') as Partial<SentData>
+      const { folder: directory = data, ...sent } = JSON.parse(data || '{}') as Partial<SentData>
       found = { address: '', version: 0, directory, copies: {}, ...sent }
-      if (sharesKeysFrom !== undefined) found = { ...found, sharesTasksFrom: sharesKeysFrom }
       this.decoded.set(data, found)
     }
     return found

@@ -21,8 +21,8 @@ export interface MemberData extends Partial<RolloutData> {
   readonly directory: string
   /** An ID that changes each time the worker starts. Earlier releases do not send it. */
   readonly start?: string
-  /** The inputs that the worker reads without looking at their keys. Earlier releases read all of them so. */
-  readonly unplaced?: readonly string[]
+  /** Whether the worker can read merged inputs. Releases before 0.5 would misread their commits. */
+  readonly canMerge?: boolean
   /** For each task, the number of changes applied to the worker's copy of the state. */
   readonly copies: Readonly<Record<string, number>>
 }

@@ -6,7 +6,7 @@ import type { OutputRecord } from '../../task/task-options.ts'
 import { toTimestamp, withAnyTime } from '../../task/topic-limits.ts'
 import type { TaskScope } from '../input/logs.ts'
 import type { CommitRecord } from './outputs.ts'
-import type { PartitionCounts } from '../topics.ts'
+import type { PartitionCounts } from '../partitions/counts.ts'
 import type { WrittenTopics } from './written-topics.ts'
 
 /** Turns the results and state changes of a task into the records of its commits. */

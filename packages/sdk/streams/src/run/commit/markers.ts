@@ -2,7 +2,7 @@ import { MillraceError } from '@millrace/base'
 import { type Marker, markerHeaders } from '../../task/event-time.ts'
 import { rejectionReason } from '../../task/topic-limits.ts'
 import type { CommitRecord } from './outputs.ts'
-import type { PartitionCounts } from '../topics.ts'
+import type { PartitionCounts } from '../partitions/counts.ts'
 import type { WrittenTopics } from './written-topics.ts'
 import type { World } from '../world.ts'
 

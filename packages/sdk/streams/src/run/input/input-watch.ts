@@ -15,8 +15,8 @@ export interface InputWatchDeps extends OutageWatchDeps {
    * Returns how many partitions of a topic the worker reads, or `Infinity` to ignore partitions added to that topic.
    */
   readonly partitionCount: (topic: string) => number
-  /** Called with each check, to look for other news. */
-  readonly refresh?: () => Promise<void>
+  /** Whether another worker has changed which partitions the tasks read. That counts as growth. */
+  readonly isOutdated?: () => Promise<boolean>
   readonly log: Logger
   /**
    * Called when partitions were added or the cluster was restored, to refresh the partition counts. If the callback
@@ -89,8 +89,7 @@ export class InputWatch {
     const restores = restoreCounts(present)
     const hasGrown = present.some(({ name, partitions }) => partitions.length > partitionCount(name))
     if (predatesRestore({ restores: this.restores }, restores)) await changed('restored')
-    else if (hasGrown) await changed('grown')
-    else if (present.length > 0) await this.deps.refresh?.()
+    else if (hasGrown || (present.length > 0 && (await this.deps.isOutdated?.()))) await changed('grown')
     this.isClusterEmpty = present.length === 0
     this.restores = { ...this.restores, ...restores }
     this.polledAt = this.deps.world.now()

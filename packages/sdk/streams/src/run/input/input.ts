@@ -1,32 +1,27 @@
 import type { Client, ConsumedRecord } from '@millrace/client'
-import type { Fork } from '../resume/offset-metadata.ts'
+import type { Start, TaskOffsets } from '../resume/offset-metadata.ts'
 
 export interface InputPosition {
   readonly topic: string
   readonly partition: number
   readonly offset: number
-  /**
-   * Set if the task reads all partitions. `tasks` is the number of tasks that do so. The lists are by partition, and
-   * `offsets` is empty while the task waits for the forks of the others.
-   */
-  readonly scattered?: { readonly tasks: number; readonly offsets: readonly number[]; readonly forks: readonly Fork[] }
+  /** Set if the task reads all partitions. */
+  readonly merged?: {
+    /** Undefined until the task has begun to read them. */
+    readonly task: TaskOffsets | undefined
+    readonly starts: readonly Start[]
+    /** The group's offset in each partition for which this task commits. */
+    readonly shown: ReadonlyMap<number, number>
+  }
 }
 
 /** Returns a position for each partition that the task reads of a topic. */
 export function eachPartition(position: InputPosition): InputPosition[] {
-  const { topic, scattered } = position
-  return scattered?.offsets.map((offset, partition) => ({ topic, partition, offset })) ?? [position]
+  const { topic, merged } = position
+  return merged?.task?.offsets.map((offset, partition) => ({ topic, partition, offset })) ?? [position]
 }
 
-/** Returns the records of a batch that belong to the task. */
-export type Select = (records: readonly ConsumedRecord[]) => Promise<readonly ConsumedRecord[]>
-
-export interface InputOptions {
-  readonly select?: Select | undefined
-  readonly now?: () => number
-}
-
-export const PREFETCH_BYTES = 4 << 20
+const PREFETCH_BYTES = 4 << 20
 
 /** The source of a partition's batches. */
 export interface Feed {
@@ -37,13 +32,31 @@ export interface Feed {
   close(): void
 }
 
+interface FeedOptions {
+  /** Rejects if a batch must not be delivered. */
+  readonly check?: ((records: readonly ConsumedRecord[]) => Promise<void>) | undefined
+  readonly prefetchBytes?: number
+}
+
 /** Reads a partition with a consumer of its own. */
-export function openFeed(client: Client, { topic, partition, offset }: InputPosition): Feed {
-  const consumer = client.consumer({ assign: [{ topic, partition, from: { offset } }], prefetchBytes: PREFETCH_BYTES })
+export function openFeed(
+  client: Client,
+  { topic, partition, offset }: InputPosition,
+  { check, prefetchBytes = PREFETCH_BYTES }: FeedOptions = {},
+): Feed {
+  const consumer = client.consumer({ assign: [{ topic, partition, from: { offset } }], prefetchBytes: Math.ceil(Math.min(prefetchBytes, PREFETCH_BYTES)) })
   const batches: AsyncIterator<readonly ConsumedRecord[], undefined> = consumer.batches()[Symbol.asyncIterator]()
+  let isChecking = false
   return {
-    next: async () => (await batches.next()).value,
-    position: () => consumer.position[0]?.offset,
+    async next() {
+      const { value } = await batches.next()
+      if (check === undefined || value === undefined) return value
+      isChecking = true
+      await check(value)
+      isChecking = false
+      return value
+    },
+    position: () => (isChecking ? undefined : consumer.position[0]?.offset),
     close: () => consumer.close(),
   }
 }
@@ -58,23 +71,20 @@ export class Input {
   batchCount = 0
   /** When the current batch arrived. */
   arrivedAt = 0
-  private readonly options: InputOptions
+  private readonly now: () => number
   private readonly feed: Feed
   private readonly changed: () => void
   private records: readonly ConsumedRecord[] = []
   private at = 0
-  /** The offset after the current batch, including the records of other tasks. */
-  private batchEnd = 0
-  private isSelecting = false
   private failure: { readonly error: unknown } | null = null
 
   constructor(
     feed: Feed,
     { topic, partition, offset }: InputPosition,
     changed: () => void,
-    options: InputOptions = {},
+    now: () => number = () => 0,
   ) {
-    this.options = options
+    this.now = now
     this.topic = topic
     this.partition = partition
     this.offset = offset
@@ -92,9 +102,7 @@ export class Input {
 
   consume(): void {
     this.offset = (this.records[this.at++] as ConsumedRecord).offset + 1
-    if (this.at < this.records.length) return
-    this.offset = this.batchEnd
-    this.read()
+    if (this.at === this.records.length) this.read()
   }
 
   /**
@@ -102,7 +110,7 @@ export class Input {
    * a timer callback, when no batch is in flight from the consumer.
    */
   skipMarkers(): number {
-    if (this.head === undefined && !this.isSelecting) this.offset = Math.max(this.offset, this.feed.position() ?? 0)
+    if (this.head === undefined) this.offset = Math.max(this.offset, this.feed.position() ?? 0)
     return this.offset
   }
 
@@ -121,17 +129,10 @@ export class Input {
       })
   }
 
-  private async receive(batch: readonly ConsumedRecord[]): Promise<void> {
-    const { select, now } = this.options
-    this.arrivedAt = now?.() ?? 0
-    this.isSelecting = true
-    const records = select === undefined ? batch : await select(batch)
-    this.isSelecting = false
-    ;[this.records, this.at] = [records, 0]
-    this.batchEnd = (batch.at(-1)?.offset ?? this.offset - 1) + 1
+  private receive(batch: readonly ConsumedRecord[]): void {
+    this.arrivedAt = this.now()
+    this.records = batch
+    this.at = 0
     this.batchCount++
-    if (records.length > 0) return
-    this.offset = this.batchEnd
-    this.read()
   }
 }

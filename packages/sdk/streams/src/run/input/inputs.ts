@@ -1,8 +1,10 @@
-import { isRetriable } from '@millrace/base'
+import { isRetriable, type Logger } from '@millrace/base'
 import type { Client, ConsumedRecord } from '@millrace/client'
 import { eachPartition, Input, type InputPosition, openFeed } from './input.ts'
-import { SharedConsumer } from './shared-consumer.ts'
-import type { Reader } from '../partitions/readers.ts'
+import type { SharedReaders } from './shared-readers.ts'
+import { mergeTime } from './merged-partitions.ts'
+import type { Placements } from '../partitions/placements.ts'
+import { isForeign, unreadPartition } from '../../task/merged-watermark.ts'
 import { OutageWatch, type OutageWatchDeps } from '../outage-watch.ts'
 import type { World } from '../world.ts'
 
@@ -12,12 +14,15 @@ const RETRY_MS = 5
 
 export interface InputsDeps extends OutageWatchDeps {
   readonly client: Client
+  readonly settings: OutageWatchDeps['settings'] & { readonly log: Logger }
   readonly watch: { readonly outage: Pick<OutageWatch, 'isRecent'> }
-  readonly readers?: ReadonlyMap<string, Reader>
+  readonly placements?: Pick<Placements, 'checkerOf'>
+  readonly shared?: { readonly readers: SharedReaders }
+  readonly progress?: { readonly topicIds: Readonly<Record<string, string>> }
 }
 
 /** The partitions that a task reads of one topic. */
-interface TopicInputs extends Partial<Reader> {
+interface TopicInputs {
   readonly start: InputPosition
   readonly inputs: readonly Input[]
 }
@@ -38,6 +43,10 @@ export class Inputs {
   private readonly client: Client
   private readonly topics: readonly TopicInputs[]
   private readonly all: readonly Input[]
+  /** The partitions of the merged inputs. */
+  private readonly merged: ReadonlySet<Input>
+  private readonly readers: SharedReaders | undefined
+  private readonly log: Logger
   private readonly outages: { readonly partitions: OutageWatch; readonly cluster: Pick<OutageWatch, 'isRecent'> }
   private readonly idleMs: number
   private readonly testClock: { now(): number } | null
@@ -65,6 +74,7 @@ export class Inputs {
   private isFetchingEnds = false
   private wake: (() => void) | null = null
   private isWoken = false
+  private warnedOf = ''
   private failure: { readonly error: unknown } | null = null
 
   /** Creates the inputs. Once a partition is seen to have no more records, that finding is trusted for `idleMs`. */
@@ -77,17 +87,21 @@ export class Inputs {
     this.testClock = settings.clock
     this.client = client
     this.idleMs = idleMs
+    this.log = settings.log
+    this.readers = deps.shared?.readers
     this.topics = positions.map((start) => {
-      const reader = deps.readers?.get(start.topic)
+      const { topic, partition: task, merged } = start
       const partitions = eachPartition(start)
-      const options = { select: reader?.select, now: () => world.now() }
-      const shared = start.scattered && new SharedConsumer(deps, partitions)
+      const share = { task, topicId: deps.progress?.topicIds[topic] ?? topic, size: partitions.length }
       const inputs = partitions.map((position) => {
-        const feed = shared?.feed(position.partition) ?? openFeed(client, position)
-        return new Input(feed, position, () => this.changed(), options)
+        const feed =
+          (merged && this.readers?.feed(position, share)) ??
+          openFeed(client, position, { check: deps.placements?.checkerOf(topic) })
+        return new Input(feed, position, () => this.changed(), () => world.now())
       })
-      return { ...reader, start, inputs }
+      return { start, inputs }
     })
+    this.merged = new Set(this.topics.flatMap(({ start, inputs }) => (start.merged ? inputs : [])))
     this.all = this.topics.flatMap(({ inputs }) => inputs)
   }
 
@@ -138,22 +152,26 @@ export class Inputs {
 
   /**
    * The topics that may have unprocessed records: those with buffered records, those with records that an open
-   * transaction hides, and those not yet seen to be caught up. After a recent outage, all topics are included.
+   * transaction hides, and those not yet seen to be caught up. After a recent outage, all topics are included. A merged
+   * input also has an entry for each such partition.
    */
   get unread(): string[] {
     const unseen = this.all.filter((input) => input.head === undefined && !this.atEnd.has(input))
     if (unseen.length > 0 && !this.isFetchingEnds) void this.fetchEndOffsets(unseen)
-    if (this.outages.partitions.isRecent || this.outages.cluster.isRecent) return this.all.map(({ topic }) => topic)
-    const isBehind = (input: Input): boolean => unseen.includes(input) || input.offset < (this.ends.get(input) ?? 0)
-    return this.all.filter((input) => input.head !== undefined || isBehind(input)).map(({ topic }) => topic)
+    const hadOutage = this.outages.partitions.isRecent || this.outages.cluster.isRecent
+    const isBehind = (input: Input): boolean => !this.atEnd.has(input) || input.offset < (this.ends.get(input) ?? 0)
+    return this.all
+      .filter((input) => hadOutage || input.head !== undefined || isBehind(input))
+      .flatMap((input) => (this.merged.has(input) ? [input.topic, unreadPartition(input)] : input.topic))
   }
 
   /** The offsets after the records that were consumed. */
   get offsets(): readonly InputPosition[] {
-    return this.topics.map(({ start: { topic, partition, scattered }, inputs }) => {
+    return this.topics.map(({ start, inputs }) => {
       const offsets = inputs.map(({ offset }) => offset)
-      const offset = offsets[scattered ? partition : 0] as number
-      return { topic, partition, offset, ...(scattered && { scattered: { ...scattered, offsets } }) }
+      const { partition, merged } = start
+      if (merged?.task === undefined) return { ...start, offset: offsets[0] as number }
+      return { ...start, offset: offsets[partition] as number, merged: { ...merged, task: { ...merged.task, offsets } } }
     })
   }
 
@@ -174,7 +192,7 @@ export class Inputs {
   }
 
   private get isMerging(): boolean {
-    return this.all.length > this.topics.length
+    return this.merged.size > 0
   }
 
   private inputOf({ topic, partition }: ConsumedRecord): Input {
@@ -189,12 +207,17 @@ export class Inputs {
   private mergedHeads(): ConsumedRecord[] {
     const heads: ConsumedRecord[] = []
     let arrivedAt = -Infinity
-    for (const { inputs, order } of this.topics) {
-      const head = order === undefined ? inputs[0]?.head : order.next(inputs)
-      if (head === undefined && inputs.some((input) => input.head !== undefined)) return []
-      if (head === undefined) continue
-      heads.push(head)
-      arrivedAt = Math.max(arrivedAt, this.inputOf(head).arrivedAt)
+    const now = this.world.wallMs()
+    for (const { inputs } of this.topics) {
+      let [first, earliest]: [Input | undefined, number] = [undefined, Infinity]
+      for (const input of inputs) {
+        const { head } = input
+        const time = head === undefined ? Infinity : isForeign(head) ? -Infinity : mergeTime(head, now)
+        if (time < earliest) [first, earliest] = [input, time]
+      }
+      if (first === undefined) continue
+      heads.push(first.head as ConsumedRecord)
+      arrivedAt = Math.max(arrivedAt, first.arrivedAt)
     }
     if (heads.length === 0 || this.all.every((input) => input.head !== undefined || this.hasRead(input, arrivedAt)))
       return heads
@@ -258,14 +281,19 @@ export class Inputs {
       const { admin } = this.client
       const partitions = inputs.map(({ topic, partition }) => ({ topic, partition }))
       const request = { at: this.world.now(), batches: this.all.map(({ batchCount }) => batchCount) }
-      const ends = await this.outages.partitions.observe(admin.partitionOffsets(partitions, 'latest'))
+      const isShared = this.isMerging && inputs === this.all
+      const fetching = isShared ? this.readers?.endOffsets(partitions) : undefined
+      const ends = await this.outages.partitions.observe(fetching ?? admin.partitionOffsets(partitions, 'latest'))
       if (ends.includes(null)) this.outages.partitions.note()
       // An open transaction can block an input. After the idle timeout, the other inputs stop waiting for it. The
       // blocked input still counts as `unread`, so it holds back the watermark.
       const limit = this.world.now() - 2 * this.idleMs
-      const isOverdue = (input: Input): boolean => (this.heldSince.get(input) ?? Infinity) < limit
+      const isHeld = (input: Input): boolean => (this.heldSince.get(input) ?? Infinity) < limit
+      // A merged input has to wait, because the hidden records can be older ones of the same keys.
+      const isOverdue = (input: Input): boolean => isHeld(input) && !this.merged.has(input)
+      for (const input of inputs) if (isHeld(input) && !isOverdue(input) && input.head === undefined) this.warnOfWait(input)
       const stable = inputs.some(isOverdue) ? await admin.partitionOffsets(partitions, 'last-stable') : ends
-      this.world.after(RETRY_MS, () => {
+      this.world.after(inputs.some((input) => isHeld(input) && input.head === undefined) ? CHECKED_MS : RETRY_MS, () => {
         this.guard(() => {
           const now = this.world.now()
           for (const [at, input] of inputs.entries()) {
@@ -287,6 +315,12 @@ export class Inputs {
       if (!isRetriable(error)) this.failure = { error }
       this.changed()
     }
+  }
+
+  private warnOfWait({ topic, partition, offset }: Input): void {
+    if (this.warnedOf === `${topic} ${partition} ${offset}`) return
+    this.warnedOf = `${topic} ${partition} ${offset}`
+    this.log.warn({ topic, partition, offset }, 'the task waits for the records that an open transaction hides')
   }
 
   /**

@@ -1,7 +1,9 @@
 import type { Assignment, Client, ConsumedRecord, Consumer } from '@millrace/client'
-import { isPlausible } from '../../task/event-time.ts'
+import { MAX_AHEAD_MS } from '../../task/event-time.ts'
 import { checkReached } from '../state/restore.ts'
+import type { Placements } from '../partitions/placements.ts'
 import type { World } from '../world.ts'
+import { eachPartition, type InputPosition } from './input.ts'
 
 /** The prefetch budget, shared by all partitions. */
 const PREFETCH_BYTES = 32 << 20
@@ -55,6 +57,22 @@ export async function* readMerged(
   }
 }
 
+/** Reads a task's records of a merged input from the beginning up to its position. */
+export async function* readProcessed(
+  deps: { readonly world: World; readonly client: Client; readonly placements: Pick<Placements, 'tasksOf'> },
+  position: InputPosition,
+  signal: AbortSignal,
+): AsyncGenerator<readonly ConsumedRecord[]> {
+  const ends = eachPartition(position)
+  const backlogs = ends.map(({ offset: end, ...assignment }) => ({ assignment, end }))
+  for await (const records of readMerged(deps, backlogs, signal)) {
+    const before = records.filter((record) => record.offset < (ends[record.partition]?.offset ?? 0))
+    const tasks = await deps.placements.tasksOf(position.topic, before)
+    yield before.filter((_, at) => tasks[at] === position.partition)
+  }
+  signal.throwIfAborted()
+}
+
 async function* readBacklog(
   consumer: Consumer,
   { assignment, end }: Backlog,
@@ -76,14 +94,16 @@ async function refill(cursors: readonly Cursor[]): Promise<Cursor[]> {
 }
 
 /**
- * Merges the cursors' buffered records in timestamp order, until the batch is full or a cursor runs out. A record with
- * a timestamp far in the future is taken immediately, because it would otherwise block the rest of its partition.
+ * Returns the time by which a record is ordered among the partitions of its topic. A record with a timestamp far in the
+ * future is taken immediately, because it would otherwise block the rest of its partition.
  */
+export function mergeTime({ timestamp }: ConsumedRecord, now: number): number {
+  return timestamp <= now + MAX_AHEAD_MS ? timestamp : -Infinity
+}
+
+/** Merges the cursors' buffered records in timestamp order, until the batch is full or a cursor runs out. */
 function takeOldest(cursors: readonly Cursor[], now: number): ConsumedRecord[] {
-  const nextTime = ({ records, at }: Cursor): number => {
-    const { timestamp } = records[at] as ConsumedRecord
-    return isPlausible(timestamp, now) ? timestamp : -Infinity
-  }
+  const nextTime = ({ records, at }: Cursor): number => mergeTime(records[at] as ConsumedRecord, now)
   const taken: ConsumedRecord[] = []
   for (;;) {
     const oldest = cursors.reduce((a, b) => (nextTime(b) < nextTime(a) ? b : a))

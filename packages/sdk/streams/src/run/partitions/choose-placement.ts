@@ -1,15 +1,19 @@
-// Chooses the placement of a key group. It must agree with the state that exists. Among those that do, the best one
-// agrees with the producers, because each task then reads only its own partition.
+// Decides the placement of each topic when a worker starts. It follows from the topology and the partition counts alone.
+// Records are read only to prove that a new placement leaves existing state, and the progress of each task, valid.
 import { isDeepStrictEqual } from 'node:util'
-import type { Client, ConsumedRecord } from '@millrace/client'
-import { isEnvironmentError } from '../../errors.ts'
-import type { SinkNode, SourceNode } from '../../graph/node.ts'
+import { type Logger, MillraceError } from '@millrace/base'
+import type { Client, NewOffset, TopicMetadata } from '@millrace/client'
+import { describe } from '../../graph/describe.ts'
+import { formatList } from '../../graph/difference.ts'
+import { Lineage } from '../../graph/lineage.ts'
+import type { SourceNode } from '../../graph/node.ts'
 import {
-  hashingSink,
   inputsOfGroup,
+  isPerPartition,
+  type KeyFunction,
+  keyFunctionOf,
   type KeyGroup,
-  type Partitioner,
-  PARTITIONERS,
+  keyGroups,
   type PlacedSource,
   placedSources,
   type Placement,
@@ -17,241 +21,201 @@ import {
   topicsOf,
   type TopicPlacements,
 } from '../../graph/placement.ts'
-import type { Topology } from '../../graph/topology.ts'
-import { keyText, withFieldOrder, withSortedFields } from '../../task/keys.ts'
-import type { PartitionCounts } from '../topics.ts'
-import { decodeKeys, hashOf, KeyEncoder } from './key-encoder.ts'
-import { sampleRecords, sampleState, type StoredKey } from './samples.ts'
+import { changelogTopic, type Topology } from '../../graph/topology.ts'
+import { readCommitMetadata } from '../resume/offset-metadata.ts'
+import { findSizes } from '../topics.ts'
+import { isRunning, storedVersion } from '../versions/stored-topology.ts'
+import { countPartitions, knownCounts, type Plan, START_AGAIN } from './counts.ts'
+import { canonicalEncoding } from './key-encoder.ts'
+import { checkMergedTasks } from './merged-tasks.ts'
+import { keepingProgress, keepingState } from './proofs.ts'
+import { releasedFunctions, upgradePlacement } from './released.ts'
+import { readTopicOffsets, type TopicOffsets } from './topic-offsets.ts'
 
-export interface ChoiceDeps {
+export interface PlanDeps {
   readonly client: Client
   readonly topology: Topology
-  readonly settings: { readonly strictGuards: boolean }
+  readonly settings: { readonly log: Logger }
 }
 
-/** What is known before the topics are read. */
-export interface GroupFacts {
+/** A key group, with the placement that each of its `members` has had so far. */
+interface Facts extends Plan {
   readonly group: KeyGroup
-  readonly stored: TopicPlacements
-  /** The present partition counts of the inputs. */
-  readonly sizes: PartitionCounts
-  /** The number of tasks that the topics of the group allow. */
-  readonly partitions: number
-  /** Records that a task is about to process, or to write to a repartition topic. */
-  readonly seen?: readonly ConsumedRecord[]
+  readonly members: readonly (PlacedSource & { readonly before: Placement | undefined })[]
+  /** The highest number of tasks that the topics and changelogs of the group allow. */
+  readonly limit: number
 }
 
-interface Sample {
-  readonly source: SourceNode
-  readonly size: number
-  readonly records: readonly ConsumedRecord[]
-}
-
-interface Evidence {
-  readonly samples: readonly Sample[]
-  /** The samples without the records that the state has passed. Only the others can still reach a wrong task. */
-  readonly unread: readonly Sample[]
-  readonly state: readonly StoredKey[]
-}
-
-type WrittenKey = StoredKey & { readonly bytes: Uint8Array | null | undefined }
-type Encoding = Pick<Placement, 'encoding' | 'fields'>
-type Candidate = Placement & { readonly partitioner: Partitioner }
-
-/** Returns the placements of a group's topics. It reads the topics only if one of them has no partitioner yet. */
-export async function choosePlacements(deps: ChoiceDeps, facts: GroupFacts): Promise<TopicPlacements> {
-  const { group, stored, sizes, partitions } = facts
-  const sources = placedSources(deps.topology, group, partitions)
-  const storedFor = ({ placedAs }: PlacedSource): Placement | undefined => placementOf(stored, placedAs)
-  const known = sources.map(storedFor).find((found) => found?.partitioner !== undefined)
-  const open = sources.filter((source) => storedFor(source)?.partitioner === undefined)
-  // The records of a repartition topic are not sampled, because the application itself places them.
-  const sampled = open.filter(({ role, topic }) => role !== 'repartition' || facts.seen?.[0]?.topic === topic)
-  const evidence = await gatherEvidence(deps, facts, partitions === 1 ? [] : sampled, known === undefined)
-  const { isScattered: _, ...chosen } = known ?? (await choose(deps, facts, evidence))
-  const placements: [string, Placement][] = []
-  for (const source of sources) {
-    const { topic, role, placedAs } = source
-    const own = open.includes(source) ? chosen : (storedFor(source) as Placement)
-    const sample = evidence.unread.filter((unread) => unread.source.topic === topic)
-    const hasStrays = isCandidate(own) && (await countStrays(own, sample, own.partitions)) > 0
-    const canScatter = role !== 'repartition' && own.partitioner !== 'unknown'
-    const isScattered = canScatter && (hasStrays || (sizes.get(topic) ?? 0) > own.partitions)
-    placements.push([placedAs, isScattered ? { ...own, isScattered } : own])
+/** Completes the stored placements for this version, without storing anything. */
+export async function planPlacements(deps: PlanDeps, stored: TopicPlacements = {}): Promise<Plan> {
+  try {
+    return await plan(deps, stored)
+  } catch (error) {
+    // Another worker that starts at the same time may have decided first, and may already have written state.
+    const { placements = {} } = (await storedVersion(deps.client, deps.topology.name))?.description ?? {}
+    if (isDeepStrictEqual(placements, stored)) throw error
+    return plan(deps, placements)
   }
-  return Object.fromEntries(placements)
 }
 
-async function gatherEvidence(
-  { client, topology }: ChoiceDeps,
-  { group, sizes, partitions, seen = [] }: GroupFacts,
-  sources: readonly SourceNode[],
-  needsState: boolean,
-): Promise<Evidence> {
-  const state = needsState && sources.length > 0 ? await sampleState(client, topology.name, group) : []
-  const from = state.length === 0 ? [] : await client.admin.groups.offsets(topology.name)
-  const samples: Sample[] = []
-  for (const source of sources) {
-    const { topic } = source
-    const size = sizes.get(topic) ?? partitions
-    const own = seen.filter((record) => record.topic === topic && record.key !== null)
-    const read = source.role === 'repartition' ? [] : await sampleRecords(client, { topic, partitions: size }, from)
-    const records = [...own, ...read]
-    if (records.length > 0) samples.push({ source, size, records })
+async function plan(deps: PlanDeps, stored: TopicPlacements): Promise<Plan> {
+  const { client, topology } = deps
+  const sizes = await findSizes(client, topology)
+  let placements = stored
+  // The count of a new repartition topic follows from the tasks of the inputs, so these come first.
+  const groups = placedGroups(topology, stored).toSorted((a, b) => inputsOfGroup(b).length - inputsOfGroup(a).length)
+  for (const group of groups) {
+    const counts = inputsOfGroup(group).length > 0 ? knownCounts(topology, sizes) : countPartitions(topology, { placements, sizes })
+    const changelogs = group.steps.flatMap(({ stores }) => stores.map((store) => changelogTopic(topology.name, store)))
+    const limit = Math.min(...[...topicsOf(group), ...changelogs].flatMap((own) => counts.get(own) ?? sizes.get(own) ?? []))
+    const members = placedSources(topology, group, limit).map((source) => ({
+      ...source,
+      before: upgradePlacement(topology, source, placementOf(stored, source.placedAs)),
+    }))
+    placements = { ...placements, ...(await placeGroup(deps, { placements: stored, sizes, group, members, limit })) }
   }
-  const isUnread = ({ topic, partition, offset }: ConsumedRecord): boolean =>
-    offset >= (from.find((at) => at.topic === topic && at.partition === partition)?.offset ?? 0)
-  return { samples, unread: samples.map((own) => ({ ...own, records: own.records.filter(isUnread) })), state }
+  return { placements, sizes }
 }
 
-async function choose({ topology, settings }: ChoiceDeps, facts: GroupFacts, evidence: Evidence): Promise<Placement> {
-  const { group, stored, partitions } = facts
-  const { samples, state } = evidence
-  const [source = group.sources[0] as SourceNode] = placedSources(topology, group, partitions)
-  const isOwnBytes = source.role === 'repartition' && source.key.schemaIds === undefined
-  if (partitions === 1 || isOwnBytes) return { partitions, partitioner: 'murmur2' }
-  // A step of an earlier release that runs without its detour relies on the partitions that the producers have chosen.
-  if (topology.bypassed?.some(({ step }) => group.steps.some(({ name }) => name === step)) === true)
-    return { partitions, partitioner: 'unknown' }
-  // Only a record shows the schema and the field order with which a key is written.
-  const needsRecord = source.key.schemaIds !== undefined || state.some(({ key }) => hasFields(key))
-  if (samples.length === 0 && (state.length === 0 || needsRecord)) return { partitions }
-  const [sink] = topicsOf(group).flatMap((topic) => hashingSink(topology, topic) ?? [])
-  const isFixed = topicsOf(group).some((topic) => placementOf(stored, topic) !== undefined)
-  const canShrink = state.length > 0 && !isFixed && group.sources.length === inputsOfGroup(group).length
-  const [sampleKey] = samples[0] ? (await decodeKeys(samples[0].source.key, samples[0].records)).filter(isKey) : []
-  const { preferred, others } = await findEncodings(samples, sampleKey, sink)
-  const written = await findKeyBytes(state.length === 0 ? [] : samples)
-  const fitting = await fitState([...preferred, ...others], {
-    source,
-    state: state.map(({ key, partition }) => ({
-      key: withFieldOrder(key, sampleKey),
-      bytes: hasFields(key) ? written.get(keyText(withSortedFields(key))) : null,
-      partition,
-    })),
-    // The changelogs of earlier releases have as many partitions as their sub-topology had tasks, which can be more.
-    counts: Array.from({ length: canShrink ? partitions : 1 }, (_, fewer) => partitions - fewer),
-  })
-  // An earlier release writes a repartition topic where murmur2 puts the bytes of its keys.
-  const likeSink = fitting.find(
-    ({ partitioner, encoding }) => partitioner === 'murmur2' && encoding === preferred[0]?.encoding,
+/** Returns the key groups, and a group without steps for each other input whose keys the tasks must share. */
+function placedGroups(topology: Topology, stored: TopicPlacements): KeyGroup[] {
+  const [keyed, lineage] = [keyGroups(topology.parts), new Lineage(describe(topology))]
+  const sources = topology.parts.flatMap((part) => part.sources).filter(({ role }) => role !== 'repartition')
+  const others = sources.filter(
+    (source) =>
+      source === sources.find(({ topic }) => topic === source.topic) &&
+      keyed.every((group) => !topicsOf(group).includes(source.topic)) &&
+      // An input keeps its placement, because its tasks are at different offsets in each partition.
+      (lineage.dependsOnOrder(source.topic) ||
+        (source.partitioner ?? placementOf(stored, source.topic)?.partitioner) !== undefined),
   )
-  if (sink !== undefined && likeSink !== undefined) return likeSink
-  const isDeliberate = state.length === 0 && samples.every((sample) => sample.size === partitions && !isHashed(sample))
-  if (isDeliberate && !settings.strictGuards) return { partitions, partitioner: 'unknown' }
-  const strays = await Promise.all(fitting.map((candidate) => countStrays(candidate, samples)))
-  return fitting[strays.indexOf(Math.min(...strays))] ?? { partitions, partitioner: 'unknown' }
+  return [...keyed, ...others.map((source) => ({ sources: [source], steps: [], storing: [] }))]
 }
 
-/** Returns the encodings that keys may have. `preferred` has that of a repartition topic in their group. */
-async function findEncodings(
-  samples: readonly Sample[],
-  key: unknown,
-  sink: SinkNode | undefined,
-): Promise<Record<'preferred' | 'others', Encoding[]>> {
-  const ids = samples.flatMap(({ source, records }) =>
-    records.flatMap(
-      ({ topic, key: bytes, headers }) =>
-        source.key.schemaIds?.of(bytes as Uint8Array, { topic, part: 'key', headers }) ?? [],
-    ),
+async function placeGroup(deps: PlanDeps, facts: Facts): Promise<TopicPlacements> {
+  const { topology, settings } = deps
+  const { group, members, sizes } = facts
+  const inputs = members.filter(({ role }) => role !== 'repartition')
+  const [kept, ...others] = members.flatMap(({ before }) => (before ? [keyFunctionOf(before)] : []))
+  const isKept = kept !== undefined && others.every((other) => isDeepStrictEqual(other, kept)) && suits(kept, facts)
+  const isDeclaredAnew = inputs.some(
+    ({ partitioner, before }) =>
+      partitioner !== undefined && before !== undefined && (!before.isDeclared || before.partitioner !== partitioner),
   )
-  if (ids.length === 0) return { preferred: [], others: [{}] }
-  const { source } = samples[0] as Sample
-  const others = await Promise.all([...new Set(ids), 'json' as const].map((id) => withOrderOf(key, source, id)))
-  if (sink === undefined || key === undefined) return { preferred: [], others }
-  const context = { topic: sink.topic, part: 'key' } as const
-  const id = await unlessInvalid(async () => {
-    await sink.key.prepareEncode?.(key, context)
-    return source.key.schemaIds?.of(sink.key.encode(key, context), context)
-  })
-  return { preferred: typeof id === 'number' ? [await withOrderOf(key, source, id)] : [], others }
-}
-
-/** Returns an encoding that has the field order of a key, if that order changes its bytes. */
-async function withOrderOf(key: unknown, source: SourceNode, encoding: number | 'json'): Promise<Encoding> {
-  const ordered = { encoding, fields: withoutValues(key) }
-  const encode = (rule: Encoding) => unlessInvalid(async () => (await KeyEncoder.load(source, rule)).ofKey(key))
-  return isDeepStrictEqual(await encode(ordered), await encode({ encoding })) ? { encoding } : ordered
-}
-
-function withoutValues(key: unknown): unknown {
-  if (Array.isArray(key)) return key.map(withoutValues)
-  if (!hasFields(key) || Object.getPrototypeOf(key) !== Object.prototype) return null
-  return Object.fromEntries(Object.entries(key).map(([name, part]) => [name, withoutValues(part)]))
-}
-
-/**
- * Returns the bytes of the sampled keys by their text. A producer may encode a key differently than its format does.
- */
-async function findKeyBytes(samples: readonly Sample[]): Promise<Map<string, Uint8Array | null | undefined>> {
-  const written = new Map<string, Uint8Array | null | undefined>()
-  for (const { source, records } of samples)
-    for (const [at, key] of (await decodeKeys(source.key, records)).entries())
-      if (hasFields(key)) written.set(keyText(withSortedFields(key)), records[at]?.key)
-  return written
-}
-
-/** Returns the candidates that put each stored key where its state is, for the first count that has any. */
-async function fitState(
-  encodings: readonly Encoding[],
-  facts: { readonly source: SourceNode; readonly state: readonly WrittenKey[]; readonly counts: readonly number[] },
-): Promise<Candidate[]> {
-  const { source, state, counts } = facts
-  const hashed: { readonly rule: Omit<Candidate, 'partitions'>; readonly hashes: readonly number[] }[] = []
-  for (const encoding of encodings)
-    await unlessInvalid(async () => {
-      const encoder = await KeyEncoder.load(source, encoding)
-      const keys = await Promise.all(
-        state.map(async ({ key, bytes }) => (bytes && encoding.encoding === undefined ? bytes : encoder.ofKey(key))),
+  const found = isKept && !isDeclaredAnew ? null : await choose(deps, facts)
+  if (found instanceof Error && !isKept) throw found
+  const isChosen = found !== null && !(found instanceof Error)
+  const chosen = isChosen ? found : (kept as KeyFunction)
+  if (!isKept) await checkMergedTasks(deps, { group, sizes, tasks: chosen.partitions })
+  const place = ({ topic, placedAs, partitioner, role, before }: Facts['members'][number]): [string, Placement] => {
+    const size = role === 'repartition' || isPerPartition(chosen, group) ? 0 : (sizes.get(topic) ?? 0)
+    const mayDeclare = (isChosen || before === undefined) && size <= chosen.partitions
+    const isDeclared = partitioner === chosen.partitioner && (mayDeclare || before?.isDeclared === true)
+    if (size > chosen.partitions && (isDeclared || chosen.partitioner === 'custom'))
+      throw refusal(
+        `${topology.name} has tasks for ${chosen.partitions} of the ${size} partitions of ${topic}: since partitions were added, keys are no longer in the partition of their task.`,
+        `Remove the option partitioner from ${topic}: the tasks then read all partitions, and keep their state.`,
       )
-      for (const partitioner of PARTITIONERS)
-        hashed.push({ rule: { partitioner, ...encoding }, hashes: keys.map((key) => hashOf(partitioner, key)) })
-    })
-  for (const partitions of counts) {
-    const fitting = hashed.filter(({ hashes }) =>
-      hashes.every((hash, at) => hash % partitions === state[at]?.partition),
+    if (partitioner !== undefined && !isDeclared)
+      settings.log.warn(
+        { topic },
+        `the tasks read all partitions of ${topic} although its partitioner is declared: ${found instanceof Error ? found.message : 'the topics that it is joined with have another partitioner or partition count'}`,
+      )
+    const { generation = 0, ...last } = placementOf(facts.placements, placedAs) ?? {}
+    const next = { ...chosen, ...(isDeclared && { isDeclared }) }
+    return [placedAs, { ...next, generation: generation + Number(generation === 0 || !isDeepStrictEqual(next, last)) }]
+  }
+  return Object.fromEntries(members.map(place))
+}
+
+/** Whether this version can compute a function, and all keys that its steps take for equal get the same task by it. */
+export function suits(keyFunction: KeyFunction, { group, limit }: Pick<Facts, 'group' | 'limit'>): boolean {
+  const { partitions, partitioner, encoding } = keyFunction
+  const inputs = inputsOfGroup(group)
+  if (partitions > limit && !isPerPartition(keyFunction, group)) return false
+  if (partitioner === 'custom') return inputs.every((input) => input.partitioner === 'custom')
+  if (partitions === 1) return true
+  return group.sources.every(({ key, role }) => {
+    const needed = canonicalEncoding(key).encoding
+    if (typeof encoding === 'number') return key.schemaIds !== undefined
+    if (encoding === 'decoded' || encoding === needed) return encoding === needed
+    // The application spells the keys of its own topics alike, unless a registry gives them schema IDs.
+    return needed === undefined || group.steps.length === 0 || (role === 'repartition' && key.schemaIds === undefined)
+  })
+}
+
+/** Returns the first function under which the state and the offsets stay valid, or the reason why there is none. */
+async function choose(deps: PlanDeps, facts: Facts): Promise<KeyFunction | MillraceError> {
+  const { client, topology } = deps
+  const { group, members, sizes, limit } = facts
+  const inputs = members.filter(({ role }) => role !== 'repartition')
+  const [source] = [...inputs, ...group.sources] as [SourceNode]
+  const declared = inputs.find(({ partitioner }) => partitioner !== undefined)?.partitioner
+  const { encoding } = canonicalEncoding(source.key)
+  // Without state, only an encoding that needs no key format is safe from a later change of that format.
+  const usual = encoding === 'decoded' && group.steps.length === 0 ? {} : canonicalEncoding(source.key)
+  const own: KeyFunction = { partitions: limit, partitioner: declared ?? 'murmur2', ...usual }
+  const known = members.flatMap(({ before }) => (before ? [keyFunctionOf(before)] : []))
+  const released = await releasedFunctions(client, { topology, group, sizes, limit, members })
+  const candidates = [...known, ...released, own].filter(
+    (candidate) =>
+      suits(candidate, facts) &&
+      (declared !== undefined && known.length > 0 ? candidate.partitioner === declared : true) &&
+      (declared === 'custom') === (candidate.partitioner === 'custom'),
+  )
+  const names = formatList(topicsOf(group))
+  if (candidates.length === 0)
+    return refusal(`${topology.name} joins ${names}, but not all of its inputs have the partitioner 'custom'.`, 'Declare it for all of them, or for none.')
+  const state = await keepingState(client, candidates, { application: topology.name, group, source, members })
+  let left = state.candidates
+  if (left.length === 0) return misplaced(topology.name, facts)
+  let isMoving = state.exists
+  for (const input of inputs) {
+    const offsets = await readOffsets(deps, input.topic)
+    const before = input.before ?? offsets.placement
+    if (before === undefined || isPerPartition(before, group)) continue
+    isMoving = true
+    left = await keepingProgress(client, left, { input, before, offsets })
+  }
+  if (left.length === 0)
+    return refusal(
+      `This version of ${topology.name} divides ${names} among its tasks in another way, but these are at different offsets.`,
+      'Give a new step its stream through a repartition(name) of its own. Or pause the producers until the last version has no lag, and stop it.',
     )
-    if (fitting.length > 0) return fitting.map(({ rule }) => ({ partitions, ...rule }))
-  }
-  return []
+  if (isMoving && (await isRunning(client, topology.name)))
+    return refusal(
+      `This version of ${topology.name} divides ${names} among its tasks in another way than the running workers may.`,
+      'Stop all workers, and then start this version.',
+    )
+  return left[0] as KeyFunction
 }
 
-/** Counts the records that are not where a candidate puts them among `partitions`, by default those of their topic. */
-async function countStrays(candidate: Candidate, samples: readonly Sample[], partitions?: number): Promise<number> {
-  let strays = 0
-  for (const { source, size, records } of samples) {
-    const keys = await (await KeyEncoder.load(source, candidate)).ofRecords(records)
-    for (const [at, key] of keys.entries())
-      if (key !== null && hashOf(candidate.partitioner, key) % (partitions ?? size) !== records[at]?.partition) strays++
-  }
-  return strays
+async function readOffsets({ client, topology }: PlanDeps, topic: string): Promise<TopicOffsets> {
+  const [{ topicId, partitions }] = (await client.admin.describeTopics([topic])) as [TopicMetadata]
+  // The group loses its offsets with a deleted topic, whereas those of a migrated topic have its former ID.
+  const isCurrent = (commit: NewOffset): boolean => !('states' in commit) || readCommitMetadata(commit).id === topicId
+  return readTopicOffsets(client, topology.name, { topic, size: partitions.length, isCurrent })
 }
 
-/** Whether each record is where a known partitioner puts it, or did when the topic had fewer partitions. */
-function isHashed({ size, records }: Sample): boolean {
-  return records.every((record) => PARTITIONERS.some((partitioner) => highestCount(partitioner, record, size) > 0))
+function misplaced(application: string, { group, members, sizes }: Facts): MillraceError {
+  const steps = formatList(group.steps.flatMap(({ name, stores }) => (stores.length > 0 ? name : [])))
+  const shrunk = members.find(({ topic, before }) => (sizes.get(topic) ?? Infinity) < (before?.partitions ?? 0))
+  if (shrunk !== undefined)
+    return refusal(
+      `The topic ${shrunk.topic} was recreated with fewer partitions than ${steps} has tasks.`,
+      `Give it ${shrunk.before?.partitions} partitions, or rename the step and add the old name to dropState.`,
+    )
+  if (members.some(({ before }) => before !== undefined && before.partitioner !== 'custom') && members.length > 1)
+    return refusal(
+      `${application} joins ${formatList(topicsOf(group))}, whose keys are divided among the tasks in different ways, so the join would miss rows.`,
+      `Give the new step its stream through a repartition(name) of its own. For a join of two tables, ${START_AGAIN}.`,
+    )
+  return refusal(
+    `No hash of its keys explains which task has the state of ${steps}, so records would not find their state.`,
+    `To keep state per partition, set partitioner: 'custom' for ${formatList(topicsOf(group))}. To keep it by key, ${START_AGAIN}.`,
+  )
 }
 
-/** Returns the highest partition count up to `size` with which a partitioner puts a record where it is, or else 0. */
-export function highestCount(partitioner: Partitioner, { key, partition }: ConsumedRecord, size: number): number {
-  const hash = hashOf(partitioner, key as Uint8Array)
-  for (let count = size; count > partition; count--) if (hash % count === partition) return count
-  return 0
-}
-
-export function isCandidate(placement: Placement): placement is Candidate {
-  return placement.partitioner !== undefined && placement.partitioner !== 'unknown'
-}
-
-function isKey(key: unknown): boolean {
-  return key !== null
-}
-
-function hasFields(key: unknown): key is object {
-  return typeof key === 'object' && key !== null && !(key instanceof Uint8Array)
-}
-
-/** Resolves with undefined if a format rejects a key or a schema. */
-function unlessInvalid<T>(run: () => Promise<T>): Promise<T | undefined> {
-  return run().catch((error: unknown) => (isEnvironmentError(error) ? Promise.reject(error as Error) : undefined))
+function refusal(message: string, fix: string): MillraceError {
+  return new MillraceError('CONFIG_INVALID', message, { fix })
 }

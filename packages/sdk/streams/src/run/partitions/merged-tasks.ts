@@ -1,21 +1,24 @@
 import { MillraceError } from '@millrace/base'
+import type { Client } from '@millrace/client'
 import { describe } from '../../graph/describe.ts'
 import { formatList } from '../../graph/difference.ts'
 import { Lineage } from '../../graph/lineage.ts'
-import { inputsOfGroup, placementOf, topicsOf } from '../../graph/placement.ts'
+import { inputsOfGroup, type KeyGroup } from '../../graph/placement.ts'
+import type { Topology } from '../../graph/topology.ts'
 import { readWatermarks } from '../resume/offset-metadata.ts'
 import { findWatermarked } from '../resume/resume.ts'
-import type { ChoiceDeps, GroupFacts } from './choose-placement.ts'
+import type { PartitionCounts } from './counts.ts'
 
 /**
  * Rejects if a join with a smaller topic would remove tasks of an input that hold back the watermark of a repartition
  * topic. That watermark would advance to those of the remaining tasks, past the unread records of the removed ones.
  */
-export async function checkMergedTasks({ client, topology }: ChoiceDeps, facts: GroupFacts): Promise<void> {
-  const { group, stored, sizes } = facts
-  const tasks = Math.min(...topicsOf(group).flatMap((topic) => sizes.get(topic) ?? []))
+export async function checkMergedTasks(
+  { client, topology }: { readonly client: Client; readonly topology: Topology },
+  { group, sizes, tasks }: { readonly group: KeyGroup; readonly sizes: PartitionCounts; readonly tasks: number },
+): Promise<void> {
   for (const { topic } of inputsOfGroup(group)) {
-    if (placementOf(stored, topic) !== undefined || (sizes.get(topic) ?? 0) <= tasks) continue
+    if ((sizes.get(topic) ?? 0) <= tasks) continue
     const committed = await client.admin.groups.offsets(topology.name)
     const removed = committed.filter((commit) => commit.topic === topic && commit.partition >= tasks)
     if (removed.every((commit) => readWatermarks(commit).length === 0)) continue

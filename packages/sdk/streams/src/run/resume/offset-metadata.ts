@@ -1,5 +1,6 @@
 import { deflateRawSync, inflateRawSync } from 'node:zlib'
 import type { NewOffset } from '@millrace/client'
+import type { KeyFunction } from '../../graph/placement.ts'
 import type { ChannelTimes } from '../../task/event-time.ts'
 
 /**
@@ -41,19 +42,27 @@ export interface CommitMetadata {
   /** Identifies the changelogs downstream of this topic. */
   readonly changelogs?: ChangelogHashes | undefined
   readonly ends?: ChangelogEnds | undefined
-  /**
-   * For a scattered topic: the task's offset in each partition, and the number of resets that it has applied there.
-   * Both lists are empty if only the backup of the commit has room for them.
-   */
-  readonly scattered?: { readonly offsets: readonly number[]; readonly resets: readonly number[] }
-  readonly fork?: Fork | undefined
+  /** For a merged input, in the commit of the task's own partition. */
+  readonly task?: TaskOffsets | undefined
+  /** For a merged input, in the commit of each partition. */
+  readonly start?: Start | undefined
+}
+
+/** How far a task has read a merged input. The lists are empty if only the backup of the commit has room for them. */
+export interface TaskOffsets {
+  /** The task's offset in each partition. */
+  readonly offsets: readonly number[]
+  /** For each partition, the `rewinds` that the task has followed. */
+  readonly rewinds: readonly number[]
+  /** The function that has given the task its records. */
+  readonly placement?: KeyFunction | undefined
 }
 
 /**
- * Where a task begins in a partition of a scattered topic: the offset before which only the partition's own task had
- * records, or the one that an operator has set. `resets` counts how often an operator has done so.
+ * The offset at which the tasks began a partition of a merged input, or to which an operator has last set it. `rewinds`
+ * counts the times that an operator has sent the tasks back.
  */
-export type Fork = readonly [offset: number, resets: number]
+export type Start = readonly [offset: number, rewinds: number]
 
 /** Lower bounds for the end offsets of a task's changelogs, keyed by store ID. */
 export interface ChangelogEnds {
@@ -109,17 +118,18 @@ export function encodeMetadata(own: SourceTimes, { startOffsets, ...others }: Co
 
 /** Whether a commit has the offsets of more partitions than fit into the metadata that brokers accept. */
 export function isTooLong(commit: NewOffset): boolean {
-  return (commit.metadata?.length ?? 0) > MAX_METADATA && readCommitMetadata(commit).scattered !== undefined
+  return (commit.metadata?.length ?? 0) > MAX_METADATA && readCommitMetadata(commit).task !== undefined
 }
 
-/** Returns a commit that leaves the offsets of a scattered topic to its backup (see `ProcessedOffset`). */
+/** Returns a commit that leaves the offsets of a merged input to its backup (see `ProcessedOffset`). */
 export function abridge(commit: NewOffset): NewOffset {
-  const details = { ...readCommitMetadata(commit), scattered: { offsets: [], resets: [] } }
-  return { ...commit, metadata: encodeMetadata(readWatermarks(commit), details) }
+  return withMetadata(commit, { task: { offsets: [], rewinds: [] } })
 }
 
-export function isAbridged(commit: NewOffset): boolean {
-  return readCommitMetadata(commit).scattered?.offsets.length === 0
+/** Changes the metadata of a commit, and with `offset` its offset too. */
+export function withMetadata<C extends NewOffset>(commit: C, changes: CommitMetadata): C {
+  const metadata = encodeMetadata(readWatermarks(commit), { ...readCommitMetadata(commit), ...changes })
+  return { ...commit, offset: changes.offset ?? commit.offset, metadata }
 }
 
 export function readWatermarks(committed: NewOffset): SourceTimes {

@@ -5,7 +5,8 @@ import { inputTopics, leaderless, type TaskScope } from '../input/logs.ts'
 import type { CommitRecord } from '../commit/outputs.ts'
 
 /**
- * A backup of a committed offset, kept for inputs that feed a state store. It survives a reset of the group's offsets.
+ * A backup of a committed offset, kept for inputs that are merged or feed a state store. It survives a reset of the
+ * group's offsets.
  */
 export interface ProcessedOffset extends NewOffset {
   /**
@@ -45,14 +46,14 @@ export async function readProcessed(client: Client, task: TaskScope): Promise<Ma
   for await (const { key } of client.consumer({ assign, until: 'end', committedOnly: false }))
     if (isOwn(key))
       throw new MillraceError('REQUEST_REFUSED', hidden, { retriable: true, fix: 'The task retries automatically.' })
-  const own = (await readBackups(client, task)).filter((last) => keys.includes(`${last.topic}-${last.partition}`))
+  const own = (await readBackups(client, task.topology.name)).filter((last) => keys.includes(`${last.topic}-${last.partition}`))
   return new Map(own.map((last) => [last.topic, last]))
 }
 
 /** Reads the last visible backup of each input partition. */
-export async function readBackups(client: Client, { topology }: TaskScope): Promise<ProcessedOffset[]> {
+export async function readBackups(client: Client, application: string): Promise<ProcessedOffset[]> {
   const found = new Map<string, Uint8Array | null>()
-  const { name: topic } = processedTopic(topology.name)
+  const { name: topic } = processedTopic(application)
   for await (const { key, value } of client.consumer({ assign: [{ topic }], until: 'end' }))
     if (key !== null) found.set(Buffer.from(key).toString(), value)
   return [...found.values()].flatMap((value) => decode(value) ?? [])

@@ -45,6 +45,12 @@ export interface Progress extends CommittedStartOffsets {
   readonly unchecked: readonly string[]
 }
 
+/** Returns a text that changes whenever a task has other offsets to commit. */
+export function positionText(offsets: readonly InputPosition[], adopting: readonly string[]): string {
+  const all = offsets.map(({ offset, merged }) => (merged ? [merged.task?.offsets, ...merged.shown.values()] : offset))
+  return JSON.stringify([all, adopting])
+}
+
 /**
  * Builds the offsets to commit. Their metadata includes each source's watermark, so that the task's next owner treats
  * the same records as late.
@@ -58,7 +64,8 @@ export function offsetsToCommit(
   at: number,
 ): NewOffset[] {
   const { offsets, times, topicIds = {}, startOffsets, unchecked = [], version } = progress
-  return offsets.flatMap(({ topic, partition, offset, scattered }) => {
+  return offsets.flatMap(({ topic, partition, offset: reached, merged }) => {
+    const offset = merged?.shown.get(partition) ?? reached
     const own = sources.filter((source) => source.topic === topic).map(({ name }) => [name, times[name] ?? {}] as const)
     const shared = { id: topicIds[topic], version, adopting: progress.adopting }
     const metadata = encodeMetadata(own, {
@@ -71,16 +78,13 @@ export function offsetsToCommit(
       // keep only one of these inputs.
       ...(startOffsets ? { at, startOffsets } : {}),
       ...(unchecked.includes(topic) ? { isUnchecked: true } : {}),
-      ...(scattered && { fork: scattered.forks[partition] }),
-      ...(scattered?.offsets.length && {
-        scattered: { offsets: scattered.offsets, resets: scattered.forks.map(([, resets]) => resets) },
-      }),
+      task: merged?.task,
+      start: merged?.starts[partition],
     })
-    // The partitions that were added have no task of their own, so the tasks take turns in committing for them.
-    const added = (scattered?.offsets ?? []).flatMap((reached, other) => {
-      if (other === partition || other % (scattered?.tasks ?? 1) !== partition) return []
-      const details = { ...shared, offset: reached, fork: scattered?.forks[other] }
-      return { topic, partition: other, offset: reached, metadata: encodeMetadata([], details) }
+    const added = Array.from(merged?.shown ?? []).flatMap(([other, shown]) => {
+      if (other === partition) return []
+      const details = { ...shared, offset: shown, start: merged?.starts[other] }
+      return { topic, partition: other, offset: shown, metadata: encodeMetadata([], details) }
     })
     return [{ topic, partition, offset, metadata }, ...added]
   })

@@ -7,7 +7,7 @@ import { changelogTopic, topologyTopic } from '../../graph/topology.ts'
 import { inputTopics, type Logs, readLogs, type TaskScope } from '../input/logs.ts'
 import { findTopics } from '../topics.ts'
 import { storedVersion } from '../versions/stored-topology.ts'
-import { isAbridged, readCommitMetadata, wasSetManually } from './offset-metadata.ts'
+import { readCommitMetadata, wasSetManually } from './offset-metadata.ts'
 import { type ProcessedOffset, readProcessed } from './processed-offsets.ts'
 import { ownTopics, reachedChangelogs, type ResumeFacts } from './resume.ts'
 
@@ -40,7 +40,7 @@ export async function readResumeFacts(client: Client, task: Known): Promise<Resu
     ![undefined, ids.get(commit.topic)].includes(readCommitMetadata(commit).id)
   const isUncertain = fed.length > 0 && (own.length < inputs.length || own.some(wasSetManually) || own.some(hasOtherId))
   const processed =
-    isUncertain || own.some(isAbridged) ? await readProcessed(client, task) : new Map<string, ProcessedOffset>()
+    isUncertain ? await readProcessed(client, task) : new Map<string, ProcessedOffset>()
   const origins = new Map<string, TopicOrigin | null>()
   if ([...own, ...processed.values()].some(hasOtherId) && (await readOrigin(client, stored)))
     for (const topic of ids.keys()) origins.set(topic, await readOrigin(client, topic))

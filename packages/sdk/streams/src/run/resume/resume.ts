@@ -93,7 +93,6 @@ export function decideResumption(facts: ResumeFacts): Resumption {
   for (const input of migrated) checkMigration(facts, input)
   const local = localOffsets(facts, inputs)
   const starts = inputs.map((input) => ({ ...input, ...findStart(facts, input, local) }))
-  for (const { topic, isUnchecked } of starts) if (isUnchecked) checkPartitionCount(facts, topic, inputs)
   const recalled = starts.flatMap((start) => (start.isLost ? (recallCommit(facts, start) ?? []) : []))
   const kept = committed.filter(
     (commit) => commit.partition !== partition || !recalled.some((to) => to.topic === commit.topic),
@@ -258,18 +257,27 @@ function recallCommit(facts: ResumeFacts, start: Input & { readonly offset: numb
   const states = Object.values(position.topicIds)
   if (position.topicIds[topic] === topicId)
     bounds.push({ topic, partition, offset: position.offsets[topic] ?? 0, states, version: 0 })
-  for (const bound of bounds.filter((candidate) => offset < candidate.offset).toSorted((a, b) => b.offset - a.offset)) {
-    const counting = countingSteps(facts, bound)
-    if (counting.length > 0)
-      refuse(
-        `The offsets of the group were reset or have expired. The task would resume at offset ${offset} of topic ${topic} partition ${partition}, but the state of ${formatList(counting.map(({ name }) => name))} contains the records before offset ${bound.offset}. They would be counted twice.`,
-        `Set the offset of the group to ${bound.offset} or more. To recompute a step from earlier records, rename it and add the old name to dropState.`,
-      )
-  }
-  if (bounds.some((bound) => offset < bound.offset)) checkRepartitions(facts, topic)
+  checkRewind(facts, { offset, bounds })
   if (last === undefined || (offset >= last.offset && !isOfDeletedTopic(facts, last))) return last
   // Drop the stored watermark, which would make the replayed records late.
   return { ...last, metadata: encodeMetadata([], readCommitMetadata(last)) }
+}
+
+/** Throws if a step would count records twice, or take them for late, when a partition is resumed at `offset`. */
+export function checkRewind(
+  facts: ResumeFacts,
+  { offset, bounds }: { readonly offset: number; readonly bounds: readonly (ProcessedOffset & { readonly version: number })[] },
+): void {
+  const passed = bounds.filter((bound) => offset < bound.offset).toSorted((a, b) => b.offset - a.offset)
+  for (const bound of passed) {
+    const counting = countingSteps(facts, bound)
+    if (counting.length > 0)
+      refuse(
+        `The offsets of the group were reset or have expired. The task would resume at offset ${offset} of topic ${bound.topic} partition ${bound.partition}, but the state of ${formatList(counting.map(({ name }) => name))} contains the records before offset ${bound.offset}. They would be counted twice.`,
+        `Set the offset of the group to ${bound.offset} or more. To recompute a step from earlier records, rename it and add the old name to dropState.`,
+      )
+  }
+  if (passed[0] !== undefined) checkRepartitions(facts, passed[0].topic)
 }
 
 /** Returns the steps that have counted the records before a commit, and would count them again. */
@@ -335,22 +343,6 @@ function checkChangelogs(facts: ResumeFacts, commit: NewOffset, steps: readonly 
       `A changelog of ${steps.map(({ name }) => name).join(' or ')} was deleted, but the group still has offsets of topic ${commit.topic}. The state would lack the records before them.`,
       `To get it back, stop the workers and see "millrace topic undelete". To continue without that state, rename the step and add the old name to dropState. Or delete ${START_OVER}`,
     )
-}
-
-/**
- * Throws if a recreated input has fewer partitions than the changelogs, because keys would no longer map to the
- * partition that holds their state. A `Placement` covers an input with more partitions.
- */
-function checkPartitionCount(facts: ResumeFacts, topic: string, inputs: readonly Input[]): void {
-  const tasks = Math.max(...inputs.map(({ partitionCount }) => partitionCount))
-  for (const step of facts.lineage.countingFrom(topic)) {
-    const before = facts.logs.get(firstChangelog(facts, step))?.partitionCount ?? tasks
-    if (before > tasks)
-      refuse(
-        `The topic ${topic} was recreated with fewer partitions, so keys are no longer in the partition that has their state in ${step.name}.`,
-        `Create it with ${before} partitions, or rename the step and add the old name to dropState.`,
-      )
-  }
 }
 
 function isMigrated(facts: ResumeFacts, { topicId, commit }: Input): boolean {

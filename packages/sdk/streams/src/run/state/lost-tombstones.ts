@@ -92,12 +92,12 @@ async function* findTombstones(
   start: InputPosition,
 ): AsyncGenerator<ConsumedRecord> {
   const { client, subTopology, partition, state } = deps
-  const { topic, offset, scattered } = start
+  const { topic, offset, merged } = start
   const source = tableSource(subTopology, name)
   if (source === undefined) return
   const context = { topic, part: 'key' } as const
   const present = new Set<string>()
-  const assign = [scattered === undefined ? { topic, partition } : { topic }]
+  const assign = [merged === undefined ? { topic, partition } : { topic }]
   for await (const { key, headers } of client.consumer({ assign, until: 'end' })) {
     const found = key === null ? undefined : await decodeKey(source, key, headers)
     if (found !== undefined) present.add(latin1(keys.encode(found, context)))

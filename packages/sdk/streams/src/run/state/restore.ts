@@ -69,7 +69,7 @@ export interface RestoreContext extends TaskScope {
   /** Called with the number of records that are left to read. */
   readonly progress: (left: number) => void
   /** Returns the task's processed records of a topic, if they can be in any of its partitions. */
-  readonly readScattered?: (topic: string) => AsyncIterable<readonly ConsumedRecord[]> | undefined
+  readonly readMerged?: (topic: string) => AsyncIterable<readonly ConsumedRecord[]> | undefined
 }
 
 /** A store's changelog topic, with its current offset range. */
@@ -104,8 +104,8 @@ export async function restore(context: RestoreContext): Promise<void> {
   let left = missing.reduce((sum, changelog) => sum + countChanges(context, changelog), 0)
   progress(left)
   for (const changelog of missing) {
-    const scattered = changelog.start === FROM_SOURCE_TOPIC ? context.readScattered?.(changelog.topic) : undefined
-    if (scattered !== undefined) await load(context, changelog.store, scattered)
+    const merged = changelog.start === FROM_SOURCE_TOPIC ? context.readMerged?.(changelog.topic) : undefined
+    if (merged !== undefined) await load(context, changelog.store, merged)
     else if (changelog.from < changelog.end) await read(context, changelog, (count) => progress((left -= count)))
   }
   await state.write([], {

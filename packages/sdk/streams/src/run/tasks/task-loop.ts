@@ -13,15 +13,17 @@ import { Inputs, type InputsDeps } from '../input/inputs.ts'
 import { MarkerWriter } from '../commit/markers.ts'
 import type { RunSettings } from '../options.ts'
 import type { Placements } from '../partitions/placements.ts'
-import { openReaders } from '../partitions/readers.ts'
+import { type GroupOffsets, groupOffsetsMs } from '../partitions/group-offsets.ts'
+import type { SharedReaders } from '../input/shared-readers.ts'
 import type { CommitRecord, Outputs } from '../commit/outputs.ts'
 import { changelogEnds } from '../resume/changelog-ends.ts'
-import { offsetsToCommit, type Progress } from '../resume/progress.ts'
+import { offsetsToCommit, positionText, type Progress } from '../resume/progress.ts'
 import { readSampleKeys } from '../input/sample-keys.ts'
 import type { State } from '../state/state.ts'
 import { prepareSchemas } from '../versions/schema-check.ts'
 import { rereadTables, tableSchemas } from '../versions/table-schemas.ts'
-import { type PartitionCounts, countTasks } from '../topics.ts'
+import type { PartitionCounts } from '../partitions/counts.ts'
+import { countTasks } from '../topics.ts'
 import { Turn } from './turn.ts'
 import { WrittenTopics } from '../commit/written-topics.ts'
 import { nextTurn, type World } from '../world.ts'
@@ -46,6 +48,8 @@ export interface LoopDeps extends TaskDeps, Pick<InputsDeps, 'watch'> {
   readonly state: State
   readonly outputs: Pick<Outputs, 'commit'>
   readonly progress: Progress
+  /** What the tasks of a worker share for their merged inputs. */
+  readonly shared?: { readonly readers: SharedReaders; readonly offsets: GroupOffsets }
   readonly gracePeriods: GracePeriodHistory
   /** The limits of the topics that the task writes to. Default: no limits. */
   readonly written?: WrittenTopics
@@ -101,6 +105,7 @@ export class TaskLoop implements Disposable {
   private readonly commitRecords: CommitRecords
   private readonly prepare: ReturnType<typeof preparation>
   private readonly changelogEnds: ReturnType<typeof changelogEnds>
+  private readonly isMerging: boolean
   private readonly pollMs: number
   private records: CommitRecord[] = []
   /** The size of the values that were read and written since the last commit. */
@@ -122,7 +127,7 @@ export class TaskLoop implements Disposable {
    */
   private purgedAt = -Infinity
 
-  private constructor(deps: LoopDeps & Pick<InputsDeps, 'readers'>, sampleKeys: ReadonlyMap<string, unknown>) {
+  private constructor(deps: LoopDeps, sampleKeys: ReadonlyMap<string, unknown>) {
     const { topology, subTopology, partition, progress, idleMs, settings } = deps
     this.deps = deps
     this.turn = new Turn(deps.world)
@@ -133,7 +138,11 @@ export class TaskLoop implements Disposable {
     this.commitRecords = new CommitRecords(deps, written)
     this.changelogEnds = changelogEnds(deps, progress)
     this.prepare = preparation(subTopology.sources)
-    this.pollMs = subTopology.sinks.some(({ role }) => role === 'repartition') ? REPARTITION_POLL_MS : POLL_INTERVAL_MS
+    this.isMerging = progress.offsets.some(({ merged }) => merged !== undefined)
+    this.pollMs = Math.min(
+      subTopology.sinks.some(({ role }) => role === 'repartition') ? REPARTITION_POLL_MS : POLL_INTERVAL_MS,
+      this.isMerging ? groupOffsetsMs(settings) : Infinity,
+    )
     const writers = writerTasks(topology, subTopology, (writer) => countTasks(writer, deps.counts))
     this.task = new Task({
       application: topology.name,
@@ -150,9 +159,7 @@ export class TaskLoop implements Disposable {
       // Expect watermark markers only from topics in which this task has a partition. A repartition topic can have
       // fewer partitions than the other inputs, so some tasks never receive its markers.
       writers: Object.fromEntries(progress.offsets.map(({ topic }) => [topic, writers[topic] ?? []])),
-      scattered: new Map(
-        progress.offsets.flatMap(({ topic, scattered }) => (scattered ? [[topic, scattered.offsets.length]] : [])),
-      ),
+      merged: new Map(progress.offsets.flatMap(({ topic, merged }) => (merged ? [[topic, merged.starts.length]] : []))),
       gracePeriods: deps.gracePeriods,
       checksState: written.checksState,
       strictGuards: settings.strictGuards,
@@ -160,15 +167,14 @@ export class TaskLoop implements Disposable {
       adopting: progress.adopting,
     })
     this.inputs = new Inputs(deps, progress.offsets, idleMs / 2)
-    this.committed = JSON.stringify([progress.offsets, progress.adopting ?? []])
+    this.committed = positionText(progress.offsets, progress.adopting ?? [])
     this.progress = progress
   }
 
   static async create(deps: LoopDeps): Promise<TaskLoop> {
     const storeSchemas = await prepareSchemas(deps.client, deps.topology, 'task')
     await storeSchemas()
-    const readers = await openReaders(deps, deps.progress.offsets)
-    const loop = new TaskLoop({ ...deps, readers }, await readSampleKeys(deps))
+    const loop = new TaskLoop(deps, await readSampleKeys(deps))
     await loop.load().catch((error: unknown) => {
       loop[Symbol.dispose]()
       throw error
@@ -199,6 +205,7 @@ export class TaskLoop implements Disposable {
     const { ending, dropped } = this.deps
     const stop = (): void => inputs.changed()
     ending.addEventListener('abort', stop, { once: true })
+    using member = this.isMerging ? this.deps.shared?.offsets.join(ending) : undefined
     try {
       while (!ending.aborted) {
         this.advance()
@@ -207,6 +214,8 @@ export class TaskLoop implements Disposable {
         await this.pause({ isBusy, ms: this.pauseMs })
       }
       if (!dropped.aborted) await this.commit()
+      await member?.leave()
+      if (member !== undefined && !dropped.aborted) await this.commit()
     } finally {
       ending.removeEventListener('abort', stop)
     }
@@ -337,7 +346,7 @@ export class TaskLoop implements Disposable {
         client.trace(record, this.task.process.bind(this.task, record), { group: topology.name, requireParent: true })
       if (isOwn) this.counts.records++
       this.bytes += record.value?.length ?? 0
-      this.hasProcessed = true
+      this.hasProcessed ||= isOwn
       if (this.task.fanOut.isPaused) return this.finishFanOut().then(() => true)
     } while (this.turn.step())
     return true
@@ -352,14 +361,14 @@ export class TaskLoop implements Disposable {
   }
 
   private async commit({ mayProcess = false } = {}): Promise<void> {
-    const { deps, task, inputs } = this
+    const { deps, task } = this
     await this.settle({ mayProcess })
     await this.failures.confirm()
     this.isSettling = false
     const { changes, times, adopting } = task.commit()
     for (const { topic, marker } of task.takeMarkers()) this.markers.add(this.records, topic, marker)
-    const { offsets } = inputs
-    const position = JSON.stringify([offsets, adopting])
+    const offsets = this.offsetsToShow()
+    const position = positionText(offsets, adopting)
     this.committedAt = this.deps.world.now()
     this.hasProcessed = false
     if (this.records.length === 0 && changes.length === 0 && position === this.committed) {
@@ -383,6 +392,8 @@ export class TaskLoop implements Disposable {
       changes: this.commitRecords.ofChanges(changes, this.wallClock),
       offsets: offsetsToCommit(deps.subTopology, progress, completeAt),
     })
+    for (const own of offsets) deps.shared?.offsets.committed(own, progress.topicIds[own.topic] ?? '')
+    this.progress = { ...this.progress, offsets }
     const byTopic = Object.fromEntries(offsets.map(({ topic, offset }) => [topic, offset]))
     const changelogs = this.commitRecords.changelogPositions(sent)
     await deps.state.write(changes, { offsets: byTopic, changelogs, completeAt })
@@ -395,6 +406,17 @@ export class TaskLoop implements Disposable {
     this.isWriting = false
     this.purge(offsets)
     await deps.saveState()
+  }
+
+  /** Returns the offsets of the task, with those that the group gets in merged inputs. */
+  private offsetsToShow(): InputPosition[] {
+    const { offsets: last, topicIds } = this.progress
+    return this.inputs.offsets.map((position, at) => {
+      const { merged, topic } = position
+      if (merged === undefined) return position
+      const next = { ...position, merged: { ...merged, shown: last[at]?.merged?.shown ?? merged.shown } }
+      return this.deps.shared?.offsets.advance(next, topicIds[topic] ?? '') ?? next
+    })
   }
 
   /**

@@ -7,8 +7,8 @@ import type { Members } from '../assignment/members.ts'
 import type { InputWatch } from '../input/input-watch.ts'
 import { AtLeastOnce, type Commit, ExactlyOnce, type Outputs } from '../commit/outputs.ts'
 import { OutdatedTask, type Placements } from '../partitions/placements.ts'
-import { readScattered } from '../partitions/readers.ts'
-import { awaitForks, owesFork, resumeScattered } from '../partitions/scattered-offsets.ts'
+import { awaitClaims, type MergedResumption, resumeMerged } from '../partitions/resume-merged.ts'
+import { readProcessed } from '../input/merged-partitions.ts'
 import { checkChangelogEnds } from '../resume/changelog-ends.ts'
 import { startOffsetsById } from '../resume/changelog-start-offsets.ts'
 import { checkNoTransaction, checkSameTopics, type TaskScope } from '../input/logs.ts'
@@ -17,12 +17,12 @@ import { abridge, isTooLong } from '../resume/offset-metadata.ts'
 import { processedRecord } from '../resume/processed-offsets.ts'
 import { offsetsToCommit } from '../resume/progress.ts'
 import { isComplete, restore } from '../state/restore.ts'
-import { decideResumption, type Resumption } from '../resume/resume.ts'
+import type { Resumption } from '../resume/resume.ts'
 import { readResumeFacts } from '../resume/resume-facts.ts'
 import { seedTables } from '../state/seed.ts'
 import type { State } from '../state/state.ts'
 import type { Versions } from '../versions/stored-topology.ts'
-import { TaskLoop, type TaskDeps } from './task-loop.ts'
+import { type LoopDeps, TaskLoop, type TaskDeps } from './task-loop.ts'
 import { openTaskState, type TaskState } from '../state/task-state.ts'
 import { checkTask } from '../versions/task-version.ts'
 import { restoreLogger } from '../worker-log.ts'
@@ -41,7 +41,9 @@ export interface TaskStatus {
 
 export interface RunnerDeps extends TaskDeps, Versions, TaskScope {
   readonly placements: Placements
-  readonly members: Pick<Members, 'allFollowKeys' | 'isAlone'>
+  readonly members: Pick<Members, 'allCanMerge'>
+  /** Returns what the tasks of the present revision of the placements share. */
+  readonly share: () => NonNullable<LoopDeps['shared']>
   readonly group: WorkGroup
   readonly watch: InputWatch
   /** Resolves when nothing else in this process uses the state of the task. */
@@ -200,18 +202,19 @@ export class TaskRunner {
    * changelog records. The wrapper also fails the commit if the cluster has been restored from a backup since the
    * results were computed.
    */
-  private withProcessedOffsets(outputs: Outputs, { states, topicIds }: Resumption): Pick<Outputs, 'commit'> {
+  private withProcessedOffsets(outputs: Outputs, { states, topicIds, offsets: inputs }: Resumption): Pick<Outputs, 'commit'> {
     const { world, client, topology, watch, placements } = this.deps
+    const merged = inputs.flatMap((input) => (input.merged ? input.topic : []))
     const check: Commit['check'] = (sent) => checkSameTopics(client, topicIds, sent)
     const commit: Outputs['commit'] = async ({ records: results, changes, offsets }) => {
       const records = await placements.route(results)
       await watch.verify(CHECKED_MS)
       this.dropping.signal.throwIfAborted()
-      const confirmed = this.dependsOnPartitions ? placements.confirm(this.revision, this.deps.members) : undefined
+      const confirmed = this.dependsOnPartitions ? placements.confirm(this.revision) : undefined
       // The commit awaits it only if the records can be written.
       confirmed?.catch(() => undefined)
       const copies = offsets
-        .filter((offset) => states !== null || isTooLong(offset))
+        .filter((offset) => states !== null || merged.includes(offset.topic))
         .map((offset) => ({ ...offset, states: states?.get(offset.topic) ?? [] }))
       const last = copies.map((copy) => processedRecord(topology.name, copy, world.wallMs()))
       return outputs.commit({
@@ -228,20 +231,33 @@ export class TaskRunner {
   /** Whether the task's results can be wrong if it does not know of all partitions of the application's inputs. */
   private get dependsOnPartitions(): boolean {
     const { subTopology, placements } = this.deps
-    const matters = ({ role, topic }: SourceNode): boolean => role === 'repartition' || placements.watches(topic)
+    const matters = ({ role, topic }: SourceNode): boolean => role === 'repartition' || placements.of(topic) !== undefined
     return subTopology.sources.some(matters)
   }
 
-  /** Throws a retriable error while another worker would process records that this task takes from its partitions. */
+  /** Throws a retriable error while a worker is in the group that would misread the commits of a merged input. */
   private checkOtherWorkers(): void {
     const { subTopology, placements, members } = this.deps
-    for (const { topic } of subTopology.sources)
-      if (placements.of(topic)?.isScattered === true && !members.allFollowKeys(topic))
-        throw new MillraceError(
-          'REQUEST_REFUSED',
-          `The task reads its keys from all partitions of ${topic}, and waits until all workers of the group do so.`,
-          { retriable: true, fix: 'Stop the workers that run an earlier version of the application.' },
-        )
+    const merged = subTopology.sources.find(({ topic }) => placements.isMerged(topic))
+    if (merged === undefined || members.allCanMerge) return
+    throw new MillraceError(
+      'REQUEST_REFUSED',
+      `The task reads its keys from all partitions of ${merged.topic}, and waits until all workers of the group do so.`,
+      { retriable: true, fix: 'Stop the workers that run an earlier release of the library.' },
+    )
+  }
+
+  /** Claims the partitions for which this task commits, and waits for the other tasks to claim theirs. */
+  private async claim(found: MergedResumption, outputs: Pick<Outputs, 'commit'>): Promise<never> {
+    const { world, client, topology, subTopology } = this.deps
+    const isOwn = ({ topic, partition }: MergedResumption['unclaimed'][number]): boolean =>
+      found.offsets.some((input) => input.topic === topic && input.merged?.shown.has(partition) === true)
+    const progress = { ...found, startOffsets: startOffsetsById(subTopology, found.storeStarts) }
+    if (found.unclaimed.some(isOwn))
+      await outputs.commit({ records: [], changes: [], offsets: offsetsToCommit(subTopology, progress, world.wallMs()) })
+    const signal = AbortSignal.any([this.ending.signal, this.restarting.signal])
+    await awaitClaims({ world, client, application: topology.name }, found.unclaimed, signal)
+    throw new OutdatedTask()
   }
 
   private async fence(task: string): Promise<void> {
@@ -262,6 +278,8 @@ export class TaskRunner {
     const isTransactional = settings.guarantee === 'exactlyOnce'
     const task = { world, client, topology, subTopology, partition, state, placements }
     const { gracePeriods, committed } = await checkTask(this.deps, (other) => this.fence(other))
+    // The task's last owner may have had a newer placement, without which its commit would be misread.
+    if (await placements.isOutdated()) throw new OutdatedTask()
     // The offset of an added partition belongs to no task, even if this one has the same number.
     const ofTasks = committed.filter(
       (commit) => commit.partition < (placements.of(commit.topic)?.partitions ?? Infinity),
@@ -269,20 +287,21 @@ export class TaskRunner {
     const known = { ...task, committed: ofTasks, position: state.position, since: history.since, onOutOfRange }
     const facts = await readResumeFacts(client, known)
     if (!isTransactional) checkNoTransaction(task, facts.logs)
-    const decided = await resumeScattered({ client, placements, committed }, facts, decideResumption(facts))
+    const decided = await resumeMerged(client, placements, facts)
     checkChangelogEnds(facts, decided)
     for (const warning of decided.warnings) log.warn({ task: this.id }, warning)
     const found = { ...decided, version, unchecked: await uncheckedTopics({ ...task, progress: decided }) }
     const outputs = this.withProcessedOffsets(given, found)
+    if (found.unclaimed.length > 0) await this.claim(found, outputs)
     const offsets = new Map(found.offsets.map(({ topic, offset }) => [topic, offset]))
     const restoreContext = { ...task, logs: facts.logs, isTransactional, offsets, storeStarts: found.storeStarts }
     const logProgress = restoreLogger({ world, log }, this.status.id, 'records')
     await restore({
       ...restoreContext,
       signal,
-      readScattered: (topic) => {
-        const position = found.offsets.find((input) => input.topic === topic && input.scattered !== undefined)
-        return position && readScattered({ ...this.deps, ending: signal }, position)
+      readMerged: (topic) => {
+        const position = found.offsets.find((input) => input.topic === topic && input.merged !== undefined)
+        return position && readProcessed(this.deps, position, signal)
       },
       progress: (recordsToRestore) => {
         this.status = { ...this.status, state: 'restoring', recordsToRestore }
@@ -298,15 +317,13 @@ export class TaskRunner {
     // - The offsets have expired, and were recovered from the local disk. The task's next owner may not have that disk.
     //   The next application version cannot rely on the disk either, because it may read a different input.
     const mustCommit = (!isTransactional && found.states !== null) || found.offsets.some(({ offset }) => offset > 0)
-    const isAwaited = found.offsets.some((position) => owesFork(committed, position))
-    if (isAwaited || (mustCommit && found.isCommitMissing === true))
+    if (mustCommit && found.isCommitMissing === true)
       await outputs.commit({
         records: [],
         changes: [],
         offsets: offsetsToCommit(subTopology, progress, world.wallMs()),
       })
     const ending = AbortSignal.any([signal, this.restarting.signal])
-    await awaitForks(this.deps, found.offsets, ending)
     void snapshots?.begin()
     const hasAll = (): Promise<boolean> => isComplete({ ...restoreContext, storeStarts })
     const saveState = async (): Promise<void> => {
@@ -317,6 +334,7 @@ export class TaskRunner {
     const dropped = this.dropping.signal
     using loop = await TaskLoop.create({
       ...this.deps,
+      shared: this.deps.share(),
       written: this.written,
       gracePeriods,
       state,

@@ -1,7 +1,7 @@
 import type { Description } from '../../graph/describe.ts'
+import { topicsReadBy } from '../../graph/lineage.ts'
 import { buildOutline } from '../../graph/outline.ts'
-import { type KeyGroup, keyGroups, placementOf, topicsOf } from '../../graph/placement.ts'
-import { orderedInputs } from '../partitions/ordered-inputs.ts'
+import { isPerPartition, type KeyGroup, keyGroups, placementOf, topicsOf } from '../../graph/placement.ts'
 
 /** What adding partitions to a topic means for a streams application. */
 export interface AddedPartitionsEffect {
@@ -12,17 +12,17 @@ export interface AddedPartitionsEffect {
 
 /**
  * Tells how an application is affected if a topic gets more partitions. `record` is the value of the latest record in
- * the topic `APPLICATION-topology`, from any release. Returns null if it is no such record, or if the application has
- * no state that depends on the partitions of the topic.
+ * the topic `APPLICATION-topology`, from any release. Returns null if it is no such record, or if each added partition
+ * simply gets a task of its own.
  */
 export function effectOfAddedPartitions(record: Uint8Array | string, topic: string): AddedPartitionsEffect | null {
   const { description, groups = [] } = parse(record) ?? {}
   if (description === undefined) return null
-  const { application, placements } = description
-  if (groups.some((group) => topicsOf(group).includes(topic)))
-    return { application, obstacle: findObstacle(description, topic) }
-  const isOrdered = placements?.[topic] !== undefined && orderedInputs(description, groups).includes(topic)
-  return isOrdered ? { application, obstacle: null } : null
+  const { application, parts, placements } = description
+  const [group, placement] = [groups.find((own) => topicsOf(own).includes(topic)), placementOf(placements, topic)]
+  const isRead = parts.some(({ nodes }) => topicsReadBy(nodes).includes(topic))
+  if (group === undefined && (!isRead || placement === undefined || isPerPartition(placement, group))) return null
+  return { application, obstacle: findObstacle(description, topic) }
 }
 
 function parse(record: Uint8Array | string): { description: Description; groups: KeyGroup[] } | null {
@@ -42,6 +42,8 @@ function findObstacle({ application, internalTopics, placements }: Description, 
   const placement = placementOf(placements, topic)
   if (placement === undefined)
     return `${application} last ran with a release of @millrace/streams that stops when partitions are added: upgrade the library on all of its workers, and start them first.`
-  if (placement.partitioner !== 'unknown') return null
-  return `No known partitioner explains where ${application} has the state of its keys, so it would stop: first replace it with an application of another name that runs with strictGuards.`
+  if (['custom', 'unknown'].includes(placement.partitioner))
+    return `${application} keeps its state per partition of ${topic}, so it would stop: first replace it with an application of another name that keeps it by key.`
+  if (placement.isDeclared !== true) return null
+  return `${application} declares the partitioner of ${topic}, so it would stop: first deploy a version without the option partitioner.`
 }

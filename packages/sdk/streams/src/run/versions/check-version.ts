@@ -6,6 +6,8 @@ import { compareTopologies, differenceAsText, topologyFingerprint } from '../../
 import { versionNumber } from '../../graph/history.ts'
 import { buildOutline } from '../../graph/outline.ts'
 import type { Incompatibility } from '../../graph/incompatibilities.ts'
+import type { TopicPlacements } from '../../graph/placement.ts'
+import type { Topology } from '../../graph/topology.ts'
 import { openClient } from '../connection.ts'
 import { type CheckOptions, checkSettings } from '../options.ts'
 import { PROCESS } from '../process-world.ts'
@@ -17,7 +19,9 @@ import {
   buildSuccessor,
 } from './stored-topology.ts'
 import { checkSchemas } from './schema-check.ts'
-import { checkTopics } from '../topics.ts'
+import { planPlacements } from '../partitions/choose-placement.ts'
+import { checkCounts, countPartitions, knownCounts } from '../partitions/counts.ts'
+import { findSizes } from '../topics.ts'
 import { WarningLog } from '../worker-log.ts'
 
 /** What would happen if this application version replaced the version that is stored in the cluster. */
@@ -39,7 +43,7 @@ export interface VersionCheck {
    */
   readonly changes: readonly string[]
   readonly refusals: readonly Incompatibility[]
-  /** The problems that `strictGuards` would turn into refusals, if there are any. */
+  /** What could not be checked, if anything. */
   readonly warnings?: readonly Incompatibility[]
 }
 
@@ -50,15 +54,15 @@ export interface VersionCheck {
 export async function checkVersion(
   client: Client,
   program: Description,
-  { dropState = [], ...guards }: Pick<CheckOptions, 'dropState' | 'strictGuards'> = {},
+  { dropState = [] }: Pick<CheckOptions, 'dropState' | 'strictGuards'> = {},
 ): Promise<VersionCheck> {
   const comparison = await compareWithStored(client, buildOutline(program))
   const { stored } = comparison
   const ofSteps = await startupIncompatibilities(client, comparison, dropState)
   const first = ofSteps.length > 0 ? { refusals: ofSteps, warnings: [] } : await checkSchemas(client, program)
-  const { refusals, warnings: ofTopics = [] } =
-    first.refusals.length > 0 ? first : await topicIncompatibilities(client, comparison, guards)
-  const warnings = [...first.warnings, ...ofTopics]
+  const { warnings } = first
+  const checkOwnTopics = (program as Checkable)[CHECK] ?? (() => checkTopics(client, comparison.topology))
+  const refusals = first.refusals.length > 0 ? first.refusals : await checkOwnTopics(client)
   const changes = refusals.length > 0 ? [] : await describeChanges(client, comparison)
   return {
     application: program.application,
@@ -75,24 +79,39 @@ export async function checkApp(program: Description, options: CheckOptions): Pro
   const { connection, dropState } = checkSettings(options)
   const { client, release } = openClient(connection, program.application)
   try {
-    return await checkVersion(client, program, { dropState, strictGuards: options.strictGuards ?? false })
+    return await checkVersion(client, program, { dropState })
   } finally {
     await release()
   }
 }
 
-async function topicIncompatibilities(
-  client: Client,
-  { topology, stored }: Comparison,
-  guards: Pick<CheckOptions, 'strictGuards'>,
-): Promise<Pick<VersionCheck, 'refusals' | 'warnings'>> {
+/** A description has no formats. This property lends it the application's, even in another copy of the library. */
+const CHECK = Symbol.for('millrace.streams.checkTopics')
+
+type Checkable = Description & { readonly [CHECK]?: (client: Client) => Promise<Incompatibility[]> }
+
+/** Lets `checkVersion` check the placement of a description's keys, which depends on their formats. */
+export function withTopicCheck(description: Description, given: Topology): Description {
+  const value: Checkable[typeof CHECK] = async (client) => {
+    const { topology, stored } = await compareWithStored(client, given)
+    return checkTopics(client, topology, stored?.description.placements ?? {})
+  }
+  return Object.defineProperty(description, CHECK, { value })
+}
+
+/** Without `placements`, it checks only the names of the topics, and that the inputs exist. */
+async function checkTopics(client: Client, topology: Topology, placements?: TopicPlacements): Promise<Incompatibility[]> {
+  const log = new WarningLog(PROCESS, topology.name)
   try {
-    await checkNames(client, topology, new WarningLog(PROCESS, topology.name))
-    const { counts } = await checkTopics(client, topology, { placements: stored?.description.placements })
-    return findMisaligned(topology, counts, guards)
+    await checkNames(client, topology, log)
+    if (placements === undefined) return findMisaligned(topology, knownCounts(topology, await findSizes(client, topology)))
+    const plan = await planPlacements({ client, topology, settings: { log } }, placements)
+    const counts = countPartitions(topology, plan)
+    checkCounts(topology, counts, plan.sizes)
+    return findMisaligned(topology, counts)
   } catch (error) {
     if (!(error instanceof MillraceError && error.code === 'CONFIG_INVALID')) throw error
-    return { refusals: [{ step: null, why: error.message, fix: error.fix ?? '' }] }
+    return [{ step: null, why: error.message, fix: error.fix ?? '' }]
   }
 }
 

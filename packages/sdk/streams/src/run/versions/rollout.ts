@@ -3,7 +3,8 @@ import type { Logger } from '@millrace/base'
 import { subTopologyName } from '../../graph/topology.ts'
 import type { Member, RolloutData } from '../assignment/placement.ts'
 import type { Versions } from './stored-topology.ts'
-import { type PartitionCounts, countTasks } from '../topics.ts'
+import type { PartitionCounts } from '../partitions/counts.ts'
+import { countTasks } from '../topics.ts'
 
 export interface RolloutDeps extends Versions {
   readonly counts: PartitionCounts

@@ -22,12 +22,12 @@ import {
   findIncompatibilities,
   incompatibleError,
 } from '../../graph/incompatibilities.ts'
-import { type TopicPlacements, withProposal } from '../../graph/placement.ts'
+import { type Placement, placementOf, type TopicPlacements } from '../../graph/placement.ts'
 import type { Topology } from '../../graph/topology.ts'
 import { readMarker } from '../../task/event-time.ts'
 import { withSortedKeys } from '../../task/sorted-keys.ts'
 import { SCHEMAS_HEADER } from './stored-schemas.ts'
-import { findMovedKeys } from './moved-keys.ts'
+import { withReleasedProposal } from '../partitions/released.ts'
 import { findLastActiveVersion, readCommitMetadata, wasSetManually } from '../resume/offset-metadata.ts'
 import { createTopics, findTopics } from '../topics.ts'
 
@@ -218,7 +218,6 @@ export async function startupIncompatibilities(
     isAdopting: (topics) =>
       commits.some((commit) => topics.includes(commit.topic) && readCommitMetadata(commit).adopting?.length !== 0),
   })
-  if (refusals.length === 0) refusals.push(...(await findMovedKeys(client, stored.description, description)))
   if (refusals.length > 0) return refusals
   const topics = abandonedTopics(stored.description, description)
   const mayGetMore = topics.length > 0 && (await isRunning(client, application))
@@ -339,7 +338,7 @@ function reservedNames({ application, parts, internalTopics }: Description, hasI
   return [...internalTopics.map(({ name }) => name), ...(hasIds ? ids.map((id) => `${application}-${id}`) : [])]
 }
 
-async function isRunning(client: Client, group: string): Promise<boolean> {
+export async function isRunning(client: Client, group: string): Promise<boolean> {
   const [found] = await client.admin.groups.describe([group])
   return found !== undefined && found.members.length > 0
 }
@@ -363,6 +362,16 @@ async function readTopic(client: Client, topic: string): Promise<StoredVersion |
       last = { description: parse(value) as Description, history: history ? (parse(history) as History) : NO_HISTORY }
   }
   return last && placements ? { ...last, description: { ...last.description, placements } } : last
+}
+
+/** Applies a proposal. The first one of each generation wins, so all workers agree however they interleave. */
+export function withProposal(placements: TopicPlacements, proposal: TopicPlacements): TopicPlacements {
+  const decide = (first: Placement | undefined, proposed: Placement): Placement => {
+    if ((first?.generation ?? proposed.generation) === undefined) return withReleasedProposal(first, proposed)
+    return first !== undefined && (first.generation ?? 0) >= (proposed.generation ?? 0) ? first : proposed
+  }
+  const decided = Object.entries(proposal).map(([topic, own]) => [topic, decide(placementOf(placements, topic), own)] as const)
+  return { ...placements, ...Object.fromEntries(decided) }
 }
 
 /**

@@ -1,0 +1,186 @@
+// A worker reads each partition of a merged input once, and divides its batches among the tasks. A task that lags too
+// far behind the others gets a reader of its own, so it neither delays them nor makes the worker keep their batches.
+import { getOrInsert } from '@millrace/base'
+import type { Client, ConsumedRecord } from '@millrace/client'
+import { isPlausible } from '../../task/event-time.ts'
+import type { ForeignRecord } from '../../task/merged-watermark.ts'
+import { coalesce } from '../coalesce.ts'
+import type { World } from '../world.ts'
+import { type Feed, type InputPosition, openFeed } from './input.ts'
+
+/** How much the readers of all partitions of a topic keep for slower tasks. Each keeps at least one batch. */
+const WINDOW_BYTES = 32 << 20
+/** The approximate memory of a record without its key, value and headers. */
+const RECORD_BYTES = 100
+/** How long a new reader also keeps the batches that all its tasks have taken, for the tasks that are still starting. */
+const START_MS = 2_000
+
+export interface SharedReadersDeps {
+  readonly world: World
+  readonly client: Client
+  /** Returns the task of each record. */
+  readonly tasksOf: (topic: string, records: readonly ConsumedRecord[]) => Promise<readonly number[]>
+  readonly windowBytes?: number
+}
+
+interface Batch {
+  readonly end: number
+  readonly bytes: number
+  readonly byTask: ReadonlyMap<number, readonly ConsumedRecord[]>
+  /** Stands for the records of other tasks, so that each task's offset and watermark reach the end of the batch. */
+  readonly foreign: ForeignRecord
+}
+
+interface Cursor {
+  offset: number
+}
+
+/** The readers of the merged inputs of a worker. */
+export class SharedReaders {
+  private readonly deps: SharedReadersDeps
+  /** The readers of each partition, oldest first. */
+  private readonly readers = new Map<string, Set<Reader>>()
+  private readonly endChecks = new Map<string, () => Promise<readonly (number | null)[]>>()
+
+  constructor(deps: SharedReadersDeps) {
+    this.deps = deps
+  }
+
+  /** Returns the records of one task in one of the `size` partitions of the topic with this ID. */
+  feed(position: InputPosition, { task, topicId, size }: { task: number; topicId: string; size: number }): Feed {
+    const readers = getOrInsert(this.readers, `${topicId} ${position.partition}`, () => new Set())
+    const cursor = { offset: position.offset }
+    let [reader, isClosed]: [Reader | undefined, boolean] = [undefined, false]
+    const use = (next: Reader | undefined): void => {
+      if (next === reader) return
+      if (reader?.leave(cursor) === 0) readers.delete(reader)
+      if (next !== undefined) readers.add(next.join(cursor))
+      reader = next
+    }
+    return {
+      next: async () => {
+        if (isClosed) return undefined
+        const { offset } = cursor
+        const chosen =
+          readers.values().find((other) => other.covers(offset)) ??
+          new Reader(this.deps, { ...position, offset }, (this.deps.windowBytes ?? WINDOW_BYTES) / size)
+        use(chosen)
+        const batch = await chosen.batchAt(offset)
+        if (batch === undefined) return undefined
+        cursor.offset = batch.end
+        const own = batch.byTask.get(task) ?? []
+        const records = (own[0]?.offset ?? offset) < offset ? own.filter((record) => record.offset >= offset) : own
+        return records.at(-1)?.offset === batch.end - 1 ? records : [...records, batch.foreign]
+      },
+      position: () => reader?.positionAfter(cursor.offset),
+      close: () => {
+        isClosed = true
+        use(undefined)
+      },
+    }
+  }
+
+  /** Fetches the end offsets of partitions. The tasks ask at about the same time, and share the request. */
+  endOffsets(partitions: readonly { readonly topic: string; readonly partition: number }[]): Promise<readonly (number | null)[]> {
+    const id = partitions.map(({ topic, partition }) => `${topic} ${partition}`).join()
+    const fetch = () => this.deps.client.admin.partitionOffsets(partitions, 'latest')
+    return getOrInsert(this.endChecks, id, () => coalesce(fetch))()
+  }
+}
+
+/** A consumer of one partition, with the latest batches that it has delivered. */
+class Reader {
+  private readonly deps: SharedReadersDeps
+  private readonly topic: string
+  private readonly feed: Feed
+  private readonly maxBytes: number
+  private readonly openedAt: number
+  private readonly cursors = new Set<Cursor>()
+  private readonly batches: Batch[] = []
+  /** The offsets from which and up to which `batches` has all records. */
+  private from: number
+  private end: number
+  private bytes = 0
+  private reading: Promise<Batch | undefined> | null = null
+  private isFetching = false
+  private hasFailed = false
+
+  constructor(deps: SharedReadersDeps, position: InputPosition, maxBytes: number) {
+    this.deps = deps
+    this.topic = position.topic
+    this.feed = openFeed(deps.client, position, { prefetchBytes: maxBytes })
+    this.maxBytes = maxBytes
+    this.openedAt = deps.world.now()
+    this.from = this.end = position.offset
+  }
+
+  join(cursor: Cursor): this {
+    this.cursors.add(cursor)
+    return this
+  }
+
+  /** Returns the number of tasks that are left. The last one closes the reader. */
+  leave(cursor: Cursor): number {
+    this.cursors.delete(cursor)
+    if (this.cursors.size === 0) this.feed.close()
+    return this.cursors.size
+  }
+
+  covers(offset: number): boolean {
+    return !this.hasFailed && this.from <= offset && offset <= this.end
+  }
+
+  /** Resolves with the batch that has the first record from an offset on, which the reader must cover. */
+  async batchAt(offset: number): Promise<Batch | undefined> {
+    return this.batches.find(({ end }) => end > offset) ?? (this.reading ??= this.read())
+  }
+
+  /** See `Feed.position`. */
+  positionAfter(offset: number): number | undefined {
+    return this.isFetching && offset === this.end ? this.feed.position() : undefined
+  }
+
+  private async read(): Promise<Batch | undefined> {
+    try {
+      this.isFetching = true
+      const records = await this.feed.next()
+      this.isFetching = false
+      if (records === undefined) return undefined
+      const batch = divide(records, await this.deps.tasksOf(this.topic, records), this.deps.world.wallMs())
+      this.append(batch)
+      this.reading = null
+      return batch
+    } catch (error) {
+      this.hasFailed = true
+      throw error
+    }
+  }
+
+  private append(batch: Batch): void {
+    const { batches } = this
+    const isStarting = this.deps.world.now() - this.openedAt < START_MS
+    const passed = isStarting ? -1 : Math.min(...this.cursors.values().map(({ offset }) => offset))
+    this.bytes += batch.bytes
+    for (let first = batches[0]; first && (first.end <= passed || this.bytes > this.maxBytes); first = batches[0]) {
+      this.bytes -= first.bytes
+      this.from = first.end
+      batches.shift()
+    }
+    batches.push(batch)
+    this.end = batch.end
+  }
+}
+
+function divide(records: readonly ConsumedRecord[], tasks: readonly number[], now: number): Batch {
+  let [bytes, latest]: [number, ConsumedRecord | undefined] = [0, undefined]
+  for (const record of records) {
+    const { key, value, headers, timestamp } = record
+    bytes += RECORD_BYTES + (key?.length ?? 0) + (value?.length ?? 0)
+    for (const header of headers) bytes += header.value?.length ?? 0
+    if (value !== null && timestamp >= (latest?.timestamp ?? -1) && isPlausible(timestamp, now)) latest = record
+  }
+  const { topic, partition, offset } = records.at(-1) as ConsumedRecord
+  const { value = null, timestamp = -1, headers = [] } = latest ?? {}
+  const foreign = { topic, partition, offset, key: null, value, timestamp, headers, isForeign: true } as const
+  return { end: offset + 1, bytes, byTask: Map.groupBy(records, (_, at) => tasks[at] as number), foreign }
+}

@@ -1,0 +1,104 @@
+// How many tasks read each topic, and how many partitions a new internal topic gets.
+import { MillraceError } from '@millrace/base'
+import { isPerPartition, keyGroups, placementOf, topicsOf, type TopicPlacements } from '../../graph/placement.ts'
+import { changelogTopic, type Topology, writersOf } from '../../graph/topology.ts'
+
+/** How many partitions each topic has. In `counts`, an input has as many as it has tasks. */
+export type PartitionCounts = ReadonlyMap<string, number>
+
+/** The placements that a worker would use now, and the partition counts of the topics that exist. */
+export interface Plan {
+  readonly placements: TopicPlacements
+  readonly sizes: PartitionCounts
+}
+
+/** The advice for state that cannot continue. */
+export const START_AGAIN =
+  'rename the application, which then computes its state from the records that its inputs still have'
+
+/**
+ * Determines the count of every topic. A new repartition topic gets the same count as the topics that it must be
+ * co-partitioned with. If none of these topics has a count yet, they all get the highest task count among the
+ * sub-topologies that write to them.
+ */
+export function countPartitions(topology: Topology, { placements, sizes }: Plan): Map<string, number> {
+  const [counts, groups] = [knownCounts(topology, sizes), keyGroups(topology.parts)]
+  const groupOf = (topic: string) => groups.find((group) => topicsOf(group).includes(topic))
+  const sources = topology.parts.flatMap((part) => part.sources)
+  for (const { topic } of sources) {
+    const placement = placementOf(placements, topic)
+    if (placement !== undefined && !isPerPartition(placement, groupOf(topic))) counts.set(topic, placement.partitions)
+  }
+  const decide = (topic: string): number => {
+    const known = counts.get(topic)
+    if (known !== undefined) return known
+    const joined = groupOf(topic)?.sources.map((source) => source.topic) ?? [topic]
+    const open = joined.filter((member) => !counts.has(member))
+    const fixed = Math.max(0, ...joined.map((member) => counts.get(member) ?? 0))
+    // A temporary count of 0 prevents infinite recursion if sub-topologies write to each other in a cycle.
+    for (const member of open) counts.set(member, 0)
+    const read = open.flatMap((member) => writersOf(topology, member)).flatMap((writer) => writer.sources)
+    const count = fixed > 0 ? fixed : Math.max(1, ...read.map((source) => decide(source.topic)))
+    for (const member of open) counts.set(member, count)
+    return count
+  }
+  for (const { topic } of sources) decide(topic)
+  return counts
+}
+
+/**
+ * Returns the partition counts that are already fixed: those of existing topics, and those that the application sets.
+ */
+export function knownCounts({ name, nodes }: Topology, existing: PartitionCounts): Map<string, number> {
+  const counts = new Map<string, number>()
+  for (const node of nodes) {
+    if (node.kind === 'step') continue
+    const chosen = node.kind === 'sink' ? node.partitions : undefined
+    const count = existing.get(node.topic) ?? chosen
+    if (count !== undefined) counts.set(node.topic, count)
+    else if (node.kind === 'source' && node.role !== 'repartition') missingInput(name, node.topic)
+  }
+  return counts
+}
+
+/** Throws unless the topics of each key group have as many partitions as the state that they feed. */
+export function checkCounts({ name, parts }: Topology, counts: PartitionCounts, sizes: PartitionCounts): void {
+  for (const group of keyGroups(parts)) {
+    const topics = topicsOf(group)
+    checkGroup(topics, counts)
+    const tasks = counts.get(topics[0] ?? '') ?? 0
+    const stores = group.steps.flatMap((step) => step.stores)
+    const before = Math.min(...stores.map((store) => sizes.get(changelogTopic(name, store)) ?? tasks))
+    if (before < tasks)
+      throw new MillraceError(
+        'CONFIG_INVALID',
+        `${name} has state for ${before} of the ${tasks} partitions of ${topics.join(' and ')}: since partitions were added, keys are no longer in the partition that has their state.`,
+        { fix: `An internal topic must keep its partition count, so ${START_AGAIN}.` },
+      )
+  }
+}
+
+function missingInput(application: string, topic: string): never {
+  throw new MillraceError('CONFIG_INVALID', `The topic ${topic}, which ${application} reads, does not exist.`, {
+    fix: 'Create it, or correct its name.',
+  })
+}
+
+/** Throws if the application itself gives different partition counts to topics that are joined. */
+export function checkChosenCounts({ parts }: Topology): void {
+  const sinks = parts.flatMap((subTopology) => subTopology.sinks)
+  const counts = new Map(sinks.flatMap(({ topic, partitions }) => (partitions ? [[topic, partitions] as const] : [])))
+  for (const group of keyGroups(parts).map(topicsOf))
+    checkGroup(
+      group.filter((topic) => counts.has(topic)),
+      counts,
+    )
+}
+
+function checkGroup(group: readonly string[], counts: PartitionCounts): void {
+  if (new Set(group.map((topic) => counts.get(topic))).size <= 1) return
+  const each = group.map((topic) => `${topic} has ${counts.get(topic)}`).join(', ')
+  throw new MillraceError('CONFIG_INVALID', `Topics that are joined need the same number of partitions: ${each}.`, {
+    fix: 'Read one of them through `repartition(name, { partitions })`, or use a globalTable.',
+  })
+}
